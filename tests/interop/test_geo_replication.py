@@ -27,6 +27,13 @@ def take(consumer, count):
     return texts
 
 
+def subscribe_all(clients, topic):
+    """A consumer in each cluster, from the first message on. Call it after the last kill: a consumer that was connected
+    would receive the messages in its queue a second time, and look as if the topic had copies.
+    """
+    return [client.subscribe(topic, "s", initial_position=pulsar.InitialPosition.Earliest) for client in clients]
+
+
 class RegionsCase(unittest.TestCase):
     """Clusters that replicate public/default to each other, with a client for each."""
     names = ("east", "west")
@@ -48,8 +55,8 @@ class RegionsCase(unittest.TestCase):
 class TwoRegions(RegionsCase):
     def test_messages_arrive_once_in_both_clusters_although_either_is_killed(self):
         producers = [client.create_producer("t", send_timeout_millis=0) for client in self.clients]
-        consumers = [client.subscribe("t", "s", initial_position=pulsar.InitialPosition.Earliest)
-                     for client in self.clients]
+        for consumer in subscribe_all(self.clients, "t"):
+            consumer.close()  # the subscription keeps the messages
         expected = ["0-first", "1-first"]
         for at, producer in enumerate(producers):
             # Without a receipt the client would begin with sequence id 0 again after the first kill.
@@ -66,7 +73,7 @@ class TwoRegions(RegionsCase):
                 killed.start()
         for producer in producers:
             producer.flush()
-        for consumer in consumers:
+        for consumer in subscribe_all(self.clients, "t"):
             texts = take(consumer, len(expected))
             for at in "01":  # each producer's messages are in order, and none comes twice
                 self.assertEqual([text for text in texts if text.startswith(at)],

@@ -9,7 +9,7 @@ from tests.interop.bookies import Cluster
 from tests.interop.brokers import CLUSTER, Address, ApacheBroker, found
 from tests.interop.regions import Region, introduce, replicate
 from tests.interop.servers import wait_until
-from tests.interop.test_geo_replication import client_of, take
+from tests.interop.test_geo_replication import client_of, subscribe_all, take
 
 
 class ApacheRegion:
@@ -51,8 +51,8 @@ class WithApache(unittest.TestCase):
 
     def test_messages_arrive_once_and_in_order_although_either_broker_is_killed(self):
         producers = [client.create_producer("t", send_timeout_millis=0) for client in self.clients]
-        consumers = [client.subscribe("t", "s", initial_position=pulsar.InitialPosition.Earliest)
-                     for client in self.clients]
+        for consumer in subscribe_all(self.clients, "t"):
+            consumer.close()  # the subscription keeps the messages
         sent = []
         for turn in range(3):
             for at, producer in enumerate(producers):
@@ -69,7 +69,7 @@ class WithApache(unittest.TestCase):
                 self.apache.broker.start()
         for producer in producers:
             producer.flush()
-        for consumer in consumers:
+        for consumer in subscribe_all(self.clients, "t"):
             texts = take(consumer, len(sent))
             for at in "01":
                 self.assertEqual([text for text in texts if text.startswith(at)],
