@@ -73,14 +73,17 @@ def jars(version=None):
 
 
 def free_ports(count):
-    sockets = [socket.socket() for _ in range(count)]
-    try:
-        for sock in sockets:
-            sock.bind(("127.0.0.1", 0))
-        return [sock.getsockname()[1] for sock in sockets]
-    finally:
-        for sock in sockets:
-            sock.close()
+    """Ports that are reserved until this process ends. Each stays bound to a socket that does not listen: the kernel
+    then gives it to no other test and to no outgoing connection, and a server with SO_REUSEADDR can still listen on it.
+    """
+    ports = []
+    for _ in range(count):
+        sock = socket.socket()
+        sock.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        sock.bind(("127.0.0.1", 0))
+        ports.append(sock.getsockname()[1])
+        sock.detach()
+    return ports
 
 
 def word(port, name, timeout=WORD_TIMEOUT_S):
