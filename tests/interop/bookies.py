@@ -8,15 +8,17 @@
 import contextlib
 import signal
 import socket
+import struct
 import subprocess
 import tempfile
 from pathlib import Path
 
-from tests.interop.servers import (JAVA_SHORT, START_TIMEOUT_S, Ensemble, fetch_jars, free_ports,
-                                   program, wait_until)
+from tests.interop.servers import (JAVA_SHORT, START_TIMEOUT_S, WORD_TIMEOUT_S, Ensemble, fetch_jars,
+                                   free_ports, program, wait_until)
 
 POM = Path(__file__).resolve().parent / "java_bookkeeper/pom.xml"
 READY = "geminga bookie is ready "
+READ_REQUEST = struct.pack(">IBBHqq", 20, 2, 2, 0, 0, 0)  # version 2, READ_ENTRY, entry 0 of ledger 0
 
 
 def bookkeeper_jars():
@@ -77,10 +79,12 @@ class ApacheBookie(Bookie):
         wait_until("Apache's bookie serves", self.serves)
 
     def serves(self):
+        """Whether a request is answered. While it starts, the bookie accepts connections and closes them."""
         if self.process.poll() is not None:
             raise RuntimeError(f"Apache's bookie did not start:\n{self.log()}")
-        with contextlib.suppress(OSError), socket.create_connection(("127.0.0.1", self.port)):
-            return True
+        with contextlib.suppress(OSError), socket.create_connection(("127.0.0.1", self.port), WORD_TIMEOUT_S) as sock:
+            sock.sendall(READ_REQUEST)
+            return sock.recv(1) != b""
         return False
 
 
