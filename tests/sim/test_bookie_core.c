@@ -267,6 +267,7 @@ static rt_err journal_open(unsigned index, struct rt_why *why) {
                                                    .owner = 40 + index,
                                                    .segment_bytes = 1 << 20,
                                                    .queue_bytes_max = 64 << 10,
+                                                   .shared_bytes_max = 256 << 10,
                                                    .spare_max = 2,
                                                    .sync = true,
                                                    .planted_no_sync = world.plants_no_sync,

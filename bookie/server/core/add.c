@@ -4,6 +4,9 @@
 // anything. All later adds are parked behind it, so that adds keep their order. A parked add is
 // checked again from the beginning when it is retried, because the ledger may have been fenced
 // meanwhile.
+//
+// An entry is put into the write cache and then appended to the journal. Under load it is the other
+// way round, so that the write cache can reference the journal's copy (add_shared).
 #include <assert.h>
 
 #include "bookie/server/core/core_internal.h"
@@ -60,7 +63,12 @@ static void prefixes_mark(struct bookie_call *call, bool is_new) {
         bookie_fence_begin(core, ledger);
         call->prefixes |= PREFIX_FENCE;
     }
-    if (ledger->user) bookie_polls_wake(core, ledger, false);
+}
+
+static bool needs_prefixes(const struct bookie_call *call) {
+    const struct bookie_ledger *ledger = call->ledger;
+    return !ledger->exists || bookie_key_is_new(ledger, call->request.key) ||
+           (!ledger->fenced && was_fenced_and_deleted(call->core, ledger));
 }
 
 static bool has_room(const struct bookie_core *core, int64_t ledger) {
@@ -69,13 +77,29 @@ static bool has_room(const struct bookie_core *core, int64_t ledger) {
     return !bookie_append_is_held_up(core, ledger);
 }
 
+static void entry_was_put(struct bookie_call *call, size_t size) {
+    struct bookie_core *core = call->core;
+    core->stats.add_bytes += size;
+    core->stats.adds_in_progress++;
+    call->is_counted = true;
+    if (call->ledger->user) bookie_polls_wake(core, call->ledger, false);
+}
+
+// Returns false if the entry was neither appended nor put.
+static bool add_shared(struct bookie_call *call, const struct proto_entry_ids *ids) {
+    if (needs_prefixes(call)) return false;
+    const struct rt_slice body = bookie_append_shared(call);
+    if (!body.data) return false;
+    bookie_store_put_shared(call->core->options.store, call->ledger, ids->entry, ids->lac, body);
+    entry_was_put(call, body.size);
+    return true;
+}
+
 // Without journalWriteData only a fence record is journaled, which contains the key.
 static void add_put(struct bookie_call *call, bool is_new) {
     struct bookie_core *core = call->core;
-    core->stats.add_bytes += bookie_add_entry_of(call).size;
-    core->stats.adds_in_progress++;
-    call->is_counted = true;
     prefixes_mark(call, is_new);
+    entry_was_put(call, bookie_add_entry_of(call).size);
     if (core->options.journal_writes || call->prefixes)
         bookie_append_start(call);
     else
@@ -96,6 +120,7 @@ static bool add_try(struct bookie_call *call) {
     bool is_new = !call->ledger->exists;
     rt_err err = proto_entry_ids_read(request->body, &ids);
     assert(!err);  // bookie_add_check() has read them before
+    if (add_shared(call, &ids)) return true;
     const struct bookie_add_entry entry = bookie_add_entry_of(call);
     err = bookie_store_put(core->options.store, call->ledger, ids.entry, ids.lac, entry.parts, 2);
     if (err == RT_EBUSY) return false;

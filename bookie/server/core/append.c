@@ -191,6 +191,18 @@ void bookie_append_start(struct bookie_call *call) {
     bookie_core_see_congestion(core);
 }
 
+struct rt_slice bookie_append_shared(struct bookie_call *call) {
+    struct bookie_core *core = call->core;
+    struct bookie_journal *journal = journal_of(core, call->request.ledger);
+    size_t size = bookie_add_entry_of(call).size;
+    if (!core->options.journal_writes || !bookie_journal_may_share(journal, size) ||
+        !bookie_store_make_room(core->options.store, call->ledger, size) || record_append(call))
+        return (struct rt_slice){0};
+    call->state = CALL_APPENDING;
+    bookie_call_let_frame_go(call);
+    return bookie_journal_last_record(journal);
+}
+
 bool bookie_append_is_held_up(const struct bookie_core *core, int64_t ledger) {
     return !rt_list_is_empty(&core->journals[bookie_journal_index(core, ledger)].appends);
 }

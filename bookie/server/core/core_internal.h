@@ -107,6 +107,8 @@ void bookie_core_see_congestion(struct bookie_core *core);
 
 // core_ledger.c
 bool bookie_key_fits(const struct bookie_ledger *ledger, struct rt_bytes key);
+// Whether a key that fits is the first non-zero key of the ledger.
+bool bookie_key_is_new(const struct bookie_ledger *ledger, struct rt_bytes key);
 // Stores the first non-zero key of a ledger, or any key if the ledger is new. Returns true if the
 // key was stored and needs a journal record.
 bool bookie_key_adopt(struct bookie_core *core, struct bookie_ledger *ledger, struct rt_bytes key,
@@ -137,6 +139,9 @@ static inline unsigned bookie_journal_index(const struct bookie_core *core, int6
     return (unsigned)((uint64_t)ledger % core->options.journal_count);
 }
 void bookie_append_start(struct bookie_call *call);
+// Appends the entry of an add before it is put, if the write cache can reference the journal's copy
+// of it. Returns that copy, borrowed, or an empty slice if nothing was appended.
+struct rt_slice bookie_append_shared(struct bookie_call *call);
 bool bookie_append_is_held_up(const struct bookie_core *core, int64_t ledger);
 void bookie_append_pump(struct bookie_core *core);
 

@@ -24,10 +24,14 @@ bool bookie_key_fits(const struct bookie_ledger *ledger, struct rt_bytes key) {
     return is_unset(key_of(ledger));
 }
 
+bool bookie_key_is_new(const struct bookie_ledger *ledger, struct rt_bytes key) {
+    return !is_unset(key) && !rt_bytes_equal(key_of(ledger), key);
+}
+
 bool bookie_key_adopt(struct bookie_core *core, struct bookie_ledger *ledger, struct rt_bytes key,
                       bool is_new) {
     assert(bookie_key_fits(ledger, key));
-    if (!is_new && (is_unset(key) || rt_bytes_equal(key_of(ledger), key))) return false;
+    if (!is_new && !bookie_key_is_new(ledger, key)) return false;
     if (key.size) memcpy(ledger->key, key.data, key.size);
     ledger->key_size = (uint8_t)key.size;
     bookie_ledger_changed(core->options.store, ledger);

@@ -41,6 +41,8 @@ static struct bookie_journal *journal_new(struct rt_machine *machine, struct rt_
     journal->planted_no_sync = options->planted_no_sync;
     journal->events = options->events;
     limits_set(journal, options);
+    bookie_journal_areas_init(&journal->areas, loop, JOURNAL_AREA_BATCHES * journal->batch_bytes,
+                              options->shared_bytes_max);
     rt_list_init(&journal->segments);
     rt_list_init(&journal->retired);
     rt_list_init(&journal->queue);
@@ -72,6 +74,7 @@ static void journal_free(struct bookie_journal *journal) {
     assert(rt_list_is_empty(&journal->queue) && !journal->writing);
     for (unsigned i = 0; i < journal->idle_count; i++) bookie_journal_batch_free(journal->idle[i]);
     for (unsigned i = 0; i < journal->spare_count; i++) rt_free(journal->spares[i]);
+    bookie_journal_areas_fini(&journal->areas);
     segments_free(&journal->segments);
     segments_free(&journal->retired);
     if (journal->next) bookie_journal_segment_free(journal->next);

@@ -23,6 +23,7 @@
 
 #include "runtime/file.h"
 #include "runtime/metrics.h"
+#include "runtime/slab.h"
 
 struct bookie_journal;
 
@@ -46,13 +47,14 @@ struct bookie_journal_events {
 };
 
 struct bookie_journal_options {
-    const char *directory;   // created if missing
-    uint64_t owner;          // of this bookie and journal; other segments are refused
-    size_t segment_bytes;    // [64 MiB]
-    size_t queue_bytes_max;  // [64 MiB] records that are not durable yet; above it RT_EBUSY
-    unsigned spare_max;      // [4] released segments kept for reuse
-    bool sync;               // journalSyncData; false: acknowledged once written
-    bool planted_no_sync;    // tests only: acknowledges before the sync
+    const char *directory;    // created if missing
+    uint64_t owner;           // of this bookie and journal; other segments are refused
+    size_t segment_bytes;     // [64 MiB]
+    size_t queue_bytes_max;   // [64 MiB] records that are not durable yet; above it RT_EBUSY
+    size_t shared_bytes_max;  // memory that references to records may keep; 0: none
+    unsigned spare_max;       // [4] released segments kept for reuse
+    bool sync;                // journalSyncData; false: acknowledged once written
+    bool planted_no_sync;     // tests only: acknowledges before the sync
     struct bookie_journal_events *events;
 };
 
@@ -99,6 +101,12 @@ RT_CHECK
 rt_err bookie_journal_append_summed(struct bookie_journal *journal, struct bookie_journal_op *op,
                                     const struct rt_bytes *parts, unsigned part_count,
                                     uint32_t crc32c, bool is_deferred);
+// Whether a record of this size is likely to get memory that the caller may keep. That is so while
+// batches are large.
+bool bookie_journal_may_share(const struct bookie_journal *journal, size_t size);
+// The journal's copy of the record, borrowed, right after a successful append. If it has a slab,
+// the caller may hold it for as long as it likes.
+struct rt_slice bookie_journal_last_record(const struct bookie_journal *journal);
 // Completes when all earlier appends are durable.
 RT_CHECK
 rt_err bookie_journal_force(struct bookie_journal *journal, struct bookie_journal_op *op);

@@ -9,6 +9,7 @@
 
 #include <assert.h>
 
+#include "bookie/server/journal/areas.h"
 #include "bookie/server/journal/format.h"
 #include "runtime/work.h"
 
@@ -18,7 +19,10 @@ enum {
     // Above it deferred records are synced without waiting for the timer.
     JOURNAL_UNSYNCED_MAX = 4 << 20,
     JOURNAL_IDLE_MAX = 4,  // unused batches that keep their memory
-    JOURNAL_SPARE_MAX = 64
+    JOURNAL_SPARE_MAX = 64,
+    JOURNAL_AREA_BATCHES = 4,  // size of an area (areas.h), in full batches
+    // Smaller batches are not worth a place in an area, where they would be padded to whole pages.
+    JOURNAL_SHARED_MIN = 16 << 10
 };
 
 struct journal_segment {
@@ -39,10 +43,12 @@ struct journal_ops {
 // A batch without records contains only operations that wait for a sync.
 struct journal_batch {
     struct rt_list link;
-    // Aligned, with room for the header at the start; NULL before the first record.
-    uint8_t *memory;
-    size_t capacity;
-    size_t size;  // includes the header; 0 before the first record
+    // Aligned, with room for the header at the start. Lies in an area or is `own`.
+    struct journal_place place;
+    uint8_t *own;  // kept for the next batch; may be NULL
+    size_t own_capacity;
+    size_t capacity;  // the batch is full at this size
+    size_t size;      // includes the header; 0 before the first record
     uint32_t count, body_crc;
     uint64_t since_ns;  // when the first record was added
     bool has_plain;     // contains a record that is not deferred
@@ -102,6 +108,9 @@ struct bookie_journal {
     struct journal_batch *writing;
     struct journal_batch *idle[JOURNAL_IDLE_MAX];
     unsigned idle_count;
+    struct journal_areas areas;
+    size_t expected_size;  // of the next batch: the largest recent one, halved with each batch
+    struct rt_slice last_record;  // borrowed from its batch
     enum journal_state state;
     bool syncs;  // the current write includes a sync
     struct rt_file_op op;

@@ -28,20 +28,21 @@ static struct journal_batch *batch_new(struct bookie_journal *journal) {
         return batch;
     }
     struct journal_batch *batch = journal->idle[--journal->idle_count];
-    uint8_t *memory = batch->memory;
-    size_t capacity = batch->capacity;
-    *batch = (struct journal_batch){.memory = memory, .capacity = capacity};
+    uint8_t *own = batch->own;
+    size_t own_capacity = batch->own_capacity;
+    *batch = (struct journal_batch){.own = own, .own_capacity = own_capacity};
     rt_list_init(&batch->link);
     return batch;
 }
 
 void bookie_journal_batch_free(struct journal_batch *batch) {
-    rt_free(batch->memory);
+    rt_free(batch->own);
     rt_free(batch);
 }
 
 static void batch_put_away(struct bookie_journal *journal, struct journal_batch *batch) {
-    bool is_usual = !batch->memory || batch->capacity == journal->batch_bytes;
+    bool is_usual = !batch->own || batch->own_capacity == journal->batch_bytes;
+    if (batch->place.area) rt_slab_drop(batch->place.area);
     if (is_usual && journal->idle_count < JOURNAL_IDLE_MAX) {
         journal->idle[journal->idle_count++] = batch;
     } else {
@@ -49,17 +50,41 @@ static void batch_put_away(struct bookie_journal *journal, struct journal_batch 
     }
 }
 
+static size_t larger(size_t a, size_t b) {
+    return a > b ? a : b;
+}
+
+// Finds memory for a batch that is expected to reach `size` bytes.
+static struct journal_place place_find(struct bookie_journal *journal, struct journal_batch *batch,
+                                       size_t size) {
+    if (size >= JOURNAL_SHARED_MIN) {
+        struct journal_place place = bookie_journal_areas_place(&journal->areas, size);
+        if (place.area) return place;
+    }
+    if (batch->own_capacity < batch->capacity) {
+        rt_free(batch->own);
+        batch->own = rt_alloc_aligned(RT_FILE_ALIGN, batch->capacity);
+        batch->own_capacity = batch->capacity;
+    }
+    return (struct journal_place){.memory = batch->own, .room = batch->own_capacity};
+}
+
 static void batch_reserve(struct bookie_journal *journal, struct journal_batch *batch,
                           size_t size) {
-    size_t capacity = (size_t)bookie_journal_page_up(JOURNAL_BATCH_HEADER_SIZE + size);
-    if (capacity < journal->batch_bytes) capacity = journal->batch_bytes;
-    if (batch->capacity < capacity) {
-        rt_free(batch->memory);
-        batch->memory = rt_alloc_aligned(RT_FILE_ALIGN, capacity);
-        batch->capacity = capacity;
-    }
+    size += JOURNAL_BATCH_HEADER_SIZE;
+    batch->capacity = larger((size_t)bookie_journal_page_up(size), journal->batch_bytes);
+    batch->place = place_find(journal, batch, larger(size, journal->expected_size));
     batch->size = JOURNAL_BATCH_HEADER_SIZE;
+    journal->expected_size /= 2;
     journal->queue_memory += batch->capacity;
+}
+
+// Moves a batch that has outgrown the rest of its area. References to its records stay valid.
+static void batch_move(struct bookie_journal *journal, struct journal_batch *batch) {
+    const struct journal_place old = batch->place;
+    batch->place = place_find(journal, batch, batch->capacity);
+    memcpy(batch->place.memory, old.memory, batch->size);
+    rt_slab_drop(old.area);
 }
 
 void bookie_journal_last_batch(struct bookie_journal *journal) {
@@ -90,6 +115,7 @@ static struct journal_batch *batch_for(struct bookie_journal *journal, size_t si
         batch_reserve(journal, batch, size);
         batch->since_ns = rt_loop_now(journal->loop);
     }
+    if (size > batch->place.room - batch->size) batch_move(journal, batch);
     return batch;
 }
 
@@ -115,11 +141,11 @@ static bool is_full(const struct bookie_journal *journal, size_t size) {
     return needs_more && journal->queue_memory > limit + BOOKIE_JOURNAL_BATCH;
 }
 
-static void batch_put(struct journal_batch *batch, const struct journal_record *record,
-                      size_t size) {
-    uint8_t *begin = batch->memory + batch->size;
+static void batch_put(struct bookie_journal *journal, struct journal_batch *batch,
+                      const struct journal_record *record, size_t size) {
+    uint8_t *begin = batch->place.memory + batch->size;
     size_t body_size = size - JOURNAL_RECORD_HEADER_SIZE;
-    struct rt_writer w = rt_writer_over(begin, batch->capacity - batch->size);
+    struct rt_writer w = rt_writer_over(begin, batch->place.room - batch->size);
     rt_write_be32(&w, (uint32_t)body_size);
     for (unsigned i = 0; i < record->part_count; i++) rt_write_bytes(&w, record->parts[i]);
     assert(!rt_writer_failed(&w) && w.written == size);
@@ -129,6 +155,10 @@ static void batch_put(struct journal_batch *batch, const struct journal_record *
         record->crc32c ? rt_crc32c_join(crc, *record->crc32c, body_size) : rt_crc32c(crc, body);
     batch->size += size;
     batch->count++;
+    if (batch->place.area) bookie_journal_areas_fill(&journal->areas, &batch->place, batch->size);
+    if (batch->size <= journal->batch_bytes)
+        journal->expected_size = larger(journal->expected_size, batch->size);
+    journal->last_record = (struct rt_slice){batch->place.area, body.data, body.size};
 }
 
 rt_err bookie_journal_gather(struct bookie_journal *journal, struct bookie_journal_op *op,
@@ -146,13 +176,21 @@ rt_err bookie_journal_gather(struct bookie_journal *journal, struct bookie_journ
         return RT_EBUSY;
     }
     struct journal_batch *batch = batch_for(journal, size);
-    batch_put(batch, record, size);
+    batch_put(journal, batch, record, size);
     if (!record->is_deferred) batch->has_plain = true;
     bookie_journal_op_add(batch, op);
     journal->queue_bytes += size;
     journal->stats.appends++;
     rt_flush_later(journal->loop, &journal->flush);
     return RT_OK;
+}
+
+bool bookie_journal_may_share(const struct bookie_journal *journal, size_t size) {
+    return journal->areas.count_max && larger(size, journal->expected_size) >= JOURNAL_SHARED_MIN;
+}
+
+struct rt_slice bookie_journal_last_record(const struct bookie_journal *journal) {
+    return journal->last_record;
 }
 
 // COMPLETING BATCHES
@@ -231,8 +269,8 @@ static void batch_seal(struct bookie_journal *journal, struct journal_batch *bat
         .before = journal->written,
         .durable = journal->durable,
     };
-    bookie_journal_batch_encode(&header, tail->seed, batch->memory);
-    memset(batch->memory + batch->size, 0, padded_size(batch) - batch->size);
+    bookie_journal_batch_encode(&header, tail->seed, batch->place.memory);
+    memset(batch->place.memory + batch->size, 0, padded_size(batch) - batch->size);
 }
 
 static void op_ended(struct rt_file_op *op, rt_err err);
@@ -243,7 +281,7 @@ static void write_begin(struct bookie_journal *journal, struct journal_batch *ba
     journal->state = JOURNAL_WRITING;
     journal->syncs = wants_sync(journal, batch);
     batch_seal(journal, batch);
-    journal->part = RT_BYTES(batch->memory, padded_size(batch));
+    journal->part = RT_BYTES(batch->place.memory, padded_size(batch));
     journal->begun_ns = rt_loop_clock(journal->loop);
     if (journal->wait_times && batch->since_ns)
         rt_histogram_record(journal->wait_times, journal->begun_ns - batch->since_ns);

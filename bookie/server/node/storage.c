@@ -128,6 +128,7 @@ static rt_err journal_open(struct bookie_node *node, unsigned index, struct rt_w
         .owner = journal_owner(node, index),
         .segment_bytes = values->journal_segment_mb * MIB,
         .queue_bytes_max = values->journal_memory_mb * MIB,
+        .shared_bytes_max = values->write_cache_mb * MIB / node->journal_count,
         .spare_max = (unsigned)values->journal_backups,
         .sync = values->journal_sync,
         .planted_no_sync = node->options.planted_bugs & BOOKIE_BUG_NO_SYNC,

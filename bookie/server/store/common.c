@@ -11,17 +11,22 @@ static size_t half_bytes(const struct bookie_cache_half *half) {
     return half->used_bytes + bookie_cache_spare_bytes(half);
 }
 
-// Small bodies are copied, because a slice would keep a whole segment or extent in memory. Large
-// ones are copied too once slices keep more than a quarter of the budget.
-struct rt_slice bookie_store_slice(struct bookie_store *store, struct rt_slab *slab,
-                                   struct rt_bytes body) {
-    const struct rt_budget *budget = slab->budget;
+// Whether slices keep more than a quarter of the budget. Memory of a journal has no budget: the
+// journal limits it.
+static bool is_tight(const struct bookie_store *store, const struct rt_budget *budget) {
+    if (!budget) return false;
     size_t used = rt_budget_used(budget);
     size_t own = budget == &store->read_budget
                      ? store->read_cache.bytes + store->reading.load_bytes
                      : half_bytes(&store->halves[0]) + half_bytes(&store->halves[1]);
-    bool is_tight = used > own && used - own > budget->limit_bytes / 4;
-    if (is_tight || body.size < COPY_BELOW || body.size < slab->capacity / 64)
+    return used > own && used - own > budget->limit_bytes / 4;
+}
+
+// Small bodies are copied, because a slice would keep a whole segment or extent in memory. Large
+// ones are copied too if memory is tight.
+struct rt_slice bookie_store_slice(struct bookie_store *store, struct rt_slab *slab,
+                                   struct rt_bytes body) {
+    if (body.size < COPY_BELOW || body.size < slab->capacity / 64 || is_tight(store, slab->budget))
         return rt_slice_copy(rt_loop_slabs(store->loop), &store->machine->budget, body);
     return rt_slice_of_slab(slab, (size_t)(body.data - slab->data), body.size);
 }

@@ -15,7 +15,7 @@ struct bookie_mark bookie_store_mark(const struct bookie_store *store, unsigned 
 
 // Starts a flush, which gives an empty cache half. Not at start-up, when the loop does not run:
 // there the caller has to flush.
-static bool make_room(struct bookie_store *store) {
+static bool halves_switch(struct bookie_store *store) {
     if (store->is_booting || bookie_flush_is_under_way(store)) return false;
     bookie_flush_start(store);
     return true;
@@ -25,8 +25,18 @@ static bool cache_put(struct bookie_store *store, int64_t ledger, int64_t entry,
                       const struct rt_bytes *parts, unsigned part_count) {
     if (store->is_booting && store->ledgers.dirty_count >= BOOKIE_DIRTY_LEDGERS_MAX) return false;
     if (bookie_cache_put(bookie_store_active(store), ledger, entry, parts, part_count)) return true;
-    if (!make_room(store)) return false;
+    if (!halves_switch(store)) return false;
     return bookie_cache_put(bookie_store_active(store), ledger, entry, parts, part_count);
+}
+
+static void put_note(struct bookie_store *store, struct bookie_ledger *ledger, int64_t entry,
+                     int64_t lac, size_t size) {
+    ledger->exists = true;
+    if (entry > ledger->last_entry) ledger->last_entry = entry;
+    if (lac > ledger->lac) ledger->lac = lac;
+    bookie_ledger_changed(store, ledger);
+    store->stats.puts++;
+    store->stats.put_bytes += size;
 }
 
 rt_err bookie_store_put(struct bookie_store *store, struct bookie_ledger *ledger, int64_t entry,
@@ -40,13 +50,27 @@ rt_err bookie_store_put(struct bookie_store *store, struct bookie_ledger *ledger
         store->wants_room = true;
         return RT_EBUSY;
     }
-    ledger->exists = true;
-    if (entry > ledger->last_entry) ledger->last_entry = entry;
-    if (lac > ledger->lac) ledger->lac = lac;
-    bookie_ledger_changed(store, ledger);
-    store->stats.puts++;
-    store->stats.put_bytes += size;
+    put_note(store, ledger, entry, lac, size);
     return RT_OK;
+}
+
+bool bookie_store_make_room(struct bookie_store *store, const struct bookie_ledger *ledger,
+                            size_t size) {
+    if (store->failure || store->is_booting || size > BOOKIE_BODY_MAX) return false;
+    return bookie_cache_has_room(bookie_store_active(store), ledger->id, size) ||
+           halves_switch(store);
+}
+
+void bookie_store_put_shared(struct bookie_store *store, struct bookie_ledger *ledger,
+                             int64_t entry, int64_t lac, struct rt_slice body) {
+    const struct rt_bytes bytes = rt_slice_bytes(body);
+    struct bookie_cache_half *half = bookie_store_active(store);
+    assert(ledger->holds > 0);
+    if (body.slab)
+        bookie_cache_put_shared(half, ledger->id, entry, body);
+    else if (!bookie_cache_put(half, ledger->id, entry, &bytes, 1))
+        rt_panic("the write cache has no room although room was made");
+    put_note(store, ledger, entry, lac, body.size);
 }
 
 // CLOSING: waits for operations in progress, flushes, then closes the files and the index.

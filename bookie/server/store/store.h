@@ -163,6 +163,14 @@ void bookie_ledger_delete(struct bookie_store *store, struct bookie_ledger_delet
 RT_CHECK
 rt_err bookie_store_put(struct bookie_store *store, struct bookie_ledger *ledger, int64_t entry,
                         int64_t lac, const struct rt_bytes *parts, unsigned part_count);
+// A put in two steps, for an entry whose body gets its memory in between. Returns false if the
+// entry cannot be put now; bookie_store_put() says why.
+bool bookie_store_make_room(struct bookie_store *store, const struct bookie_ledger *ledger,
+                            size_t size);
+// The second step, without any other call to the store before it. The write cache holds the slab of
+// the body. A body without a slab is copied.
+void bookie_store_put_shared(struct bookie_store *store, struct bookie_ledger *ledger,
+                             int64_t entry, int64_t lac, struct rt_slice body);
 // Reads from the caches. RT_EAGAIN: use bookie_store_read(). The caller has to drop the slice.
 RT_CHECK
 rt_err bookie_store_try_read(struct bookie_store *store, struct bookie_ledger *ledger,

@@ -312,8 +312,7 @@ static void entry_insert(struct bookie_cache_half *half, struct bookie_cached_le
 // BODIES
 
 static bool body_has_place(const struct bookie_cache_half *half, size_t size) {
-    return half->segment_count > 0 &&
-           half->segments[half->open_segment]->capacity - half->open_used >= size;
+    return half->open_left > 0 && half->open_left >= size;
 }
 
 // A large body gets its own segment, so that the open segment is not wasted.
@@ -321,19 +320,20 @@ static size_t segment_for(const struct bookie_cache_half *half, size_t size) {
     return size > half->segment_bytes || size > RT_SLAB_256K ? size : half->segment_bytes;
 }
 
-static void segment_add(struct bookie_cache_half *half, size_t size) {
+static void segment_push(struct bookie_cache_half *half, struct rt_slab *segment) {
     if (half->segment_count == half->segment_capacity) {
         size_t capacity = half->segment_capacity ? half->segment_capacity * 2 : 16;
         half->used_bytes += (capacity - half->segment_capacity) * sizeof(*half->segments);
         half->segments = rt_realloc(half->segments, capacity * sizeof(*half->segments));
         half->segment_capacity = capacity;
     }
-    struct rt_slab *segment = NULL;
-    if (size == half->segment_bytes && half->spare_count > 0)
-        segment = half->spares[--half->spare_count];
-    else
-        segment = rt_slab_get(half->pool, size, half->budget);
     half->segments[half->segment_count++] = segment;
+}
+
+static void segment_add(struct bookie_cache_half *half, size_t size) {
+    bool has_spare = size == half->segment_bytes && half->spare_count > 0;
+    segment_push(half, has_spare ? half->spares[--half->spare_count]
+                                 : rt_slab_get(half->pool, size, half->budget));
     half->used_bytes += rt_slab_charge_size(size);
 }
 
@@ -342,17 +342,18 @@ static void body_place(struct bookie_cache_half *half, struct bookie_cached_entr
     if (!body_has_place(half, entry->size)) {
         size_t size = segment_for(half, entry->size);
         segment_add(half, size);
-        bool is_shared = size == half->segment_bytes;
-        if (!is_shared && half->segment_count > 1) {
+        if (size != half->segment_bytes) {
             entry->segment = (uint32_t)half->segment_count - 1;
             return;
         }
         half->open_segment = half->segment_count - 1;
         half->open_used = 0;
+        half->open_left = half->segments[half->open_segment]->capacity;
     }
     entry->segment = (uint32_t)half->open_segment;
     entry->offset = (uint32_t)half->open_used;
     half->open_used += entry->size;
+    half->open_left -= entry->size;
 }
 
 static void body_copy(struct bookie_cache_half *half, const struct rt_bytes *parts,
@@ -366,13 +367,14 @@ static void body_copy(struct bookie_cache_half *half, const struct rt_bytes *par
 // Uses an upper bound of the memory that a put may allocate: a segment, a ledger, a run, and arrays
 // that double.
 static bool has_room(const struct bookie_cache_half *half,
-                     const struct bookie_cached_ledger *ledger, size_t body_size) {
+                     const struct bookie_cached_ledger *ledger, size_t body_size, bool may_share) {
     size_t need = run_size(RUN_MAX);
-    if (!body_has_place(half, body_size)) {
+    if (!body_has_place(half, body_size))
         need += rt_slab_charge_size(segment_for(half, body_size));
-        if (half->segment_count == half->segment_capacity)
-            need += half->segment_capacity * sizeof(*half->segments);
-    }
+    else if (may_share)
+        need += body_size;
+    if (half->segment_count == half->segment_capacity)
+        need += half->segment_capacity * sizeof(*half->segments);
     if (!ledger) {
         need += ledger_size();
         if (half->ledger_count >= half->bucket_count)
@@ -385,25 +387,49 @@ static bool has_room(const struct bookie_cache_half *half,
     return need <= half->limit_bytes && half->used_bytes <= half->limit_bytes - need;
 }
 
+bool bookie_cache_has_room(const struct bookie_cache_half *half, int64_t ledger, size_t size) {
+    return bookie_cache_is_empty(half) || has_room(half, ledger_find(half, ledger), size, true);
+}
+
+static void entry_set(struct bookie_cache_half *half, struct bookie_cached_ledger *ledger,
+                      const struct bookie_cached_entry *entry) {
+    const struct bookie_cached_entry *old = bookie_cache_find(ledger, entry->entry);
+    half->body_bytes += entry->size;
+    if (old) {
+        // The half is not frozen, so it may be changed.
+        *(struct bookie_cached_entry *)(uintptr_t)old = *entry;
+    } else {
+        entry_insert(half, ledger, entry);
+    }
+}
+
+void bookie_cache_put_shared(struct bookie_cache_half *half, int64_t ledger_id, int64_t entry,
+                             struct rt_slice body) {
+    assert(!half->is_frozen && entry >= 0 && body.slab->capacity <= UINT32_MAX);
+    struct bookie_cached_ledger *ledger = ledger_find(half, ledger_id);
+    if (!ledger) ledger = ledger_add(half, ledger_id);
+    if (half->segment_count == 0 || half->segments[half->segment_count - 1] != body.slab)
+        segment_push(half, rt_slab_hold(body.slab));
+    const struct bookie_cached_entry added = {.entry = entry,
+                                              .segment = (uint32_t)half->segment_count - 1,
+                                              .offset = (uint32_t)(body.data - body.slab->data),
+                                              .size = (uint32_t)body.size};
+    half->used_bytes += body.size;
+    entry_set(half, ledger, &added);
+}
+
 bool bookie_cache_put(struct bookie_cache_half *half, int64_t ledger_id, int64_t entry,
                       const struct rt_bytes *parts, unsigned part_count) {
     size_t size = 0;
     for (unsigned i = 0; i < part_count; i++) size += parts[i].size;
     assert(!half->is_frozen && entry >= 0 && size <= UINT32_MAX);
     struct bookie_cached_ledger *ledger = ledger_find(half, ledger_id);
-    if (!bookie_cache_is_empty(half) && !has_room(half, ledger, size)) return false;
+    if (!bookie_cache_is_empty(half) && !has_room(half, ledger, size, false)) return false;
     if (!ledger) ledger = ledger_add(half, ledger_id);
     struct bookie_cached_entry added = {.entry = entry, .size = (uint32_t)size};
     body_place(half, &added);
     body_copy(half, parts, part_count, &added);
-    half->body_bytes += size;
-    const struct bookie_cached_entry *old = bookie_cache_find(ledger, entry);
-    if (old) {
-        // The half is not frozen, so it may be changed.
-        *(struct bookie_cached_entry *)(uintptr_t)old = added;
-    } else {
-        entry_insert(half, ledger, &added);
-    }
+    entry_set(half, ledger, &added);
     return true;
 }
 

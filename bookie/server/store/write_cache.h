@@ -1,10 +1,11 @@
 // One half of the write cache: entries sorted by ledger and id. Their bodies are copied into large
-// memory segments.
+// memory segments, or stay in the memory of the journal, which is then referenced.
 //
-// All memory of a half counts towards its limit, not only the bodies. A put that would exceed the
-// limit is refused, except for the first one, so an entry larger than the limit can be stored.
-// While a half is flushed it is frozen: workers read it, and the loop only looks up entries and
-// marks deleted ledgers.
+// All memory of a half counts towards its limit, not only the bodies. Of referenced memory only
+// the bodies count; the journal limits the rest. A put that would exceed the limit is refused,
+// except for the first one, so an entry larger than the limit can be stored. While a half is
+// flushed it is frozen: workers read it, and the loop only looks up entries and marks deleted
+// ledgers.
 #ifndef GEMINGA_BOOKIE_SERVER_STORE_WRITE_CACHE_H
 #define GEMINGA_BOOKIE_SERVER_STORE_WRITE_CACHE_H
 
@@ -34,7 +35,8 @@ struct bookie_cache_half {
     size_t limit_bytes, used_bytes, segment_bytes;
     struct rt_slab **segments;
     size_t segment_count, segment_capacity;
-    size_t open_segment, open_used;  // segment and offset for the next body
+    size_t open_segment, open_used;  // segment and offset for the next body that is copied
+    size_t open_left;                // room there
     struct rt_slab **spares;         // unused segments from the last flush
     size_t spare_count;
     struct bookie_cached_ledger **buckets;
@@ -59,6 +61,11 @@ void bookie_cache_spares_drop(struct bookie_cache_half *half);
 size_t bookie_cache_spare_bytes(const struct bookie_cache_half *half);
 bool bookie_cache_is_empty(const struct bookie_cache_half *half);
 
+// Whether the next put, of a body of this size, will succeed.
+bool bookie_cache_has_room(const struct bookie_cache_half *half, int64_t ledger, size_t size);
+// Adds or replaces an entry, and holds the slab of its body. There must be room.
+void bookie_cache_put_shared(struct bookie_cache_half *half, int64_t ledger, int64_t entry,
+                             struct rt_slice body);
 // Adds or replaces an entry, whose body is the parts in a row. Returns false if there is no room;
 // nothing was changed then.
 RT_CHECK

@@ -79,6 +79,15 @@ rt_err bookie_journal_force(struct bookie_journal *journal, struct bookie_journa
     return err;
 }
 
+bool bookie_journal_may_share(const struct bookie_journal *journal, size_t size) {
+    (void)size;
+    return journal->shares;
+}
+
+struct rt_slice bookie_journal_last_record(const struct bookie_journal *journal) {
+    return rt_slice_static(rt_buf_bytes(&journal->records[journal->count - 1].bytes));
+}
+
 void fake_journal_open(struct bookie_journal *journal, struct rt_loop *loop) {
     *journal = (struct bookie_journal){.loop = loop, .room = UINT32_MAX};
     rt_task_init(&journal->task, task_run, "fake.journal");

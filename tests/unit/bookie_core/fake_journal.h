@@ -23,6 +23,7 @@ struct bookie_journal {
     bool holds;        // records are not written ...
     bool holds_syncs;  // ... or written and not synced ...
     bool fails;        // ... or the disk is broken
+    bool shares;       // batches are large: the core may reference records
     bool was_busy;
     unsigned room;  // number of appends accepted before RT_EBUSY
     unsigned count, told;

@@ -183,6 +183,20 @@ rt_err bookie_store_put(struct bookie_store *store, struct bookie_ledger *ledger
     return RT_OK;
 }
 
+bool bookie_store_make_room(struct bookie_store *store, const struct bookie_ledger *ledger,
+                            size_t size) {
+    assert(ledger->holds > 0 && size > 0);
+    return !store->put_err && store->room > 0;
+}
+
+void bookie_store_put_shared(struct bookie_store *store, struct bookie_ledger *ledger,
+                             int64_t entry, int64_t lac, struct rt_slice body) {
+    const struct rt_bytes bytes = rt_slice_bytes(body);
+    rt_err err = bookie_store_put(store, ledger, entry, lac, &bytes, 1);
+    assert(!err);
+    store->shared_puts++;
+}
+
 rt_err bookie_store_try_read(struct bookie_store *store, struct bookie_ledger *ledger,
                              int64_t entry, struct rt_slice *body) {
     assert(ledger->holds > 0 && entry >= 0);

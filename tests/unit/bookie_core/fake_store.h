@@ -29,7 +29,7 @@ struct bookie_store {
     unsigned room;  // number of puts accepted before RT_EBUSY
     unsigned room_after_flush;
     rt_err load_err, put_err, read_err;
-    unsigned loads_done, reads_done, flushes, changes, holds_count;
+    unsigned loads_done, reads_done, flushes, shared_puts, changes, holds_count;
 };
 
 void fake_store_open(struct bookie_store *store, struct rt_loop *loop);

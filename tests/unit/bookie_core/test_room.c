@@ -155,3 +155,45 @@ Test(bookie_core_room, the_core_closes_after_parked_calls_were_answered) {
     fixture_expect(fixture, "congested relieved 1:EOK ");
     fixture_close(fixture);
 }
+
+Test(bookie_core_room, entries_are_shared_with_the_journal_once_their_key_is_there) {
+    struct fixture *fixture = fixture_open();
+    fixture->journals[1].shares = true;
+    for (unsigned i = 0; i < 3; i++) fixture_add(fixture, i, 1, i, 0);
+    fixture_read(fixture, 9, 1, 2);
+    fixture_expect(fixture, "0:EOK 1:EOK 2:EOK 9:EOK=e2 ");
+    fixture_expect_journal(fixture, 1, "key 1, entry 1/0, entry 1/1, entry 1/2");
+    cr_assert_eq(fixture->store.shared_puts, 2);
+    fixture_close(fixture);
+}
+
+Test(bookie_core_room, a_shared_entry_is_not_appended_before_the_write_cache_has_room) {
+    struct fixture *fixture = fixture_open();
+    fixture->journals[1].shares = true;
+    fixture->store.room = 1;
+    for (unsigned i = 0; i < 2; i++) fixture_add(fixture, i, 1, i, 0);
+    fixture_expect(fixture, "0:EOK congested ");
+    fixture_expect_journal(fixture, 1, "key 1, entry 1/0");
+    fixture->store.room = 1;
+    fixture_drained(fixture);
+    fixture_expect(fixture, "relieved 1:EOK ");
+    fixture_expect_journal(fixture, 1, "key 1, entry 1/0, entry 1/1");
+    cr_assert_eq(fixture->store.shared_puts, 1);
+    cr_assert_eq(bookie_core_stats(fixture->core).parked_bytes, 0);
+    fixture_close(fixture);
+}
+
+Test(bookie_core_room, an_entry_is_copied_if_the_journal_that_would_share_it_is_full) {
+    struct fixture *fixture = fixture_open();
+    fixture->journals[1].shares = true;
+    fixture->journals[1].room = 2;
+    for (unsigned i = 0; i < 2; i++) fixture_add(fixture, i, 1, i, 0);
+    fixture_read(fixture, 9, 1, 1);
+    fixture_expect(fixture, "0:EOK congested 9:EOK=e1 ");
+    fixture->journals[1].room = 10;
+    fixture_drained(fixture);
+    fixture_expect(fixture, "relieved 1:EOK ");
+    fixture_expect_journal(fixture, 1, "key 1, entry 1/0, entry 1/1");
+    cr_assert_eq(fixture->store.shared_puts, 0);
+    fixture_close(fixture);
+}

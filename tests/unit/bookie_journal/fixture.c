@@ -137,7 +137,11 @@ struct fixture *fixture_new(const char *directory) {
         .events = {on_failed, on_drained, on_starved},
         .replay = {on_record},
         .size_of = size_mixed,
-        .options = {.directory = directory, .owner = 77, .segment_bytes = 512 << 10, .sync = true},
+        .options = {.directory = directory,
+                    .owner = 77,
+                    .segment_bytes = 512 << 10,
+                    .shared_bytes_max = 4 << 20,
+                    .sync = true},
         .next = 1,
         .covered = 1,
     };

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "runtime/crc32c.h"
 #include "tests/sim/disk_world.h"
 #include "tests/unit/bookie_journal/fixture.h"
 
@@ -351,5 +352,84 @@ Test(bookie_journal_limits, a_limited_number_of_released_segments_is_kept_for_re
     power_loss(limits);
     cr_assert_eq(limits->fixture->first, 101);
     cr_assert_eq(limits->fixture->count, 25);
+    end(limits);
+}
+
+// RECORDS THAT THE CALLER KEEPS
+
+enum { KEPT_MAX = 2000, KEPT_SIZE = 30000, KEPT_MEMORY = 12 << 20 };  // the memory: three areas
+
+static struct {
+    struct rt_slice slice;
+    uint32_t crc;
+} kept[KEPT_MAX];
+static unsigned kept_count;
+
+static size_t size_kept(uint64_t number) {
+    return KEPT_SIZE + number % 7;
+}
+
+static void keep_piece(struct disk_world *world, void *argument) {
+    struct limits *limits = argument;
+    (void)world;
+    for (unsigned i = 0; i < limits->records; i++) {
+        cr_assert_eq(fixture_append(limits->fixture, FIXTURE_PLAIN), RT_OK);
+        struct rt_slice record = bookie_journal_last_record(limits->fixture->journal);
+        if (!record.slab) continue;
+        kept[kept_count].slice = rt_slice_hold(record);
+        kept[kept_count++].crc = rt_crc32c(0, rt_slice_bytes(record));
+    }
+}
+
+static void drop_piece(struct disk_world *world, void *argument) {
+    (void)world;
+    (void)argument;
+    while (kept_count > 0) {
+        kept_count--;
+        cr_assert_eq(rt_crc32c(0, rt_slice_bytes(kept[kept_count].slice)), kept[kept_count].crc);
+        rt_slice_drop(&kept[kept_count].slice);
+    }
+}
+
+// Batches of changing size, some of which outgrow the rest of their area.
+static void keep_many(struct limits *limits) {
+    for (unsigned i = 0; i < 40; i++) {
+        limits->records = i % 3 ? 2 : 33;
+        run(limits, keep_piece);
+        settle(limits);
+    }
+}
+
+static struct rt_slab_stats slabs_of(const struct limits *limits) {
+    return rt_slab_pool_stats(rt_loop_slabs(rt_machine_loop(limits->world.machine, 0)));
+}
+
+Test(bookie_journal_limits, kept_records_stay_intact_and_their_memory_is_limited) {
+    struct limits *limits = limits_new();
+    limits->fixture->size_of = size_kept;
+    open_journal(limits);
+    keep_many(limits);
+    cr_assert(kept_count > KEPT_MEMORY / KEPT_SIZE * 3 / 4, "%u", kept_count);
+    cr_assert_leq(slabs_of(limits).in_use_bytes, KEPT_MEMORY);
+    run(limits, drop_piece);
+    uint64_t acked = limits->fixture->acked;
+    power_loss(limits);
+    cr_assert_null(fixture_check(limits->fixture, acked));
+    end(limits);
+}
+
+Test(bookie_journal_limits, memory_of_dropped_records_is_used_again_and_freed_when_idle) {
+    struct limits *limits = limits_new();
+    limits->fixture->size_of = size_kept;
+    open_journal(limits);
+    keep_many(limits);
+    run(limits, drop_piece);
+    uint64_t taken = slabs_of(limits).taken;
+    keep_many(limits);
+    cr_assert(kept_count > KEPT_MEMORY / KEPT_SIZE * 3 / 4, "%u", kept_count);
+    cr_assert_eq(slabs_of(limits).taken, taken);
+    run(limits, drop_piece);
+    rt_sim_run_for(limits->world.sim, 20 * RT_NS_PER_S);
+    cr_assert_eq(slabs_of(limits).in_use_bytes, 0);
     end(limits);
 }

@@ -73,3 +73,34 @@ Test(write_cache, unused_spare_segments_are_freed) {
     cr_assert_eq(half.cache.spare_count, 1);
     half_end(&half);
 }
+
+Test(write_cache, shared_bodies_are_referenced_and_their_memory_is_never_written) {
+    struct half half;
+    half_begin(&half);
+    struct rt_slab *shared = rt_slab_get(half.pool, LIMIT, NULL);
+    memset(shared->data, 's', LIMIT);
+    bookie_cache_put_shared(&half.cache, 1, ENTRIES, (struct rt_slice){shared, shared->data, BODY});
+    half_fill(&half, 'a');
+    struct rt_slice body = slice_of(&half, ENTRIES);
+    cr_assert(body.data == shared->data && body.size == BODY);
+    rt_slice_drop(&body);
+    bookie_cache_clear_keeping(&half.cache);
+    cr_assert(!rt_slab_is_shared(shared));
+    half_fill(&half, 'b');
+    for (size_t i = 0; i < LIMIT; i += BODY / 2) cr_assert_eq(shared->data[i], 's');
+    rt_slab_drop(shared);
+    half_end(&half);
+}
+
+Test(write_cache, shared_bodies_count_towards_the_limit) {
+    struct half half;
+    int64_t count = 0;
+    half_begin(&half);
+    struct rt_slab *shared = rt_slab_get(half.pool, BODY, NULL);
+    const struct rt_slice body = {shared, shared->data, BODY};
+    while (count < LIMIT && bookie_cache_has_room(&half.cache, 1, BODY))
+        bookie_cache_put_shared(&half.cache, 1, count++, body);
+    cr_assert(count * BODY <= LIMIT && count * BODY > LIMIT * 3 / 4, "%lld", (long long)count);
+    rt_slab_drop(shared);
+    half_end(&half);
+}
