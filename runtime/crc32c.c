@@ -6,7 +6,7 @@
 #include "runtime/crc_rows.h"
 
 #if defined(__x86_64__)
-#    include <nmmintrin.h>
+#    include <immintrin.h>
 #    define HAVE_CRC_INSTRUCTION 1
 #    define CRC_TARGET __attribute__((target("sse4.2")))
 #elif defined(__aarch64__) && defined(__linux__)
@@ -133,7 +133,43 @@ CRC_TARGET static uint32_t crc32c_instruction(uint32_t start, struct rt_bytes by
     return ~(uint32_t)crc;
 }
 
+#    if defined(__x86_64__)
+#        define FOLD_TARGET __attribute__((target("sse4.2,avx2,vpclmulqdq")))
+
+enum { FOLD_VECTORS = 4, FOLD_SIZE = FOLD_VECTORS * sizeof(__m256i), FOLD_MIN = 4 * FOLD_SIZE };
+
+static bool have_folding(void) {
+    return __builtin_cpu_supports("avx2") && __builtin_cpu_supports("vpclmulqdq");
+}
+
+// Nearly twice as fast as the CRC instruction. The input is reduced to FOLD_SIZE bytes with the
+// same checksum: in each step, each half of 16 bytes is multiplied by the power of x that moves it
+// FOLD_SIZE bytes on, and added to the input there.
+FOLD_TARGET static uint32_t crc32c_folding(uint32_t start, struct rt_bytes bytes) {
+    // x^(8 * FOLD_SIZE - 33) and x^(8 * FOLD_SIZE + 31), modulo the polynomial.
+    const __m256i factors = _mm256_set_epi64x(0x0d3b6092, 0x6992cea2, 0x0d3b6092, 0x6992cea2);
+    const uint8_t *at = bytes.data;
+    size_t left = bytes.size;
+    __m256i sums[FOLD_VECTORS];
+    memcpy(sums, at, FOLD_SIZE);
+    sums[0] ^= _mm256_set_epi64x(0, 0, 0, (uint32_t)~start);
+    for (at += FOLD_SIZE, left -= FOLD_SIZE; left >= FOLD_SIZE;
+         at += FOLD_SIZE, left -= FOLD_SIZE) {
+#        pragma GCC unroll 4
+        for (size_t i = 0; i < FOLD_VECTORS; i++)
+            sums[i] = _mm256_clmulepi64_epi128(sums[i], factors, 0x00) ^
+                      _mm256_clmulepi64_epi128(sums[i], factors, 0x11) ^
+                      _mm256_loadu_si256((const void *)(at + i * sizeof(__m256i)));
+    }
+    uint32_t crc = crc32c_instruction(UINT32_MAX, RT_BYTES(sums, FOLD_SIZE));
+    return crc32c_instruction(crc, RT_BYTES(at, left));
+}
+#    endif
+
 uint32_t rt_crc32c(uint32_t crc, struct rt_bytes bytes) {
+#    if defined(__x86_64__)
+    if (bytes.size >= FOLD_MIN && have_folding()) return crc32c_folding(crc, bytes);
+#    endif
     return have_instruction() ? crc32c_instruction(crc, bytes) : rt_crc32c_portable(crc, bytes);
 }
 

@@ -1,5 +1,5 @@
 // CRC32C (Castagnoli, polynomial 0x1EDC6F41 reflected, as iSCSI, Pulsar and BookKeeper use it).
-// Uses the processor's instruction where it has one (x86-64 SSE4.2, arm64 CRC), else tables.
+// Uses the processor's instructions where it has them (SSE4.2, VPCLMULQDQ, arm64 CRC), else tables.
 #ifndef GEMINGA_RUNTIME_CRC32C_H
 #define GEMINGA_RUNTIME_CRC32C_H
 
