@@ -86,86 +86,7 @@ struct rt_bytes rt_buf_bytes(const struct rt_buf *buf) {
     return RT_BYTES(buf->data, buf->size);
 }
 
-// INTEGERS in memory, which may be unaligned
-
-static uint16_t be16(uint16_t value) {
-    return __BYTE_ORDER__ == __ORDER_BIG_ENDIAN__ ? value : __builtin_bswap16(value);
-}
-
-static uint32_t be32(uint32_t value) {
-    return __BYTE_ORDER__ == __ORDER_BIG_ENDIAN__ ? value : __builtin_bswap32(value);
-}
-
-static uint64_t be64(uint64_t value) {
-    return __BYTE_ORDER__ == __ORDER_BIG_ENDIAN__ ? value : __builtin_bswap64(value);
-}
-
-// READER
-
-struct rt_reader rt_reader_over(struct rt_bytes bytes) {
-    static const uint8_t nothing[1];
-    const uint8_t *at = bytes.data ? bytes.data : nothing;
-    return (struct rt_reader){.at = at, .end = at + bytes.size};
-}
-
-bool rt_reader_failed(const struct rt_reader *r) {
-    return r->failed;
-}
-
-bool rt_reader_done(const struct rt_reader *r) {
-    return !r->failed && r->at == r->end;
-}
-
-size_t rt_reader_left(const struct rt_reader *r) {
-    return (size_t)(r->end - r->at);
-}
-
-// A failed reader has no bytes left, so that loops over the remaining bytes end.
-void rt_reader_fail(struct rt_reader *r) {
-    r->failed = true;
-    r->at = r->end;
-}
-
-static const uint8_t *take(struct rt_reader *r, size_t count) {
-    if (count > rt_reader_left(r)) {
-        rt_reader_fail(r);
-        return NULL;
-    }
-    const uint8_t *at = r->at;
-    r->at += count;
-    return at;
-}
-
-// Copies an integer, which is 0 if the input has ended.
-__attribute__((always_inline)) static inline void load(struct rt_reader *r, void *value,
-                                                       size_t size) {
-    const uint8_t *at = take(r, size);
-    if (at) memcpy(value, at, size);
-}
-
-uint8_t rt_read_u8(struct rt_reader *r) {
-    uint8_t value = 0;
-    load(r, &value, sizeof(value));
-    return value;
-}
-
-uint16_t rt_read_be16(struct rt_reader *r) {
-    uint16_t value = 0;
-    load(r, &value, sizeof(value));
-    return be16(value);
-}
-
-uint32_t rt_read_be32(struct rt_reader *r) {
-    uint32_t value = 0;
-    load(r, &value, sizeof(value));
-    return be32(value);
-}
-
-uint64_t rt_read_be64(struct rt_reader *r) {
-    uint64_t value = 0;
-    load(r, &value, sizeof(value));
-    return be64(value);
-}
+// READERS
 
 // Little-endian integers are the reverse of big-endian ones.
 uint16_t rt_read_le16(struct rt_reader *r) {
@@ -180,7 +101,7 @@ uint64_t rt_read_le64(struct rt_reader *r) {
     return __builtin_bswap64(rt_read_be64(r));
 }
 
-uint64_t rt_read_varint(struct rt_reader *r) {
+uint64_t rt_read_long_varint(struct rt_reader *r) {
     const uint8_t *at = r->at;
     uint64_t value = 0;
     for (unsigned shift = 0; shift < 64 && at < r->end; shift += 7) {
@@ -200,75 +121,7 @@ int64_t rt_read_signed_varint(struct rt_reader *r) {
     return (int64_t)(value >> 1 ^ (0 - (value & 1)));
 }
 
-struct rt_bytes rt_read_bytes(struct rt_reader *r, size_t count) {
-    const uint8_t *at = take(r, count);
-    return at ? RT_BYTES(at, count) : RT_BYTES(NULL, 0);
-}
-
-struct rt_bytes rt_read_rest(struct rt_reader *r) {
-    return rt_read_bytes(r, rt_reader_left(r));
-}
-
-// WRITER
-
-struct rt_writer rt_writer_over(void *memory, size_t capacity) {
-    uint8_t *at = memory;
-    return (struct rt_writer){.at = at, .end = capacity ? at + capacity : at};
-}
-
-struct rt_writer rt_writer_into(struct rt_buf *buf) {
-    return (struct rt_writer){.buf = buf};
-}
-
-bool rt_writer_failed(const struct rt_writer *w) {
-    return w->failed;
-}
-
-// Returns space for exactly `count` bytes. Once something did not fit, always returns NULL.
-static uint8_t *give(struct rt_writer *w, size_t count) {
-    struct rt_buf *buf = w->buf;
-    if (buf) {
-        if (count > buf->capacity - buf->size) rt_buf_reserve(buf, count);
-        uint8_t *at = buf->data + buf->size;
-        buf->size += count;
-        w->written += count;
-        return at;
-    }
-    if (w->failed || count > (size_t)(w->end - w->at)) {
-        w->failed = true;
-        return NULL;
-    }
-    uint8_t *at = w->at;
-    w->at += count;
-    w->written += count;
-    return at;
-}
-
-// Inlined, so that the size is a constant.
-__attribute__((always_inline)) static inline void store(struct rt_writer *w, const void *value,
-                                                        size_t size) {
-    uint8_t *at = give(w, size);
-    if (at) memcpy(at, value, size);
-}
-
-void rt_write_u8(struct rt_writer *w, uint8_t value) {
-    store(w, &value, sizeof(value));
-}
-
-void rt_write_be16(struct rt_writer *w, uint16_t value) {
-    value = be16(value);
-    store(w, &value, sizeof(value));
-}
-
-void rt_write_be32(struct rt_writer *w, uint32_t value) {
-    value = be32(value);
-    store(w, &value, sizeof(value));
-}
-
-void rt_write_be64(struct rt_writer *w, uint64_t value) {
-    value = be64(value);
-    store(w, &value, sizeof(value));
-}
+// WRITERS
 
 void rt_write_le16(struct rt_writer *w, uint16_t value) {
     rt_write_be16(w, __builtin_bswap16(value));
@@ -288,15 +141,9 @@ void rt_write_varint(struct rt_writer *w, uint64_t value) {
     size_t size = 0;
     for (; value >= 0x80; value >>= 7) bytes[size++] = (uint8_t)(value | 0x80);
     bytes[size++] = (uint8_t)value;
-    store(w, bytes, size);
+    rt_write_bytes(w, RT_BYTES(bytes, size));
 }
 
 void rt_write_signed_varint(struct rt_writer *w, int64_t value) {
     rt_write_varint(w, (uint64_t)value << 1 ^ (uint64_t)(value >> 63));
-}
-
-void rt_write_bytes(struct rt_writer *w, struct rt_bytes bytes) {
-    if (bytes.size == 0) return;
-    uint8_t *at = give(w, bytes.size);
-    if (at) memcpy(at, bytes.data, bytes.size);
 }

@@ -9,6 +9,7 @@
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <string.h>
 
 #include "runtime/err.h"
 
@@ -43,30 +44,104 @@ void rt_buf_append(struct rt_buf *buf, struct rt_bytes bytes);
 void rt_buf_print(struct rt_buf *buf, const char *format, ...) RT_PRINTF(2, 3);
 struct rt_bytes rt_buf_bytes(const struct rt_buf *buf);
 
+// Readers and writers are inlined into each codec, where most of their checks become constant.
+#define RT_ALWAYS_INLINE __attribute__((always_inline)) static inline
+
+#if __BYTE_ORDER__ == __ORDER_BIG_ENDIAN__
+#    define RT_BIG_ENDIAN(bits, value) (value)
+#else
+#    define RT_BIG_ENDIAN(bits, value) __builtin_bswap##bits(value)
+#endif
+
+// READERS
+
 struct rt_reader {
     const uint8_t *at;
     const uint8_t *end;
     bool failed;
 };
 
-struct rt_reader rt_reader_over(struct rt_bytes bytes);
-bool rt_reader_failed(const struct rt_reader *r);
-bool rt_reader_done(const struct rt_reader *r);  // no bytes left and no failure
-size_t rt_reader_left(const struct rt_reader *r);
-// Marks a failure, for a field that is well-formed but not allowed.
-void rt_reader_fail(struct rt_reader *r);
+RT_ALWAYS_INLINE struct rt_reader rt_reader_over(struct rt_bytes bytes) {
+    static const uint8_t nothing[sizeof(uint64_t)];  // gcc warns of reads beyond a smaller one
+    const uint8_t *at = bytes.data ? bytes.data : nothing;
+    return (struct rt_reader){.at = at, .end = at + bytes.size};
+}
 
-uint8_t rt_read_u8(struct rt_reader *r);
-uint16_t rt_read_be16(struct rt_reader *r);
-uint32_t rt_read_be32(struct rt_reader *r);
-uint64_t rt_read_be64(struct rt_reader *r);
+RT_ALWAYS_INLINE bool rt_reader_failed(const struct rt_reader *r) {
+    return r->failed;
+}
+
+// No bytes are left, and there was no failure.
+RT_ALWAYS_INLINE bool rt_reader_done(const struct rt_reader *r) {
+    return !r->failed && r->at == r->end;
+}
+
+RT_ALWAYS_INLINE size_t rt_reader_left(const struct rt_reader *r) {
+    return (size_t)(r->end - r->at);
+}
+
+// Marks a failure, for a field that is well-formed but not allowed. A failed reader has no bytes
+// left, so that loops over the remaining bytes end.
+RT_ALWAYS_INLINE void rt_reader_fail(struct rt_reader *r) {
+    r->failed = true;
+    r->at = r->end;
+}
+
+RT_ALWAYS_INLINE struct rt_bytes rt_read_bytes(struct rt_reader *r, size_t count) {
+    if (count > rt_reader_left(r)) {
+        rt_reader_fail(r);
+        return RT_BYTES(NULL, 0);
+    }
+    r->at += count;
+    return RT_BYTES(r->at - count, count);
+}
+
+RT_ALWAYS_INLINE struct rt_bytes rt_read_rest(struct rt_reader *r) {
+    return rt_read_bytes(r, rt_reader_left(r));
+}
+
+// Leaves `memory` unchanged if the input has ended.
+RT_ALWAYS_INLINE void rt_read_into(struct rt_reader *r, void *memory, size_t size) {
+    struct rt_bytes bytes = rt_read_bytes(r, size);
+    if (bytes.size) memcpy(memory, bytes.data, size);
+}
+
+RT_ALWAYS_INLINE uint8_t rt_read_u8(struct rt_reader *r) {
+    uint8_t value = 0;
+    rt_read_into(r, &value, sizeof(value));
+    return value;
+}
+
+RT_ALWAYS_INLINE uint16_t rt_read_be16(struct rt_reader *r) {
+    uint16_t value = 0;
+    rt_read_into(r, &value, sizeof(value));
+    return RT_BIG_ENDIAN(16, value);
+}
+
+RT_ALWAYS_INLINE uint32_t rt_read_be32(struct rt_reader *r) {
+    uint32_t value = 0;
+    rt_read_into(r, &value, sizeof(value));
+    return RT_BIG_ENDIAN(32, value);
+}
+
+RT_ALWAYS_INLINE uint64_t rt_read_be64(struct rt_reader *r) {
+    uint64_t value = 0;
+    rt_read_into(r, &value, sizeof(value));
+    return RT_BIG_ENDIAN(64, value);
+}
+
 uint16_t rt_read_le16(struct rt_reader *r);
 uint32_t rt_read_le32(struct rt_reader *r);
 uint64_t rt_read_le64(struct rt_reader *r);
-uint64_t rt_read_varint(struct rt_reader *r);        // LEB128, at most 10 bytes
 int64_t rt_read_signed_varint(struct rt_reader *r);  // the lowest bit is the sign (zigzag)
-struct rt_bytes rt_read_bytes(struct rt_reader *r, size_t count);
-struct rt_bytes rt_read_rest(struct rt_reader *r);
+uint64_t rt_read_long_varint(struct rt_reader *r);   // rt_read_varint() without its short cut
+
+// LEB128, at most 10 bytes.
+RT_ALWAYS_INLINE uint64_t rt_read_varint(struct rt_reader *r) {
+    return r->at < r->end && *r->at < 0x80 ? *r->at++ : rt_read_long_varint(r);
+}
+
+// WRITERS
 
 // Writes into fixed memory, or at the end of an rt_buf (`buf` is then set and writes never fail).
 struct rt_writer {
@@ -77,19 +152,57 @@ struct rt_writer {
     bool failed;
 };
 
-struct rt_writer rt_writer_over(void *memory, size_t capacity);
-struct rt_writer rt_writer_into(struct rt_buf *buf);
-bool rt_writer_failed(const struct rt_writer *w);
+RT_ALWAYS_INLINE struct rt_writer rt_writer_over(void *memory, size_t capacity) {
+    uint8_t *at = (uint8_t *)memory;
+    return (struct rt_writer){.at = at, .end = capacity ? at + capacity : at};
+}
 
-void rt_write_u8(struct rt_writer *w, uint8_t value);
-void rt_write_be16(struct rt_writer *w, uint16_t value);
-void rt_write_be32(struct rt_writer *w, uint32_t value);
-void rt_write_be64(struct rt_writer *w, uint64_t value);
+RT_ALWAYS_INLINE struct rt_writer rt_writer_into(struct rt_buf *buf) {
+    return (struct rt_writer){.buf = buf};
+}
+
+RT_ALWAYS_INLINE bool rt_writer_failed(const struct rt_writer *w) {
+    return w->failed;
+}
+
+// Once something did not fit, nothing more is written.
+RT_ALWAYS_INLINE void rt_write_bytes(struct rt_writer *w, struct rt_bytes bytes) {
+    if (bytes.size == 0) return;
+    if (w->buf) {
+        rt_buf_append(w->buf, bytes);
+    } else if (w->failed || bytes.size > (size_t)(w->end - w->at)) {
+        w->failed = true;
+        return;
+    } else {
+        memcpy(w->at, bytes.data, bytes.size);
+        w->at += bytes.size;
+    }
+    w->written += bytes.size;
+}
+
+RT_ALWAYS_INLINE void rt_write_u8(struct rt_writer *w, uint8_t value) {
+    rt_write_bytes(w, RT_BYTES(&value, sizeof(value)));
+}
+
+RT_ALWAYS_INLINE void rt_write_be16(struct rt_writer *w, uint16_t value) {
+    value = RT_BIG_ENDIAN(16, value);
+    rt_write_bytes(w, RT_BYTES(&value, sizeof(value)));
+}
+
+RT_ALWAYS_INLINE void rt_write_be32(struct rt_writer *w, uint32_t value) {
+    value = RT_BIG_ENDIAN(32, value);
+    rt_write_bytes(w, RT_BYTES(&value, sizeof(value)));
+}
+
+RT_ALWAYS_INLINE void rt_write_be64(struct rt_writer *w, uint64_t value) {
+    value = RT_BIG_ENDIAN(64, value);
+    rt_write_bytes(w, RT_BYTES(&value, sizeof(value)));
+}
+
 void rt_write_le16(struct rt_writer *w, uint16_t value);
 void rt_write_le32(struct rt_writer *w, uint32_t value);
 void rt_write_le64(struct rt_writer *w, uint64_t value);
 void rt_write_varint(struct rt_writer *w, uint64_t value);
 void rt_write_signed_varint(struct rt_writer *w, int64_t value);
-void rt_write_bytes(struct rt_writer *w, struct rt_bytes bytes);
 
 #endif
