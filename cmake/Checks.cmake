@@ -55,7 +55,8 @@ else()
 endif()
 if(RUN_CLANG_TIDY)
     add_custom_target(tidy
-        COMMAND "${RUN_CLANG_TIDY}" -quiet -p "${PROJECT_BINARY_DIR}"
+        COMMAND "${Python3_EXECUTABLE}" "${PROJECT_SOURCE_DIR}/tools/tidy_commands.py" "${PROJECT_BINARY_DIR}"
+        COMMAND "${RUN_CLANG_TIDY}" -quiet -p "${PROJECT_BINARY_DIR}/tidy"
             -extra-arg=-Wno-unknown-warning-option  # the build may be gcc's
             -extra-arg=-Wno-ignored-optimization-argument
             "${PROJECT_SOURCE_DIR}/.*\\.c$"

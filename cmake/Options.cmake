@@ -32,6 +32,14 @@ add_compile_options("-ffile-prefix-map=${PROJECT_SOURCE_DIR}/=")
 add_link_options(-Wl,--as-needed)
 link_libraries(pthread)
 
+# gcc clears and copies structs of 100 bytes and more with `rep stos` and `rep movs`, which take longer to start than
+# vector instructions need for the whole struct. Each message passes through several such structs.
+if(CMAKE_C_COMPILER_ID STREQUAL "GNU" AND CMAKE_SYSTEM_PROCESSOR STREQUAL "x86_64")
+    foreach(function memset memcpy)
+        add_compile_options(-m${function}-strategy=vector_loop:512:noalign,libcall:-1:noalign)
+    endforeach()
+endif()
+
 if(GEMINGA_SANITIZE STREQUAL "address")
     set(sanitize -fsanitize=address,undefined -fno-sanitize-recover=all)
 elseif(GEMINGA_SANITIZE STREQUAL "thread")

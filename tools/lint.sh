@@ -28,17 +28,6 @@ lint_python() {
         "$venv/bin/mypy" --config-file tools/pyproject.toml --cache-dir=/dev/null tools k8s/image
 }
 
-# A file that many programs compile, such as tests/unit/runner.c, is read once.
-write_compile_commands() {
-    mkdir -p "$2"
-    python3 - "$1" "$2" <<'PYTHON'
-import json, sys
-commands = json.load(open(f"{sys.argv[1]}/compile_commands.json"))
-json.dump(list({command["file"]: command for command in commands}.values()),
-          open(f"{sys.argv[2]}/compile_commands.json", "w"))
-PYTHON
-}
-
 # clang-tidy reads whole files but reports changed lines only. Tests compile the two folders that are left out
 # themselves, with headers of other projects.
 lint_c() {
@@ -47,7 +36,7 @@ lint_c() {
         return 0
     }
     local found="$build/tidy/found.log"
-    write_compile_commands "$build" "$build/tidy"
+    python3 tools/tidy_commands.py "$build"
     git diff -U0 "$tidy_since" -- '*.c' ':!tests/interop/c_client' ':!tests/interop/pulsar_cpp' |
         clang-tidy-diff-14.py -p1 -path "$build/tidy" -j "$(nproc)" -quiet -checks='-clang-analyzer-*' \
             -extra-arg=-Wno-string-concatenation -extra-arg=-Wno-unknown-warning-option -extra-arg=-Wno-ignored-optimization-argument \

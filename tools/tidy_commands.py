@@ -1,0 +1,24 @@
+#!/usr/bin/env python3
+"""Writes BUILD/tidy/compile_commands.json for clang-tidy: tidy_commands.py BUILD
+
+A file that many programs compile, such as tests/unit/runner.c, is named once. Flags that only gcc knows are left out.
+"""
+
+import json
+import re
+import sys
+from pathlib import Path
+
+GCC_ONLY = re.compile(r" -mmem(set|cpy)-strategy=\S+")
+
+
+def main() -> None:
+    build = Path(sys.argv[1])
+    commands = {entry["file"]: entry | {"command": GCC_ONLY.sub("", entry["command"])}
+                for entry in json.loads((build / "compile_commands.json").read_text())}
+    (build / "tidy").mkdir(exist_ok=True)
+    (build / "tidy/compile_commands.json").write_text(json.dumps(list(commands.values())))
+
+
+if __name__ == "__main__":
+    main()
