@@ -58,6 +58,7 @@ struct managed_tail {
         size_t bytes, slab_size;
     } run;
     bool has_full_slabs;  // the run before filled at least half of its slab
+    bool is_unread;       // the topic was not read since it was opened, so few entries are kept
 };
 
 enum managed_job {

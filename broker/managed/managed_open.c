@@ -206,6 +206,7 @@ static struct managed_ledger *ledger_new(const struct managed_context *context, 
     snprintf(ledger->path, path_size, "%s%s", prefix, name);
     ledger->name = ledger->path + sizeof(prefix) - 1;
     ledger->tail.bytes_max = options->tail_bytes;
+    ledger->tail.is_unread = true;
     ledger->tail.all = context->tails;
     rt_list_init(&ledger->deletions);
     rt_list_init(&ledger->handles);

@@ -291,5 +291,6 @@ void managed_ledger_read(struct managed_ledger *ledger, struct managed_read *rea
                                   .done = done};
     rt_list_init(&read->fetch);
     rt_list_init(&read->followers);
+    ledger->tail.is_unread = false;
     read_begin(read);
 }

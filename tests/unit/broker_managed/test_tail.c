@@ -51,3 +51,16 @@ Test(managed_tail, entries_that_share_a_slab_count_it_once) {
     cr_expect_eq(all.bytes, 0);
     rt_slab_pool_free(pool);
 }
+
+Test(managed_tail, a_topic_keeps_few_entries_until_it_is_read) {
+    pool = rt_slab_pool_new(0);
+    tail.bytes_max = 1 << 20;
+    tail.is_unread = true;
+    for (unsigned i = 0; i < 4; i++) (void)slab_put(12);
+    cr_expect_eq(tail.count, 16);
+    tail.is_unread = false;
+    (void)slab_put(12);
+    cr_expect_eq(tail.count, 28);
+    managed_tail_fini(&tail);
+    rt_slab_pool_free(pool);
+}
