@@ -3,19 +3,16 @@
 #include <string.h>
 
 #include "broker/load/history.h"
-#include "broker/load/levelling.h"
+#include "broker/load/rounds.h"
 #include "broker/load/shedding.h"
 #include "broker/load/splitting.h"
 #include "runtime/log.h"
 
 enum {
     TICK_MS = 1000,
-    JOINED_MS = 5000,  // after a broker has joined, so that others that start with it are there
-    SAMPLE_MS = 60000,
     SPLITS = 10,      // in one round
     PARALLEL = 4,     // requests at a time
     DECISIONS = 100,  // that are remembered
-    FORGET_MS = 3600000,
 };
 
 // A move or a split that was decided and is not complete yet.
@@ -46,9 +43,8 @@ struct broker_load_manager {
     struct broker_load_history history;
     struct rt_task history_closed;
     uint64_t store_ns;  // when the averages are stored next
-    unsigned sending, uneven_rounds;
-    size_t brokers;               // number in the last tick
-    uint64_t next_ns, sample_ns;  // of the next round, and of the next sample for the means
+    unsigned sending;
+    struct broker_load_rounds rounds;
     bool was_leader;
     struct rt_task *closed;
 };
@@ -86,7 +82,6 @@ static void manager_free(struct broker_load_manager *manager) {
     rt_free(manager);
 }
 
-// If the request failed, the bundle most likely still is at its former broker.
 static void on_moved(struct broker_load_request *request, int status) {
     struct move *move = rt_container_of(request, struct move, request);
     struct broker_load_manager *manager = move->manager;
@@ -105,8 +100,7 @@ static void on_moved(struct broker_load_request *request, int status) {
         struct broker_load_bundle *bundle = broker_load_bundle_get(cluster, move->bundle);
         rt_log_warn("broker", "a bundle was not moved bundle=%s from=%s to=%s status=%d",
                     move->bundle, move->from, move->to, status);
-        bundle->is_promised = false;
-        bundle->at = broker_load_member_find(cluster, move->from);
+        broker_load_not_moved(bundle, broker_load_member_find(cluster, move->from));
     }
     move_free(move);
     manager->sending--;
@@ -195,16 +189,14 @@ static void splits_begin(struct broker_load_manager *manager, struct rt_arena *a
 // PLANNING
 
 static struct broker_load_plan plan_new(const struct broker_load_manager *manager,
-                                        struct rt_arena *arena, unsigned *uneven_rounds) {
+                                        struct rt_arena *arena, struct broker_load_rounds *rounds) {
     struct broker_peers *peers = peers_of(manager);
     struct broker_load_plan plan = {.cluster = &peers->cluster,
                                     .settings = manager->options.settings,
                                     .rules = &peers->rules,
                                     .now_ns = rt_loop_now(manager->loop),
                                     .arena = arena};
-    broker_load_plan_begin(&plan);
-    broker_load_shed(&plan);
-    if (!plan.count) broker_load_level(&plan, uneven_rounds);
+    broker_load_rounds_plan(rounds, &plan);
     return plan;
 }
 
@@ -218,10 +210,11 @@ static bool is_first_of_source(const struct broker_load_plan *plan, size_t index
 static void round_run(struct broker_load_manager *manager) {
     struct rt_arena arena = {0};
     struct broker_load_cluster *cluster = &peers_of(manager)->cluster;
-    broker_load_remember(cluster, manager->options.settings);
+    broker_load_rounds_begin(&manager->rounds, cluster, manager->options.settings,
+                             rt_loop_now(manager->loop));
     if (manager->options.settings->splits) splits_begin(manager, &arena);
     if (manager->options.settings->sheds && rt_list_is_empty(&manager->queue)) {
-        const struct broker_load_plan plan = plan_new(manager, &arena, &manager->uneven_rounds);
+        const struct broker_load_plan plan = plan_new(manager, &arena, &manager->rounds);
         for (size_t i = 0; i < plan.count; i++)
             move_begin(manager, &plan.moves[i], is_first_of_source(&plan, i));
     }
@@ -241,9 +234,8 @@ static bool may_act(const struct broker_load_manager *manager) {
 }
 
 // A new leader goes on with the averages of the former one.
-static void history_tick(struct broker_load_manager *manager, uint64_t now_ns) {
-    const struct broker_peers *peers = peers_of(manager);
-    bool leads = peers->is_known && broker_peers_lead(peers), began = leads && !manager->was_leader;
+static void history_tick(struct broker_load_manager *manager, bool leads, uint64_t now_ns) {
+    bool began = leads && !manager->was_leader;
     manager->was_leader = leads;
     if (began) broker_load_history_read(&manager->history);
     if (began) manager->store_ns = now_ns + manager->options.settings->store_ns;
@@ -254,24 +246,14 @@ static void history_tick(struct broker_load_manager *manager, uint64_t now_ns) {
 
 static void tick(struct rt_timer *timer) {
     struct broker_load_manager *manager = rt_container_of(timer, struct broker_load_manager, timer);
-    uint64_t now_ns = rt_loop_now(manager->loop), soon_ns = now_ns + JOINED_MS * RT_NS_PER_MS;
-    size_t brokers = HASH_COUNT(peers_of(manager)->cluster.members);
-    if (brokers > manager->brokers) manager->next_ns = soon_ns;
-    manager->brokers = brokers;
-    if (now_ns >= manager->sample_ns) {
-        struct broker_load_cluster *cluster = &peers_of(manager)->cluster;
-        uint64_t kept_ns = FORGET_MS * RT_NS_PER_MS;
-        broker_load_cluster_sample(cluster);
-        if (now_ns > kept_ns) broker_load_cluster_forget(cluster, now_ns - kept_ns);
-        manager->sample_ns = now_ns + SAMPLE_MS * RT_NS_PER_MS;
-    }
-    history_tick(manager, now_ns);
+    uint64_t now_ns = rt_loop_now(manager->loop);
+    struct broker_peers *peers = peers_of(manager);
+    bool leads = peers->is_known && broker_peers_lead(peers);
+    bool is_due = broker_load_rounds_tick(&manager->rounds, &peers->cluster, leads, now_ns);
+    history_tick(manager, leads, now_ns);
     bool is_free = !manager->sending && rt_list_is_empty(&manager->queue);
-    if (now_ns >= manager->next_ns && is_free && may_act(manager) &&
-        broker_owners_know_groups(manager->options.owners)) {
-        manager->next_ns = now_ns + manager->options.settings->shedding_ns;
+    if (is_due && is_free && may_act(manager) && broker_owners_know_groups(manager->options.owners))
         round_run(manager);
-    }
     rt_timer_after(timer, TICK_MS * RT_NS_PER_MS);
 }
 
@@ -283,7 +265,7 @@ struct broker_load_counts broker_load_manager_counts(const struct broker_load_ma
 
 json_t *broker_load_manager_explain(struct broker_load_manager *manager) {
     struct rt_arena arena = {0};
-    unsigned rounds = manager->uneven_rounds;
+    struct broker_load_rounds rounds = manager->rounds;
     json_t *planned = json_array(), *decisions = json_array();
     const struct broker_load_plan plan = plan_new(manager, &arena, &rounds);
     for (size_t i = 0; i < plan.count; i++) {
@@ -310,7 +292,7 @@ struct broker_load_manager *broker_load_manager_open(
     struct broker_load_manager *manager = RT_NEW(struct broker_load_manager);
     manager->loop = loop;
     manager->options = *options;
-    manager->next_ns = rt_loop_now(loop) + options->settings->shedding_ns;
+    manager->rounds.next_ns = rt_loop_now(loop) + options->settings->shedding_ns;
     rt_list_init(&manager->queue);
     rt_list_init(&manager->decisions);
     manager->history.peers = peers_of(manager);

@@ -4,6 +4,7 @@
 #define GEMINGA_BROKER_LOAD_SETTINGS_H
 
 #include <stdbool.h>
+#include <stddef.h>
 #include <stdint.h>
 
 enum broker_load_resource {

@@ -96,3 +96,8 @@ void broker_load_moved(struct broker_load_move *move, uint64_t now_ns) {
     move->bundle->moved_ns = now_ns;
     broker_load_bundle_promise(move->bundle, move->to, now_ns);
 }
+
+void broker_load_not_moved(struct broker_load_bundle *bundle, struct broker_load_member *from) {
+    bundle->is_promised = false;
+    bundle->at = from;
+}

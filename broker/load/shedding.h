@@ -13,5 +13,7 @@ void broker_load_remember(struct broker_load_cluster *cluster,
 void broker_load_shed(struct broker_load_plan *plan);
 // A planned move is carried out: corrects the usage that is remembered of both brokers.
 void broker_load_moved(struct broker_load_move *move, uint64_t now_ns);
+// The request for a move has failed, so the bundle most likely still is at its former broker.
+void broker_load_not_moved(struct broker_load_bundle *bundle, struct broker_load_member *from);
 
 #endif

@@ -167,7 +167,7 @@ endif()
 
 # The load manager: which broker gets which bundle, and what moves.
 gem_sim_test(load
-    SOURCES test_load.c owners/stage.c meta/clients.c meta/history.c meta/nodes.c meta/world.c
+    SOURCES test_load.c test_load_decisions.c owners/stage.c meta/clients.c meta/history.c meta/nodes.c meta/world.c
     DEPENDS gem_broker_load_manager gem_broker_owners gem_broker_topic gem_ledger gem_meta_node gem_meta_client gem_sim
         gem_proto gem_runtime)
 
