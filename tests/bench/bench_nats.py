@@ -24,8 +24,9 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parent.parent.parent
 sys.path.insert(0, str(ROOT))
 
-from tests.bench.bench_pulsar import HEAD, LOADS, measure, print_disk, print_rows, wait_quiet  # noqa: E402
+from tests.bench.bench_pulsar import HEAD, LOADS, measure, print_rows, wait_quiet  # noqa: E402
 from tests.bench.compare import cpu_s  # noqa: E402
+from tests.bench.pulsar_limits import print_disk, print_loopback  # noqa: E402
 from tests.bench.pulsar_servers import Geminga, Server  # noqa: E402
 from tests.interop import registries  # noqa: E402
 from tests.interop.servers import free_ports  # noqa: E402
@@ -121,6 +122,7 @@ def main():
     home, results, servers = programs(), {}, []
     with tempfile.TemporaryDirectory(prefix="bench-", dir=options.data) as own:
         print_disk(own, options.seconds)
+        print_loopback()
         folders = [Path(own, name) for name in ("geminga", "nats")]
         for folder in folders:
             folder.mkdir()

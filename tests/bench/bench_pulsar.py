@@ -13,11 +13,9 @@ machine.
 """
 
 import argparse
-import json
 import os
 import signal
 import statistics
-import subprocess
 import sys
 import tempfile
 import time
@@ -26,14 +24,14 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parent.parent.parent
 sys.path.insert(0, str(ROOT))
 
-from tests.bench.compare import cpu_s, fio_job  # noqa: E402
 from tests.bench.plot import Bars, plot  # noqa: E402
 from tests.bench.pulsar_catch_up import catch_up  # noqa: E402
 from tests.bench.pulsar_deliveries import DELIVERIES, RATE, deliver, fail_over  # noqa: E402
+from tests.bench.pulsar_limits import LARGE, LARGE_BYTES, LIMITS, print_disk, print_loopback, print_loops  # noqa: E402
+from tests.bench.pulsar_publish import publish  # noqa: E402
 from tests.bench.pulsar_servers import Geminga, Pulsar, apache_pulsar  # noqa: E402
-from tests.interop.servers import program  # noqa: E402
 
-QUIET_S, READ_S = 60, 600
+QUIET_S = 60
 QUIET_SECTORS = 2048  # written in a second: 1 MiB
 LOADS = {
     "1 KiB, batched, flat out": ("-s", "1024", "-r", "0"),
@@ -51,6 +49,8 @@ CATCH_UP_HEAD = (f"| a reader catches up while {RATE:,}/s are published | read: 
                  "| p99 of publishing before, ms | meanwhile |\n| --- | --- | --- | --- | --- |")
 DELIVERY_HEAD = (f"| 1 KiB, {RATE:,}/s | publish to receive, median ms | p99 ms | server CPU s per million deliveries |"
                  "\n| --- | --- | --- | --- |")
+LIMITS_HEAD = ("| load | messages/s | server CPU s per million messages | p99 ms | p99.9 ms |"
+               "\n| --- | --- | --- | --- | --- |")
 
 
 def sectors_written():
@@ -69,43 +69,23 @@ def wait_quiet(longest_s=QUIET_S):
         before = now
 
 
-def perf(server, *arguments):
-    """Returns the totals of a run of `geminga perf` and the server's CPU seconds for a million of its messages."""
-    before = cpu_s(server.process)
-    run = subprocess.run([program(), "perf", *arguments, "--service-url", server.url, "--json"],
-                         stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False)
-    used = cpu_s(server.process) - before
-    if run.returncode and not run.stdout:
-        raise RuntimeError(f"geminga perf: {run.stderr.strip()}")
-    whole = json.loads(run.stdout.splitlines()[-1])
-    whole["cpu"] = 1e6 * used / max(whole["messages"], 1)
-    return whole
-
-
 def measure(server, load, seconds, topic):
-    """Publishes, then reads back and checks what was acknowledged."""
-    warm = str(min(2, seconds // 2))
-    flags = MANY_TOPICS if load == MANY else LOADS[load]
-    wrote = perf(server, "produce", topic, *flags, "-time", str(seconds), "--warmup-time", warm)
-    topics = flags[flags.index("-t"):] if "-t" in flags else ()
-    read = perf(server, "read", topic, *topics, "-n", str(wrote["messages"]), "--check-sequence",
-                "-time", str(READ_S))
-    if wrote["failures"] or read["failures"] or read["messages"] < wrote["messages"]:
-        raise RuntimeError(f"void: {server.name}, {load}: of {wrote['messages']:,} acknowledged messages "
-                           f"{read['messages']:,} came back, {read['failures']:,} of them out of order")
-    return {"rate": wrote["messagesPerSecond"], "cpu": wrote["cpu"], "p99": wrote["latencyMs"]["p99"],
-            "read": read["messagesPerSecond"], "read_cpu": read["cpu"]}
+    if load in LIMITS:
+        return LIMITS[load](server, seconds, topic)
+    if load in DELIVERIES:
+        return deliver(server, load, seconds, topic)
+    return publish(server, topic, seconds, *(MANY_TOPICS if load == MANY else LOADS[load]))
 
 
 def run_round(servers, number, seconds, results):
     """Measures every load on each server, and begins with another server in each round."""
     theirs = servers[1]
-    loads = [*LOADS, *([MANY] if number == 1 else []), *DELIVERIES]
+    loads = [*LOADS, *([MANY] if number == 1 else []), *DELIVERIES, *LIMITS]
     for at, load in enumerate(loads):
         for server in servers if number % 2 else reversed(servers):
             theirs.process.send_signal(signal.SIGCONT if server is theirs else signal.SIGSTOP)
             wait_quiet()
-            row = (deliver if load in DELIVERIES else measure)(server, load, seconds, f"bench-{number}-{at}")
+            row = measure(server, load, seconds, f"bench-{number}-{at}")
             results.setdefault((load, server.name), []).append(row)
             print(f"round {number}, {load}, {server.name}: "
                   f"{', '.join(f'{key} {value:,.2f}' for key, value in row.items())}", flush=True)
@@ -155,7 +135,7 @@ def print_rows(results, loads, columns, other="Pulsar"):
         print(f"| {' | '.join((load, *cells))} |")
 
 
-def print_tables(results):
+def print_tables(results, disk_mb):
     print(f"\n{HEAD}")
     print_rows(results, (*LOADS, MANY),
                {"rate": "{:,.0f}", "cpu": "{:.2f}", "p99": "{:.1f}", "read": "{:,.0f}", "read_cpu": "{:.2f}"})
@@ -163,6 +143,10 @@ def print_tables(results):
     print_rows(results, DELIVERIES, {"p50": "{:.1f}", "p99": "{:.1f}", "cpu": "{:.2f}"})
     print(f"\n{CATCH_UP_HEAD}")
     print_rows(results, ("catch-up",), {"read": "{:,.0f}", "read_cpu": "{:.2f}", "alone": "{:.1f}", "p99": "{:.1f}"})
+    print(f"\n{LIMITS_HEAD}")
+    print_rows(results, LIMITS, {"rate": "{:,.0f}", "cpu": "{:.2f}", "p99": "{:.1f}", "p99.9": "{:.1f}"})
+    written_mb = 2 * pair(results, LARGE, "rate", "")[0] * LARGE_BYTES / 1e6  # to the journal and to a ledger file
+    print(f"\n{LARGE}: Geminga writes {written_mb:.0f} MB/s, {written_mb / disk_mb:.0%} of the disk's rate")
 
 
 def save_plot(results, path):
@@ -174,22 +158,13 @@ def save_plot(results, path):
                          ("Geminga", "Apache Pulsar")), encoding="utf-8")
 
 
-def print_disk(folder, seconds):
-    """Shows what the disk itself allows: appends of the size of a journal's write, each synced."""
-    for size in ("4k", "128k"):
-        disk = fio_job(folder, f"--bs={size}", "--size=64m", "--direct=1", f"--runtime={seconds}")
-        p99 = disk["clat_ns"]["percentile"]["99.000000"] / 1e6
-        print(f"disk: synced writes of {size}: {disk['iops']:,.0f}/s, {disk['bw_bytes'] / 1e6:.0f} MB/s, "
-              f"p99 {p99:.1f} ms", flush=True)
-
-
 def arguments():
     parser = argparse.ArgumentParser(prog="./bench pulsar", description=__doc__,
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--short", action="store_true", help="one round of 10 seconds for each load")
     parser.add_argument("--quick", action="store_true", help="one round of 3 seconds for each load")
     parser.add_argument("--rounds", type=int, help="3; --short, --quick: 1")
-    parser.add_argument("--seconds", type=int, help="length of each load: 15, --short: 10, --quick: 3")
+    parser.add_argument("--seconds", type=int, help="length of each load: 10, --quick: 3")
     parser.add_argument("--backlog", type=int, metavar="MIB",
                         help="what a reader catches up with: 5120, --short: 1024, --quick: 64")
     parser.add_argument("--plot", type=Path, help="also draw the results into this SVG file")
@@ -198,7 +173,7 @@ def arguments():
     options = parser.parse_args()
     options.rounds = options.rounds or (1 if options.quick or options.short else 3)
     options.backlog = options.backlog or (64 if options.quick else 1024 if options.short else 5120)
-    options.seconds = options.seconds or (3 if options.quick else 10 if options.short else 15)
+    options.seconds = options.seconds or (3 if options.quick else 10)
     return options
 
 
@@ -211,7 +186,9 @@ def main():
         folders = [Path(own, name) for name in ("geminga", "pulsar")]
         for folder in folders:
             folder.mkdir()
-        print_disk(own, options.seconds)
+        disk_mb = print_disk(own, options.seconds)
+        print_loopback()
+        print_loops(Path(own), options.seconds)
         try:
             servers.append(Geminga(folders[0]))
             servers.append(Pulsar(folders[1], home.resolve()))
@@ -220,7 +197,7 @@ def main():
             for number in range(1, options.rounds + 1):
                 run_round(servers, number, options.seconds, results)
             run_catch_up(servers, options.seconds, options.backlog, results)
-            print_tables(results)
+            print_tables(results, disk_mb)
             if options.plot:
                 save_plot(results, options.plot)
             run_outages(servers, 30, results)

@@ -20,7 +20,8 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parent.parent.parent
 sys.path.insert(0, str(ROOT))
 
-from tests.bench.bench_pulsar import READ_S, perf, wait_quiet  # noqa: E402
+from tests.bench.bench_pulsar import wait_quiet  # noqa: E402
+from tests.bench.pulsar_publish import READ_S, perf  # noqa: E402
 from tests.bench.pulsar_servers import Geminga, Pulsar, apache_pulsar  # noqa: E402
 
 SETTINGS = {"transactionCoordinatorEnabled": "true"}
