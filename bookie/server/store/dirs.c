@@ -1,4 +1,4 @@
-// Selection of ledger directories, and deferred closing and removal of files.
+// Selection of ledger directories, and deferred closing of files.
 #include <assert.h>
 
 #include "bookie/server/store/store_internal.h"
@@ -104,53 +104,4 @@ void bookie_handle_close_later(struct bookie_store *store, struct rt_file *handl
     closing->store = store;
     store->closings++;
     rt_file_close(&closing->op, handle, handle_closed);
-}
-
-// REMOVING FILES
-
-struct removal {
-    struct rt_work work;
-    struct bookie_store *store;
-    struct bookie_file *file;
-};
-
-static void removal_run(struct rt_work *work) {
-    struct removal *removal = rt_container_of(work, struct removal, work);
-    struct bookie_store *store = removal->store;
-    struct bookie_file *file = removal->file;
-    const char *directory = store->dirs[file->record.dir].path;
-    if (file->handle) rt_file_close_now(file->handle);
-    file->handle = NULL;
-    char *path = bookie_file_path(directory, file->record.id);
-    rt_err err = rt_path_remove_now(store->machine, path);
-    if (!err) err = rt_dir_sync_now(store->machine, directory);
-    if (err) {
-        rt_log_warn("store",
-                    "empty ledger file cannot be removed before the next start path=%s err=%s",
-                    path, rt_err_name(err));
-    }
-    rt_free(path);
-}
-
-static void removal_ran(struct rt_work *work) {
-    struct removal *removal = rt_container_of(work, struct removal, work);
-    struct bookie_store *store = removal->store;
-    bookie_file_free(removal->file);
-    rt_free(removal);
-    store->closings--;
-    bookie_store_maybe_close(store);
-}
-
-void bookie_files_remove_doomed(struct bookie_store *store) {
-    if (store->scans > 0) return;
-    rt_list_each_safe (link, &store->doomed) {
-        struct bookie_file *file = rt_container_of(link, struct bookie_file, list);
-        if (file->uses > 0) continue;
-        rt_list_remove(&file->list);
-        struct removal *removal = RT_NEW(struct removal);
-        removal->store = store;
-        removal->file = file;
-        store->closings++;
-        rt_work_submit(&removal->work, store->loop, removal_run, removal_ran, "store.remove");
-    }
 }

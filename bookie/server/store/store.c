@@ -103,7 +103,8 @@ static bool is_flushing(const struct bookie_store *store) {
 static bool is_quiet(const struct bookie_store *store) {
     return !is_flushing(store) && !store->flush_asked && bookie_reading_is_quiet(store) &&
            bookie_deleting_is_quiet(store) && bookie_compaction_is_quiet(store) &&
-           !bookie_ledgers_are_loading(store) && store->scans == 0 && store->closings == 0;
+           !bookie_ledgers_are_loading(store) && store->scans == 0 && store->closings == 0 &&
+           !store->is_removing;
 }
 
 static void close_go_on(struct bookie_store *store) {

@@ -92,6 +92,7 @@ struct bookie_store {
     unsigned flags;
     struct bookie_files files;
     struct rt_list doomed;  // files to be removed from disk
+    bool is_removing;       // one of them (removal.c)
     unsigned scans;         // worker jobs that open files by name: no file is removed meanwhile
     unsigned closings;      // operations for which closing has to wait
 

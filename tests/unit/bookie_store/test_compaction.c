@@ -414,3 +414,69 @@ SIM_ONLY(compaction_without_space_changes_nothing) {
     fixture_reopen(fixture);
     fixture_expect(fixture, 3, 0, 319, 0);
 }
+
+// REMOVAL OF LARGE FILES
+
+enum { LARGE_FILE = 30 << 20 };
+
+static struct rt_disk_space space;
+
+static void space_piece(struct fixture *fixture) {
+    fixture_done(fixture, rt_dir_space_now(fixture_machine(fixture), fixture->dirs[0], &space));
+}
+
+static uint64_t free_bytes(struct fixture *fixture) {
+    fixture_run(fixture, space_piece);
+    cr_assert_eq(fixture->err, RT_OK);
+    return space.free_bytes;
+}
+
+// Returns the free space before the removal of the file begins.
+static uint64_t large_file_compact(struct fixture *fixture) {
+    fixture_init_sim(fixture, 1);
+    fixture->options.ledger_dir_count = 1;
+    fixture->options.write_cache_bytes = 4 * (size_t)LARGE_FILE;
+    fixture->options.file_bytes_max = LARGE_FILE;
+    fixture->options.compress = false;
+    fixture->body_size = 1 << 20;
+    fixture_open(fixture);
+    fixture_put_range(fixture, 1, 0, LARGE_FILE >> 20);
+    fixture_put_range(fixture, 2, 0, 0);
+    cr_assert_eq(fixture_flush(fixture), RT_OK);
+    cr_assert_eq(fixture_delete(fixture, 1), RT_OK);
+    uint64_t before = free_bytes(fixture);
+    cr_assert_eq(compact(fixture, file_to_compact(fixture)), RT_OK);
+    return before;
+}
+
+Test(bookie_store_compaction, a_large_file_is_freed_in_steps) {
+    static struct fixture fixture;
+    uint64_t before = large_file_compact(&fixture), last = before;
+    for (unsigned ms = 0; ms < 2000; ms++) {
+        uint64_t now = free_bytes(&fixture);
+        cr_assert_leq(now, last + LARGE_FILE / 3);
+        last = now;
+        rt_sim_run_for(fixture.world.sim, RT_NS_PER_MS);
+    }
+    cr_assert_gt(last, before + LARGE_FILE * 9 / 10);
+    fixture_expect(&fixture, 2, 0, 0, 0);
+    fixture_close(&fixture);
+    fixture_fini(&fixture);
+}
+
+Test(bookie_store_compaction, the_removal_of_a_large_file_is_completed_by_a_restart) {
+    static struct fixture fixture;
+    for (unsigned crashes = 0; crashes < 2; crashes++) {
+        uint64_t before = large_file_compact(&fixture);
+        while (free_bytes(&fixture) <= before) rt_sim_run_for(fixture.world.sim, RT_NS_PER_MS);
+        if (crashes)
+            fixture_crash(&fixture, RT_SIM_POWER_LOSS);
+        else
+            fixture_close(&fixture);
+        fixture_open(&fixture);
+        cr_assert_gt(free_bytes(&fixture), before + LARGE_FILE * 9 / 10);
+        fixture_expect(&fixture, 2, 0, 0, 0);
+        fixture_close(&fixture);
+        fixture_fini(&fixture);
+    }
+}
