@@ -85,10 +85,14 @@ def deliver(server, load, seconds, topic):
 
 def fail_over(server, seconds, topic):
     """Kills the server and starts it again. Returns the longest publish in seconds, counted from the time at which the
-    message was due. Deduplication keeps messages that the producer sends again from being stored twice.
+    message was due. Deduplication keeps messages that the producer sends again from being stored twice. A
+    subscription keeps them from being deleted when the topic is loaded again.
     """
     request = urllib.request.Request(f"{server.admin}/namespaces/public/default/deduplication", b"true",
                                      {"Content-Type": "application/json"}, method="POST")
+    urllib.request.urlopen(request, timeout=30).close()
+    request = urllib.request.Request(f"{server.admin}/persistent/public/default/{topic}/subscription/s", b"",
+                                     {"Content-Type": "application/json"}, method="PUT")
     urllib.request.urlopen(request, timeout=30).close()
     count = OUTAGE_RATE * seconds
     producer = start(server, "produce", topic, "-r", OUTAGE_RATE, "-m", count, "-pn", "one", "-o", count, "-db")
