@@ -170,7 +170,7 @@ RT_ALWAYS_INLINE void rt_write_bytes(struct rt_writer *w, struct rt_bytes bytes)
     if (bytes.size == 0) return;
     if (w->buf) {
         rt_buf_append(w->buf, bytes);
-    } else if (w->failed || bytes.size > (size_t)(w->end - w->at)) {
+    } else if (w->failed || !w->at || bytes.size > (size_t)(w->end - w->at)) {
         w->failed = true;
         return;
     } else {
