@@ -156,8 +156,9 @@ static void broker_kill(struct model *model) {
         broker_load_cluster_leave(&model->views[i].cluster, broker->id, now_ns(model));
     for (unsigned i = 0; i < model->bundle_count; i++) {
         struct bundle *bundle = &model->bundles[i];
-        // A move that no report shows yet looks like a fail-over, after which a bundle is not held.
-        if (bundle->reporter == index && bundle->owner != index) bundle->moved_s = 0;
+        // If its source or its destination dies before a report shows a move, other brokers see a
+        // fail-over or nothing. They do not hold the bundle then.
+        if ((bundle->reporter == index) != (bundle->owner == index)) bundle->moved_s = 0;
         if (bundle->owner == index) bundle_place(model, bundle);
     }
 }
@@ -255,7 +256,8 @@ static void expect_even(const struct model *model, double part) {
 Test(sim_load_decisions, ten_brokers_converge_and_no_bundle_moves_twice_within_its_hold_time,
      .description = TEST_SEEDED) {
     static struct model model;
-    struct test_seeds seeds = test_seeds_begin(500, NULL, 0);
+    static const uint64_t known[] = {849, 11779, 20760, 31012};
+    struct test_seeds seeds = test_seeds_begin(500, known, sizeof(known) / sizeof(known[0]));
     for (uint64_t seed = 0; test_seeds_next(&seeds, &seed);) {
         model_open(&model, seed);
         live(&model, SHIFTING_S, true);
