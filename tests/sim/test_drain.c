@@ -6,7 +6,7 @@
 #include "tests/lib/seeds.h"
 #include "tests/sim/ledger/drainer.h"
 
-enum { LEDGERS = 6, ENTRIES = 4, SEEDS = 30, STEPS = 14, COUNTED = 10 * LEDGER_SCAN_READS };
+enum { LEDGERS = 6, ENTRIES = 4, SEEDS = 500, STEPS = 14, COUNTED = 10 * LEDGER_SCAN_READS };
 
 static int64_t ledgers[LEDGERS];
 
