@@ -320,7 +320,9 @@ void broker_keys_resume(struct broker_keys *keys, uint32_t number, uint64_t from
 
 void broker_keys_await_answers(struct broker_keys *keys, uint32_t number) {
     assert(!keys->is_loose);
-    slot_get(keys, number)->awaits_answers = true;
+    struct broker_slot *slot = slot_get(keys, number);
+    slot->awaits_answers = true;
+    if (slot->sent) slot_settle(keys, slot);
 }
 
 void broker_keys_skip(struct broker_keys *keys, uint64_t ordinal) {
@@ -355,9 +357,10 @@ static struct broker_slot *next_slot(const struct broker_member *member) {
 }
 
 uint64_t broker_keys_next(const struct broker_member *member) {
-    return rt_list_is_empty(&member->ready)
-               ? 0
-               : broker_ordinal_queue_first(&next_slot(member)->waiting);
+    if (rt_list_is_empty(&member->ready)) return 0;
+    uint64_t ordinal = broker_ordinal_queue_first(&next_slot(member)->waiting);
+    assert(!is_paused(next_slot(member), ordinal));  // dispatch would read it again and again
+    return ordinal;
 }
 
 void broker_keys_next_drop(struct broker_keys *keys, struct broker_member *member) {

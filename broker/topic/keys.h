@@ -104,8 +104,8 @@ bool broker_keys_is_next(const struct broker_keys *keys, uint32_t slot, uint64_t
 // whenever that entry is about to be dispatched.
 void broker_keys_pause(struct broker_keys *keys, uint32_t number, uint64_t from);
 void broker_keys_resume(struct broker_keys *keys, uint32_t number, uint64_t from);
-// To be called directly before broker_keys_sent: that entry is the last one of the slot until all
-// are acknowledged or returned.
+// To be called directly before broker_keys_sent, or after it: that entry is the last one of the
+// slot until all are acknowledged or returned.
 void broker_keys_await_answers(struct broker_keys *keys, uint32_t number);
 
 // The list of members that may have waiting entries to get. A member enters it when one of its

@@ -392,3 +392,19 @@ Test(broker_keys, consistent_hashing_and_auto_split_assign_the_recorded_owners) 
     cr_expect_eq(owners_digest(false), 0x9ecdde11);
     cr_expect_eq(owners_digest(true), 0x87ae0b6e);
 }
+
+// The chunks of a retry are pending before they are sent.
+Test(broker_keys, a_slot_that_awaits_answers_offers_no_entry) {
+    struct broker_keys keys;
+    struct broker_member member;
+    broker_keys_init(&keys, false, false);
+    cr_assert_eq(broker_keys_join(&keys, &member, RT_BYTES_LITERAL("c"), NULL, 0), RT_OK);
+    broker_keys_wait(&keys, 7, 1);
+    broker_keys_wait(&keys, 7, 2);
+    broker_keys_sent(&keys, 7, 1);
+    broker_keys_await_answers(&keys, 7);
+    cr_expect_eq(broker_keys_next(&member), 0);
+    broker_keys_returned(&keys, 7);
+    cr_expect_eq(broker_keys_next(&member), 2);
+    broker_keys_fini(&keys);
+}
