@@ -4,8 +4,6 @@
 #include "broker/parts/queues/expiry/deadline.h"
 #include "broker/parts/queues/shared/queue_settings.h"
 #include "broker/topic/events.h"
-#include "proto/pulsar/metadata_fields.h"
-#include "runtime/digest/crc32c.h"
 
 enum {
     // Live entries that the sweeper passes: before, and after the first deadline was seen.
@@ -13,64 +11,18 @@ enum {
     FAR = 10000,
     SLEEP_MIN_MS = 250,    // alarms that are due close to each other share one read
     SLEEP_MAX_MS = 60000,  // the wall clock may be changed
-    HELD_MS = 5000,        // until the next look at an entry that a transaction holds
-    CHUNKED_MAX = 128
+    HELD_MS = 5000         // until the next look at an entry that a transaction holds
 };
 
 struct expiry_alarm {
     uint64_t ordinal, at_ms;
 };
 
-// A ring of the latest chunked messages.
-struct expiry_chunks {
-    unsigned next;
-    struct expiry_chunked {
-        uint64_t id;  // a hash of its uuid
-        bool is_expired;
-    } items[CHUNKED_MAX];
-};
-
 static uint64_t now_ms_of(const struct expiring *self) {
     return broker_stats_now_ms(self->subscription->topic->topics);
 }
 
-// CHUNKS. All chunks of a message have the fate of the first one, although each has a deadline of
-// its own. So a consumer or the dead-letter topic gets the whole message.
-
-static bool is_first_chunk(const struct broker_entry_facts *facts) {
-    struct rt_reader r = rt_reader_over(facts->parts.metadata);
-    struct proto_pb_item item;
-    while (proto_pb_next(&r, &item)) {
-        if (item.number == PROTO_METADATA_CHUNK_ID) return item.value == 0;
-    }
-    return true;
-}
-
-// `is_sent`: the entry is about to be sent, unless it is expired.
-static bool chunk_is_expired(struct expiring *self, const struct broker_entry_facts *facts,
-                             bool is_late, bool is_sent) {
-    struct rt_bytes uuid = queue_entry_field(facts, PROTO_METADATA_UUID);
-    uint64_t id = (uint64_t)rt_crc32c(0, uuid) << 32 | (uint64_t)broker_key_hash(uuid) << 1 | 1;
-    struct expiry_chunked *known = NULL;
-    if (!self->chunks) self->chunks = RT_NEW(struct expiry_chunks);
-    for (unsigned i = 0; i < CHUNKED_MAX && !known; i++) {
-        if (self->chunks->items[i].id == id) known = &self->chunks->items[i];
-    }
-    if (!is_first_chunk(facts)) return known ? known->is_expired : is_late;
-    if (!known && (is_late || is_sent))
-        known = &self->chunks->items[self->chunks->next++ % CHUNKED_MAX];
-    if (known) *known = (struct expiry_chunked){id, is_late};
-    return is_late;
-}
-
 // JUDGING
-
-static bool is_expired(struct expiring *self, const struct broker_entry_facts *facts,
-                       uint64_t deadline_ms, bool is_sent) {
-    bool is_late = deadline_ms <= now_ms_of(self);
-    if (!facts->is_chunk || deadline_ms == EXPIRY_NEVER) return is_late;
-    return chunk_is_expired(self, facts, is_late, is_sent);
-}
 
 // Whether an earlier row holds the entry: an open transaction has acknowledged it.
 static bool is_held(const struct broker_subscription *subscription, uint64_t ordinal) {
@@ -97,6 +49,38 @@ static bool entry_expire(struct expiring *self, uint64_t ordinal) {
     return false;
 }
 
+// Dead letters are moved in the order of their ordinals if they are added in one turn.
+static void other_chunks_expire(struct expiring *self, struct expiry_chunked *message,
+                                uint64_t own) {
+    struct broker_subscription *subscription = self->subscription;
+    for (uint64_t ordinal; (ordinal = expiry_chunks_take_live(&self->chunks, message));) {
+        if (ordinal == own || queue_dead_letters_have(self->letters, ordinal) ||
+            broker_acks_has(broker_subscription_acks(subscription), ordinal) ||
+            broker_pending_of(subscription, ordinal) || is_held(subscription, ordinal))
+            continue;
+        if (self->makes_letters) (void)entry_expire(self, ordinal);
+    }
+}
+
+// `is_sent`: the entry is about to be sent, unless it is expired.
+static bool is_expired(struct expiring *self, uint64_t ordinal,
+                       const struct broker_entry_facts *facts, uint64_t deadline_ms, bool is_sent) {
+    bool is_late = deadline_ms <= now_ms_of(self);
+    struct broker_chunk chunk;
+    if (deadline_ms == EXPIRY_NEVER || !broker_chunk_read(facts, &chunk)) return is_late;
+    struct expiry_chunked *message =
+        expiry_chunks_get(&self->chunks, &chunk.key, broker_subscription_acks(self->subscription));
+    if (is_late && (!chunk.index || message->fate == EXPIRY_UNDECIDED))
+        message->fate = EXPIRY_EXPIRED;
+    else if (!chunk.index && (is_sent || message->fate == EXPIRY_EXPIRED))
+        message->fate = is_sent ? EXPIRY_SENT : EXPIRY_UNDECIDED;
+    if (message->fate == EXPIRY_EXPIRED)
+        other_chunks_expire(self, message, ordinal);
+    else if (ordinal && self->subscription->cursor)
+        expiry_chunks_add_live(&self->chunks, message, ordinal);
+    return message->fate == EXPIRY_EXPIRED;
+}
+
 // A consumer that acknowledges cumulatively would take a dead letter away before it is stored.
 static bool follows_letter(const struct expiring *self, uint64_t ordinal) {
     if (!self->letters || broker_subscription_is_shared(self->subscription)) return false;
@@ -109,7 +93,7 @@ enum broker_sight expiring_see(struct expiring *self, const struct managed_entry
     uint64_t ordinal = entry->ordinal;
     if (deadline_ms != EXPIRY_NEVER) expiring_look_far(self);
     if (queue_dead_letters_have(self->letters, ordinal)) return BROKER_SIGHT_SENT;
-    if (!is_expired(self, facts, deadline_ms, true))
+    if (!is_expired(self, ordinal, facts, deadline_ms, true))
         return follows_letter(self, ordinal) ? BROKER_SIGHT_WAITS : BROKER_SIGHT_SENT;
     if (is_held(self->subscription, ordinal)) return BROKER_SIGHT_SENT;
     return entry_expire(self, ordinal) ? BROKER_SIGHT_SKIPPED : BROKER_SIGHT_SENT;
@@ -194,7 +178,8 @@ static bool sweep_removes(struct queue_sweeper_owner *owner, const struct manage
     if (deadline_ms == EXPIRY_NEVER || queue_dead_letters_have(self->letters, entry->ordinal))
         return false;
     expiring_look_far(self);
-    if (is_expired(self, facts, deadline_ms, false) && !is_held(self->subscription, entry->ordinal))
+    if (is_expired(self, entry->ordinal, facts, deadline_ms, false) &&
+        !is_held(self->subscription, entry->ordinal))
         return entry_expire(self, entry->ordinal);
     alarm_add(self, entry->ordinal, deadline_ms > now_ms ? deadline_ms : now_ms + HELD_MS);
     return false;
@@ -247,6 +232,6 @@ void expiring_free(struct expiring *self) {
     queue_sweeper_close(self->sweeper);
     alarms_clear(self);
     broker_note_remove(&self->subscription->notes, &self->note);
-    rt_free(self->chunks);
+    expiry_chunks_clear(&self->chunks);
     rt_free(self);
 }

@@ -5,6 +5,7 @@
 #ifndef GEMINGA_BROKER_PARTS_QUEUES_EXPIRY_EXPIRING_H
 #define GEMINGA_BROKER_PARTS_QUEUES_EXPIRY_EXPIRING_H
 
+#include "broker/parts/queues/expiry/chunk_fates.h"
 #include "broker/parts/queues/shared/mover_dead_letters.h"
 #include "broker/parts/queues/shared/sweeper.h"
 
@@ -23,7 +24,7 @@ struct expiring {
     struct broker_ordinal_set alarmed;
     struct rt_timer timer;
     uint64_t armed_ms;
-    struct expiry_chunks *chunks;  // NULL: it has seen no chunk
+    struct expiry_chunks chunks;
 };
 
 struct expiring *expiring_of(const struct broker_subscription *subscription);  // NULL: none

@@ -77,6 +77,22 @@ Test(expiry, a_delayed_message_lives_from_its_delivery_time) {
     stage_close();
 }
 
+// The last chunks come when the first ones have expired, and the middle ones have not.
+Test(expiry, chunks_become_dead_letters_in_their_order) {
+    enum { COUNT = 100 };
+    stage_open(1, "{\"queue.expired\":\"deadLetter\"}");
+    for (unsigned i = 0; i < COUNT; i++) {
+        users_send_chunk((struct lone_chunk){i, 0, 100});
+        users_send_chunk((struct lone_chunk){i, 1, 5000});
+        cluster_pass_ms(100 + 3 * i);
+        users_send_chunk((struct lone_chunk){i, 2, i % 2 ? -100 : 5000});
+    }
+    AWAIT(!backlog());
+    receiver_open(&letters);
+    AWAIT(letters.distinct == COUNT);
+    stage_close();
+}
+
 Test(expiry, a_cumulative_acknowledgement_takes_no_dead_letter_away) {
     stage_open(1, "{\"queue.expired\":\"deadLetter\"}");
     users_admin("POST", "/admin/v2/namespaces/public/default/autoTopicCreation",

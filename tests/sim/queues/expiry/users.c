@@ -140,6 +140,39 @@ static void send_start(void *argument) {
     cr_assert(!client_producer_send(users.producer, &payload, &users.send, on_sent));
 }
 
+static void chunk_start(void *argument) {
+    const struct lone_chunk *chunk = argument;
+    char data[8] = {0}, deadline[24];
+    struct rt_buf made = {0};
+    struct rt_writer w = rt_writer_into(&made);
+    snprintf(data, sizeof(data), "%u", chunk->number);
+    snprintf(deadline, sizeof(deadline), "%lld", (long long)wall_ms() + chunk->expires_in_ms);
+    const struct proto_pulsar_property property = {RT_BYTES_LITERAL("queue.expiresAt"),
+                                                   rt_bytes_of(deadline)};
+    const struct proto_pulsar_metadata metadata = {.producer_name = RT_BYTES_LITERAL("p"),
+                                                   .properties = &property,
+                                                   .properties_count = 1,
+                                                   .uuid = rt_bytes_of(data),
+                                                   .has_uuid = true,
+                                                   .chunk_id = (int32_t)chunk->index,
+                                                   .has_chunk_id = true,
+                                                   .num_chunks_from_msg = 3,
+                                                   .has_num_chunks_from_msg = true};
+    proto_pulsar_entry_encode(&metadata, RT_BYTES(data, sizeof(data)), &w);
+    rt_buf_append(&made, RT_BYTES(data, sizeof(data)));
+    struct client_entry entry = {
+        .bytes = rt_slice_copy(rt_loop_slabs(cluster.user_loop), NULL, rt_buf_bytes(&made)),
+        .is_final = true};
+    cr_assert(!client_producer_send_entry(users.producer, &entry, &users.send, on_sent));
+    rt_slice_drop(&entry.bytes);
+    rt_buf_fini(&made);
+}
+
+void users_send_chunk(struct lone_chunk chunk) {
+    if (!users.producer) step(producer_start, NULL);
+    step(chunk_start, &chunk);
+}
+
 void users_send(struct numbered message) {
     if (!users.producer) step(producer_start, NULL);
     step(send_start, &message);

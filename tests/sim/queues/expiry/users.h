@@ -34,6 +34,13 @@ struct numbered {
 };
 // Sends a message to TOPIC("t"), and waits for its receipt. Messages above 1,000 bytes are chunked.
 void users_send(struct numbered message);
+// Sends one of three chunks of a message, with a deadline so far from now. Does not mix with
+// users_send.
+struct lone_chunk {
+    unsigned number, index;
+    int expires_in_ms;
+};
+void users_send_chunk(struct lone_chunk chunk);
 
 // Between these two, messages are sent and acknowledged within a transaction.
 void users_transaction_begin(void);
