@@ -129,6 +129,7 @@ static bool cause_of(struct retrying *self, const struct broker_returned *return
     case BROKER_RETURN_TIMED_OUT: *cause = RETRY_TIMED_OUT; return true;
     case BROKER_RETURN_ABORTED:
         *cause = RETRY_ABORTED;
+        if (!self->store.is_ready) return false;  // a new count would replace the stored one
         // A transaction may have acknowledged an entry that had timed out before.
         return !broker_ordinal_set_has(&self->table.kept, returned->ordinal);
     case BROKER_RETURN_LEFT:
@@ -208,6 +209,7 @@ static void retries_attempts(struct broker_part *part, struct broker_consumer *c
     if (item) *count = item->failures;
     if (!self || !broker_subscription_is_shared(subscription)) return;
     retry_ack_timeout_arm(self);
+    if (!item) *count = 0;  // the core's own count is not stored
     if (!item) return;
     if (item->failures && retrying_keeps_order(self))
         broker_keys_await_answers(&subscription->keys, item->slot);

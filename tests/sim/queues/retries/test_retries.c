@@ -259,3 +259,19 @@ Test(retries, a_snapshot_lets_old_records_go_and_keeps_the_counts) {
     cr_assert_lt(stored_records(), 5);
     driver_close();
 }
+
+static void first_entry_abort(void *argument) {
+    struct broker_subscription *subscription = argument;
+    broker_subscription_return(subscription, broker_subscription_acks(subscription)->done + 1);
+}
+
+Test(retries, a_consumer_sees_no_count_that_is_not_stored) {
+    struct worker *own = &workers.all[0];
+    workers_open(1, "{\"queue.retry.max\":\"5\"}", 1);
+    cluster_run(workers_subscription()->topic->loop, first_entry_abort, workers_subscription());
+    worker_join(own, BROKER_SUB_SHARED, 1);
+    struct job job = worker_take(own);
+    worker_nack(own, &job);
+    cr_assert_eq(worker_take(own).count, job.count + 1);
+    driver_close();
+}
