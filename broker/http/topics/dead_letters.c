@@ -254,20 +254,17 @@ static void sent_reply(struct topic_call *self) {
 }
 
 static void on_origin_read(struct admin_call *call, rt_err err) {
-    if (err && err != RT_ENOTFOUND) return admin_refuse_err(call, err, NULL);
-    json_t *record = err ? NULL : admin_record(call);
-    if (!err && !record) return;
-    json_int_t count = json_integer_value(json_object_get(record, "partitions"));
-    json_decref(record);
-    if (count > 0 && count <= BROKER_PARTITIONS_MAX)
-        own_of(topic_call_of(call))->letters.partitions = (uint32_t)count;
-    topic_run(call, TOPIC_EVERY, each_walk, sent_reply);
+    if (err == RT_ENOTFOUND &&
+        !broker_partitions_are_current(broker_service_records(call->site->service)))
+        err = RT_ETIMEDOUT;
+    if (topic_partitions_take(call, err, &own_of(topic_call_of(call))->letters.partitions))
+        topic_run(call, TOPIC_EVERY, each_walk, sent_reply);
 }
 
 static void origin_read(struct admin_call *call) {
     const struct broker_name *origin = &own_of(topic_call_of(call))->origin;
     struct rt_buf path = {0};
-    if (origin->partition >= 0) return on_origin_read(call, RT_ENOTFOUND);
+    if (origin->partition >= 0) return topic_run(call, TOPIC_EVERY, each_walk, sent_reply);
     broker_partitions_path(origin, &path);
     const char *text = rt_arena_text(call->arena, rt_buf_bytes(&path));
     rt_buf_fini(&path);

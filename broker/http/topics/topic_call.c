@@ -359,16 +359,26 @@ void topic_unload_partitions(struct topic_call *self, topic_step *next) {
     end_many(self, names, self->partitions, false, next);
 }
 
+bool topic_partitions_take(struct admin_call *call, rt_err err, uint32_t *partitions) {
+    *partitions = 0;
+    if (err == RT_ENOTFOUND) return true;
+    if (err) admin_refuse_err(call, err, NULL);
+    json_t *record = err ? NULL : admin_record(call);
+    if (!record) return false;
+    const json_t *value = json_object_get(record, "partitions");
+    json_int_t count = !value || json_is_integer(value) ? json_integer_value(value) : -1;
+    json_decref(record);
+    if (count < 0 || count > TOPIC_PARTITIONS_MAX) {
+        admin_refuse(call, 500, "The record of the topic has an invalid number of partitions");
+        return false;
+    }
+    *partitions = (uint32_t)count;
+    return true;
+}
+
 static void on_partitions(struct admin_call *call, rt_err err) {
     struct topic_call *self = topic_call_of(call);
-    if (err && err != RT_ENOTFOUND) return admin_refuse_err(call, err, NULL);
-    if (!err) {
-        json_t *record = admin_record(call);
-        if (!record) return;
-        json_int_t count = json_integer_value(json_object_get(record, "partitions"));
-        self->partitions = count > 0 && count <= TOPIC_PARTITIONS_MAX ? (uint32_t)count : 0;
-        json_decref(record);
-    }
+    if (!topic_partitions_take(call, err, &self->partitions)) return;
     if (self->partitions && (self->scope & TOPIC_ONE))
         return admin_refuse(call, 405,
                             "This is not allowed on a partitioned topic: name a partition of it");

@@ -101,6 +101,9 @@ void topic_delete_many(struct topic_call *self, const struct broker_name *names,
 void topic_unload_partitions(struct topic_call *self, topic_step *next);
 // Sets the path of the record of the partitioned topic. Returns false after refusing the call.
 bool topic_partitions_path(struct topic_call *self);
+// Takes the number of partitions from a read of such a record that has ended with `err`; 0 if there
+// is no record. Returns false after refusing the call.
+bool topic_partitions_take(struct admin_call *call, rt_err err, uint32_t *partitions);
 
 // Returns the subscription in the path, of the current topic. NULL: refused with 404 or, if the
 // topic was closed meanwhile, with 503.

@@ -141,6 +141,8 @@ class SharedStore(Case):
         try:
             self.assertEqual(status_of(self.east, "PUT", "namespaces/shop/new"), 503)
             self.assertEqual(status_of(self.east, "PUT", f"persistent/{space}/new"), 503)
+            back = f"persistent/{space}/plain/subscription/s/sendBack?origin={space}/new&originSubscription=s"
+            self.assertEqual(status_of(self.east, "POST", back), 503)
             with self.assertRaises(pulsar.PulsarException):
                 self.client(self.east, operation_timeout_seconds=1).create_producer(f"{space}/new")
             for topic in ("parts", "plain"):

@@ -35,6 +35,33 @@ Test(send_back, a_letter_stays_while_its_topic_refuses_it) {
     driver_close();
 }
 
+static struct {
+    struct meta_record_op op;
+    bool is_done;
+} damage;
+
+static void on_damaged(struct meta_record_op *op, rt_err err) {
+    (void)op;
+    cr_assert_eq(err, RT_OK);
+    damage.is_done = true;
+}
+
+static void damage_start(void *argument) {
+    meta_record_create(broker_service_records(argument), &damage.op,
+                       RT_BYTES_LITERAL("/admin/partitioned-topics/public/default/persistent/t"),
+                       RT_BYTES_LITERAL("{\"partitions\":\"two\"}"), on_damaged);
+}
+
+Test(send_back, a_letter_stays_while_the_number_of_partitions_is_invalid) {
+    workers_open(1, "{\"queue.retry.max\":\"0\"}", 0);
+    letter_make();
+    cluster_run(cluster_service(0, 0)->topics->loop, damage_start, cluster_service(0, 0));
+    cluster_await(&damage.is_done);
+    cr_assert_eq(send_back(), 500);
+    cr_assert_eq(letter_count(), 1);
+    driver_close();
+}
+
 Test(send_back, a_deleted_subscription_is_created_again) {
     workers_open(2, "{\"queue.retry.max\":\"0\"}", 0);
     letter_make();
