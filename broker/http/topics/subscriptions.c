@@ -136,12 +136,17 @@ static void each_make(struct topic_call *self) {
     broker_topic_subscribe(self->topic, name, done, &self->wait);
 }
 
+static void made_merge(struct topic_call *self, json_t *answer) {
+    (void)answer;
+    own_of(self)->has_made = true;
+}
+
 // The request succeeds if at least one partition did not have the subscription yet.
 static void made(struct topic_call *self) {
     if (own_of(self)->has_made)
         admin_reply_empty(&self->call);
     else
-        admin_refuse(&self->call, 409, "Subscription already exists for topic");
+        admin_refuse(&self->call, 409, "%s for topic", self->needless);
 }
 
 static void put_subscription(struct admin_call *call) {
@@ -158,6 +163,8 @@ static void put_subscription(struct admin_call *call) {
     if (!broker_subscription_is_valid(admin_subscription(&self->call)))
         return admin_refuse(call, 412, "Subscription name is not valid");
     self->creates = true;  // only if the namespace allows it
+    self->merge = made_merge;
+    self->needless = "Subscription already exists";
     topic_run(call, TOPIC_EVERY, each_make, made);
 }
 

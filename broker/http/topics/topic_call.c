@@ -195,17 +195,23 @@ static const char *suffix_of(const char *rest) {
     return rest;
 }
 
+static bool is_needless(const struct topic_call *self, const struct broker_peer_request *peer) {
+    return self->needless && peer->status == 409 && peer->body.size &&
+           memmem(peer->body.data, peer->body.size, self->needless, strlen(self->needless));
+}
+
 static void on_forwarded(struct admin_forward *forward) {
     struct topic_call *self = rt_container_of(forward, struct topic_call, forward);
     json_t *answer = NULL;
-    bool is_missing = broker_peer_lacks_subject(&forward->peer);  // the partition is skipped
-    if (!admin_forward_is_ok(forward) && !is_missing) {
+    bool is_skipped =
+        broker_peer_lacks_subject(&forward->peer) || is_needless(self, &forward->peer);
+    if (!admin_forward_is_ok(forward) && !is_skipped) {
         json_decref(self->result);
         return admin_forward_refuse(forward);
     }
     RT_IGNORE(
         broker_json_parse(forward->peer.body, &answer, NULL));  // an invalid answer counts as none
-    if (self->merge && !is_missing) self->merge(self, answer);
+    if (self->merge && !is_skipped) self->merge(self, answer);
     json_decref(answer);
     topic_next(self);
 }

@@ -42,6 +42,9 @@ struct topic_call {
     uint32_t at;                 // number of the current topic
     // Handles the answer of another broker about a partition; NULL: it is ignored.
     topic_merge *merge;
+    // Another broker's 409 with this text means that its partition needs no change; NULL: none
+    // does.
+    const char *needless;
 
     unsigned scope;  // private from here
     // The metadata service has not been asked for this call yet. Loading a topic cannot be

@@ -509,3 +509,20 @@ Test(manage, a_broker_that_stops_ends_all_requests, .description = TEST_SEEDED) 
     struct test_seeds seeds = test_seeds_begin(4, NULL, 0);
     for (uint64_t seed; test_seeds_next(&seeds, &seed);) stop_run(seed);
 }
+
+#define SPREAD_PATH "/admin/v2/persistent/public/default/spread"
+
+// Each partition is with another broker for one of the two that are asked.
+Test(manage, a_subscription_is_created_on_all_partitions_that_lack_it) {
+    cluster_open(1, NULL);
+    cr_assert_eq(cluster_admin(0, "PUT", SPREAD_PATH "/partitions", "2"), 204);
+    cr_assert_eq(cluster_admin(0, "PUT", SPREAD_PATH "/subscription/s", NULL), 204);
+    unsigned owner = cluster_owner("persistent://public/default/spread-partition-1");
+    for (unsigned asked = 0; asked < CLUSTER_BROKERS; asked++) {
+        cr_assert_eq(
+            cluster_admin(owner, "DELETE", SPREAD_PATH "-partition-1/subscription/s", NULL), 204);
+        cr_assert_eq(cluster_admin(asked, "PUT", SPREAD_PATH "/subscription/s", NULL), 204);
+        cr_assert_eq(cluster_admin(asked, "PUT", SPREAD_PATH "/subscription/s", NULL), 409);
+    }
+    cluster_close();
+}
