@@ -45,6 +45,10 @@ struct broker_halves {
 
     struct half_route commits, letters;
     struct broker_ordinal_set waiting_letters;
+    uint64_t replayed;                  // the last ordinal at the load
+    struct queue_routing next_routing;  // of commits
+    bool is_routing_due;                // it is still to be given to the cursor
+    struct managed_op routing_flush;
 
     struct rt_timer timer;            // of checks.c
     struct half_copying *copying;     // the read of messages that are to be copied; NULL: none

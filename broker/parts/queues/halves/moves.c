@@ -30,6 +30,7 @@ static void move_add(struct half_route *route, struct half_item *item, uint64_t 
     move->item = item;
     move->move.ordinal = ordinal;
     move->move.order = broker_position_of(spans, order);
+    move->move.may_be_stored = order <= route->companion->replayed;
     // It has to be the same after a reload, and should not follow the pattern of the log's entries.
     move->move.number = item ? item->key.words[1] : ordinal;
     rt_list_push_back(&route->moves, &move->link);
@@ -55,6 +56,58 @@ static void move_report(const struct half_route *route, const struct queue_move 
     }
     rt_log_error("broker", "an entry is lost before its move topic=%s target=%s err=%s",
                  topic->full, queue_mover_target(route->mover), rt_err_name(err));
+}
+
+// THE ROUTING of commits is stored with the cursor's position. So all moves that a new owner
+// repeats were sent with the routing that it finds there.
+
+#define ROUTING_PARTITIONS RT_BYTES_LITERAL("geminga.targetPartitions")
+#define ROUTING_MURMUR RT_BYTES_LITERAL("geminga.targetMurmur3")
+
+static struct queue_routing routing_read(const struct broker_halves *self) {
+    struct queue_routing routing = {.hashing = self->settings.hashing};
+    size_t count = 0;
+    const struct proto_ml_number *numbers =
+        managed_cursor_position_properties(self->cursor, &count);
+    for (size_t i = 0; i < count; i++) {
+        if (rt_bytes_equal(numbers[i].name, ROUTING_PARTITIONS))
+            routing.partitions = (uint32_t)numbers[i].value;
+        if (rt_bytes_equal(numbers[i].name, ROUTING_MURMUR))
+            routing.hashing = numbers[i].value ? CLIENT_HASH_MURMUR3 : CLIENT_HASH_JAVA;
+    }
+    return routing;
+}
+
+// A flush fails only if the topic is lost or closing.
+static void on_routing_stored(struct managed_op *op, rt_err err) {
+    struct broker_halves *self = rt_container_of(op, struct broker_halves, routing_flush);
+    if (!err && self->is_serving) queue_mover_route(self->commits.mover, self->next_routing);
+    broker_topic_drop(self->part.topic);
+}
+
+static bool has_unsettled_move(const struct broker_halves *self) {
+    rt_list_each (node, &self->appends) {
+        if (rt_container_of(node, struct half_append, link)->record.kind == HALF_RECORD_MOVED)
+            return true;
+    }
+    return false;
+}
+
+static void routing_store(struct broker_halves *self) {
+    const struct proto_ml_number numbers[] = {
+        {ROUTING_PARTITIONS, self->next_routing.partitions},
+        {ROUTING_MURMUR, self->next_routing.hashing == CLIENT_HASH_MURMUR3}};
+    self->is_routing_due = false;
+    managed_cursor_set_position_properties(self->cursor, numbers, 2);
+    broker_topic_hold(self->part.topic);
+    managed_cursor_flush(self->cursor, &self->routing_flush, on_routing_stored);
+}
+
+static void commits_reroute(struct queue_mover_owner *owner, struct queue_routing routing) {
+    struct broker_halves *self = route_of(owner)->companion;
+    self->next_routing = routing;
+    self->is_routing_due = true;
+    companion_changed(self);
 }
 
 // COMMITTED MESSAGES
@@ -120,7 +173,8 @@ static void commits_open(struct broker_halves *self) {
     const struct queue_mover_options options = {.target = rt_buf_bytes(&target),
                                                 .purpose = "half",
                                                 .hashing = route->hashing,
-                                                .deduplicates = true};
+                                                .deduplicates = true,
+                                                .routing = routing_read(self)};
     route->mover = queue_mover_new(self->part.topic, &options, &route->owner);
     rt_buf_fini(&target);
 }
@@ -197,13 +251,16 @@ static void letters_run(struct broker_halves *self) {
 // BOTH
 
 void companion_moves_init(struct broker_halves *self) {
-    self->commits = (struct half_route){.companion = self, .owner = {commit_prepare, commit_moved}};
-    self->letters = (struct half_route){.companion = self, .owner = {letter_prepare, letter_moved}};
+    self->commits = (struct half_route){.companion = self,
+                                        .owner = {commit_prepare, commit_moved, commits_reroute}};
+    self->letters = (struct half_route){
+        .companion = self, .owner = {.prepare = letter_prepare, .moved = letter_moved}};
     rt_list_init(&self->commits.moves);
     rt_list_init(&self->letters.moves);
 }
 
 void companion_moves_run(struct broker_halves *self) {
+    if (self->is_routing_due && !has_unsettled_move(self)) routing_store(self);
     commits_run(self);
     letters_run(self);
 }

@@ -16,6 +16,7 @@ static void replay_end(struct replay *replay, rt_err err, const char *why) {
     rt_free(replay);
     self->is_serving = !err;
     self->loaded_ms = companion_now_ms(self);
+    self->replayed = broker_ledger_list_last(managed_ledger_spans(self->part.topic->log));
     if (err) broker_topic_fail(self->part.topic, err, why);
     broker_topic_drop(self->part.topic);
 }

@@ -113,7 +113,8 @@ static struct target *target_get(struct walk *self, struct rt_bytes name) {
     const struct queue_mover_options options = {
         .target = name, .purpose = "send-back", .subscription = self->call->subscription};
     target = RT_NEW(struct target);
-    *target = (struct target){.next = self->targets, .walk = self, .owner = {on_prepare, on_moved}};
+    *target = (struct target){
+        .next = self->targets, .walk = self, .owner = {.prepare = on_prepare, .moved = on_moved}};
     target->mover = queue_mover_new(self->call->topic, &options, &target->owner);
     return self->targets = target;
 }

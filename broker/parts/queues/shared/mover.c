@@ -38,6 +38,9 @@ struct flight {
 struct queue_mover {
     struct queue_mover_owner *owner;  // NULL: the mover is closed
     struct mover_link link;
+    struct queue_routing routing;
+    enum client_hashing hashing;  // for moves that were never sent
+    bool is_rerouting;            // the owner is storing the next routing
     struct rt_loop *loop;
     struct rt_arena texts, scratch;
     struct rt_list waiting;  // struct queue_move
@@ -211,17 +214,47 @@ static struct mover_series series_of(const struct queue_mover *self,
                                      const struct queue_move *move) {
     if (!self->link.deduplicates) return (struct mover_series){0};
     return (struct mover_series){move->order.ledger,
-                                 managed_ledger_date_of(self->link.topic->log, move->order.ledger)};
+                                 managed_ledger_date_of(self->link.topic->log, move->order.ledger),
+                                 self->routing};
+}
+
+// Returns false if the flight has to wait for another routing. A target with fewer partitions than
+// before was created again, and has no earlier copy.
+static bool routing_check(struct queue_mover *self, const struct flight *flight) {
+    const struct queue_routing wanted = {client_producer_partitions(self->link.producer),
+                                         self->hashing};
+    if (!self->link.deduplicates) self->routing = wanted;
+    uint32_t count = self->routing.partitions;
+    bool is_possible = count ? count <= wanted.partitions : !wanted.partitions;
+    if (mover_routing_equal(self->routing, wanted) || (flight->move->may_be_stored && is_possible))
+        return true;
+    if (self->window.next != &flight->link) {
+        if (!self->in_flight) wake(self);  // the flights before it complete in this turn
+        return false;
+    }
+    self->is_rerouting = true;
+    if (self->owner->reroute)
+        self->owner->reroute(self->owner, wanted);
+    else
+        queue_mover_route(self, wanted);
+    return false;
+}
+
+void queue_mover_route(struct queue_mover *mover, struct queue_routing routing) {
+    assert(mover->is_rerouting);
+    mover->is_rerouting = false;
+    mover->routing = routing;
+    wake(mover);
 }
 
 static uint32_t partition_of(const struct queue_mover *self, const struct queue_move *move,
                              const struct broker_entry_facts *facts) {
-    uint32_t count = self->link.partitions;
+    uint32_t count = self->routing.partitions;
     if (count <= 1) return 0;
     if (facts->has_partition_key)
-        return client_route(self->link.hashing, facts->partition_key, count);
+        return client_route(self->routing.hashing, facts->partition_key, count);
     if (facts->is_chunk)
-        return client_route(self->link.hashing, queue_entry_field(facts, PROTO_METADATA_UUID),
+        return client_route(self->routing.hashing, queue_entry_field(facts, PROTO_METADATA_UUID),
                             count);
     return (uint32_t)(move->number % count);
 }
@@ -279,6 +312,7 @@ static bool flight_send(struct queue_mover *self, struct flight *flight) {
         mover_link_open(link, series);
         return false;
     }
+    if (!routing_check(self, flight)) return false;
     const char *why = "it cannot be decoded";
     if (!broker_entry_facts(rt_slice_bytes(flight->entry.payload), &facts)) {
         struct rt_bytes own = queue_entry_field(&facts, PROTO_METADATA_SCHEMA_VERSION);
@@ -291,6 +325,7 @@ static bool flight_send(struct queue_mover *self, struct flight *flight) {
     if (why) unsendable_report(self, flight, why);
     if (why) return false;
     flight->state = FLIGHT_SENT;
+    flight->move->may_be_stored = true;
     self->in_flight++;
     return true;
 }
@@ -318,7 +353,7 @@ static void flush_run(struct rt_flush *flush) {
     struct queue_mover *self = rt_container_of(flush, struct queue_mover, flush);
     if (!self->owner) return maybe_free(self);
     if (self->link.topic->state == BROKER_TOPIC_CLOSING) return;
-    send_more(self);
+    if (!self->is_rerouting) send_more(self);
     complete_in_order(self);
     if (!self->owner) return;
     if (has_moves(self)) return read_more(self);
@@ -345,13 +380,14 @@ struct queue_mover *queue_mover_new(struct broker_topic *topic,
     struct queue_mover *self = RT_NEW(struct queue_mover);
     self->owner = owner;
     self->loop = topic->loop;
+    self->routing = options->routing;
+    self->hashing = options->hashing;
     self->link = (struct mover_link){
         .topic = topic,
         .target = rt_arena_text(&self->texts, options->target),
         .purpose = rt_arena_text(&self->texts, rt_bytes_of(options->purpose)),
         .subscription =
             options->subscription.size ? rt_arena_text(&self->texts, options->subscription) : NULL,
-        .hashing = options->hashing,
         .deduplicates = options->deduplicates,
         .changed = link_changed};
     mover_link_init(&self->link);

@@ -38,7 +38,15 @@ struct queue_move {
     // verdict. It must ascend from move to move, also after the topic was loaded again, but all
     // chunks of a message have the same one.
     struct proto_ml_position order;
+    bool may_be_stored;  // by a former owner of the topic. The mover sets it when it sends the move
     struct rt_list link;  // private
+};
+
+// Decides the partition of each move. A target recognizes a repeated move only if it has the same
+// routing as before.
+struct queue_routing {
+    uint32_t partitions;  // 0: the target has none
+    enum client_hashing hashing;
 };
 
 // Embedded in the owner's state. The functions may add moves; `moved` may also close the mover.
@@ -54,6 +62,9 @@ struct queue_mover_owner {
     // permission.
     void (*moved)(struct queue_mover_owner *owner, struct queue_move *move, rt_err err,
                   const struct client_id *id);
+    // With `deduplicates`: the next move needs another routing, and all earlier ones are complete.
+    // The owner stores that, and then calls queue_mover_route. NULL: it applies at once.
+    void (*reroute)(struct queue_mover_owner *owner, struct queue_routing routing);
 };
 
 // Texts are copied.
@@ -70,6 +81,7 @@ struct queue_mover_options {
     // are never deduplicated. The owner calls managed_ledger_date_new_ledgers when the topic is
     // loaded, since a restored cluster uses positions again.
     bool deduplicates;
+    struct queue_routing routing;  // with `deduplicates`: the last one that the owner has stored
 };
 
 struct queue_mover *queue_mover_new(struct broker_topic *topic,
@@ -77,6 +89,7 @@ struct queue_mover *queue_mover_new(struct broker_topic *topic,
                                     struct queue_mover_owner *owner);
 // The caller has set the public members of `move`. Any number of moves may wait.
 void queue_mover_add(struct queue_mover *mover, struct queue_move *move);
+void queue_mover_route(struct queue_mover *mover, struct queue_routing routing);
 // Forgets all moves, of which some may have been stored, and calls the owner no more. The mover
 // frees itself later. Required before the topic ends; only a read under way delays the topic.
 void queue_mover_close(struct queue_mover *mover);

@@ -4,7 +4,6 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "broker/parts/queues/shared/mover.h"
 #include "broker/parts/replication/shadows.h"
 #include "runtime/log.h"
 
@@ -85,9 +84,6 @@ static void on_opened(struct client_producer_owner *owner, client_result result,
         link->needs_schema = result == client_result_of(PROTO_PULSAR_ERR_INCOMPATIBLE_SCHEMA);
         return on_ended(owner, result, why);
     }
-    uint32_t named = link->partitions;
-    link->partitions = client_producer_partitions(link->producer);
-    if (link->deduplicates && link->partitions != named) return mover_link_close(link);
     link->state = MOVER_OPEN;
     link->changed(link);
 }
@@ -116,7 +112,8 @@ static void name_print(struct mover_link *link, struct rt_buf *name) {
     if (link->deduplicates)
         rt_buf_print(name, "%08" PRIx32 ".%" PRId64 ".%" PRIu64 ".%" PRIu32 ".%d",
                      broker_key_hash(link->topic->name.full), link->series.ledger,
-                     link->series.ledger_ms, link->partitions, (int)link->hashing);
+                     link->series.ledger_ms, link->series.routing.partitions,
+                     (int)link->series.routing.hashing);
     else
         rt_buf_print(name, "%016" PRIx64, rt_random_below(rt_loop_random(link->loop), UINT64_MAX));
     rt_buf_append(name, RT_BYTES("", 1));
@@ -147,7 +144,7 @@ static void producer_open(struct mover_link *link) {
 bool mover_link_fits(const struct mover_link *link, struct mover_series series) {
     return link->state == MOVER_OPEN && link->series.ledger == series.ledger &&
            link->series.ledger_ms == series.ledger_ms &&
-           link->partitions == client_producer_partitions(link->producer);
+           mover_routing_equal(link->series.routing, series.routing);
 }
 
 void mover_link_open(struct mover_link *link, struct mover_series series) {

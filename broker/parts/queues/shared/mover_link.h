@@ -9,6 +9,7 @@
 #ifndef GEMINGA_BROKER_PARTS_QUEUES_SHARED_MOVER_LINK_H
 #define GEMINGA_BROKER_PARTS_QUEUES_SHARED_MOVER_LINK_H
 
+#include "broker/parts/queues/shared/mover.h"
 #include "broker/parts/replication/remote.h"
 #include "broker/parts/replication/schema_versions.h"
 
@@ -19,14 +20,18 @@ enum mover_link_state { MOVER_CLOSED, MOVER_OPENING, MOVER_OPEN, MOVER_CLOSING }
 struct mover_series {
     int64_t ledger;
     uint64_t ledger_ms;
+    struct queue_routing routing;
 };
+
+static inline bool mover_routing_equal(struct queue_routing a, struct queue_routing b) {
+    return a.partitions == b.partitions && a.hashing == b.hashing;
+}
 
 struct mover_link {
     // The mover sets these before mover_link_init; the texts outlast the link.
     struct broker_topic *topic;
     const char *target, *purpose;
     const char *subscription;  // NULL: none
-    enum client_hashing hashing;
     bool deduplicates;
     // Sending may be possible now, or the link is over after mover_link_end.
     void (*changed)(struct mover_link *link);
@@ -35,7 +40,6 @@ struct mover_link {
     struct client_producer *producer;
     struct replication_schemas schemas;
     struct mover_series series;  // of the producer
-    uint32_t partitions;         // of the target when the producer was opened; 0: it has none
     uint64_t all_failures;
     char trouble[400];  // why the last attempt has failed; empty: it has not
 

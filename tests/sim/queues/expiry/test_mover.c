@@ -38,7 +38,7 @@ static void mover_start(void *argument) {
     const struct queue_mover_options options = {
         .target = RT_BYTES_LITERAL(TOPIC("u")), .purpose = "test", .deduplicates = true};
     const struct broker_ledger_list *spans = managed_ledger_spans(own.topic->log);
-    own.owner = (struct queue_mover_owner){on_prepare, on_moved};
+    own.owner = (struct queue_mover_owner){.prepare = on_prepare, .moved = on_moved};
     own.mover = queue_mover_new(own.topic, &options, &own.owner);
     own.moved = own.copies = 0;
     for (unsigned i = 0; i < COUNT; i++) {

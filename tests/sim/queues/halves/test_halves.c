@@ -184,3 +184,39 @@ Test(sim_halves, checks_wait_for_a_checker_and_outcomes_end_after_their_time) {
     shop_close();
     cluster_close();
 }
+
+static uint64_t partition_backlog(unsigned partition) {
+    char text[128];
+    snprintf(text, sizeof(text), TARGET_PATH "-partition-%u/lastMessageId", partition);
+    SHOP_ASSERT(shop_admin("GET", text, NULL) == 200, "");
+    snprintf(text, sizeof(text), TARGET "-partition-%u", partition);
+    return broker_subscription_backlog(
+        broker_topic_subscription(shop_topic(text), RT_BYTES_LITERAL("keeps")));
+}
+
+static void orders_commit(unsigned count) {
+    for (unsigned i = 0; i < count; i++) shop_order(i % 2 ? PLAN_EARLY : PLAN_COMMIT, false);
+    for (unsigned i = 0; i < shop.count; i++) AWAIT(shop.orders[i].is_decided);
+    AWAIT(!shop.sending && has_only_parked(0));
+}
+
+// The broker dies before its cursor has stored the last moves.
+Test(sim_halves, a_repeated_move_is_deduplicated_after_the_routing_has_changed) {
+    for (uint64_t seed = 1; seed <= 4; seed++) {
+        world_open(seed, true, "{}");
+        SHOP_ASSERT(shop_admin("DELETE", TARGET_PATH, NULL) == 204, "");
+        SHOP_ASSERT(shop_admin("PUT", TARGET_PATH "/partitions", "2") == 204, "");
+        SHOP_ASSERT(shop_admin("PUT", TARGET_PATH "/subscription/keeps", NULL) == 204, "");
+        shop_open(false);
+        orders_commit(20);
+        SHOP_ASSERT(shop_admin("POST", TARGET_PATH "/partitions", "3") == 204, "");
+        if (seed % 2) (void)shop_admin("PUT", SPACE_PATH "/property/queue.half.hash/murmur3", NULL);
+        cluster_kill(cluster_owner(COMPANION));
+        cluster_pass_ms(7000);
+        orders_commit(30);
+        SHOP_ASSERT(partition_backlog(0) + partition_backlog(1) + partition_backlog(2) == 50, "");
+        SHOP_ASSERT(partition_backlog(2) > 0, "");
+        shop_close();
+        cluster_close();
+    }
+}
