@@ -4,7 +4,8 @@
 
 #include "tests/sim/system/library.h"
 
-enum { FIRST_NUMBER = 20000, CHECK_AFTER_MS = 400, SETTLE_S = 400, NAME_SIZE = 80 };
+// The numbers of producers differ from those of nng, whose clients send all messages with theirs.
+enum { FIRST_NUMBER = 30000, CHECK_AFTER_MS = 400, SETTLE_S = 400, NAME_SIZE = 80 };
 
 // What the application does when it has the receipt of a half message.
 enum intent {

@@ -166,7 +166,9 @@ static void retry_check(const struct queue_consumer *self, const struct message 
     if (!last->is_rejected || !is_steady_since(place, last->at_ns)) return;
     uint64_t waited_ms = (now_ns() - last->at_ns) / RT_NS_PER_MS;
     run.verdict->reached[REACHED_RETRY]++;
-    if (count != last->count + 1)
+    // Retries may have timed out unseen in the queue of the other consumer.
+    uint64_t timeouts = uses(ACK_TIMEOUT) && is_sorted(place) ? waited_ms / ACK_TIMEOUT_MS : 0;
+    if (count == last->count || count > last->count + 1 + timeouts)
         rule_broken("each failure counts once", "%s got %s with the count %u after %u",
                     audience_text(place), message_text(message), count, last->count);
     if (waited_ms + 2 < (last->count ? LATER_RETRY_MS : FIRST_RETRY_MS))

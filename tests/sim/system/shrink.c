@@ -47,7 +47,8 @@ static struct verdict process_run(struct run options, bool is_silent) {
 struct verdict plan_judge(const struct plan *plan, unsigned planted_bugs, bool is_silent) {
     struct run options = {.plan = plan, .planted_bugs = planted_bugs};
     struct verdict verdict = process_run(options, is_silent);
-    if (!verdict.rule[0] || !verdict.is_hasty) return verdict;
+    // A shrunk plan whose logs are wanted may fail only with the full times.
+    if ((!verdict.rule[0] && is_silent) || !verdict.is_hasty) return verdict;
     options.is_patient = true;
     return process_run(options, is_silent);
 }
