@@ -8,6 +8,7 @@
 #define GEMINGA_RUNTIME_REAL_FILE_POSIX_H
 
 #include <pthread.h>
+#include <semaphore.h>
 
 #include "runtime/backend.h"
 #include "runtime/real/loop_thread.h"
@@ -42,6 +43,8 @@ struct real_file {
     struct real_thread *thread;  // the file's own thread, or NULL
     struct rt_task strand;       // executes the queue on an I/O thread
     struct rt_task reap;         // joins the file's own thread
+    // Wakes the file's own thread. Posted outside the lock, which that thread needs at once.
+    sem_t wake_up;
 
     pthread_mutex_t lock;  // guards the fields below
     pthread_cond_t changed;

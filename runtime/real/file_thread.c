@@ -1,4 +1,5 @@
 #include <assert.h>
+#include <errno.h>
 
 #include "runtime/real/file_posix.h"
 
@@ -202,9 +203,10 @@ static struct op_list own_thread_take(struct real_file *rf) {
     pthread_mutex_lock(&rf->lock);
     while (!rf->first && !rf->is_closed) {
         rf->is_running = false;
-        pthread_cond_wait(&rf->changed, &rf->lock);
+        pthread_mutex_unlock(&rf->lock);
+        while (sem_wait(&rf->wake_up) != 0) assert(errno == EINTR);
+        pthread_mutex_lock(&rf->lock);
     }
-    rf->is_running = true;
     struct op_list list = queue_take(rf);
     pthread_mutex_unlock(&rf->lock);
     return list;
@@ -232,6 +234,8 @@ void real_file_queue_open(struct real_file *rf, bool has_own_thread) {
     pthread_mutex_init(&rf->lock, NULL);
     pthread_cond_init(&rf->changed, NULL);
     rt_task_init(&rf->strand, strand_run, "file strand");
+    sem_init(&rf->wake_up, 0, 0);
+    rf->is_running = has_own_thread;
     if (has_own_thread) rf->thread = real_thread_start("file", own_thread_run, rf);
 }
 
@@ -243,13 +247,13 @@ static void queue_push(struct real_file *rf, struct rt_file_op *op) {
     rf->first = queue.first;
     rf->last = queue.last;
     bool was_running = rf->is_running;
-    bool starts_strand = !rf->thread && !was_running;
     rf->is_running = true;
-    if (rf->thread && !was_running) pthread_cond_signal(&rf->changed);
     pthread_mutex_unlock(&rf->lock);
-    // Only the thread that must start the strand may still use rf: otherwise a close in the queue
-    // may have freed it.
-    if (starts_strand) real_files_run(rf->files, &rf->strand);
+    if (was_running) return;  // a close in the queue may have freed rf by now
+    if (rf->thread)
+        sem_post(&rf->wake_up);
+    else
+        real_files_run(rf->files, &rf->strand);
 }
 
 void real_file_submit(struct rt_file_op *op) {
@@ -266,6 +270,7 @@ void real_file_submit(struct rt_file_op *op) {
 }
 
 static void queue_free(struct real_file *rf) {
+    sem_destroy(&rf->wake_up);
     pthread_cond_destroy(&rf->changed);
     pthread_mutex_destroy(&rf->lock);
     rt_free(rf);
@@ -280,7 +285,7 @@ static void own_thread_reap(struct rt_task *task) {
 void real_file_queue_close(struct real_file *rf) {
     pthread_mutex_lock(&rf->lock);
     rf->is_closed = true;
-    if (rf->thread) pthread_cond_signal(&rf->changed);
+    if (rf->thread) sem_post(&rf->wake_up);
     // The thread that completed the last operation may still be inside strand_leave or read_leave.
     while (!rf->thread && (rf->is_running || rf->reads > 0)) {
         pthread_cond_wait(&rf->changed, &rf->lock);

@@ -77,8 +77,7 @@ static void worker_run(void *argument) {
 
 // Called under the lock. Every waiting thread, signalled or not, will take one queued work, so a
 // new thread is needed only if more works are queued.
-static void pool_rouse(struct real_work_pool *pool) {
-    pthread_cond_signal(&pool->changed);
+static void pool_grow(struct real_work_pool *pool) {
     if (atomic_load(&pool->queued) <= pool->waiting) return;
     if (pool->thread_count == pool->thread_count_max) return;
     char name[16];
@@ -97,8 +96,10 @@ void real_work_pool_submit(struct real_work_pool *pool, struct rt_work *work) {
     }
     pool->last = work;
     atomic_fetch_add_explicit(&pool->queued, 1, memory_order_relaxed);
-    pool_rouse(pool);
+    pool_grow(pool);
     pthread_mutex_unlock(&pool->lock);
+    // A thread that is woken under the lock would only wait for the lock.
+    pthread_cond_signal(&pool->changed);
 }
 
 struct real_work_pool *real_work_pool_new(struct rt_machine *machine, const char *name,
