@@ -10,6 +10,10 @@ uint32_t rt_crc32c(uint32_t crc, struct rt_bytes bytes);
 uint32_t rt_crc32c_portable(uint32_t crc, struct rt_bytes bytes);  // the table version, for tests
 const char *rt_crc32c_implementation(void);                        // "sse4.2", "arm-crc", "table"
 
+// Continues `crc` over the bytes, and copies them to memory that only a device will read. On x86-64
+// the stores of a large copy bypass the processor's caches.
+uint32_t rt_crc32c_copy_uncached(uint32_t crc, uint8_t *to, struct rt_bytes from);
+
 // Returns the checksum of two byte strings in a row, given the checksum of each. From
 // RT_CRC32C_JOIN_MIN bytes on, this is faster than reading the second one.
 enum { RT_CRC32C_JOIN_MIN = 512 };

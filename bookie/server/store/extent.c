@@ -48,8 +48,8 @@ static size_t bodies_size(const struct bookie_extent_item *items, size_t count) 
     return size;
 }
 
-static void plain_write(const struct bookie_extent_item *items, size_t count, bool has_gaps,
-                        struct rt_buf *out) {
+static void tables_write(const struct bookie_extent_item *items, size_t count, bool has_gaps,
+                         struct rt_buf *out) {
     struct rt_writer w = rt_writer_into(out);
     for (size_t i = 0; has_gaps && i < count; i++) {
         assert(i == 0 || items[i].entry > items[i - 1].entry);
@@ -60,7 +60,20 @@ static void plain_write(const struct bookie_extent_item *items, size_t count, bo
         end += (uint32_t)items[i].body.size;
         rt_write_be32(&w, end);
     }
-    for (size_t i = 0; i < count; i++) rt_buf_append(out, items[i].body);
+}
+
+// Appends the bodies to `out`, which has room, and continues the checksum. Bodies that lie in a row
+// are copied as one.
+static uint32_t bodies_write_uncached(const struct bookie_extent_item *items, size_t count,
+                                      uint32_t crc, struct rt_buf *out) {
+    for (size_t i = 0; i < count;) {
+        struct rt_bytes row = items[i++].body;
+        while (i < count && row.size && items[i].body.data == row.data + row.size)
+            row.size += items[i++].body.size;
+        crc = rt_crc32c_copy_uncached(crc, out->data + out->size, row);
+        out->size += row.size;
+    }
+    return crc;
 }
 
 // Compresses the bytes of `out` from `at` on, if that saves at least an eighth.
@@ -107,8 +120,8 @@ struct bookie_extent_head bookie_extent_encode(int64_t ledger, uint64_t generati
     size_t at = out->size, payload = at + BOOKIE_EXTENT_HEADER;
     rt_buf_reserve(out, BOOKIE_EXTENT_HEADER + plain_size);
     out->size = payload;
-    plain_write(items, count, has_gaps, out);
-    assert(out->size == payload + plain_size);
+    tables_write(items, count, has_gaps, out);
+    for (size_t i = 0; compress && i < count; i++) rt_buf_append(out, items[i].body);
     bool is_compressed = compress && payload_compress(out, payload, scratch);
     const struct bookie_extent_head head = {
         .ledger = ledger,
@@ -117,13 +130,16 @@ struct bookie_extent_head bookie_extent_encode(int64_t ledger, uint64_t generati
         .generation = generation,
         .count = (uint32_t)count,
         .plain_size = (uint32_t)plain_size,
-        .stored_size = (uint32_t)(out->size - payload),
+        .stored_size = (uint32_t)(is_compressed ? out->size - payload : plain_size),
         .has_gaps = has_gaps,
         .is_compressed = is_compressed,
     };
     head_write(&head, out->data + at);
     struct rt_bytes covered = RT_BYTES(out->data + at + CRC_FROM, out->size - at - CRC_FROM);
-    be32_put(out->data + at + 4, rt_crc32c(0, covered));
+    uint32_t crc = rt_crc32c(0, covered);
+    if (!compress) crc = bodies_write_uncached(items, count, crc, out);
+    assert(out->size == payload + head.stored_size);
+    be32_put(out->data + at + 4, crc);
     return head;
 }
 

@@ -82,3 +82,17 @@ Test(runtime_crc32c, no_byte_past_the_end_is_read) {
         rt_free(exact);
     }
 }
+
+Test(runtime_crc32c, an_uncached_copy_changes_exactly_its_bytes_at_any_alignment) {
+    uint8_t from[4400];
+    for (size_t i = 0; i < sizeof(from); i++) from[i] = (uint8_t)(i % 251 + 1);
+    for (size_t at = 0; at < 64; at++) {
+        for (size_t size = 4090; size < 4230; size++) {
+            uint8_t to[sizeof(from)] = {0}, expected[sizeof(from)] = {0};
+            const struct rt_bytes bytes = RT_BYTES(from + size % 17, size);
+            memcpy(expected + at, bytes.data, size);
+            cr_assert_eq(rt_crc32c_copy_uncached(7, to + at, bytes), rt_crc32c(7, bytes));
+            cr_assert_eq(memcmp(to, expected, sizeof(to)), 0, "%zu bytes at %zu", size, at);
+        }
+    }
+}

@@ -1,0 +1,33 @@
+// Copying with a checksum, into memory that only a device will read. An ordinary store first
+// fetches the old content of its cache line, which is wasted on such memory.
+#include <string.h>
+
+#include "runtime/digest/crc32c.h"
+
+#ifdef __SSE2__
+#    include <immintrin.h>
+
+enum { CACHE_LINE = 64, UNCACHED_MIN = 4096 };
+
+// Copies all but a last partial cache line. Returns the number of bytes.
+static size_t lines_copy_uncached(uint8_t *to, struct rt_bytes from) {
+    if (from.size < UNCACHED_MIN) return 0;
+    size_t head = -(uintptr_t)to % CACHE_LINE, end = from.size - (from.size - head) % CACHE_LINE;
+    memcpy(to, from.data, head);
+#    pragma GCC unroll 4
+    for (size_t at = head; at < end; at += sizeof(__m128i))
+        _mm_stream_si128((void *)(to + at), _mm_loadu_si128((const void *)(from.data + at)));
+    _mm_sfence();
+    return end;
+}
+#endif
+
+uint32_t rt_crc32c_copy_uncached(uint32_t crc, uint8_t *to, struct rt_bytes from) {
+    size_t copied = 0;
+    crc = rt_crc32c(crc, from);
+#ifdef __SSE2__
+    copied = lines_copy_uncached(to, from);
+#endif
+    if (copied < from.size) memcpy(to + copied, from.data + copied, from.size - copied);
+    return crc;
+}
