@@ -68,9 +68,9 @@ struct journal_upkeep {
     struct rt_list retired;  // released segments, given to the worker
     struct rt_file *closes;  // file of the previous tail, to be closed; or NULL
     struct journal_segment *prepare;
-    bool is_awaited;                    // records were waiting for the segment when the job began
-    char *surplus;                      // spare file to remove, or NULL; owned by the job
-    char *spare;                        // file to use again, or NULL; owned by the job
+    bool is_awaited;        // records were waiting for the segment when the job began
+    bool shortens_surplus;  // the job may use `surplus` and `surplus_size` of the journal
+    char *spare;            // file to use again, or NULL; owned by the job
     char *put_away[JOURNAL_SPARE_MAX];  // new spare files; owned by the job
     unsigned put_away_count;
     rt_err err;
@@ -96,8 +96,10 @@ struct bookie_journal {
     struct rt_file *old_file;      // file of the previous tail, to be closed by a job
     char *spares[JOURNAL_SPARE_MAX];
     unsigned spare_count;
-    char *surplus;         // a spare file for the next job to remove, or NULL
-    uint64_t number_last;  // the highest number that any segment had
+    char *surplus;          // a spare file that is being removed, or NULL
+    uint64_t surplus_size;  // what is left of it
+    bool is_surplus_due;    // the next job shortens it
+    uint64_t number_last;   // the highest number that any segment had
     size_t segment_count;
 
     struct bookie_mark from;     // start of the replay

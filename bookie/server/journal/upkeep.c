@@ -7,14 +7,17 @@
 //
 // Under load a flush releases more segments than spare_max, and as many are needed again before the
 // next one. Removing and creating them each time would slow down the syncs. So surplus spares are
-// removed only when they were not needed for a while, and one by one.
+// removed only when they were not needed for a while, and in small steps, because the syncs wait
+// while a file system discards freed blocks. A start removes a spare that was shortened.
 #include <string.h>
 
 #include "bookie/server/journal/journal_internal.h"
 #include "runtime/log.h"
 
 static const uint64_t retry_ns = RT_NS_PER_S;
-static const uint64_t surplus_first_ns = 30 * RT_NS_PER_S, surplus_next_ns = RT_NS_PER_S;
+static const uint64_t surplus_first_ns = 30 * RT_NS_PER_S, surplus_next_ns = 50 * RT_NS_PER_MS;
+
+enum { SURPLUS_STEP_BYTES = 2 << 20 };
 
 // ON THE WORKER
 
@@ -36,12 +39,28 @@ static void prepare_now(struct bookie_journal *journal) {
         upkeep->err = bookie_journal_segment_commit_now(journal, segment, &upkeep->why);
 }
 
+static rt_err file_shorten_now(struct rt_machine *machine, const char *path, uint64_t size) {
+    struct rt_file *file;
+    rt_err err = rt_file_open_now(machine, path, RT_FILE_WRITE, &file, NULL);
+    if (err) return err;
+    err = rt_file_truncate_now(file, size);
+    rt_file_close_now(file);
+    return err;
+}
+
+static void surplus_shorten_now(struct bookie_journal *journal) {
+    uint64_t *size = &journal->surplus_size;
+    *size = *size > SURPLUS_STEP_BYTES ? *size - SURPLUS_STEP_BYTES : 0;
+    if (*size && file_shorten_now(journal->machine, journal->surplus, *size)) *size = 0;
+    // An error is harmless: the next start removes surplus files.
+    if (!*size) RT_IGNORE(rt_path_remove_now(journal->machine, journal->surplus));
+}
+
 static void job_run(struct rt_work *work) {
     struct journal_upkeep *upkeep = rt_container_of(work, struct journal_upkeep, work);
     struct bookie_journal *journal = rt_container_of(upkeep, struct bookie_journal, upkeep);
     if (upkeep->closes) rt_file_close_now(upkeep->closes);
-    // An error is harmless: the next start removes surplus files.
-    if (upkeep->surplus) RT_IGNORE(rt_path_remove_now(journal->machine, upkeep->surplus));
+    if (upkeep->shortens_surplus) surplus_shorten_now(journal);
     retired_put_away_now(journal);
     upkeep->err = RT_OK;
     if (upkeep->prepare) prepare_now(journal);
@@ -49,13 +68,17 @@ static void job_run(struct rt_work *work) {
 
 // ON THE LOOP
 
+static bool has_surplus(const struct bookie_journal *journal) {
+    return journal->surplus || journal->spare_count > journal->spare_max;
+}
+
 static void spare_names_move(struct bookie_journal *journal) {
     struct journal_upkeep *upkeep = &journal->upkeep;
     for (unsigned i = 0; i < upkeep->put_away_count; i++)
         journal->spares[journal->spare_count++] = upkeep->put_away[i];
     upkeep->put_away_count = 0;
     assert(journal->spare_count <= JOURNAL_SPARE_MAX);
-    if (journal->spare_count <= journal->spare_max || journal->failed)
+    if (!has_surplus(journal) || journal->failed)
         rt_timer_cancel(&journal->surplus_timer);
     else if (!rt_timer_is_armed(&journal->surplus_timer))
         rt_timer_after(&journal->surplus_timer, surplus_first_ns);
@@ -97,8 +120,11 @@ static void job_done(struct rt_work *work) {
     struct journal_segment *segment = upkeep->prepare;
     upkeep->is_busy = false;
     upkeep->closes = NULL;
-    rt_free(upkeep->surplus);
-    upkeep->surplus = NULL;
+    if (upkeep->shortens_surplus && !journal->surplus_size) {
+        rt_free(journal->surplus);
+        journal->surplus = NULL;
+    }
+    if (upkeep->shortens_surplus) journal->is_surplus_due = false;
     upkeep->prepare = NULL;
     while (!rt_list_is_empty(&upkeep->retired))
         bookie_journal_segment_free(bookie_journal_segment_at(rt_list_pop_front(&upkeep->retired)));
@@ -130,15 +156,14 @@ void bookie_journal_upkeep_start(struct bookie_journal *journal) {
     if (upkeep->is_busy || journal->failed || journal->is_ended) return;
     upkeep->closes = journal->old_file;
     journal->old_file = NULL;
-    upkeep->surplus = journal->surplus;
-    journal->surplus = NULL;
+    upkeep->shortens_surplus = journal->is_surplus_due;
     rt_list_splice(&upkeep->retired, &journal->retired);
     if (wants_next(journal)) {
         upkeep->prepare = next_new(journal);
         upkeep->is_awaited = bookie_journal_is_waiting(journal);
         if (journal->spare_count) upkeep->spare = journal->spares[--journal->spare_count];
     }
-    if (!upkeep->closes && !upkeep->surplus && !upkeep->prepare &&
+    if (!upkeep->closes && !upkeep->shortens_surplus && !upkeep->prepare &&
         rt_list_is_empty(&upkeep->retired))
         return;
     upkeep->is_busy = true;
@@ -151,9 +176,13 @@ void bookie_journal_retry_fire(struct rt_timer *timer) {
 
 void bookie_journal_surplus_fire(struct rt_timer *timer) {
     struct bookie_journal *journal = rt_container_of(timer, struct bookie_journal, surplus_timer);
-    if (journal->spare_count <= journal->spare_max) return;
+    if (!has_surplus(journal)) return;
     rt_timer_after(timer, surplus_next_ns);
-    if (!journal->surplus) journal->surplus = journal->spares[--journal->spare_count];
+    if (!journal->surplus) {
+        journal->surplus = journal->spares[--journal->spare_count];
+        journal->surplus_size = journal->segment_bytes;
+    }
+    journal->is_surplus_due = true;
     bookie_journal_upkeep_start(journal);
 }
 

@@ -358,6 +358,43 @@ Test(bookie_journal_limits, a_limited_number_of_released_segments_is_kept_for_re
     end(limits);
 }
 
+static uint64_t directory_bytes;
+
+static void directory_measure(struct disk_world *world, void *argument) {
+    struct rt_dir_listing listing;
+    (void)argument;
+    cr_assert_eq(rt_dir_list_now(world->machine, "data/journal", &listing, NULL), RT_OK);
+    directory_bytes = 0;
+    for (size_t i = 0; i < listing.count; i++) directory_bytes += listing.entries[i].size;
+    rt_dir_listing_fini(&listing);
+}
+
+Test(bookie_journal_limits, surplus_segments_are_freed_in_small_steps) {
+    enum { SEGMENT = 8 << 20, STEP = 2 << 20 };
+    struct limits *limits = limits_new();
+    limits->fixture->size_of = size_large;
+    limits->fixture->options.segment_bytes = SEGMENT;
+    limits->fixture->options.spare_max = 1;
+    open_journal(limits);
+    while (stats_of(limits).segments < 5) {
+        append(limits, 5);
+        settle(limits);
+    }
+    run(limits, checkpoint_piece);
+    rt_sim_run_for(limits->world.sim, 29 * RT_NS_PER_S);
+    cr_assert_eq(stats_of(limits).spare_segments, 3);
+    run(limits, directory_measure);
+    uint64_t with_surplus = directory_bytes;
+    for (unsigned i = 0; i < 500; i++) {
+        uint64_t before = directory_bytes;
+        rt_sim_run_for(limits->world.sim, 10 * RT_NS_PER_MS);
+        run(limits, directory_measure);
+        cr_assert_leq(before - directory_bytes, STEP);
+    }
+    cr_assert_eq(with_surplus - directory_bytes, 2 * SEGMENT);
+    end(limits);
+}
+
 // RECORDS THAT THE CALLER KEEPS
 
 enum { KEPT_MAX = 2000, KEPT_SIZE = 30000, KEPT_MEMORY = 12 << 20 };  // the memory: three areas
