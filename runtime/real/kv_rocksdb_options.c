@@ -82,12 +82,21 @@ static rocksdb_block_based_table_options_t *table_options(const struct rt_kv_col
     return t;
 }
 
+// Every few flushes are merged with all of the first level. With RocksDB's own size of 256 MiB that
+// level would be the whole store, and the cost of a write would grow with the store.
+static void levels_size(rocksdb_options_t *o, size_t write_buffer_bytes) {
+    rocksdb_options_set_write_buffer_size(o, write_buffer_bytes);
+    rocksdb_options_set_level_compaction_dynamic_level_bytes(o, 1);
+    rocksdb_options_set_max_bytes_for_level_base(o, write_buffer_bytes);
+    rocksdb_options_set_target_file_size_base(o, write_buffer_bytes / 8);
+    rocksdb_options_set_target_file_size_multiplier(o, 2);
+}
+
 rocksdb_options_t *real_kv_column_options(const struct rt_kv_column *column,
                                           rocksdb_cache_t *cache) {
     rocksdb_options_t *o = rocksdb_options_create();
-    rocksdb_options_set_write_buffer_size(o, or_default(column->write_buffer_bytes, 16 * MIB));
+    levels_size(o, or_default(column->write_buffer_bytes, 16 * MIB));
     rocksdb_options_set_arena_block_size(o, 64 * KIB);  // memory that an idle column uses
-    rocksdb_options_set_level_compaction_dynamic_level_bytes(o, 1);
     rocksdb_options_set_compression(o, column->compress ? rocksdb_lz4_compression
                                                         : rocksdb_no_compression);
     if (column->prefix_bytes > 0) {
