@@ -14,9 +14,14 @@ void managed_close_queue_init(struct managed_close_queue *queue, unsigned admitt
     for (unsigned i = 0; i < MANAGED_CLOSE_KINDS; i++) rt_list_init(&queue->lines[i].waiting);
 }
 
+bool managed_close_queue_has_waiting(const struct managed_close_queue *queue,
+                                     enum managed_close_kind kind) {
+    return queue && !rt_list_is_empty(&queue->lines[kind].waiting);
+}
+
 static bool has_room(const struct managed_close_queue *queue, enum managed_close_kind kind) {
     unsigned max = queue->admitted_max;
-    bool cursors_wait = !rt_list_is_empty(&queue->lines[MANAGED_CLOSE_CURSOR].waiting);
+    bool cursors_wait = managed_close_queue_has_waiting(queue, MANAGED_CLOSE_CURSOR);
     if (kind == MANAGED_CLOSE_LEDGER && cursors_wait) max = (max + LEDGER_SHARE - 1) / LEDGER_SHARE;
     return queue->lines[kind].admitted < max;
 }

@@ -45,6 +45,8 @@ void managed_close_queue_init(struct managed_close_queue *queue, unsigned admitt
 bool managed_close_queue_enter(struct managed_close_queue *queue,
                                struct managed_close_ticket *ticket, enum managed_close_kind kind,
                                managed_close_admitted_fn *on_admitted);
+bool managed_close_queue_has_waiting(const struct managed_close_queue *queue,
+                                     enum managed_close_kind kind);
 // Returns a ticket in any state. It may enter again.
 void managed_close_queue_leave(struct managed_close_queue *queue,
                                struct managed_close_ticket *ticket);

@@ -69,9 +69,13 @@ static void closed(struct managed_ledger *ledger, rt_err err) {
     managed_close_lost(ledger);
 }
 
+// The next owner takes the end of the last ledger from that ledger's metadata in any case. So the
+// record is left as it is while other topics wait, which halves the writes of a large stop.
 void managed_close_run(struct managed_ledger *ledger, rt_err err) {
     struct managed_draft draft;
-    if (err || !ledger->has_closed) return closed(ledger, err);
+    bool others_wait =
+        managed_close_queue_has_waiting(ledger->context->close_queue, MANAGED_CLOSE_LEDGER);
+    if (err || !ledger->has_closed || others_wait) return closed(ledger, err);
     managed_draft_begin(ledger, &draft);
     managed_draft_write(&draft, closed);
 }

@@ -113,10 +113,18 @@ Test(managed_rules, trims_and_properties_delay_no_append) {
 
 static struct managed_close_ticket others[MANAGED_CLOSE_KINDS];
 static enum managed_close_kind leaving;
+static struct managed_close_ticket *joining;  // begins to wait when another ticket has left
+
+static void on_joining_admitted(struct managed_close_ticket *ticket) {
+    (void)ticket;
+}
 
 static void other_leave_run(struct rt_task *task) {
     (void)task;
     managed_close_queue_leave(&user.close_queue, &others[leaving]);
+    if (joining)
+        cr_assert_not(
+            managed_close_queue_enter(&user.close_queue, joining, leaving, on_joining_admitted));
 }
 
 static void other_leave(enum managed_close_kind kind) {
@@ -146,6 +154,32 @@ Test(managed_rules, a_closing_topic_writes_its_final_state_only_when_it_is_admit
     other_leave(MANAGED_CLOSE_LEDGER);
     cr_assert(last->is_closed);
     end();
+}
+
+// Returns the calls to storage that closing the managed ledger takes.
+static uint64_t calls_of_close(bool other_waits) {
+    struct managed_close_ticket behind = {0};
+    begin();
+    cr_assert_eq(user_append(&user, 5), 0);
+    const struct storage_ledger *last = &user.storage.ledgers[last_ledger()];
+    others_enter();
+    user_close(&user);
+    other_leave(MANAGED_CLOSE_CURSOR);
+    uint64_t calls = user.storage.calls;
+    joining = other_waits ? &behind : NULL;
+    other_leave(MANAGED_CLOSE_LEDGER);
+    calls = user.storage.calls - calls;
+    cr_assert(last->is_closed);
+    managed_close_queue_leave(&user.close_queue, &behind);
+    user_reopen(&user);
+    cr_assert_eq(managed_ledger_info(user.ledger)->ledgers[0].entries, 5);
+    end();
+    return calls;
+}
+
+Test(managed_rules, a_closing_topic_leaves_its_record_to_the_next_owner_while_others_wait) {
+    uint64_t alone = calls_of_close(false);
+    cr_assert_eq(calls_of_close(true), alone - 1);
 }
 
 Test(managed_rules, a_topic_that_has_moved_while_it_waited_to_close_harms_nothing) {
