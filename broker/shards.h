@@ -1,8 +1,9 @@
 // Assigns each topic to one of the broker's loops, its shard. The shard is a function of the
 // topic's name, so every loop can compute it without a lookup.
 //
-// The partitions of a topic are distributed over the loops in turn. All non-persistent topics of a
-// namespace have the same shard: they have no records, so a list of them is made on this one loop.
+// The partitions of a topic are distributed over the loops in turn, and so are topics whose names
+// end with consecutive numbers. All non-persistent topics of a namespace have the same shard: they
+// have no records, so a list of them is made on this one loop.
 #ifndef GEMINGA_BROKER_SHARDS_H
 #define GEMINGA_BROKER_SHARDS_H
 

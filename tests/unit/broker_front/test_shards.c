@@ -34,6 +34,27 @@ Test(broker_shards, topics_are_spread) {
     for (unsigned i = 0; i < SHARDS; i++) cr_assert_gt(counts[i], 800);
 }
 
+static unsigned fewest_on_a_shard(unsigned count, unsigned step) {
+    char full[64];
+    unsigned counts[SHARDS] = {0}, fewest = count;
+    for (unsigned i = 0; i < count; i++) {
+        snprintf(full, sizeof(full), "persistent://t/n/topic-%u", i * step);
+        counts[shard_of(full)]++;
+    }
+    for (unsigned i = 0; i < SHARDS; i++) fewest = counts[i] < fewest ? counts[i] : fewest;
+    return fewest;
+}
+
+Test(broker_shards, numbered_topics_take_turns) {
+    for (unsigned each = 1; each < 30; each++)
+        cr_assert_eq(fewest_on_a_shard(each * SHARDS, 1), each);
+}
+
+Test(broker_shards, numbers_in_steps_are_spread) {
+    cr_assert_gt(fewest_on_a_shard(1000 * SHARDS, SHARDS), 800);
+    cr_assert_gt(fewest_on_a_shard(1000 * SHARDS, 1000000), 800);
+}
+
 Test(broker_shards, fleeting_topics_stay_together) {
     unsigned shard = broker_namespace_shard(RT_BYTES_LITERAL("t/n"), SHARDS);
     cr_assert_eq(shard_of("non-persistent://t/n/a"), shard);
