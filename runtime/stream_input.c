@@ -144,6 +144,13 @@ static struct rt_slice frame_flatten(struct rt_conn *conn, size_t offset, size_t
     return (struct rt_slice){.slab = slab, .data = slab->data, .size = size};
 }
 
+// If a receiver thread has filled the slab, the head of each frame is in another core's cache.
+// The next frames are expected to have the size of this one.
+static void heads_prefetch(const struct rt_conn_input *in) {
+    for (size_t ahead = 1; ahead <= 2 && ahead * in->frame_size < in->end - in->start; ahead++)
+        __builtin_prefetch(in->slab->data + in->start + ahead * in->frame_size);
+}
+
 static void frame_deliver(struct rt_conn *conn) {
     struct rt_conn_input *in = &conn->in;
     struct rt_slice pieces[RT_FRAME_PIECES_MAX], flat = {0};
@@ -165,6 +172,7 @@ static void frame_deliver(struct rt_conn *conn) {
         }
     } else {
         pieces[0] = (struct rt_slice){in->slab, in->slab->data + in->start + prefix, frame.size};
+        heads_prefetch(in);
     }
     in->frame_size = 0;
     in->frame_since_ns = 0;
