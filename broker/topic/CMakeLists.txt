@@ -34,7 +34,12 @@ gem_library(gem_broker_topic
         search.c
         stats.c
         subscribing.c
-        subscription.c
+        subscription/acknowledging.c
+        subscription/active_consumer.c
+        subscription/consumers.c
+        subscription/progress.c
+        subscription/redelivery.c
+        subscription/subscription.c
         takers.c
         topic.c
         topics.c

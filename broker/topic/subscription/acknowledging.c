@@ -1,0 +1,139 @@
+// Acknowledgements of consumers, features and operators.
+#include "broker/topic/events.h"
+#include "broker/topic/subscription/internal.h"
+
+void broker_subscription_release(struct broker_subscription *subscription, uint64_t ordinal) {
+    struct broker_pending *pending = broker_pending_of(subscription, ordinal);
+    if (pending) broker_pending_drop(subscription, pending);
+}
+
+void broker_subscription_forget(struct broker_subscription *subscription, uint64_t ordinal) {
+    struct broker_redelivery *redelivery = NULL;
+    broker_subscription_release(subscription, ordinal);
+    HASH_FIND(hh, subscription->redeliveries, &ordinal, sizeof(ordinal), redelivery);
+    if (redelivery) broker_redelivery_drop(subscription, redelivery);
+}
+
+static bool ack_one(struct broker_subscription *subscription, uint64_t ordinal,
+                    const uint64_t *words, size_t count) {
+    struct managed_cursor *cursor = subscription->cursor;
+    if (count && cursor) return managed_cursor_ack_batch(cursor, ordinal, words, count);
+    if (count) return broker_acks_add_batch(subscription->own, ordinal, words, count);
+    return cursor ? managed_cursor_ack(cursor, ordinal)
+                  : broker_acks_add(subscription->own, ordinal);
+}
+
+// Some messages of a batch were acknowledged. They no longer count as unacknowledged.
+static void batch_shrink(struct broker_subscription *subscription, uint64_t ordinal) {
+    struct broker_pending *pending = broker_pending_of(subscription, ordinal);
+    if (!pending) return;
+    const struct broker_acks *acks = broker_subscription_acks(subscription);
+    uint32_t left = broker_batch_acks_left(broker_acks_batch(acks, ordinal), pending->messages);
+    pending->consumer->unacked -= pending->messages - left;
+    subscription->unacked -= pending->messages - left;
+    pending->messages = left;
+    broker_takers_offer(pending->consumer);
+    broker_subscription_wake(subscription);
+}
+
+bool broker_subscription_ack(struct broker_subscription *subscription, uint64_t ordinal,
+                             const uint64_t *words, size_t count) {
+    if (!ordinal) return false;
+    bool is_done = ack_one(subscription, ordinal, words, count);
+    if (!is_done && count) batch_shrink(subscription, ordinal);
+    if (!is_done) return false;
+    broker_place_update(subscription);
+    broker_subscription_forget(subscription, ordinal);
+    // A limit of unacknowledged messages may have been reached.
+    broker_subscription_wake(subscription);
+    return true;
+}
+
+// Whether the acknowledgement leaves out some messages of a batch.
+static bool has_unacked(const struct broker_entry_id *id) {
+    for (size_t i = 0; i < id->unacked_words; i++) {
+        if (id->unacked[i]) return true;
+    }
+    return false;
+}
+
+void broker_consumer_ack(struct broker_consumer *consumer, const struct broker_entry_id *id) {
+    struct broker_subscription *subscription = consumer->subscription;
+    uint64_t ordinal = broker_ordinal_of(spans_of(subscription), id->position);
+    uint64_t unacked = subscription->unacked;
+    bool is_done = broker_subscription_ack(subscription, ordinal, id->unacked, id->unacked_words);
+    if (!ordinal && !has_unacked(id)) broker_place_ack(subscription, id->position, false);
+    uint64_t count = unacked > subscription->unacked ? unacked - subscription->unacked : is_done;
+    if (count) broker_stats_acked(consumer, count);
+    if (is_done)
+        BROKER_HAPPENED(subscription->topic, BROKER_EVENT_ACKED, ordinal, ordinal,
+                        .subscription = subscription, .consumer = consumer);
+}
+
+void broker_subscription_ack_upto(struct broker_subscription *subscription, uint64_t ordinal,
+                                  const uint64_t *words, size_t count) {
+    if (count && ordinal) ordinal--;
+    bool moves = ordinal > broker_subscription_acks(subscription)->done;
+    if (subscription->cursor)
+        (void)managed_cursor_ack_upto(subscription->cursor, ordinal);
+    else
+        (void)broker_acks_add_upto(subscription->own, ordinal);
+    if (count) (void)ack_one(subscription, ordinal + 1, words, count);
+    if (moves) broker_place_follow_mark(subscription);
+}
+
+void broker_consumer_ack_upto(struct broker_consumer *consumer, const struct broker_entry_id *id) {
+    struct broker_subscription *subscription = consumer->subscription;
+    uint64_t ordinal = broker_ordinal_upto(spans_of(subscription), id->position);
+    if (broker_subscription_is_shared(subscription)) return;
+    uint64_t backlog = broker_subscription_backlog(subscription);
+    uint64_t first = broker_subscription_acks(subscription)->done + 1;
+    broker_subscription_ack_upto(subscription, ordinal, id->unacked,
+                                 ordinal ? id->unacked_words : 0);
+    BROKER_HAPPENED(subscription->topic, BROKER_EVENT_ACKED, first,
+                    has_unacked(id) && ordinal ? ordinal - 1 : ordinal,
+                    .subscription = subscription, .consumer = consumer);
+    if (!has_unacked(id)) broker_place_ack(subscription, id->position, true);
+    broker_stats_acked(consumer, backlog - broker_subscription_backlog(subscription));
+}
+
+uint64_t broker_subscription_pass(struct broker_subscription *subscription, uint64_t ordinal) {
+    struct broker_pending *pending, *next;
+    struct broker_redelivery *redelivery, *following;
+    uint64_t last = broker_ledger_list_last(spans_of(subscription));
+    uint64_t backlog = broker_subscription_backlog(subscription);
+    if (ordinal > last) ordinal = last;
+    if (subscription->cursor)
+        (void)managed_cursor_ack_upto(subscription->cursor, ordinal);
+    else
+        (void)broker_acks_add_upto(subscription->own, ordinal);
+    subscription->is_lost = subscription->is_unreadable = false;
+    HASH_ITER (hh, subscription->pending, pending, next) {
+        if (pending->ordinal <= ordinal) broker_pending_drop(subscription, pending);
+    }
+    HASH_ITER (hh, subscription->redeliveries, redelivery, following) {
+        if (redelivery->ordinal <= ordinal) broker_redelivery_drop(subscription, redelivery);
+    }
+    broker_keys_skip(&subscription->keys, ordinal);
+    if (ordinal > broker_ledger_list_first(spans_of(subscription)))
+        broker_place_follow_mark(subscription);
+    broker_subscription_wake(subscription);
+    return backlog - broker_subscription_backlog(subscription);
+}
+
+uint64_t broker_subscription_skip(struct broker_subscription *subscription, uint64_t ordinal) {
+    uint64_t first = broker_subscription_acks(subscription)->done + 1;
+    uint64_t count = broker_subscription_pass(subscription, ordinal);
+    uint64_t last = broker_ledger_list_last(spans_of(subscription));
+    bool is_all = ordinal >= last;
+    BROKER_HAPPENED(subscription->topic, BROKER_EVENT_CLEARED, first, is_all ? last : ordinal,
+                    .subscription = subscription);
+    if (broker_place_skip(subscription, is_all)) broker_subscription_rewind(subscription);
+    return count;
+}
+
+void broker_subscription_trimmed(struct broker_subscription *subscription) {
+    uint64_t first = broker_ledger_list_first(spans_of(subscription));
+    if (broker_subscription_acks(subscription)->done < first)
+        (void)broker_subscription_pass(subscription, first);
+}

@@ -1,0 +1,118 @@
+#include "broker/topic/subscription.h"
+
+#include <assert.h>
+#include <string.h>
+
+#include "broker/topic/events.h"
+#include "broker/topic/subscription/internal.h"
+
+// Messages of a batch. An entry that claims to have more is delivered whole after a seek into it.
+enum { BATCH_MAX = 1 << 16 };
+
+// CREATION AND STATE
+
+bool broker_subscription_is_replicated(const struct broker_subscription *subscription) {
+    size_t count = 0;
+    const struct proto_ml_number *numbers =
+        subscription->cursor ? managed_cursor_position_properties(subscription->cursor, &count)
+                             : NULL;
+    for (size_t i = 0; i < count; i++) {
+        if (rt_bytes_equal(numbers[i].name, RT_BYTES_LITERAL("pulsar.replicated.subscription")))
+            return numbers[i].value == 1;
+    }
+    return false;
+}
+
+static void throttle_fire(struct rt_timer *timer) {
+    broker_subscription_wake(rt_container_of(timer, struct broker_subscription, throttle));
+}
+
+struct broker_subscription *broker_subscription_new(struct broker_topic *topic,
+                                                    struct rt_bytes name,
+                                                    struct managed_cursor *cursor, uint64_t done) {
+    struct broker_subscription *subscription = RT_NEW(struct broker_subscription);
+    subscription->topic = topic;
+    subscription->name = rt_alloc(name.size + 1);
+    memcpy(subscription->name, name.data, name.size);
+    subscription->name[name.size] = '\0';
+    subscription->cursor = cursor;
+    subscription->is_system = rt_bytes_equal(name, RT_BYTES_LITERAL("__compaction"));
+    if (!cursor) {
+        subscription->own = RT_NEW(struct broker_acks);
+        broker_acks_init(subscription->own, done);
+    }
+    subscription->next = broker_subscription_acks(subscription)->done + 1;
+    subscription->marked = subscription->next - 1;
+    rt_list_init(&subscription->consumers);
+    subscription->window_place.dispatch = &subscription->dispatch;
+    broker_keys_init(&subscription->keys, false, false);
+    rt_timer_init(&subscription->throttle, topic->loop, throttle_fire, "broker.throttle");
+    rt_timer_init(&subscription->takeover, topic->loop, broker_takeover_fire, "broker.takeover");
+    broker_subscription_configure(subscription);
+    if (cursor) broker_place_load(subscription);
+    return subscription;
+}
+
+void broker_subscription_free(struct broker_subscription *subscription) {
+    assert(!subscription->is_reading && rt_list_is_empty(&subscription->consumers));
+    for (struct broker_part *part = subscription->topic->parts; part; part = part->next) {
+        if (part->kind->frees) part->kind->frees(part, subscription);
+    }
+    rt_flush_forget(subscription->topic->loop, &subscription->dispatch);
+    rt_timer_cancel(&subscription->throttle);
+    rt_timer_cancel(&subscription->takeover);
+    broker_subscription_read_drop(subscription);
+    broker_read_window_leave(&subscription->window_place);
+    rt_free(subscription->takers.heap);
+    broker_redeliveries_forget(subscription);
+    broker_ordinal_set_clear(&subscription->again);
+    broker_keys_fini(&subscription->keys);
+    if (subscription->own) broker_acks_fini(subscription->own);
+    rt_free(subscription->own);
+    broker_place_free(subscription->place);
+    rt_free(subscription->out);
+    rt_free(subscription->rate);
+    rt_free(subscription->name);
+    rt_free(subscription);
+}
+
+// SEEKS
+
+void broker_subscription_reset(struct broker_subscription *subscription, uint64_t done) {
+    const struct broker_part_kind *const *kind = subscription->topic->topics->parts;
+    // There are some if it was deleted and created again since the caller disconnected them.
+    broker_subscription_disconnect(subscription);
+    if (subscription->cursor)
+        managed_cursor_reset(subscription->cursor, done);
+    else
+        broker_acks_reset(subscription->own, done);
+    for (; *kind && subscription->cursor; kind++) {
+        if ((*kind)->moved) (*kind)->moved(subscription);
+    }
+    BROKER_HAPPENED(subscription->topic, BROKER_EVENT_RESET, done + 1,
+                    broker_ledger_list_last(spans_of(subscription)), .subscription = subscription);
+    broker_redeliveries_forget(subscription);
+    subscription->is_lost = subscription->is_unreadable = false;
+    broker_place_reset(subscription);
+    broker_subscription_rewind(subscription);
+}
+
+void broker_subscription_reset_within(struct broker_subscription *subscription, uint64_t ordinal,
+                                      const uint64_t *words, size_t count) {
+    broker_subscription_reset(subscription, ordinal - 1);
+    if (!count || !subscription->topic->settings.acks_batch_indexes) return;
+    if (subscription->cursor)
+        (void)managed_cursor_ack_batch(subscription->cursor, ordinal, words, count);
+    else
+        (void)broker_acks_add_batch(subscription->own, ordinal, words, count);
+}
+
+void broker_subscription_reset_at(struct broker_subscription *subscription, uint64_t ordinal,
+                                  uint32_t first, uint32_t messages) {
+    if (!first || messages > BATCH_MAX) return broker_subscription_reset(subscription, ordinal - 1);
+    size_t count = (messages + 63) / 64;
+    uint64_t *words = rt_alloc_zero(count + 1, sizeof(*words));
+    for (uint32_t i = first; i < messages; i++) words[i / 64] |= UINT64_C(1) << i % 64;
+    broker_subscription_reset_within(subscription, ordinal, words, count);
+    rt_free(words);
+}
