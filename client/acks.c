@@ -136,6 +136,8 @@ size_t client_acks_take(struct client_acks *acks, struct rt_arena *arena,
         id->ledger_id = (uint64_t)ack->key.ledger;
         id->entry_id = (uint64_t)ack->key.entry;
         if (ack->left == 0) {
+            id->batch_size = ack->size;
+            id->has_batch_size = ack->size > 0;
             ack_free(acks, ack);
             continue;
         }

@@ -72,7 +72,7 @@ struct broker_consumer {
     bool reads_compacted;      // readCompacted
     bool knows_end;            // private: `ended` was called
     bool is_sticky, is_loose;  // Key_Shared: see keys.h
-    bool is_lost;              // set before it leaves: its connection has ended without a close
+    bool is_lost;              // set while it leaves or returns entries because its client has died
     bool is_reserved;          // private: see broker_consumer_reserve
     // Borrowed while it is subscribed. Unless it is of Key_Shared: ascending, without overlaps.
     const struct broker_slot_range *ranges;
@@ -137,7 +137,11 @@ struct broker_subscription {
     unsigned consumer_count;
     struct broker_consumer *active;
 
-    uint64_t next;               // the first ordinal that was not dispatched yet
+    uint64_t next;  // the first ordinal that was not dispatched yet
+    // Entries up to the first ordinal may have been sent before this object was made, as by an
+    // earlier owner of the topic. Those up to the second may have been sent before `next` went
+    // back.
+    uint64_t inherited_last, rewound_last;
     struct broker_place *place;  // readCompacted; NULL: it reads only the log
     // Entries before `next` that are to be delivered: returned by a consumer, or delayed and now
     // due.
@@ -210,6 +214,12 @@ static inline const struct broker_acks *broker_subscription_acks(
 uint64_t broker_subscription_backlog(const struct broker_subscription *subscription);
 // Returns the first ordinal that was not dispatched yet.
 uint64_t broker_subscription_first_new(const struct broker_subscription *subscription);
+// Returns an ordinal behind which no consumer has ever got an entry.
+static inline uint64_t broker_subscription_sent_bound(
+    const struct broker_subscription *subscription) {
+    return subscription->next > subscription->rewound_last ? subscription->next - 1
+                                                           : subscription->rewound_last;
+}
 
 // CONSUMERS
 

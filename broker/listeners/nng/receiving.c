@@ -216,6 +216,9 @@ static void consumer_open(struct consumer *consumer, const struct broker_nng_log
     struct broker_nng_server *server = consumer->handle.server;
     const struct broker_nng_request *request = &server->request;
     const char *const topics[] = {(const char *)request->topic.data};
+    // An id has no size of its batch, so it has to name the same message under every filter.
+    const struct proto_pulsar_property indexes = {RT_BYTES_LITERAL("queue.indexes"),
+                                                  RT_BYTES_LITERAL("stored")};
     const struct broker_subscriber_options options = {
         .topics = topics,
         .topic_count = 1,
@@ -225,6 +228,8 @@ static void consumer_open(struct consumer *consumer, const struct broker_nng_log
         .name = "nng",
         .credits = CREDITS,
         .message_bytes_max = (size_t)server->service->config->expanded_max,
+        .properties = &indexes,
+        .properties_count = 1,
         .ack_delay_ms = 1,
         .acks_within_batches = true};
     rt_list_init(&consumer->waiters);

@@ -29,6 +29,9 @@ void websocket_delivered_add(struct websocket_delivered **table, const struct br
 bool websocket_delivered_take(struct websocket_delivered **table, struct broker_message_id *id) {
     struct websocket_delivered *item = find(*table, id);
     if (!item) return false;
+    // A filter has sent the batch again in another form, where this index is another message.
+    if (id->batch_index >= 0 && id->batch_size > 0 && id->batch_size != item->id.batch_size)
+        return false;
     *id = item->id;
     drop(table, item);
     return true;

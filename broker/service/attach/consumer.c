@@ -217,7 +217,7 @@ typedef void ack_fn(struct broker_consumer *core, const struct broker_entry_id *
 static rt_err ack_map_and_apply(struct broker_consumer *core, struct broker_entry_id id,
                                 ack_fn *ack) {
     struct rt_arena arena = {0};
-    enum broker_filters_mapping mapping = broker_filters_map_ack(core, &id, &arena);
+    enum broker_filters_mapping mapping = broker_filters_map_ack(core, &id, false, &arena);
     if (mapping == BROKER_FILTERS_MAPPED) {
         ack(core, &id);
         broker_filters_acked(core->subscription, id.position);

@@ -117,7 +117,8 @@ static bool ids_map(struct ack_request *self, struct broker_consumer *core) {
     self->mapped = rt_arena_zero(&self->arena, ack->count + 1, sizeof(*self->mapped));
     for (size_t i = 0; i < ack->count; i++) {
         self->mapped[i] = ack->ids[i];
-        if (broker_filters_map_ack(core, &self->mapped[i], &self->arena) != BROKER_FILTERS_MAPPED)
+        if (broker_filters_map_ack(core, &self->mapped[i], true, &self->arena) !=
+            BROKER_FILTERS_MAPPED)
             return false;
     }
     ack->ids = self->mapped;

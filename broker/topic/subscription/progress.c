@@ -39,6 +39,7 @@ void broker_subscription_due(struct broker_subscription *subscription, uint64_t 
 void broker_subscription_rewind(struct broker_subscription *subscription) {
     if (!subscription->is_reading) broker_subscription_read_drop(subscription);
     subscription->is_stale = subscription->is_reading;
+    subscription->rewound_last = broker_subscription_sent_bound(subscription);
     subscription->next = broker_subscription_acks(subscription)->done + 1;
     broker_place_rewind(subscription);
     broker_ordinal_set_clear(&subscription->again);

@@ -43,6 +43,9 @@ struct broker_subscription *broker_subscription_new(struct broker_topic *topic,
     }
     subscription->next = broker_subscription_acks(subscription)->done + 1;
     subscription->marked = subscription->next - 1;
+    if (!cursor || topic->state == BROKER_TOPIC_LOADING)
+        subscription->inherited_last = broker_ledger_list_last(spans_of(subscription));
+    subscription->rewound_last = subscription->inherited_last;
     rt_list_init(&subscription->consumers);
     subscription->window_place.dispatch = &subscription->dispatch;
     broker_keys_init(&subscription->keys, false, false);

@@ -100,6 +100,33 @@ class SubscriptionFilters(FilterCase):
         self.expect(self.subscribe(consumer_type=SHARED, batch_index_ack_enabled=True), [3, 9, 12])
         self.await_figure("msgBacklog", 0)
 
+    def test_a_late_index_removes_no_other_message_after_a_change_and_an_unload(self):
+        self.create({"queue.filter": "n IN (1, 2, 63)"})
+        self.send(range(64), batch=64)
+        options = {"consumer_type": SHARED, "batch_index_ack_enabled": True}
+        consumer = self.subscribe(**options)
+        late = self.expect(consumer, [1, 2, 63], acknowledges=False)[1]
+        consumer.close()
+        self.check(204, "PUT", f"{self.path}/subscription/s/properties", {"queue.filter": "n IN (2, 3, 63)"})
+        self.check(204, "PUT", f"{self.path}/unload")
+        for numbers, index in (([2, 3, 63], None), ([2, 3, 63], 2), ([2, 3], 0), ([3], 0)):
+            consumer = self.subscribe(**options)
+            messages = self.expect(consumer, numbers, acknowledges=False)
+            consumer.acknowledge(late if index is None else messages[index])
+            consumer.close()
+        self.await_figure("msgBacklog", 0)
+
+    def test_a_consumer_can_have_the_indexes_of_the_producer(self):
+        self.create(RED)
+        self.send(range(70), batch=7)
+        consumer = self.subscribe(batch_index_ack_enabled=True, receiver_queue_size=2,
+                                  properties={"queue.indexes": "stored"})
+        indexes = [message.message_id().batch_index() for message in self.expect(consumer, range(0, 70, 3))]
+        self.assertEqual(indexes, [n % 7 for n in range(0, 70, 3)])
+        self.await_figure("msgBacklog", 0)
+        with self.assertRaises(pulsar.NotAllowedError):
+            self.subscribe("other", properties={"queue.indexes": "mine"})
+
     def test_a_change_applies_to_what_is_left_and_a_seek_brings_back_the_rest(self):
         self.create(RED)
         self.send(range(6))

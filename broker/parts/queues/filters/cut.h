@@ -11,5 +11,12 @@
 RT_CHECK
 rt_err filter_cut(const struct broker_entry_messages *batch, const uint64_t *layout,
                   struct rt_buf *out);
+// The same, but the messages of `shown` keep their indexes. Empty fillers, marked as removed by a
+// compaction, stand in all other places of a batch of filter_padded_count messages.
+RT_CHECK
+rt_err filter_pad(const struct broker_entry_messages *batch, const uint64_t *shown,
+                  struct rt_buf *out);
+// One more than `count` if possible. The bit of that filler tells an `ack_set` from a cut batch's.
+uint32_t filter_padded_count(uint32_t count);
 
 #endif

@@ -6,23 +6,20 @@
 // never acknowledge. Only so many of their batches are remembered.
 enum { REMEMBERED_MAX = 100000, PURGE_MIN = 64 };
 
+enum form { FORM_STORED, FORM_CUT, FORM_PADDED };
+
 // The latest delivery of a batch.
 struct filter_delivery {
     uint64_t ordinal;
     UT_hash_handle hh;
     uint64_t group;    // its number
+    uint32_t filter;   // hash of the group's filter, which a later group may have again
     uint32_t changes;  // of the subscription's filter, at that time
-    uint32_t count;    // messages of the stored batch; 0: it was sent uncut, and has no masks
+    uint32_t count;    // messages of the stored batch; 1 if it is opaque
+    enum form form;
+    enum filter_doubt doubt;
     bool has_rest;     // it has wanted messages outside the layout
-    // Earlier deliveries for the same filter may have had more or fewer messages, so only an id
-    // with the size of the batch can be mapped.
-    bool needs_size;
-    // The subscription's filter has changed, and with it the layout. No partial acknowledgement can
-    // be mapped.
-    bool is_doubtful;
-    // One was ignored for one of these reasons. They end if the same layout is then delivered
-    // again, or a consumer could never acknowledge the batch in a transaction.
-    bool has_ignored;
+    bool pads_next;    // its consumer acknowledges single messages, which the doubt hinders
     uint64_t masks[];  // the layout, then its messages that are not acknowledged yet
 };
 
@@ -62,44 +59,72 @@ static void deliveries_purge(struct filter_subscription *self) {
     self->deliveries_purged = HASH_COUNT(self->deliveries);
 }
 
-static void doubts_inherit(const struct filter_subscription *self, struct filter_delivery *made,
-                           const struct filter_delivery *old) {
-    if (!old) {
-        made->is_doubtful = self->changes && made->count && made->ordinal < self->uncut_end;
-        return;
-    }
-    size_t size = filter_mask_words(made->count) * sizeof(uint64_t);
-    bool is_same = old->count == made->count && memcmp(old->masks, made->masks, size) == 0;
-    made->is_doubtful =
-        (old->is_doubtful && !old->has_ignored) || (old->changes != made->changes && !is_same);
-    if (is_same && old->group == made->group)
-        made->needs_size = old->needs_size && !old->has_ignored;
-}
-
-// `view` NULL: the batch was sent uncut.
 static struct filter_delivery *delivery_add(struct filter_subscription *self,
                                             const struct filter_group *group,
-                                            const struct filter_view *view, uint64_t ordinal,
-                                            bool is_unsteady) {
-    size_t size = view ? filter_mask_words(view->count) * sizeof(uint64_t) : 0;
+                                            const struct filter_view *view, uint64_t ordinal) {
+    size_t size = filter_mask_words(view->count) * sizeof(uint64_t);
     struct filter_delivery *made = rt_alloc_zero(1, sizeof(*made) + 2 * size);
     struct filter_delivery *old = delivery_find(self, ordinal);
     made->ordinal = ordinal;
     made->group = group->number;
+    made->filter = group->hh.hashv;
     made->changes = self->changes;
-    if (view) {
-        made->count = view->count;
-        memcpy(made->masks, view->layout, size);
-        filter_mask_and(open_of(made), view->layout, view->ready, view->count);
-        // A crash may have undone the acknowledgements by which an earlier owner has cut the batch.
-        made->needs_size =
-            is_unsteady || (ordinal <= self->inherited_last && filter_keeps_rest(self));
-    }
-    doubts_inherit(self, made, old);
+    made->count = view->count;
+    memcpy(made->masks, view->layout, size);
+    filter_mask_and(open_of(made), view->layout, view->ready, view->count);
     if (old) delivery_free(self, old);
     deliveries_purge(self);
     HASH_ADD(hh, self->deliveries, ordinal, sizeof(made->ordinal), made);
     return made;
+}
+
+// DOUBTS
+
+// A doubt lasts until the batch is acknowledged, since an id may come at any time. A crash or a
+// seek may have undone the acknowledgements by which a forgotten delivery was narrowed.
+static enum filter_doubt doubt_of(const struct filter_subscription *self,
+                                  const struct filter_group *group, const struct filter_view *view,
+                                  uint64_t ordinal, bool is_unsteady) {
+    if (!ordinal || view->count == 1 || (!group->number && !self->changes))
+        return FILTER_DOUBT_NONE;
+    struct filter_delivery *old = delivery_find(self, ordinal);
+    bool is_forgotten = ordinal <= self->forgotten_last;
+    if (ordinal <= self->changed_last || (is_forgotten && is_unsteady)) return FILTER_DOUBT_LAYOUT;
+    // An application may have replaced its consumer by one with another filter, and kept the ids.
+    if (old && old->filter != group->hh.hashv && filter_mask_size(open_of(old), old->count))
+        return FILTER_DOUBT_LAYOUT;
+    if (old && old->doubt) return old->doubt;
+    bool may_differ =
+        is_unsteady || (is_forgotten && broker_subscription_is_shared(self->subscription));
+    return may_differ ? FILTER_DOUBT_SIZE : FILTER_DOUBT_NONE;
+}
+
+// Most clients never name the whole of a batch that came with an `ack_set`, so their partial
+// acknowledgements have to count. A reader that reconnects skips messages by their index, so its
+// batches never change their form.
+static enum form form_choose(const struct filter_subscription *self,
+                             const struct filter_member *member, const struct filter_view *view,
+                             uint64_t ordinal, enum filter_doubt doubt) {
+    uint32_t size = filter_mask_size(view->layout, view->count);
+    enum form usual = size == view->count ? FORM_STORED : FORM_CUT;
+    if (!self->subscription->cursor || !ordinal || (!doubt && usual == FORM_STORED)) return usual;
+    if (doubt >= member->pads_from || ordinal == self->sought_padded) return FORM_PADDED;
+    const struct filter_delivery *old = delivery_find(self, ordinal);
+    bool hides = filter_mask_common(view->ready, view->layout, view->count) < size;
+    return doubt && (hides || (old && old->pads_next)) ? FORM_PADDED : usual;
+}
+
+// The consumer needs padded batches: from now on, and for those that it has if they come again.
+static void padding_begin(struct filter_subscription *self, struct filter_member *member,
+                          enum filter_doubt doubt) {
+    if (!doubt || doubt >= member->pads_from) return;
+    member->pads_from = doubt;
+    for (struct filter_delivery *each = self->deliveries; each; each = each->hh.next) {
+        const struct broker_pending *pending = broker_pending_of(self->subscription, each->ordinal);
+        bool is_own = pending ? pending->consumer == member->consumer
+                              : !broker_subscription_is_shared(self->subscription);
+        each->pads_next |= is_own && each->doubt >= doubt;
+    }
 }
 
 // CUTTING
@@ -123,13 +148,20 @@ static bool layout_choose(struct filter_subscription *self, struct filter_group 
     uint32_t size = filter_mask_size(view->layout, view->count);
     // The group's own acknowledgements do not change a layout that it has had.
     bool is_repeated = old && old->group == group->number && old->changes == self->changes;
-    if (narrows(self, group) && (!is_repeated || old->count))
+    if (narrows(self, group) && (!is_repeated || old->count == view->count))
         filter_mask_and(view->layout, view->layout, is_repeated ? old->masks : view->unacked,
                         view->count);
     for (uint32_t i = 0; i < view->count; i++) {
         if (view->opened->messages.items[i].is_removed) filter_mask_set(view->layout, i);
     }
     return filter_mask_size(view->layout, view->count) != size;
+}
+
+// An `ack_set` has no bits for the last filler, which means that it is hidden.
+static void fillers_hide(struct filter_subscription *self, const struct filter_view *view,
+                         struct broker_delivery *delivery) {
+    filter_mask_and(view->other, view->ready, view->layout, view->count);
+    delivery->batch = filter_mask_lend(self->topic, false, view->other, view->count);
 }
 
 // Gives the cut batch its `ack_set`, if it needs one.
@@ -158,24 +190,31 @@ static void cut_count(struct filter_subscription *self, const struct filter_view
 }
 
 const struct broker_batch_acks *filter_entry_cut(struct filter_subscription *self,
-                                                 struct filter_group *group,
+                                                 const struct filter_member *member,
                                                  struct broker_delivery *delivery) {
+    struct filter_group *group = member->group;
     uint64_t ordinal = delivery->entry->ordinal;
     const struct filter_view view = filter_view_of(self, delivery);
     bool is_unsteady = layout_choose(self, group, &view, ordinal);
-    bool is_whole = filter_mask_size(view.layout, view.count) == view.count;
-    bool is_cut = !is_whole && filter_view_cut(self->topic, &view, delivery);
+    enum filter_doubt doubt = doubt_of(self, group, &view, ordinal, is_unsteady);
+    enum form form = form_choose(self, member, &view, ordinal, doubt);
     uint32_t rest = 0;
-    if (is_cut) {
-        ack_set_project(self, &view, delivery);
+    if (form != FORM_STORED && filter_view_cut(self->topic, &view, form == FORM_PADDED, delivery)) {
+        (form == FORM_PADDED ? fillers_hide : ack_set_project)(self, &view, delivery);
         filter_mask_without(view.other, view.open, view.layout, view.count);
         rest = filter_mask_size(view.other, view.count);
         cut_count(self, &view, ordinal, rest);
     } else {
-        uncut_count(self, group, delivery, !is_whole);
+        uncut_count(self, group, delivery, form != FORM_STORED);
+        filter_mask_fill(view.layout, view.count);
+        form = FORM_STORED;
     }
-    if (ordinal && delivery->facts->is_batch)
-        delivery_add(self, group, is_cut ? &view : NULL, ordinal, is_unsteady)->has_rest = rest > 0;
+    if (ordinal && delivery->facts->is_batch) {
+        struct filter_delivery *made = delivery_add(self, group, &view, ordinal);
+        made->form = form;
+        made->doubt = doubt;
+        made->has_rest = rest > 0;
+    }
     return rest && self->divides ? filter_mask_lend(self->topic, true, view.other, view.count)
                                  : NULL;
 }
@@ -196,26 +235,55 @@ static bool may_remove_entry(const struct filter_subscription *self,
     if (!filter_member_of(consumer)->group->number || !filter_keeps_rest(self)) return true;
     if (delivery_find(self, ordinal)) return false;
     const struct broker_pending *pending = broker_pending_of(self->subscription, ordinal);
-    return ordinal > self->inherited_last || (pending && pending->consumer == consumer);
+    return ordinal > self->forgotten_last || (pending && pending->consumer == consumer);
 }
 
-static bool is_ambiguous(struct filter_delivery *delivery, const struct broker_entry_id *id) {
-    if (delivery->is_doubtful || (delivery->needs_size && !id->batch_size)) {
-        delivery->has_ignored = true;
-        return true;
+// Returns how many messages a batch with this `ack_set` has at least.
+static size_t least_count(const uint64_t *words, size_t count) {
+    while (count && !words[count - 1]) count--;
+    return count ? 64 * count - (size_t)__builtin_clzll(words[count - 1]) : 0;
+}
+
+// Every cut batch is smaller than the stored one, so the size is a proof for any delivery.
+static bool has_stored_indexes(const struct filter_member *member,
+                               const struct filter_delivery *delivery,
+                               const struct broker_entry_id *id) {
+    if (id->batch_size) return id->batch_size >= delivery->count;
+    return least_count(id->unacked, id->unacked_words) >= delivery->count ||
+           member->pads_from == FILTER_DOUBT_NONE;
+}
+
+// For any other id. One for a whole batch names no indexes, so only its size can speak against it.
+static enum broker_filters_mapping cut_id_judge(const struct filter_delivery *delivery,
+                                                const struct broker_entry_id *id) {
+    bool is_padded = delivery->form == FORM_PADDED;
+    if (id->batch_size &&
+        (is_padded || id->batch_size != filter_mask_size(delivery->masks, delivery->count)))
+        return BROKER_FILTERS_UNKNOWN;
+    bool is_sure =
+        !is_padded && delivery->doubt <= (id->batch_size ? FILTER_DOUBT_SIZE : FILTER_DOUBT_NONE);
+    return is_sure || !is_partial(id) ? BROKER_FILTERS_MAPPED : BROKER_FILTERS_AMBIGUOUS;
+}
+
+// Whether an id with the stored indexes acknowledges any message of the layout.
+static bool meets_layout(const struct filter_delivery *delivery, const struct broker_entry_id *id) {
+    for (size_t i = 0; i < filter_mask_words(delivery->count); i++) {
+        if (delivery->masks[i] & ~(i < id->unacked_words ? id->unacked[i] : 0)) return true;
     }
-    return delivery->count && id->batch_size &&
-           id->batch_size != filter_mask_size(delivery->masks, delivery->count);
+    return false;
 }
 
 // Messages outside the layout stay unacknowledged in the mapped id, or two transactions would
 // conflict about them. Unless they are kept, they are acknowledged here.
 static void id_spread(struct filter_subscription *self, struct filter_delivery *delivery,
-                      struct broker_entry_id *id, struct rt_arena *arena) {
+                      struct broker_entry_id *id, bool is_stored, struct rt_arena *arena) {
     uint32_t count = delivery->count;
     size_t words = filter_mask_words(count);
     uint64_t *mapped = rt_arena_zero(arena, 2 * words, sizeof(*mapped)), *outside = mapped + words;
-    filter_mask_spread(mapped, id->unacked, id->unacked_words, delivery->masks, count);
+    if (is_stored)
+        filter_mask_copy(mapped, count, id->unacked, id->unacked_words);
+    else
+        filter_mask_spread(mapped, id->unacked, id->unacked_words, delivery->masks, count);
     filter_mask_and(open_of(delivery), open_of(delivery), mapped, count);
     filter_mask_fill(outside, count);
     filter_mask_without(outside, outside, delivery->masks, count);
@@ -227,8 +295,27 @@ static void id_spread(struct filter_subscription *self, struct filter_delivery *
                                       words);
 }
 
+static enum broker_filters_mapping id_map(struct filter_member *member,
+                                          struct filter_delivery *delivery,
+                                          struct broker_entry_id *id, bool is_in_txn,
+                                          struct rt_arena *arena) {
+    struct filter_subscription *self = filter_subscription_of(member->consumer->subscription);
+    bool is_stored = has_stored_indexes(member, delivery, id);
+    enum broker_filters_mapping mapping =
+        is_stored ? BROKER_FILTERS_MAPPED : cut_id_judge(delivery, id);
+    if (is_stored && is_in_txn && !meets_layout(delivery, id)) mapping = BROKER_FILTERS_UNKNOWN;
+    if (is_partial(id) && (mapping || delivery->form == FORM_PADDED)) {
+        delivery->pads_next = true;
+        padding_begin(self, member, delivery->doubt);
+    }
+    if (mapping) return mapping;
+    bool leaves_rest = delivery->has_rest && filter_keeps_rest(self);
+    if (id->unacked_words || leaves_rest) id_spread(self, delivery, id, is_stored, arena);
+    return BROKER_FILTERS_MAPPED;
+}
+
 enum broker_filters_mapping broker_filters_map_ack(struct broker_consumer *consumer,
-                                                   struct broker_entry_id *id,
+                                                   struct broker_entry_id *id, bool is_in_txn,
                                                    struct rt_arena *arena) {
     const struct broker_subscription *subscription = consumer->subscription;
     struct filter_subscription *self = filter_subscription_of(subscription);
@@ -243,10 +330,8 @@ enum broker_filters_mapping broker_filters_map_ack(struct broker_consumer *consu
         bool is_known = !is_partial(id) && may_remove_entry(self, consumer, ordinal);
         return is_known ? BROKER_FILTERS_MAPPED : BROKER_FILTERS_UNKNOWN;
     }
-    if (is_partial(id) && is_ambiguous(delivery, id)) return BROKER_FILTERS_AMBIGUOUS;
-    bool leaves_rest = delivery->has_rest && filter_keeps_rest(self);
-    if (delivery->count && (id->unacked_words || leaves_rest)) id_spread(self, delivery, id, arena);
-    return BROKER_FILTERS_MAPPED;
+    if (delivery->count == 1) return BROKER_FILTERS_MAPPED;  // it is never cut
+    return id_map(filter_member_of(consumer), delivery, id, is_in_txn, arena);
 }
 
 // An entry that is not pending is on its way back already.
@@ -273,12 +358,18 @@ void filter_seek_forget(struct filter_subscription *self) {
     self->sought.ordinal = 0;
 }
 
+void filter_deliveries_rewind(struct filter_subscription *self) {
+    filter_seek_forget(self);
+    self->sought_padded = 0;
+    if (self->divides) self->forgotten_last = broker_subscription_sent_bound(self->subscription);
+}
+
 // Where batches are divided, the id does not say which messages its batch had. Then the whole batch
 // is delivered again.
 void broker_filters_seek(struct broker_subscription *subscription,
                          const struct broker_entry_id *id) {
     struct filter_subscription *self = filter_subscription_of(subscription);
-    filter_seek_forget(self);
+    filter_deliveries_rewind(self);
     if (!is_partial(id) || self->divides || !subscription->topic->settings.acks_batch_indexes)
         return;
     size_t size = id->unacked_words * sizeof(*id->unacked);
@@ -293,8 +384,14 @@ bool filter_seek_apply(struct filter_subscription *self, struct filter_group *gr
     if (!ordinal || ordinal != self->sought.ordinal) return false;
     if (view->opened->messages.form == BROKER_ENTRY_BATCH &&
         !layout_choose(self, group, view, ordinal)) {
-        filter_mask_spread(view->other, self->sought.words, self->sought.word_count, view->layout,
-                           view->count);
+        bool is_padded = least_count(self->sought.words, self->sought.word_count) > view->count;
+        // The client skips the messages in front of the index that it has named.
+        if (is_padded) self->sought_padded = ordinal;
+        if (is_padded)
+            filter_mask_copy(view->other, view->count, self->sought.words, self->sought.word_count);
+        else
+            filter_mask_spread(view->other, self->sought.words, self->sought.word_count,
+                               view->layout, view->count);
         (void)broker_subscription_ack(self->subscription, ordinal, view->other,
                                       filter_mask_words(view->count));
     }

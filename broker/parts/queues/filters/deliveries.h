@@ -9,13 +9,14 @@
 
 // The moment `cuts`.
 const struct broker_batch_acks *filter_entry_cut(struct filter_subscription *self,
-                                                 struct filter_group *group,
+                                                 const struct filter_member *member,
                                                  struct broker_delivery *delivery);
 // If a seek has led into this entry, acknowledges the messages in front of its target and returns
 // true. Then the view is out of date.
 bool filter_seek_apply(struct filter_subscription *self, struct filter_group *group,
                        const struct filter_view *view, uint64_t ordinal);
 void filter_seek_forget(struct filter_subscription *self);
+void filter_deliveries_rewind(struct filter_subscription *self);  // the cursor was reset
 void filter_deliveries_free(struct filter_subscription *self);
 
 #endif

@@ -17,6 +17,7 @@ void filter_request_add(struct filter_request *self, struct rt_bytes key, struct
         self->unmatched = is(value, "keep")   ? FILTER_UNMATCHED_KEEP
                           : is(value, "drop") ? FILTER_UNMATCHED_DROP
                                               : FILTER_UNMATCHED_WRONG;
+    if (is(key, "queue.indexes")) self->indexes = value;
     if (is(key, "jms.filtering")) self->is_jms = is(value, "true");
     if (is(key, "jms.filter.JMSConnectionID")) self->connection = value;
     if (is(key, "jms.force.drop.rejected")) self->forces_drop = is(value, "true");
@@ -27,6 +28,10 @@ void filter_request_add(struct filter_request *self, struct rt_bytes key, struct
 enum filter_unmatched filter_request_unmatched(const struct filter_request *self) {
     if (self->unmatched || !self->is_jms) return self->unmatched;
     return self->forces_drop ? FILTER_UNMATCHED_DROP : self->jms_unmatched;
+}
+
+bool filter_request_keeps_indexes(const struct filter_request *self) {
+    return is(self->indexes, "stored");
 }
 
 static struct rt_bytes text_of(const struct filter_request *self, size_t dialect) {

@@ -18,6 +18,7 @@ enum filter_unmatched {
 struct filter_request {
     struct rt_bytes texts[FILTER_DIALECTS];
     struct rt_bytes connection;  // JMS noLocal: messages of this connection are left out
+    struct rt_bytes indexes;     // queue.indexes
     bool is_jms;  // jms.filtering; without it the other jms.* properties do not count
     bool forces_drop;
     enum filter_unmatched unmatched, jms_unmatched;
@@ -25,6 +26,8 @@ struct filter_request {
 // Ignores a property that is not about filters.
 void filter_request_add(struct filter_request *self, struct rt_bytes key, struct rt_bytes value);
 enum filter_unmatched filter_request_unmatched(const struct filter_request *self);
+// Whether the consumer wants every message at its index in the stored batch.
+bool filter_request_keeps_indexes(const struct filter_request *self);
 // Appends bytes that are equal for requests with the same texts, and nothing if there is no text.
 void filter_request_identify(const struct filter_request *self, struct rt_buf *identity);
 

@@ -1,6 +1,7 @@
 // The row `filters`: the state of subscriptions with filters, and the moments of their life.
 #include "broker/parts/queues/filters/filters.h"
 
+#include "broker/parts/queues/filters/changes.h"
 #include "broker/parts/queues/filters/deliveries.h"
 #include "broker/parts/queues/filters/groups.h"
 #include "broker/parts/queues/filters/selection.h"
@@ -41,8 +42,7 @@ static struct filter_subscription *subscription_new(struct broker_subscription *
     self->topic = topic_get(subscription->topic);
     self->sweeping =
         (struct queue_sweeper_owner){.kind = &broker_part_filters, .removes = sweeper_removes};
-    self->inherited_last = broker_ledger_list_last(managed_ledger_spans(subscription->topic->log));
-    self->uncut_end = subscription->consumer_count ? subscription->next : 0;
+    self->forgotten_last = subscription->inherited_last;
     rt_list_push_back(&self->topic->subscriptions, &self->link);
     broker_note_add(&subscription->notes, &self->note, &broker_part_filters);
     subscription->is_filtered = true;
@@ -61,6 +61,7 @@ static void on_frees(struct broker_part *part, struct broker_subscription *subsc
     (void)part;
     if (!self) return;
     sweeper_close(self);
+    filter_change_abandon(self);
     filter_deliveries_free(self);
     filter_seek_forget(self);
     filter_judge_fini(&self->own);
@@ -114,6 +115,7 @@ static void filter_change(struct broker_subscription *subscription,
     filter_judge_fini(&self->own);
     rt_buf_append(&self->own.identity, identity);
     self->changes++;
+    if (subscription->cursor) filter_change_record(self);
     self->is_broken = filter_init(&self->own.filter, request, &why) != RT_OK;
     if (self->is_broken)
         rt_log_error("broker",
@@ -130,7 +132,8 @@ static void subscription_configure(struct broker_subscription *subscription) {
     if (!subscription->cursor || subscription->is_system) return;
     const struct proto_ml_property *pairs = managed_cursor_properties(subscription->cursor, &count);
     const struct filter_request request = request_of(pairs, count, &identity);
-    if (!has_filter(subscription, rt_buf_bytes(&identity)))
+    if (!has_filter(subscription, rt_buf_bytes(&identity)) ||
+        (!subscription->is_filtered && filter_change_lingers(subscription)))
         filter_change(subscription, &request, rt_buf_bytes(&identity));
     rt_buf_fini(&identity);
 }
@@ -156,7 +159,7 @@ bool broker_filters_agree(struct broker_subscription *subscription,
 static void on_moved(struct broker_subscription *subscription) {
     struct filter_subscription *self = filter_subscription_of(subscription);
     if (!self) return;
-    filter_seek_forget(self);
+    filter_deliveries_rewind(self);
     if (self->sweeper) queue_sweeper_rewind(self->sweeper);
 }
 
@@ -189,6 +192,8 @@ rt_err broker_filters_check_consumer(const struct proto_pulsar_property *pairs, 
     enum filter_unmatched unmatched = filter_request_unmatched(&request);
     if (unmatched == FILTER_UNMATCHED_WRONG)
         return rt_why_set(why, RT_EINVAL, "queue.unmatched: must be keep or drop");
+    if (request.indexes.size && !filter_request_keeps_indexes(&request))
+        return rt_why_set(why, RT_EINVAL, "queue.indexes: must be stored");
     if (unmatched == FILTER_UNMATCHED_KEEP && type != BROKER_SUB_SHARED &&
         type != BROKER_SUB_KEY_SHARED)
         return rt_why_set(why, RT_EINVAL,
@@ -243,6 +248,12 @@ static void on_departs(struct broker_part *part, struct broker_consumer *consume
 
 // DISPATCH
 
+static bool on_waits(const struct broker_part *part,
+                     const struct broker_subscription *subscription) {
+    (void)part;
+    return subscription->is_filtered && filter_subscription_of(subscription)->storing;
+}
+
 // Rejected entries go here already, so that they need no permits and later rows never see them.
 static enum broker_sight on_sees(struct broker_subscription *subscription,
                                  const struct managed_entry *entry,
@@ -267,7 +278,7 @@ static const struct broker_batch_acks *on_cuts(struct broker_part *part,
                                                struct broker_delivery *delivery) {
     (void)part;
     return filter_entry_cut(filter_subscription_of(consumer->subscription),
-                            filter_member_of(consumer)->group, delivery);
+                            filter_member_of(consumer), delivery);
 }
 
 static void on_feeds(struct broker_part *part, struct broker_subscription *subscription,
@@ -320,6 +331,7 @@ const struct broker_part_kind broker_part_filters = {.name = "filters",
                                                      .sees = on_sees,
                                                      .close = on_close,
                                                      .end = on_end,
+                                                     .waits = on_waits,
                                                      .woken = on_woken,
                                                      .accepts = on_accepts,
                                                      .cuts = on_cuts,

@@ -33,7 +33,7 @@ enum broker_filters_mapping {
 // Changes an id that the consumer acknowledges, with words from `arena`. The caller has to apply it
 // in this turn if it is mapped, and must not use it otherwise.
 enum broker_filters_mapping broker_filters_map_ack(struct broker_consumer *consumer,
-                                                   struct broker_entry_id *id,
+                                                   struct broker_entry_id *id, bool is_in_txn,
                                                    struct rt_arena *arena);
 // A mapped acknowledgement was applied, or is held by its transaction. If the consumer is done with
 // its part of a batch, the rest is offered to all consumers.

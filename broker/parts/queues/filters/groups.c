@@ -54,6 +54,19 @@ static struct filter_group *group_new(struct filter_subscription *self,
     return group;
 }
 
+// Our own client acknowledges fillers by itself, so it can always finish a padded batch. It also
+// adds up the acknowledgements of deliveries that have one size, so it needs that form in doubt.
+static enum filter_doubt padding_threshold(const struct broker_consumer *consumer,
+                                           const struct filter_request *request) {
+    const struct rt_bytes client =
+        rt_bytes_of(consumer->party.client ? consumer->party.client : "");
+    if (!consumer->subscription->cursor) return FILTER_DOUBT_NEVER;
+    if (filter_request_keeps_indexes(request)) return FILTER_DOUBT_NONE;
+    bool is_own = rt_bytes_starts_with(client, RT_BYTES_LITERAL("Geminga")) ||
+                  rt_bytes_equal(client, RT_BYTES_LITERAL("WebSocket"));
+    return is_own ? FILTER_DOUBT_LAYOUT : FILTER_DOUBT_NEVER;
+}
+
 void filter_member_add(struct filter_subscription *self, struct broker_consumer *consumer) {
     struct rt_buf identity = {0};
     const struct filter_request request =
@@ -65,6 +78,7 @@ void filter_member_add(struct filter_subscription *self, struct broker_consumer 
     struct filter_member *member = RT_NEW(struct filter_member);
     member->consumer = consumer;
     member->group = group;
+    member->pads_from = padding_threshold(consumer, &request);
     member->keeps = divides && filter_request_unmatched(&request) != FILTER_UNMATCHED_DROP;
     rt_list_push_back(&group->members, &member->link);
     broker_note_add(&consumer->notes, &member->note, &broker_part_filters);

@@ -9,6 +9,7 @@
 
 struct filter_workbench;
 struct filter_delivery;
+struct filter_storing;
 
 struct filter_topic {
     struct broker_part part;
@@ -50,12 +51,21 @@ struct filter_group {
     bool is_owed;  // scratch: it wants the entry that is being dispatched
 };
 
+// Which other layouts a client may have got for a batch (README.md). In ascending order.
+enum filter_doubt {
+    FILTER_DOUBT_NONE,
+    FILTER_DOUBT_SIZE,    // only layouts of another size
+    FILTER_DOUBT_LAYOUT,  // any
+    FILTER_DOUBT_NEVER    // above that of any batch
+};
+
 struct filter_member {
     struct broker_note note;
     struct broker_consumer *consumer;
     struct filter_group *group;
     struct rt_list link;
-    bool keeps;  // queue.unmatched
+    bool keeps;                   // queue.unmatched
+    enum filter_doubt pads_from;  // it gets batches with this doubt or more in padded form
 };
 
 struct filter_counts {
@@ -89,9 +99,13 @@ struct filter_subscription {
 
     struct filter_delivery *deliveries;  // uthash by ordinal: batches that were sent
     size_t deliveries_purged;            // their number after the last purge
-    // Entries up to the first ordinal may have been sent by an earlier owner of the topic. Those
-    // before the second may have been sent uncut, before this state was made.
-    uint64_t inherited_last, uncut_end;
+    // Entries up to this ordinal may have had deliveries that are not in that table: by an earlier
+    // owner of the topic, or before a seek.
+    uint64_t forgotten_last;
+    // Entries up to this ordinal may have been sent under another filter of the subscription.
+    uint64_t changed_last;
+    struct filter_storing *storing;  // NULL: the cursor has stored that ordinal
+    uint64_t sought_padded;          // the entry of a seek whose id was of a padded batch; 0: none
     struct {
         uint64_t ordinal;  // 0: none
         uint64_t *words;

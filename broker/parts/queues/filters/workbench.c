@@ -186,12 +186,16 @@ struct filter_view filter_view_of(struct filter_subscription *self,
 // CUTTING
 
 // Our codec may compress worse than the producer's, so a cut batch can be the larger one.
-bool filter_view_cut(struct filter_topic *topic, const struct filter_view *view,
+bool filter_view_cut(struct filter_topic *topic, const struct filter_view *view, bool pads,
                      struct broker_delivery *delivery) {
     struct filter_workbench *self = workbench_of(topic);
     struct rt_loop *loop = topic->part.topic->loop;
     size_t size_max = topic->part.topic->topics->spaces.settings.message_size_max + METADATA_ROOM;
-    if (filter_cut(&view->opened->messages, view->layout, &self->encoded)) return false;
+    const struct broker_entry_messages *batch = &view->opened->messages;
+    filter_mask_and(view->other, view->layout, view->unacked, view->count);
+    if (pads ? filter_pad(batch, view->other, &self->encoded)
+             : filter_cut(batch, view->layout, &self->encoded))
+        return false;
     if (self->encoded.size > size_max && self->encoded.size > delivery->entry->payload.size)
         return false;
     self->work += self->encoded.size / BYTES_PER_STEP;

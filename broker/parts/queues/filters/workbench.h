@@ -44,8 +44,8 @@ bool filter_has_to_yield(struct filter_subscription *self, const struct managed_
 void filter_topic_wake_later(struct filter_topic *topic);
 
 // Points `delivery` to a batch with the messages of `view->layout`. Returns false, and changes
-// nothing, if a client could not receive that batch.
-bool filter_view_cut(struct filter_topic *topic, const struct filter_view *view,
+// nothing, if a client could not receive that batch. `pads`: see filter_pad.
+bool filter_view_cut(struct filter_topic *topic, const struct filter_view *view, bool pads,
                      struct broker_delivery *delivery);
 // Returns a copy of a mask, in one of two places that stay valid until they are used again.
 const struct broker_batch_acks *filter_mask_lend(struct filter_topic *topic, bool is_rest,

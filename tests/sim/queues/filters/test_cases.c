@@ -130,6 +130,109 @@ Test(filters, an_acknowledgement_from_before_the_first_filter_removes_no_other_m
     stage_close();
 }
 
+// Returns the id of message 1 at index 1, where the new filter has another message.
+static struct held filter_replace(const char *condition, const char *numbers) {
+    stage_open("n IN (0, 1)");
+    workers_send(0, 4);
+    worker_open(&one);
+    expect(&one, "0 1");
+    const struct held old = one.held[1];
+    one.count = 0;
+    workers_set_filter(condition, false);
+    expect(&one, numbers);
+    return old;
+}
+
+Test(filters, a_late_acknowledgement_is_refused_after_each_delivery) {
+    const struct held old = filter_replace("n IN (1, 2)", "1 2");
+    for (unsigned i = 0; i < 3; i++) {
+        cr_assert(!worker_transact(&one, &old, 1, true));
+        reopen(&one);
+        expect(&one, "1 2");
+    }
+    cr_assert(worker_transact(&one, one.held, 2, true));
+    AWAIT(!workers_backlog());
+    stage_close();
+}
+
+Test(filters, the_next_owner_knows_that_the_filter_has_changed) {
+    one.acks_within_batches = true;
+    const struct held old = filter_replace("n IN (1, 2)", "1 2");
+    one.count = 0;
+    cluster_kill(cluster_owner("persistent://public/default/t"));
+    expect(&one, "1 2");
+    worker_answer(&one, old, ACK);
+    reopen(&one);
+    expect(&one, "1 2");
+    all_ack(&one);
+    AWAIT(!workers_backlog());
+    stage_close();
+}
+
+Test(filters, the_next_owner_knows_that_the_filter_was_removed) {
+    one.acks_within_batches = true;
+    const struct held old = filter_replace("", "0 1 2 3");
+    one.count = 0;
+    workers_admin("PUT", "/unload", NULL);
+    expect(&one, "0 1 2 3");
+    worker_answer(&one, old, ACK);
+    reopen(&one);
+    expect(&one, "0 1 2 3");
+    all_ack(&one);
+    AWAIT(!workers_backlog());
+    stage_close();
+}
+
+Test(filters, our_client_does_not_add_up_acknowledgements_of_two_layouts) {
+    workers_as_own_client(true);
+    const struct held old = filter_replace("n IN (1, 2)", "1 2");
+    worker_answer(&one, old, ACK);
+    worker_answer(&one, one.held[0], ACK);
+    cluster_pass_ms(1000);
+    cr_assert_eq(workers_backlog(), 1);
+    worker_answer(&one, one.held[1], ACK);
+    AWAIT(!workers_backlog());
+    stage_close();
+}
+
+Test(filters, ids_of_a_consumer_with_another_filter_remove_nothing) {
+    workers_as_own_client(true);
+    stage_open("");
+    workers_send(0, 4);
+    one.condition = "n < 2";
+    one.acks_within_batches = true;
+    worker_open(&one);
+    expect(&one, "0 1");
+    const struct held old[] = {one.held[0], one.held[1]};
+    one.condition = "n >= 2";
+    reopen(&one);
+    expect(&one, "2 3");
+    worker_answer(&one, old[0], ACK);
+    cluster_pass_ms(1000);
+    worker_answer(&one, old[1], ACK);
+    cluster_pass_ms(1000);
+    one.condition = "n >= 0";
+    reopen(&one);
+    expect(&one, "0 1 2 3");
+    stage_close();
+}
+
+Test(filters, one_refused_transaction_is_enough_for_all_batches_in_doubt) {
+    stage_open("");
+    for (unsigned i = 0; i < 3; i++) workers_send(4 * i, 4);
+    workers_admin("PUT", "/unload", NULL);
+    workers_set_filter("n % 2 = 1", false);
+    worker_open(&one);
+    expect(&one, "1 3 5 7 9 11");
+    cr_assert(!worker_transact(&one, one.held, 1, true));
+    reopen(&one);
+    expect(&one, "1 3 5 7 9 11");
+    for (unsigned i = 0; i < one.count; i++)
+        cr_assert(worker_transact(&one, &one.held[i], 1, true));
+    AWAIT(!workers_backlog());
+    stage_close();
+}
+
 Test(filters, an_acknowledgement_from_before_an_unload_leaves_the_messages_of_others) {
     stage_open("");
     workers_send(0, 4);

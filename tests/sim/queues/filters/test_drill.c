@@ -17,6 +17,7 @@ static struct {
     struct worker workers[WORKERS], reader;
     unsigned worker_count, sent;
     bool filters_subscription, filters_consumers, differs, transacts;
+    bool changes;  // the subscription's filter rejects the remainder 1 or 2 of 5, by turns
     bool is_answered[NUMBERS_MAX];  // acknowledged, or perhaps so by a transaction
     unsigned read_next;
 } drill;
@@ -26,7 +27,7 @@ static unsigned chance(unsigned limit) {
 }
 
 static bool is_for(unsigned worker, unsigned n) {
-    if (drill.filters_subscription && n % 5 == 1) return false;
+    if (drill.filters_subscription && !drill.changes && n % 5 == 1) return false;
     return !drill.filters_consumers || is_accepted(drill.differs ? worker : 1, n);
 }
 
@@ -51,6 +52,8 @@ static void stage_open(uint64_t seed) {
         worker->acks_within_batches = acks_within_batches;
         worker->queue_size = 1 + chance(60);
     }
+    drill.changes = drill.filters_subscription && seed % 2;
+    workers_as_own_client(drill.changes && (!drill.transacts || chance(2)));
     workers_open(seed, (enum proto_pulsar_compression)chance(5));
     workers_set_filter(drill.filters_subscription ? "n % 5 <> 1" : "", true);
     drill.reader.condition = conditions[0];
@@ -115,6 +118,8 @@ static void fault_make(void) {
         worker_close(worker);
     } else if (kind <= 14 && !worker->consumer) {
         worker_open(worker);
+    } else if (kind >= 26 && drill.changes) {
+        workers_set_filter(kind % 2 ? "n % 5 <> 1" : "n % 5 <> 2", false);
     }
     cluster_pass_ms(chance(300));
 }
@@ -141,6 +146,7 @@ static void finish(void) {
     }
     for (unsigned n = 0; n < drill.sent; n++) {
         bool is_wanted = is_for(0, n) || is_for(1, n) || is_for(2, n);
+        if (drill.changes && (n % 5 == 1 || n % 5 == 2)) continue;
         cr_assert(drill.is_answered[n] || !is_wanted, "seed %u: %u is lost", SEED, n);
     }
     for (unsigned i = 0; i < drill.worker_count; i++) worker_close(&drill.workers[i]);

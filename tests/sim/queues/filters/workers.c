@@ -24,6 +24,12 @@ static struct {
     bool commits, has_succeeded, is_done;
 } users;
 
+static bool is_own_client;
+
+void workers_as_own_client(bool is_own) {
+    is_own_client = is_own;
+}
+
 static void step(void (*body)(void *argument)) {
     users.is_done = false;
     cluster_run(cluster.user_loop, body, NULL);
@@ -52,6 +58,7 @@ static void on_producing(struct client_producer_owner *owner, client_result resu
 
 static void client_start(void *argument) {
     const struct client_options options = {.service_url = "pulsar://x1:6650,x2:6650",
+                                           .version = is_own_client ? NULL : "Other",
                                            .operation_timeout_ms = 100000,
                                            .backoff_max_ms = 500};
     const struct client_producer_options producing = {

@@ -17,6 +17,8 @@
 
 enum { BATCH_MAX = 150, HELD_MAX = 4000, PADDING_MAX = 30000 };
 
+// Before workers_open. By default the client has another name, and is served as Apache's are.
+void workers_as_own_client(bool is_own);
 void workers_open(uint64_t seed, enum proto_pulsar_compression compression);
 void workers_close(void);  // all workers are closed
 // A request below WORKERS_PATH. It asks the brokers until one has done it.
