@@ -422,6 +422,12 @@ void client_consumer_close(struct client_consumer *consumer, struct rt_task *clo
     rt_defer(consumer->client->loop, &consumer->over);
 }
 
+void client_consumer_abandon(struct client_consumer *consumer) {
+    for (uint32_t i = 0; i < consumer->part_count; i++) {
+        if (consumer->parts[i]) consumer->parts[i]->receiver.link.is_abandoned = true;
+    }
+}
+
 // MESSAGES
 
 const struct client_message *client_consumer_take(struct client_consumer *consumer) {
@@ -470,7 +476,12 @@ void client_consumer_negative_ack(struct client_consumer *consumer, const struct
 
 void client_consumer_redeliver_one(struct client_consumer *consumer, const struct client_id *id) {
     struct client_receiver *receiver = receiver_at(consumer, id);
-    if (receiver) client_receiver_redeliver_one(receiver, id);
+    if (receiver) client_receiver_redeliver_one(receiver, id, false);
+}
+
+void client_consumer_abandon_one(struct client_consumer *consumer, const struct client_id *id) {
+    struct client_receiver *receiver = receiver_at(consumer, id);
+    if (receiver) client_receiver_redeliver_one(receiver, id, true);
 }
 
 bool client_consumer_is_at_end(const struct client_consumer *consumer) {

@@ -77,6 +77,9 @@ struct client_consumer *client_consumer_open(struct client *client,
                                              struct client_consumer_owner *owner);
 // Sends pending acknowledgements, then closes.
 void client_consumer_close(struct client_consumer *consumer, struct rt_task *closed);
+// To be called before it is closed, by a gateway whose own client has died. Our brokers then treat
+// the close as a lost connection.
+void client_consumer_abandon(struct client_consumer *consumer);
 
 struct client_message {
     struct client_id id;
@@ -111,6 +114,8 @@ void client_consumer_negative_ack(struct client_consumer *consumer, const struct
 void client_consumer_redeliver(struct client_consumer *consumer);  // all unacknowledged messages
 // Requests the redelivery of one message now. Exclusive and Failover: of all messages of its topic.
 void client_consumer_redeliver_one(struct client_consumer *consumer, const struct client_id *id);
+// The same for a message with which a gateway's client has died, while it had others, too.
+void client_consumer_abandon_one(struct client_consumer *consumer, const struct client_id *id);
 // Whether all topics are terminated and the broker has said that nothing is left to deliver.
 bool client_consumer_is_at_end(const struct client_consumer *consumer);
 

@@ -89,11 +89,13 @@ bool client_receiver_keeps_order(const struct client_receiver *receiver) {
 }
 
 static void redeliver_send(struct client_receiver *receiver, const struct proto_pulsar_id *ids,
-                           size_t count) {
+                           size_t count, bool is_lost) {
     struct proto_pulsar_command command = {.type = PROTO_PULSAR_REDELIVER_UNACKNOWLEDGED_MESSAGES,
                                            .redeliver = {.consumer_id = receiver->link.id,
                                                          .consumer_epoch = receiver->epoch,
                                                          .has_consumer_epoch = !ids,
+                                                         .is_lost = is_lost,
+                                                         .has_is_lost = is_lost,
                                                          .message_ids = ids,
                                                          .message_ids_count = count}};
     client_channel_send(receiver->link.channel, &command);
@@ -103,13 +105,14 @@ void client_receiver_redeliver(struct client_receiver *receiver) {
     if (!client_link_is_ready(&receiver->link)) return;
     client_acks_send(receiver);
     receiver->epoch++;
-    redeliver_send(receiver, NULL, 0);
+    redeliver_send(receiver, NULL, 0, false);
     client_chunk_assembly_clear(&receiver->assembly);
     client_receiver_return(receiver);
 }
 
 // A chunked message is assembled anew, so all its chunks must come again.
-void client_receiver_redeliver_one(struct client_receiver *receiver, const struct client_id *id) {
+void client_receiver_redeliver_one(struct client_receiver *receiver, const struct client_id *id,
+                                   bool is_lost) {
     if (client_receiver_keeps_order(receiver)) return client_receiver_redeliver(receiver);
     if (!client_link_is_ready(&receiver->link)) return;
     struct client_chunked_message *chunked =
@@ -121,7 +124,7 @@ void client_receiver_redeliver_one(struct client_receiver *receiver, const struc
         wire[i].ledger_id = (uint64_t)entries[i].ledger;
         wire[i].entry_id = (uint64_t)entries[i].entry;
     }
-    redeliver_send(receiver, wire, count);
+    redeliver_send(receiver, wire, count, is_lost);
     rt_free(wire);
     if (chunked) client_chunk_assembly_forget(chunked);
 }
@@ -157,7 +160,7 @@ static void negative_acks_send(struct client_receiver *receiver, size_t room) {
     if (client_receiver_keeps_order(receiver))
         client_receiver_redeliver(receiver);
     else
-        redeliver_send(receiver, ids, count);
+        redeliver_send(receiver, ids, count, false);
 }
 
 static void negative_acks_due(struct rt_timer *timer) {

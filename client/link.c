@@ -128,6 +128,7 @@ static void close_fill(const struct client_link *link, uint64_t request_id,
         command->type = PROTO_PULSAR_CLOSE_CONSUMER;
         command->close_consumer.consumer_id = link->id;
         command->close_consumer.request_id = request_id;
+        command->close_consumer.is_lost = command->close_consumer.has_is_lost = link->is_abandoned;
     }
 }
 

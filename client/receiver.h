@@ -74,7 +74,8 @@ void client_receiver_ack_in(struct client_receiver *receiver, const struct clien
 void client_transaction_acks_end(struct client_receiver *receiver);
 void client_receiver_negative_ack(struct client_receiver *receiver, const struct client_id *id);
 void client_receiver_redeliver(struct client_receiver *receiver);
-void client_receiver_redeliver_one(struct client_receiver *receiver, const struct client_id *id);
+void client_receiver_redeliver_one(struct client_receiver *receiver, const struct client_id *id,
+                                   bool is_lost);
 // Sends collected acknowledgements now.
 void client_acks_send(struct client_receiver *receiver);
 void client_acks_send_later(struct client_receiver *receiver);

@@ -272,6 +272,7 @@ struct proto_pulsar_redeliver {
     const struct proto_pulsar_id *message_ids;
     size_t message_ids_count;
     bool has_consumer_epoch;
+    bool is_lost, has_is_lost;  // Geminga only: docs/protocols/pulsar-wire-behaviour.md, 12
 };
 
 struct proto_pulsar_seek {
@@ -305,6 +306,7 @@ struct proto_pulsar_close_consumer {
     uint64_t consumer_id, request_id;
     struct rt_bytes assigned_broker_service_url, assigned_broker_service_url_tls;
     bool has_assigned_broker_service_url, has_assigned_broker_service_url_tls;
+    bool is_lost, has_is_lost;  // as in proto_pulsar_redeliver
 };
 
 struct proto_pulsar_consumer_stats {

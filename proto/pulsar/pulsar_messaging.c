@@ -173,6 +173,7 @@ static const struct proto_pb_field redeliver_fields[] = {
     MUST(struct proto_pulsar_redeliver, consumer_id, 1, "consumer_id", UINT64),
     LIST(struct proto_pulsar_redeliver, message_ids, message_ids_count, 2, "message_ids", OF(id)),
     MAY(struct proto_pulsar_redeliver, consumer_epoch, 3, "consumer_epoch", UINT64),
+    MAY(struct proto_pulsar_redeliver, is_lost, 1000, "geminga_lost", BOOL),
 };
 const struct proto_pb_message proto_pulsar_redeliver_message =
     PROTO_PB_MESSAGE_OF(struct proto_pulsar_redeliver, redeliver_fields);
@@ -223,6 +224,7 @@ static const struct proto_pb_field close_consumer_fields[] = {
         "assignedBrokerServiceUrl", STRING),
     MAY(struct proto_pulsar_close_consumer, assigned_broker_service_url_tls, 4,
         "assignedBrokerServiceUrlTls", STRING),
+    MAY(struct proto_pulsar_close_consumer, is_lost, 1000, "geminga_lost", BOOL),
 };
 const struct proto_pb_message proto_pulsar_close_consumer_message =
     PROTO_PB_MESSAGE_OF(struct proto_pulsar_close_consumer, close_consumer_fields);

@@ -31,6 +31,10 @@ static struct rt_nng_socket *socket_of(const struct broker_nng_call *call) {
     return &call->server->sockets[RT_NNG_REP];
 }
 
+const struct rt_nng_route *broker_nng_call_route(const struct broker_nng_call *call) {
+    return &call->key.route;
+}
+
 bool broker_nng_call_is_push(const struct broker_nng_call *call) {
     return call->key.route.size == 0;
 }

@@ -26,6 +26,7 @@ void broker_nng_call_refuse(struct broker_nng_call *call, const char *code, cons
 void broker_nng_call_fail(struct broker_nng_call *call, const struct broker_handle_result *result);
 void broker_nng_call_abandon(struct broker_nng_call *call);  // sends no reply
 
+const struct rt_nng_route *broker_nng_call_route(const struct broker_nng_call *call);
 bool broker_nng_call_is_push(const struct broker_nng_call *call);
 bool broker_nng_call_has_peer(const struct broker_nng_call *call);  // its connection is still open
 

@@ -26,7 +26,8 @@ struct consumer {
     struct rt_buf lease_prefix;
     struct rt_list waiters;  // oldest first
     struct rt_list leases;
-    size_t ack_count;  // under way
+    struct holder *holders;  // uthash by route, without the id of the request
+    size_t ack_count;        // under way
     bool is_open;
 };
 
@@ -40,7 +41,16 @@ struct waiter {
     bool acks_at_once;
 };
 
+// A client's connection, as long as it has leases.
+struct holder {
+    struct rt_nng_route route;
+    UT_hash_handle hh;
+    size_t lease_count;
+    bool has_left_several;  // it is gone, and any of its messages may have killed the client
+};
+
 struct broker_nng_lease {
+    struct holder *holder;
     struct consumer *consumer;
     struct broker_message_id id;
     struct rt_list link;
@@ -73,9 +83,30 @@ static struct broker_nng_lease *lease_find(struct broker_nng_server *server) {
     return lease;
 }
 
+static struct holder *holder_get(struct consumer *consumer, const struct rt_nng_route *route) {
+    struct holder *holder = NULL;
+    assert(route->size > sizeof(uint32_t));
+    size_t size = route->size - sizeof(uint32_t);
+    HASH_FIND(hh, consumer->holders, route->bytes, size, holder);
+    if (!holder) {
+        holder = RT_NEW(struct holder);
+        holder->route = *route;
+        HASH_ADD_KEYPTR(hh, consumer->holders, holder->route.bytes, size, holder);
+    }
+    holder->lease_count++;
+    return holder;
+}
+
+static void holder_drop(struct consumer *consumer, struct holder *holder) {
+    if (--holder->lease_count) return;
+    HASH_DEL(consumer->holders, holder);
+    rt_free(holder);
+}
+
 static void lease_end(struct broker_nng_lease *lease) {
     struct broker_nng_handle *handle = &lease->consumer->handle;
     HASH_DEL(handle->server->leases, lease);
+    holder_drop(lease->consumer, lease->holder);
     handle->account->receives--;
     rt_list_remove(&lease->link);
     rt_timer_cancel(&lease->timer);
@@ -89,13 +120,19 @@ static void lease_give_back(struct broker_nng_lease *lease) {
 
 static void lease_expire(struct rt_timer *timer) {
     struct broker_nng_lease *lease = rt_container_of(timer, struct broker_nng_lease, timer);
-    broker_nng_count(lease->consumer->handle.server, BROKER_NNG_LEASES_EXPIRED);
-    lease_give_back(lease);
+    struct broker_nng_server *server = lease->consumer->handle.server;
+    struct holder *holder = lease->holder;
+    broker_nng_count(server, BROKER_NNG_LEASES_EXPIRED);
+    holder->has_left_several |=
+        holder->lease_count > 1 && !rt_nng_can_reply(&server->sockets[RT_NNG_REP], &holder->route);
+    if (!holder->has_left_several) return lease_give_back(lease);
+    broker_subscriber_give_back_lost(lease->consumer->subscriber, &lease->id);
+    lease_end(lease);
 }
 
 // A message that comes again while it is leased, as after an unload, gets a new lease.
-static void lease_begin(struct consumer *consumer, const struct broker_message_id *id,
-                        uint64_t lease_ms) {
+static void lease_begin(const struct waiter *waiter, const struct broker_message_id *id) {
+    struct consumer *consumer = waiter->consumer;
     struct broker_nng_server *server = consumer->handle.server;
     struct rt_buf *key = &server->text;
     rt_buf_clear(key);
@@ -105,13 +142,14 @@ static void lease_begin(struct consumer *consumer, const struct broker_message_i
     if (lease) lease_end(lease);
     lease = rt_alloc_zero(1, sizeof(*lease) + key->size);
     lease->consumer = consumer;
+    lease->holder = holder_get(consumer, broker_nng_call_route(waiter->call));
     lease->id = *id;
     memcpy(lease->key, key->data, key->size);
     HASH_ADD_KEYPTR(hh, server->leases, lease->key, key->size, lease);
     rt_list_push_back(&consumer->leases, &lease->link);
     consumer->handle.account->receives++;
     rt_timer_init(&lease->timer, server->loop, lease_expire, "nng lease");
-    rt_timer_after(&lease->timer, lease_ms * RT_NS_PER_MS);
+    rt_timer_after(&lease->timer, waiter->lease_ms * RT_NS_PER_MS);
 }
 
 // WAITERS
@@ -144,7 +182,7 @@ static void waiter_serve(struct waiter *waiter, const struct broker_message *mes
     struct consumer *consumer = waiter->consumer;
     const struct broker_message_id id = message->id;
     bool acks_at_once = waiter->acks_at_once && !message->is_too_large;
-    if (!acks_at_once) lease_begin(consumer, &id, waiter->lease_ms);
+    if (!acks_at_once) lease_begin(waiter, &id);
     if (message->is_too_large) return oversize_report(waiter_remove(waiter), &id);
     broker_nng_call_deliver(waiter_remove(waiter), message);
     if (acks_at_once) broker_subscriber_ack(consumer->subscriber, &id, NULL);

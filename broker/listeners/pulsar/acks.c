@@ -143,7 +143,10 @@ rt_err on_redeliver(struct broker_conn *conn, struct proto_pulsar_command *comma
         consumer->epoch = redeliver->consumer_epoch;
         consumer->has_epoch = true;
     }
-    service_consumer_redeliver(consumer->attached, convert_ids(conn, redeliver->message_ids, count),
-                               count);
+    const struct broker_entry_id *ids = convert_ids(conn, redeliver->message_ids, count);
+    if (redeliver->is_lost)
+        service_consumer_return_lost(consumer->attached, ids, count);
+    else
+        service_consumer_redeliver(consumer->attached, ids, count);
     return RT_OK;
 }

@@ -19,10 +19,10 @@ struct conn_consumer *conn_consumer_find(struct broker_conn *conn, uint64_t id) 
     return consumer && service_consumer_is_ready(consumer->attached) ? consumer : NULL;
 }
 
-static void consumer_remove(struct conn_consumer *consumer) {
+static void consumer_remove(struct conn_consumer *consumer, bool is_lost) {
     HASH_DEL(consumer->conn->consumers, consumer);
     consumer->conn->attached--;
-    if (consumer->conn->state == CONN_OVER)
+    if (is_lost || consumer->conn->state == CONN_OVER)
         service_consumer_detach_lost(consumer->attached);
     else
         service_consumer_detach(consumer->attached);
@@ -30,7 +30,7 @@ static void consumer_remove(struct conn_consumer *consumer) {
 
 void conn_consumers_end(struct broker_conn *conn) {
     struct conn_consumer *consumer, *next;
-    HASH_ITER (hh, conn->consumers, consumer, next) consumer_remove(consumer);
+    HASH_ITER (hh, conn->consumers, consumer, next) consumer_remove(consumer, false);
     service_window_free(conn->window);
     conn->window = NULL;
 }
@@ -120,7 +120,7 @@ static void on_ready(void *context) {
 static void on_refused(void *context, const struct broker_refusal *refusal) {
     struct conn_consumer *consumer = context;
     broker_conn_refuse(consumer->conn, consumer->request, refusal);
-    consumer_remove(consumer);
+    consumer_remove(consumer, false);
 }
 
 static void on_activated(void *context, bool is_active) {
@@ -153,7 +153,7 @@ static void on_closed(void *context, const struct service_closure *closure) {
                            .assigned_broker_service_url_tls = owner.url_tls,
                            .has_assigned_broker_service_url_tls = owner.url_tls.size > 0}};
     if (closure->cause != SERVICE_CLOSED_UNSUBSCRIBED) broker_conn_send(consumer->conn, &command);
-    consumer_remove(consumer);
+    consumer_remove(consumer, false);
 }
 
 static void on_probed(void *context) {
@@ -269,7 +269,7 @@ rt_err on_flow(struct broker_conn *conn, struct proto_pulsar_command *command) {
 
 rt_err on_close_consumer(struct broker_conn *conn, struct proto_pulsar_command *command) {
     struct conn_consumer *consumer = consumer_find_any(conn, command->close_consumer.consumer_id);
-    if (consumer) consumer_remove(consumer);
+    if (consumer) consumer_remove(consumer, command->close_consumer.is_lost);
     conn_fetch_close(conn, command->close_consumer.consumer_id);
     broker_conn_success(conn, command->close_consumer.request_id);
     return RT_OK;

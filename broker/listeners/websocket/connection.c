@@ -70,6 +70,10 @@ bool websocket_connection_is_full(const struct websocket_connection *conn) {
     return !conn->is_over && rt_conn_is_full(stream_of(conn));
 }
 
+bool websocket_connection_is_lost(const struct websocket_connection *conn) {
+    return conn->is_lost;
+}
+
 void websocket_connection_close(struct websocket_connection *conn, enum websocket_status status,
                                 const char *reason) {
     uint8_t payload[WEBSOCKET_CONTROL_MAX];
@@ -97,6 +101,8 @@ void websocket_connection_end(struct websocket_connection *conn, enum websocket_
 static void on_control(struct websocket_connection *conn, const struct websocket_event *event) {
     if (event->opcode == WEBSOCKET_PING) frame_send(conn, WEBSOCKET_PONG, event->data);
     if (event->opcode != WEBSOCKET_CLOSE) return;
+    conn->is_lost = !conn->sent_close &&
+                    (event->status == WEBSOCKET_SERVER_ERROR || event->status == WEBSOCKET_TOO_BIG);
     websocket_connection_end(conn, event->status, "");
 }
 
@@ -176,7 +182,10 @@ static void drained(struct rt_http_upgrade *upgrade) {
 }
 
 static void gone(struct rt_http_upgrade *upgrade) {
-    finish(rt_container_of(upgrade, struct websocket_connection, upgrade));
+    struct websocket_connection *conn =
+        rt_container_of(upgrade, struct websocket_connection, upgrade);
+    conn->is_lost |= !conn->sent_close;
+    finish(conn);
 }
 
 // TIME
@@ -192,6 +201,7 @@ static void on_idle(struct rt_timer *timer) {
     uint64_t end_ns = conn->active_ns + conn->limits->idle_ns;
     if (conn->sent_close) return finish(conn);
     if (end_ns > rt_loop_now(conn->loop)) return rt_timer_at(timer, end_ns);
+    conn->is_lost = true;  // unless it answers
     websocket_connection_close(conn, WEBSOCKET_GOING_AWAY, "Idle Timeout");
 }
 

@@ -35,7 +35,7 @@ struct websocket_connection {
     struct rt_timer idle, ping;
     uint64_t active_ns;
     struct rt_task later;
-    bool is_paused, sent_close, is_over, is_later;
+    bool is_paused, sent_close, is_over, is_later, is_lost;
 };
 
 // Returns why the request is not a valid WebSocket handshake, or NULL.
@@ -47,6 +47,9 @@ void websocket_connection_accept(struct websocket_connection *conn, struct rt_ht
 void websocket_connection_send(struct websocket_connection *conn, struct rt_bytes text);
 bool websocket_connection_sends(const struct websocket_connection *conn);  // false once it closes
 bool websocket_connection_is_full(const struct websocket_connection *conn);
+// After `closed`: whether the peer has gone or fallen silent without a close frame, or has closed
+// because of an error of its own or a message that is too large for it.
+bool websocket_connection_is_lost(const struct websocket_connection *conn);
 // No `text` until resumed. Messages that have arrived are kept.
 void websocket_connection_pause(struct websocket_connection *conn);
 void websocket_connection_resume(struct websocket_connection *conn);

@@ -261,6 +261,9 @@ static void consumer_close(struct websocket_session *session) {
     // A client may close its socket directly after asking to unsubscribe.
     if (self->is_unsubscribing)
         return rt_timer_after(&self->patience, UNSUBSCRIBE_MS * RT_NS_PER_MS);
+    // A message that was only prefetched has killed no client.
+    if (self->delivered && websocket_connection_is_lost(&session->conn))
+        return broker_subscriber_close_lost(self->subscriber, &session->closed);
     broker_subscriber_close(self->subscriber, &session->closed);
 }
 

@@ -256,6 +256,13 @@ void service_consumer_redeliver(struct service_consumer *consumer,
     if (service_consumer_is_ready(consumer)) broker_consumer_redeliver(&consumer->core, ids, count);
 }
 
+void service_consumer_return_lost(struct service_consumer *consumer,
+                                  const struct broker_entry_id *ids, size_t count) {
+    consumer->core.is_lost = true;
+    service_consumer_redeliver(consumer, ids, count);
+    consumer->core.is_lost = false;
+}
+
 void service_consumer_restart(struct service_consumer *consumer) {
     if (service_consumer_is_ready(consumer)) broker_consumer_restart(&consumer->core);
 }

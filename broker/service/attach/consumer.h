@@ -115,6 +115,9 @@ void service_consumer_ack_upto(struct service_consumer *consumer, const struct b
 // all that it has not acknowledged.
 void service_consumer_redeliver(struct service_consumer *consumer,
                                 const struct broker_entry_id *ids, size_t count);
+// The same for entries with which an application has died, if the consumer serves several.
+void service_consumer_return_lost(struct service_consumer *consumer,
+                                  const struct broker_entry_id *ids, size_t count);
 // The client has dropped its credits and all entries that it got. They are delivered again.
 void service_consumer_restart(struct service_consumer *consumer);
 

@@ -47,10 +47,26 @@ static void member_close(struct broker_local *local, uint64_t id, uint64_t reque
     broker_local_member_detach(member);
 }
 
+static void redeliver_send(struct broker_local *local,
+                           const struct proto_pulsar_redeliver *redeliver) {
+    const struct broker_relay_order order = {.kind = redeliver->is_lost ? RELAY_RETURN_LOST
+                                                                        : RELAY_REDELIVER,
+                                             .number = redeliver->consumer_epoch,
+                                             .id_count = redeliver->message_ids_count};
+    order_send(local, redeliver->consumer_id, order, redeliver->message_ids);
+}
+
+static void consumer_close(struct broker_local *local,
+                           const struct proto_pulsar_close_consumer *request) {
+    if (request->is_lost)
+        order_send(local, request->consumer_id, (struct broker_relay_order){.kind = RELAY_ABANDON},
+                   NULL);
+    member_close(local, request->consumer_id, request->request_id);
+}
+
 static void command_execute(struct client_local *interface,
                             const struct proto_pulsar_command *command, struct rt_slice entry) {
     struct broker_local *local = rt_container_of(interface, struct broker_local, interface);
-    const struct proto_pulsar_redeliver *redeliver = &command->redeliver;
     switch ((int)command->type) {
     case PROTO_PULSAR_SEND: return entry_publish(local, &command->send, entry);
     case PROTO_PULSAR_ACK: return ack_send(local, &command->ack);
@@ -60,11 +76,7 @@ static void command_execute(struct client_local *interface,
                                                       .number = command->flow.message_permits},
                           NULL);
     case PROTO_PULSAR_REDELIVER_UNACKNOWLEDGED_MESSAGES:
-        return order_send(local, redeliver->consumer_id,
-                          (struct broker_relay_order){.kind = RELAY_REDELIVER,
-                                                      .number = redeliver->consumer_epoch,
-                                                      .id_count = redeliver->message_ids_count},
-                          redeliver->message_ids);
+        return redeliver_send(local, &command->redeliver);
     case PROTO_PULSAR_UNSUBSCRIBE:
         return order_send(local, command->unsubscribe.consumer_id,
                           (struct broker_relay_order){.kind = RELAY_UNSUBSCRIBE,
@@ -83,9 +95,7 @@ static void command_execute(struct client_local *interface,
     case PROTO_PULSAR_CLOSE_PRODUCER:
         return member_close(local, command->close_producer.producer_id,
                             command->close_producer.request_id);
-    case PROTO_PULSAR_CLOSE_CONSUMER:
-        return member_close(local, command->close_consumer.consumer_id,
-                            command->close_consumer.request_id);
+    case PROTO_PULSAR_CLOSE_CONSUMER: return consumer_close(local, &command->close_consumer);
     default: rt_panic("a handle has sent a command that the local broker does not know");
     }
 }

@@ -106,6 +106,8 @@ enum broker_relay_order_kind {
     RELAY_ACK_UP_TO,
     RELAY_ACK_AND_STORE,  // ANSWERED follows
     RELAY_REDELIVER,      // without ids: everything, and deliveries get the new epoch
+    RELAY_RETURN_LOST,    // see service_consumer_return_lost
+    RELAY_ABANDON,        // the detach that follows counts as a lost connection
     RELAY_UNSUBSCRIBE,    // ANSWERED follows
     RELAY_FIND_LAST       // FOUND_LAST follows, or ANSWERED with a refusal
 };

@@ -11,6 +11,7 @@ struct relay_consumer {
     struct proto_ml_position start;
     struct service_consumer *consumer;
     uint64_t epoch;
+    bool is_abandoned;
     unsigned refs;  // of the consumer, and of each request under way
 };
 
@@ -144,6 +145,10 @@ static void order_arrive(struct rt_task *task) {
     } else if (is_ready && order->kind == RELAY_REDELIVER) {
         if (!order->id_count) self->epoch = order->number;
         service_consumer_redeliver(self->consumer, order->ids, order->id_count);
+    } else if (is_ready && order->kind == RELAY_RETURN_LOST) {
+        service_consumer_return_lost(self->consumer, order->ids, order->id_count);
+    } else if (order->kind == RELAY_ABANDON) {
+        self->is_abandoned = true;
     } else if (is_ready) {
         (void)acks_apply(self->consumer, order);  // what is not kept is delivered again
     }
@@ -182,7 +187,11 @@ static void consumer_attach(struct broker_relay *relay) {
 }
 
 static void consumer_detach(struct broker_relay *relay) {
-    service_consumer_detach(((struct relay_consumer *)relay)->consumer);
+    const struct relay_consumer *self = (struct relay_consumer *)relay;
+    if (self->is_abandoned)
+        service_consumer_detach_lost(self->consumer);
+    else
+        service_consumer_detach(self->consumer);
 }
 
 struct broker_relay *broker_relay_consume(struct broker_service *service,

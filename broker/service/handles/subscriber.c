@@ -140,6 +140,11 @@ void broker_subscriber_close(struct broker_subscriber *subscriber, struct rt_tas
         rt_defer(subscriber->lifetime.loop, released);
 }
 
+void broker_subscriber_close_lost(struct broker_subscriber *subscriber, struct rt_task *closed) {
+    if (subscriber->consumer) client_consumer_abandon(subscriber->consumer);
+    broker_subscriber_close(subscriber, closed);
+}
+
 // MESSAGES
 
 const struct broker_message *broker_subscriber_pop(struct broker_subscriber *subscriber) {
@@ -186,6 +191,13 @@ void broker_subscriber_give_back_later(struct broker_subscriber *subscriber,
     const struct client_id converted = broker_message_id_to_client(id);
     assert(subscriber->is_open);
     client_consumer_negative_ack(subscriber->consumer, &converted);
+}
+
+void broker_subscriber_give_back_lost(struct broker_subscriber *subscriber,
+                                      const struct broker_message_id *id) {
+    const struct client_id converted = broker_message_id_to_client(id);
+    assert(subscriber->is_open);
+    client_consumer_abandon_one(subscriber->consumer, &converted);
 }
 
 void broker_subscriber_give_back_all(struct broker_subscriber *subscriber) {

@@ -75,6 +75,9 @@ struct broker_subscriber *broker_subscriber_open(struct broker_service *service,
 // Sends gathered acknowledgements and leaves. Calls without a result complete with
 // BROKER_HANDLE_CLOSED, during this call. `closed` is posted when the subscriber is freed.
 void broker_subscriber_close(struct broker_subscriber *subscriber, struct rt_task *closed);
+// The same if the listener's client is gone without a goodbye, as after a crash. Subscriptions with
+// retries then look for a message that kills its consumers.
+void broker_subscriber_close_lost(struct broker_subscriber *subscriber, struct rt_task *closed);
 
 // Returns the next message, valid until the next call for this subscriber, or NULL.
 const struct broker_message *broker_subscriber_pop(struct broker_subscriber *subscriber);
@@ -95,6 +98,9 @@ void broker_subscriber_give_back(struct broker_subscriber *subscriber,
 void broker_subscriber_give_back_later(struct broker_subscriber *subscriber,
                                        const struct broker_message_id *id);
 void broker_subscriber_give_back_all(struct broker_subscriber *subscriber);
+// For a subscriber that serves several clients: one has died with this message and others.
+void broker_subscriber_give_back_lost(struct broker_subscriber *subscriber,
+                                      const struct broker_message_id *id);
 // Deletes the subscription. The subscriber must still be closed.
 void broker_subscriber_unsubscribe(struct broker_subscriber *subscriber,
                                    struct broker_handle_call *call);

@@ -125,7 +125,10 @@ static void retries_departs(struct broker_part *part, struct broker_consumer *co
 static bool cause_of(struct retrying *self, const struct broker_returned *returned,
                      enum retry_cause *cause) {
     switch (returned->cause) {
-    case BROKER_RETURN_REFUSED: *cause = RETRY_REFUSED; return true;
+    case BROKER_RETURN_REFUSED:
+        *cause = returned->consumer->is_lost ? RETRY_CRASHED : RETRY_REFUSED;
+        return *cause == RETRY_REFUSED || !self->settings.suspect_timeout_ms ||
+               retry_suspects_convict(self, returned);
     case BROKER_RETURN_TIMED_OUT: *cause = RETRY_TIMED_OUT; return true;
     case BROKER_RETURN_ABORTED:
         *cause = RETRY_ABORTED;

@@ -51,6 +51,9 @@ static inline bool retrying_keeps_order(const struct retrying *self) {
 void retry_suspects_init(struct retrying *self);
 void retry_suspects_fini(struct retrying *self);
 void retry_suspects_depart(struct retrying *self, struct broker_consumer *consumer);
+// An application has died with the entry, and its consumer goes on for others. Returns true if that
+// is a failure; otherwise the entry is a suspect now.
+bool retry_suspects_convict(struct retrying *self, const struct broker_returned *returned);
 // A suspect is about to be dispatched. Returns false if it has to wait, and is brought back later.
 bool retry_suspects_admit(struct retrying *self, const struct retry_item *item);
 void retry_suspects_sent(struct retrying *self, struct broker_consumer *consumer, uint64_t ordinal);

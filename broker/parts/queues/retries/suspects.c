@@ -199,6 +199,14 @@ void retry_suspects_depart(struct retrying *self, struct broker_consumer *consum
     unproven_acquit(self);
 }
 
+bool retry_suspects_convict(struct retrying *self, const struct broker_returned *returned) {
+    const struct trial *trial = trial_find(self, returned->consumer);
+    if (trial && trial->is_sent && is_same_message(self, trial->ordinal, returned->ordinal))
+        return true;
+    accuse(self, returned->ordinal);
+    return false;
+}
+
 // LIFE
 
 void retry_suspects_init(struct retrying *self) {
