@@ -21,4 +21,5 @@ gem_bench(priorities SOURCES bench_client.c bench_priorities.c DEPENDS gem_runti
 gem_bench(retries SOURCES bench_client.c bench_retries.c DEPENDS gem_runtime)
 gem_bench(broker SOURCES bench_broker.c bench_client.c DEPENDS gem_proto gem_runtime)
 add_dependencies(bench_pulsar bench_broker)
+gem_bench(instructions SOURCES bench_client.c bench_instructions.c DEPENDS gem_runtime)
 gem_bench(filters SOURCES bench_client.c bench_filters.c DEPENDS gem_runtime)

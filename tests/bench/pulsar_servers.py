@@ -65,8 +65,9 @@ class Server:
 class Geminga(Server):
     name = "geminga"
 
-    def __init__(self, folder, settings=None, certificates=None):
-        self.folder = folder
+    def __init__(self, folder, settings=None, certificates=None, command=None):
+        """`command`: the words that stand in the place of the program."""
+        self.folder, self.command = folder, command or [program()]
         settings = self.tls_settings(certificates) | (settings or {})
         lines = [f"{key}={value}\n" for key, value in settings.items()]
         (folder / "standalone.conf").write_text("".join(lines), encoding="utf-8")
@@ -80,7 +81,7 @@ class Geminga(Server):
     def start(self):
         with open(self.folder / "log", "ab") as log:
             self.process = subprocess.Popen(
-                [program(), "standalone", "--data-dir", str(self.folder / "data"),
+                [*self.command, "standalone", "--data-dir", str(self.folder / "data"),
                  "--config", str(self.folder / "standalone.conf"),
                  *(f"--{name}-port={port}" for name, port in self.ports.items())],
                 stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=log, text=True)
