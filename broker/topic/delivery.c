@@ -34,17 +34,34 @@ static struct broker_rate_limit topic_limit(const struct broker_topic *topic) {
     return limit;
 }
 
-void broker_subscription_charge(struct broker_subscription *subscription,
-                                const struct broker_stored *sent) {
+static void rates_take(struct broker_subscription *subscription, uint32_t messages,
+                       uint64_t bytes) {
     struct broker_topic *topic = subscription->topic;
     const struct broker_rate_limit limit = topic_limit(topic);
     uint64_t now_ns = rt_loop_now(topic->loop);
-    uint32_t messages = topic->topics->counts_batches ? 1 : sent->messages;
     struct broker_shared_rate *all = &topic->topics->dispatching;
-    broker_rate_take(&topic->dispatched, &limit, now_ns, messages, sent->bytes);
+    broker_rate_take(&topic->dispatched, &limit, now_ns, messages, bytes);
     broker_rate_take(&subscription->dispatched, broker_subscription_rate(subscription), now_ns,
-                     messages, sent->bytes);
-    broker_rate_take(&all->rate, &all->share, now_ns, messages, sent->bytes);
+                     messages, bytes);
+    broker_rate_take(&all->rate, &all->share, now_ns, messages, bytes);
+}
+
+static bool limits(const struct broker_rate_limit *limit) {
+    return limit->messages > 0 || limit->bytes > 0;
+}
+
+bool broker_subscription_has_rate(const struct broker_subscription *subscription) {
+    const struct broker_topic *topic = subscription->topic;
+    return limits(&topic->settings.dispatch) || limits(&topic->topics->dispatching.share) ||
+           limits(broker_subscription_rate(subscription));
+}
+
+void broker_subscription_charge(struct broker_subscription *subscription,
+                                const struct broker_stored *sent) {
+    struct broker_topics *topics = subscription->topic->topics;
+    struct broker_shared_rate *all = &topics->dispatching;
+    uint32_t messages = topics->counts_batches ? 1 : sent->messages;
+    if (broker_subscription_has_rate(subscription)) rates_take(subscription, messages, sent->bytes);
     all->used.messages += messages;
     all->used.bytes += sent->bytes;
 }

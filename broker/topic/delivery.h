@@ -19,5 +19,7 @@ void broker_subscription_discard(struct broker_subscription *subscription, uint6
 // When three quarters of the memory budget are used, nothing is read from bookies. If this returns
 // true, the dispatch runs again a moment later.
 bool broker_subscription_lacks_memory(struct broker_subscription *subscription);
+// Whether the subscription, its topic or the broker has a limit of the dispatch rate.
+bool broker_subscription_has_rate(const struct broker_subscription *subscription);
 
 #endif

@@ -101,11 +101,11 @@ static enum broker_sight parts_see(struct broker_subscription *subscription,
                                    const struct managed_entry *entry,
                                    const struct broker_entry_facts *facts) {
     bool is_from_part = subscription->reading->is_from_part;
-    const struct broker_part_kind *const *kind = subscription->topic->topics->parts;
+    const struct broker_topics *topics = subscription->topic->topics;
     enum broker_sight sight = BROKER_SIGHT_SENT;
-    for (; *kind && !sight; kind++) {
-        if ((*kind)->sees && (!is_from_part || (*kind)->sees_compacted))
-            sight = (*kind)->sees(subscription, entry, facts);
+    for (uint64_t rows = subscription->seeing_parts; rows && !sight; rows &= rows - 1) {
+        const struct broker_part_kind *kind = topics->parts[__builtin_ctzll(rows)];
+        if (!is_from_part || kind->sees_compacted) sight = kind->sees(subscription, entry, facts);
     }
     return sight;
 }
@@ -496,17 +496,24 @@ static void dispatch_run(struct rt_flush *flush) {
     for (const struct broker_part *part = subscription->topic->parts; part; part = part->next) {
         if (part->kind->waits && part->kind->waits(part, subscription)) return;
     }
+    bool has_rate = broker_subscription_has_rate(subscription);
     while (
-        has_left(subscription) && !is_throttled(subscription) &&
+        has_left(subscription) && !(has_rate && is_throttled(subscription)) &&
         entry_dispatch(subscription, &subscription->reading->read.entries[subscription->read_at]))
         subscription->read_at++;
     if (has_left(subscription) && subscription->reads == BROKER_READS_NEW && !let_go(subscription))
         return;  // a consumer or the timer starts the dispatch again
     broker_subscription_read_drop(subscription);
     const struct broker_consumer *consumer = taker(subscription);
-    if (consumer && !is_throttled(subscription)) read_more(subscription, consumer->permits);
+    if (consumer && !(has_rate && is_throttled(subscription)))
+        read_more(subscription, consumer->permits);
 }
 
 void broker_dispatch_init(struct broker_subscription *subscription) {
+    const struct broker_part_kind *const *kinds = subscription->topic->topics->parts;
+    for (unsigned i = 0; kinds[i]; i++) {
+        assert(i < 64);
+        if (kinds[i]->sees) subscription->seeing_parts |= UINT64_C(1) << i;
+    }
     rt_flush_init(&subscription->dispatch, dispatch_run, "broker.dispatch");
 }

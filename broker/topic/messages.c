@@ -50,7 +50,7 @@ static bool outside_read(struct broker_entry_messages *self, struct outside *out
     struct proto_pb_item item;
     self->compression = self->plain_size = 0;
     self->is_encrypted = false;
-    while (proto_pb_next(&r, &item)) outside_note(self, &item, outside);
+    while (proto_pb_next_inline(&r, &item)) outside_note(self, &item, outside);
     outside->message.properties = broker_entry_properties(&self->parts);
     return !rt_reader_failed(&r);
 }

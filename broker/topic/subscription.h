@@ -171,6 +171,7 @@ struct broker_subscription {
     bool is_system;    // the cursor `__compaction`: nothing expires or is skipped
     bool is_filtered;  // features select its entries and consumers (`accepts` in part.h)
     struct rt_flush dispatch;
+    uint64_t seeing_parts;  // a bit for each row of the table of features that has `sees`
     struct broker_rate dispatched;
     struct broker_rate_limit *rate;  // from its own policy; NULL: that of the topic's settings
     // Wakes the dispatch when a rate limit permits it.
