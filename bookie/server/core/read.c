@@ -189,8 +189,25 @@ static void batch_entry_read(struct bookie_call *call, rt_err err) {
     if (batch_take(call, err)) batch_next(call);
 }
 
+// After a small entry, takes those behind it together. They never fill the batch, so that only
+// batch_take ends it.
+static void small_ones_take(struct bookie_call *call) {
+    struct rt_slice bodies[BOOKIE_SMALL_COUNT];
+    if (!call->body_count || call->bodies[call->body_count - 1].size > BOOKIE_SMALL_BYTES) return;
+    uint64_t first = (uint64_t)call->request.entry + call->body_count;
+    unsigned count = batch_count_max(call) - call->body_count - 1;
+    if (count > BOOKIE_SMALL_COUNT) count = BOOKIE_SMALL_COUNT;
+    if (first > INT64_MAX || !call->ledger->exists ||
+        !batch_has_room(call, (size_t)count * (BATCH_ENTRY_HEAD + BOOKIE_SMALL_BYTES)))
+        return;
+    count = bookie_store_try_read_small(call->core->options.store, call->ledger, (int64_t)first,
+                                        count, bodies);
+    for (unsigned i = 0; i < count; i++) body_push(call, bodies[i]);
+}
+
 static void batch_next(struct bookie_call *call) {
     for (;;) {
+        small_ones_take(call);
         uint64_t entry = (uint64_t)call->request.entry + call->body_count;
         rt_err err = RT_ENOTFOUND;
         if (entry <= INT64_MAX) err = entry_try(call, (int64_t)entry, &call->body_one);

@@ -1,6 +1,7 @@
 // Reads of entries: from the caches at once, else an index lookup by a worker, and then a load of
 // the extent. Each ledger has one lookup at a time, for up to BOOKIE_TARGETS_MAX entries.
 #include <assert.h>
+#include <string.h>
 
 #include "bookie/server/store/loads.h"
 #include "bookie/server/store/store_internal.h"
@@ -10,39 +11,74 @@ static void group_go_on(struct bookie_reads *reads);
 
 // READING FROM THE CACHES
 
-static bool half_read(struct bookie_store *store, struct bookie_cache_half *half, int64_t ledger,
-                      int64_t entry, struct rt_slice *body) {
+// An entry in a cache, valid until that cache changes.
+struct hit {
+    struct rt_slab *slab;
+    struct rt_bytes body;
+    uint64_t *counter;
+};
+
+static bool half_find(struct bookie_store *store, struct bookie_cache_half *half, int64_t ledger,
+                      int64_t entry, struct hit *hit) {
     const struct bookie_cached_ledger *cached = bookie_cache_ledger(half, ledger);
     const struct bookie_cached_entry *found = cached ? bookie_cache_find(cached, entry) : NULL;
     if (!found) return false;
-    *body =
-        bookie_store_slice(store, half->segments[found->segment], bookie_cache_body(half, found));
-    store->stats.write_cache_hits++;
+    *hit = (struct hit){half->segments[found->segment], bookie_cache_body(half, found),
+                        &store->stats.write_cache_hits};
     return true;
 }
 
-static bool cache_read(struct bookie_store *store, int64_t ledger, int64_t entry,
-                       struct rt_slice *body) {
-    const struct bookie_cached_extent *cached =
-        bookie_read_cache_find(&store->read_cache, ledger, entry);
-    struct rt_bytes bytes;
-    if (!cached || !bookie_extent_find(&cached->extent, entry, &bytes)) return false;
-    *body = bookie_store_slice(store, cached->slab, bytes);
-    store->stats.read_cache_hits++;
-    return true;
+// `*extent` is that of the entry before, or NULL. Cached extents do not overlap.
+static rt_err hit_find(struct bookie_store *store, const struct bookie_ledger *ledger,
+                       int64_t entry, const struct bookie_cached_extent **extent, struct hit *hit) {
+    assert(ledger->holds > 0);
+    if (entry < 0 || entry > ledger->last_entry) return RT_ENOTFOUND;
+    if (half_find(store, bookie_store_active(store), ledger->id, entry, hit)) return RT_OK;
+    if (half_find(store, bookie_store_frozen(store), ledger->id, entry, hit)) return RT_OK;
+    // This is safe because a flush updates stored_last before it clears the frozen half.
+    if (ledger->is_unstored || entry > ledger->stored_last) return RT_ENOTFOUND;
+    if (!*extent || entry > (*extent)->extent.head.last)
+        *extent = bookie_read_cache_find(&store->read_cache, ledger->id, entry);
+    if (!*extent || !bookie_extent_find(&(*extent)->extent, entry, &hit->body)) return RT_EAGAIN;
+    hit->slab = (*extent)->slab;
+    hit->counter = &store->stats.read_cache_hits;
+    return RT_OK;
 }
 
 rt_err bookie_store_try_read(struct bookie_store *store, struct bookie_ledger *ledger,
                              int64_t entry, struct rt_slice *body) {
-    assert(ledger->holds > 0);
+    const struct bookie_cached_extent *extent = NULL;
+    struct hit hit;
     *body = (struct rt_slice){0};
-    if (entry < 0 || entry > ledger->last_entry) return RT_ENOTFOUND;
-    if (half_read(store, bookie_store_active(store), ledger->id, entry, body)) return RT_OK;
-    if (half_read(store, bookie_store_frozen(store), ledger->id, entry, body)) return RT_OK;
-    // This is safe because a flush updates stored_last before it clears the frozen half.
-    if (ledger->is_unstored || entry > ledger->stored_last) return RT_ENOTFOUND;
-    if (cache_read(store, ledger->id, entry, body)) return RT_OK;
-    return RT_EAGAIN;
+    rt_err err = hit_find(store, ledger, entry, &extent, &hit);
+    if (err) return err;
+    *body = bookie_store_slice(store, hit.slab, hit.body);
+    ++*hit.counter;
+    return RT_OK;
+}
+
+unsigned bookie_store_try_read_small(struct bookie_store *store, struct bookie_ledger *ledger,
+                                     int64_t first, unsigned count_max, struct rt_slice *bodies) {
+    const struct bookie_cached_extent *extent = NULL;
+    struct hit hits[BOOKIE_SMALL_COUNT];
+    unsigned count = 0;
+    size_t size = 0, offset = 0;
+    assert(first >= 0 && count_max <= BOOKIE_SMALL_COUNT);
+    while (count < count_max && count <= ledger->last_entry - first &&
+           !hit_find(store, ledger, first + count, &extent, &hits[count]) &&
+           hits[count].body.size <= BOOKIE_SMALL_BYTES)
+        size += hits[count++].body.size;
+    if (!count) return 0;
+    struct rt_slab *slab = rt_slab_get(rt_loop_slabs(store->loop), size, &store->machine->budget);
+    for (unsigned i = 0; i < count; offset += hits[i++].body.size) {
+        memcpy(slab->data + offset, hits[i].body.data, hits[i].body.size);
+        ++*hits[i].counter;
+    }
+    offset = 0;  // a second pass, since an atomic count would wait for each copy
+    for (unsigned i = 0; i < count; offset += hits[i++].body.size)
+        bodies[i] = rt_slice_of_slab(slab, offset, hits[i].body.size);
+    rt_slab_drop(slab);
+    return count;
 }
 
 // COMPLETING READS

@@ -199,6 +199,11 @@ uint64_t bookie_store_pace_add(struct bookie_store *store, uint64_t took_ns, boo
 RT_CHECK
 rt_err bookie_store_try_read(struct bookie_store *store, struct bookie_ledger *ledger,
                              int64_t entry, struct rt_slice *body);
+enum { BOOKIE_SMALL_BYTES = 1024, BOOKIE_SMALL_COUNT = 64 };
+// The same for up to BOOKIE_SMALL_COUNT consecutive entries, which share one copy. It ends before
+// an entry that is not cached or has more than BOOKIE_SMALL_BYTES, and returns their number.
+unsigned bookie_store_try_read_small(struct bookie_store *store, struct bookie_ledger *ledger,
+                                     int64_t first, unsigned count_max, struct rt_slice *bodies);
 struct bookie_read_op {
     struct rt_list link;           // private
     struct bookie_ledger *ledger;  // held by the caller until done

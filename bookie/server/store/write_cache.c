@@ -230,8 +230,14 @@ static uint32_t place_of(const struct bookie_cached_run *run, int64_t entry) {
 
 const struct bookie_cached_entry *bookie_cache_find(const struct bookie_cached_ledger *ledger,
                                                     int64_t entry) {
-    if (ledger->run_count == 0) return NULL;
-    const struct bookie_cached_run *run = ledger->runs[run_of(ledger, entry)];
+    if (ledger->run_count == 0 || entry < ledger->runs[0]->entries[0].entry) return NULL;
+    // Entries without gaps fill their runs, so the id says where one lies.
+    uint64_t offset = (uint64_t)(entry - ledger->runs[0]->entries[0].entry);
+    const struct bookie_cached_run *run =
+        offset / RUN_MAX < ledger->run_count ? ledger->runs[offset / RUN_MAX] : NULL;
+    if (run && offset % RUN_MAX < run->count && run->entries[offset % RUN_MAX].entry == entry)
+        return &run->entries[offset % RUN_MAX];
+    run = ledger->runs[run_of(ledger, entry)];
     uint32_t place = place_of(run, entry);
     if (place == run->count || run->entries[place].entry != entry) return NULL;
     return &run->entries[place];

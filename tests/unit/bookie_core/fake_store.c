@@ -212,6 +212,12 @@ void bookie_store_put_shared(struct bookie_store *store, struct bookie_ledger *l
     store->shared_puts++;
 }
 
+unsigned bookie_store_try_read_small(struct bookie_store *store, struct bookie_ledger *ledger,
+                                     int64_t first, unsigned count_max, struct rt_slice *bodies) {
+    (void)store, (void)ledger, (void)first, (void)count_max, (void)bodies;
+    return 0;
+}
+
 rt_err bookie_store_try_read(struct bookie_store *store, struct bookie_ledger *ledger,
                              int64_t entry, struct rt_slice *body) {
     assert(ledger->holds > 0 && entry >= 0);
