@@ -283,9 +283,10 @@ bool managed_handles_close(struct managed_ledger *ledger);  // false: some are s
 bool managed_read_cache_take(struct managed_read *read);  // true: the cache had the entries
 // Caches the entries and copies the requested ones.
 void managed_read_cache_put(struct managed_read *read);
-// Returns how many of `count` entries from `first` on come before the next cached entry.
-unsigned managed_read_cache_gap(const struct managed_ledger *ledger, uint64_t first,
-                                unsigned count);
+// Returns how many entries to fetch from `first` on: more than `count` for a reader that goes
+// through small entries, and none of the cached ones.
+unsigned managed_read_cache_plan(const struct managed_ledger *ledger, uint64_t first,
+                                 unsigned count);
 void managed_read_cache_limit(struct managed_ledger *ledger);
 void managed_read_cache_clear(struct managed_ledger *ledger, bool spares_used);
 

@@ -63,8 +63,9 @@ static void ledger_entries_take(struct managed_read *read) {
     read->count = from->count;
     for (unsigned i = 0; i < from->count; i++) {
         struct proto_ml_position position = {read->handle->id, from->entries[i].entry};
-        read->entries[i] = (struct managed_entry){read->first + i, position,
-                                                  rt_slice_hold(from->entries[i].payload)};
+        read->entries[i] =
+            (struct managed_entry){read->first + i, position, from->entries[i].payload};
+        from->entries[i].payload = (struct rt_slice){0};
     }
 }
 
@@ -158,7 +159,7 @@ static void read_start(struct managed_read *read) {
     unsigned count = read->count_max;
     size_t size = read->is_shared ? shared_read_bytes(read) : read->size_max;
     if (read->is_shared && count < SHARED_COUNT) count = SHARED_COUNT;
-    if (read->is_shared) count = managed_read_cache_gap(read->ledger, read->first, count);
+    if (read->is_shared) count = managed_read_cache_plan(read->ledger, read->first, count);
     read->read = (struct ledger_read){.first = (int64_t)skipped,
                                       .count_max = left < count ? (unsigned)left : count,
                                       .size_max = size,
@@ -288,7 +289,9 @@ static bool from_tail(struct managed_read *read) {
 static bool waits_for_other_read(struct managed_read *read) {
     rt_list_each (node, &read->ledger->fetches) {
         struct managed_read *other = rt_container_of(node, struct managed_read, fetch);
-        if (read->first < other->first || read->first - other->first >= SHARED_COUNT) continue;
+        unsigned count =
+            other->read.count_max > SHARED_COUNT ? other->read.count_max : SHARED_COUNT;
+        if (read->first < other->first || read->first - other->first >= count) continue;
         rt_list_push_back(&other->followers, &read->link);
         return true;
     }

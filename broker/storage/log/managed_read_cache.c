@@ -5,10 +5,14 @@
 // READ_CACHE_BYTES_MAX limits how far readers of different speed may be apart and still share
 // reads.
 enum { READ_CACHE_BYTES_MAX = 16 << 20, PINNED_RATIO_MAX = 4 };
+// A request to a bookie costs as much as hundreds of small entries. So each fetch that continues a
+// cached one is twice as long, up to this size.
+enum { AHEAD_BYTES = 256 << 10 };
 
 struct managed_chunk {
     struct rt_list link;
     struct managed_entry *entries;
+    uint64_t first;  // ordinal
     unsigned count;
     size_t bytes;
     bool is_used;  // since the last trim
@@ -64,9 +68,10 @@ static void copy(struct managed_read *read, const struct managed_entry *entries,
 
 bool managed_read_cache_take(struct managed_read *read) {
     struct managed_ledger *ledger = read->ledger;
-    rt_list_each (node, &ledger->read_cache) {
+    for (struct rt_list *node = ledger->read_cache.prev; node != &ledger->read_cache;
+         node = node->prev) {
         struct managed_chunk *chunk = chunk_of(node);
-        uint64_t first = chunk->entries[0].ordinal;
+        uint64_t first = chunk->first;
         if (read->first < first || read->first - first >= chunk->count) continue;
         unsigned skipped = (unsigned)(read->first - first);
         copy(read, chunk->entries + skipped, chunk->count - skipped);
@@ -79,13 +84,19 @@ bool managed_read_cache_take(struct managed_read *read) {
     return false;
 }
 
-unsigned managed_read_cache_gap(const struct managed_ledger *ledger, uint64_t first,
-                                unsigned count) {
+unsigned managed_read_cache_plan(const struct managed_ledger *ledger, uint64_t first,
+                                 unsigned count) {
+    uint64_t gap = UINT64_MAX;
     rt_list_each (node, &ledger->read_cache) {
-        uint64_t next = chunk_of(node)->entries[0].ordinal;
-        if (next > first && next - first < count) count = (unsigned)(next - first);
+        const struct managed_chunk *chunk = chunk_of(node);
+        if (chunk->first > first && chunk->first - first < gap) gap = chunk->first - first;
+        if (chunk->first + chunk->count != first) continue;
+        size_t ahead = chunk->bytes < AHEAD_BYTES / 2
+                           ? 2 * (size_t)chunk->count
+                           : (size_t)chunk->count * AHEAD_BYTES / chunk->bytes;
+        if (ahead > count) count = (unsigned)ahead;
     }
-    return count;
+    return gap < count ? (unsigned)gap : count;
 }
 
 // Size of the slabs that hold the entries. Neighbouring entries often share a slab.
@@ -129,6 +140,7 @@ void managed_read_cache_put(struct managed_read *read) {
     struct managed_chunk *chunk = RT_NEW(struct managed_chunk);
     size_t size = 0;
     chunk->entries = read->entries;
+    chunk->first = read->first;
     chunk->count = read->count;
     chunk->is_used = true;
     for (unsigned i = 0; i < chunk->count; i++) size += chunk->entries[i].payload.size;
