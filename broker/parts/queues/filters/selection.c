@@ -5,19 +5,28 @@
 #include "broker/parts/queues/filters/groups.h"
 #include "broker/topic/events.h"
 
-static enum broker_sight entry_drop(struct filter_subscription *self,
-                                    const struct filter_view *view, uint64_t ordinal) {
-    self->counts.rejected += filter_mask_size(view->unacked, view->count);
+static void rejection_note(struct filter_subscription *self, uint32_t messages, uint64_t ordinal) {
+    self->counts.rejected += messages;
     (void)filter_kept_remove(self, ordinal);
     BROKER_HAPPENED(self->subscription->topic, BROKER_EVENT_FILTERED, ordinal, ordinal,
                     .subscription = self->subscription);
+}
+
+static enum broker_sight entry_drop(struct filter_subscription *self,
+                                    const struct filter_view *view, uint64_t ordinal) {
+    rejection_note(self, filter_mask_size(view->unacked, view->count), ordinal);
     return BROKER_SIGHT_SKIPPED;
 }
 
 bool filter_entry_is_rejected(struct filter_subscription *self, const struct managed_entry *entry,
                               const struct broker_entry_facts *facts) {
-    const struct filter_view view =
-        filter_view_of(self, &(struct broker_delivery){.entry = entry, .facts = facts});
+    const struct broker_delivery delivery = {.entry = entry, .facts = facts};
+    if (!facts->is_batch) {
+        if (filter_single_passes(self, &delivery)) return false;
+        rejection_note(self, 1, entry->ordinal);
+        return true;
+    }
+    const struct filter_view view = filter_view_of(self, &delivery);
     if (filter_mask_size(view.open, view.count)) return false;
     (void)entry_drop(self, &view, entry->ordinal);
     return true;

@@ -148,6 +148,15 @@ void filter_judge_fini(struct filter_judge *judge) {
     *judge = (struct filter_judge){0};
 }
 
+bool filter_single_passes(struct filter_subscription *self,
+                          const struct broker_delivery *delivery) {
+    const struct filter_opened *opened = entry_open(workbench_of(self->topic), delivery);
+    self->viewed_turn = self->topic->turns;
+    self->viewed = delivery->entry->payload.data;
+    const uint64_t *mask = filter_judge_mask(self->topic, &self->own, opened);
+    return opened->messages.form != BROKER_ENTRY_SINGLE || *mask;
+}
+
 static void left_copy(uint64_t *mask, const struct filter_view *view,
                       const struct broker_batch_acks *left) {
     if (left && view->opened->messages.form == BROKER_ENTRY_BATCH)
