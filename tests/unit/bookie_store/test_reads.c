@@ -135,6 +135,43 @@ BOTH_CASE(bookie_store_reads, a_missing_entry_is_reported_without_disk_access_on
     fixture_release(fixture, ledger);
 }
 
+static unsigned small_count;
+
+// Entry 6 has a second version.
+static void small_piece(struct fixture *fixture) {
+    struct rt_slice bodies[BOOKIE_SMALL_COUNT];
+    small_count =
+        bookie_store_try_read_small(fixture->store, fixture->ledger, 3, BOOKIE_SMALL_COUNT, bodies);
+    for (unsigned i = 0; i < small_count; i++) {
+        cr_assert(fixture_body_is(rt_slice_bytes(bodies[i]), 5, 3 + i, 3 + i == 6, 100));
+        rt_slice_drop(&bodies[i]);
+    }
+    fixture_done(fixture, RT_OK);
+}
+
+static unsigned small_read(struct fixture *fixture) {
+    struct bookie_ledger *ledger = fixture->ledger = fixture_acquire(fixture, 5);
+    fixture_run(fixture, small_piece);
+    fixture_release(fixture, ledger);
+    return small_count;
+}
+
+SIM_CASE(bookie_store_reads, small_entries_come_from_both_caches_up_to_a_gap_or_a_large_one) {
+    fixture->body_size = 100;
+    fixture_open(fixture);
+    fixture_put_range(fixture, 5, 3, 9);
+    fixture_reopen(fixture);
+    cr_assert_eq(small_read(fixture), 0);
+    fixture_expect(fixture, 5, 3, 9, 0);
+    cr_assert(!fixture_put(fixture, 5, 6, 1));
+    fixture_put_range(fixture, 5, 11, 12);
+    cr_assert_eq(small_read(fixture), 7);
+    fixture_put_range(fixture, 5, 10, 10);
+    fixture->body_size = BOOKIE_SMALL_BYTES + 1;
+    fixture_put_range(fixture, 5, 13, 14);
+    cr_assert_eq(small_read(fixture), 10);
+}
+
 // A held slice stays valid after its cache was flushed or cleared.
 static struct rt_slice held[4000];
 static size_t held_count;

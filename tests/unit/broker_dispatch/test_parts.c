@@ -55,17 +55,18 @@ static const struct broker_part_kind filter = {.name = "filter", .sees = filter_
 
 static const struct broker_part_kind *const table[] = {&filter, &compaction, NULL};
 
+static void plug_in(struct stage *stage) {
+    stage->topics.parts = table;
+    stage->subscription->seeing_parts = 1;  // it was made under another table
+}
+
 static void compact(struct stage *stage) {
     struct compaction *self = RT_NEW(struct compaction);
-    stage->topics.parts = table;
+    plug_in(stage);
     broker_part_add(&stage->topic, &self->part, &compaction);
     self->kept[self->count++] = 2;
     self->kept[self->count++] = 50;
     self->horizon = 50;
-}
-
-static void plug_in(struct stage *stage) {
-    stage->topics.parts = table;
 }
 
 static void trim(struct stage *stage) {
