@@ -17,6 +17,7 @@ struct client_ack {
     UT_hash_handle hh;
     struct rt_list due;  // linked while it has to be sent
     int32_t size, left;  // messages in the batch; left 0: the whole entry
+    bool has_own;        // the application has acknowledged one of them
     uint64_t words[];    // bit 1: unacknowledged; least significant bit first
 };
 
@@ -42,14 +43,19 @@ static size_t words_of(int32_t size) {
     return ((size_t)size + WORD_BITS - 1) / WORD_BITS;
 }
 
-static struct client_ack *ack_get(struct client_acks *acks, const struct client_id *id) {
+static struct client_ack *ack_find(const struct client_acks *acks, const struct client_id *id) {
     struct ack_key key = {id->ledger, id->entry, id->batch_size};
     struct client_ack *ack = NULL;
-    int32_t size = id->batch_index < 0 ? 0 : id->batch_size;
     HASH_FIND(hh, acks->entries, &key, sizeof(key), ack);
+    return ack;
+}
+
+static struct client_ack *ack_get(struct client_acks *acks, const struct client_id *id) {
+    struct client_ack *ack = ack_find(acks, id);
+    int32_t size = id->batch_index < 0 ? 0 : id->batch_size;
     if (ack) return ack;
     ack = rt_alloc_zero(1, sizeof(*ack) + words_of(size) * sizeof(ack->words[0]));
-    ack->key = key;
+    ack->key = (struct ack_key){id->ledger, id->entry, id->batch_size};
     ack->size = ack->left = size;
     rt_list_init(&ack->due);
     for (int32_t i = 0; i < size; i++) ack->words[i / WORD_BITS] |= UINT64_C(1) << i % WORD_BITS;
@@ -70,13 +76,28 @@ static void due_add(struct client_acks *acks, struct client_ack *ack) {
     acks->due_count++;
 }
 
-void client_acks_add(struct client_acks *acks, const struct client_id *id) {
+static struct client_ack *ack_add(struct client_acks *acks, const struct client_id *id,
+                                  bool is_sent) {
     struct client_ack *ack = ack_get(acks, id);
     if (id->batch_index < 0)
         ack->left = 0;
     else if (id->batch_index < ack->size)
         message_clear(ack, id->batch_index);
-    if (ack->left == 0 || acks->within_batches) due_add(acks, ack);
+    if (ack->left == 0 || is_sent) due_add(acks, ack);
+    return ack;
+}
+
+void client_acks_add(struct client_acks *acks, const struct client_id *id) {
+    ack_add(acks, id, acks->within_batches)->has_own = true;
+}
+
+void client_acks_add_removed(struct client_acks *acks, const struct client_id *id, bool is_filler) {
+    (void)ack_add(acks, id, acks->within_batches && !is_filler);
+}
+
+void client_acks_forget_removed(struct client_acks *acks, const struct client_id *id) {
+    struct client_ack *ack = ack_find(acks, id);
+    if (ack && !ack->has_own && !rt_list_is_linked(&ack->due)) ack_free(acks, ack);
 }
 
 // Drops acknowledgements that a cumulative one covers.
@@ -100,6 +121,7 @@ void client_acks_add_up_to(struct client_acks *acks, const struct client_id *id)
     struct client_id up_to = *id;
     if (id->batch_index >= 0) {
         struct client_ack *ack = ack_get(acks, id);
+        ack->has_own = true;
         for (int32_t i = 0; i <= id->batch_index && i < ack->size; i++) message_clear(ack, i);
         if (ack->left == 0) {
             up_to.batch_index = -1;

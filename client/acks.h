@@ -26,6 +26,12 @@ void client_acks_init(struct client_acks *acks, bool within_batches);
 void client_acks_clear(struct client_acks *acks);  // when the connection is lost, and at the end
 void client_acks_add(struct client_acks *acks, const struct client_id *id);
 void client_acks_add_up_to(struct client_acks *acks, const struct client_id *id);
+// For a message of a batch that the application never sees. `is_filler`: the
+// broker needs no acknowledgement of it.
+void client_acks_add_removed(struct client_acks *acks, const struct client_id *id, bool is_filler);
+// A transaction acknowledges this message, so its batch will not be completed here. Forgets the
+// batch if only removed messages were added.
+void client_acks_forget_removed(struct client_acks *acks, const struct client_id *id);
 
 // Return the acknowledgements to send, in the arena, and forget them.
 size_t client_acks_take(struct client_acks *acks, struct rt_arena *arena,

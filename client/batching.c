@@ -302,6 +302,20 @@ bool client_unpack_next(struct client_unpacking *unpacking, struct client_messag
     return unpacking->count < 0 ? single_next(unpacking, message) : member_next(unpacking, message);
 }
 
+void client_unpack_fillers(struct client_unpacking *unpacking) {
+    enum { FILLER_METADATA = 4 };  // bytes: an empty payload, and the mark of a removed message
+    for (; unpacking->index < unpacking->count; unpacking->index++) {
+        struct rt_reader size = unpacking->r, ahead = unpacking->r;
+        struct proto_pulsar_single_metadata single;
+        struct rt_bytes data;
+        if (rt_read_be32(&size) != FILLER_METADATA ||
+            !proto_pulsar_batch_next(&ahead, &unpacking->message_arena, &single, &data) ||
+            !single.compacted_out)
+            return;
+        unpacking->r = ahead;
+    }
+}
+
 void client_unpacking_close(struct client_unpacking *unpacking) {
     rt_slice_drop(&unpacking->entry);
     rt_slice_drop(&unpacking->plain);

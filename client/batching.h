@@ -73,6 +73,8 @@ rt_err client_unpack_payload(struct client_unpacking *unpacking, struct rt_slab_
 // Returns the next message, borrowed until the next call. Sets only the batch fields of its id.
 // False: no more messages.
 bool client_unpack_next(struct client_unpacking *unpacking, struct client_message *message);
+// Passes the fillers with which a filter has padded the batch behind the current message.
+void client_unpack_fillers(struct client_unpacking *unpacking);
 void client_unpacking_close(struct client_unpacking *unpacking);  // keeps the memory
 void client_unpacking_fini(struct client_unpacking *unpacking);
 

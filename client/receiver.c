@@ -168,9 +168,13 @@ static bool current_next(struct client_receiver *receiver) {
     removed.batch_size = current->count;
     bool has_next = client_unpack_next(current, &receiver->message);
     if (current->count <= 0 || receiver->is_reader) return has_next;
-    int32_t end = has_next ? receiver->message.id.batch_index : current->index;
-    for (; removed.batch_index < end; removed.batch_index++)
-        client_receiver_ack(receiver, &removed);
+    // The application may take nothing more after the last message of the batch.
+    if (has_next && receiver->ack_set) client_unpack_fillers(current);
+    for (; removed.batch_index < current->index; removed.batch_index++) {
+        if (has_next && removed.batch_index == receiver->message.id.batch_index) continue;
+        client_acks_add_removed(&receiver->acks, &removed, !receiver->options->read_compacted);
+        client_acks_send_later(receiver);
+    }
     return has_next;
 }
 

@@ -50,6 +50,7 @@ static void id_fill(struct rt_arena *arena, const struct client_id *id,
 static void ack_send(struct txn_ack *ack) {
     struct client_receiver *receiver = ack->receiver;
     if (!client_link_is_ready(&receiver->link)) return ack_end(ack, CLIENT_DISCONNECTED);
+    client_acks_forget_removed(&receiver->acks, ack->ids);
     rt_arena_clear(&receiver->arena);
     struct proto_pulsar_id *ids = rt_arena_zero(&receiver->arena, ack->id_count, sizeof(*ids));
     for (size_t i = 0; i < ack->id_count; i++) id_fill(&receiver->arena, &ack->ids[i], &ids[i]);

@@ -335,6 +335,34 @@ class ConsumerFilters(FilterCase):
                 self.subscribe(name, consumer_type=kind, properties=properties)
         self.assertEqual(self.check(200, "GET", f"{self.path}/subscriptions"), ["s"])
 
+    def test_a_late_id_of_a_websocket_removes_no_other_message(self):
+        self.create({"queue.filter": "n IN (1, 2)"})
+        self.send(range(4), batch=4)
+        consumer = websocket.create_connection(
+            f"ws://127.0.0.1:{self.server.http_port}/ws/v2/consumer/{self.path}/s?pullMode=true", timeout=TIMEOUT_S)
+        self.addCleanup(consumer.close)
+
+        def take(numbers):
+            consumer.send(json.dumps({"type": "permit", "permitMessages": len(numbers)}))
+            messages = [json.loads(consumer.recv()) for _ in numbers]
+            self.assertEqual([int(message["properties"]["n"]) for message in messages], numbers)
+            return [message["messageId"] for message in messages]
+
+        late = take([1, 2])[1]
+        self.check(204, "PUT", f"{self.path}/subscription/s/properties", {"queue.filter": "n IN (0, 1, 9)"})
+        self.send([9])
+        zero, one = take([0, 1])
+        for own in late, zero, *take([9]):
+            consumer.send(json.dumps({"messageId": own}))
+        wait_until("the acknowledgements", lambda: self.figures()["msgBacklog"] < 2)
+        self.assertEqual(self.figures()["msgBacklog"], 1)
+        consumer.send(json.dumps({"messageId": one}))
+        self.await_figure("msgBacklog", 0)
+        self.check(204, "POST", f"{self.path}/subscription/s/resetcursor/0")
+        for own in take([0, 1]):  # the fillers behind them go without another permit
+            consumer.send(json.dumps({"messageId": own}))
+        self.await_figure("msgBacklog", 1)
+
     def test_a_websocket_names_a_filter(self):
         self.send(range(8), batch=4)
         address = f"ws://127.0.0.1:{self.server.http_port}/ws/v2/reader/{self.path}?"
