@@ -156,6 +156,10 @@ static rt_err target_look(struct bookie_finder *finder, struct bookie_target *ta
     if (err) return err;
     target->is_single = target->is_single && bookie_single_read_pays(&target->location);
     if (target->is_single) return RT_OK;  // nothing is cached
+    // The search has seen every extent that overlaps this one.
+    target->is_covered = false;
+    if (target->before == UINT64_MAX && target->location.first == target->location.last)
+        return RT_OK;
     return bookie_finder_is_covered(finder, &target->location, &target->is_covered);
 }
 
