@@ -337,8 +337,10 @@ static void range_begin(struct ledger_read *range) {
         range->count_max = (unsigned)(last - range->first + 1);
     bool is_batch = fits_batch(range);
     if (is_batch) cut_to_segment(range);
-    range->entries = rt_alloc_zero(range->count_max, sizeof(*range->entries));
-    for (unsigned i = 0; i < range->count_max; i++) range->entries[i].entry = -1;
+    // The allocator would zero a large array by giving its pages back to the kernel.
+    range->entries = rt_alloc(range->count_max * sizeof(*range->entries));
+    for (unsigned i = 0; i < range->count_max; i++)
+        range->entries[i] = (struct ledger_entry){.entry = -1};
     if (is_batch) {
         read_start(range, 0, true);
     } else {

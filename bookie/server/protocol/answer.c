@@ -75,12 +75,14 @@ static void bodies_send(struct bookie_conn *conn, const struct bookie_call *call
     for (unsigned i = 0; i < call->body_count; i++) {
         const struct rt_slice *body = &call->bodies[i];
         if (body->size > conn->entry_size) conn->entry_size = body->size;
+        size_t copied = is_batch(call) && body->size <= BOOKIE_SMALL_BYTES ? body->size : 0;
         if (is_batch(call)) {
-            uint8_t *room = rt_conn_reserve(&conn->stream, ENTRY_LENGTH_SIZE);
-            struct rt_writer w = rt_writer_over(room, ENTRY_LENGTH_SIZE);
+            uint8_t *room = rt_conn_reserve(&conn->stream, ENTRY_LENGTH_SIZE + copied);
+            struct rt_writer w = rt_writer_over(room, ENTRY_LENGTH_SIZE + copied);
             rt_write_be32(&w, (uint32_t)body->size);
+            rt_write_bytes(&w, RT_BYTES(body->data, copied));
         }
-        rt_conn_send_slice(&conn->stream, *body);
+        if (!copied) rt_conn_send_slice(&conn->stream, *body);
     }
 }
 

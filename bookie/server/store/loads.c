@@ -11,6 +11,9 @@ enum { SUBMITTED_MAX = 32 };
 // A single read from the page cache costs less than the trip to a worker, so several share one.
 // A lookup still gives work to eight workers, which a disk needs to be busy.
 enum { CHAIN_MAX = BOOKIE_TARGETS_MAX / 8 };
+// So do consecutive extents with entries of this size: their reader needs longer for them than one
+// worker does.
+enum { SMALL_ENTRY_BYTES = 512 };
 
 // READING FROM DISK, on a worker
 
@@ -180,13 +183,24 @@ static void load_dequeue(struct bookie_load *load) {
     load->handle = load->file->handle;
 }
 
+static bool shares_trip(const struct bookie_load *load) {
+    return load->single >= 0 ||
+           load->location.plain_size <= (uint64_t)load->location.count * SMALL_ENTRY_BYTES;
+}
+
+static bool may_follow(const struct bookie_load *last, const struct bookie_load *next) {
+    if (last->single >= 0) return next->single >= 0;
+    return shares_trip(next) && next->reads == last->reads &&
+           next->location.first - 1 == last->location.last;
+}
+
 static void chain_submit(struct bookie_load *first) {
     struct bookie_store *store = first->store;
     struct bookie_load *last = first;
     load_dequeue(first);
-    for (unsigned count = 1; first->single >= 0 && count < CHAIN_MAX; count++) {
+    for (unsigned count = 1; shares_trip(first) && count < CHAIN_MAX; count++) {
         struct bookie_load *next = load_peek(&store->reading);
-        if (!next || next->single < 0) break;
+        if (!next || !may_follow(last, next)) break;
         load_dequeue(next);
         last = last->chained = next;
     }
@@ -222,6 +236,6 @@ rt_err bookie_load_start(struct bookie_reads *reads, const struct bookie_locatio
     load->is_queued = true;
     rt_list_push_back(&store->reading.queued, &load->queue_link);
     *started = load;
-    if (single < 0) bookie_loads_submit(store);
+    if (!shares_trip(load)) bookie_loads_submit(store);
     return RT_OK;
 }

@@ -27,7 +27,7 @@ struct bookie_load {
     rt_err err;
 };
 
-// RT_EAGAIN: the file was removed after the lookup; look the extent up again. A single read waits
+// RT_EAGAIN: the file was removed after the lookup; look the extent up again. A load may wait
 // for bookie_loads_submit().
 RT_CHECK
 rt_err bookie_load_start(struct bookie_reads *reads, const struct bookie_location *location,
@@ -52,7 +52,7 @@ struct bookie_target {
     bool is_covered;
     rt_err err;
 };
-enum { BOOKIE_TARGETS_MAX = 64, BOOKIE_AHEAD_MAX = 8 };
+enum { BOOKIE_TARGETS_MAX = 64, BOOKIE_AHEAD_MAX = 32 };
 // An extent that a sequential reader will probably need next.
 struct bookie_ahead {
     struct bookie_location location;

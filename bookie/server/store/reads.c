@@ -163,14 +163,17 @@ static rt_err target_look(struct bookie_finder *finder, struct bookie_target *ta
     return bookie_finder_is_covered(finder, &target->location, &target->is_covered);
 }
 
-// Finds the extents that a sequential reader needs next. Errors are ignored.
+// Finds the extents that a sequential reader needs next. Errors are ignored. Direct writes may have
+// left small extents, of which it takes more.
 static void ahead_look(struct bookie_reads *reads, struct bookie_finder *finder,
                        const struct bookie_target *target) {
+    enum { USUAL_COUNT = 8, SMALL_BYTES = 16 << 10 };
     struct bookie_location at = target->location;
     int64_t reach = target->entry <= INT64_MAX - target->ahead
                         ? target->entry + (int64_t)target->ahead
                         : INT64_MAX;
     while (reads->ahead_count < BOOKIE_AHEAD_MAX && at.last < reach) {
+        if (reads->ahead_count >= USUAL_COUNT && at.plain_size > SMALL_BYTES) return;
         struct bookie_ahead *ahead = &reads->ahead[reads->ahead_count];
         if (bookie_finder_next(finder, &at, &ahead->location)) return;
         at = ahead->location;
@@ -274,11 +277,11 @@ static void look_ran(struct rt_work *work) {
     reads->is_looking = false;
     bool was_outdated = reads->is_outdated;
     for (unsigned i = 0; i < reads->target_count; i++) target_looked(reads, &reads->targets[i]);
-    bookie_loads_submit(store);
     reads->is_outdated = false;
     for (unsigned i = 0; i < reads->ahead_count && !was_outdated; i++) {
         ahead_load(reads, &reads->ahead[i]);
     }
+    bookie_loads_submit(store);
     group_go_on(reads);
     bookie_store_maybe_close(store);
 }
