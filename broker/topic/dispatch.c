@@ -12,6 +12,9 @@
 // LONERS_MAX: if a topic has more subscriptions than this, entries that one of them reads again are
 // cached for the others.
 enum { READ_COUNT_MAX = 100, GAP_MAX = 8, LONERS_MAX = 8 };
+// Most entries of a filtered subscription may need no permit, and each turn costs a write to the
+// consumer's connection.
+enum { FILTERED_COUNT_MAX = 1000 };
 
 // MEMORY. Consumers that take no entries must not use up the memory that others need. Read entries
 // that no consumer takes for HOLD_MS are released and read again later.
@@ -360,6 +363,19 @@ static struct managed_read *reading_new(struct broker_subscription *subscription
     return &reading->read;
 }
 
+// A filter reads far ahead by itself, so the log's cache is only of use to other subscriptions. Its
+// reads also become small when memory is scarce.
+static bool needs_cache(const struct broker_subscription *subscription) {
+    const struct broker_topic *topic = subscription->topic;
+    const struct rt_budget *budget = &rt_loop_machine(topic->loop)->budget;
+    if (HASH_COUNT(topic->subscriptions) > LONERS_MAX) return true;
+    for (const struct broker_subscription *other = topic->subscriptions; other;
+         other = other->hh.next) {
+        if (other != subscription && other->consumer_count) return true;
+    }
+    return rt_budget_used(budget) > budget->limit_bytes / 2;
+}
+
 static void read_start(struct broker_subscription *subscription, enum broker_reads reads,
                        uint64_t first, uint64_t count) {
     if (waits_for_memory(subscription, first)) return;
@@ -367,8 +383,10 @@ static void read_start(struct broker_subscription *subscription, enum broker_rea
     uint64_t last = broker_topic_last_readable(subscription->topic);
     if (first <= last && last - first < count) count = last - first + 1;
     read->first = first;
-    read->count_max = count < READ_COUNT_MAX ? (unsigned)count : READ_COUNT_MAX;
-    read->is_shared = true;
+    bool sifts = subscription->is_filtered && reads == BROKER_READS_NEW;
+    unsigned max = sifts ? FILTERED_COUNT_MAX : READ_COUNT_MAX;
+    read->count_max = count < max ? (unsigned)count : max;
+    read->is_shared = !sifts || needs_cache(subscription);
     for (struct broker_part *part = subscription->topic->parts; part; part = part->next) {
         bool is_new = reads == BROKER_READS_NEW && part->kind->reads;
         subscription->reading->is_from_part =
@@ -444,7 +462,7 @@ static void read_more(struct broker_subscription *subscription, int64_t permits)
     if (!ordinal) ordinal = parts_feed(subscription, (uint64_t)permits);
     if (parts_rank(subscription)) ordinal = next_again(subscription);
     if (ordinal && ordinal <= last) return again_start(subscription, ordinal, (uint64_t)permits);
-    if (subscription->is_filtered) permits = READ_COUNT_MAX;  // most entries may need no permit
+    if (subscription->is_filtered) permits = FILTERED_COUNT_MAX;
     if (has_keys(subscription)) {
         uint64_t max = broker_subscription_waiting_max(subscription),
                  waiting = subscription->keys.waiting;
@@ -487,6 +505,18 @@ static void end_tell(struct broker_subscription *subscription) {
     }
 }
 
+// The metadata of later entries are loaded into the processor's cache meanwhile.
+static bool next_dispatch(struct broker_subscription *subscription) {
+    enum { AHEAD = 4, LINE = 64 };
+    const struct managed_read *read = &subscription->reading->read;
+    const struct managed_entry *entry = &read->entries[subscription->read_at];
+    if (subscription->read_at + AHEAD < read->count && entry[AHEAD].payload.size > LINE) {
+        __builtin_prefetch(entry[AHEAD].payload.data);
+        __builtin_prefetch(entry[AHEAD].payload.data + LINE);
+    }
+    return entry_dispatch(subscription, entry);
+}
+
 static void dispatch_run(struct rt_flush *flush) {
     struct broker_subscription *subscription =
         rt_container_of(flush, struct broker_subscription, dispatch);
@@ -497,9 +527,8 @@ static void dispatch_run(struct rt_flush *flush) {
         if (part->kind->waits && part->kind->waits(part, subscription)) return;
     }
     bool has_rate = broker_subscription_has_rate(subscription);
-    while (
-        has_left(subscription) && !(has_rate && is_throttled(subscription)) &&
-        entry_dispatch(subscription, &subscription->reading->read.entries[subscription->read_at]))
+    while (has_left(subscription) && !(has_rate && is_throttled(subscription)) &&
+           next_dispatch(subscription))
         subscription->read_at++;
     if (has_left(subscription) && subscription->reads == BROKER_READS_NEW && !let_go(subscription))
         return;  // a consumer or the timer starts the dispatch again

@@ -7,14 +7,14 @@ enum { MEMBER_BYTES_MIN = 4 };  // a message in a batch begins with the size of 
 
 // What the metadata of the entry say.
 struct outside {
-    struct broker_entry_message message;
+    struct broker_entry_message *message;
     uint64_t messages, chunks, chunk;
     bool has_size, is_batch, is_null;
 };
 
 static void outside_note(struct broker_entry_messages *self, const struct proto_pb_item *item,
                          struct outside *outside) {
-    struct broker_entry_message *message = &outside->message;
+    struct broker_entry_message *message = outside->message;
     switch (item->number) {
     case PROTO_METADATA_SEQUENCE_ID: message->sequence = item->value; break;
     case PROTO_METADATA_PARTITION_KEY:
@@ -50,8 +50,10 @@ static bool outside_read(struct broker_entry_messages *self, struct outside *out
     struct proto_pb_item item;
     self->compression = self->plain_size = 0;
     self->is_encrypted = false;
-    while (proto_pb_next_inline(&r, &item)) outside_note(self, &item, outside);
-    outside->message.properties = broker_entry_properties(&self->parts);
+    while (proto_pb_next_inline(&r, &item)) {
+        if (item.number != PROTO_METADATA_PROPERTIES) outside_note(self, &item, outside);
+    }
+    outside->message->properties = broker_entry_properties(&self->parts);
     return !rt_reader_failed(&r);
 }
 
@@ -116,7 +118,7 @@ static bool batch_read(struct broker_entry_messages *self, const struct outside 
     self->items = rt_arena_zero(&self->arena, (size_t)count, sizeof(*self->items));
     self->count = (uint32_t)count;
     for (uint32_t i = 0; i < count; i++) {
-        self->items[i].sequence = outside->message.sequence + i;
+        self->items[i].sequence = outside->message->sequence + i;
         if (!member_read(&r, &self->items[i])) return false;
     }
     return true;
@@ -126,6 +128,8 @@ rt_err broker_entry_messages_read(struct broker_entry_messages *self, struct rt_
     struct outside outside = {0};
     rt_err err = proto_pulsar_entry_decode(entry, &self->parts);
     rt_arena_clear(&self->arena);
+    outside.message = rt_arena_alloc(&self->arena, sizeof(*outside.message));
+    *outside.message = (struct broker_entry_message){0};
     self->chunked = (struct rt_bytes){0};
     if (!err && !outside_read(self, &outside)) err = RT_EPROTO;
     if (err) return err;
@@ -138,10 +142,9 @@ rt_err broker_entry_messages_read(struct broker_entry_messages *self, struct rt_
     if (self->form == BROKER_ENTRY_BATCH && batch_read(self, &outside)) return RT_OK;
     if (outside.is_batch) self->form = BROKER_ENTRY_OPAQUE;
     size_t size = outside.has_size ? self->plain_size : self->parts.payload.size;
-    outside.message.is_empty = outside.is_null || !size;
+    outside.message->is_empty = outside.is_null || !size;
     self->count = 1;
-    self->items = rt_arena_zero(&self->arena, 1, sizeof(*self->items));
-    *self->items = outside.message;
+    self->items = outside.message;
     return RT_OK;
 }
 

@@ -138,8 +138,8 @@ def main():
                 print(f"| {name} | {' | '.join(f'{rate:,.0f}' for rate in rows[-1])} |", flush=True)
         finally:
             server.end()
-    is_met = min(rows[0]) >= GOAL
-    print(f"goal ({GOAL:,} with uncompressed batches): {'met' if is_met else 'NOT MET'}")
+    is_met = min(map(min, rows)) >= GOAL
+    print(f"goal ({GOAL:,}): {'met' if is_met else 'NOT MET'}")
     return int(not is_met)
 
 

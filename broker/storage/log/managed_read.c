@@ -59,7 +59,7 @@ void managed_read_fini(struct managed_read *read) {
 
 static void ledger_entries_take(struct managed_read *read) {
     struct ledger_read *from = &read->read;
-    read->entries = rt_alloc_zero(from->count, sizeof(*read->entries));
+    read->entries = rt_alloc(from->count * sizeof(*read->entries));
     read->count = from->count;
     for (unsigned i = 0; i < from->count; i++) {
         struct proto_ml_position position = {read->handle->id, from->entries[i].entry};
@@ -274,7 +274,7 @@ static bool from_tail(struct managed_read *read) {
             break;
         size += entry->payload.size;
     }
-    read->entries = rt_alloc_zero(count, sizeof(*read->entries));
+    read->entries = rt_alloc(count * sizeof(*read->entries));
     read->count = count;
     for (unsigned i = 0; i < count; i++) {
         read->entries[i] = *managed_tail_find(tail, read->first + i);

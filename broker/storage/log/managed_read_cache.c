@@ -58,7 +58,7 @@ static void copy(struct managed_read *read, const struct managed_entry *entries,
         size += entries[taken].payload.size;
         if (taken && read->size_max && size > read->size_max) break;
     }
-    read->entries = rt_alloc_zero(taken, sizeof(*entries));
+    read->entries = rt_alloc(taken * sizeof(*entries));
     read->count = taken;
     for (unsigned i = 0; i < taken; i++) {
         read->entries[i] = entries[i];
