@@ -72,6 +72,15 @@ static void transact(struct worker *worker, const struct held *messages, unsigne
     worker->count = 0;
 }
 
+// A transaction that acknowledges a message of a batch twice conflicts with itself. Its abort and
+// the request for all messages would then each deliver a copy again.
+static bool is_among(const struct held *messages, unsigned count, unsigned number) {
+    for (unsigned i = 0; i < count; i++) {
+        if (messages[i].number == number) return true;
+    }
+    return false;
+}
+
 // Answers some of the messages that the worker holds. With `is_final` it acknowledges all of them,
 // otherwise none whose number is a multiple of 7.
 static void work(unsigned index, bool is_final) {
@@ -88,7 +97,7 @@ static void work(unsigned index, bool is_final) {
         if (!is_final && message.number % 7 == 0) {
             if (!chance(3)) worker_answer(worker, message, NACK);
         } else if (drill.transacts) {
-            chosen[count++] = message;
+            if (!is_among(chosen, count, message.number)) chosen[count++] = message;
         } else {
             worker_answer(worker, message, ACK);
             drill.is_answered[message.number] = true;
