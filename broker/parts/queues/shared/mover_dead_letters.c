@@ -106,6 +106,10 @@ static bool on_prepare(struct queue_mover_owner *events, struct queue_move *move
             property(QUEUE_LETTER_ATTEMPTS, rt_arena_print(arena, "%" PRIu32, cause.attempts));
     *edit = (struct queue_move_edit){
         .added = added, .added_count = count, .removed = removed, .removes_delay = true};
+    // A uuid is unique only in its partition, and a client would mix up the chunks of two letters.
+    edit->uuid_suffix =
+        rt_arena_print(arena, "-%08" PRIx32 "%08" PRIx32, broker_key_hash(topic->name.full),
+                       broker_key_hash(rt_bytes_of(self->subscription->name)));
     return true;
 }
 

@@ -96,6 +96,15 @@ static void bytes_set(struct new_fields *fields, uint32_t field, struct rt_bytes
     fields->replaced |= BROKER_METADATA_BIT(field);
 }
 
+static void uuid_extend(struct new_fields *fields, const struct broker_entry_facts *facts,
+                        const char *suffix) {
+    struct rt_buf uuid = {0};
+    rt_buf_append(&uuid, queue_entry_field(facts, PROTO_METADATA_UUID));
+    rt_buf_append(&uuid, rt_bytes_of(suffix));
+    bytes_set(fields, PROTO_METADATA_UUID, rt_buf_bytes(&uuid));
+    rt_buf_fini(&uuid);
+}
+
 // A target that splits a batch would count the sequence ids within it, so batches are not numbered.
 static void stamp_set(struct new_fields *fields, const struct queue_move_stamp *stamp,
                       const struct broker_entry_facts *facts) {
@@ -150,6 +159,7 @@ rt_err queue_move_copy(const struct broker_entry_facts *facts, const struct queu
     if (edit->removes_delay) fields.replaced |= BROKER_METADATA_BIT(PROTO_METADATA_DELIVER_AT_TIME);
     if (edit->producer.size && !stamp->producer.size)
         bytes_set(&fields, PROTO_METADATA_PRODUCER_NAME, edit->producer);
+    if (facts->is_chunk && edit->uuid_suffix) uuid_extend(&fields, facts, edit->uuid_suffix);
     stamp_set(&fields, stamp, facts);
     struct broker_entry_edit changes = {.added = edit->added,
                                         .added_count = edit->added_count,

@@ -12,6 +12,7 @@ struct queue_move_edit {
     const char *const *removed;  // names of properties; ends with NULL; NULL: none
     bool removes_delay;          // the copy has no delivery time
     struct rt_bytes producer;    // name in the copy, unless it is deduplicated; empty: unchanged
+    const char *uuid_suffix;     // is appended to the uuid of a chunk; NULL: none
 };
 
 // What the mover itself changes.

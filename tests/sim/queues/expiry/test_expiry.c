@@ -93,6 +93,18 @@ Test(expiry, chunks_become_dead_letters_in_their_order) {
     stage_close();
 }
 
+Test(expiry, chunks_of_two_origins_stay_apart_in_one_topic) {
+    stage_open(1, "{\"queue.expired\":\"deadLetter\",\"queue.deadLetterTopic\":\"t-s-DLQ\"}");
+    users_admin("PUT", TOPIC_PATH("t/subscription/other"), NULL);
+    for (unsigned i = 0; i < 3; i++) {
+        users_send_chunk((struct lone_chunk){0, i, -1000});
+        AWAIT(!backlog() && !users_backlog(TOPIC("t"), "other"));
+    }
+    receiver_open(&letters);
+    AWAIT(letters.count == 2);
+    stage_close();
+}
+
 Test(expiry, a_cumulative_acknowledgement_takes_no_dead_letter_away) {
     stage_open(1, "{\"queue.expired\":\"deadLetter\"}");
     users_admin("POST", "/admin/v2/namespaces/public/default/autoTopicCreation",
