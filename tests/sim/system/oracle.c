@@ -511,6 +511,8 @@ void oracle_log_replaced(unsigned region, unsigned topic, bool drops_unsent) {
         struct presence *other = &m->in[!region];
         if (m->topic != topic) continue;
         presence_forget(&m->in[region]);
+        // The new topic does not know a move that is repeated, and replicates it again.
+        other->may_be_twice |= m->is_half && m->region == region;
         if (m->region == region && drops_unsent && !other->position.is_known)
             other->is_excused = true;
     }
