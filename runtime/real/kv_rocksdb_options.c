@@ -89,7 +89,7 @@ static void levels_size(rocksdb_options_t *o, size_t write_buffer_bytes) {
     rocksdb_options_set_level_compaction_dynamic_level_bytes(o, 1);
     rocksdb_options_set_max_bytes_for_level_base(o, write_buffer_bytes);
     rocksdb_options_set_target_file_size_base(o, write_buffer_bytes / 8);
-    rocksdb_options_set_target_file_size_multiplier(o, 2);
+    rocksdb_options_set_target_file_size_multiplier(o, 3);  // keeps a large store to few files
 }
 
 rocksdb_options_t *real_kv_column_options(const struct rt_kv_column *column,
