@@ -116,7 +116,10 @@ class Targets:
         wait_quiet(QUIET_S)
         server = Geminga(folder)
         try:
-            return produce(server, "fresh", self.seconds, *RANDOM, *LOADS[STEADY])["latencyMs"]["p99"]
+            before = processor_ticks()
+            p99 = produce(server, "fresh", self.seconds, *RANDOM, *LOADS[STEADY])["latencyMs"]["p99"]
+            print(f"fresh start: p99 {p99:.1f} ms, {withheld_share(before):.0%} withheld", flush=True)
+            return p99
         finally:
             server.end()
             shutil.rmtree(folder)
