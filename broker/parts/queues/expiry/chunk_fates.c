@@ -6,6 +6,13 @@ enum {
     LIVE_MAX = BROKER_LOOSE_CHUNKS_MAX
 };
 
+bool expiry_chunks_pass(struct expiry_chunks *chunks, const struct broker_acks *acks,
+                        uint64_t ordinal) {
+    if (!ordinal || chunks->has_forgotten) return false;
+    if (broker_acks_next_open(acks, chunks->seen_upto + 1) == ordinal) chunks->seen_upto = ordinal;
+    return ordinal <= chunks->seen_upto;
+}
+
 void expiry_chunks_add_live(struct expiry_chunks *chunks, struct expiry_chunked *message,
                             uint64_t ordinal) {
     if (broker_ordinal_set_add(&chunks->live, ordinal))
@@ -25,6 +32,7 @@ static void message_free(struct expiry_chunks *chunks, struct expiry_chunked *me
     broker_ordinal_queue_fini(&message->live);
     HASH_DEL(chunks->messages, message);
     rt_free(message);
+    chunks->has_forgotten = true;
 }
 
 void expiry_chunks_clear(struct expiry_chunks *chunks) {

@@ -67,9 +67,16 @@ static bool is_expired(struct expiring *self, uint64_t ordinal,
                        const struct broker_entry_facts *facts, uint64_t deadline_ms, bool is_sent) {
     bool is_late = deadline_ms <= now_ms_of(self);
     struct broker_chunk chunk;
-    if (deadline_ms == EXPIRY_NEVER || !broker_chunk_read(facts, &chunk)) return is_late;
+    const struct broker_acks *acks = broker_subscription_acks(self->subscription);
+    bool is_chunk = broker_chunk_read(facts, &chunk);
+    if (is_chunk && deadline_ms == EXPIRY_NEVER) return false;
     struct expiry_chunked *message =
-        expiry_chunks_get(&self->chunks, &chunk.key, broker_subscription_acks(self->subscription));
+        is_chunk ? expiry_chunks_get(&self->chunks, &chunk.key, acks) : NULL;
+    bool knows_earlier = self->makes_letters && expiry_chunks_pass(&self->chunks, acks, ordinal);
+    if (!message) return is_late;
+    message->has_first |= !chunk.index;
+    // An earlier owner may have made the first chunk a dead letter, which needs the others.
+    is_late |= knows_earlier && !message->has_first;
     if (is_late && (!chunk.index || message->fate == EXPIRY_UNDECIDED))
         message->fate = EXPIRY_EXPIRED;
     else if (!chunk.index && (is_sent || message->fate == EXPIRY_EXPIRED))
@@ -222,6 +229,7 @@ void expiring_look_far(struct expiring *self) {
 void expiring_restart(struct expiring *self) {
     queue_dead_letters_close(self->letters);
     self->letters = NULL;
+    self->chunks.has_forgotten = true;  // the messages whose chunks are skipped or come back
     alarms_clear(self);
     if (self->sweeper) queue_sweeper_rewind(self->sweeper);
 }

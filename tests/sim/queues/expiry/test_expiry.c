@@ -93,6 +93,25 @@ Test(expiry, chunks_become_dead_letters_in_their_order) {
     stage_close();
 }
 
+Test(expiry, later_chunks_follow_a_dead_letter_also_after_a_load) {
+    for (unsigned type = 0; type < 4; type++) {
+        stage_open(1, "{\"queue.expired\":\"deadLetter\"}");
+        users_send_chunk((struct lone_chunk){0, 0, -1000});
+        AWAIT(!backlog());
+        users_send_chunk((struct lone_chunk){2, 0, 600000});
+        users_admin("PUT", TOPIC_PATH("t/unload"), NULL);
+        for (unsigned i = 1; i < 3; i++) {
+            users_send_chunk((struct lone_chunk){0, i, 600000});
+            users_send_chunk((struct lone_chunk){2, i, 600000});
+        }
+        consumer.type = (enum proto_pulsar_subscription_type)type;
+        receiver_open(&consumer);
+        receiver_open(&letters);
+        AWAIT(letters.acked[0] && consumer.acked[2] && !backlog());
+        stage_close();
+    }
+}
+
 Test(expiry, chunks_of_two_origins_stay_apart_in_one_topic) {
     stage_open(1, "{\"queue.expired\":\"deadLetter\",\"queue.deadLetterTopic\":\"t-s-DLQ\"}");
     users_admin("PUT", TOPIC_PATH("t/subscription/other"), NULL);
