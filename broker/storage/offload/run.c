@@ -193,15 +193,35 @@ static void attempt_erase(struct offload_attempt *attempt,
     managed_source_tiered(attempt->context, &attempt->ledger)->erase(&attempt->erase);
 }
 
-// After a failed upload, or one whose ledger was trimmed meanwhile. If this fails and the topic
-// still has the ledger, the next attempt deletes the objects.
+static void erase_repeat_if_failed(struct offload_attempt *attempt, rt_err err) {
+    if (err && err != RT_ENOTFOUND)
+        managed_source_tiered(attempt->context, &attempt->ledger)->erase_later(&attempt->erase);
+}
+
+// For an attempt that was canceled, or that the record no longer names. Other deletions may have
+// looked for its objects before they were written.
 static void on_own_erased(struct managed_source_erase *erase, rt_err err) {
     struct offload_attempt *attempt = rt_container_of(erase, struct offload_attempt, erase);
-    (void)err;
+    erase_repeat_if_failed(attempt, err);
     if (attempt->run)
         ledger_end(attempt->run);
     else
         attempt_free(attempt);
+}
+
+static bool has_attempt(const struct proto_ml_info *info, const struct offload_attempt *attempt) {
+    for (size_t i = 0; i < info->ledger_count; i++) {
+        if (is_attempt(&info->ledgers[i], &attempt->ledger)) return true;
+    }
+    return false;
+}
+
+// After a failed upload. While the record names the attempt, the next one deletes what is left.
+static void on_failed_erased(struct managed_source_erase *erase, rt_err err) {
+    struct offload_attempt *attempt = rt_container_of(erase, struct offload_attempt, erase);
+    if (attempt->run && has_attempt(managed_ledger_info(attempt->run->log), attempt))
+        return ledger_end(attempt->run);
+    on_own_erased(erase, err);
 }
 
 // AFTER THE TOPIC WAS LOST while the attempt was completed, the record tells whether it is. If the
@@ -214,10 +234,7 @@ static bool is_named(struct offload_attempt *attempt, struct rt_bytes data) {
     if (broker_record_decompress(data, &attempt->arena, &record, &compression) ||
         proto_pb_decode(&proto_ml_info_message, record, &attempt->arena, &info))
         return true;  // not known
-    for (size_t i = 0; i < info.ledger_count; i++) {
-        if (is_attempt(&info.ledgers[i], &attempt->ledger)) return true;
-    }
-    return false;
+    return has_attempt(&info, attempt);
 }
 
 static void on_record(struct meta_record_op *op, rt_err err) {
@@ -281,7 +298,7 @@ static void on_uploaded(struct offload_upload *upload, rt_err err) {
     counts->upload_errors += run != NULL;
     counts->write_errors += upload->is_of_store;
     if (run) error_note(run, err, upload->why.text, upload->is_of_store);
-    attempt_erase(attempt, on_own_erased);
+    attempt_erase(attempt, on_failed_erased);
 }
 
 static void on_begun(struct managed_op *op, rt_err err) {
@@ -348,8 +365,7 @@ static void attempt_new(struct offload_run *run) {
 static void on_last_erased(struct managed_source_erase *erase, rt_err err) {
     struct offload_attempt *attempt = rt_container_of(erase, struct offload_attempt, erase);
     if (!attempt->run) return attempt_free(attempt);
-    if (err && err != RT_ENOTFOUND)
-        managed_source_tiered(attempt->context, &attempt->ledger)->erase_later(erase);
+    erase_repeat_if_failed(attempt, err);
     attempt_new(attempt->run);
 }
 
