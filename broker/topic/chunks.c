@@ -167,6 +167,15 @@ static void first_chunk_abandon(struct broker_chunking *self, struct broker_loos
     rt_flush_later(subscription->topic->loop, &subscription->dispatch);
 }
 
+// The same as copies_discard for messages that have left in another way, such as dead letters.
+static void copies_review(struct broker_chunking *self, const struct broker_loose_group *group) {
+    for (uint32_t i = 0; i < group->count; i++) {
+        const struct loose_chunk *item = &group->items[i];
+        if (item->until && is_acked(self, item->until) && !is_acked(self, item->ordinal))
+            self->discard(self->subscription, item->ordinal);
+    }
+}
+
 // Another cluster sends the rest of a message after an outage of any length, so its messages are
 // never abandoned.
 static void group_review(struct broker_chunking *self, struct broker_loose_group *group,
@@ -190,6 +199,7 @@ static void review_fire(struct rt_timer *timer) {
     struct broker_loose_group *group, *next;
     uint64_t unsettled = first_unsettled(self);
     HASH_ITER (hh, self->groups, group, next) {
+        copies_review(self, group);
         if (group_prune(self, group)) group_review(self, group, unsettled);
     }
     if (self->groups) rt_timer_after(timer, REVIEW_S * RT_NS_PER_S);

@@ -224,6 +224,23 @@ Test(broker_chunks, chunks_that_a_producer_has_sent_twice_leave_the_backlog) {
     stage_close(&stage);
 }
 
+static void return_and_remove(struct stage *self) {
+    broker_consumer_redeliver(&self->consumers[0].base, NULL, 0);
+    for (uint64_t ordinal = 3; ordinal <= 5; ordinal++)
+        (void)broker_subscription_ack(self->subscription, ordinal, NULL, 0);
+}
+
+// As when it has become a dead letter.
+Test(broker_chunks, copies_also_leave_if_no_consumer_has_acknowledged_their_message) {
+    open_with(BROKER_SUB_SHARED, 1, 100);
+    publish("a0 a1 a0 a1 a2");
+    expect_got(0, "3 4 5");
+    stage_turn(&stage, return_and_remove);
+    stage_pass_ms(&stage, REVIEW_MS);
+    cr_assert_eq(backlog(), 0);
+    stage_close(&stage);
+}
+
 Test(broker_chunks, the_client_decides_about_a_message_that_is_incomplete_for_an_hour) {
     open_with(BROKER_SUB_SHARED, 1, 100);
     publish("a0 a1");
