@@ -2,9 +2,9 @@
 
 #include "runtime/digest/crc32c.h"
 
-enum { CHECKSUM, LEDGER, ENTRY, NUMBERS };
+enum { CHECKSUM, LEDGER, ENTRY, DIVIDED, NUMBERS };
 static const char *const names[NUMBERS] = {"geminga.filterChecksum", "geminga.filterChangedLedger",
-                                           "geminga.filterChangedEntry"};
+                                           "geminga.filterChangedEntry", "geminga.filterDivided"};
 
 struct filter_storing {
     struct managed_op op;
@@ -17,6 +17,7 @@ struct filter_storing {
 struct record {
     int64_t checksum;  // 0: no filter
     uint64_t changed_last;
+    bool was_divided;
 };
 
 // Returns NUMBERS for a number of another feature.
@@ -32,7 +33,7 @@ static struct record record_read(const struct broker_subscription *subscription)
     const struct proto_ml_number *numbers =
         managed_cursor_position_properties(subscription->cursor, &count);
     for (size_t i = 0; i < count; i++) values[index_of(numbers[i].name)] = numbers[i].value;
-    struct record record = {.checksum = values[CHECKSUM]};
+    struct record record = {.checksum = values[CHECKSUM], .was_divided = values[DIVIDED] != 0};
     if (values[ENTRY] >= 0)
         record.changed_last =
             broker_ordinal_upto(managed_ledger_spans(subscription->topic->log),
@@ -43,7 +44,7 @@ static struct record record_read(const struct broker_subscription *subscription)
 static void record_write(const struct broker_subscription *subscription, struct record record) {
     const struct proto_ml_position last =
         broker_position_of(managed_ledger_spans(subscription->topic->log), record.changed_last);
-    const int64_t values[NUMBERS] = {record.checksum, last.ledger, last.entry};
+    const int64_t values[NUMBERS] = {record.checksum, last.ledger, last.entry, record.was_divided};
     size_t count = 0, kept = 0;
     const struct proto_ml_number *old =
         managed_cursor_position_properties(subscription->cursor, &count);
@@ -88,9 +89,10 @@ void filter_change_record(struct filter_subscription *self) {
     const struct record old = record_read(subscription);
     int64_t checksum = identity.size ? (int64_t)(identity.size << 32 | rt_crc32c(0, identity)) : 0;
     self->changed_last = old.changed_last;
-    if (checksum == old.checksum) return;
-    self->changed_last = broker_subscription_sent_bound(subscription);
-    record_write(subscription, (struct record){checksum, self->changed_last});
+    self->was_divided = old.was_divided || (checksum && self->divides);
+    if (checksum == old.checksum && self->was_divided == old.was_divided) return;
+    if (checksum != old.checksum) self->changed_last = broker_subscription_sent_bound(subscription);
+    record_write(subscription, (struct record){checksum, self->changed_last, self->was_divided});
     filter_change_abandon(self);
     self->storing = RT_NEW(struct filter_storing);
     *self->storing = (struct filter_storing){.topic = subscription->topic, .owner = self};

@@ -10,7 +10,8 @@
 
 // Whether a subscription without a filter may still get ids of batches that were cut.
 bool filter_change_lingers(const struct broker_subscription *subscription);
-// Sets `changed_last` for the filter in `own`. Nothing may be sent while `storing` is set.
+// Sets `changed_last` and `was_divided` for the filter in `own`. Nothing may be sent while
+// `storing` is set.
 void filter_change_record(struct filter_subscription *self);
 void filter_change_abandon(struct filter_subscription *self);  // stops waiting for the cursor
 

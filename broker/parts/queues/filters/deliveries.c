@@ -94,8 +94,9 @@ static enum filter_doubt doubt_of(const struct filter_subscription *self,
     if (old && old->filter != group->hh.hashv && filter_mask_size(open_of(old), old->count))
         return FILTER_DOUBT_LAYOUT;
     if (old && old->doubt) return old->doubt;
-    bool may_differ =
-        is_unsteady || (is_forgotten && broker_subscription_is_shared(self->subscription));
+    bool may_be_narrowed = broker_subscription_is_shared(self->subscription) &&
+                           (group->number || self->divides || self->was_divided);
+    bool may_differ = is_unsteady || (is_forgotten && may_be_narrowed);
     return may_differ ? FILTER_DOUBT_SIZE : FILTER_DOUBT_NONE;
 }
 
@@ -295,6 +296,23 @@ static void id_spread(struct filter_subscription *self, struct filter_delivery *
                                       words);
 }
 
+static void offer_again(struct broker_subscription *subscription, uint64_t ordinal) {
+    broker_subscription_release(subscription, ordinal);
+    (void)broker_ordinal_set_add(&subscription->again, ordinal);
+    broker_subscription_wake(subscription);
+}
+
+// Go may have added the acknowledgements of a padded batch to an old one that is ignored. It never
+// names the whole of such a batch, which would stay at the consumer.
+static void padded_repeat(const struct broker_consumer *consumer,
+                          const struct filter_delivery *delivery) {
+    const struct broker_pending *pending =
+        broker_pending_of(consumer->subscription, delivery->ordinal);
+    if (delivery->form == FORM_PADDED && pending && pending->consumer == consumer &&
+        consumer->subscription->type == BROKER_SUB_SHARED)
+        offer_again(consumer->subscription, delivery->ordinal);
+}
+
 static enum broker_filters_mapping id_map(struct filter_member *member,
                                           struct filter_delivery *delivery,
                                           struct broker_entry_id *id, bool is_in_txn,
@@ -308,6 +326,7 @@ static enum broker_filters_mapping id_map(struct filter_member *member,
         delivery->pads_next = true;
         padding_begin(self, member, delivery->doubt);
     }
+    if (mapping && !is_in_txn) padded_repeat(member->consumer, delivery);
     if (mapping) return mapping;
     bool leaves_rest = delivery->has_rest && filter_keeps_rest(self);
     if (id->unacked_words || leaves_rest) id_spread(self, delivery, id, is_stored, arena);
@@ -345,9 +364,7 @@ void broker_filters_acked(struct broker_subscription *subscription,
     const struct broker_pending *pending = broker_pending_of(subscription, ordinal);
     if (!pending) return;
     broker_stats_acked(pending->consumer, pending->messages);
-    broker_subscription_release(subscription, ordinal);
-    (void)broker_ordinal_set_add(&subscription->again, ordinal);
-    broker_subscription_wake(subscription);
+    offer_again(subscription, ordinal);
 }
 
 // SEEKS

@@ -2,6 +2,7 @@
 
 #include <assert.h>
 
+#include "broker/parts/queues/filters/changes.h"
 #include "broker/parts/queues/filters/workbench.h"
 #include "broker/topic/blocked_reason.h"
 
@@ -84,6 +85,8 @@ void filter_member_add(struct filter_subscription *self, struct broker_consumer 
     broker_note_add(&consumer->notes, &member->note, &broker_part_filters);
     self->keepers += member->keeps;
     self->divides |= divides;
+    if (divides && !self->was_divided && self->own.identity.size && self->subscription->cursor)
+        filter_change_record(self);
 }
 
 // Batches that waited undivided for consumers without a filter are offered to the others again.

@@ -104,7 +104,9 @@ struct filter_subscription {
     uint64_t forgotten_last;
     // Entries up to this ordinal may have been sent under another filter of the subscription.
     uint64_t changed_last;
-    struct filter_storing *storing;  // NULL: the cursor has stored that ordinal
+    // It has divided batches under a filter of its own, perhaps at an earlier owner of the topic.
+    bool was_divided;
+    struct filter_storing *storing;  // NULL: the cursor has stored both
     uint64_t sought_padded;          // the entry of a seek whose id was of a padded batch; 0: none
     struct {
         uint64_t ordinal;  // 0: none

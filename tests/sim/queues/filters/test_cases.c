@@ -183,6 +183,36 @@ Test(filters, the_next_owner_knows_that_the_filter_was_removed) {
     stage_close();
 }
 
+// Go adds up the indexes of all deliveries of a batch.
+Test(filters, an_unload_changes_no_index_if_only_the_subscription_has_a_filter) {
+    one.acks_within_batches = true;
+    stage_open("n % 2 = 0");
+    workers_send(0, 8);
+    worker_open(&one);
+    expect(&one, "0 2 4 6");
+    worker_answer(&one, one.held[0], ACK);
+    cluster_pass_ms(1000);
+    one.count = 0;
+    workers_admin("PUT", "/unload", NULL);
+    expect(&one, "2 4 6");
+    cr_assert_eq(one.held[2].id.batch_index, 3);
+    stage_close();
+}
+
+Test(filters, a_padded_batch_comes_again_after_an_acknowledgement_that_was_ignored) {
+    one.acks_within_batches = true;
+    const struct held old = filter_replace("n IN (1, 2, 3)", "1 2 3");
+    worker_answer(&one, old, ACK);
+    reopen(&one);
+    expect(&one, "1 2 3");
+    one.count = 0;
+    worker_answer(&one, old, ACK);
+    expect(&one, "1 2 3");
+    all_ack(&one);
+    AWAIT(!workers_backlog());
+    stage_close();
+}
+
 Test(filters, our_client_does_not_add_up_acknowledgements_of_two_layouts) {
     workers_as_own_client(true);
     const struct held old = filter_replace("n IN (1, 2)", "1 2");
