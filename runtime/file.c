@@ -240,6 +240,15 @@ rt_err rt_file_truncate_now(struct rt_file *file, uint64_t size) {
     return op_perform_now(&op);
 }
 
+rt_err rt_path_truncate_now(struct rt_machine *machine, const char *path, uint64_t size) {
+    struct rt_file *file;
+    rt_err err = rt_file_open_now(machine, path, RT_FILE_WRITE, &file, NULL);
+    if (err) return err;
+    err = rt_file_truncate_now(file, size);
+    rt_file_close_now(file);
+    return err;
+}
+
 rt_err rt_file_allocate_now(struct rt_file *file, uint64_t size) {
     struct rt_file_op op = {.kind = RT_FILE_DO_ALLOCATE, .file = file, .size = size};
     return op_perform_now(&op);

@@ -123,6 +123,7 @@ RT_CHECK rt_err rt_path_remove_now(struct rt_machine *machine, const char *path)
 // Removes a directory with its content. RT_OK when it does not exist. Symbolic links are removed,
 // not followed. The root directory is refused (RT_EINVAL).
 RT_CHECK rt_err rt_path_remove_tree_now(struct rt_machine *machine, const char *path);
+RT_CHECK rt_err rt_path_truncate_now(struct rt_machine *machine, const char *path, uint64_t size);
 RT_CHECK rt_err rt_path_exists_now(struct rt_machine *machine, const char *path, bool *exists);
 
 struct rt_disk_space {

@@ -39,19 +39,10 @@ static void prepare_now(struct bookie_journal *journal) {
         upkeep->err = bookie_journal_segment_commit_now(journal, segment, &upkeep->why);
 }
 
-static rt_err file_shorten_now(struct rt_machine *machine, const char *path, uint64_t size) {
-    struct rt_file *file;
-    rt_err err = rt_file_open_now(machine, path, RT_FILE_WRITE, &file, NULL);
-    if (err) return err;
-    err = rt_file_truncate_now(file, size);
-    rt_file_close_now(file);
-    return err;
-}
-
 static void surplus_shorten_now(struct bookie_journal *journal) {
     uint64_t *size = &journal->surplus_size;
     *size = *size > SURPLUS_STEP_BYTES ? *size - SURPLUS_STEP_BYTES : 0;
-    if (*size && file_shorten_now(journal->machine, journal->surplus, *size)) *size = 0;
+    if (*size && rt_path_truncate_now(journal->machine, journal->surplus, *size)) *size = 0;
     // An error is harmless: the next start removes surplus files.
     if (!*size) RT_IGNORE(rt_path_remove_now(journal->machine, journal->surplus));
 }

@@ -26,15 +26,6 @@ static rt_err open_now(struct bookie_flush *flush) {
                                       appender->id);
 }
 
-static rt_err file_cut_now(struct rt_machine *machine, const char *path, uint64_t size) {
-    struct rt_file *file;
-    rt_err err = rt_file_open_now(machine, path, RT_FILE_WRITE, &file, NULL);
-    if (err) return err;
-    err = rt_file_truncate_now(file, size);
-    rt_file_close_now(file);
-    return err;
-}
-
 // Removes the data of a failed attempt. The index does not refer to it yet.
 static void undo_now(struct bookie_flush *flush) {
     struct rt_machine *machine = flush->store->machine;
@@ -50,7 +41,7 @@ static void undo_now(struct bookie_flush *flush) {
             err = rt_path_remove_now(machine, path);
             if (!err) err = rt_dir_sync_now(machine, directory);
         } else {
-            err = file_cut_now(machine, path, written->size_before);
+            err = rt_path_truncate_now(machine, path, written->size_before);
         }
         if (err) {
             rt_log_warn("store",
@@ -68,7 +59,7 @@ static void rests_cut_now(struct bookie_flush *flush) {
         if (!file->is_unlisted || !file->has_rest) continue;
         char *path = bookie_file_path(flush->store->dirs[file->dir].path, file->id);
         // An error is harmless: the next start cuts the file.
-        RT_IGNORE(file_cut_now(flush->store->machine, path, file->size));
+        RT_IGNORE(rt_path_truncate_now(flush->store->machine, path, file->size));
         rt_free(path);
     }
 }
