@@ -1,0 +1,46 @@
+// The connection of a Kafka client. It stays on one loop, and in memory until its requests have
+// ended and its references are gone.
+#ifndef GEMINGA_BROKER_LISTENERS_KAFKA_CORE_CONN_H
+#define GEMINGA_BROKER_LISTENERS_KAFKA_CORE_CONN_H
+
+#include "broker/listeners/kafka/core/endpoints.h"
+#include "broker/listeners/kafka/core/server.h"
+#include "broker/service/identity.h"
+#include "runtime/stream.h"
+
+struct kafka_conn {
+    struct kafka_server *server;
+    const struct kafka_endpoint *endpoint;  // the port to which the client has connected
+    struct rt_conn stream;
+    // Known before the first request that needs a login. Its role never changes.
+    struct broker_principal principal;
+    // "tenant/namespace" of its topics, groups and transactional ids. Fixed by the login.
+    const char *space;
+    const char *software;  // "librdkafka 2.6.0", if the client has said so; else "kafka"
+    void *states[KAFKA_MODULES];
+    struct rt_arena arena;
+    bool is_closed;
+    // While it is set, frames have no header and go to this function.
+    void (*takes_bare_frame)(struct kafka_conn *conn, struct rt_bytes frame);
+
+    struct rt_list link;  // private from here
+    struct broker_connection admission;
+    struct rt_list requests;  // in the order of their arrival
+    size_t request_count, request_bytes;
+    struct kafka_request *next_to_start;
+    struct rt_timer throttle, idle;
+    struct rt_task advance;
+    uint64_t active_ns, throttled_until_ns;
+    unsigned refs;
+    bool is_paused, is_advance_queued, is_forgotten, is_admitted;
+};
+
+// Keeps the struct and its principal in memory. The listener does not close while one is held.
+void kafka_conn_ref(struct kafka_conn *conn);
+void kafka_conn_unref(struct kafka_conn *conn);
+// Reads no further request for this time.
+void kafka_conn_throttle(struct kafka_conn *conn, uint64_t wait_ns);
+// Closes the connection after the responses that are complete. `why` is logged.
+void kafka_conn_close(struct kafka_conn *conn, const char *why);
+
+#endif

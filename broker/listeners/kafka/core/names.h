@@ -1,0 +1,15 @@
+// Kafka's names of topics, and the topics that they stand for. Pure.
+#ifndef GEMINGA_BROKER_LISTENERS_KAFKA_CORE_NAMES_H
+#define GEMINGA_BROKER_LISTENERS_KAFKA_CORE_NAMES_H
+
+#include "broker/names.h"
+#include "runtime/arena.h"
+
+// Whether Kafka permits this name: 1 to 249 of A-Z a-z 0-9 . _ -, but not "." or "..".
+bool kafka_topic_name_is_legal(struct rt_bytes local);
+// Finds the topic that a client in the namespace `space` means by "t" or "tenant/namespace/t".
+// Returns false if the name is not legal, or is that of a partition or of a system topic.
+bool kafka_topic_name_resolve(const char *space, struct rt_bytes given, struct rt_arena *arena,
+                              struct broker_name *name);
+
+#endif

@@ -1,0 +1,46 @@
+// One request of a connection, from its frame to its response. Responses leave in the order of the
+// requests.
+//
+// A handler ends each request exactly once, also if the connection has closed meanwhile. Until then
+// the request, its connection and the principal stay in memory.
+//
+// Loop: that of the connection. A handler may lend `body`, `response` and `arena` to one other loop
+// at a time, such as that of a state machine.
+#ifndef GEMINGA_BROKER_LISTENERS_KAFKA_CORE_REQUEST_H
+#define GEMINGA_BROKER_LISTENERS_KAFKA_CORE_REQUEST_H
+
+#include "broker/listeners/kafka/core/conn.h"
+
+struct kafka_request {
+    struct kafka_conn *conn;
+    struct kafka_server *server;
+    struct proto_kafka_header header;
+    const void *body;  // the request struct of its API
+    void *response;    // the response struct, with defaults; what it points to lives in `arena`
+    struct rt_arena arena;
+    struct rt_slice frame;  // from which `body` borrows
+    void *state;            // the handler's
+    // Set by a handler that waits. Called at most once, when the connection has closed or the
+    // broker stops. The handler then ends the request soon, or at once.
+    void (*hurry)(struct kafka_request *request);
+
+    const struct kafka_handler *handler;  // private from here
+    struct rt_list link;
+    struct kafka_output *outputs;
+    size_t charged_bytes;
+    bool is_started, is_ended, is_silent;
+};
+
+// Each of these ends the request, which is freed in a later turn.
+void kafka_request_answer(struct kafka_request *request);
+void kafka_request_end_silently(struct kafka_request *request);  // for Produce with acks=0
+// Closes the connection without a response. `why` is logged.
+void kafka_request_disconnect(struct kafka_request *request, const char *why);
+
+// Append to a field of the response. The first copies; the second takes a reference of its own.
+void kafka_records_append(struct kafka_request *request, struct proto_kafka_records *records,
+                          struct rt_bytes bytes);
+void kafka_records_append_slice(struct kafka_request *request, struct proto_kafka_records *records,
+                                struct rt_slice slice);
+
+#endif

@@ -1,0 +1,91 @@
+// Kafka's requests and responses: one codec, which follows a table of each message. Pure.
+//
+// A message is a struct, such as proto_kafka_join_group_request. Its members have the names of
+// Kafka's fields in lower case, with underscores between the words.
+//
+//   string, bytes   struct rt_bytes. Null is `data` NULL; a decoded empty one has a pointer.
+//   array `x`       `T *x` and `size_t x_count`. Null is `x` NULL, likewise.
+//   uuid            struct proto_kafka_uuid
+//   records         struct proto_kafka_records
+//
+// Null in a field that cannot be null is encoded as empty. A field that a version lacks is decoded
+// as its default, and is not encoded.
+#ifndef GEMINGA_PROTO_KAFKA_CODEC_H
+#define GEMINGA_PROTO_KAFKA_CODEC_H
+
+#include "runtime/arena.h"
+
+struct proto_kafka_table;  // the fields of one struct
+
+struct proto_kafka_uuid {
+    uint8_t bytes[16];
+};
+
+struct proto_kafka_records {
+    struct rt_bytes bytes;  // never encoded as null
+    // Only for encoding: this many bytes follow `bytes`, and the caller sends them itself.
+    size_t outside_size;
+    void *outside;  // the caller's
+};
+
+// A place in an encoded frame where the caller has to insert the outside bytes of a field.
+struct proto_kafka_gap {
+    size_t offset;  // in the buffer
+    void *outside;
+};
+
+struct proto_kafka_api {
+    int16_t key;
+    const char *name;  // "JoinGroup"
+    // The versions that the tables cover.
+    int16_t version_min, version_max;
+    int16_t first_flexible;  // INT16_MAX: none is
+    const struct proto_kafka_table *request, *response;
+};
+
+struct proto_kafka_header {
+    int16_t api_key, api_version;
+    int32_t correlation_id;
+    struct rt_bytes client_id;
+};
+
+// Returns `count` structs with the defaults of their fields; not NULL, also for 0.
+void *proto_kafka_new(struct rt_arena *arena, const struct proto_kafka_table *table, size_t count);
+// PROTO_KAFKA_NEW(arena, fetch_response_topic, 3)
+#define PROTO_KAFKA_NEW(arena, name, count) \
+    ((struct proto_kafka_##name *)proto_kafka_new(arena, &proto_kafka_##name##_table, count))
+
+// A `frame` is without its length. Decoded messages borrow from it. RT_ECORRUPT: it is malformed.
+// RT_ETOOBIG: its structs would take more memory than a message may.
+
+// Reads the fields that the headers of all versions have.
+RT_CHECK
+rt_err proto_kafka_header_decode(struct rt_bytes frame, struct proto_kafka_header *header);
+// The version in the frame's header must be one that `api` covers.
+RT_CHECK
+rt_err proto_kafka_request_decode(const struct proto_kafka_api *api, struct rt_bytes frame,
+                                  struct rt_arena *arena, void **request);
+// Appends the length, the header and the response to `out`, and a struct proto_kafka_gap for each
+// field with outside bytes to `gaps`, which may be NULL if there are none.
+void proto_kafka_response_encode(const struct proto_kafka_api *api,
+                                 const struct proto_kafka_header *request, const void *response,
+                                 struct rt_buf *out, struct rt_buf *gaps);
+
+// The side of a client.
+void proto_kafka_request_encode(const struct proto_kafka_api *api,
+                                const struct proto_kafka_header *header, const void *request,
+                                struct rt_buf *out);
+RT_CHECK
+rt_err proto_kafka_response_decode(const struct proto_kafka_api *api,
+                                   const struct proto_kafka_header *request, struct rt_bytes frame,
+                                   struct rt_arena *arena, void **response);
+
+// A struct without frame and header, such as a consumer's subscription or a stored record.
+void proto_kafka_struct_encode(const struct proto_kafka_table *table, int16_t version,
+                               bool is_flexible, const void *value, struct rt_buf *out);
+RT_CHECK
+rt_err proto_kafka_struct_decode(const struct proto_kafka_table *table, int16_t version,
+                                 bool is_flexible, struct rt_reader *reader, struct rt_arena *arena,
+                                 void **value);
+
+#endif
