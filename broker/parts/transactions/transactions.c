@@ -131,6 +131,17 @@ static enum broker_turn refuse(struct broker_publish *publish, const char *why) 
     return BROKER_TURN_REFUSED;
 }
 
+enum broker_txn_presence broker_txn_presence(const struct broker_topic *topic,
+                                             const struct broker_txn_id *id) {
+    const struct broker_txn_buffer *self = buffer_find(topic);
+    if (!self) return BROKER_TXN_ABSENT;
+    if (broker_txn_is_over(self->watermarks, id)) return BROKER_TXN_ENDED;
+    const struct broker_txn *txn = broker_txn_find(self, id);
+    if (!txn) return BROKER_TXN_ABSENT;
+    if (txn->marker || txn->state != BROKER_TXN_OPEN) return BROKER_TXN_ENDED;
+    return (txn->first || txn->sends) && !self->next ? BROKER_TXN_UNDER_WAY : BROKER_TXN_ABSENT;
+}
+
 static enum broker_turn txns_publish(struct broker_part *part, struct broker_publish *publish,
                                      struct rt_bytes entry) {
     struct broker_txn_buffer *self = buffer_of(part);
@@ -144,8 +155,7 @@ static enum broker_turn txns_publish(struct broker_part *part, struct broker_pub
         return BROKER_TURN_WAITS;
     }
     struct broker_txn *txn = broker_txn_find(self, &facts->txn);
-    if (broker_txn_is_over(self->watermarks, &facts->txn) ||
-        (txn && (txn->marker || txn->state != BROKER_TXN_OPEN)))
+    if (broker_txn_presence(part->topic, &facts->txn) == BROKER_TXN_ENDED)
         return refuse(publish, "The transaction has ended");
     if (!txn && broker_txn_is_over(self->highest_forgotten, &facts->txn) &&
         broker_txn_inquire_now(part->topic, NULL, &facts->txn)) {

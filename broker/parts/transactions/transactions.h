@@ -30,6 +30,14 @@ struct broker_txn_end {
 // request may be repeated.
 void broker_txn_end_on_topic(struct broker_topic *topic, struct broker_txn_end *end);
 
+enum broker_txn_presence {
+    BROKER_TXN_ABSENT,     // it has no message here, or has ended and is forgotten
+    BROKER_TXN_UNDER_WAY,  // it has a message that is stored or being stored, and takes more
+    BROKER_TXN_ENDED       // its messages are refused
+};
+enum broker_txn_presence broker_txn_presence(const struct broker_topic *topic,
+                                             const struct broker_txn_id *id);
+
 // Stores and reads snapshots of transaction buffers from now on, as a client of this broker, which
 // has these addresses. url_tls may be NULL.
 void broker_txn_snapshots_start(struct broker_topics *topics, const struct broker_config *config,

@@ -8,6 +8,7 @@
 #include "broker/service/listener.h"
 #include "proto/kafka/codec.h"
 
+struct broker_machines;
 struct kafka_conn;
 struct kafka_request;
 struct kafka_server;
@@ -68,6 +69,7 @@ struct kafka_server {
     const struct kafka_settings *settings;
     struct kafka_server *all;  // by the index of their service
     void *states[KAFKA_MODULES];
+    struct broker_machines *transaction_machines;  // NULL: transactions are off
     struct rt_log_limit log_limit;
     bool is_stopping;
 

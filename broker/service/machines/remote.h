@@ -1,0 +1,66 @@
+// Calls with opaque bytes to the machine of a key, or to the owner of a topic, on whichever broker
+// that is. A call that stays in this broker is a post and needs no credentials. Another broker is
+// asked with those of the brokerClient... keys, and serves only superusers.
+//
+// A call may run more than once, and after a refusal it may have run. Calls may overtake each
+// other. Without authorization any client can make one, so a handler checks its bytes.
+#ifndef GEMINGA_BROKER_SERVICE_MACHINES_REMOTE_H
+#define GEMINGA_BROKER_SERVICE_MACHINES_REMOTE_H
+
+#include "broker/service/machines/machines.h"
+
+enum {
+    BROKER_REMOTE_BYTES_MAX = 2 << 20,  // of a request, and of an answer
+    BROKER_REMOTE_PATIENCE_MS = 10000   // for the answer of another broker
+};
+
+// THE SIDE THAT ANSWERS. Loop: that of the machine or topic.
+
+// Valid until it is answered. If the machine stops first, it is refused after the state's `close`.
+struct broker_remote_request {
+    struct broker_service *service;
+    void *context;  // of the handler on this loop
+    struct rt_bytes key, bytes;
+    const struct broker_name *topic;  // for a handler without machines; it may not exist
+    struct broker_machine *machine;   // for a handler with machines, like `state`
+    void *state;
+};
+// `refusal` may be NULL. Both are copied.
+void broker_remote_answer(struct broker_remote_request *request,
+                          const struct broker_refusal *refusal, struct rt_bytes answer);
+
+struct broker_remote_handler {
+    const char *name;  // static, and the same in all releases: "kafka.offsets"
+    // Those of this loop; `run` then has the guarantees of broker_machine_call. NULL: calls go to
+    // the owner of a topic, which is not loaded for them.
+    struct broker_machines *machines;
+    void (*run)(struct broker_remote_request *request);  // answers at once or later
+    void *context;
+};
+// Called on every loop of the broker. The handler is copied, and serves until the broker stops.
+void broker_remote_handler_add(struct broker_service *service,
+                               const struct broker_remote_handler *handler);
+
+// THE SIDE THAT CALLS. Loop: that of any service.
+
+// Owned by the caller. What it points to is copied at the start.
+struct broker_remote_call {
+    const char *handler;
+    struct rt_bytes key;    // selects the machine
+    struct rt_bytes topic;  // for a handler without machines: the full name of a partition or topic
+    struct rt_bytes bytes;
+    // Runs once, in a later turn. The arguments are valid during the call. Failures on the way have
+    // temporary reasons, but for BROKER_REASON_TOO_LARGE and BROKER_REASON_TOPIC_NAME.
+    void (*done)(struct broker_remote_call *call, const struct broker_refusal *refusal,
+                 struct rt_bytes answer);
+
+    struct broker_remote_route *route;  // private; NULL: the call is not under way
+};
+void broker_remote_call_start(struct broker_service *service, struct broker_remote_call *call);
+// `done` is not called, and the struct may be freed at once. Harmless if it is not under way.
+void broker_remote_call_abandon(struct broker_remote_call *call);
+
+// For Pulsar's listener: runs a call that another broker has sent, and never passes it on.
+void broker_remote_call_serve(struct broker_service *service, struct broker_remote_call *call);
+
+#endif
