@@ -1,0 +1,123 @@
+// A group at its coordinator. The coordinator keeps offsets, configs and the index of stored
+// records; the members belong to a kind of group, which another module may register.
+//
+// Loop: that of the coordinator, which is `server->loop` of the group.
+#ifndef GEMINGA_BROKER_LISTENERS_KAFKA_GROUPS_GROUP_H
+#define GEMINGA_BROKER_LISTENERS_KAFKA_GROUPS_GROUP_H
+
+#include "broker/listeners/kafka/core/server.h"
+#include "broker/service/machines/machines.h"
+#include "runtime/hash.h"
+
+struct kafka_coordinator;  // the state of a machine
+struct kafka_group;
+struct kafka_group_call;
+
+enum { KAFKA_GROUP_NAME_MAX = 1024 };
+
+// KINDS
+
+// The numbers are stored.
+enum kafka_group_type {
+    KAFKA_GROUP_CLASSIC,
+    KAFKA_GROUP_CONSUMER,
+    KAFKA_GROUP_SHARE,
+    KAFKA_GROUP_TYPES
+};
+
+enum kafka_offset_use { KAFKA_OFFSETS_COMMIT, KAFKA_OFFSETS_TXN_COMMIT, KAFKA_OFFSETS_FETCH };
+
+// The member that a request about offsets names. A client that is none sends epoch -1 and no id.
+struct kafka_member_claim {
+    enum kafka_offset_use use;
+    int16_t api_version;
+    struct rt_bytes member_id, instance_id;
+    int32_t epoch;  // the generation, or the member's epoch
+};
+
+struct kafka_group_summary {
+    const char *state;              // static: "Stable"
+    struct rt_bytes protocol_type;  // "consumer"
+    bool has_members;
+};
+
+struct kafka_group_kind {
+    enum kafka_group_type type;
+    const char *name;  // in ListGroups: "classic"
+    // A kind without offsets never takes over a group, is never taken over, and does not expire.
+    bool has_offsets;
+
+    void *(*open)(struct kafka_group *group);  // returns an empty `state`
+    // As in broker_machine_kind, with the keys that kafka_group_append() was given. The records of
+    // a group that is deleted or expires arrive here with empty values, in any order.
+    rt_err (*apply)(struct kafka_group *group, const struct broker_record *record);
+    // The replay has ended, or the kind has claimed the group: timers may start. May be NULL.
+    void (*start)(struct kafka_group *group);
+    // Frees `state`: the machine stops, another kind takes over, or the kind has neither records
+    // nor members nor a hold. Its appends have completed. Calls must not be answered here.
+    void (*close)(struct kafka_group *group);
+
+    struct kafka_group_summary (*summarize)(const struct kafka_group *group);  // in constant time
+    // Returns Kafka's error for the request, or 0. NULL without offsets, like the next.
+    int16_t (*check_member)(struct kafka_group *group, const struct kafka_member_claim *claim);
+    // Asked only if the group has members. True if it is not known.
+    bool (*subscribes_to)(struct kafka_group *group, struct rt_bytes topic);
+    // DeleteGroups, for a group without members: removes what the group has elsewhere, then calls
+    // kafka_group_call_delete() or kafka_group_call_fail(). May be NULL.
+    void (*prepare_deletion)(struct kafka_group *group, struct kafka_group_call *call);
+};
+
+// Called in the `open` of the kind's module, on every loop.
+void kafka_group_kind_register(struct kafka_server *server, const struct kafka_group_kind *kind);
+
+// GROUPS
+
+// It is freed in a later turn once it has no records, members, appends, calls or holds.
+struct kafka_group {
+    struct kafka_server *server;
+    const char *space;
+    struct rt_bytes name, key;            // `key` selects the machine
+    const struct kafka_group_kind *kind;  // NULL: it has at most offsets and configs
+    void *state;                          // the kind's
+};
+
+// For handlers of broker/service/machines/remote.h, whose `state` is then the coordinator.
+struct broker_machines *kafka_group_machines(const struct kafka_server *server);
+struct rt_bytes kafka_group_key(const char *space, struct rt_bytes name, struct rt_arena *arena);
+// Returns the group, which need not exist. NULL: the key is invalid.
+struct kafka_group *kafka_group_open(struct kafka_coordinator *coordinator, struct rt_bytes key);
+// Whether clients know of it: it has a kind or offsets.
+bool kafka_group_exists(const struct kafka_group *group);
+// Gives the group this kind unless it has it, and deletes the records of the former. Called only
+// within the `run` of a call. Returns Kafka's error or 0: GROUP_ID_NOT_FOUND if the group cannot
+// change its kind, POLICY_VIOLATION if the namespace has no room, or a coordinator's error.
+int16_t kafka_group_claim(struct kafka_group *group, const struct kafka_group_kind *kind);
+// A hold keeps the group and its kind, unless the machine stops.
+void kafka_group_hold(struct kafka_group *group);
+void kafka_group_drop(struct kafka_group *group);
+
+// As broker_machine_append(), so no call of the group starts meanwhile. The keys are the kind's
+// own: any bytes, also none. `write` may be NULL.
+RT_CHECK
+rt_err kafka_group_append(struct kafka_group *group, const struct broker_record *records,
+                          size_t count, struct broker_machine_write *write);
+// Kafka's error for an error of that function; 0 for none.
+int16_t kafka_append_error(rt_err err);
+
+// LIMITS. A namespace has a budget of bytes at each coordinator. Stored records count by
+// themselves. Appends never check it: a kind asks before it takes a member or more metadata.
+
+bool kafka_group_has_room(struct kafka_group *group, size_t more_bytes);
+// Sets the bytes that the kind has in memory beyond its records.
+void kafka_group_set_memory(struct kafka_group *group, size_t bytes);
+
+// CONFIGS. As in Kafka they may be set before the group exists, and outlast it.
+
+// Empty: it is not set. Valid during this turn.
+struct rt_bytes kafka_group_config(const struct kafka_group *group, const char *name);
+// As kafka_group_append(), with names as keys. An empty value removes the config.
+RT_CHECK
+rt_err kafka_group_configs_append(struct kafka_group *group, const struct broker_record *configs,
+                                  size_t count, struct broker_machine_write *write);
+
+#endif
