@@ -44,6 +44,7 @@ struct broker_service {
     struct rt_list assignments;
     bool has_had_client;
     struct broker_links *links;            // connections to other brokers
+    struct broker_remote *remote;          // calls between brokers
     struct broker_management *management;  // the same on all loops
     uint64_t name_salt, names;             // for generated names of producers
     struct rt_log_limit log_limit;

@@ -2,6 +2,7 @@
 #include "broker/service/attach/schemas.h"
 
 #include "broker/listeners/pulsar/commands.h"
+#include "broker/service/machines/remote_wire.h"
 
 // GET_SCHEMA may return a megabyte, so it counts as this many topics being loaded.
 enum { GET_LOADS = 25 };
@@ -95,9 +96,55 @@ static void on_read(struct service_request *request, const struct broker_refusal
     broker_conn_send(self->conn, &answer);
 }
 
+// A call of another broker, which travels as GET_SCHEMA:
+// docs/protocols/pulsar-wire-behaviour.md, 9.4.
+struct call_command {
+    struct broker_remote_call call;
+    struct broker_conn *conn;
+    uint64_t request;
+};
+
+// After an error the other broker looks the owner up again.
+static void on_called(struct broker_remote_call *call, const struct broker_refusal *refusal,
+                      struct rt_bytes bytes) {
+    struct call_command *self = rt_container_of(call, struct call_command, call);
+    struct rt_buf encoded = {0};
+    broker_remote_answer_encode(refusal, bytes, &encoded);
+    const struct proto_pulsar_command answer = {
+        .type = PROTO_PULSAR_GET_SCHEMA_RESPONSE,
+        .get_schema_response = {.request_id = self->request,
+                                .schema_version = rt_buf_bytes(&encoded),
+                                .has_schema_version = true}};
+    if (refusal && refusal->reason == BROKER_REASON_NOT_READY)
+        conn_schema_refuse(self->conn, self->request, refusal);
+    else
+        broker_conn_send(self->conn, &answer);
+    rt_buf_fini(&encoded);
+    broker_conn_drop(self->conn);
+    rt_free(self);
+}
+
+// The connection is read on meanwhile, because a call may wait for a later one.
+static void call_serve(struct broker_conn *conn, uint64_t request,
+                       const struct broker_remote_call *call) {
+    static const struct broker_refusal denied = {BROKER_REASON_NOT_AUTHORIZED,
+                                                 "Only brokers make this call"};
+    if (!broker_principal_is_superuser(&conn->principal))
+        return conn_schema_refuse(conn, request, &denied);
+    struct call_command *self = RT_NEW(struct call_command);
+    *self = (struct call_command){.call = *call, .conn = conn, .request = request};
+    broker_conn_hold(conn);
+    broker_remote_call_serve(conn->server->service, &self->call);
+}
+
 rt_err on_get_schema(struct broker_conn *conn, struct proto_pulsar_command *command) {
     const struct proto_pulsar_get_schema *given = &command->get_schema;
     const struct service_request callbacks = {on_read, on_released};
+    struct broker_remote_call call = {.topic = given->topic, .done = on_called};
+    if (broker_remote_call_decode(given->schema_version, &conn->arena, &call)) {
+        call_serve(conn, given->request_id, &call);
+        return RT_OK;
+    }
     service_schema_get(conn->server->service, given->topic,
                        given->has_schema_version ? &given->schema_version : NULL,
                        command_new(conn, given->request_id, GET_LOADS, callbacks));

@@ -1,0 +1,302 @@
+#include "broker/service/machines/remote.h"
+
+#include <assert.h>
+
+#include "broker/parts/replication/cluster_data.h"
+#include "broker/service/machines/internal.h"
+#include "broker/service/machines/remote_wire.h"
+#include "client/topic_request.h"
+
+enum { HANDLERS_MAX = 32, ROUTE_CHUNK_SIZE = 512 };
+
+// The handlers of a loop, and its client of other brokers.
+struct broker_remote {
+    struct broker_service *service;
+    struct broker_service_hook hook;
+    struct broker_remote_handler handlers[HANDLERS_MAX];
+    size_t handler_count;
+    struct client *client;  // opened for the first call to another broker
+    struct replication_cluster_data access;
+    struct rt_arena arena;
+    struct rt_list sent;  // routes that wait for another broker
+    struct rt_task closed;
+};
+
+// A call on its way. The handler's loop has it, but for `caller`, from the post there until the
+// post back.
+struct broker_remote_route {
+    struct broker_remote_call *caller;  // NULL: abandoned
+    struct broker_service *origin;
+    const char *handler;
+    bool stays;  // it is not passed on to another broker
+    struct broker_remote_request request;
+    struct broker_name topic;
+    struct broker_machine_call machine_call;
+    struct broker_owner_query owner;
+    struct client_topic_request *sending;
+    struct rt_buf encoded;
+    struct rt_list link;
+    struct rt_task task;
+    struct broker_refusal refusal;
+    struct rt_bytes answer;
+    struct rt_arena arena;
+};
+
+static const struct broker_refusal unserved = {
+    BROKER_REASON_NOT_READY,
+    "The broker is starting or stopping, or lacks the listener that serves this call"};
+static const struct broker_refusal too_large = {BROKER_REASON_TOO_LARGE,
+                                                "A call between brokers is too large"};
+
+static const struct broker_remote_handler *handler_find(const struct broker_service *service,
+                                                        const char *name) {
+    const struct broker_remote *remote = service->remote;
+    if (!remote || broker_service_is_stopping(service)) return NULL;
+    for (size_t i = 0; i < remote->handler_count; i++) {
+        if (strcmp(remote->handlers[i].name, name) == 0) return &remote->handlers[i];
+    }
+    return NULL;
+}
+
+// THE END OF A CALL
+
+static void route_complete(struct broker_remote_route *route,
+                           const struct broker_refusal *refusal) {
+    struct broker_service *origin = route->origin;
+    if (route->caller) {
+        route->caller->route = NULL;
+        route->caller->done(route->caller, refusal, route->answer);
+    }
+    rt_buf_fini(&route->encoded);
+    rt_arena_fini(&route->arena);
+    rt_free(route);
+    broker_service_unref(origin);
+}
+
+static void on_returned(struct rt_task *task) {
+    struct broker_remote_route *route = rt_container_of(task, struct broker_remote_route, task);
+    route_complete(route, route->refusal.why ? &route->refusal : NULL);
+}
+
+static void route_return(struct broker_remote_route *route, const struct broker_refusal *refusal) {
+    if (refusal)
+        route->refusal = (struct broker_refusal){
+            refusal->reason, rt_arena_text(&route->arena, rt_bytes_of(refusal->why))};
+    rt_task_init(&route->task, on_returned, "broker.remote_answer");
+    rt_post(route->origin->loop, &route->task);
+}
+
+static void route_fail(struct broker_remote_route *route, const char *why) {
+    route_return(route, &(struct broker_refusal){BROKER_REASON_NOT_READY, why});
+}
+
+// ON THE HANDLER'S LOOP
+
+void broker_remote_answer(struct broker_remote_request *request,
+                          const struct broker_refusal *refusal, struct rt_bytes answer) {
+    struct broker_remote_route *route =
+        rt_container_of(request, struct broker_remote_route, request);
+    if (answer.size > BROKER_REMOTE_BYTES_MAX) refusal = &too_large;
+    if (!refusal) route->answer = rt_arena_copy(&route->arena, answer);
+    if (request->machine) return broker_machine_answer(&route->machine_call, refusal);
+    route_return(route, refusal);
+}
+
+static void handler_run(struct broker_remote_route *route) {
+    struct broker_remote_request *request = &route->request;
+    const struct broker_remote_handler *handler = handler_find(request->service, route->handler);
+    if (!handler) return broker_remote_answer(request, &unserved, RT_BYTES(NULL, 0));
+    request->context = handler->context;
+    handler->run(request);
+}
+
+static void on_machine(struct broker_machine_call *call, struct broker_machine *machine,
+                       void *state) {
+    struct broker_remote_route *route =
+        rt_container_of(call, struct broker_remote_route, machine_call);
+    route->request.service = machine->machines->service;
+    route->request.machine = machine;
+    route->request.state = state;
+    handler_run(route);
+}
+
+static void on_topic_loop(struct rt_task *task) {
+    handler_run(rt_container_of(task, struct broker_remote_route, task));
+}
+
+// TO ANOTHER BROKER
+
+static rt_err client_ensure(struct broker_remote *remote, struct rt_why *why) {
+    struct broker_service *service = remote->service;
+    if (remote->client) return RT_OK;
+    const struct broker_address *own = broker_service_address(service, "pulsar");
+    if (!own) return rt_why_set(why, RT_EAGAIN, "The broker is starting");
+    rt_arena_clear(&remote->arena);
+    const char *record = rt_arena_print(
+        &remote->arena, "{\"brokerServiceUrl\":\"%s\",\"brokerServiceUrlTls\":\"%s\"}",
+        own->url ? own->url : "", own->url_tls ? own->url_tls : "");
+    rt_err err = replication_cluster_data_read(rt_bytes_of(record), service->config, &remote->arena,
+                                               &remote->access, why);
+    if (err) return err;
+    const struct client_options options = {.service_url = remote->access.service_url,
+                                           .auth_plugin = remote->access.auth_plugin,
+                                           .auth_params = remote->access.auth_params,
+                                           .tls = &remote->access.tls,
+                                           .operation_timeout_ms = BROKER_REMOTE_PATIENCE_MS};
+    return client_open(service->loop, &options, &remote->client, why);
+}
+
+static void command_fill(void *owner, uint64_t request_id, struct proto_pulsar_command *command) {
+    const struct broker_remote_route *route = owner;
+    *command = (struct proto_pulsar_command){
+        .type = PROTO_PULSAR_GET_SCHEMA,
+        .get_schema = {.request_id = request_id,
+                       .topic = route->topic.full,
+                       .schema_version = rt_buf_bytes(&route->encoded),
+                       .has_schema_version = true}};
+}
+
+static void on_response(void *owner, client_result result, const char *why,
+                        const struct proto_pulsar_command *response) {
+    struct broker_remote_route *route = owner;
+    bool is_denied = result == CLIENT_REFUSED + (int)PROTO_PULSAR_ERR_AUTHORIZATION_ERROR ||
+                     result == CLIENT_REFUSED + (int)PROTO_PULSAR_ERR_AUTHENTICATION_ERROR;
+    rt_list_remove(&route->link);
+    if (is_denied && rt_log_allows(&route->origin->log_limit, "broker"))
+        rt_log_error("broker",
+                     "another broker has refused a call handler=%s: the role of "
+                     "brokerClientAuthenticationPlugin must be in superUserRoles",
+                     route->handler);
+    if (result) return route_fail(route, why);
+    if (!response || response->type != PROTO_PULSAR_GET_SCHEMA_RESPONSE ||
+        !broker_remote_answer_decode(response->get_schema_response.schema_version, &route->arena,
+                                     &route->refusal, &route->answer))
+        return route_return(route, &unserved);
+    on_returned(&route->task);
+}
+
+static void route_send(struct broker_remote_route *route) {
+    static const struct client_topic_request_events events = {command_fill, on_response};
+    struct broker_remote *remote = route->origin->remote;
+    const struct broker_remote_call call = {
+        .handler = route->handler, .key = route->request.key, .bytes = route->request.bytes};
+    struct rt_why why;
+    if (route->stays) return route_fail(route, "Another broker owns the topic");
+    if (!remote) return route_return(route, &unserved);
+    if (client_ensure(remote, &why)) return route_fail(route, why.text);
+    broker_remote_call_encode(&call, &route->encoded);
+    rt_list_push_back(&remote->sent, &route->link);
+    route->sending = client_topic_request_send(
+        remote->client, rt_arena_text(&route->arena, route->topic.full), &events, route);
+}
+
+// FINDING THE BROKER
+
+static void on_machine_done(struct broker_machine_call *call, const struct broker_refusal *refusal,
+                            const struct broker_location *owner) {
+    struct broker_remote_route *route =
+        rt_container_of(call, struct broker_remote_route, machine_call);
+    const struct broker_remote_handler *handler =
+        owner ? handler_find(route->origin, route->handler) : NULL;
+    if (!handler) return route_complete(route, refusal);
+    struct rt_buf full = {0};
+    broker_partition_name(&handler->machines->name, call->partition, &full);
+    route->topic.full = rt_arena_copy(&route->arena, rt_buf_bytes(&full));
+    rt_buf_fini(&full);
+    route_send(route);
+}
+
+static void route_post(struct broker_remote_route *route) {
+    route->request.service = broker_service_of_topic(route->origin, &route->topic);
+    route->request.topic = &route->topic;
+    rt_task_init(&route->task, on_topic_loop, "broker.remote_call");
+    rt_post(route->request.service->loop, &route->task);
+}
+
+static void on_owner(struct broker_owner_query *query, rt_err err) {
+    struct broker_remote_route *route = rt_container_of(query, struct broker_remote_route, owner);
+    if (err) return route_fail(route, query->why);
+    if (query->location.kind == BROKER_LOCATION_HERE) return route_post(route);
+    route_send(route);
+}
+
+static void route_to_topic(struct broker_remote_route *route, struct rt_bytes topic) {
+    static const struct broker_refusal invalid = {BROKER_REASON_TOPIC_NAME,
+                                                  "The name of the topic is invalid"};
+    if (broker_name_parse(rt_arena_copy(&route->arena, topic), &route->topic))
+        return route_return(route, &invalid);
+    if (broker_resolve_is_here(route->origin, &route->topic)) return route_post(route);
+    route->owner.done = on_owner;
+    broker_resolve_owner(route->origin, &route->topic, &route->owner);
+}
+
+static void route_start(struct broker_service *service, struct broker_remote_call *call,
+                        bool stays) {
+    const struct broker_remote_handler *handler = handler_find(service, call->handler);
+    struct broker_remote_route *route = call->route = RT_NEW(struct broker_remote_route);
+    route->caller = call;
+    route->origin = service;
+    route->stays = stays;
+    route->arena.chunk_size = ROUTE_CHUNK_SIZE;
+    broker_service_ref(service);
+    if (!handler) return route_return(route, &unserved);
+    if (call->bytes.size > BROKER_REMOTE_BYTES_MAX) return route_return(route, &too_large);
+    route->handler = handler->name;
+    route->request.key = rt_arena_copy(&route->arena, call->key);
+    route->request.bytes = rt_arena_copy(&route->arena, call->bytes);
+    if (!handler->machines) return route_to_topic(route, call->topic);
+    route->machine_call = (struct broker_machine_call){
+        .key = route->request.key, .run = on_machine, .done = on_machine_done};
+    broker_machine_call_start(handler->machines, &route->machine_call);
+}
+
+void broker_remote_call_start(struct broker_service *service, struct broker_remote_call *call) {
+    route_start(service, call, false);
+}
+
+void broker_remote_call_serve(struct broker_service *service, struct broker_remote_call *call) {
+    route_start(service, call, true);
+}
+
+void broker_remote_call_abandon(struct broker_remote_call *call) {
+    if (call->route) call->route->caller = NULL;
+    call->route = NULL;
+}
+
+// OPENING AND CLOSING
+
+static void remote_free(struct rt_task *task) {
+    struct broker_remote *remote = rt_container_of(task, struct broker_remote, closed);
+    struct broker_service *service = remote->service;
+    rt_arena_fini(&remote->arena);
+    rt_free(remote);
+    broker_service_unref(service);
+}
+
+static void remote_close(struct broker_service_hook *hook) {
+    struct broker_remote *remote = rt_container_of(hook, struct broker_remote, hook);
+    remote->service->remote = NULL;
+    for (struct rt_list *node; (node = rt_list_pop_front(&remote->sent));) {
+        struct broker_remote_route *route = rt_container_of(node, struct broker_remote_route, link);
+        client_topic_request_cancel(route->sending);
+        route_return(route, &unserved);
+    }
+    rt_task_init(&remote->closed, remote_free, "broker.remote_closed");
+    if (!remote->client) return remote_free(&remote->closed);
+    client_close(remote->client, &remote->closed);
+}
+
+void broker_remote_handler_add(struct broker_service *service,
+                               const struct broker_remote_handler *handler) {
+    struct broker_remote *remote = service->remote;
+    if (!remote) {
+        remote = service->remote = RT_NEW(struct broker_remote);
+        remote->service = service;
+        remote->hook.close = remote_close;
+        rt_list_init(&remote->sent);
+        broker_service_ref(service);
+        broker_service_hook_add(service, &remote->hook);
+    }
+    assert(remote->handler_count < HANDLERS_MAX && !handler_find(service, handler->name));
+    remote->handlers[remote->handler_count++] = *handler;
+}
