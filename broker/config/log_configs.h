@@ -1,0 +1,34 @@
+// Configs of a topic that is read by offset, with Kafka's names and defaults. The config NAME is
+// the property "kafka.NAME" of the partitioned topic, or of a topic that is not partitioned. Pure.
+#ifndef GEMINGA_BROKER_CONFIG_LOG_CONFIGS_H
+#define GEMINGA_BROKER_CONFIG_LOG_CONFIGS_H
+
+#include "runtime/bytes.h"
+
+#define BROKER_LOG_CONFIG_PREFIX "kafka."
+// Random text, on topics that were created through Kafka's protocol.
+#define BROKER_LOG_NONCE "geminga.kafkaNonce"
+
+enum { BROKER_LOG_UNSET = -2, BROKER_LOG_RETENTION_MS = 7 * 24 * 3600 * 1000 };
+
+struct broker_log_configs {
+    bool compacts, deletes;     // cleanup.policy
+    bool stamps_append_time;    // message.timestamp.type is LogAppendTime
+    int64_t message_bytes_max;  // max.message.bytes; BROKER_LOG_UNSET: the broker's maxMessageSize
+    // How far a record's timestamp may be from the broker's clock; INT64_MAX: any.
+    int64_t timestamp_before_max_ms, timestamp_after_max_ms;
+    // BROKER_LOG_UNSET: the namespace or the broker decides. A retention of -1 has no limit.
+    int64_t retention_ms, retention_bytes, segment_ms, segment_bytes;
+    int64_t tombstone_ms;  // delete.retention.ms
+    int64_t compaction_lag_min_ms, compaction_lag_max_ms;
+    double dirty_ratio_min;
+};
+
+// Returns the value of a property; `data` NULL: there is none.
+typedef struct rt_bytes broker_log_property_fn(const void *source, const char *key);
+// Properties can also be set through Pulsar's admin API, unchecked. An invalid value counts as the
+// one that deletes the least.
+struct broker_log_configs broker_log_configs_read(broker_log_property_fn *property,
+                                                  const void *source);
+
+#endif
