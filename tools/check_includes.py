@@ -43,7 +43,7 @@ ORDER = {
     "broker/listeners/pulsar": (".", "front"),
     "broker/http": ("call", "topics", "trace", "namespaces", "stats", "transactions", "cluster", "metrics",
                     "console", "functions", "."),
-    "broker": (".", "storage", "config", "auth", "cluster", "catalog", "topic", "balancer", "parts",
+    "broker": (".", "forms", "storage", "config", "auth", "cluster", "catalog", "topic", "balancer", "parts",
                "coordinators", "service", "listeners", "http", "node", "proxy"),
 }
 # Folder: its subfolders do not know each other, but all may include the files that are named here.
@@ -56,7 +56,7 @@ APART = {
 }
 
 # All that a listener may include of broker/ and of the clients of other tiers, beside its own folder.
-SEAM = ("broker/service/", "broker/config/", "broker/listeners/", "proto/", "runtime/")
+SEAM = ("broker/service/", "broker/config/", "broker/forms/", "broker/listeners/", "proto/", "runtime/")
 
 # Publishing over REST and the HTTP lookup serve clients, so SEAM holds for their files, too.
 HTTP_CLIENT_FILES = tuple(f"broker/http/topics/{name}." for name in (

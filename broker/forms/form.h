@@ -1,0 +1,44 @@
+// The two forms of a stored entry, and what can be learned about one without a look at its
+// messages. README.md has the formats. Pure.
+#ifndef GEMINGA_BROKER_FORMS_FORM_H
+#define GEMINGA_BROKER_FORMS_FORM_H
+
+#include "proto/kafka/records/batch.h"
+#include "proto/pulsar/pulsar.h"
+
+enum {
+    BROKER_FORM_PLAIN_MAX = 64 << 20,   // bytes of the records of a batch, once they are expanded
+    BROKER_FORM_RECORDS_MAX = 1 << 20,  // of a batch
+};
+
+// Memory that the functions of this folder reuse. A zeroed struct is ready. Keep one for each loop
+// or for a series of calls: the state of a codec takes longer to make than a small batch to expand.
+struct broker_form_scratch {
+    struct rt_buf plain, built, packed, metadata, text;
+    struct rt_arena arena;
+    struct rt_expander *expander;
+};
+// Frees the buffers that a large entry has grown. For a scratch that is kept.
+void broker_form_scratch_trim(struct broker_form_scratch *scratch);
+void broker_form_scratch_fini(struct broker_form_scratch *scratch);
+
+// Whether the payload of the entry is a Kafka batch.
+bool broker_form_is_kafka(const struct proto_pulsar_entry *entry);
+
+struct broker_form_summary {
+    bool is_kafka;
+    bool is_transactional;  // as its Kafka producer has said
+    // PROTO_KAFKA_ABSENT unless an idempotent Kafka producer has sent the entry to this cluster.
+    int64_t producer_id;
+    int16_t producer_epoch;
+    int32_t base_sequence;
+    uint32_t count;  // of its offsets, with those of messages that a compaction has removed
+    // False for a batch of a Pulsar producer, which needs broker_form_max_timestamp().
+    bool has_max_timestamp;
+    bool is_append_time;
+    int64_t max_timestamp;  // PROTO_KAFKA_ABSENT for a marker
+};
+// Takes an entry of either form.
+struct broker_form_summary broker_form_summarize(const struct proto_pulsar_entry *entry);
+
+#endif

@@ -1,0 +1,73 @@
+// The batch that a Kafka producer has sent for a partition: its checks, and the entry that stores
+// it. Pure.
+#ifndef GEMINGA_BROKER_FORMS_PRODUCED_H
+#define GEMINGA_BROKER_FORMS_PRODUCED_H
+
+#include "broker/forms/form.h"
+#include "broker/messaging.h"
+#include "runtime/slab.h"
+
+// A zeroed struct has only the limits of form.h.
+struct broker_batch_rules {
+    size_t size_max;   // of the batch as it was sent; 0: any
+    size_t plain_max;  // of its expanded records; 0: BROKER_FORM_PLAIN_MAX
+    bool requires_keys;
+    bool refuses_zstd;      // Produce before version 7
+    bool sets_append_time;  // LogAppendTime: all records get `now_ms`
+    bool limits_timestamps;
+    int64_t now_ms, before_max_ms, after_max_ms;  // the limits may be INT64_MAX
+};
+
+// The values are Kafka's error codes.
+enum broker_batch_error {
+    BROKER_BATCH_VALID = 0,
+    BROKER_BATCH_CORRUPT = 2,
+    BROKER_BATCH_TOO_LARGE = 10,
+    BROKER_BATCH_BAD_TIMESTAMP = 32,
+    BROKER_BATCH_BAD_COMPRESSION = 76,
+    BROKER_BATCH_BAD_RECORD = 87,
+};
+
+struct broker_batch_verdict {
+    enum broker_batch_error error;
+    const char *message;  // static; NULL if the batch is valid
+    int32_t record;       // the index of the first bad record; -1: the error is not of one record
+};
+
+// Checks the `records` field of a partition in a Produce request. If it is valid, `batch` borrows
+// from it and has the head to store, with the true largest timestamp.
+struct broker_batch_verdict broker_batch_check(struct broker_form_scratch *scratch,
+                                               struct rt_bytes sent,
+                                               const struct broker_batch_rules *rules,
+                                               struct proto_kafka_batch *batch);
+
+struct broker_batch_envelope {
+    struct rt_bytes producer_name;
+    uint64_t publish_ms;
+    const struct broker_txn_id *txn;  // NULL: none
+    // The entry begins at this offset of its slab, which leaves room for broker entry metadata.
+    size_t headroom;
+};
+
+// The functions below take a batch that has passed the check. Their entries have a right checksum,
+// and are marked as unnumbered for Pulsar's deduplication.
+
+// Appends all bytes of the Kafka entry that come before `batch->records`, without reading those.
+void broker_batch_entry_head(const struct proto_kafka_batch *batch,
+                             const struct broker_batch_envelope *envelope, struct rt_buf *out);
+// Returns the whole Kafka entry, at the cost of one copy.
+struct rt_slice broker_batch_entry(const struct proto_kafka_batch *batch,
+                                   const struct broker_batch_envelope *envelope,
+                                   struct rt_slab_pool *pool);
+// For entryFormat=pulsar: returns an entry in Pulsar's form, from which Kafka's readers get the
+// same records, and broker_form_summarize() the same producer. It may be larger than the batch.
+struct rt_slice broker_batch_pulsar_entry(struct broker_form_scratch *scratch,
+                                          const struct proto_kafka_batch *batch,
+                                          const struct broker_batch_envelope *envelope,
+                                          struct rt_slab_pool *pool);
+
+// For an entry that does not come from the Kafka listener: returns why it must not be stored, or
+// NULL. Only a replicator may send a Kafka entry, and no client may name a Kafka producer.
+const char *broker_form_refusal(const struct proto_pulsar_entry *entry);
+
+#endif

@@ -1,0 +1,47 @@
+// The messages of an entry of either form, as the records that a Kafka reader sees. Pure.
+//
+// A marker has no records, nor has a chunk other than the last. An entry whose messages cannot be
+// read has one record, at its last offset: the value is the entry, and the header
+// BROKER_OPAQUE_HEADER has the reason, "encrypted", "chunk" or "unreadable".
+#ifndef GEMINGA_BROKER_FORMS_RECORDS_H
+#define GEMINGA_BROKER_FORMS_RECORDS_H
+
+#include "broker/forms/form.h"
+
+#define BROKER_OPAQUE_HEADER "pulsar.entry"
+
+// Borrows the entry and the scratch, which must not be used for anything else meanwhile.
+struct broker_records {
+    struct proto_kafka_batch batch;  // for proto_kafka_batch_timestamp()
+    struct rt_reader reader;         // for proto_kafka_record_next()
+};
+// RT_ECORRUPT: the records of a Kafka entry cannot be expanded.
+RT_CHECK
+rt_err broker_records_open(struct broker_records *records, struct broker_form_scratch *scratch,
+                           const struct proto_pulsar_entry *entry);
+
+// Returns PROTO_KAFKA_ABSENT if the entry has no records. It reads the messages only if
+// broker_form_summarize() does not know the answer.
+int64_t broker_form_max_timestamp(struct broker_form_scratch *scratch,
+                                  const struct proto_pulsar_entry *entry);
+
+struct broker_record_time {
+    int32_t offset_delta;
+    int64_t timestamp;
+};
+// Finds the first record whose offset delta and timestamp are both at least those of `least`.
+// RT_ENOTFOUND: there is none. RT_ECORRUPT: as above.
+RT_CHECK
+rt_err broker_form_find_time(struct broker_form_scratch *scratch,
+                             const struct proto_pulsar_entry *entry,
+                             struct broker_record_time least, struct broker_record_time *found);
+
+// Appends a copy of a Kafka entry with only the records for which `keeps[offset delta]` is set. It
+// has the same offsets, codec and broker entry metadata. `keeps` has broker_form_summary.count
+// items. RT_ENOTFOUND: no record is left. RT_ECORRUPT: as above. Both append nothing.
+RT_CHECK
+rt_err broker_form_keep_records(struct broker_form_scratch *scratch,
+                                const struct proto_pulsar_entry *entry, const bool *keeps,
+                                struct rt_buf *out);
+
+#endif
