@@ -29,7 +29,7 @@ def kept_once(name, wanted, make):
 
 
 def jars(release="4.4"):
-    """A class path. "4.4": server, clients, tools, Streams, Connect and MirrorMaker. "3.9": the client. Or "flink"."""
+    """A class path. "4.4": server, clients, tools, Streams and Connect. "3.9": the client. Or "flink"."""
     pom = FOLDER / POMS[release]
     folder = kept_once(f"kafka-{release}", pom.read_text(), lambda folder: fetch(
         "mvn", "-q", "-B", "-f", str(pom), f"{MAVEN_PLUGIN}:copy-dependencies", f"-DoutputDirectory={folder}"))
