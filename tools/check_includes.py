@@ -34,7 +34,7 @@ MAY_INCLUDE = {
 # the files of the folder itself.
 ORDER = {
     "runtime": (".", "digest", "text", "config", "metrics", "tls", "http", "real", "sim"),
-    "proto": (".", "protobuf", "pulsar", "bookkeeper", "zookeeper"),
+    "proto": (".", "protobuf", "pulsar", "bookkeeper", "zookeeper", "kafka"),
     "cli": ("shared", "zk", "messages", "perf", "admin", "status", "bookie", "servers", "migrate", "keeper",
             "."),
     "broker/storage": ("objects", "log", "offload", "."),

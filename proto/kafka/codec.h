@@ -9,13 +9,19 @@
 //   records         struct proto_kafka_records
 //
 // Null in a field that cannot be null is encoded as empty. A field that a version lacks is decoded
-// as its default, and is not encoded.
+// as its default, and is not encoded. The default of every string and array is null.
 #ifndef GEMINGA_PROTO_KAFKA_CODEC_H
 #define GEMINGA_PROTO_KAFKA_CODEC_H
 
 #include "runtime/arena.h"
 
-struct proto_kafka_table;  // the fields of one struct
+enum {
+    PROTO_KAFKA_STRING_SIZE_MAX = INT16_MAX,  // the encoder cuts a longer string
+    // The structs of a request take at most this many bytes.
+    PROTO_KAFKA_DECODED_SIZE_MAX = 16 << 20,
+};
+
+struct proto_kafka_table;  // the fields of one struct (table.h)
 
 struct proto_kafka_uuid {
     uint8_t bytes[16];
@@ -56,7 +62,8 @@ void *proto_kafka_new(struct rt_arena *arena, const struct proto_kafka_table *ta
     ((struct proto_kafka_##name *)proto_kafka_new(arena, &proto_kafka_##name##_table, count))
 
 // A `frame` is without its length. Decoded messages borrow from it. RT_ECORRUPT: it is malformed.
-// RT_ETOOBIG: its structs would take more memory than a message may.
+// RT_ETOOBIG: its structs would take more memory than a message may. Bytes behind the last field
+// are ignored, as in Kafka.
 
 // Reads the fields that the headers of all versions have.
 RT_CHECK
