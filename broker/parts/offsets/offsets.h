@@ -1,0 +1,49 @@
+// Offsets: a lasting number for each message of a topic, for protocols whose clients address
+// messages by number. A topic gets them when such a client first needs them, and keeps them. An
+// offset never names two messages, and the end never falls. There may be gaps. They are independent
+// of Pulsar's message index. README.md says how they are stored.
+//
+// Loop: the topic's.
+#ifndef GEMINGA_BROKER_PARTS_OFFSETS_OFFSETS_H
+#define GEMINGA_BROKER_PARTS_OFFSETS_OFFSETS_H
+
+#include "broker/parts/offsets/question.h"
+#include "broker/parts/parts.h"
+
+// A topic that has or inherits this property (broker/topic/properties.h) with the value "true" gets
+// offsets when it is loaded, so before its first message.
+#define BROKER_OFFSETS_PROPERTY "geminga.hasOffsets"
+
+// Whether the topic has offsets, or is getting them.
+bool broker_topic_has_offsets(const struct broker_topic *topic);
+// Gives offsets to a persistent topic that is ready. Returns true if each entry that is published
+// from now on gets its offset. If not, broker_topic_admit(), broker_topic_resume() and
+// broker_topic_wake() are called when that has changed. It may be called from any function of a
+// part.
+bool broker_offsets_require(struct broker_topic *topic);
+// Returns the offset of the first message of a stored entry; -1: it got none. For `stored` of any
+// part, and for the completion of the publish, also if the topic has closed by then.
+int64_t broker_publish_offset(const struct broker_publish *publish);
+// Returns false if they are not known yet. `stable` may lag until the topic is woken.
+bool broker_offsets_bounds(struct broker_topic *topic, struct broker_offset_bounds *bounds);
+
+// Owned by the caller. It gives offsets to the topic, which must be ready, and holds it.
+struct broker_offset_query {
+    struct broker_offset_question question;
+    // Runs once, in a later turn. The topic may have begun to close only if there is an error.
+    //   RT_EAGAIN        the topic closes
+    //   RT_EBUSY         the offsets are not known yet, after a wait of some seconds
+    //   RT_EINVAL        the offset to delete below lies behind the end, or is negative
+    //   RT_EUNSUPPORTED  nothing can be deleted from a shadow topic
+    //   others           entries or the topic's record cannot be reached now
+    void (*done)(struct broker_offset_query *query, rt_err err);
+    struct broker_offset_answer answer;
+};
+void broker_offsets_ask(struct broker_topic *topic, struct broker_offset_query *query);
+
+// For a marker that a feature appends to the log itself. Gives an offset to the encoded entry, if
+// the topic has offsets, and returns it; else -1. The second call follows when it is stored.
+int64_t broker_offsets_stamp_marker(struct broker_topic *topic, struct rt_buf *entry);
+void broker_offsets_marker_stored(struct broker_topic *topic, int64_t offset, uint64_t ordinal);
+
+#endif

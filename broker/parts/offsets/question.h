@@ -1,0 +1,46 @@
+// What can be asked about the offsets of a topic, and the answer. Pure.
+#ifndef GEMINGA_BROKER_PARTS_OFFSETS_QUESTION_H
+#define GEMINGA_BROKER_PARTS_OFFSETS_QUESTION_H
+
+#include "proto/pulsar/managed_ledger.h"
+
+// start <= stable <= end.
+struct broker_offset_bounds {
+    int64_t start;   // the log start; -1: old entries are still being counted
+    int64_t stable;  // the first offset of the oldest open transaction, or else `end`
+    int64_t end;     // the high watermark: the offset behind the last stored message
+};
+
+enum broker_offset_subject {
+    BROKER_OFFSET_START,  // `offset` is bounds.start
+    BROKER_OFFSET_END,    // `offset` is bounds.stable, or with reads_uncommitted bounds.end
+    // The last entry whose messages all have a lower offset than `value`, which is the mark-delete
+    // position of a subscription that goes on there. A value outside of the log counts as its start
+    // or end. Answers `position` and `ordinal`. No message behind them has a lower offset than
+    // `offset`.
+    BROKER_OFFSET_TO_POSITION,
+    // `offset` is the one behind the entry at `position`, such as a mark-delete position.
+    BROKER_OFFSET_BEHIND_POSITION,
+    // The first record whose timestamp is at least `value`, or the first with the largest
+    // timestamp. Answers `offset` and `timestamp`; both are -1 if there is none.
+    BROKER_OFFSET_AT_TIME,
+    BROKER_OFFSET_AT_LARGEST_TIME,
+    // Raises the log start to `value` (-1: the end), and stores it. `offset` is the new start.
+    BROKER_OFFSET_DELETE_BELOW
+};
+
+struct broker_offset_question {
+    enum broker_offset_subject subject;
+    int64_t value;
+    struct proto_ml_position position;
+    bool reads_uncommitted;
+};
+
+struct broker_offset_answer {
+    struct broker_offset_bounds bounds;  // for each subject
+    int64_t offset, timestamp;
+    struct proto_ml_position position;
+    uint64_t ordinal;  // valid until the topic is closed
+};
+
+#endif

@@ -1,0 +1,28 @@
+// The offset of an entry, as two fields of its broker entry metadata (broker/parts/offsets). Pure.
+//
+//   1000  varint  the offset of the entry's first message
+//   1001  varint  one more than `timestamp_bound`
+#ifndef GEMINGA_BROKER_TOPIC_OFFSET_STAMP_H
+#define GEMINGA_BROKER_TOPIC_OFFSET_STAMP_H
+
+#include "proto/pulsar/pulsar.h"
+
+enum { BROKER_OFFSET_STAMP_SIZE_MAX = 24 };
+
+struct broker_offset_stamp {
+    int64_t offset;
+    // No record of this entry, or of an earlier stamped one in its ledger, has a later timestamp.
+    // At least -1.
+    int64_t timestamp_bound;
+};
+
+// Returns false if the entry was stored before its topic had offsets.
+bool broker_offset_stamp_read(const struct proto_pulsar_entry *entry,
+                              struct broker_offset_stamp *stamp);
+// Appends the two fields.
+void broker_offset_stamp_write(const struct broker_offset_stamp *stamp, struct rt_writer *fields);
+// Appends a copy of an entry that has no stamp, with the stamp.
+void broker_offset_stamp_insert(const struct broker_offset_stamp *stamp, struct rt_bytes entry,
+                                struct rt_buf *out);
+
+#endif
