@@ -53,7 +53,7 @@ class Load(unittest.TestCase):
                       f"{len(self.bundles(1))}\n", metrics)
         labels = f'cluster="{CLUSTER}",broker="127.0.0.1",metric="loadBalancing"'
         self.assertRegex(metrics, f"pulsar_lb_cpu_usage{{{labels}}} [0-9.]+\n")
-        own = self.brokers[1].address.ask("GET", "broker-stats/load-report")
+        own = self.brokers[1].address.measured_load()
         self.assertEqual(own["loadReportType"], "LocalBrokerData")
         self.assertGreater(own["cpu"]["limit"], 0)
         self.work.send(5)

@@ -121,7 +121,7 @@ class MemoryLimitTest(unittest.TestCase):
             broker.start()
         servers = [cluster.meta.servers[0].process, bookie.process, broker.process]
         self.write_and_read(servers, address.url, address.http)
-        self.assertEqual(address.ask("GET", "broker-stats/load-report")["memory"]["limit"], LIMIT_MIB)
+        self.assertEqual(address.measured_load()["memory"]["limit"], LIMIT_MIB)
 
     def test_a_standalone_survives_them(self):
         address = Address()

@@ -53,6 +53,12 @@ class Address:
             text = answer.read()
         return json.loads(text) if text else None
 
+    def measured_load(self):
+        """The broker's load report. It has zeroes until the first measurement, 5 s after the start."""
+        path = "broker-stats/load-report"
+        wait_until("the broker has measured its load", lambda: self.ask("GET", path)["directMemory"]["limit"])
+        return self.ask("GET", path)
+
 
 def found(cluster, address):
     """Creates the metadata of a Pulsar cluster with Apache's tool."""
