@@ -228,7 +228,7 @@ struct rt_listener {
     const char *trusted_proxies;  // NULL: PROXY headers are not read
     bool spread;
     atomic_bool closing;
-    unsigned next_loop;
+    unsigned next_loop, loop_count;
     // References: one while open, and one for each connection that is being handed to a loop.
     atomic_uint holds;
     struct rt_timer retry;  // retries accepting after running out of file descriptors
@@ -250,6 +250,8 @@ rt_err rt_listener_open(struct rt_listener *listener, struct rt_loop *loop, cons
 // is borrowed while the listener or one of its connections lives. A header of another sender closes
 // the connection, or is skipped if the text is empty.
 void rt_listener_read_proxy_headers(struct rt_listener *listener, const char *trusted_networks);
+// Spreads connections over the first `count` loops only. Called in the turn of rt_listener_open.
+void rt_listener_limit_loops(struct rt_listener *listener, unsigned count);
 // The actual port if port 0 was requested.
 uint16_t rt_listener_port(const struct rt_listener *listener);
 void rt_listener_close(struct rt_listener *listener);  // then on_closed

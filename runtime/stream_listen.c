@@ -35,6 +35,7 @@ rt_err rt_listener_open(struct rt_listener *listener, struct rt_loop *loop, cons
                         const struct rt_tls *tls, struct rt_why *why) {
     assert(events->on_incoming);
     *listener = (struct rt_listener){.loop = loop, .events = events, .tls = tls, .spread = spread};
+    listener->loop_count = rt_loop_machine(loop)->loop_count;
     atomic_init(&listener->holds, 1);
     atomic_init(&listener->closing, false);
     rt_task_init(&listener->task, listener_closed, events->name);
@@ -52,6 +53,11 @@ rt_err rt_listener_open(struct rt_listener *listener, struct rt_loop *loop, cons
     if (err) return rt_why_prefix(why, err, "listening on %s", address);
     name_port(listener);
     return RT_OK;
+}
+
+void rt_listener_limit_loops(struct rt_listener *listener, unsigned count) {
+    assert(count >= 1 && count <= listener->loop_count);
+    listener->loop_count = count;
 }
 
 uint16_t rt_listener_port(const struct rt_listener *listener) {
@@ -101,7 +107,8 @@ void rt_listener_incoming(struct rt_listener *listener, struct rt_incoming *inco
     incoming->taken = false;
     incoming->first_conn = NULL;
     if (!listener->spread) incoming->loop = listener->loop;
-    if (!incoming->loop) incoming->loop = rt_machine_loop(machine, listener->next_loop++);
+    if (!incoming->loop)
+        incoming->loop = rt_machine_loop(machine, listener->next_loop++ % listener->loop_count);
     atomic_fetch_add_explicit(&listener->holds, 1, memory_order_relaxed);
     rt_task_init(&incoming->task, incoming_arrived, listener->events->name);
     if (incoming->loop == listener->loop)

@@ -40,6 +40,8 @@ ORDER = {
     "broker/storage": ("objects", "log", "offload", "."),
     "broker/cluster": ("placement", "unit_table", "owners"),
     "broker/catalog": ("avro", "policies", "schemas", "topic_policies"),
+    "broker/listeners/kafka": ("core", "topics", "security", "fetch", "groups", "assigned", "shares",
+                               "transactions", "produce", "."),
     "broker/listeners/pulsar": (".", "front"),
     "broker/http": ("call", "topics", "trace", "namespaces", "stats", "transactions", "cluster", "metrics",
                     "console", "functions", "."),

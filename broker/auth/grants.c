@@ -129,18 +129,27 @@ static bool is_shared(const struct broker_access_request *request) {
            !broker_name_is_system(request->topic);
 }
 
+static bool is_granted_on_any(json_t *topics, const char *role,
+                              const struct broker_access_request *request) {
+    for (void *at = json_object_iter(topics); at; at = json_object_iter_next(topics, at)) {
+        if (is_granted(json_object_iter_value(at), role, request)) return true;
+    }
+    return false;
+}
+
 static bool allows(const json_t *tenant, const json_t *space, const char *role,
                    const struct broker_access_request *request) {
     const json_t *auth = json_object_get(space, "auth_policies");
-    const json_t *topics = json_object_get(auth, "destination_auth");
+    json_t *topics = json_object_get(auth, "destination_auth");
     if (is_listed(json_object_get(tenant, "adminRoles"), role)) return true;
     if (request->action == BROKER_CONSUME && !may_subscribe(space, auth, role, request))
         return false;
     if (is_shared(request) && is_granted(json_object_get(auth, "namespace_auth"), role, request))
         return true;
-    return request->topic &&
-           (is_granted(member(topics, request->topic->full), role, request) ||
-            is_granted(member(topics, partitioned_name(request->topic)), role, request));
+    if (!request->topic)
+        return request->accepts_any_topic && is_granted_on_any(topics, role, request);
+    return is_granted(member(topics, request->topic->full), role, request) ||
+           is_granted(member(topics, partitioned_name(request->topic)), role, request);
 }
 
 // Half messages, their checks and their dead letters belong to the producers of the target: a

@@ -26,6 +26,8 @@ struct broker_access_request {
     bool uses_wildcards;
     // BROKER_CONSUME: the call changes all subscriptions, so none may be closed to the role.
     bool changes_all;
+    // Without `topic`: the permission on any one topic of the namespace is enough.
+    bool accepts_any_topic;
 };
 
 // Cursors of the broker. To move or delete one drops messages for other roles or clusters.

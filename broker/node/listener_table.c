@@ -3,12 +3,14 @@
 #include <assert.h>
 #include <string.h>
 
+#include "broker/listeners/kafka/listener.h"
 #include "broker/listeners/nng/listener.h"
 #include "broker/listeners/pulsar/front/row.h"
 
 const struct broker_listener_kind *const broker_listener_table[] = {
     &broker_pulsar_listener,
     &broker_nng_listener,
+    &broker_kafka_listener,
     NULL,
 };
 

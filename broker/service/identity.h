@@ -130,6 +130,7 @@ struct broker_access {
     // BROKER_CONSUME: the subscription; "": any. BROKER_PRODUCE: a subscription that the producer
     // wants created; "": none.
     struct rt_bytes subscription;
+    bool accepts_any_topic;  // the permission on any one topic of `space` is enough
 };
 
 struct broker_permission;
@@ -156,9 +157,9 @@ struct broker_grant {  // zeroed at first
     void (*revoked)(struct broker_grant *grant);
     struct broker_grant_entry *entry;  // private
 };
-// Called when the permitted action has begun; `access` names a topic. A permission that was taken
-// away since its check is noticed, too. Never calls back before it returns. Replaces what the grant
-// watched before, and does nothing else for a superuser.
+// Called when the permitted action has begun; `access` names a topic or a namespace. A permission
+// that was taken away since its check is noticed, too. Never calls back before it returns. Replaces
+// what the grant watched before, and does nothing else for a superuser.
 void broker_grant_watch(struct broker_grant *grant, struct broker_principal *principal,
                         const struct broker_access *access);
 void broker_grant_end(struct broker_grant *grant);  // harmless if it watches nothing

@@ -118,6 +118,14 @@ static rt_err broker_key_override(struct process *p, const char *key, const char
     return err;
 }
 
+static rt_err kafka_port_override(struct process *p) {
+    char listeners[sizeof("SASL_PLAINTEXT://:65535")];
+    if (p->config.kafka_port < 0) return RT_OK;
+    snprintf(listeners, sizeof(listeners), "%sPLAINTEXT://:%hu",
+             p->broker.authenticates ? "SASL_" : "", (uint16_t)p->config.kafka_port);
+    return broker_key_override(p, "kafkaListeners", "--kafka-port", listeners);
+}
+
 // Reads the keys of broker.conf and bookkeeper.conf from the same file and environment.
 static int tiers_config_open(struct process *p) {
     struct rt_config_extra extra = {.take = take_any};
@@ -134,6 +142,7 @@ static int tiers_config_open(struct process *p) {
             broker_key_override(p, "geminga.nngPushUrl", "--nng-push-url", p->config.nng_push_url);
     if (!err)
         err = broker_key_override(p, "geminga.nngSubUrl", "--nng-sub-url", p->config.nng_sub_url);
+    if (!err) err = kafka_port_override(p);
     if (err || bookie_err) return CLI_FAILED;
     source.argc = p->call->argc;
     source.argv = p->call->argv;

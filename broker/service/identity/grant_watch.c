@@ -32,8 +32,9 @@ struct broker_grant_entry {
     struct broker_grant *grant;
     struct broker_principal *principal;
     enum broker_action action;
+    bool accepts_any_topic;
     size_t topic_size, subscription_size;
-    uint8_t names[];  // the full name of the topic, then the subscription
+    uint8_t names[];  // the full name of the topic if there is one, then the subscription
 };
 
 static struct rt_bytes tenant_of(const struct broker_grant_watch *watch) {
@@ -48,9 +49,11 @@ static bool records_allow(const struct broker_grant_watch *watch,
     struct broker_name name;
     const struct broker_access_request request = {
         .action = entry->action,
-        .topic = &name,
+        .topic = entry->topic_size ? &name : NULL,
+        .accepts_any_topic = entry->accepts_any_topic,
         .subscription = RT_BYTES(entry->names + entry->topic_size, entry->subscription_size)};
-    rt_err err = broker_name_parse(RT_BYTES(entry->names, entry->topic_size), &name);
+    rt_err err =
+        request.topic ? broker_name_parse(RT_BYTES(entry->names, entry->topic_size), &name) : RT_OK;
     assert(!err);
     return broker_auth_allows(watch->service->auth, roles, entry->principal->lists, watch->tenant,
                               watch->space, &request);
@@ -183,8 +186,11 @@ static void on_service_close(struct broker_service_hook *hook) {
 }
 
 static struct broker_grant_watch *watch_of(struct broker_service *service,
-                                           const struct broker_name *topic) {
-    const struct rt_bytes name = {topic->tenant.data, topic->tenant.size + 1 + topic->space.size};
+                                           const struct broker_access *access) {
+    const struct broker_name *topic = access->topic;
+    const struct rt_bytes name =
+        topic ? RT_BYTES(topic->tenant.data, topic->tenant.size + 1 + topic->space.size)
+              : access->space;
     struct broker_grant_watch *watch = NULL;
     HASH_FIND(hh, service->grant_watches, name.data, name.size, watch);
     if (watch) return watch;
@@ -206,15 +212,17 @@ static struct broker_grant_watch *watch_of(struct broker_service *service,
 // give the new grant, they may be older than its permission, and are read again.
 void broker_grant_watch(struct broker_grant *grant, struct broker_principal *principal,
                         const struct broker_access *access) {
-    const struct rt_bytes topic = access->topic->full, subscription = access->subscription;
+    const struct rt_bytes topic = access->topic ? access->topic->full : RT_BYTES_LITERAL("");
+    const struct rt_bytes subscription = access->subscription;
     assert(grant->revoked || principal->lost);
     broker_grant_end(grant);
     if (broker_principal_is_superuser(principal) || principal->service->is_closing) return;
-    struct broker_grant_watch *watch = watch_of(principal->service, access->topic);
+    struct broker_grant_watch *watch = watch_of(principal->service, access);
     struct broker_grant_entry *entry = rt_alloc(sizeof(*entry) + topic.size + subscription.size);
     *entry = (struct broker_grant_entry){.grant = grant,
                                          .principal = principal,
                                          .action = access->action,
+                                         .accepts_any_topic = access->accepts_any_topic,
                                          .topic_size = topic.size,
                                          .subscription_size = subscription.size};
     memcpy(entry->names, topic.data, topic.size);

@@ -53,6 +53,7 @@ static void on_deadline(struct broker_deadline *deadline, rt_err err) {
 static void object_copy(struct broker_permission_check *check, const struct broker_access *access) {
     struct broker_permit *permit = &check->permit;
     permit->wish.action = access->action;
+    permit->wish.accepts_any_topic = access->accepts_any_topic;
     permit->wish.subscription = rt_arena_copy(&permit->arena, access->subscription);
     if (access->topic) {
         rt_err err =

@@ -23,8 +23,8 @@ static bool may_with(const char *role, enum broker_action action, const char *to
     snprintf(text, sizeof(text), space_text, more);
     json_t *tenant = parse(tenant_text), *space = parse(text);
     cr_assert_eq(broker_name_parse(rt_bytes_of(topic), &name), RT_OK);
-    const struct broker_access_request request = {action, &name, rt_bytes_of(subscription),
-                                                  uses_wildcards, false};
+    const struct broker_access_request request = {action,         &name, rt_bytes_of(subscription),
+                                                  uses_wildcards, false, false};
     bool allowed = broker_grants_allow(tenant, space, role, &request);
     json_decref(tenant);
     json_decref(space);

@@ -1,4 +1,5 @@
-// Checks the permissions of a request. Loop: that of its connection.
+// Checks the permissions of a request. A connection remembers what it may do until that is revoked,
+// so repeated checks read nothing. Loop: that of the connection.
 #ifndef GEMINGA_BROKER_LISTENERS_KAFKA_CORE_ACCESS_H
 #define GEMINGA_BROKER_LISTENERS_KAFKA_CORE_ACCESS_H
 
@@ -24,5 +25,7 @@ struct broker_access kafka_group_access(const struct kafka_conn *conn, struct rt
 struct broker_access kafka_producer_access(const struct kafka_conn *conn);
 // Changing the namespace needs an administrator of its tenant.
 struct broker_access kafka_admin_access(const struct kafka_conn *conn);
+
+extern const struct kafka_module kafka_access_module;
 
 #endif

@@ -20,19 +20,21 @@ struct kafka_conn {
     void *states[KAFKA_MODULES];
     struct rt_arena arena;
     bool is_closed;
+    uint64_t login_end_ns;  // from then on only a new login is accepted; 0: never
     // While it is set, frames have no header and go to this function.
     void (*takes_bare_frame)(struct kafka_conn *conn, struct rt_bytes frame);
 
     struct rt_list link;  // private from here
     struct broker_connection admission;
-    struct rt_list requests;  // in the order of their arrival
+    struct kafka_request *waiting;  // has not started; nothing is read meanwhile
+    struct rt_list running;         // requests without a sent response, the oldest first
+    struct rt_list answered;        // requests that are freed in the next turn
     size_t request_count, request_bytes;
-    struct kafka_request *next_to_start;
     struct rt_timer throttle, idle;
     struct rt_task advance;
     uint64_t active_ns, throttled_until_ns;
     unsigned refs;
-    bool is_paused, is_advance_queued, is_forgotten, is_admitted;
+    bool is_paused, is_advance_queued, is_forgotten, is_stream_closed;
 };
 
 // Keeps the struct and its principal in memory. The listener does not close while one is held.
@@ -40,7 +42,9 @@ void kafka_conn_ref(struct kafka_conn *conn);
 void kafka_conn_unref(struct kafka_conn *conn);
 // Reads no further request for this time.
 void kafka_conn_throttle(struct kafka_conn *conn, uint64_t wait_ns);
-// Closes the connection after the responses that are complete. `why` is logged.
+// Closes the connection after the responses that are complete. `why` is logged; NULL: nothing is.
 void kafka_conn_close(struct kafka_conn *conn, const char *why);
+// In the next turn, frees what has ended and starts what may start.
+void kafka_conn_advance_later(struct kafka_conn *conn);
 
 #endif

@@ -2,7 +2,7 @@
 #ifndef GEMINGA_BROKER_LISTENERS_KAFKA_CORE_NAMES_H
 #define GEMINGA_BROKER_LISTENERS_KAFKA_CORE_NAMES_H
 
-#include "broker/names.h"
+#include "broker/service/service.h"
 #include "runtime/arena.h"
 
 // Whether Kafka permits this name: 1 to 249 of A-Z a-z 0-9 . _ -, but not "." or "..".

@@ -27,8 +27,8 @@ struct kafka_request {
     const struct kafka_handler *handler;  // private from here
     struct rt_list link;
     struct kafka_output *outputs;
-    size_t charged_bytes;
-    bool is_started, is_ended, is_silent;
+    struct rt_bytes encoded, gaps;  // of a response that waits for earlier ones
+    bool is_ended;
 };
 
 // Each of these ends the request, which is freed in a later turn.
@@ -42,5 +42,12 @@ void kafka_records_append(struct kafka_request *request, struct proto_kafka_reco
                           struct rt_bytes bytes);
 void kafka_records_append_slice(struct kafka_request *request, struct proto_kafka_records *records,
                                 struct rt_slice slice);
+
+// FOR THE CONNECTION
+
+// Takes over the frame. Returns NULL after closing the connection, if no handler takes it.
+struct kafka_request *kafka_request_new(struct kafka_conn *conn, struct rt_slice frame);
+void kafka_request_start(struct kafka_request *request);
+void kafka_request_free(struct kafka_request *request);
 
 #endif

@@ -15,6 +15,8 @@ struct kafka_server;
 
 // In the order in which they open. They close in the reverse order.
 enum kafka_module_id {
+    KAFKA_ACCESS,
+    KAFKA_VERSIONS,
     KAFKA_SECURITY,
     KAFKA_TOPICS,
     KAFKA_FETCH,
@@ -77,7 +79,6 @@ struct kafka_server {
     const struct kafka_handler *handlers[KAFKA_API_KEYS];
     struct rt_list conns;
     struct rt_buf encoded, gaps;
-    struct rt_task *emptied;  // deferred when the last connection is freed
 };
 
 #endif

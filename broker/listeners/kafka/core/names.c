@@ -1,0 +1,28 @@
+#include "broker/listeners/kafka/core/names.h"
+
+#include <ctype.h>
+
+enum { LOCAL_NAME_MAX = 249 };
+
+bool kafka_topic_name_is_legal(struct rt_bytes local) {
+    if (local.size > LOCAL_NAME_MAX || rt_bytes_starts_with(RT_BYTES_LITERAL(".."), local))
+        return false;
+    for (size_t i = 0; i < local.size; i++) {
+        uint8_t c = local.data[i];
+        if (!isalnum(c) && c != '.' && c != '_' && c != '-') return false;
+    }
+    return true;
+}
+
+bool kafka_topic_name_resolve(const char *space, struct rt_bytes given, struct rt_arena *arena,
+                              struct broker_name *name) {
+    if (!given.size || given.size > BROKER_NAME_MAX || memchr(given.data, 0, given.size))
+        return false;
+    bool has_space = memchr(given.data, '/', given.size) != NULL;
+    const char *full =
+        rt_arena_print(arena, "persistent://%s%s%.*s", has_space ? "" : space, has_space ? "" : "/",
+                       (int)given.size, (const char *)given.data);
+    return !broker_name_parse(rt_bytes_of(full), name) && kafka_topic_name_is_legal(name->local) &&
+           !broker_namespace_cluster(name->space).size && name->partition < 0 &&
+           !broker_name_is_system(name);
+}

@@ -1,0 +1,68 @@
+#include "broker/listeners/kafka/core/versions.h"
+
+#include <ctype.h>
+
+#include "broker/listeners/kafka/core/request.h"
+#include "proto/kafka/errors.h"
+#include "proto/kafka/session.h"
+
+enum { FIRST_WITH_SOFTWARE = 3, SOFTWARE_TEXT_MAX = 64 };
+
+// Kafka's rule: letters and digits, with dots and hyphens between them.
+static bool software_text_is_valid(struct rt_bytes text) {
+    for (size_t i = 0; i < text.size; i++) {
+        bool is_inner = i > 0 && i + 1 < text.size;
+        if (!isalnum(text.data[i]) && !(is_inner && (text.data[i] == '.' || text.data[i] == '-')))
+            return false;
+    }
+    return text.size > 0;
+}
+
+static int shown_size(struct rt_bytes text) {
+    return text.size < SOFTWARE_TEXT_MAX ? (int)text.size : SOFTWARE_TEXT_MAX;
+}
+
+static bool software_note(struct kafka_conn *conn,
+                          const struct proto_kafka_api_versions_request *body) {
+    struct rt_bytes name = body->client_software_name, version = body->client_software_version;
+    if (!software_text_is_valid(name) || !software_text_is_valid(version)) return false;
+    if (strcmp(conn->software, KAFKA_LISTENER) == 0)
+        conn->software =
+            rt_arena_print(&conn->arena, "%.*s %.*s", shown_size(name), (const char *)name.data,
+                           shown_size(version), (const char *)version.data);
+    return true;
+}
+
+static void handler_list(struct proto_kafka_api_versions_response *response,
+                         const struct kafka_handler *handler) {
+    size_t at = response->api_keys_count++;
+    response->api_keys[at].api_key = handler->api->key;
+    response->api_keys[at].min_version = handler->version_min;
+    response->api_keys[at].max_version = handler->version_max;
+}
+
+// A request in an unknown version has no body. Every client can read the answer of version 0.
+static void versions_handle(struct kafka_request *request) {
+    struct proto_kafka_api_versions_response *response = request->response;
+    response->api_keys =
+        rt_arena_zero(&request->arena, KAFKA_API_KEYS, sizeof(*response->api_keys));
+    if (!request->body) {
+        request->header.api_version = 0;
+        response->error_code = PROTO_KAFKA_UNSUPPORTED_VERSION;
+        handler_list(response, request->handler);
+    } else if (request->header.api_version >= FIRST_WITH_SOFTWARE &&
+               !software_note(request->conn, request->body)) {
+        response->error_code = PROTO_KAFKA_INVALID_REQUEST;
+    }
+    for (size_t key = 0; !response->error_code && key < KAFKA_API_KEYS; key++) {
+        if (request->server->handlers[key]) handler_list(response, request->server->handlers[key]);
+    }
+    kafka_request_answer(request);
+}
+
+static const struct kafka_handler handler = {.api = &proto_kafka_api_versions_api,
+                                             .version_max = 4,
+                                             .handle = versions_handle,
+                                             .precedes_login = true};
+
+const struct kafka_module kafka_versions_module = {.handlers = &handler, .handler_count = 1};

@@ -1,0 +1,9 @@
+// The row of Kafka's listener.
+#ifndef GEMINGA_BROKER_LISTENERS_KAFKA_LISTENER_H
+#define GEMINGA_BROKER_LISTENERS_KAFKA_LISTENER_H
+
+#include "broker/service/listener.h"
+
+extern const struct broker_listener_kind broker_kafka_listener;
+
+#endif
