@@ -70,6 +70,7 @@ struct broker_settings {
     bool transacts : 1;         // [false] transactionCoordinatorEnabled
     bool compacts_keyless : 1;  // [false] topicCompactionRetainNullKey: keep messages without key
     bool compacts_by_event_time : 1;  // [false] keep the newest event of each key
+    bool has_own_retention : 1;       // a policy of the topic sets it, and overrides its configs
     enum broker_quota_policy quota_bytes_policy : 2, quota_s_policy : 2;
     enum broker_idle_rule idle_rule : 1;
     enum broker_schema_strategy schema_strategy : 4;  // [undefined] the topic's or namespace's
@@ -89,7 +90,7 @@ struct broker_settings {
     uint64_t delay_tick_ms;       // [1000]
     uint64_t delay_max_ms;        // [0] none
 
-    // Retention of acknowledged messages. -1: no limit; 0: none.
+    // Retention of acknowledged messages. -1: no limit; 0: none. See broker_topic_retention.
     int64_t retention_ms, retention_bytes;
     uint32_t ttl_s;  // 0: none
     uint32_t subscription_expiry_min;

@@ -31,4 +31,19 @@ typedef struct rt_bytes broker_log_property_fn(const void *source, const char *k
 struct broker_log_configs broker_log_configs_read(broker_log_property_fn *property,
                                                   const void *source);
 
+// -1: no limit. If one is 0, nothing is kept.
+struct broker_retention {
+    int64_t ms, bytes;
+};
+// Returns that of a topic without configs: the namespace's, or Kafka's if that keeps nothing.
+struct broker_retention broker_log_retention_default(struct broker_retention inherited);
+
+// VALUES. White space around them does not count.
+
+struct rt_bytes broker_log_value_trim(struct rt_bytes text);
+bool broker_log_integer_parse(struct rt_bytes text, int64_t *number);
+bool broker_log_ratio_parse(struct rt_bytes text, double *ratio);  // from 0 to 1
+// Takes the first item off a list with commas. Returns false if it is empty.
+bool broker_log_list_next(struct rt_bytes *list, struct rt_bytes *item);
+
 #endif

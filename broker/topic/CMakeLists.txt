@@ -18,6 +18,7 @@ gem_library(gem_broker_topic
         keys.c
         limits.c
         loading.c
+        log_rules.c
         messages.c
         topic_policies.c
         part.c
@@ -46,5 +47,5 @@ gem_library(gem_broker_topic
         trimming.c
         blocked_reason.c
     DEPENDS gem_broker_topic_policies gem_broker_owners gem_broker_policies gem_broker_managed gem_ledger gem_bookie_client gem_meta_client
-        gem_proto gem_runtime
+        gem_broker_log_configs gem_proto gem_runtime
         gem_broker_storage gem_broker_base gem::jansson)

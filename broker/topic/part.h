@@ -145,6 +145,8 @@ struct broker_part_kind {
     // that the feature does not need. Returns false if nothing may be trimmed now; the feature
     // calls broker_topic_trim later.
     bool (*trims)(struct broker_part *part, uint64_t *consumed);
+    // Returns the ordinal up to which retention keeps no entry; 0: none. Cursors still keep theirs.
+    uint64_t (*discards)(const struct broker_part *part);
     // All entries are about to be removed. Stores what the next owner of the topic would learn from
     // them, then calls `done`. Returns false if there is nothing to store.
     bool (*saves)(struct broker_part *part, struct managed_op *op, managed_op_done_fn *done);

@@ -49,6 +49,11 @@ struct rt_bytes broker_topic_property(const struct broker_topic *topic,
     return member_of(broker_namespace_properties(&topic->topics->spaces, &topic->name), key);
 }
 
+struct rt_bytes broker_topic_own_property(const struct broker_topic *topic, const char *key) {
+    if (topic->whole) return member_of(topic->whole->properties, key);
+    return managed_ledger_property(topic->log, key);
+}
+
 void broker_topic_properties_changed(struct broker_topic *topic) {
     if (topic->state != BROKER_TOPIC_READY) return;
     broker_topic_parts_configure(topic);

@@ -17,6 +17,8 @@ struct broker_topic;
 struct rt_bytes broker_topic_property(const struct broker_topic *topic,
                                       const struct broker_subscription *subscription,
                                       const char *key);
+// Returns a property of the partitioned topic, or of a topic that has none. `data` NULL: not set.
+struct rt_bytes broker_topic_own_property(const struct broker_topic *topic, const char *key);
 // Returns the subscription's own value, or empty bytes.
 struct rt_bytes broker_subscription_property(const struct broker_subscription *subscription,
                                              const char *key);

@@ -175,7 +175,6 @@ void broker_topic_configure(struct broker_topic *topic, const struct broker_sett
     broker_rate_adapt(&topic->received, &topic->settings.publish, &settings->publish, now_ns);
     broker_rate_adapt(&topic->dispatched, &topic->settings.dispatch, &settings->dispatch, now_ns);
     topic->settings = *settings;
-    managed_ledger_retain(topic->log, settings->retention_ms, settings->retention_bytes);
     broker_subscriptions_configure(topic);
     broker_topic_parts_configure(topic);
     broker_topic_wake(topic);  // a limit may have been raised

@@ -45,6 +45,7 @@ static void overrides_apply(const struct broker_topic *topic, struct broker_sett
     if (broker_json_parse(rt_buf_bytes(topic->overrides), &record, NULL))
         rt_log_warn("broker", "the policies of a topic make no sense topic=%s", topic->full);
     broker_topic_policies_apply(record, settings);
+    settings->has_own_retention = json_is_object(json_object_get(record, "retentionPolicies"));
     json_decref(record);
 }
 

@@ -1,6 +1,7 @@
 #include "broker/topic/trimming.h"
 
 #include "broker/topic/events.h"
+#include "broker/topic/log_rules.h"
 #include "broker/topic/topic.h"
 #include "runtime/log.h"
 
@@ -44,6 +45,15 @@ static uint64_t trimmable(const struct broker_topic *topic) {
     return slowest_of(topic->cursors, true, done);
 }
 
+static uint64_t last_discarded(const struct broker_topic *topic) {
+    uint64_t last = 0;
+    for (const struct broker_part *part = topic->parts; part; part = part->next) {
+        uint64_t own = part->kind->discards ? part->kind->discards(part) : 0;
+        if (own > last) last = own;
+    }
+    return last;
+}
+
 void broker_topic_trim(struct broker_topic *topic) {
     if (topic->state != BROKER_TOPIC_READY || topic->trimming) return;
     if (!managed_ledger_info(topic->log)->ledger_count) return;  // nothing was ever written to it
@@ -54,7 +64,9 @@ void broker_topic_trim(struct broker_topic *topic) {
     topic->trimming = RT_NEW(struct broker_trimming);
     topic->trimming->topic = topic;
     topic->topics->upkeep_count++;
-    managed_ledger_trim(topic->log, &topic->trimming->op, consumed, on_trimmed);
+    broker_topic_log_rules_apply(topic);
+    managed_ledger_discard(topic->log, &topic->trimming->op, consumed, last_discarded(topic),
+                           on_trimmed);
 }
 
 // TRUNCATION removes what was stored when it began. First the parts of the topic store what its

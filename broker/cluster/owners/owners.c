@@ -51,7 +51,8 @@ static void on_bounds(struct broker_bundle_ranges_wait *wait,
     struct broker_range range = {0, 0};
     if (!err && !space->bundles) err = RT_ENOTFOUND;
     if (!err && !broker_bundle_of(space->bundles, ask->hash, &range)) err = RT_ECORRUPT;
-    if (err) return owners_ask_end(ask, err);
+    ask->range = range;
+    if (err || ask->only_finds_bundle) return owners_ask_end(ask, err);
     owned_ask(ask->owners, ask->space, &range, ask);
 }
 

@@ -121,8 +121,9 @@ struct broker_ask {
     // The client was redirected by the leader: take the bundle if it is free.
     bool is_authoritative;
     bool only_looks;
-    bool is_of_leader;     // the topic is one that the leader serves (broker/names.h)
-    const char *listener;  // name of the advertised listener; NULL: none
+    bool only_finds_bundle;  // `range` is the only result
+    bool is_of_leader;       // the topic is one that the leader serves (broker/names.h)
+    const char *listener;    // name of the advertised listener; NULL: none
     // The protocol whose addresses are wanted as the client addresses of `urls`; NULL: Pulsar's.
     // The question ends with RT_EAGAIN while the other broker's registration is not known.
     const char *protocol;
@@ -130,11 +131,12 @@ struct broker_ask {
     // any broker may handle them.
     void (*done)(struct broker_ask *ask, rt_err err);
 
-    enum broker_owner owner;  // results
-    struct broker_urls urls;  // of the other broker; in the arena
-    bool has_listener;        // the other broker has the requested listener
-    bool is_assigned;         // this broker is the leader and has chosen the other one
-    struct rt_arena arena;    // to be released by the caller
+    enum broker_owner owner;    // results
+    struct broker_range range;  // of the bundle
+    struct broker_urls urls;    // of the other broker; in the arena
+    bool has_listener;          // the other broker has the requested listener
+    bool is_assigned;           // this broker is the leader and has chosen the other one
+    struct rt_arena arena;      // to be released by the caller
 
     struct broker_owners *owners;  // private from here
     struct rt_loop *loop;

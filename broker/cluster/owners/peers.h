@@ -16,9 +16,11 @@ struct broker_peers;
 
 struct broker_peer {
     const char *id;
-    json_t *record;     // its load report; NULL: not read yet, or invalid
-    int64_t session;    // that owns the record
-    bool is_former;     // left by a former process of this broker
+    json_t *record;   // its load report; NULL: not read yet, or invalid
+    int64_t session;  // that owns the record
+    bool is_former;   // left by a former process of this broker
+    bool has_number;  // set with `number` by broker/service/resolve/members_query.c
+    int32_t number;
     UT_hash_handle hh;  // private from here
     struct broker_peers *peers;
     struct meta_record_op op;

@@ -482,6 +482,11 @@ bool broker_compaction_last(const struct broker_topic *topic, uint64_t last,
     return last <= broker_subscription_acks(self->cursor)->done;
 }
 
+bool broker_compaction_replaces_log(const struct broker_topic *topic) {
+    const struct broker_compaction *self = part_of(topic);
+    return self && self->cursor && self->replaces_log;
+}
+
 bool broker_compaction_is_away(const struct broker_topic *topic) {
     const struct broker_compaction *self = part_of(topic);
     if (!self || !self->cursor || self->named < 0 || self->compacted) return false;

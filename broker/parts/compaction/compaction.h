@@ -46,6 +46,7 @@ struct broker_compaction {
     // stored; former ledgers are being deleted; the cursor was deleted.
     bool is_opening, is_creating, is_storing, is_cleaning, is_deleted;
     bool is_external;                   // a client has made the compaction that `run` describes
+    bool replaces_log;                  // see broker_compaction_replaces_log
     bool is_due;                        // a run begins when nothing else is under way
     struct broker_compaction_run *run;  // NULL: none is under way
     struct broker_ending *adoption;     // waits for the end of an external run; NULL: nothing
@@ -81,6 +82,10 @@ rt_err broker_compaction_adopt(struct broker_subscription *subscription, int64_t
 // batch, or -1.
 bool broker_compaction_last(const struct broker_topic *topic, uint64_t last,
                             struct proto_ml_position *position, int32_t *index);
+
+// Whether the topic was compacted by cleanup.policy. Then readers by offset get the compacted
+// ledger in place of the log up to the cursor, and that part of the log is deleted.
+bool broker_compaction_replaces_log(const struct broker_topic *topic);
 
 // Whether the last message is in a compacted ledger that could not be opened yet.
 bool broker_compaction_is_away(const struct broker_topic *topic);

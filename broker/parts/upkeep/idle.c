@@ -2,6 +2,7 @@
 #include "broker/catalog/schemas/schemas.h"
 #include "broker/parts/queues/shared/holders.h"
 #include "broker/parts/upkeep/upkeep.h"
+#include "broker/topic/log_rules.h"
 #include "runtime/log.h"
 
 enum { MINUTE_S = 60 };
@@ -36,6 +37,7 @@ static bool is_deletable(const struct broker_topic *topic) {
     const struct broker_subscription *subscription = topic->subscriptions;
     if (!topic->settings.deletes_idle || broker_topic_is_system(topic)) return false;
     if (topic->name.is_persistent && topic->settings.retention_ms < 0) return false;
+    if (broker_topic_is_read_by_offset(topic)) return false;  // its offsets would begin again
     if (is_being_replicated(topic)) return false;
     if (topic->settings.idle_rule == BROKER_IDLE_NO_SUBSCRIPTIONS) return !subscription;
     for (; subscription; subscription = subscription->hh.next) {

@@ -1,5 +1,6 @@
 #include "broker/parts/upkeep/upkeep.h"
 
+#include "broker/topic/log_rules.h"
 #include "broker/topic/topic.h"
 
 enum { TRIM_S = 120, BACKLOG_S = 60, IDLE_S = 60 };
@@ -113,4 +114,6 @@ const struct broker_part_kind broker_part_upkeep = {
     .name = "upkeep",
     .start = upkeep_start,
     .stop = upkeep_stop,
+    .configure = broker_topic_log_rules_apply,
+    .rolled = broker_topic_log_rules_apply,
 };

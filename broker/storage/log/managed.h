@@ -229,7 +229,7 @@ struct managed_op {
     struct rt_list link;
     managed_edit_fn *edit;  // NULL: deletes the record
     bool is_last;           // no entry is appended after it
-    uint64_t consumed;
+    uint64_t consumed, discarded;
     bool ignores_retention;
     const struct proto_ml_property *properties;  // NULL: only `property`
     size_t property_count;
@@ -251,6 +251,10 @@ void managed_draft_delete(struct managed_draft *draft, const struct proto_ml_led
 // If the current ledger is full or too old, it is replaced by a new one first.
 void managed_ledger_trim(struct managed_ledger *ledger, struct managed_op *op, uint64_t consumed,
                          managed_op_done_fn *done);
+// As managed_ledger_truncate for entries up to the ordinal `discarded`, and as managed_ledger_trim
+// for later ones.
+void managed_ledger_discard(struct managed_ledger *ledger, struct managed_op *op, uint64_t consumed,
+                            uint64_t discarded, managed_op_done_fn *done);
 // As managed_ledger_trim, but ignores retention. If the current ledger is completely consumed, it
 // is replaced and deleted, too.
 void managed_ledger_truncate(struct managed_ledger *ledger, struct managed_op *op,
@@ -294,6 +298,8 @@ void managed_ledger_offload_by(struct managed_ledger *ledger,
                                const struct offload_settings *offload, bool prefers_bookies);
 // Changes the limits of retention, from the next trim on.
 void managed_ledger_retain(struct managed_ledger *ledger, int64_t ms, int64_t bytes);
+// Takes over the size and the ages at which a ledger is full.
+void managed_ledger_roll_by(struct managed_ledger *ledger, const struct managed_options *limits);
 // As managed_ledger_set_property, for several properties at once. Their keys differ, and empty
 // values are stored. Borrows the properties until the operation is done.
 void managed_ledger_set_properties(struct managed_ledger *ledger, struct managed_op *op,

@@ -84,7 +84,7 @@ static bool truncation_needs_new_ledger(const struct managed_ledger *ledger) {
     const struct managed_op *op = op_of(ledger->ops.next);
     const struct broker_ledger_span *span =
         broker_ledger_list_at(&ledger->ledger_list, ledger->ledger_list.count - 1);
-    return op->ignores_retention && span->entries && span->before + span->entries <= op->consumed;
+    return span->entries && span->before + span->entries <= op->discarded;
 }
 
 static bool needs_new_ledger(const struct managed_ledger *ledger) {

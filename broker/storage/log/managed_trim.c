@@ -24,7 +24,9 @@ static size_t trim_count(const struct managed_op *op, const struct managed_draft
             broker_ledger_list_find(&ledger->ledger_list, item->ledger);
         if (!span || span->before + span->entries > op->consumed) break;
         left -= item->size;
-        if (!op->ignores_retention && is_retained(&ledger->options, item, now_ms, left)) break;
+        bool is_discarded = op->ignores_retention ||
+                            (op->discarded && span->before + span->entries <= op->discarded);
+        if (!is_discarded && is_retained(&ledger->options, item, now_ms, left)) break;
     }
     return count;
 }
@@ -40,14 +42,21 @@ static bool trim(struct managed_op *op, struct managed_draft *draft) {
 
 void managed_ledger_trim(struct managed_ledger *ledger, struct managed_op *op, uint64_t consumed,
                          managed_op_done_fn *done) {
-    *op = (struct managed_op){.consumed = consumed};
+    managed_ledger_discard(ledger, op, consumed, 0, done);
+}
+
+void managed_ledger_discard(struct managed_ledger *ledger, struct managed_op *op, uint64_t consumed,
+                            uint64_t discarded, managed_op_done_fn *done) {
+    *op = (struct managed_op){.consumed = consumed,
+                              .discarded = discarded < consumed ? discarded : consumed};
     managed_read_cache_clear(ledger, true);
     managed_ledger_change(ledger, op, trim, done);
 }
 
 void managed_ledger_truncate(struct managed_ledger *ledger, struct managed_op *op,
                              uint64_t consumed, managed_op_done_fn *done) {
-    *op = (struct managed_op){.consumed = consumed, .ignores_retention = true};
+    *op =
+        (struct managed_op){.consumed = consumed, .discarded = consumed, .ignores_retention = true};
     managed_read_cache_clear(ledger, false);
     managed_ledger_change(ledger, op, trim, done);
 }
@@ -55,4 +64,10 @@ void managed_ledger_truncate(struct managed_ledger *ledger, struct managed_op *o
 void managed_ledger_retain(struct managed_ledger *ledger, int64_t ms, int64_t bytes) {
     ledger->options.retention_ms = ms;
     ledger->options.retention_bytes = bytes;
+}
+
+void managed_ledger_roll_by(struct managed_ledger *ledger, const struct managed_options *limits) {
+    ledger->options.bytes_max = limits->bytes_max;
+    ledger->options.age_min_ms = limits->age_min_ms;
+    ledger->options.age_max_ms = limits->age_max_ms;
 }

@@ -1,0 +1,109 @@
+#include "broker/config/log_configs.h"
+
+#include <ctype.h>
+#include <stdlib.h>
+
+enum { DAY_MS = 24 * 3600 * 1000, NUMBER_SIZE = 64 };
+#define DIRTY_RATIO 0.5
+
+// VALUES
+
+struct rt_bytes broker_log_value_trim(struct rt_bytes text) {
+    while (text.size && text.data[0] <= ' ') text = rt_bytes_skip(text, 1);
+    while (text.size && text.data[text.size - 1] <= ' ') text.size--;
+    return text;
+}
+
+bool broker_log_integer_parse(struct rt_bytes text, int64_t *number) {
+    int64_t value = 0;
+    text = broker_log_value_trim(text);
+    if (!text.size) return false;
+    int sign = text.data[0] == '-' ? -1 : 1;
+    if (sign < 0 || text.data[0] == '+') text = rt_bytes_skip(text, 1);
+    for (size_t i = 0; i < text.size; i++) {
+        if (!isdigit(text.data[i]) || __builtin_mul_overflow(value, 10, &value) ||
+            __builtin_add_overflow(value, sign * (text.data[i] - '0'), &value))
+            return false;
+    }
+    *number = value;
+    return text.size > 0;
+}
+
+bool broker_log_ratio_parse(struct rt_bytes text, double *ratio) {
+    char copy[NUMBER_SIZE] = {0}, *end = NULL;
+    text = broker_log_value_trim(text);
+    if (!text.size || text.size >= sizeof(copy)) return false;
+    memcpy(copy, text.data, text.size);
+    double value = strtod(copy, &end);
+    bool is_valid = end == copy + text.size && value >= 0 && value <= 1;
+    if (is_valid) *ratio = value;
+    return is_valid;
+}
+
+bool broker_log_list_next(struct rt_bytes *list, struct rt_bytes *item) {
+    *list = broker_log_value_trim(*list);
+    if (!list->size) return false;
+    const uint8_t *comma = memchr(list->data, ',', list->size);
+    size_t size = comma ? (size_t)(comma - list->data) : list->size;
+    *item = broker_log_value_trim(RT_BYTES(list->data, size));
+    *list = rt_bytes_skip(*list, size + 1);
+    return true;
+}
+
+// CONFIGS
+
+#define INTEGER(name, member) \
+    BROKER_LOG_CONFIG_PREFIX name, offsetof(struct broker_log_configs, member)
+
+static const struct integer_config {
+    const char *key;
+    size_t offset;
+    int64_t least, if_unset, if_invalid;
+} integers[] = {
+    {INTEGER("max.message.bytes", message_bytes_max), 0, BROKER_LOG_UNSET, BROKER_LOG_UNSET},
+    {INTEGER("message.timestamp.before.max.ms", timestamp_before_max_ms), 0, INT64_MAX, INT64_MAX},
+    {INTEGER("message.timestamp.after.max.ms", timestamp_after_max_ms), 0, INT64_MAX, INT64_MAX},
+    {INTEGER("retention.ms", retention_ms), -1, BROKER_LOG_UNSET, -1},
+    {INTEGER("retention.bytes", retention_bytes), -1, BROKER_LOG_UNSET, -1},
+    {INTEGER("segment.ms", segment_ms), 1, BROKER_LOG_UNSET, BROKER_LOG_UNSET},
+    {INTEGER("segment.bytes", segment_bytes), 1, BROKER_LOG_UNSET, BROKER_LOG_UNSET},
+    {INTEGER("delete.retention.ms", tombstone_ms), 0, DAY_MS, INT64_MAX},
+    {INTEGER("min.compaction.lag.ms", compaction_lag_min_ms), 0, 0, INT64_MAX},
+    {INTEGER("max.compaction.lag.ms", compaction_lag_max_ms), 1, INT64_MAX, INT64_MAX},
+};
+
+static int64_t integer_read(const struct integer_config *config, struct rt_bytes text) {
+    int64_t value = 0;
+    if (!text.data) return config->if_unset;
+    bool is_valid = broker_log_integer_parse(text, &value) && value >= config->least;
+    return is_valid ? value : config->if_invalid;
+}
+
+static void cleanup_policy_read(struct rt_bytes list, struct broker_log_configs *configs) {
+    configs->deletes = !list.data;
+    for (struct rt_bytes item; broker_log_list_next(&list, &item);) {
+        configs->compacts |= rt_bytes_equal(item, RT_BYTES_LITERAL("compact"));
+        configs->deletes |= rt_bytes_equal(item, RT_BYTES_LITERAL("delete"));
+    }
+}
+
+struct broker_log_configs broker_log_configs_read(broker_log_property_fn *property,
+                                                  const void *source) {
+    struct broker_log_configs configs = {.dirty_ratio_min = DIRTY_RATIO};
+    struct rt_bytes stamps = property(source, BROKER_LOG_CONFIG_PREFIX "message.timestamp.type");
+    struct rt_bytes ratio = property(source, BROKER_LOG_CONFIG_PREFIX "min.cleanable.dirty.ratio");
+    for (size_t i = 0; i < sizeof(integers) / sizeof(integers[0]); i++) {
+        int64_t value = integer_read(&integers[i], property(source, integers[i].key));
+        memcpy((char *)&configs + integers[i].offset, &value, sizeof(value));
+    }
+    cleanup_policy_read(property(source, BROKER_LOG_CONFIG_PREFIX "cleanup.policy"), &configs);
+    configs.stamps_append_time =
+        rt_bytes_equal(broker_log_value_trim(stamps), RT_BYTES_LITERAL("LogAppendTime"));
+    (void)broker_log_ratio_parse(ratio, &configs.dirty_ratio_min);  // else the default stays
+    return configs;
+}
+
+struct broker_retention broker_log_retention_default(struct broker_retention inherited) {
+    if (inherited.ms && inherited.bytes) return inherited;
+    return (struct broker_retention){BROKER_LOG_RETENTION_MS, -1};
+}

@@ -1,0 +1,63 @@
+#include "broker/topic/log_rules.h"
+
+#include "broker/topic/properties.h"
+#include "broker/topic/topic.h"
+
+enum { LEDGER_AGE_MIN_MS = 1000 };
+
+static struct rt_bytes property_of(const void *topic, const char *key) {
+    return broker_topic_own_property(topic, key);
+}
+
+bool broker_topic_is_read_by_offset(const struct broker_topic *topic) {
+    bool is_marked = managed_ledger_property(topic->log, BROKER_OFFSETS_MARK).size ||
+                     property_of(topic, BROKER_LOG_NONCE).data ||
+                     property_of(topic, BROKER_LOG_CONFIG_PREFIX "cleanup.policy").data ||
+                     property_of(topic, BROKER_LOG_CONFIG_PREFIX "retention.ms").data ||
+                     property_of(topic, BROKER_LOG_CONFIG_PREFIX "retention.bytes").data;
+    return is_marked && topic->name.is_persistent && !broker_topic_is_internal(&topic->name);
+}
+
+struct broker_log_configs broker_topic_log_configs(const struct broker_topic *topic) {
+    return broker_log_configs_read(property_of, topic);
+}
+
+struct broker_retention broker_topic_retention(const struct broker_topic *topic) {
+    const struct broker_settings *settings = &topic->settings;
+    struct broker_retention retention = {settings->retention_ms, settings->retention_bytes};
+    if (!broker_topic_is_read_by_offset(topic)) return retention;
+    const struct broker_log_configs configs = broker_topic_log_configs(topic);
+    if (!configs.deletes) return (struct broker_retention){-1, -1};
+    if (settings->has_own_retention) return retention;
+    retention = broker_log_retention_default(retention);
+    if (configs.retention_ms != BROKER_LOG_UNSET) retention.ms = configs.retention_ms;
+    if (configs.retention_bytes != BROKER_LOG_UNSET) retention.bytes = configs.retention_bytes;
+    return retention;
+}
+
+// Returns whether it has lowered the limit. A negative `wanted` is none.
+static bool limit_lower(uint64_t *limit, int64_t wanted) {
+    bool is_lower = wanted >= 0 && (uint64_t)wanted < *limit;
+    if (is_lower) *limit = (uint64_t)wanted;
+    return is_lower;
+}
+
+// Only closed ledgers are deleted, so no ledger outgrows the retention. The topic's record lists
+// all ledgers: the more it has, the longer a ledger lives at least, up to the broker's minimum.
+static void rollover_configure(struct broker_topic *topic, struct broker_retention retention) {
+    const struct broker_log_configs configs = broker_topic_log_configs(topic);
+    struct managed_options limits = topic->topics->options;
+    int64_t ledgers = (int64_t)managed_ledger_info(topic->log)->ledger_count;
+    bool is_lowered = limit_lower(&limits.age_max_ms, configs.segment_ms);
+    is_lowered |= limit_lower(&limits.age_max_ms, retention.ms);
+    is_lowered |= limit_lower(&limits.bytes_max, configs.segment_bytes);
+    is_lowered |= limit_lower(&limits.bytes_max, retention.bytes);
+    if (is_lowered) (void)limit_lower(&limits.age_min_ms, LEDGER_AGE_MIN_MS + ledgers * ledgers);
+    managed_ledger_roll_by(topic->log, &limits);
+}
+
+void broker_topic_log_rules_apply(struct broker_topic *topic) {
+    const struct broker_retention retention = broker_topic_retention(topic);
+    managed_ledger_retain(topic->log, retention.ms, retention.bytes);
+    if (broker_topic_is_read_by_offset(topic)) rollover_configure(topic, retention);
+}

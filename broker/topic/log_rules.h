@@ -1,0 +1,24 @@
+// How long a topic's log is kept, and when it gets a new ledger. For a topic that is read by
+// offset, its configs (broker/config/log_configs.h) stand between the policies of its namespace and
+// its own.
+//
+// Loop: the topic's. Its log must be open.
+#ifndef GEMINGA_BROKER_TOPIC_LOG_RULES_H
+#define GEMINGA_BROKER_TOPIC_LOG_RULES_H
+
+#include "broker/config/log_configs.h"
+
+struct broker_topic;
+
+// The property of a managed ledger that a client has used by offset.
+#define BROKER_OFFSETS_MARK "geminga.offsetShift"
+
+// Whether the topic was created, configured or used through Kafka's protocol. Its readers have no
+// cursors, so a missing subscription does not show that its messages are not needed.
+bool broker_topic_is_read_by_offset(const struct broker_topic *topic);
+struct broker_log_configs broker_topic_log_configs(const struct broker_topic *topic);
+struct broker_retention broker_topic_retention(const struct broker_topic *topic);
+// Passes the retention and the limits of ledgers on to the log.
+void broker_topic_log_rules_apply(struct broker_topic *topic);
+
+#endif
