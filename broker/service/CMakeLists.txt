@@ -27,7 +27,11 @@ gem_library(gem_broker_service
         resolve/batch.c
         resolve/list_query.c
         resolve/list_watch.c
+        resolve/members_query.c
+        resolve/namespace_query.c
         resolve/owner_query.c
+        resolve/owners_query.c
+        resolve/record_watch.c
         resolve/partitions_query.c
         resolve/partitions_watch.c
         resolve/snapshot.c

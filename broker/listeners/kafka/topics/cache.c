@@ -1,0 +1,177 @@
+#include "broker/listeners/kafka/topics/cache.h"
+
+#include <assert.h>
+
+#include "runtime/digest/sha256.h"
+
+enum { TOPICS_MAX = 32768 };  // on each loop; a topic takes about 1 KiB
+
+// TOPICS
+
+static struct broker_name name_of(struct rt_bytes full) {
+    struct broker_name name;
+    rt_err err = broker_name_parse(full, &name);
+    assert(!err);
+    return name;
+}
+
+struct broker_name kafka_topic_partition_name(const struct kafka_topic *topic, uint32_t partition,
+                                              struct rt_arena *arena) {
+    struct rt_bytes full = topic->name.full;
+    if (!topic->is_partitioned) return name_of(rt_arena_copy(arena, full));
+    return name_of(rt_bytes_of(rt_arena_print(arena, "%.*s-partition-%u", (int)full.size,
+                                              (const char *)full.data, partition)));
+}
+
+bool kafka_topic_id_is_zero(const struct proto_kafka_uuid *id) {
+    static const struct proto_kafka_uuid zero;
+    return memcmp(id, &zero, sizeof(zero)) == 0;
+}
+
+void kafka_topic_name_hash(struct rt_bytes full, uint8_t hash[KAFKA_ID_NAME_SIZE]) {
+    uint8_t digest[RT_SHA256_SIZE];
+    rt_sha256_of(full, digest);
+    digest[0] &= INT8_MAX;  // tools would take an id whose base64 begins with "-" for a flag
+    memcpy(hash, digest, KAFKA_ID_NAME_SIZE);
+}
+
+static struct rt_bytes property_of(const void *properties, const char *key) {
+    const json_t *value = json_object_get(properties, key);
+    return RT_BYTES(json_string_value(value), json_string_length(value));
+}
+
+// Unlike the time of creation, the nonce survives a copy of the record to other metadata servers.
+static void id_derive(struct kafka_topic *topic, const struct broker_topic_record *record) {
+    struct rt_bytes nonce = property_of(record->properties, BROKER_LOG_NONCE);
+    uint64_t made_ms = RT_BIG_ENDIAN(64, (uint64_t)record->made_ms);
+    uint8_t digest[RT_SHA256_SIZE];
+    rt_sha256_of(nonce.size ? nonce : RT_BYTES(&made_ms, sizeof(made_ms)), digest);
+    memcpy(topic->id.bytes, digest, sizeof(topic->id.bytes));
+    kafka_topic_name_hash(topic->name.full, topic->id.bytes);
+}
+
+void kafka_topic_describe(struct kafka_topic *topic, const struct broker_topic_record *record) {
+    topic->presence = KAFKA_TOPIC_EXISTS;
+    topic->is_partitioned = record->partitions > 0;
+    topic->partitions = record->partitions ? record->partitions : 1;
+    topic->configs = broker_log_configs_read(property_of, record->properties);
+    id_derive(topic, record);
+}
+
+// ITEMS
+
+void kafka_cached_topic_free(struct kafka_cached_topic *item) {
+    broker_record_watch_end(&item->watch);
+    rt_list_remove(&item->link);
+    rt_free(item);
+}
+
+static void item_remove(struct kafka_directory *directory, struct kafka_cached_topic *item) {
+    assert(directory->by_name && directory->by_id);
+    HASH_DELETE(hh, directory->by_name, item);
+    HASH_DELETE(id_hh, directory->by_id, item);
+    kafka_cached_topic_free(item);
+}
+
+static void on_changed(struct broker_record_watch *watch) {
+    struct kafka_cached_topic *item = rt_container_of(watch, struct kafka_cached_topic, watch);
+    item_remove(item->directory, item);
+}
+
+struct kafka_cached_topic *kafka_cached_topic_new(struct kafka_directory *directory,
+                                                  struct rt_bytes full) {
+    struct kafka_cached_topic *item = rt_alloc_zero(1, sizeof(*item) + full.size + 1);
+    memcpy(item->full, full.data, full.size);
+    item->topic.name = name_of(RT_BYTES(item->full, full.size));
+    item->directory = directory;
+    item->watch.changed = on_changed;
+    rt_list_init(&item->link);
+    return item;
+}
+
+static struct kafka_cached_topic *item_find(struct kafka_directory *directory,
+                                            struct rt_bytes full) {
+    struct kafka_cached_topic *item = NULL;
+    HASH_FIND(hh, directory->by_name, full.data, full.size, item);
+    return item;
+}
+
+static const struct kafka_topic *item_use(struct kafka_cached_topic *item) {
+    rt_list_remove(&item->link);
+    rt_list_push_back(&item->directory->by_use, &item->link);
+    return &item->topic;
+}
+
+static void oldest_remove(struct kafka_directory *directory) {
+    item_remove(directory, rt_container_of(rt_list_pop_front(&directory->by_use),
+                                           struct kafka_cached_topic, link));
+}
+
+void kafka_cache_forget(struct kafka_directory *directory, struct rt_bytes full) {
+    struct kafka_cached_topic *item = item_find(directory, full);
+    if (item) item_remove(directory, item);
+}
+
+void kafka_cache_add(struct kafka_cached_topic *item) {
+    struct kafka_directory *directory = item->directory;
+    if (directory->is_closed) return kafka_cached_topic_free(item);
+    kafka_cache_forget(directory, item->topic.name.full);
+    if (HASH_COUNT(directory->by_name) == TOPICS_MAX) oldest_remove(directory);
+    HASH_ADD_KEYPTR(hh, directory->by_name, item->full, item->topic.name.full.size, item);
+    HASH_ADD_KEYPTR(id_hh, directory->by_id, &item->topic.id, sizeof(item->topic.id), item);
+    (void)item_use(item);
+}
+
+// HITS
+
+// Valid until the next call.
+static struct rt_bytes full_name_of(struct kafka_directory *directory, const char *space,
+                                    struct rt_bytes name) {
+    rt_buf_clear(&directory->full);
+    rt_buf_append(&directory->full, RT_BYTES_LITERAL("persistent://"));
+    if (!memchr(name.data, '/', name.size)) {
+        rt_buf_append(&directory->full, rt_bytes_of(space));
+        rt_buf_append(&directory->full, RT_BYTES_LITERAL("/"));
+    }
+    rt_buf_append(&directory->full, name);
+    return rt_buf_bytes(&directory->full);
+}
+
+const struct kafka_topic *kafka_directory_peek(struct kafka_server *server, const char *space,
+                                               struct rt_bytes name) {
+    struct kafka_directory *directory = kafka_directory_of(server);
+    if (!name.size || name.size > BROKER_NAME_MAX) return NULL;
+    struct kafka_cached_topic *item = item_find(directory, full_name_of(directory, space, name));
+    return item ? item_use(item) : NULL;
+}
+
+const struct kafka_topic *kafka_directory_peek_id(struct kafka_server *server, const char *space,
+                                                  const struct proto_kafka_uuid *id) {
+    struct kafka_directory *directory = kafka_directory_of(server);
+    struct kafka_cached_topic *item = NULL;
+    HASH_FIND(id_hh, directory->by_id, id, sizeof(*id), item);
+    if (!item) return NULL;
+    const struct broker_name *name = &item->topic.name;
+    bool is_in_space = rt_bytes_equal(name->full, full_name_of(directory, space, name->local));
+    return is_in_space ? item_use(item) : NULL;
+}
+
+// THE MODULE
+
+void kafka_directory_open(struct kafka_server *server) {
+    struct kafka_directory *directory = RT_NEW(struct kafka_directory);
+    rt_list_init(&directory->by_use);
+    server->states[KAFKA_TOPICS] = directory;
+}
+
+void kafka_directory_close(struct kafka_server *server) {
+    struct kafka_directory *directory = kafka_directory_of(server);
+    directory->is_closed = true;
+    while (!rt_list_is_empty(&directory->by_use)) oldest_remove(directory);
+}
+
+void kafka_directory_destroy(struct kafka_server *server) {
+    struct kafka_directory *directory = kafka_directory_of(server);
+    rt_buf_fini(&directory->full);
+    rt_free(directory);
+}

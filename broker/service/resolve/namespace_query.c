@@ -1,0 +1,162 @@
+// The topics of a namespace, and what they inherit from it.
+#include <assert.h>
+#include <stdlib.h>
+
+#include "broker/half_names.h"
+#include "broker/service/survey.h"
+#include "broker/topic/topic.h"
+
+// TOPICS. Two folders have them, which may be on different services. Each is synced, then listed.
+
+static const char *const roots[] = {"/admin/partitioned-topics", "/managed-ledgers"};
+
+struct wholes_search {
+    struct broker_wholes_query *query;  // NULL: answered or abandoned
+    struct broker_service *service;
+    const char *space, *path;
+    size_t next_root;
+    struct meta_record_op op;
+    struct broker_deadline deadline;
+    struct rt_arena arena;
+    struct rt_buf locals;  // struct rt_bytes
+};
+
+static int local_compare(const void *a, const void *b) {
+    const struct rt_bytes *x = a, *y = b;
+    return rt_bytes_compare(*x, *y);
+}
+
+static void wholes_answer(struct wholes_search *search, rt_err err) {
+    struct broker_wholes_query *query = search->query;
+    struct rt_bytes *locals = (void *)search->locals.data;
+    size_t count = err ? 0 : search->locals.size / sizeof(*locals), distinct = 0;
+    if (!query) return;
+    if (count) qsort(locals, count, sizeof(*locals), local_compare);
+    for (size_t i = 0; i < count; i++) {
+        if (!i || !rt_bytes_equal(locals[i], locals[i - 1])) locals[distinct++] = locals[i];
+    }
+    broker_survey_wholes_abandon(query);
+    query->done(query, err, locals, distinct);
+}
+
+static void wholes_finish(struct wholes_search *search, rt_err err) {
+    struct broker_service *service = search->service;
+    wholes_answer(search, err);
+    rt_arena_fini(&search->arena);
+    rt_buf_fini(&search->locals);
+    rt_free(search);
+    broker_service_unref(service);
+}
+
+static void locals_add(struct wholes_search *search, const struct rt_bytes *nodes, size_t count) {
+    struct rt_buf full = {0};
+    struct broker_name name;
+    rt_buf_print(&full, "persistent://%s/", search->space);
+    for (size_t i = 0, prefix_size = full.size; i < count; i++) {
+        full.size = prefix_size;
+        if (broker_name_decode(nodes[i], &full) || broker_name_parse(rt_buf_bytes(&full), &name))
+            continue;
+        if (name.partition >= 0 || broker_topic_is_internal(&name) ||
+            broker_half_role_of(&name, NULL) != BROKER_HALF_NONE)
+            continue;
+        struct rt_bytes local =
+            rt_arena_copy(&search->arena, rt_bytes_skip(name.full, prefix_size));
+        rt_buf_append(&search->locals, RT_BYTES(&local, sizeof(local)));
+    }
+    rt_buf_fini(&full);
+}
+
+static void next_root_sync(struct wholes_search *search);
+
+static void on_listed(struct meta_record_op *op, rt_err err) {
+    struct wholes_search *search = rt_container_of(op, struct wholes_search, op);
+    if (!search->query || (err && err != RT_ENOTFOUND)) return wholes_finish(search, err);
+    if (!err) locals_add(search, op->names, op->name_count);
+    if (search->next_root == sizeof(roots) / sizeof(roots[0])) return wholes_finish(search, RT_OK);
+    next_root_sync(search);
+}
+
+static void on_synced(struct meta_record_op *op, rt_err err) {
+    struct wholes_search *search = rt_container_of(op, struct wholes_search, op);
+    if (err || !search->query) return on_listed(op, err);
+    meta_record_list(broker_service_records(search->service), op, rt_bytes_of(search->path),
+                     &search->arena, NULL, on_listed);
+}
+
+static void next_root_sync(struct wholes_search *search) {
+    search->path = rt_arena_print(&search->arena, "%s/%s/persistent", roots[search->next_root++],
+                                  search->space);
+    meta_record_follow(broker_service_records(search->service), &search->op,
+                       rt_bytes_of(search->path), &search->arena, NULL, on_synced);
+}
+
+static void on_wholes_deadline(struct broker_deadline *deadline, rt_err err) {
+    wholes_answer(rt_container_of(deadline, struct wholes_search, deadline), err);
+}
+
+void broker_survey_wholes(struct broker_service *service, const char *space,
+                          struct broker_wholes_query *query) {
+    assert(!query->search);
+    struct wholes_search *search = query->search = RT_NEW(struct wholes_search);
+    search->query = query;
+    search->service = service;
+    search->space = rt_arena_text(&search->arena, rt_bytes_of(space));
+    broker_service_ref(service);
+    broker_deadline_start(&search->deadline, service, 0, on_wholes_deadline);
+    next_root_sync(search);
+}
+
+void broker_survey_wholes_abandon(struct broker_wholes_query *query) {
+    struct wholes_search *search = query->search;
+    if (!search) return;
+    query->search = NULL;
+    search->query = NULL;
+    broker_deadline_stop(&search->deadline);
+    meta_record_cancel(&search->op);
+}
+
+// DEFAULTS. A search may outlive its query, since a read of policies cannot be canceled.
+
+struct defaults_search {
+    struct broker_defaults_query *query;  // NULL: answered
+    struct broker_service *service;
+    struct broker_namespace_wait wait;
+    struct broker_deadline deadline;
+};
+
+static void defaults_answer(struct broker_deadline *deadline, rt_err err) {
+    struct defaults_search *search = rt_container_of(deadline, struct defaults_search, deadline);
+    struct broker_defaults_query *query = search->query;
+    broker_deadline_stop(deadline);
+    search->query = NULL;
+    if (query) query->done(query, err);
+}
+
+static void on_space(struct broker_namespace_wait *wait, const struct broker_namespace *space,
+                     rt_err err) {
+    struct defaults_search *search = rt_container_of(wait, struct defaults_search, wait);
+    struct broker_defaults_query *query = search->query;
+    struct broker_service *service = search->service;
+    if (query && !err) {
+        query->creates_topics = space->creation.is_allowed && !space->is_elsewhere;
+        query->partitions = space->creation.partitions;
+        query->retention = (struct broker_retention){space->settings.retention_ms,
+                                                     space->settings.retention_bytes};
+        query->ledger_age_max_ms = service->topics->options.age_max_ms;
+        query->ledger_bytes_max = service->topics->options.bytes_max;
+    }
+    defaults_answer(&search->deadline, err);
+    rt_free(search);
+    broker_service_unref(service);
+}
+
+void broker_survey_defaults(struct broker_service *service, const struct broker_name *name,
+                            struct broker_defaults_query *query) {
+    struct defaults_search *search = RT_NEW(struct defaults_search);
+    search->query = query;
+    search->service = service;
+    search->wait.done = on_space;
+    broker_service_ref(service);
+    broker_deadline_start(&search->deadline, service, BROKER_METADATA_CHECK_MS, defaults_answer);
+    broker_namespace_get(&service->topics->spaces, name->tenant, name->space, &search->wait);
+}
