@@ -5,17 +5,24 @@ enum {
     ENOUGH_BYTES = 16 << 10,
     // Producers that were answered together send again within this part of the interval.
     ECHO_SHARE = 4,
+    // A batch is written up to these parts of the interval early or late, so that the arrival of a
+    // record starts the write and no timer has to wake the loop.
+    EARLY_SHARE = 16,
+    LATE_SHARE = 4,
     MISSES_MAX = 8,
     SKIPS = 1024  // keeps the useless waits out of the 99th percentile
 };
 
 uint64_t bookie_group_wait_until(struct bookie_group_wait *wait, uint64_t now_ns, unsigned records,
                                  size_t bytes) {
-    uint64_t until_ns = wait->written_ns + wait->interval_ns;
+    uint64_t due_ns = wait->written_ns + wait->interval_ns;
+    uint64_t earliest_ns = due_ns - wait->interval_ns / EARLY_SHARE;
+    uint64_t latest_ns = due_ns + wait->interval_ns / LATE_SHARE;
     bool is_enough = records >= ENOUGH_RECORDS || bytes >= ENOUGH_BYTES;
-    if (!wait->written_ns || wait->skips || is_enough || until_ns <= now_ns) return 0;
+    if (!wait->written_ns || wait->skips || is_enough || earliest_ns <= now_ns) return 0;
     if (!wait->held_ns) wait->held_ns = now_ns;
-    return until_ns;
+    uint64_t longest_ns = wait->held_ns + wait->interval_ns;
+    return latest_ns < longest_ns ? latest_ns : longest_ns;
 }
 
 // A short wait tells nothing about the producers.

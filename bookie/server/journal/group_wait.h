@@ -1,7 +1,7 @@
 // Decides whether a batch of few records waits for more. A sync costs as much processor time as
 // several messages, and a fast disk would get one for each message of a moderate stream.
 //
-// A small batch is held until `interval_ns` have passed since the previous write began. So a rare
+// A small batch is held until about `interval_ns` after the previous write began. So a rare
 // message never waits, and neither does any on a disk whose sync takes that long. Waiting is
 // useless if the producers wait for their answers: after a few waits during which nothing more
 // arrived, many batches are written at once. No I/O here. Private to bookie/server/journal.

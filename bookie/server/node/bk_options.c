@@ -86,7 +86,7 @@ static const struct rt_option options[] = {
          "Allow new, empty directories in the configuration of an existing bookie."),
     BOOL("journalSyncData", journal_sync, "true",
          "Acknowledge an entry only after the journal is synced to disk."),
-    TIME("journalMaxGroupWaitMSec", journal_group_wait_ms, "1", MS,
+    TIME("journalMaxGroupWaitMSec", journal_group_wait_ms, "2", MS,
          "Time between two syncs of the journal while few small entries arrive for each, at most "
          "10 ms. Saves processor time. Entries of producers that wait for each answer, and rare "
          "ones, are synced at once."),

@@ -5,7 +5,7 @@
 #define IDLE_NS RT_NS_PER_S
 #define WAIT_MAX_NS RT_NS_PER_S
 // The journal may add this much on purpose (bookie/server/journal/group_wait.h).
-#define SLACK_NS RT_NS_PER_MS
+#define SLACK_NS (2 * RT_NS_PER_MS)
 
 enum {
     RECENT_ADDS = 16,

@@ -13,7 +13,7 @@ struct stream {
 };
 
 struct outcome {
-    unsigned syncs, waits;
+    unsigned syncs, waits, timers;
     uint64_t longest_wait_ns;
 };
 
@@ -30,6 +30,7 @@ static struct outcome stream_run(struct stream stream) {
             }
             uint64_t until_ns = bookie_group_wait_until(&wait, now_ns, count, count * stream.size);
             if (!until_ns) break;
+            outcome.timers += until_ns < next_ns;
             now_ns = next_ns < until_ns ? next_ns : until_ns;
         }
         bookie_group_wait_note_write(&wait, now_ns);
@@ -47,6 +48,10 @@ Test(bookie_group_wait, a_moderate_stream_shares_its_syncs) {
         stream_run((struct stream){INTERVAL, 200 * US, 310 * US, false, 1024});
     cr_assert_leq(outcome.syncs, RECORDS / 3);
     cr_assert_leq(outcome.longest_wait_ns, INTERVAL);
+}
+
+Test(bookie_group_wait, the_records_of_a_moderate_stream_start_its_writes) {
+    cr_assert_eq(stream_run((struct stream){INTERVAL, 200 * US, 310 * US, false, 1024}).timers, 0);
 }
 
 Test(bookie_group_wait, a_producer_that_awaits_each_answer_hardly_ever_waits) {

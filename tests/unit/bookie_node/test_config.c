@@ -56,7 +56,10 @@ static void other_value(const struct rt_option *option, char value[LINE_SIZE]) {
         return;
     case RT_OPTION_INT:
     case RT_OPTION_SIZE:
-    case RT_OPTION_DURATION: snprintf(value, LINE_SIZE, "%" PRId64, low + 1); return;
+    case RT_OPTION_DURATION:
+        snprintf(value, LINE_SIZE, "%" PRId64, low + 1);
+        if (strcmp(value, option->fallback) == 0) snprintf(value, LINE_SIZE, "%" PRId64, low + 2);
+        return;
     case RT_OPTION_CHOICE: snprintf(value, LINE_SIZE, "%s", option->choices[1]); return;
     }
 }
