@@ -262,6 +262,19 @@ broker:
   ports: {http: 8080, pulsar: 6650, https: 8443, pulsarssl: 6651}
   # Programs that use nng: the port for REQ sockets, and for PUSH and SUB unless 0. With TLS if the brokers have it
   nng: {enabled: false, port: 5555, pushPort: 0, subPort: 0}
+  # Kafka's clients. With TLS and SASL if the brokers have TLS and authentication
+  kafka:
+    enabled: false
+    port: 9092
+    # Clients outside Kubernetes must reach each broker, so each gets a Service
+    outside:
+      enabled: false
+      # LoadBalancer: every broker has `port`. NodePort: broker N has `port` + N, within 30000 to 32767
+      type: LoadBalancer
+      port: 9094
+      # The name by which clients reach a broker. Here and in the annotations, {index} is its number
+      host: ""
+      annotations: {}
   resources:
     requests: {memory: 512Mi, cpu: 0.2}
   probe:

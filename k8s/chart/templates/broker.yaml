@@ -7,6 +7,9 @@
 - {name: https, port: {{ .Values.broker.ports.https }}}
 - {name: pulsarssl, port: {{ .Values.broker.ports.pulsarssl }}}
 {{- end }}
+{{- if (.Values.broker.kafka).enabled }}
+- {name: kafka, port: {{ .Values.broker.kafka.port }}}
+{{- end }}
 {{- end }}
 {{- if .Values.components.broker }}
 {{- $tier := .Values.broker }}
@@ -17,7 +20,7 @@
 {{- range $key, $value := .Values.pulsar_metadata }}
 {{- if hasPrefix "metadataStore" $key }}{{ $_ := set $own $key $value }}{{ end }}
 {{- end }}
-{{- range list "brokerTls" "authenticationSettings" "authorizationSettings" "offloadSettings" "workerAddress" "packageSettings" }}
+{{- range list "brokerTls" "authenticationSettings" "authorizationSettings" "offloadSettings" "workerAddress" "packageSettings" "kafkaSettings" }}
 {{- $_ := mergeOverwrite $own (include (printf "geminga.%s" .) $ | fromYaml) }}
 {{- end }}
 {{- if not (include "geminga.offersPlain" (list . "broker")) }}{{ $_ := set $own "brokerServicePort" "" }}{{ end }}
@@ -107,6 +110,9 @@ spec:
           command: [sh, -c]
           args:
             - |
+              {{- with include "geminga.kafkaOutsideAddress" . }}
+              export GEMINGA_kafkaAdvertisedListeners="OUTSIDE://{{ . }}"
+              {{- end }}
               {{- with $tier.additionalCommand }}
               {{- . | nindent 14 }}
               {{- end }}
