@@ -92,6 +92,11 @@ rt_err broker_principal_login(struct broker_principal *principal, const struct b
 RT_CHECK
 rt_err broker_principal_renew(struct broker_principal *principal, const struct broker_login *login,
                               struct rt_why *why);
+// Logs in, or in again, with a role whose password the listener has checked itself. RT_EACCESS: the
+// principal has another role or has used a token. RT_EREFUSED: the role is that of a proxy.
+RT_CHECK
+rt_err broker_principal_login_proven(struct broker_principal *principal, const char *role,
+                                     struct rt_why *why);
 // Takes over roles that were proven elsewhere: on another loop, or by an HTTP request. The texts
 // are copied and may be NULL. Such a principal does not expire; the original one does.
 void broker_principal_assume(struct broker_principal *principal, const char *role,

@@ -20,6 +20,16 @@ size_t rt_digest_of(const char *algorithm, struct rt_bytes bytes,
     return size;
 }
 
+size_t rt_hmac_of(const char *algorithm, struct rt_bytes key, struct rt_bytes bytes,
+                  uint8_t digest[RT_DIGEST_SIZE_MAX]) {
+    size_t size = 0;
+    if (!EVP_Q_mac(NULL, "HMAC", NULL, algorithm, NULL, key.data, key.size, bytes.data, bytes.size,
+                   digest, RT_DIGEST_SIZE_MAX, &size))
+        size = 0;
+    ERR_clear_error();
+    return size;
+}
+
 void rt_hmac_sha256_of(struct rt_bytes key, struct rt_bytes bytes, uint8_t digest[RT_SHA256_SIZE]) {
     static const uint8_t nothing;  // without a key OpenSSL would continue an earlier digest
     const uint8_t *key_data = key.size ? key.data : &nothing;

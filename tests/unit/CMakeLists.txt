@@ -4,6 +4,7 @@ gem_folders(bookie_client bookie_core bookie_journal bookie_node bookie_protocol
         keeper ledger
         meta_client meta_log meta_move meta_node meta_replica meta_tree broker_schemas
     meta_watch meta_zk proto raft runtime)
+gem_folders(kafka_security)
 gem_folders(broker_halves)
 gem_folders(broker_trace)
 gem_folders(broker_topic_policies broker_unit_table)

@@ -17,6 +17,8 @@
 
 static const char *const entry_formats[] = {"kafka", "mixed_kafka", "pulsar", NULL};
 
+static const char *const protecting_keys[] = {"saslAllowedMechanisms", "kafkaProtocolMap", NULL};
+
 static const struct rt_option keys[] = {
     // CONNECTIONS
     {TEXT(
@@ -41,6 +43,9 @@ static const struct rt_option keys[] = {
             "A Kafka connection with this many unanswered requests is not read.")},
     {MILLISECONDS("connectionMaxIdleMs", idle_ms, "600000", 1,
                   "A Kafka connection without a request for this time is closed.")},
+    {MILLISECONDS("geminga.kafkaMaxLoginMs", login_max_ms, "0", 0,
+                  "A Kafka client has to repeat its SASL login within this time. 0: only before "
+                  "its token expires.")},
 
     // TOPICS
     {NUMBER("geminga.kafkaDefaultPartitions", default_partitions, "1", 1, INT32_MAX,
@@ -106,6 +111,7 @@ const struct broker_listener_kind broker_kafka_listener = {
     .keys = keys,
     .key_count = sizeof(keys) / sizeof(keys[0]),
     .settings_size = sizeof(struct kafka_settings),
+    .protecting_keys = protecting_keys,
     .statistics = statistics,
     .statistic_count = KAFKA_STATISTICS,
     .is_enabled = settings_are_enabled,

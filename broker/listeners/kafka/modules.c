@@ -4,6 +4,7 @@
 
 #include "broker/listeners/kafka/core/access.h"
 #include "broker/listeners/kafka/core/versions.h"
+#include "broker/listeners/kafka/security/module.h"
 #include "broker/listeners/kafka/topics/module.h"
 
 // clang-format off
@@ -11,6 +12,7 @@ static const struct kafka_module *const modules[KAFKA_MODULES] = {
     [KAFKA_ACCESS] = &kafka_access_module,
     [KAFKA_VERSIONS] = &kafka_versions_module,
     [KAFKA_TOPICS] = &kafka_topics_module,
+    [KAFKA_SECURITY] = &kafka_security_module,
 };
 // clang-format on
 

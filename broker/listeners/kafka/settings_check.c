@@ -2,6 +2,7 @@
 
 #include "broker/listeners/kafka/core/endpoints.h"
 #include "broker/listeners/kafka/core/settings.h"
+#include "broker/listeners/kafka/security/login.h"
 #include "broker/service/resolve.h"
 
 // Returns what the broker lacks for this endpoint; NULL: nothing.
@@ -44,6 +45,17 @@ static rt_err advertised_check(const struct kafka_settings *settings, struct rt_
     return err ? rt_why_prefix(why, err, "kafkaAdvertisedListeners") : RT_OK;
 }
 
+static rt_err mechanisms_check(const char *list, struct rt_why *why) {
+    for (struct rt_bytes name; (name = kafka_list_next(&list)).size;) {
+        if (!kafka_sasl_mechanism_is_known(name))
+            return rt_why_set(why, RT_EINVAL,
+                              "saslAllowedMechanisms: %.*s is none of PLAIN, SCRAM-SHA-256, "
+                              "SCRAM-SHA-512 and OAUTHBEARER",
+                              (int)name.size, (const char *)name.data);
+    }
+    return RT_OK;
+}
+
 static bool has_valid_namespace(const struct kafka_settings *settings) {
     struct rt_buf space = {0};
     rt_buf_print(&space, "%s/%s", settings->tenant, settings->space);
@@ -63,5 +75,6 @@ rt_err kafka_settings_check(const struct broker_config *config, const void *valu
         return rt_why_set(why, RT_EINVAL,
                           "groupMinSessionTimeoutMs is above groupMaxSessionTimeoutMs");
     rt_err err = listeners_check(config, settings, why);
+    if (!err) err = mechanisms_check(settings->sasl_mechanisms, why);
     return err ? err : advertised_check(settings, why);
 }

@@ -253,6 +253,16 @@ rt_err broker_principal_renew(struct broker_principal *principal, const struct b
     return err;
 }
 
+rt_err broker_principal_login_proven(struct broker_principal *principal, const char *role,
+                                     struct rt_why *why) {
+    if (principal->is_known && (principal->method.size || !is_same_text(role, principal->role)))
+        return rt_why_set(why, RT_EACCESS, "the first login had another role or method");
+    rt_err err = roles_check(principal->service->auth, &(struct broker_login){0},
+                             &(struct roles){.role = role}, why);
+    if (!err && !principal->is_known) broker_principal_assume(principal, role, NULL);
+    return err;
+}
+
 void broker_principal_assume(struct broker_principal *principal, const char *role,
                              const char *proxy) {
     assert(!principal->is_known);

@@ -5,6 +5,7 @@ gem_library(gem_broker_manage
         creation.c
         deletion.c
         errors.c
+        grants.c
         growth.c
         job.c
         listing.c
@@ -24,5 +25,6 @@ gem_library(gem_broker_manage
         topic_cleanup.c
         topic_policies.c
         topic_walk.c
+        users.c
     DEPENDS gem_broker_service gem_broker_auth gem_broker_config gem_broker_owners gem_broker_parts gem_broker_schemas gem_broker_topic
         gem_broker_topic_policies gem_meta_client gem_runtime gem::jansson)

@@ -32,6 +32,12 @@ static const struct action {
     [BROKER_MANAGE_REMOVE_POLICY] = {&manage_change_policy, BROKER_MANAGE, false, "change"},
     [BROKER_MANAGE_READ_POLICIES] = {&manage_read_policies, BROKER_MANAGE, false,
                                      "read the policies of"},
+    [BROKER_MANAGE_LIST_GRANTS] = {&manage_list_grants, BROKER_MANAGE, true,
+                                   "read the permissions of"},
+    [BROKER_MANAGE_GRANT] = {&manage_change_grants, BROKER_MANAGE, true, "change"},
+    [BROKER_MANAGE_REVOKE] = {&manage_change_grants, BROKER_MANAGE, true, "change"},
+    [BROKER_MANAGE_READ_USERS] = {&manage_read_users, BROKER_MANAGE, true, "read users from"},
+    [BROKER_MANAGE_CHANGE_USER] = {&manage_change_user, BROKER_MANAGE, true, "change users from"},
     [BROKER_MANAGE_CHECK_NAMESPACE_POLICY] = {&manage_check_namespace_policy, BROKER_MANAGE, true,
                                               "change"},
     [BROKER_MANAGE_CHECK_NAMESPACE] = {&manage_check_namespace, BROKER_MANAGE, true, "change"}};

@@ -64,6 +64,19 @@ enum broker_manage_action {
     // The same for all policies in `value`, the record of a new namespace.
     BROKER_MANAGE_CHECK_NAMESPACE,
 
+    // `tenant`, `space` -> `value`: an array of the permissions. Each has "role", and either
+    // "subscription" or "action" with an optional "topic", a full name within the namespace.
+    BROKER_MANAGE_LIST_GRANTS,
+    BROKER_MANAGE_GRANT,   // the same, after adding the permissions in `value`
+    BROKER_MANAGE_REVOKE,  // the same, after removing them
+
+    // These two need a superuser, and the names of any namespace.
+    // `value` (an array of names; NULL: all) -> `value`: for each user that has passwords, an
+    // object
+    // that maps mechanisms of SCRAM to their verifiers.
+    BROKER_MANAGE_READ_USERS,
+    BROKER_MANAGE_CHANGE_USER,  // `key` (its name), `value` (such an object; null deletes)
+
     BROKER_MANAGE_ACTIONS
 };
 

@@ -17,4 +17,7 @@ extern const struct manage_operation manage_get_policy, manage_change_policy,
 extern const struct manage_operation manage_check_namespace_policy,
     manage_check_namespace;  // policy_check.c
 
+extern const struct manage_operation manage_list_grants, manage_change_grants;  // grants.c
+extern const struct manage_operation manage_read_users, manage_change_user;     // users.c
+
 #endif

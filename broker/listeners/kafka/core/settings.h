@@ -12,7 +12,7 @@ struct kafka_settings {
     char *listeners, *advertised_listeners, *protocol_map;
     char *tenant, *space;
     char *sasl_mechanisms;
-    int64_t request_bytes_max, queued_requests_max, idle_ms;
+    int64_t request_bytes_max, queued_requests_max, idle_ms, login_max_ms;
 
     // TOPICS
     int64_t default_partitions;

@@ -1,0 +1,282 @@
+#include "broker/listeners/kafka/security/login.h"
+
+#include "broker/listeners/kafka/security/managing.h"
+#include "broker/listeners/kafka/security/sasl_messages.h"
+#include "broker/listeners/kafka/security/scram.h"
+#include "broker/service/resolve.h"
+#include "proto/kafka/errors.h"
+#include "proto/kafka/session.h"
+#include "runtime/text/base64.h"
+
+enum { NONCE_BYTES = 24, MS_PER_S = 1000 };
+
+// The first two are in the order of kafka_scram_kinds.
+enum mechanism { SCRAM_SHA_256, SCRAM_SHA_512, PLAIN, OAUTHBEARER, MECHANISMS };
+static const char *const mechanism_names[MECHANISMS] = {"SCRAM-SHA-256", "SCRAM-SHA-512", "PLAIN",
+                                                        "OAUTHBEARER"};
+
+static const char wrong_password[] = "Invalid username or password";
+
+// One login, from SaslHandshake to its result.
+struct login {
+    struct kafka_conn *conn;
+    enum mechanism mechanism;
+    struct kafka_request *request;  // awaits its answer; NULL also if the frames are bare
+    struct rt_arena arena;
+    struct kafka_sasl_claim claim;
+    struct kafka_scram scram;
+    struct broker_manage_request reading;  // of the SCRAM user
+    bool is_waiting;                       // for that user, or for the keys of a token's issuer
+};
+
+// MECHANISMS
+
+static enum mechanism mechanism_named(struct rt_bytes name) {
+    enum mechanism mechanism = SCRAM_SHA_256;
+    while (mechanism < MECHANISMS && !rt_bytes_equal(name, rt_bytes_of(mechanism_names[mechanism])))
+        mechanism++;
+    return mechanism;
+}
+
+bool kafka_sasl_mechanism_is_known(struct rt_bytes name) {
+    return mechanism_named(name) < MECHANISMS;
+}
+
+static bool mechanism_is_allowed(const struct kafka_settings *settings, enum mechanism mechanism) {
+    const char *list = settings->sasl_mechanisms;
+    if (mechanism == MECHANISMS) return false;
+    for (struct rt_bytes name; (name = kafka_list_next(&list)).size;) {
+        if (mechanism_named(name) == mechanism) return true;
+    }
+    return !settings->sasl_mechanisms[0];
+}
+
+// ANSWERS
+
+static void login_free(struct login *login) {
+    login->conn->states[KAFKA_SECURITY] = NULL;
+    login->conn->takes_bare_frame = NULL;
+    rt_arena_fini(&login->scram.arena);
+    rt_arena_fini(&login->arena);
+    rt_free(login);
+}
+
+static void login_reply(struct login *login, struct rt_bytes message, uint64_t lifetime_ms) {
+    struct kafka_request *request = login->request;
+    login->request = NULL;
+    if (!request) {
+        struct rt_writer length = rt_writer_over(
+            rt_conn_reserve(&login->conn->stream, sizeof(uint32_t)), sizeof(uint32_t));
+        rt_write_be32(&length, (uint32_t)message.size);
+        return rt_conn_send(&login->conn->stream, message);
+    }
+    struct proto_kafka_sasl_authenticate_response *response = request->response;
+    response->auth_bytes = message;
+    response->session_lifetime_ms = (int64_t)lifetime_ms;
+    kafka_request_answer(request);
+}
+
+// Clients take a refusal as final. After a mere disconnection they try again.
+static void login_abandon(struct login *login, const char *why) {
+    kafka_conn_close(login->conn, why);
+    if (login->request) kafka_request_end_silently(login->request);
+    login_free(login);
+}
+
+static void login_refuse(struct login *login, const char *why) {
+    if (login->request) {
+        struct proto_kafka_sasl_authenticate_response *response = login->request->response;
+        response->error_code = PROTO_KAFKA_SASL_AUTHENTICATION_FAILED;
+        response->error_message =
+            rt_bytes_of(rt_arena_print(&login->arena, "Authentication failed: %s", why));
+        login_reply(login, RT_BYTES_LITERAL(""), 0);
+    }
+    broker_listener_count(login->conn->server->listener, KAFKA_STATISTIC_FAILED_LOGINS, 1);
+    login_abandon(login, why);
+}
+
+// Returns how long the login lasts: until the credentials expire, and at most the setting.
+static uint64_t login_lifetime_ms(const struct kafka_conn *conn) {
+    uint64_t limit_ms = (uint64_t)conn->server->settings->login_max_ms;
+    uint64_t now_ms = rt_machine_wall_ns(rt_loop_machine(conn->server->loop)) / RT_NS_PER_MS;
+    uint64_t expires_s = conn->principal.expires_s;
+    if (!expires_s || expires_s > (now_ms + INT32_MAX) / MS_PER_S) return limit_ms;
+    uint64_t left_ms = expires_s * MS_PER_S > now_ms ? expires_s * MS_PER_S - now_ms : 1;
+    return limit_ms && limit_ms < left_ms ? limit_ms : left_ms;
+}
+
+static void login_accept(struct login *login, struct rt_bytes message) {
+    struct kafka_conn *conn = login->conn;
+    uint64_t lifetime_ms = login_lifetime_ms(conn);
+    conn->login_end_ns =
+        lifetime_ms ? rt_loop_now(conn->server->loop) + lifetime_ms * RT_NS_PER_MS : 0;
+    login_reply(login, message, lifetime_ms);
+    login_free(login);
+}
+
+// Returns false after refusing the login. A second login cannot change the namespace.
+static bool namespace_enter(struct login *login) {
+    struct kafka_conn *conn = login->conn;
+    struct rt_bytes space = login->claim.space;
+    struct kafka_sasl_claim parts;
+    if (!space.size || rt_bytes_equal(space, rt_bytes_of(conn->space))) return true;
+    kafka_sasl_user_split(space, &parts);
+    if (conn->principal.is_known || parts.space.size != space.size ||
+        !broker_label_is_valid(space) || !broker_namespace_is_valid(space)) {
+        login_refuse(login, "the namespace is invalid, or is not that of the first login");
+        return false;
+    }
+    conn->space = rt_arena_text(&conn->arena, space);
+    return true;
+}
+
+// PASSWORDS AND TOKENS
+
+static void on_key_wait_hurried(struct kafka_request *request) {
+    broker_principal_stop(&request->conn->principal);
+    login_abandon(request->conn->states[KAFKA_SECURITY], NULL);
+}
+
+static void secret_check(struct broker_principal *principal) {
+    struct login *login =
+        rt_container_of(principal, struct kafka_conn, principal)->states[KAFKA_SECURITY];
+    const struct kafka_sasl_claim *claim = &login->claim;
+    const struct broker_login given = {
+        .user = claim->user, .password = claim->secret, .keys_arrived = secret_check};
+    struct rt_why why;
+    rt_err err = principal->is_known ? broker_principal_renew(principal, &given, &why)
+                                     : broker_principal_login(principal, &given, &why);
+    login->is_waiting = err == RT_EAGAIN;
+    if (login->is_waiting) {
+        if (login->request) login->request->hurry = on_key_wait_hurried;
+        return;
+    }
+    if (err == RT_EUNREACHABLE || err == RT_ERESET) return login_abandon(login, why.text);
+    if (err) return login_refuse(login, why.text);
+    if (claim->wanted_role.size && principal->role &&
+        !rt_bytes_equal(claim->wanted_role, rt_bytes_of(principal->role)))
+        return login_refuse(login, "the token is for another role than the authorization id");
+    login_accept(login, RT_BYTES_LITERAL(""));
+}
+
+// SCRAM
+
+static void scram_challenge_send(struct login *login, const json_t *users) {
+    struct rt_bytes name = login->claim.user;
+    const json_t *user = json_object_getn(users, (const char *)name.data, name.size);
+    const json_t *verifier = json_object_get(user, login->scram.kind->mechanism);
+    uint8_t random[NONCE_BYTES];
+    struct rt_buf nonce = {0};
+    rt_machine_entropy(rt_loop_machine(login->conn->server->loop), random, sizeof(random));
+    rt_base64_encode_url(RT_BYTES(random, sizeof(random)), &nonce);
+    login_reply(login, kafka_scram_challenge(&login->scram, verifier, rt_buf_bytes(&nonce)), 0);
+    rt_buf_fini(&nonce);
+}
+
+static void on_user_read(struct broker_manage_request *reading) {
+    struct login *login = rt_container_of(reading, struct login, reading);
+    struct kafka_conn *conn = login->conn;
+    bool goes_on = !reading->result.error && !conn->is_closed;
+    login->is_waiting = false;
+    if (goes_on) scram_challenge_send(login, reading->result.value);
+    broker_manage_fini(reading);
+    if (!goes_on) login_abandon(login, "the users of SCRAM cannot be read now");
+    kafka_conn_unref(conn);
+}
+
+static void scram_begin(struct login *login, struct rt_bytes message) {
+    const struct kafka_server *server = login->conn->server;
+    struct broker_principal broker;
+    login->scram.kind = &kafka_scram_kinds[login->mechanism];
+    if (!kafka_scram_read_first(&login->scram, message))
+        return login_refuse(login, "the first message of SCRAM is malformed");
+    kafka_sasl_user_split(login->scram.user, &login->claim);
+    if (!kafka_security_name_is_valid(login->claim.user))
+        return login_refuse(login, wrong_password);
+    if (!namespace_enter(login)) return;
+    login->is_waiting = true;
+    login->reading = (struct broker_manage_request){
+        .action = BROKER_MANAGE_READ_USERS,
+        .tenant = server->settings->tenant,
+        .space = server->settings->space,
+        .value = json_pack("[o]", broker_json_text(login->claim.user)),
+        .done = on_user_read};
+    kafka_conn_ref(login->conn);
+    broker_principal_init(&broker, server->service, NULL);
+    broker_principal_assume_broker(&broker);
+    broker_manage_start(&login->reading, &broker);
+    broker_principal_fini(&broker);
+}
+
+static void scram_finish(struct login *login, struct rt_bytes message) {
+    struct broker_principal *principal = &login->conn->principal;
+    struct rt_bytes signature = kafka_scram_verify(&login->scram, message);
+    const char *role = rt_arena_text(&login->arena, login->claim.user);
+    struct rt_why why;
+    if (!signature.size) return login_refuse(login, wrong_password);
+    if (broker_principal_login_proven(principal, role, &why)) return login_refuse(login, why.text);
+    login_accept(login, signature);
+}
+
+// REQUESTS
+
+static void message_handle(struct kafka_conn *conn, struct rt_bytes message) {
+    struct login *login = conn->states[KAFKA_SECURITY];
+    if (login->is_waiting) return kafka_conn_close(conn, "a message of SASL came out of turn");
+    if (login->mechanism <= SCRAM_SHA_512)
+        return (login->scram.kind ? scram_finish : scram_begin)(login, message);
+    message = rt_arena_copy(&login->arena, message);
+    bool is_parsed = login->mechanism == PLAIN ? kafka_sasl_plain_parse(message, &login->claim)
+                                               : kafka_sasl_bearer_parse(message, &login->claim);
+    if (!is_parsed) return login_refuse(login, "the message of SASL is malformed");
+    if (namespace_enter(login)) secret_check(&conn->principal);
+}
+
+void kafka_sasl_authenticate_handle(struct kafka_request *request) {
+    const struct proto_kafka_sasl_authenticate_request *body = request->body;
+    struct proto_kafka_sasl_authenticate_response *response = request->response;
+    struct login *login = request->conn->states[KAFKA_SECURITY];
+    if (!login) {
+        response->error_code = PROTO_KAFKA_ILLEGAL_SASL_STATE;
+        response->error_message = RT_BYTES_LITERAL("SaslAuthenticate needs a SaslHandshake first");
+        return kafka_request_answer(request);
+    }
+    login->request = request;
+    message_handle(request->conn, body->auth_bytes);
+}
+
+static void mechanisms_list(struct kafka_request *request) {
+    struct proto_kafka_sasl_handshake_response *response = request->response;
+    response->mechanisms = rt_arena_zero(&request->arena, MECHANISMS, sizeof(struct rt_bytes));
+    for (enum mechanism mechanism = SCRAM_SHA_256; mechanism < MECHANISMS; mechanism++) {
+        if (mechanism_is_allowed(request->server->settings, mechanism))
+            response->mechanisms[response->mechanisms_count++] =
+                rt_bytes_of(mechanism_names[mechanism]);
+    }
+}
+
+void kafka_sasl_handshake_handle(struct kafka_request *request) {
+    const struct proto_kafka_sasl_handshake_request *body = request->body;
+    struct proto_kafka_sasl_handshake_response *response = request->response;
+    struct kafka_conn *conn = request->conn;
+    enum mechanism mechanism = mechanism_named(body->mechanism);
+    if (conn->endpoint->has_sasl) mechanisms_list(request);
+    if (!conn->endpoint->has_sasl || conn->states[KAFKA_SECURITY]) {
+        response->error_code = PROTO_KAFKA_ILLEGAL_SASL_STATE;
+    } else if (!mechanism_is_allowed(request->server->settings, mechanism)) {
+        response->error_code = PROTO_KAFKA_UNSUPPORTED_SASL_MECHANISM;
+    } else {
+        struct login *login = RT_NEW(struct login);
+        login->conn = conn;
+        login->mechanism = mechanism;
+        conn->states[KAFKA_SECURITY] = login;
+        if (request->header.api_version == 0) conn->takes_bare_frame = message_handle;
+    }
+    kafka_request_answer(request);
+}
+
+// A login that reads its user is freed when the read has ended.
+void kafka_login_forget(struct kafka_conn *conn) {
+    struct login *login = conn->states[KAFKA_SECURITY];
+    if (login && !(login->is_waiting && login->scram.kind)) login_free(login);
+}

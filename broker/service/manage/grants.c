@@ -1,0 +1,104 @@
+// The permissions of a namespace as one list, for protocols that have access control lists.
+#include <string.h>
+
+#include "broker/service/manage/operations.h"
+
+// READING
+
+// `roles` maps each role to its actions. `topic` NULL: they are those of the namespace.
+static void actions_list(json_t *roles, const char *topic, json_t *list) {
+    const char *role;
+    json_t *actions;
+    json_object_foreach(roles, role, actions) {
+        for (size_t i = 0; i < json_array_size(actions); i++)
+            json_array_append_new(list, json_pack("{ss sO ss*}", "role", role, "action",
+                                                  json_array_get(actions, i), "topic", topic));
+    }
+}
+
+static json_t *grants_list(const json_t *record) {
+    const json_t *auth = json_object_get(record, "auth_policies");
+    json_t *list = json_array(), *roles;
+    const char *name;
+    actions_list(json_object_get(auth, "namespace_auth"), NULL, list);
+    json_object_foreach(json_object_get(auth, "destination_auth"), name, roles) {
+        actions_list(roles, name, list);
+    }
+    json_object_foreach(json_object_get(auth, "subscription_auth_roles"), name, roles) {
+        for (size_t i = 0; i < json_array_size(roles); i++)
+            json_array_append_new(
+                list, json_pack("{sO ss}", "role", json_array_get(roles, i), "subscription", name));
+    }
+    return list;
+}
+
+static void on_finished(struct broker_steps *steps, rt_err err) {
+    if (err) return broker_steps_refuse_err(steps, err, "Namespace does not exist");
+    manage_finish(manage_job_of(steps));
+}
+
+static void on_read(struct broker_steps *steps, rt_err err) {
+    if (err) return on_finished(steps, err);
+    json_t *record = broker_steps_record(steps);
+    if (!record) return;
+    manage_job_of(steps)->result->value = grants_list(record);
+    json_decref(record);
+    on_finished(steps, RT_OK);
+}
+
+static void listing_run(struct manage_job *job) {
+    if (manage_namespace_path(job)) broker_steps_read(&job->steps, on_read);
+}
+
+const struct manage_operation manage_list_grants = {.run = listing_run};
+
+// CHANGING
+
+static json_t *object_within(json_t *outer, const char *name) {
+    if (!json_is_object(json_object_get(outer, name)))
+        json_object_set_new(outer, name, json_object());
+    return json_object_get(outer, name);
+}
+
+// Adds `item` to the list `name` of `lists`, or removes it. An empty list is not kept.
+static void list_change(json_t *lists, const char *name, const json_t *item, bool adds) {
+    if (!json_is_array(json_object_get(lists, name)))
+        json_object_set_new(lists, name, json_array());
+    json_t *list = json_object_get(lists, name);
+    for (size_t i = json_array_size(list); i-- > 0;) {
+        if (json_equal(json_array_get(list, i), item)) json_array_remove(list, i);
+    }
+    if (adds) json_array_append_new(list, json_deep_copy(item));
+    if (!json_array_size(list)) json_object_del(lists, name);
+}
+
+static void grant_change(json_t *auth, const json_t *grant, bool adds) {
+    const json_t *role = json_object_get(grant, "role");
+    const char *topic = json_string_value(json_object_get(grant, "topic"));
+    const char *subscription = json_string_value(json_object_get(grant, "subscription"));
+    if (subscription)
+        return list_change(object_within(auth, "subscription_auth_roles"), subscription, role,
+                           adds);
+    json_t *topics = object_within(auth, "destination_auth");
+    json_t *roles = topic ? object_within(topics, topic) : object_within(auth, "namespace_auth");
+    list_change(roles, json_string_value(role), json_object_get(grant, "action"), adds);
+    if (topic && !json_object_size(roles)) json_object_del(topics, topic);
+}
+
+static bool record_change(struct broker_steps *steps, json_t *record) {
+    struct manage_job *job = manage_job_of(steps);
+    const json_t *grants = job->request->value;
+    for (size_t i = 0; i < json_array_size(grants); i++)
+        grant_change(object_within(record, "auth_policies"), json_array_get(grants, i),
+                     job->request->action == BROKER_MANAGE_GRANT);
+    json_decref(job->result->value);
+    job->result->value = grants_list(record);
+    return true;
+}
+
+static void change_run(struct manage_job *job) {
+    if (manage_namespace_path(job))
+        broker_steps_update(&job->steps, record_change, false, on_finished);
+}
+
+const struct manage_operation manage_change_grants = {.run = change_run};
