@@ -90,6 +90,15 @@ void broker_node_keys_close(struct rt_option_table *keys) {
     *keys = (struct rt_option_table){0};
 }
 
+bool broker_listeners_need_transactions(const struct broker_config *config) {
+    for (size_t row = 0; broker_listener_table[row]; row++) {
+        const struct broker_listener_kind *kind = broker_listener_table[row];
+        const void *settings = broker_listener_settings(broker_listener_table, row, config);
+        if (settings && kind->needs_transactions && kind->needs_transactions(settings)) return true;
+    }
+    return false;
+}
+
 rt_err broker_node_config_load(struct broker_config *config, const struct rt_config_source *source,
                                struct rt_config_report *report) {
     struct rt_option_table keys;

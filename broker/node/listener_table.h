@@ -27,5 +27,7 @@ const void *broker_listener_settings(const struct broker_listener_kind *const *r
 // Runs the checks of all enabled listeners, which may block.
 RT_CHECK
 rt_err broker_listener_table_check(const struct broker_config *config, struct rt_why *why);
+// Whether a listener that is enabled needs the transaction coordinators.
+bool broker_listeners_need_transactions(const struct broker_config *config);
 
 #endif

@@ -10,6 +10,7 @@
 #include "broker/parts/replication/shadows.h"
 #include "broker/parts/transactions/transactions.h"
 #include "broker/service/resolve.h"
+#include "broker/service/transactions/calls.h"
 #include "runtime/log.h"
 
 enum { UNREACHABLE_MS = 10000 };
@@ -80,6 +81,18 @@ static void shard_listen(struct rt_task *task) {
     part_done(part);
 }
 
+// A broker that cannot connect to itself writes no snapshots, which only Apache's brokers need.
+static void transactions_start(struct broker_shard *shard, const struct broker_address *pulsar) {
+    const char *plugin = shard->config.client_auth_plugin,
+               *anonymous = shard->config.anonymous_role;
+    txn_coordinators_start(shard->topics.coordinators, pulsar->url, pulsar->url_tls);
+    service_txn_calls_serve(&shard->service);
+    if (shard->config.authenticates && !(plugin && *plugin) && !(anonymous && *anonymous))
+        service_txn_keep_in_process(&shard->service);
+    else
+        broker_txn_snapshots_start(&shard->topics, &shard->config, pulsar->url, pulsar->url_tls);
+}
+
 // Starts what sends to topics of this cluster, since the addresses of the broker are known now.
 static void shard_advertise(struct rt_task *task) {
     struct node_part *part = rt_container_of(task, struct node_part, task);
@@ -87,10 +100,7 @@ static void shard_advertise(struct rt_task *task) {
     const struct broker_address *pulsar = part->node->listeners.addresses;
     shard->service.addresses = pulsar;
     broker_shadows_start(&shard->topics, &shard->config, pulsar->url, pulsar->url_tls);
-    if (shard->topics.coordinators)
-        txn_coordinators_start(shard->topics.coordinators, pulsar->url, pulsar->url_tls);
-    if (shard->config.transacts)
-        broker_txn_snapshots_start(&shard->topics, &shard->config, pulsar->url, pulsar->url_tls);
+    if (shard->topics.coordinators) transactions_start(shard, pulsar);
     part_done(part);
 }
 

@@ -2,6 +2,7 @@
 
 #include "broker/config/offload.h"
 #include "broker/coordinators/transactions/coordinators.h"
+#include "broker/node/listener_table.h"
 #include "broker/node/rate_shares.h"
 #include "broker/parts/compaction/compaction.h"
 #include "broker/parts/parts.h"
@@ -91,6 +92,7 @@ static void config_copy(struct broker_shard *shard, const struct broker_config *
     rt_config_defaults(&broker_options, &shard->config);
     rt_config_copy(&broker_options, &shard->config, config);
     shard->config.locations = config->locations;
+    shard->config.transacts |= broker_listeners_need_transactions(config);
 }
 
 static void securities_free(struct broker_shard *shard) {

@@ -4,6 +4,7 @@ gem_library(gem_broker_service
         connection_limits.c
         listener.c
         service.c
+        unique_ids.c
         attach/attachment.c
         attach/consumer.c
         attach/joining.c
@@ -36,4 +37,4 @@ gem_library(gem_broker_service
         resolve/partitions_watch.c
         resolve/snapshot.c
     DEPENDS gem_broker_transactions gem_broker_parts gem_broker_schemas gem_broker_auth gem_broker_owners gem_broker_topic gem_client gem_proto gem_runtime)
-gem_folders(manage handles fetch machines)
+gem_folders(manage handles fetch machines transactions)

@@ -59,6 +59,8 @@ struct broker_listener_kind {
     // NULL: always. A row with keys is also off if its settings are all zero, as they are in a
     // configuration that was loaded without the keys of listeners.
     bool (*is_enabled)(const void *settings);
+    // Whether the enabled listener switches transactionCoordinatorEnabled on. May be NULL.
+    bool (*needs_transactions)(const void *settings);
     // Checks an enabled listener's settings at the start and for `geminga config check`. It may
     // block. `why` names the key. May be NULL.
     rt_err (*check)(const struct broker_config *config, const void *settings, struct rt_why *why);

@@ -46,6 +46,7 @@ struct broker_service {
     struct broker_links *links;            // connections to other brokers
     struct broker_remote *remote;          // calls between brokers
     struct broker_management *management;  // the same on all loops
+    uint32_t coordinator_count;            // of transactions; 0: not read yet
     uint64_t name_salt, names;             // for generated names of producers
     struct rt_log_limit log_limit;
     struct rt_list hooks;

@@ -11,6 +11,7 @@
     "/admin/partitioned-topics/pulsar/system/persistent/transaction_coordinator_assign"
 #define TXN_ASSIGNMENT_RECORD "{\"partitions\":16}"
 #define TXN_ASSIGNMENT_SPACE "pulsar/system"
+#define TXN_ASSIGNMENT_TOPIC "persistent://pulsar/system/transaction_coordinator_assign"
 
 struct txn_assigned {
     char text[BROKER_COORDINATOR_NAME_SIZE];

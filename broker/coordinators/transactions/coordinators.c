@@ -399,6 +399,11 @@ void txn_coordinators_start(struct txn_coordinators *self, const char *url, cons
     rt_timer_after(&self->search, SEARCH_FIRST_MS * RT_NS_PER_MS);
 }
 
+void txn_coordinators_set_carrier(struct txn_coordinators *self,
+                                  const struct txn_carrier *carrier) {
+    txn_remote_set_carrier(self->remote, carrier);
+}
+
 // Requests of clients may come until now. They are refused.
 static void gone_run(struct rt_task *task) {
     struct txn_coordinators *self = rt_container_of(task, struct txn_coordinators, gone);

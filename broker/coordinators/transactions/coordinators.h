@@ -9,6 +9,7 @@
 
 #include "broker/config/config.h"
 #include "broker/coordinators/transactions/coordinator.h"
+#include "broker/coordinators/transactions/remote.h"
 #include "broker/topic/topic.h"
 
 struct txn_coordinators;
@@ -43,6 +44,8 @@ struct txn_coordinators *txn_coordinators_new(const struct txn_coordinators_opti
 // Clients can reach this broker at these addresses now; url_tls NULL: none. The coordinators use
 // them, too, to find the brokers of topics.
 void txn_coordinators_start(struct txn_coordinators *self, const char *url, const char *url_tls);
+// In the same turn, if they are not to use these addresses.
+void txn_coordinators_set_carrier(struct txn_coordinators *self, const struct txn_carrier *carrier);
 
 // TXN_CONNECT loads the coordinator if this broker owns it.
 void txn_coordinators_ask(struct txn_coordinators *self, uint64_t coordinator,

@@ -5,13 +5,13 @@
 
 #include "broker/coordinators/transactions/assignment.h"
 #include "broker/parts/replication/cluster_data.h"
-#include "client/topic_request.h"
 #include "runtime/log.h"
 
 enum { INQUIRIES_MAX = 4096 };  // under way at the same time
 
 struct txn_remote {
     struct txn_transport transport;
+    struct txn_carrier carrier;
     struct rt_loop *loop;
     struct replication_cluster_data data;
     struct rt_arena arena;
@@ -28,7 +28,7 @@ struct txn_remote {
 struct sending {
     struct txn_sending base;
     struct txn_remote *remote;
-    struct client_topic_request *request;
+    void *request;
     struct rt_task failing;  // ends a request that could not be sent
     bool is_cancelled;
 };
@@ -50,6 +50,20 @@ static void remote_maybe_close(struct txn_remote *self) {
 }
 
 // REQUESTS
+
+static void *carrier_send(void *client, const char *topic,
+                          const struct client_topic_request_events *events, void *owner) {
+    return client_topic_request_send(client, topic, events, owner);
+}
+
+static void carrier_cancel(void *request) {
+    client_topic_request_cancel(request);
+}
+
+static void *command_send(const struct txn_remote *self, const char *topic,
+                          const struct client_topic_request_events *events, void *owner) {
+    return self->carrier.send(self->carrier.context, topic, events, owner);
+}
 
 static void sending_free(struct sending *sending) {
     struct txn_remote *self = sending->remote;
@@ -144,8 +158,7 @@ static struct txn_sending *notice_send(struct txn_transport *transport, struct t
     sending->remote = self;
     self->sending_count++;
     if (self->client && !self->closed) {
-        sending->request =
-            client_topic_request_send(self->client, notice->topic, &request_events, sending);
+        sending->request = command_send(self, notice->topic, &request_events, sending);
     } else {
         rt_task_init(&sending->failing, failing_run, "broker.txn_sending");
         rt_defer(self->loop, &sending->failing);
@@ -158,7 +171,7 @@ static void cancel(struct txn_transport *transport, struct txn_sending *base) {
     (void)transport;
     sending->is_cancelled = true;
     if (!sending->request) return;  // its task frees it
-    client_topic_request_cancel(sending->request);
+    sending->remote->carrier.cancel(sending->request);
     sending_free(sending);
 }
 
@@ -168,7 +181,7 @@ struct waking {
     uint64_t coordinator;
     UT_hash_handle hh;
     struct txn_remote *remote;
-    struct client_topic_request *request;
+    void *request;
     struct txn_assigned assigned;
 };
 
@@ -204,8 +217,7 @@ void txn_remote_wake(struct txn_remote *self, uint64_t coordinator) {
     waking->remote = self;
     HASH_ADD(hh, self->wakings, coordinator, sizeof(waking->coordinator), waking);
     txn_assigned_topic(coordinator, &waking->assigned);
-    waking->request =
-        client_topic_request_send(self->client, waking->assigned.text, &waking_events, waking);
+    waking->request = command_send(self, waking->assigned.text, &waking_events, waking);
 }
 
 // INQUIRIES. A role that is no superuser gets TransactionNotFound for all transactions of others.
@@ -214,7 +226,7 @@ void txn_remote_wake(struct txn_remote *self, uint64_t coordinator) {
 struct inquiry {
     struct rt_list link;
     struct txn_remote *remote;
-    struct client_topic_request *request;
+    void *request;
     struct txn_notice abort;
     struct txn_assigned assigned;
     bool is_unassigned;
@@ -271,8 +283,7 @@ static void on_inquired(void *owner, client_result result, const char *why,
     (void)answer;
     if (is_open) inquiry->is_open(inquiry->owner, &inquiry->abort);
     if (!is_open && (is_unknown || (is_away && inquiry->is_unassigned))) {
-        inquiry->request = client_topic_request_send(inquiry->remote->client, inquiry->abort.topic,
-                                                     &events, inquiry);
+        inquiry->request = command_send(inquiry->remote, inquiry->abort.topic, &events, inquiry);
         return;
     }
     if (is_away) txn_remote_wake(inquiry->remote, inquiry->abort.most);
@@ -298,8 +309,7 @@ void txn_remote_inquire(struct txn_remote *self, const struct txn_inquiry *asked
     self->inquiry_count++;
     rt_list_push_back(&self->inquiries, &inquiry->link);
     txn_assigned_topic(asked->most, &inquiry->assigned);
-    inquiry->request =
-        client_topic_request_send(self->client, inquiry->assigned.text, &events, inquiry);
+    inquiry->request = command_send(self, inquiry->assigned.text, &events, inquiry);
 }
 
 // CREATION AND END
@@ -324,7 +334,12 @@ struct txn_remote *txn_remote_new(struct rt_loop *loop, const struct broker_conf
                                                config->transactions.request_timeout_ms};
     if (!err)
         RT_IGNORE(client_open(loop, &options, &self->client, &self->why));  // requests report it
+    self->carrier = (struct txn_carrier){carrier_send, carrier_cancel, self->client};
     return self;
+}
+
+void txn_remote_set_carrier(struct txn_remote *self, const struct txn_carrier *carrier) {
+    self->carrier = *carrier;
 }
 
 struct txn_transport *txn_remote_transport(struct txn_remote *self) {
@@ -334,12 +349,12 @@ struct txn_transport *txn_remote_transport(struct txn_remote *self) {
 void txn_remote_close(struct txn_remote *self, struct rt_task *closed) {
     self->closed = closed;
     while (self->wakings) {
-        client_topic_request_cancel(self->wakings->request);
+        self->carrier.cancel(self->wakings->request);
         waking_free(self->wakings);
     }
     rt_list_each_safe (node, &self->inquiries) {
         struct inquiry *inquiry = rt_container_of(node, struct inquiry, link);
-        client_topic_request_cancel(inquiry->request);
+        self->carrier.cancel(inquiry->request);
         inquiry_free(inquiry);
     }
     remote_maybe_close(self);

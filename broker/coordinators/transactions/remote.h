@@ -12,11 +12,22 @@
 
 #include "broker/config/config.h"
 #include "broker/coordinators/transactions/participants.h"
+#include "client/topic_request.h"
 
 struct txn_remote;
 
+// Takes commands to the broker of a topic, with the rules of client/topic_request.h.
+struct txn_carrier {
+    void *(*send)(void *context, const char *topic,
+                  const struct client_topic_request_events *events, void *owner);
+    void (*cancel)(void *request);
+    void *context;
+};
+
 struct txn_remote *txn_remote_new(struct rt_loop *loop, const struct broker_config *config,
                                   const char *url, const char *url_tls);
+// Replaces the client, before the first request.
+void txn_remote_set_carrier(struct txn_remote *self, const struct txn_carrier *carrier);
 struct txn_transport *txn_remote_transport(struct txn_remote *self);
 // Connects to a coordinator, unless the last attempt is still under way.
 void txn_remote_wake(struct txn_remote *self, uint64_t coordinator);

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "broker/listeners/pulsar/commands.h"
+#include "broker/service/transactions/outcomes.h"
 
 struct txn_command {
     struct service_txn_request txn;
@@ -177,7 +178,7 @@ static rt_err end_on_participant(struct broker_conn *conn, enum proto_pulsar_typ
                                                   "The topic cannot end the transaction now"};
     const struct service_txn_request txn = {.request.answered = on_ended, .txn = outcome->txn};
     struct txn_command *self = command_new(conn, type, request, &txn);
-    if (!service_txn_end(conn->server->service, &conn->principal, outcome, &self->txn.request))
+    if (!service_txn_deliver(conn->server->service, &conn->principal, outcome, &self->txn.request))
         return RT_OK;
     answer(self, &invalid);
     on_released(&self->txn.request);

@@ -67,7 +67,7 @@ void service_txn_ask(struct broker_service *service, const struct broker_princip
                                      .sequence = request->txn.least,
                                      .client = request->connection,
                                      .role = principal->role,
-                                     .is_superuser = principal->role &&
+                                     .is_superuser = (principal->role || principal->is_broker) &&
                                                      broker_principal_is_superuser(principal),
                                      .timeout_ms = request->timeout_ms,
                                      .commits = request->commits,

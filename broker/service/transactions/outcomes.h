@@ -1,0 +1,21 @@
+// State machines as participants of transactions. To the coordinator, a key of a machine is a
+// subscription of the machine's partition. Its outcome goes to the remote handler that has the
+// full name of the partitioned topic, and is repeated until that answers without a refusal.
+#ifndef GEMINGA_BROKER_SERVICE_TRANSACTIONS_OUTCOMES_H
+#define GEMINGA_BROKER_SERVICE_TRANSACTIONS_OUTCOMES_H
+
+#include "broker/service/transactions/call_wire.h"
+
+// `topic` is that of the machine's kind, in pulsar/system. `key` has no NUL. The handler gets a
+// struct service_txn_order with `txn` and `commits`.
+struct proto_pulsar_txn_subscription service_txn_machine_participant(const char *topic,
+                                                                     uint32_t partition,
+                                                                     struct rt_bytes key,
+                                                                     struct rt_arena *arena);
+// Like service_txn_end(), for all kinds of participants.
+RT_CHECK
+rt_err service_txn_deliver(struct broker_service *service, const struct broker_principal *principal,
+                           const struct service_txn_outcome *outcome,
+                           struct service_request *request);
+
+#endif

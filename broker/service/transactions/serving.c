@@ -1,0 +1,170 @@
+// Serves a call (calls.h) on the loop of its coordinator or topic.
+#include "broker/service/identity.h"
+#include "broker/service/transactions/calls.h"
+#include "broker/service/transactions/outcomes.h"
+#include "broker/shards.h"
+
+struct serving;
+typedef void serving_step_fn(struct serving *self);
+
+struct serving {
+    struct broker_remote_request *request;
+    struct service_txn_order order;
+    struct broker_principal principal;
+    unsigned questions;             // that are under way
+    serving_step_fn *next;          // runs after the last of them
+    struct broker_refusal refusal;  // the first
+    struct rt_arena arena;
+};
+
+struct question {
+    struct service_txn_request txn;
+    struct serving *serving;
+    bool is_answered;
+};
+
+static void serving_end(struct serving *self) {
+    uint8_t answer[sizeof(uint64_t)];
+    struct rt_writer w = rt_writer_over(answer, sizeof(answer));
+    rt_write_be64(&w, self->order.txn.least);
+    broker_remote_answer(self->request, self->refusal.why ? &self->refusal : NULL,
+                         RT_BYTES(answer, sizeof(answer)));
+    broker_principal_fini(&self->principal);
+    rt_arena_fini(&self->arena);
+    rt_free(self);
+}
+
+// QUESTIONS
+
+static void on_answered(struct service_request *request, const struct broker_refusal *refusal) {
+    struct question *question = rt_container_of(request, struct question, txn.request);
+    struct serving *self = question->serving;
+    question->is_answered = true;
+    self->order.txn = question->txn.txn;
+    if (refusal && !self->refusal.why)
+        self->refusal = (struct broker_refusal){
+            refusal->reason, rt_arena_text(&self->arena, rt_bytes_of(refusal->why))};
+}
+
+static void on_released(struct service_request *request) {
+    static const struct broker_refusal full = {BROKER_REASON_TOO_MANY_REQUESTS,
+                                               "The coordinator has too many open transactions"};
+    struct question *question = rt_container_of(request, struct question, txn.request);
+    struct serving *self = question->serving;
+    if (!question->is_answered) on_answered(request, &full);
+    if (--self->questions == 0) self->next(self);
+}
+
+static bool is_wanted(const struct service_txn_request *request) {
+    (void)request;
+    return true;
+}
+
+static struct service_txn_request *question_new(struct serving *self,
+                                                struct service_txn_request asked,
+                                                serving_step_fn *next) {
+    struct question *question = rt_arena_alloc(&self->arena, sizeof(*question));
+    asked.request = (struct service_request){on_answered, on_released};
+    asked.txn = self->order.txn;
+    asked.is_wanted = is_wanted;
+    *question = (struct question){.txn = asked, .serving = self};
+    self->questions++;
+    self->next = next;
+    return &question->txn;
+}
+
+static void coordinator_ask(struct serving *self, struct service_txn_request asked,
+                            serving_step_fn *next) {
+    service_txn_ask(self->request->service, &self->principal, question_new(self, asked, next));
+}
+
+// AT THE COORDINATOR
+
+static void topics_join(struct serving *self, serving_step_fn *next) {
+    const struct service_txn_request join = {.action = SERVICE_TXN_JOIN,
+                                             .topics = self->order.topics,
+                                             .topic_count = self->order.topic_count};
+    coordinator_ask(self, join, next);
+}
+
+// After a refusal no caller knows the transaction. Its abort may wait for the caller's machine, so
+// the answer must not wait for the abort.
+static void on_topics_joined(struct serving *self) {
+    if (self->refusal.why) {
+        const struct service_txn_order order = {.step = SERVICE_STEP_END, .txn = self->order.txn};
+        struct service_txn_call call = {0};
+        service_txn_call_start(self->request->service, &call, &order);
+        service_txn_call_abandon(&call);
+    }
+    serving_end(self);
+}
+
+// The two records are stored together.
+static void on_begun(struct serving *self) {
+    const struct service_txn_request join = {.action = SERVICE_TXN_JOIN,
+                                             .subscriptions = &self->order.participant,
+                                             .subscription_count = 1};
+    if (self->refusal.why) return serving_end(self);
+    coordinator_ask(self, join, on_topics_joined);
+    topics_join(self, on_topics_joined);
+}
+
+static void on_connected(struct serving *self) {
+    const struct service_txn_order *order = &self->order;
+    bool begins = order->step == SERVICE_STEP_BEGIN;
+    const struct service_txn_request asked = {.action =
+                                                  begins ? SERVICE_TXN_BEGIN : SERVICE_TXN_END,
+                                              .timeout_ms = order->timeout_ms,
+                                              .commits = order->commits};
+    if (self->refusal.why || order->step == SERVICE_STEP_WAKE) return serving_end(self);
+    if (order->step == SERVICE_STEP_JOIN) return topics_join(self, serving_end);
+    coordinator_ask(self, asked, begins ? on_begun : serving_end);
+}
+
+// AT A PARTICIPANT
+
+static void outcome_deliver(struct serving *self) {
+    const struct service_txn_order *order = &self->order;
+    bool is_topic = order->step == SERVICE_STEP_END_ON_TOPIC;
+    const struct service_txn_outcome outcome = {
+        .txn = order->txn,
+        .commits = order->commits,
+        .low_watermark = order->low_watermark,
+        .topic = self->request->topic->full,
+        .subscription = is_topic ? NULL : &order->participant.subscription};
+    struct service_txn_request *question =
+        question_new(self, (struct service_txn_request){0}, serving_end);
+    if (service_txn_deliver(self->request->service, &self->principal, &outcome, &question->request))
+        serving_end(self);  // a topic that cannot exist has nothing to end
+}
+
+// CALLS
+
+static void call_run(struct broker_remote_request *request) {
+    struct serving *self = RT_NEW(struct serving);
+    struct service_txn_order *order = &self->order;
+    self->request = request;
+    broker_principal_init(&self->principal, request->service, NULL);
+    if (!service_txn_order_decode(request->bytes, &self->arena, order)) {
+        self->refusal = (struct broker_refusal){BROKER_REASON_OTHER, "The call is invalid"};
+        return serving_end(self);
+    }
+    broker_principal_assume(&self->principal, order->role, NULL);
+    self->principal.is_broker = !order->is_limited;
+    if (order->step >= SERVICE_STEP_END_ON_TOPIC) return outcome_deliver(self);
+    if (order->step == SERVICE_STEP_BEGIN) order->txn.most = (uint64_t)request->topic->partition;
+    if (broker_coordinator_shard(order->txn.most, request->service->count) !=
+        request->service->index) {
+        self->refusal =
+            (struct broker_refusal){BROKER_REASON_OTHER, "The topic is not the coordinator's"};
+        return serving_end(self);
+    }
+    coordinator_ask(self, (struct service_txn_request){.action = SERVICE_TXN_CONNECT},
+                    on_connected);
+}
+
+void service_txn_calls_serve(struct broker_service *service) {
+    static const struct broker_remote_handler handler = {.name = SERVICE_TXN_HANDLER,
+                                                         .run = call_run};
+    broker_remote_handler_add(service, &handler);
+}

@@ -1,0 +1,119 @@
+// The record is a text: the first number that is not reserved, a space, and a random word. After a
+// lost reply the word tells a loop's own write from that of another loop for the same block.
+#include "broker/service/unique_ids.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "meta/client/records.h"
+#include "runtime/machine.h"
+
+enum { BLOCK_SIZE = 10000 };
+
+struct broker_unique_ids {
+    struct broker_service *service;
+    struct broker_service_hook hook;
+    const char *path;
+    int64_t next, end;
+    int64_t wanted;          // the start of the block that is being reserved
+    struct rt_list waiting;  // struct broker_unique_id
+    struct meta_record_op op;
+    struct rt_arena arena;
+    struct broker_deadline deadline;
+    bool is_reserving, is_closed;
+};
+
+static void record_read(struct broker_unique_ids *self);
+
+static void waiting_answer(struct broker_unique_ids *self) {
+    for (struct rt_list *node; (node = rt_list_pop_front(&self->waiting));) {
+        struct broker_unique_id *request = rt_container_of(node, struct broker_unique_id, link);
+        request->done(request, self->next < self->end ? self->next++ : -1);
+    }
+    broker_deadline_stop(&self->deadline);
+}
+
+static void reservation_end(struct broker_unique_ids *self) {
+    struct broker_service *service = self->service;
+    waiting_answer(self);
+    self->is_reserving = false;
+    rt_arena_fini(&self->arena);
+    if (self->is_closed) rt_free(self);
+    broker_service_unref(service);
+}
+
+static void on_written(struct meta_record_op *op, rt_err err) {
+    struct broker_unique_ids *self = rt_container_of(op, struct broker_unique_ids, op);
+    if ((err == RT_EAGAIN || err == RT_EEXIST) && !self->is_closed) return record_read(self);
+    if (!err) {
+        self->next = self->wanted;
+        self->end = self->wanted + BLOCK_SIZE;
+    }
+    reservation_end(self);
+}
+
+static bool record_parse(struct broker_unique_ids *self, struct rt_bytes record) {
+    char *end;
+    self->wanted = strtoll(rt_arena_text(&self->arena, record), &end, 10);
+    if (*end == ' ' && self->wanted > 0 && self->wanted < INT64_MAX / 2) return true;
+    if (rt_log_allows(&self->service->log_limit, "broker"))
+        rt_log_error("broker", "a counter in the metadata is invalid path=%s", self->path);
+    return false;
+}
+
+static void on_read(struct meta_record_op *op, rt_err err) {
+    struct broker_unique_ids *self = rt_container_of(op, struct broker_unique_ids, op);
+    bool is_new = err == RT_ENOTFOUND;
+    uint64_t word;
+    self->wanted = self->end;
+    if (self->is_closed || (!is_new && (err || !record_parse(self, op->data))))
+        return reservation_end(self);
+    rt_machine_entropy(rt_loop_machine(self->service->loop), &word, sizeof(word));
+    struct meta_records *records = broker_service_records(self->service);
+    struct rt_bytes record = rt_bytes_of(
+        rt_arena_print(&self->arena, "%" PRId64 " %" PRIx64, self->wanted + BLOCK_SIZE, word));
+    if (is_new)
+        meta_record_create(records, op, rt_bytes_of(self->path), record, on_written);
+    else
+        meta_record_write(records, op, rt_bytes_of(self->path), record, op->version, on_written);
+}
+
+static void record_read(struct broker_unique_ids *self) {
+    rt_arena_clear(&self->arena);
+    meta_record_read(broker_service_records(self->service), &self->op, rt_bytes_of(self->path),
+                     &self->arena, NULL, on_read);
+}
+
+static void on_deadline(struct broker_deadline *deadline, rt_err err) {
+    (void)err;  // it has no limit of time
+    waiting_answer(rt_container_of(deadline, struct broker_unique_ids, deadline));
+}
+
+void broker_unique_id_take(struct broker_unique_ids *self, struct broker_unique_id *request) {
+    if (self->next < self->end) return request->done(request, self->next++);
+    if (broker_service_is_stopping(self->service)) return request->done(request, -1);
+    if (rt_list_is_empty(&self->waiting))
+        broker_deadline_start(&self->deadline, self->service, 0, on_deadline);
+    rt_list_push_back(&self->waiting, &request->link);
+    if (self->is_reserving) return;
+    self->is_reserving = true;
+    broker_service_ref(self->service);
+    record_read(self);
+}
+
+static void ids_close(struct broker_service_hook *hook) {
+    struct broker_unique_ids *self = rt_container_of(hook, struct broker_unique_ids, hook);
+    if (!self->is_reserving) return rt_free(self);
+    self->is_closed = true;
+    meta_record_cancel(&self->op);
+}
+
+struct broker_unique_ids *broker_unique_ids_open(struct broker_service *service, const char *path) {
+    struct broker_unique_ids *self = RT_NEW(struct broker_unique_ids);
+    self->service = service;
+    self->path = path;
+    self->hook.close = ids_close;
+    rt_list_init(&self->waiting);
+    broker_service_hook_add(service, &self->hook);
+    return self;
+}
