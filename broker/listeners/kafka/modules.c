@@ -6,6 +6,7 @@
 #include "broker/listeners/kafka/core/versions.h"
 #include "broker/listeners/kafka/security/module.h"
 #include "broker/listeners/kafka/topics/module.h"
+#include "broker/listeners/kafka/transactions/module.h"
 
 // clang-format off
 static const struct kafka_module *const modules[KAFKA_MODULES] = {
@@ -13,6 +14,7 @@ static const struct kafka_module *const modules[KAFKA_MODULES] = {
     [KAFKA_VERSIONS] = &kafka_versions_module,
     [KAFKA_TOPICS] = &kafka_topics_module,
     [KAFKA_SECURITY] = &kafka_security_module,
+    [KAFKA_TRANSACTIONS] = &kafka_transactions_module,
 };
 // clang-format on
 
