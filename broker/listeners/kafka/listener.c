@@ -82,6 +82,9 @@ static const struct rt_option keys[] = {
                   "A member of such a group is removed after this time without a heartbeat.")},
 
     // TRANSACTIONS
+    {KEY("kafkaTransactionCoordinatorEnabled", has_transactions, RT_OPTION_BOOL, "true",
+         "Serve Kafka's transactions. A broker with kafkaListeners then serves Pulsar's, too, "
+         "whatever transactionCoordinatorEnabled says.")},
     {NUMBER("kafkaTxnLogTopicNumPartitions", transaction_partitions, "16", 1, 1024,
             "Number of coordinators of Kafka's transactional ids. Counts only when their topic is "
             "created.")},
@@ -106,6 +109,10 @@ static bool settings_are_enabled(const void *values) {
     return list && kafka_list_next(&list).size;
 }
 
+static bool settings_need_transactions(const void *values) {
+    return ((const struct kafka_settings *)values)->has_transactions;
+}
+
 const struct broker_listener_kind broker_kafka_listener = {
     .name = KAFKA_LISTENER,
     .keys = keys,
@@ -115,6 +122,7 @@ const struct broker_listener_kind broker_kafka_listener = {
     .statistics = statistics,
     .statistic_count = KAFKA_STATISTICS,
     .is_enabled = settings_are_enabled,
+    .needs_transactions = settings_need_transactions,
     .check = kafka_settings_check,
     .open = kafka_listener_open,
     .open_loop = kafka_listener_open_loop,

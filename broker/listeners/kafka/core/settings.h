@@ -31,6 +31,7 @@ struct kafka_settings {
     int64_t assigned_heartbeat_ms, assigned_session_ms;
 
     // TRANSACTIONS
+    bool has_transactions;
     int64_t transaction_partitions, transaction_timeout_max_ms, transactional_id_expiry_ms;
 };
 
