@@ -126,14 +126,11 @@ static void metadata_end(struct broker_part *part) {
 
 // STORING
 
-static struct rt_slice metadata_stamps(struct broker_part *part, struct broker_publish *publish,
-                                       struct rt_slice entry) {
+static void metadata_labels(struct broker_part *part, struct broker_publish *publish,
+                            struct rt_writer *fields) {
     struct broker_entry_metadata *self = metadata_of(part);
     const struct broker_topic *topic = part->topic;
-    struct rt_buf bytes = {0};
-    struct rt_writer w = rt_writer_into(&bytes);
-    if (!topic->settings.adds_broker_times && !topic->settings.adds_indexes)
-        return rt_slice_hold(entry);
+    if (!topic->settings.adds_broker_times && !topic->settings.adds_indexes) return;
     self->index += publish->stored.messages;
     if (topic->settings.adds_indexes) publish->index = self->index;
     const struct proto_pulsar_broker_metadata metadata = {
@@ -141,11 +138,7 @@ static struct rt_slice metadata_stamps(struct broker_part *part, struct broker_p
         .has_broker_timestamp = topic->settings.adds_broker_times,
         .index = (uint64_t)self->index,
         .has_index = topic->settings.adds_indexes};
-    proto_pulsar_broker_metadata_encode(&metadata, &w);
-    rt_buf_append(&bytes, rt_slice_bytes(entry));
-    struct rt_slice stamped = rt_slice_copy(rt_loop_slabs(topic->loop), NULL, rt_buf_bytes(&bytes));
-    rt_buf_fini(&bytes);
-    return stamped;
+    proto_pb_encode(&proto_pulsar_broker_metadata_message, &metadata, fields);
 }
 
 // STORING THE INDEX
@@ -211,6 +204,6 @@ const struct broker_part_kind broker_part_entry_metadata = {
     .end = metadata_end,
     .trims = metadata_trims,
     .saves = metadata_saves,
-    .stamps = metadata_stamps,
+    .labels = metadata_labels,
     .stored = metadata_stored,
 };

@@ -158,7 +158,7 @@ struct broker_part_kind {
     void (*left)(struct broker_part *part, struct broker_producer *producer);
 
     // Publishing. The feature may replace a batch by `*pieces` (pieces.h), for each of which the
-    // next three functions are called. It may also let the batch wait.
+    // next four functions are called. It may also let the batch wait.
     enum broker_turn (*splits)(struct broker_part *part, struct rt_slice batch,
                                struct broker_pieces **pieces);
     enum broker_turn (*publish)(struct broker_part *part, struct broker_publish *publish,
@@ -166,10 +166,14 @@ struct broker_part_kind {
     // Returns what is stored in place of the entry, as a new reference.
     struct rt_slice (*stamps)(struct broker_part *part, struct broker_publish *publish,
                               struct rt_slice entry);
+    // Appends protobuf fields to the broker entry metadata that is stored in front of the entry.
+    // That of all features fits into BROKER_ENTRY_HEADROOM.
+    void (*labels)(struct broker_part *part, struct broker_publish *publish,
+                   struct rt_writer *fields);
     // The entry was stored, or not. Called for each entry that `publish` let go on, also if a later
-    // feature decided against it (RT_EREFUSED; then `stamps` was not called).
+    // feature decided against it (RT_EREFUSED; then `stamps` and `labels` were not called).
     void (*stored)(struct broker_part *part, struct broker_publish *publish, rt_err err);
-    // An entry of a non-persistent topic, for which the three functions above are not called.
+    // An entry of a non-persistent topic, for which the four functions above are not called.
     void (*passes)(struct broker_part *part, const struct broker_entry_facts *facts,
                    struct rt_slice entry);
 

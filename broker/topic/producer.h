@@ -29,7 +29,8 @@
 #include "broker/topic/stats.h"
 
 // Bytes for the notes of all parts (broker/topic/part.h).
-enum { BROKER_PRODUCER_NOTES = 16, BROKER_PUBLISH_NOTES = 72 };
+enum { BROKER_PRODUCER_NOTES = 16, BROKER_PUBLISH_NOTES = 96 };
+enum { BROKER_ENTRY_HEADROOM = 64 };  // bytes of the largest broker entry metadata
 
 struct broker_topic;
 struct broker_producer;
@@ -73,6 +74,9 @@ struct broker_producer {
     // It replicates a topic of another cluster. It does not count towards limits, and producers
     // with exclusive access do not conflict with it.
     bool is_replicator;
+    // The broker makes its entries from Kafka's batches. Each has its slab to itself, with
+    // BROKER_ENTRY_HEADROOM unused bytes in front.
+    bool is_kafka;
     // Result: the highest sequence id that the topic has stored for this producer name, or -1.
     int64_t last_sequence;
     struct broker_topic *topic;  // private from here
@@ -125,7 +129,8 @@ struct broker_publish;
 typedef void broker_publish_done_fn(struct broker_publish *publish, rt_err err);
 struct broker_publish {
     struct proto_ml_position position;  // of the stored entry; -1:-1: a duplicate, not stored
-    int64_t index;  // of its last message (broker/parts/entry_metadata.h); -1: it has none
+    int64_t index;   // of its last message (broker/parts/entry_metadata.h); -1: it has none
+    int64_t offset;  // of its first message (broker/parts/offsets); -1: it has none
     struct broker_refusal refusal;           // set with RT_EREFUSED
     broker_publish_done_fn *done;            // private from here
     const struct broker_entry_facts *facts;  // valid while features are asked about the entry

@@ -1,4 +1,5 @@
 #include <assert.h>
+#include <string.h>
 
 #include "broker/topic/events.h"
 #include "broker/topic/pieces.h"
@@ -6,6 +7,8 @@
 #include "runtime/digest/crc32c.h"
 
 enum { ENCRYPTION_KEYS = 13 };  // field of MessageMetadata
+// Broker entry metadata begins with a magic number and the size of its fields.
+enum { LABEL_MAGIC = 0x0e02, LABEL_HEAD_SIZE = 2 + 4 };
 
 static struct broker_publish *publish_of(struct rt_list *node) {
     return rt_container_of(node, struct broker_publish, link);
@@ -138,26 +141,69 @@ static bool is_too_late(const struct broker_entry_facts *facts, uint64_t delay_m
 }
 
 // The checksum that the client sent, once verified, saves reading the entry again for its digest.
-static void checksum_reuse(struct broker_publish *publish) {
+static void checksum_reuse(struct broker_publish *publish, struct rt_bytes label) {
     const struct proto_pulsar_entry *parts = &publish->facts->parts;
     if (!publish->facts->is_intact || !parts->has_checksum) return;
     if (parts->summed.size < RT_CRC32C_JOIN_MIN) return;
-    publish->add.crc32c = proto_pulsar_entry_crc32c(parts);
+    uint32_t crc = proto_pulsar_entry_crc32c(parts);
+    if (label.size) crc = rt_crc32c_join(rt_crc32c(0, label), crc, parts->message.size);
+    publish->add.crc32c = crc;
     publish->add.has_crc32c = true;
+}
+
+// Returns the broker entry metadata with the fields of all parts. Empty: no part has any.
+static struct rt_bytes label_write(struct broker_publish *publish,
+                                   uint8_t memory[BROKER_ENTRY_HEADROOM]) {
+    struct rt_writer fields =
+        rt_writer_over(memory + LABEL_HEAD_SIZE, BROKER_ENTRY_HEADROOM - LABEL_HEAD_SIZE);
+    for (struct broker_part *part = publish->topic->parts; part; part = part->next) {
+        if (part->kind->labels) part->kind->labels(part, publish, &fields);
+    }
+    assert(!rt_writer_failed(&fields));
+    if (!fields.written) return (struct rt_bytes){0};
+    struct rt_writer head = rt_writer_over(memory, LABEL_HEAD_SIZE);
+    rt_write_be16(&head, LABEL_MAGIC);
+    rt_write_be32(&head, (uint32_t)fields.written);
+    return RT_BYTES(memory, LABEL_HEAD_SIZE + fields.written);
+}
+
+// Returns a new reference to the label with the entry behind it.
+static struct rt_slice label_prepend(struct rt_loop *loop, struct rt_bytes label,
+                                     struct rt_slice entry, bool has_headroom) {
+    size_t size = label.size + entry.size;
+    if (has_headroom) {
+        size_t room = (size_t)(entry.data - entry.slab->data);
+        assert(room >= label.size);
+        memcpy(entry.slab->data + room - label.size, label.data, label.size);
+        return rt_slice_of_slab(entry.slab, room - label.size, size);
+    }
+    struct rt_slab *slab = rt_slab_get(rt_loop_slabs(loop), size, NULL);
+    memcpy(slab->data, label.data, label.size);
+    memcpy(slab->data + label.size, entry.data, entry.size);
+    return (struct rt_slice){slab, slab->data, size};
 }
 
 // Appends the entry, with what the parts of the topic add to it.
 static rt_err append(struct broker_publish *publish, struct rt_slice entry) {
     struct rt_slice stamped = {0}, sent = entry;
+    uint8_t memory[BROKER_ENTRY_HEADROOM];
     for (struct broker_part *part = publish->topic->parts; part; part = part->next) {
         if (!part->kind->stamps) continue;
         entry = part->kind->stamps(part, publish, entry);
         rt_slice_drop(&stamped);
         stamped = entry;
     }
+    bool is_as_sent = entry.data == sent.data;
+    struct rt_bytes label = label_write(publish, memory);
+    if (label.size) {
+        bool has_headroom = is_as_sent && publish->producer->is_kafka;
+        entry = label_prepend(publish->topic->loop, label, entry, has_headroom);
+        rt_slice_drop(&stamped);
+        stamped = entry;
+    }
     rt_err err = managed_ledger_append(publish->topic->log, &publish->add, entry, on_added);
     publish->is_appended = !err;
-    if (!err && entry.data == sent.data) checksum_reuse(publish);
+    if (!err && is_as_sent) checksum_reuse(publish, label);
     rt_slice_drop(&stamped);
     return err;
 }
@@ -221,6 +267,7 @@ static void on_piece(struct broker_publish *piece, rt_err err) {
     }
     if (!err && whole->position.ledger < 0) whole->position = piece->position;
     if (!err && piece->index >= 0) whole->index = piece->index;
+    if (!err && whole->offset < 0) whole->offset = piece->offset;
     if (piece != &pieces->publishes[pieces->mark.count - 1]) return;
     whole->is_over = true;
     rt_free(pieces->publishes);
@@ -251,7 +298,8 @@ static void pieces_submit(struct broker_publish *whole, struct broker_pieces *pi
                                          .pieces = pieces,
                                          .stored = {pieces->entries[i].size, 1, false},
                                          .began_ns = whole->began_ns,
-                                         .index = -1};
+                                         .index = -1,
+                                         .offset = -1};
         rt_list_push_back(&whole->link, &piece->link);
         piece_submit(piece, pieces->entries[i]);
     }
@@ -274,7 +322,9 @@ static void batch_submit(struct broker_publish *publish, const struct broker_ent
 static void entry_submit(struct broker_publish *publish, const struct broker_entry_facts *facts,
                          struct rt_slice entry) {
     if (publish->producer->is_held_back) return hold_back(publish, entry);
-    if (facts->is_batch && !facts->is_marker) return batch_submit(publish, facts, entry);
+    // Kafka's producers rely on a batch being stored whole or not at all.
+    if (facts->is_batch && !facts->is_marker && !publish->producer->is_kafka)
+        return batch_submit(publish, facts, entry);
     submit(publish, facts, entry);
 }
 
@@ -289,8 +339,8 @@ void broker_producer_publish(struct broker_producer *producer, struct broker_pub
                              broker_publish_done_fn *done) {
     struct broker_topic *topic = producer->topic;
     assert(producer->state == BROKER_PRODUCER_IN);
-    *publish =
-        (struct broker_publish){.done = done, .producer = producer, .topic = topic, .index = -1};
+    *publish = (struct broker_publish){
+        .done = done, .producer = producer, .topic = topic, .index = -1, .offset = -1};
     publish->began_ns = rt_loop_now(topic->loop);
     publish->stored = (struct broker_stored){entry.size, facts->messages, facts->is_chunk};
     rt_list_push_back(&producer->publishes, &publish->link);
@@ -333,8 +383,12 @@ void broker_producer_publish_copy(struct broker_producer *producer, struct broke
                                   const struct broker_stored *stored,
                                   struct proto_ml_position source, broker_publish_done_fn *done) {
     struct broker_topic *topic = producer->topic;
-    *publish = (struct broker_publish){
-        .done = done, .producer = producer, .topic = topic, .stored = *stored, .index = -1};
+    *publish = (struct broker_publish){.done = done,
+                                       .producer = producer,
+                                       .topic = topic,
+                                       .stored = *stored,
+                                       .index = -1,
+                                       .offset = -1};
     publish->began_ns = rt_loop_now(topic->loop);
     rt_list_push_back(&producer->publishes, &publish->link);
     rt_err err = producer->is_stopped ? RT_EAGAIN : RT_OK;
