@@ -1,0 +1,47 @@
+// Between Kafka's requests and those of broker/service/manage.
+#include <inttypes.h>
+
+#include "broker/listeners/kafka/topics/handlers.h"
+#include "proto/kafka/errors.h"
+#include "runtime/machine.h"
+
+uint32_t kafka_default_partitions(const struct kafka_server *server,
+                                  const struct broker_defaults_query *defaults) {
+    return defaults->partitions > 1 ? defaults->partitions
+                                    : (uint32_t)server->settings->default_partitions;
+}
+
+json_t *kafka_new_topic_properties(const struct kafka_server *server) {
+    uint64_t nonce = 0;
+    rt_machine_entropy(rt_loop_machine(server->loop), &nonce, sizeof(nonce));
+    return json_pack("{s:o, s:s}", BROKER_LOG_NONCE, json_sprintf("%016" PRIx64, nonce),
+                     "geminga.hasOffsets", "true");
+}
+
+int16_t kafka_error_of_manage(enum broker_manage_error error) {
+    switch (error) {
+    case BROKER_MANAGE_OK: return PROTO_KAFKA_NONE;
+    case BROKER_MANAGE_BAD_NAME:
+    case BROKER_MANAGE_RESERVED_NAME: return PROTO_KAFKA_INVALID_TOPIC_EXCEPTION;
+    case BROKER_MANAGE_MALFORMED:
+    case BROKER_MANAGE_INVALID:
+    case BROKER_MANAGE_UNSUPPORTED: return PROTO_KAFKA_INVALID_REQUEST;
+    case BROKER_MANAGE_BAD_PARTITIONS:
+    case BROKER_MANAGE_BAD_GROWTH:
+    case BROKER_MANAGE_WRONG_KIND: return PROTO_KAFKA_INVALID_PARTITIONS;
+    case BROKER_MANAGE_DENIED: return PROTO_KAFKA_TOPIC_AUTHORIZATION_FAILED;
+    case BROKER_MANAGE_NOT_FOUND: return PROTO_KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
+    case BROKER_MANAGE_EXISTS: return PROTO_KAFKA_TOPIC_ALREADY_EXISTS;
+    case BROKER_MANAGE_FORBIDDEN:
+    case BROKER_MANAGE_LIMIT:
+    case BROKER_MANAGE_IN_USE:
+    case BROKER_MANAGE_REPLICATED: return PROTO_KAFKA_POLICY_VIOLATION;
+    case BROKER_MANAGE_ELSEWHERE:
+    case BROKER_MANAGE_CONFLICT:
+    case BROKER_MANAGE_BUSY:
+    case BROKER_MANAGE_UNAVAILABLE:
+    case BROKER_MANAGE_FAILED:
+    case BROKER_MANAGE_ERRORS: break;
+    }
+    return PROTO_KAFKA_REQUEST_TIMED_OUT;
+}
