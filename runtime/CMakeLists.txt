@@ -22,7 +22,7 @@ gem_library(gem_runtime
         small_file.c text/base64.c text/form.c text/json_reader.c text/pattern.c text/time_text.c
         tls/tls_context.c tls/tls_jks.c tls/tls_jwk.c tls/tls_keys.c tls/tls_renew.c tls/tls_rules.c tls/tls_store.c
         tls/tls_stream.c tls/tls_subject.c tls/tls_verify.c
-        gunzip.c
+        compression/framing.c compression/gunzip.c
     DEPENDS gem::lz4 gem::snappy gem::zlib gem::zstd gem::ssl gem::crypto)
 
 # The client library is made of these objects, too.

@@ -33,7 +33,7 @@ MAY_INCLUDE = {
 # Folder: its subfolders, from the bottom up. Each may include those in front of it; "." stands for
 # the files of the folder itself.
 ORDER = {
-    "runtime": (".", "digest", "text", "config", "metrics", "tls", "http", "real", "sim"),
+    "runtime": (".", "compression", "digest", "text", "config", "metrics", "tls", "http", "real", "sim"),
     "proto": (".", "protobuf", "pulsar", "bookkeeper", "zookeeper", "kafka"),
     "cli": ("shared", "zk", "messages", "perf", "admin", "status", "bookie", "servers", "migrate", "keeper",
             "."),
@@ -97,10 +97,11 @@ DOORS = {
     "crypt.h": ("runtime/digest/password_hash.c",),
     "protobuf-c/*": ("proto/*",),
     "*.pb-c.h": ("proto/*",),
+    "lz4frame.h": ("runtime/compression/framing.c",),
     "lz4*.h": ("*",),  # one file only: see check_lz4
     "snappy-c.h": ("runtime/codec.c",),
-    "zlib.h": ("runtime/codec.c", "runtime/gunzip.c"),
-    "zstd.h": ("runtime/codec.c",),
+    "zlib.h": ("runtime/codec.c", "runtime/compression/framing.c", "runtime/compression/gunzip.c"),
+    "zstd*.h": ("runtime/codec.c", "runtime/compression/framing.c"),
     "jemalloc/*": ("runtime/*", "cli/*"),
     "jansson*.h": ("broker/*", "cli/*", "k8s/keeper/*", "tests/*"),
     "curl/*": ("runtime/real/fetch_*",),
@@ -262,7 +263,7 @@ def check_system(source, include, known, report):
 
 def check_lz4(sources, report):
     users = [(source, include) for source in sources for include in source.includes
-             if include.system and fnmatch.fnmatch(include.target, "lz4*.h")]
+             if include.system and fnmatch.fnmatch(include.target, "lz4*.h") and include.target not in DOORS]
     for source, include in users:
         if source.path != users[0][0].path:
             report.error(source.path, include.line, f"<{include.target}>: lz4 has one door, "

@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "runtime/codec.h"
-#include "runtime/gunzip.h"
+#include "runtime/compression/gunzip.h"
 
 enum { PIECE_SIZE = 256 << 10, ITEM_SIZE_MAX = 64 << 20 };
 

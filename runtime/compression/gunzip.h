@@ -1,6 +1,6 @@
 // Expands a gzip stream of any size piece by piece. Pure.
-#ifndef GEMINGA_RUNTIME_GUNZIP_H
-#define GEMINGA_RUNTIME_GUNZIP_H
+#ifndef GEMINGA_RUNTIME_COMPRESSION_GUNZIP_H
+#define GEMINGA_RUNTIME_COMPRESSION_GUNZIP_H
 
 #include "runtime/bytes.h"
 

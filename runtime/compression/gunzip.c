@@ -1,4 +1,4 @@
-#include "runtime/gunzip.h"
+#include "runtime/compression/gunzip.h"
 
 #include <assert.h>
 #include <limits.h>
