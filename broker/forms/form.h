@@ -9,19 +9,29 @@
 enum {
     BROKER_FORM_PLAIN_MAX = 64 << 20,   // bytes of the records of a batch, once they are expanded
     BROKER_FORM_RECORDS_MAX = 1 << 20,  // of a batch
+    BROKER_FORM_HEADERS_MAX = 1 << 16,  // of a record
+    // Of an expanded payload of Pulsar. The same records take more room in that form.
+    BROKER_FORM_PULSAR_PLAIN_MAX = 4 * BROKER_FORM_PLAIN_MAX,
 };
+
+// Our fields in Pulsar's metadata.
+enum { BROKER_FORM_MARK_FIELD = 1001, BROKER_FORM_HEADERS_FIELD, BROKER_FORM_TIMESTAMP_FIELD };
 
 // Memory that the functions of this folder reuse. A zeroed struct is ready. Keep one for each loop
 // or for a series of calls: the state of a codec takes longer to make than a small batch to expand.
 struct broker_form_scratch {
-    struct rt_buf plain, built, packed, metadata, text;
-    struct rt_arena arena;
+    struct rt_buf plain, built, packed, metadata, text, headers;
     struct rt_expander *expander;
 };
 // Frees the buffers that a large entry has grown. For a scratch that is kept.
 void broker_form_scratch_trim(struct broker_form_scratch *scratch);
 void broker_form_scratch_fini(struct broker_form_scratch *scratch);
 
+// A quick test that is true for every Kafka entry, and false for every batch of Pulsar.
+static inline bool broker_form_may_be_kafka(const struct proto_pulsar_entry *entry) {
+    struct rt_reader r = rt_reader_over(entry->payload);
+    return entry->payload.size >= PROTO_KAFKA_BATCH_HEAD_SIZE && rt_read_be32(&r) == 0;
+}
 // Whether the payload of the entry is a Kafka batch.
 bool broker_form_is_kafka(const struct proto_pulsar_entry *entry);
 

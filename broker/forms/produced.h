@@ -43,6 +43,7 @@ struct broker_batch_verdict broker_batch_check(struct broker_form_scratch *scrat
 
 struct broker_batch_envelope {
     struct rt_bytes producer_name;
+    struct rt_bytes partition;  // its full name; only for broker_batch_pulsar_entry()
     uint64_t publish_ms;
     const struct broker_txn_id *txn;  // NULL: none
     // The entry begins at this offset of its slab, which leaves room for broker entry metadata.

@@ -5,8 +5,12 @@
 #include "broker/forms/form.h"
 
 struct broker_pulsar_wishes {
-    size_t size_max;        // a larger entry is compressed; 0: PROTO_PULSAR_MESSAGE_SIZE_MAX
-    bool keeps_compressed;  // it is also compressed if the Kafka batch is
+    size_t size_max;  // a larger entry is compressed; 0: PROTO_PULSAR_MESSAGE_SIZE_MAX
+    // Becomes the ordering key of the entry, which its messages do not inherit. A batch mixes keys,
+    // so Key_Shared keeps their order only if one consumer gets all batches of a partition.
+    struct rt_bytes partition;
+    // Kafka's readers can get the same records from it, and it is compressed if the batch is.
+    bool is_for_storage;
     bool hides_tombstones;  // records with a null value are marked as compacted out
 };
 

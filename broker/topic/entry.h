@@ -10,6 +10,8 @@
 struct broker_entry_facts {
     uint32_t messages;  // number of messages; 1 unless it is a batch
     bool is_batch, is_marker, is_chunk;
+    // A Kafka producer has sent it, and it is in Kafka's form or in Pulsar's (broker/forms).
+    bool is_kafka, has_kafka_mark;
     bool is_replicated;  // names the cluster that it came from
     bool has_txn;        // belongs to a transaction here, or is its commit or abort marker
     uint32_t marker;     // marker type, if is_marker

@@ -56,6 +56,9 @@ bool proto_kafka_batch_is_intact(const struct proto_kafka_batch *batch);
 // Writes the bytes in front of the records.
 void proto_kafka_batch_head_encode(const struct proto_kafka_batch *batch,
                                    uint8_t head[PROTO_KAFKA_BATCH_HEAD_SIZE]);
+void proto_kafka_batch_head_append(const struct proto_kafka_batch *batch, struct rt_buf *out);
+// Removes producer id, epoch, sequence and the transactional attribute.
+void proto_kafka_batch_clear_producer(struct proto_kafka_batch *batch);
 // Sets `records` and `records_crc`.
 void proto_kafka_batch_set_records(struct proto_kafka_batch *batch, struct rt_bytes records);
 int64_t proto_kafka_batch_timestamp(const struct proto_kafka_batch *batch,

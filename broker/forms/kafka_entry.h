@@ -1,0 +1,29 @@
+// The batch within a Kafka entry. For this folder only. Pure.
+#ifndef GEMINGA_BROKER_FORMS_KAFKA_ENTRY_H
+#define GEMINGA_BROKER_FORMS_KAFKA_ENTRY_H
+
+#include "broker/forms/metadata.h"
+
+// Returns false if it is no Kafka entry. A batch of another cluster comes without its producer,
+// whose id means nothing here.
+bool form_batch_of(const struct proto_pulsar_entry *entry, const struct form_metadata *metadata,
+                   struct proto_kafka_batch *batch);
+// The same for the head of the batch from which entryFormat=pulsar has made the entry.
+bool form_mark_of(const struct form_metadata *metadata, struct proto_kafka_batch *head);
+void form_write_mark(struct rt_writer *w, const struct proto_kafka_batch *batch);
+
+// Starts `records` at the first record, in the batch or in scratch->plain. The errors are those of
+// rt_framing_expand().
+RT_CHECK
+rt_err form_batch_expand(struct broker_form_scratch *scratch, const struct proto_kafka_batch *batch,
+                         size_t plain_max, struct rt_reader *records);
+// Gives the batch these records, compressed in scratch->packed if its attributes say so.
+void form_batch_pack(struct broker_form_scratch *scratch, struct proto_kafka_batch *batch,
+                     struct rt_bytes plain);
+
+// Append the bytes of a Kafka entry in front of its records. The caller appends the metadata
+// between the two calls, and the first returns `start`.
+size_t form_kafka_head_begin(struct rt_buf *out);
+void form_kafka_head_end(struct rt_buf *out, size_t start, const struct proto_kafka_batch *batch);
+
+#endif
