@@ -271,6 +271,8 @@ def check_listed(root, source, report):
     if source.path in helpers(root):
         return  # a helper adds it to every target of a kind
     name = (root / source.path).relative_to(listing.parent).as_posix()
+    if name.startswith(tuple(re.findall(r"file\(GLOB[^)]* ([\w/]*)\*\.c\)", text))):
+        return  # a glob finds it
     if not re.search(rf"(?<![\w/]){re.escape(name)}(?!\w)", text):
         report.error(source.path, 1, f"is not built: name it in "
                      f"{listing.relative_to(root).as_posix()}")

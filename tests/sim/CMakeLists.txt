@@ -1,5 +1,6 @@
 # The seeded simulator tests.
 add_subdirectory(system)
+add_subdirectory(kafka)
 
 gem_sim_test(sim
     SOURCES

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "broker/node/listener_table.h"
 #include "broker/node/node_internal.h"
 
 enum { FLAGS_MAX = 32, PATIENCE_S = 120 };
@@ -83,7 +84,7 @@ static void config_load(struct broker_config *config) {
     for (const char *const *flag = cluster.flags; flag && *flag; flag++)
         flags[source.argc++] = *flag;
     *config = (struct broker_config){0};
-    cr_assert(!rt_config_load(&broker_options, config, &source, &report, NULL, NULL));
+    cr_assert(!broker_node_config_load(config, &source, &report));
     rt_config_report_fini(&report);
 }
 
