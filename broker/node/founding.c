@@ -3,24 +3,18 @@
 #include <stdio.h>
 
 #include "broker/coordinators/transactions/assignment.h"
+#include "broker/service/first_records.h"
 
 enum { RECORDS = 7, PATH_SIZE = 320 };
-
-static const char policies[] =
-    "{\"auth_policies\":{\"namespace_auth\":{},\"destination_auth\":{},"
-    "\"subscription_auth_roles\":{}},\"replication_clusters\":[\"%s\"],"
-    "\"bundles\":{\"boundaries\":[\"0x00000000\",\"0x40000000\",\"0x80000000\",\"0xc0000000\","
-    "\"0xffffffff\"],\"numBundles\":4},\"backlog_quota_map\":{},\"deleted\":false}";
-static const char tenant[] = "{\"adminRoles\":[],\"allowedClusters\":[\"%s\"]}";
 
 static const struct {
     const char *path, *value;  // %s is the name of the cluster
 } founded[RECORDS] = {
     {"/admin/clusters/global", "{}"},
-    {"/admin/policies/public", tenant},
-    {"/admin/policies/public/default", policies},
-    {"/admin/policies/pulsar", tenant},
-    {"/admin/policies/pulsar/system", policies},
+    {"/admin/policies/public", BROKER_FIRST_TENANT},
+    {"/admin/policies/public/default", BROKER_FIRST_NAMESPACE},
+    {"/admin/policies/pulsar", BROKER_FIRST_TENANT},
+    {"/admin/policies/pulsar/system", BROKER_FIRST_NAMESPACE},
     {TXN_ASSIGNMENT_PATH, TXN_ASSIGNMENT_RECORD},
     {"/admin/clusters/%s", "{}"},
 };

@@ -23,7 +23,7 @@ static struct broker_machines *machines_find(const struct broker_service *servic
         if (observer->configured != observer_notify) continue;
         struct broker_machines *machines =
             rt_container_of(observer, struct broker_machines, observer);
-        if (machines->kind == kind) return machines;
+        if (strcmp(machines->kind->topic, kind->topic) == 0) return machines;
     }
     return NULL;
 }
@@ -101,7 +101,10 @@ static void route_start(struct broker_machine_route *route, uint32_t partition) 
 }
 
 static void route_start_by_key(struct broker_machine_route *route) {
-    route_start(route, client_hash_murmur3(route->call->key) % route->origin->count.partitions);
+    struct broker_machine_call *call = route->call;
+    call->partitions = route->origin->count.partitions;
+    uint32_t number = call->names_partition ? call->partition : client_hash_murmur3(call->key);
+    route_start(route, number % call->partitions);
 }
 
 static struct broker_machine_route *route_new(struct broker_machines *machines,

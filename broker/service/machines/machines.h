@@ -68,7 +68,10 @@ struct broker_machine_call {
     // broker has the machine. Both are valid during the call.
     void (*done)(struct broker_machine_call *call, const struct broker_refusal *refusal,
                  const struct broker_location *owner);
-    uint32_t partition;  // the result, unless the metadata service could not be asked
+    // Results, unless the metadata service could not be asked. With `names_partition` the caller
+    // sets `partition`, and the key does not select the machine.
+    uint32_t partition, partitions;
+    bool names_partition;
 
     struct broker_machine_route *route;  // private
 };

@@ -6,6 +6,7 @@
 
 #include "broker/json.h"
 #include "broker/partitions.h"
+#include "broker/service/first_records.h"
 
 #define PROPERTY "geminga.keyPartitions"
 
@@ -73,18 +74,48 @@ static void record_take(struct broker_partition_count *self) {
                       self->op.version, on_written);
 }
 
+static void topic_create(struct broker_partition_count *self) {
+    const char *record = rt_arena_print(&self->arena,
+                                        "{\"partitions\":%" PRIu32 ",\"properties\":{\"" PROPERTY
+                                        "\":\"%" PRIu32 "\"}}",
+                                        self->standard, self->standard);
+    meta_record_create(broker_service_records(self->service), &self->op, path_of(self),
+                       rt_bytes_of(record), on_written);
+}
+
+static void on_parent(struct meta_record_op *op, rt_err err);
+
+// Clusters that an old Pulsar has initialised lack pulsar/system, and an operator may have deleted
+// it.
+static void parent_create(struct broker_partition_count *self) {
+    const char *cluster = broker_service_cluster(self->service);
+    const char *path = rt_arena_print(&self->arena, "/admin/policies/%s",
+                                      rt_arena_text(&self->arena, self->topic->tenant));
+    if (self->parents)
+        path = rt_arena_print(&self->arena, "%s/%s", path,
+                              rt_arena_text(&self->arena, self->topic->space));
+    const char *record = self->parents
+                             ? rt_arena_print(&self->arena, BROKER_FIRST_NAMESPACE, cluster)
+                             : rt_arena_print(&self->arena, BROKER_FIRST_TENANT, cluster);
+    meta_record_create(broker_service_records(self->service), &self->op, rt_bytes_of(path),
+                       rt_bytes_of(record), on_parent);
+}
+
+static void on_parent(struct meta_record_op *op, rt_err err) {
+    struct broker_partition_count *self = rt_container_of(op, struct broker_partition_count, op);
+    if (self->is_cancelled) return count_finish(self, RT_ECANCELED);
+    if (err && err != RT_EEXIST) return count_finish(self, err);
+    if (self->parents++) return topic_create(self);
+    parent_create(self);
+}
+
 static void on_record(struct meta_record_op *op, rt_err err) {
     struct broker_partition_count *self = rt_container_of(op, struct broker_partition_count, op);
     if (self->is_cancelled) return count_finish(self, RT_ECANCELED);
     if (!err) return record_take(self);
     if (err != RT_ENOTFOUND) return count_finish(self, err);
-    self->partitions = 0;
-    const char *record = rt_arena_print(&self->arena,
-                                        "{\"partitions\":%" PRIu32 ",\"properties\":{\"" PROPERTY
-                                        "\":\"%" PRIu32 "\"}}",
-                                        self->standard, self->standard);
-    meta_record_create(broker_service_records(self->service), op, path_of(self),
-                       rt_bytes_of(record), on_written);
+    self->partitions = self->parents = 0;
+    parent_create(self);
 }
 
 void broker_partition_count_cancel(struct broker_partition_count *count) {

@@ -22,10 +22,12 @@ struct broker_partition_count {
     struct meta_record_op op;  // private from here
     struct rt_arena arena;
     struct broker_deadline deadline;
+    unsigned parents;  // how many of tenant and namespace are known to exist
     bool is_cancelled;
 };
 
-// Reads the number, and creates the partitioned topic if it is missing. May be repeated.
+// Reads the number, and creates the partitioned topic if it is missing, with its tenant and its
+// namespace. May be repeated.
 void broker_partition_count_read(struct broker_partition_count *count);
 void broker_partition_count_cancel(struct broker_partition_count *count);  // `done` still runs
 
