@@ -25,7 +25,8 @@ struct kafka_settings {
 
     // GROUPS
     int64_t group_partitions, session_min_ms, session_max_ms, initial_rebalance_delay_ms;
-    int64_t offset_metadata_max, offsets_retention_minutes;
+    int64_t offset_metadata_max, offsets_retention_minutes, group_bytes_max;
+    bool mirrors_groups;
 
     // GROUPS THAT THE BROKER ASSIGNS
     int64_t assigned_heartbeat_ms, assigned_session_ms;

@@ -21,6 +21,8 @@ struct kafka_group_call {
     const char *client_host;    // "/127.0.0.1"
     // For an append whose end is that of the call; `done` is set accordingly, and may be replaced.
     struct broker_machine_write write;
+
+    struct rt_list link;  // private
 };
 
 struct kafka_group_api {
@@ -32,17 +34,23 @@ struct kafka_group_api {
     void (*fail)(struct kafka_request *request, size_t index, int16_t error);
     // On the connection's loop, after the last group: ends the request. NULL: it is answered.
     void (*finish)(struct kafka_request *request);
+    // For an API of one group whose calls wait for long. On the coordinator's loop: forgets the
+    // call, because its client has gone or the broker stops. The call then fails by itself.
+    void (*withdraw)(struct kafka_group_call *call);
     bool takes_empty_name;
 };
 
 // Checks the permission for each group, and runs them one after the other. `names` is borrowed.
-// The request's `state` stays the handler's.
+// The request's `state` stays the handler's, unless the API has `withdraw`.
 void kafka_group_request_run(struct kafka_request *request, const struct rt_bytes *names,
                              size_t count, const struct kafka_group_api *api);
 // Each of these ends the call, on the coordinator's loop.
 void kafka_group_call_end(struct kafka_group_call *call);
 void kafka_group_call_fail(struct kafka_group_call *call, int16_t error);  // 0: as the former
 void kafka_group_call_delete(struct kafka_group_call *call);  // after `prepare_deletion`
+
+// A short request can name a large group or offset many times. Beyond a limit it is invalid.
+bool kafka_response_is_too_large(const struct kafka_request *request);
 
 // ALL MACHINES OF THIS BROKER
 

@@ -15,6 +15,10 @@ struct kafka_group_call;
 
 enum { KAFKA_GROUP_NAME_MAX = 1024 };
 
+static inline bool kafka_group_name_is_valid(struct rt_bytes name) {
+    return name.size <= KAFKA_GROUP_NAME_MAX;
+}
+
 // KINDS
 
 // The numbers are stored.
@@ -72,6 +76,17 @@ void kafka_group_kind_register(struct kafka_server *server, const struct kafka_g
 
 // GROUPS
 
+// What the records of a group are about (formats.h).
+enum kafka_section {
+    KAFKA_SECTION_OFFSETS,
+    KAFKA_SECTION_PENDING,     // offsets of transactions that have not ended
+    KAFKA_SECTION_UNMIRRORED,  // deleted offsets whose mirrors may still exist
+    KAFKA_SECTION_CONFIGS,
+    KAFKA_SECTION_EMPTINESS,
+    KAFKA_SECTION_KINDS,  // one for each type
+    KAFKA_SECTIONS = KAFKA_SECTION_KINDS + KAFKA_GROUP_TYPES
+};
+
 // It is freed in a later turn once it has no records, members, appends, calls or holds.
 struct kafka_group {
     struct kafka_server *server;
@@ -79,6 +94,18 @@ struct kafka_group {
     struct rt_bytes name, key;            // `key` selects the machine
     const struct kafka_group_kind *kind;  // NULL: it has at most offsets and configs
     void *state;                          // the kind's
+
+    struct kafka_coordinator *coordinator;  // private to this folder from here
+    struct kafka_group_space *tenancy;
+    UT_hash_handle hh;
+    struct kafka_stored *records[KAFKA_SECTIONS];  // uthash by name
+    struct rt_list calls;                          // that have run and have not ended
+    struct rt_list review_link, unsettled_link;
+    uint64_t review_ms, expiry_ms;  // when they are due
+    uint64_t commits;               // the highest `order` of an offset
+    size_t kind_bytes;
+    unsigned appends, holds;
+    bool was_refused;  // an append since the last review
 };
 
 // For handlers of broker/service/machines/remote.h, whose `state` is then the coordinator.

@@ -1,0 +1,185 @@
+// DescribeGroups, ListGroups and DeleteGroups.
+#include <string.h>
+
+#include "broker/listeners/kafka/core/access.h"
+#include "broker/listeners/kafka/groups/classic/kind.h"
+#include "broker/listeners/kafka/groups/coordinator.h"
+#include "broker/listeners/kafka/groups/handlers.h"
+#include "proto/kafka/groups.h"
+
+enum {
+    GROUP_NOT_FOUND_SINCE = 6,
+    FILTER_ITEMS_MAX = 64,
+    // The bits of READ, DELETE and DESCRIBE, which one permission gives.
+    GROUP_OPERATIONS = 1 << 3 | 1 << 6 | 1 << 8
+};
+
+// A group that has only offsets counts as an empty classic one.
+static struct kafka_group_summary summary_of(const struct kafka_group *group) {
+    return group->kind ? group->kind->summarize(group)
+                       : (struct kafka_group_summary){.state = "Empty"};
+}
+
+// DESCRIBEGROUPS
+
+static void members_describe(const struct kafka_classic *classic,
+                             struct proto_kafka_describe_groups_response_group *answer,
+                             struct rt_arena *arena) {
+    bool is_stable = classic->state == KAFKA_CLASSIC_STABLE;
+    if (is_stable) answer->protocol_data = rt_arena_copy(arena, rt_buf_bytes(&classic->protocol));
+    answer->members =
+        PROTO_KAFKA_NEW(arena, describe_groups_response_member, HASH_COUNT(classic->members));
+    for (struct kafka_classic_member *each = classic->members; each; each = each->hh.next) {
+        struct proto_kafka_describe_groups_response_member *member =
+            &answer->members[answer->members_count++];
+        member->member_id = rt_arena_copy(arena, each->profile.id);
+        member->group_instance_id = kafka_classic_instance_id(each, arena);
+        member->client_id = rt_arena_copy(arena, each->profile.client_id);
+        member->client_host = rt_arena_copy(arena, each->profile.client_host);
+        if (!is_stable) continue;
+        member->member_metadata = rt_arena_copy(arena, kafka_classic_metadata(classic, each));
+        member->member_assignment = rt_arena_copy(arena, rt_buf_bytes(&each->assignment));
+    }
+}
+
+static void describe_run(struct kafka_group_call *call) {
+    const struct proto_kafka_describe_groups_request *body = call->request->body;
+    const struct proto_kafka_describe_groups_response *response = call->request->response;
+    struct proto_kafka_describe_groups_response_group *answer = &response->groups[call->index];
+    const struct kafka_classic *classic = kafka_classic_of(call->group);
+    struct rt_arena *arena = &call->request->arena;
+    if (body->include_authorized_operations) answer->authorized_operations = GROUP_OPERATIONS;
+    if (!kafka_group_exists(call->group) || (call->group->kind && !classic)) {
+        answer->group_state = RT_BYTES_LITERAL("Dead");
+        answer->error_message = rt_bytes_of(
+            rt_arena_print(arena, "Group %s %s.", rt_arena_text(arena, answer->group_id),
+                           call->group->kind ? "is not a classic group" : "not found"));
+        return kafka_group_call_fail(call,
+                                     call->request->header.api_version >= GROUP_NOT_FOUND_SINCE
+                                         ? PROTO_KAFKA_GROUP_ID_NOT_FOUND
+                                         : 0);
+    }
+    const struct kafka_group_summary summary = summary_of(call->group);
+    answer->group_state = rt_bytes_of(summary.state);
+    answer->protocol_type = rt_arena_copy(arena, summary.protocol_type);
+    if (classic) members_describe(classic, answer, arena);
+    kafka_group_call_end(call);
+}
+
+static void describe_fail(struct kafka_request *request, size_t index, int16_t error) {
+    const struct proto_kafka_describe_groups_response *response = request->response;
+    response->groups[index].error_code = error;
+}
+
+void kafka_describe_groups_handle(struct kafka_request *request) {
+    static const struct kafka_group_api api = {
+        .run = describe_run, .fail = describe_fail, .takes_empty_name = true};
+    const struct proto_kafka_describe_groups_request *body = request->body;
+    struct proto_kafka_describe_groups_response *response = request->response;
+    response->groups =
+        PROTO_KAFKA_NEW(&request->arena, describe_groups_response_group, body->groups_count);
+    response->groups_count = body->groups_count;
+    for (size_t i = 0; i < body->groups_count; i++) response->groups[i].group_id = body->groups[i];
+    kafka_group_request_run(request, body->groups, body->groups_count, &api);
+}
+
+// LISTGROUPS. The request's state is a buffer with the groups that were found.
+
+static bool filter_admits(const struct rt_bytes *filter, size_t count, const char *word) {
+    for (size_t i = 0; i < count; i++) {
+        if (filter[i].size == strlen(word) &&
+            strncasecmp((const char *)filter[i].data, word, filter[i].size) == 0)
+            return true;
+    }
+    return !count;
+}
+
+static void coordinator_list(struct kafka_request *request, void *state) {
+    const struct proto_kafka_list_groups_request *body = request->body;
+    const struct kafka_group_space *space =
+        kafka_coordinator_space(state, rt_bytes_of(request->conn->space));
+    for (struct kafka_group *group = space ? space->groups : NULL; group; group = group->hh.next) {
+        const struct kafka_group_summary summary = summary_of(group);
+        const char *type = group->kind ? group->kind->name : kafka_classic_kind.name;
+        if (!kafka_group_exists(group) ||
+            !filter_admits(body->states_filter, body->states_filter_count, summary.state) ||
+            !filter_admits(body->types_filter, body->types_filter_count, type))
+            continue;
+        const struct proto_kafka_list_groups_response_group item = {
+            .group_id = rt_arena_copy(&request->arena, group->name),
+            .protocol_type = rt_arena_copy(&request->arena, summary.protocol_type),
+            .group_state = rt_bytes_of(summary.state),
+            .group_type = rt_bytes_of(type)};
+        rt_buf_append(request->state, RT_BYTES(&item, sizeof(item)));
+    }
+}
+
+static void list_answer(struct kafka_request *request, int16_t error, size_t count) {
+    struct proto_kafka_list_groups_response *response = request->response;
+    response->error_code = error;
+    response->groups_count = count;
+    kafka_request_answer(request);
+}
+
+static void on_list_verdicts(struct kafka_request *request, const enum kafka_verdict *verdicts) {
+    const struct proto_kafka_list_groups_response *response = request->response;
+    size_t kept = 0;
+    for (size_t i = 0; i < response->groups_count; i++) {
+        if (verdicts[i] == KAFKA_UNDECIDED)
+            return list_answer(request, PROTO_KAFKA_COORDINATOR_LOAD_IN_PROGRESS, 0);
+        if (verdicts[i] == KAFKA_PERMITTED) response->groups[kept++] = response->groups[i];
+    }
+    list_answer(request, 0, kept);
+}
+
+static void on_listed(struct kafka_request *request, int16_t error) {
+    struct proto_kafka_list_groups_response *response = request->response;
+    struct rt_buf *found = request->state;
+    size_t count = response->groups_count = found->size / sizeof(*response->groups);
+    response->groups = PROTO_KAFKA_NEW(&request->arena, list_groups_response_group, count);
+    if (count) memcpy(response->groups, found->data, found->size);
+    rt_buf_fini(found);
+    if (error) return list_answer(request, error, 0);
+    struct broker_access *accesses = rt_arena_zero(&request->arena, count + 1, sizeof(*accesses));
+    for (size_t i = 0; i < count; i++)
+        accesses[i] = kafka_group_access(request->conn, response->groups[i].group_id);
+    kafka_request_check_access(request, accesses, count, on_list_verdicts);
+}
+
+void kafka_list_groups_handle(struct kafka_request *request) {
+    const struct proto_kafka_list_groups_request *body = request->body;
+    if (body->states_filter_count + body->types_filter_count > FILTER_ITEMS_MAX)
+        return list_answer(request, PROTO_KAFKA_INVALID_REQUEST, 0);
+    request->state = rt_arena_zero(&request->arena, 1, sizeof(struct rt_buf));
+    kafka_machines_visit(request, kafka_group_machines(request->server), coordinator_list,
+                         on_listed);
+}
+
+// DELETEGROUPS
+
+static void delete_run(struct kafka_group_call *call) {
+    struct kafka_group *group = call->group;
+    if (!kafka_group_exists(group))
+        return kafka_group_call_fail(call, PROTO_KAFKA_GROUP_ID_NOT_FOUND);
+    if (group->kind && group->kind->prepare_deletion && !kafka_group_has_members(group))
+        return group->kind->prepare_deletion(group, call);
+    kafka_group_call_delete(call);
+}
+
+static void delete_fail(struct kafka_request *request, size_t index, int16_t error) {
+    const struct proto_kafka_delete_groups_response *response = request->response;
+    response->results[index].error_code = error;
+}
+
+void kafka_delete_groups_handle(struct kafka_request *request) {
+    static const struct kafka_group_api api = {
+        .run = delete_run, .fail = delete_fail, .takes_empty_name = true};
+    const struct proto_kafka_delete_groups_request *body = request->body;
+    struct proto_kafka_delete_groups_response *response = request->response;
+    response->results =
+        PROTO_KAFKA_NEW(&request->arena, delete_groups_response_result, body->groups_names_count);
+    response->results_count = body->groups_names_count;
+    for (size_t i = 0; i < body->groups_names_count; i++)
+        response->results[i].group_id = body->groups_names[i];
+    kafka_group_request_run(request, body->groups_names, body->groups_names_count, &api);
+}

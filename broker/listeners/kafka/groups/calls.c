@@ -1,0 +1,230 @@
+#include "broker/listeners/kafka/groups/calls.h"
+
+#include <assert.h>
+
+#include "broker/listeners/kafka/core/access.h"
+#include "broker/listeners/kafka/groups/changes.h"
+#include "proto/kafka/errors.h"
+
+enum { RESPONSE_BYTES_MAX = 128 << 20 };
+
+int16_t kafka_coordinator_error(const struct broker_refusal *refusal,
+                                const struct broker_location *owner) {
+    if (!refusal) return 0;
+    if (owner || refusal->reason == BROKER_REASON_NOT_READY) return PROTO_KAFKA_NOT_COORDINATOR;
+    if (refusal->reason == BROKER_REASON_TOO_MANY_REQUESTS)
+        return PROTO_KAFKA_COORDINATOR_LOAD_IN_PROGRESS;
+    return PROTO_KAFKA_COORDINATOR_NOT_AVAILABLE;
+}
+
+bool kafka_response_is_too_large(const struct kafka_request *request) {
+    return request->arena.used_bytes > RESPONSE_BYTES_MAX;
+}
+
+// A request on its way through its groups. It lives in the request's arena.
+struct round {
+    struct kafka_group_call call;
+    struct broker_machine_call machine_call;
+    struct broker_machine_call withdrawal;  // follows the former to its coordinator
+    const struct kafka_group_api *api;
+    const struct rt_bytes *names;
+    const enum kafka_verdict *verdicts;
+    size_t count;
+    void *handler_state;  // while the permissions are checked
+    int16_t error;        // of the call
+    unsigned under_way;
+    bool lacks_metadata;  // each further call would wait for seconds
+};
+
+// ON THE COORDINATOR'S LOOP
+
+void kafka_group_call_fail(struct kafka_group_call *call, int16_t error) {
+    struct round *round = rt_container_of(call, struct round, call);
+    round->error = error;
+    rt_list_remove(&call->link);
+    kafka_group_settle_later(call->group);
+    broker_machine_answer(&round->machine_call, NULL);
+}
+
+void kafka_group_call_end(struct kafka_group_call *call) {
+    kafka_group_call_fail(call, 0);
+}
+
+static void on_written(struct broker_machine_write *write, const struct broker_refusal *refusal) {
+    kafka_group_call_fail(rt_container_of(write, struct kafka_group_call, write),
+                          kafka_coordinator_error(refusal, NULL));
+}
+
+void kafka_group_call_delete(struct kafka_group_call *call) {
+    if (kafka_group_has_members(call->group))
+        return kafka_group_call_fail(call, PROTO_KAFKA_NON_EMPTY_GROUP);
+    struct kafka_changes *changes = kafka_changes_begin(call->group, KAFKA_CHANGES_EXCLUSIVE);
+    kafka_changes_remove_group(changes);
+    call->write.done = on_written;
+    rt_err err = kafka_changes_store(changes, &call->write);
+    if (err) kafka_group_call_fail(call, kafka_append_error(err));
+}
+
+static void call_run(struct broker_machine_call *machine_call, struct broker_machine *machine,
+                     void *state) {
+    struct round *round = rt_container_of(machine_call, struct round, machine_call);
+    (void)machine;
+    round->call.group = kafka_group_open(state, machine_call->key);
+    assert(round->call.group);
+    round->call.write.done = on_written;
+    rt_list_push_back(&round->call.group->calls, &round->call.link);
+    round->api->run(&round->call);
+}
+
+static void withdrawal_run(struct broker_machine_call *withdrawal, struct broker_machine *machine,
+                           void *state) {
+    struct round *round = rt_container_of(withdrawal, struct round, withdrawal);
+    (void)machine;
+    (void)state;
+    if (rt_list_is_linked(&round->call.link)) {
+        round->api->withdraw(&round->call);
+        kafka_group_call_fail(&round->call, PROTO_KAFKA_NOT_COORDINATOR);
+    }
+    broker_machine_answer(withdrawal, NULL);
+}
+
+// ON THE CONNECTION'S LOOP
+
+static void round_continue(struct round *round);
+
+static void call_leave(struct round *round) {
+    if (--round->under_way) return;
+    round->call.index++;
+    round_continue(round);
+}
+
+static void on_called(struct broker_machine_call *machine_call,
+                      const struct broker_refusal *refusal, const struct broker_location *owner) {
+    struct round *round = rt_container_of(machine_call, struct round, machine_call);
+    int16_t error = refusal ? kafka_coordinator_error(refusal, owner) : round->error;
+    round->call.request->hurry = NULL;
+    round->lacks_metadata = refusal && refusal->reason == BROKER_REASON_NO_METADATA;
+    if (error) round->api->fail(round->call.request, round->call.index, error);
+    call_leave(round);
+}
+
+static void on_withdrawn(struct broker_machine_call *withdrawal,
+                         const struct broker_refusal *refusal,
+                         const struct broker_location *owner) {
+    (void)refusal;  // the call then ends with its machine, or by its own limit of time
+    (void)owner;
+    call_leave(rt_container_of(withdrawal, struct round, withdrawal));
+}
+
+static void request_hurry(struct kafka_request *request) {
+    struct round *round = request->state;
+    round->under_way++;
+    round->withdrawal = (struct broker_machine_call){
+        .key = round->machine_call.key, .run = withdrawal_run, .done = on_withdrawn};
+    broker_machine_call_start(kafka_group_machines(request->server), &round->withdrawal);
+}
+
+static int16_t group_refusal(const struct round *round) {
+    const struct kafka_request *request = round->call.request;
+    enum kafka_verdict verdict = round->verdicts[round->call.index];
+    size_t size = round->names[round->call.index].size;
+    if (verdict == KAFKA_DENIED) return PROTO_KAFKA_GROUP_AUTHORIZATION_FAILED;
+    if (size > KAFKA_GROUP_NAME_MAX || (!size && !round->api->takes_empty_name))
+        return PROTO_KAFKA_INVALID_GROUP_ID;
+    if (request->server->is_stopping || (round->call.index && request->conn->is_closed))
+        return PROTO_KAFKA_NOT_COORDINATOR;
+    if (verdict == KAFKA_UNDECIDED || round->lacks_metadata)
+        return PROTO_KAFKA_COORDINATOR_NOT_AVAILABLE;
+    return kafka_response_is_too_large(request) ? PROTO_KAFKA_INVALID_REQUEST : 0;
+}
+
+static void call_start(struct round *round) {
+    struct kafka_request *request = round->call.request;
+    round->under_way++;
+    round->machine_call = (struct broker_machine_call){
+        .key =
+            kafka_group_key(request->conn->space, round->names[round->call.index], &request->arena),
+        .run = call_run,
+        .done = on_called};
+    if (round->api->withdraw) request->hurry = request_hurry;
+    broker_machine_call_start(kafka_group_machines(request->server), &round->machine_call);
+}
+
+static void round_continue(struct round *round) {
+    struct kafka_request *request = round->call.request;
+    for (; round->call.index < round->count; round->call.index++) {
+        int16_t error = group_refusal(round);
+        if (!error) return call_start(round);
+        round->api->fail(request, round->call.index, error);
+    }
+    if (round->api->finish) return round->api->finish(request);
+    kafka_request_answer(request);
+}
+
+static void on_verdicts(struct kafka_request *request, const enum kafka_verdict *verdicts) {
+    struct round *round = request->state;
+    if (!round->api->withdraw) request->state = round->handler_state;
+    round->verdicts = verdicts;
+    round_continue(round);
+}
+
+static const char *client_host_of(struct kafka_request *request) {
+    const char *peer = rt_conn_peer(&request->conn->stream), *colon = strrchr(peer, ':');
+    return rt_arena_print(&request->arena, "/%.*s", colon ? (int)(colon - peer) : (int)strlen(peer),
+                          peer);
+}
+
+void kafka_group_request_run(struct kafka_request *request, const struct rt_bytes *names,
+                             size_t count, const struct kafka_group_api *api) {
+    struct round *round = rt_arena_alloc(&request->arena, sizeof(*round));
+    struct broker_access *accesses = rt_arena_zero(&request->arena, count + 1, sizeof(*accesses));
+    assert(!api->withdraw || (count == 1 && !request->state));
+    *round = (struct round){.call = {.request = request, .client_host = client_host_of(request)},
+                            .api = api,
+                            .names = names,
+                            .count = count,
+                            .handler_state = request->state};
+    rt_list_init(&round->call.link);
+    for (size_t i = 0; i < count; i++) accesses[i] = kafka_group_access(request->conn, names[i]);
+    request->state = round;
+    kafka_request_check_access(request, accesses, count, on_verdicts);
+}
+
+// ALL MACHINES OF THIS BROKER
+
+struct tour {
+    struct broker_machine_call call;
+    struct kafka_request *request;
+    struct broker_machines *machines;
+    void (*visit)(struct kafka_request *request, void *state);
+    void (*done)(struct kafka_request *request, int16_t error);
+};
+
+static void visit_run(struct broker_machine_call *call, struct broker_machine *machine,
+                      void *state) {
+    const struct tour *tour = rt_container_of(call, struct tour, call);
+    (void)machine;
+    tour->visit(tour->request, state);
+    broker_machine_answer(call, NULL);
+}
+
+static void on_visited(struct broker_machine_call *call, const struct broker_refusal *refusal,
+                       const struct broker_location *owner) {
+    const struct tour *tour = rt_container_of(call, struct tour, call);
+    if (refusal && !owner)
+        return tour->done(tour->request, PROTO_KAFKA_COORDINATOR_LOAD_IN_PROGRESS);
+    if (++call->partition == call->partitions) return tour->done(tour->request, 0);
+    broker_machine_call_start(tour->machines, call);
+}
+
+void kafka_machines_visit(struct kafka_request *request, struct broker_machines *machines,
+                          void (*visit)(struct kafka_request *request, void *state),
+                          void (*done)(struct kafka_request *request, int16_t error)) {
+    struct tour *tour = rt_arena_alloc(&request->arena, sizeof(*tour));
+    *tour = (struct tour){.call = {.names_partition = true, .run = visit_run, .done = on_visited},
+                          .request = request,
+                          .machines = machines,
+                          .visit = visit,
+                          .done = done};
+    broker_machine_call_start(machines, &tour->call);
+}

@@ -1,0 +1,221 @@
+#include "broker/listeners/kafka/groups/classic/kind.h"
+
+#include <stdlib.h>
+
+#include "broker/listeners/kafka/groups/calls.h"
+#include "broker/listeners/kafka/groups/classic/record.h"
+#include "broker/listeners/kafka/groups/coordinator.h"
+#include "proto/kafka/groups.h"
+
+enum { SKIP_ASSIGNMENT_SINCE = 9 };
+
+struct classic_state {
+    struct kafka_classic classic;
+    struct kafka_group *group;
+    struct rt_timer timer;
+    struct broker_machine_write write;
+    size_t stored_bytes;
+    bool holds_group;  // for its invitations
+
+    // The subscriptions of all members, ascending, as of this number of changes.
+    struct rt_buf topics;
+    uint64_t topics_changes;
+    bool are_topics_known;
+};
+
+struct kafka_classic *kafka_classic_of(const struct kafka_group *group) {
+    struct classic_state *self = group->state;
+    return group->kind == &kafka_classic_kind ? &self->classic : NULL;
+}
+
+void kafka_classic_changed(struct kafka_group *group) {
+    struct classic_state *self = group->state;
+    const struct kafka_classic *classic = &self->classic;
+    if (classic->invitations && !self->holds_group) kafka_group_hold(group);
+    if (!classic->invitations && self->holds_group) kafka_group_drop(group);
+    self->holds_group = classic->invitations != NULL;
+    kafka_group_set_memory(
+        group, classic->bytes > self->stored_bytes ? classic->bytes - self->stored_bytes : 0);
+    if (classic->check_ms && !classic->is_storing)
+        rt_timer_at(&self->timer, classic->check_ms * RT_NS_PER_MS);
+    else
+        rt_timer_cancel(&self->timer);
+}
+
+static void timer_fire(struct rt_timer *timer) {
+    struct classic_state *self = rt_container_of(timer, struct classic_state, timer);
+    kafka_classic_advance(&self->classic, kafka_server_now_ms(self->group->server));
+    kafka_classic_changed(self->group);
+}
+
+// EVENTS OF THE RULES
+
+struct rt_bytes kafka_classic_instance_id(const struct kafka_classic_member *member,
+                                          struct rt_arena *arena) {
+    return member->profile.instance_id.size ? rt_arena_copy(arena, member->profile.instance_id)
+                                            : RT_BYTES(NULL, 0);
+}
+
+static void members_list(const struct kafka_classic *classic, struct kafka_request *request) {
+    struct proto_kafka_join_group_response *response = request->response;
+    struct rt_arena *arena = &request->arena;
+    response->members =
+        PROTO_KAFKA_NEW(arena, join_group_response_member, HASH_COUNT(classic->members));
+    for (struct kafka_classic_member *each = classic->members; each; each = each->hh.next) {
+        response->members[response->members_count++] =
+            (struct proto_kafka_join_group_response_member){
+                .member_id = rt_arena_copy(arena, each->profile.id),
+                .group_instance_id = kafka_classic_instance_id(each, arena),
+                .metadata = rt_arena_copy(arena, kafka_classic_metadata(classic, each))};
+    }
+}
+
+// A static leader that returns must not assign, since a stable group would ignore that. Before it
+// could be told so, it was shown its former id as the leader's.
+static void on_joined(struct kafka_classic *classic, void *request, int16_t error,
+                      const struct kafka_classic_member *member) {
+    struct kafka_group_call *call = request;
+    struct proto_kafka_join_group_response *response = call->request->response;
+    struct rt_arena *arena = &call->request->arena;
+    if (error) return kafka_group_call_fail(call, error);
+    bool hides_leader =
+        classic->returned && call->request->header.api_version < SKIP_ASSIGNMENT_SINCE;
+    response->generation_id = classic->generation;
+    response->protocol_type = rt_arena_copy(arena, rt_buf_bytes(&classic->protocol_type));
+    response->protocol_name = rt_arena_copy(arena, rt_buf_bytes(&classic->protocol));
+    response->member_id = rt_arena_copy(arena, member->profile.id);
+    response->leader = rt_arena_copy(arena, hides_leader ? rt_buf_bytes(&classic->former_leader)
+                                                         : classic->leader->profile.id);
+    if (member == classic->leader && !hides_leader) {
+        response->skip_assignment = classic->returned != NULL;
+        members_list(classic, call->request);
+    }
+    kafka_group_call_end(call);
+}
+
+static void on_synced(struct kafka_classic *classic, void *request, int16_t error,
+                      const struct kafka_classic_member *member) {
+    struct kafka_group_call *call = request;
+    struct proto_kafka_sync_group_response *response = call->request->response;
+    struct rt_arena *arena = &call->request->arena;
+    if (error) return kafka_group_call_fail(call, error);
+    response->protocol_type = rt_arena_copy(arena, rt_buf_bytes(&classic->protocol_type));
+    response->protocol_name = rt_arena_copy(arena, rt_buf_bytes(&classic->protocol));
+    response->assignment = rt_arena_copy(arena, rt_buf_bytes(&member->assignment));
+    kafka_group_call_end(call);
+}
+
+static void on_stored(struct broker_machine_write *write, const struct broker_refusal *refusal) {
+    struct classic_state *self = rt_container_of(write, struct classic_state, write);
+    kafka_classic_stored(&self->classic, kafka_coordinator_error(refusal, NULL),
+                         kafka_server_now_ms(self->group->server));
+    kafka_classic_changed(self->group);
+}
+
+static int16_t classic_store(struct kafka_classic *classic) {
+    struct classic_state *self = rt_container_of(classic, struct classic_state, classic);
+    struct rt_buf value = {0};
+    kafka_classic_encode(classic, &value);
+    rt_err err = kafka_group_append(
+        self->group, &(struct broker_record){.value = rt_buf_bytes(&value)}, 1, &self->write);
+    rt_buf_fini(&value);
+    return err == RT_ETOOBIG ? PROTO_KAFKA_GROUP_MAX_SIZE_REACHED : kafka_append_error(err);
+}
+
+// THE KIND
+
+static void *classic_open(struct kafka_group *group) {
+    static const struct kafka_classic_events events = {on_joined, on_synced, classic_store};
+    struct classic_state *self = RT_NEW(struct classic_state);
+    self->classic.events = &events;
+    self->classic.initial_delay_ms = (uint32_t)group->server->settings->initial_rebalance_delay_ms;
+    self->group = group;
+    self->write.done = on_stored;
+    rt_timer_init(&self->timer, group->server->loop, timer_fire, "kafka.classic_group");
+    return self;
+}
+
+// A coordinator that serves has the state of its own records already.
+static rt_err classic_apply(struct kafka_group *group, const struct broker_record *record) {
+    struct classic_state *self = group->state;
+    self->stored_bytes = record->value.size;
+    if (group->coordinator->is_started && (self->classic.is_storing || self->classic.members))
+        return RT_OK;
+    if (record->value.size)
+        return kafka_classic_decode(&self->classic, record->value) ? RT_OK : RT_ECORRUPT;
+    kafka_classic_clear(&self->classic);
+    kafka_classic_changed(group);
+    return RT_OK;
+}
+
+static void classic_start(struct kafka_group *group) {
+    kafka_classic_resume(kafka_classic_of(group), kafka_server_now_ms(group->server));
+    kafka_classic_changed(group);
+}
+
+static void classic_close(struct kafka_group *group) {
+    struct classic_state *self = group->state;
+    rt_timer_cancel(&self->timer);
+    kafka_classic_clear(&self->classic);
+    rt_buf_fini(&self->topics);
+    rt_free(self);
+}
+
+static struct kafka_group_summary classic_summarize(const struct kafka_group *group) {
+    static const char *const states[] = {[KAFKA_CLASSIC_EMPTY] = "Empty",
+                                         [KAFKA_CLASSIC_PREPARING] = "PreparingRebalance",
+                                         [KAFKA_CLASSIC_COMPLETING] = "CompletingRebalance",
+                                         [KAFKA_CLASSIC_STABLE] = "Stable"};
+    const struct classic_state *self = group->state;
+    return (struct kafka_group_summary){.state = states[self->classic.state],
+                                        .protocol_type = rt_buf_bytes(&self->classic.protocol_type),
+                                        .has_members = self->classic.members != NULL};
+}
+
+static int16_t classic_check_member(struct kafka_group *group,
+                                    const struct kafka_member_claim *claim) {
+    const struct kafka_classic_sender sender = {claim->member_id, claim->instance_id, claim->epoch};
+    if (claim->use == KAFKA_OFFSETS_FETCH) return 0;
+    return kafka_classic_check_commit(kafka_classic_of(group), &sender,
+                                      claim->use == KAFKA_OFFSETS_TXN_COMMIT,
+                                      kafka_server_now_ms(group->server));
+}
+
+static int topics_compare(const void *a, const void *b) {
+    return rt_bytes_compare(*(const struct rt_bytes *)a, *(const struct rt_bytes *)b);
+}
+
+static bool topics_gather(const struct kafka_classic *classic, struct rt_buf *topics) {
+    rt_buf_clear(topics);
+    if (!rt_bytes_equal(rt_buf_bytes(&classic->protocol_type), RT_BYTES_LITERAL("consumer")))
+        return false;
+    for (struct kafka_classic_member *each = classic->members; each; each = each->hh.next) {
+        if (!kafka_classic_subscription_decode(each->profile.protocols[0].metadata, topics))
+            return false;
+    }
+    if (topics->size)
+        qsort(topics->data, topics->size / sizeof(struct rt_bytes), sizeof(struct rt_bytes),
+              topics_compare);
+    return true;
+}
+
+static bool classic_subscribes_to(struct kafka_group *group, struct rt_bytes topic) {
+    struct classic_state *self = group->state;
+    if (self->topics_changes != self->classic.changes)
+        self->are_topics_known = topics_gather(&self->classic, &self->topics);
+    self->topics_changes = self->classic.changes;
+    size_t count = self->topics.size / sizeof(topic);
+    return !self->are_topics_known ||
+           (count && bsearch(&topic, self->topics.data, count, sizeof(topic), topics_compare));
+}
+
+const struct kafka_group_kind kafka_classic_kind = {.type = KAFKA_GROUP_CLASSIC,
+                                                    .name = "classic",
+                                                    .has_offsets = true,
+                                                    .open = classic_open,
+                                                    .apply = classic_apply,
+                                                    .start = classic_start,
+                                                    .close = classic_close,
+                                                    .summarize = classic_summarize,
+                                                    .check_member = classic_check_member,
+                                                    .subscribes_to = classic_subscribes_to};

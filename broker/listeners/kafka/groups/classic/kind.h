@@ -1,0 +1,19 @@
+// Runs the rules of a classic group in a coordinator, with its timer and its record. The requests
+// that the rules hold are calls of JoinGroup and SyncGroup.
+//
+// Loop: the coordinator's.
+#ifndef GEMINGA_BROKER_LISTENERS_KAFKA_GROUPS_CLASSIC_KIND_H
+#define GEMINGA_BROKER_LISTENERS_KAFKA_GROUPS_CLASSIC_KIND_H
+
+#include "broker/listeners/kafka/groups/classic/rebalance.h"
+#include "broker/listeners/kafka/groups/group.h"
+
+extern const struct kafka_group_kind kafka_classic_kind;
+
+struct kafka_classic *kafka_classic_of(const struct kafka_group *group);  // NULL: it is not classic
+void kafka_classic_changed(struct kafka_group *group);  // follows each use of the rules
+// Returns a copy of the member's instance id for a response, which is null if it has none.
+struct rt_bytes kafka_classic_instance_id(const struct kafka_classic_member *member,
+                                          struct rt_arena *arena);
+
+#endif

@@ -1,0 +1,275 @@
+#include "broker/listeners/kafka/groups/coordinator.h"
+
+#include <assert.h>
+
+#include "runtime/machine.h"
+
+enum { GROUP_BYTES = 1024 };  // what a group and its tables count for in the budget
+
+uint64_t kafka_server_now_ms(const struct kafka_server *server) {
+    return rt_loop_now(server->loop) / RT_NS_PER_MS;
+}
+
+uint64_t kafka_server_wall_ms(const struct kafka_server *server) {
+    return rt_machine_wall_ns(rt_loop_machine(server->loop)) / RT_NS_PER_MS;
+}
+
+struct broker_machines *kafka_group_machines(const struct kafka_server *server) {
+    const struct kafka_groups *groups = server->states[KAFKA_GROUPS];
+    return groups->machines;
+}
+
+// KINDS
+
+void kafka_group_kind_register(struct kafka_server *server, const struct kafka_group_kind *kind) {
+    struct kafka_groups *groups = server->states[KAFKA_GROUPS];
+    assert(!groups->kinds[kind->type]);
+    groups->kinds[kind->type] = kind;
+}
+
+void kafka_group_set_kind(struct kafka_group *group, const struct kafka_group_kind *kind) {
+    if (group->kind == kind) return;
+    if (group->kind) group->kind->close(group);
+    group->tenancy->bytes -= group->kind_bytes;
+    group->kind_bytes = 0;
+    group->kind = kind;
+    group->state = kind ? kind->open(group) : NULL;
+    if (kind && kind->start && group->coordinator->is_started) kind->start(group);
+}
+
+bool kafka_group_has_members(const struct kafka_group *group) {
+    return group->kind && group->kind->summarize(group).has_members;
+}
+
+bool kafka_group_has_kind_records(const struct kafka_group *group) {
+    return group->kind && group->records[KAFKA_SECTION_KINDS + group->kind->type];
+}
+
+static bool group_is_in_use(const struct kafka_group *group) {
+    return group->appends || group->holds || !rt_list_is_empty(&group->calls);
+}
+
+static void unused_kind_close(struct kafka_group *group) {
+    if (!group_is_in_use(group) && !kafka_group_has_kind_records(group) &&
+        !kafka_group_has_members(group))
+        kafka_group_set_kind(group, NULL);
+}
+
+// RECORDS
+
+struct kafka_stored *kafka_group_record(const struct kafka_group *group, enum kafka_section section,
+                                        struct rt_bytes name) {
+    struct kafka_stored *stored = NULL;
+    HASH_FIND(hh, group->records[section], name.size ? name.data : (const uint8_t *)"", name.size,
+              stored);
+    return stored;
+}
+
+static size_t record_bytes(const struct kafka_stored *stored) {
+    return sizeof(*stored) + stored->group->key.size + stored->name.size + stored->value.size;
+}
+
+static void record_free(struct kafka_group *group, enum kafka_section section,
+                        struct kafka_stored *stored) {
+    group->tenancy->bytes -= record_bytes(stored);
+    HASH_DEL(group->records[section], stored);
+    rt_free(stored);
+}
+
+static struct kafka_stored *record_add(struct kafka_group *group,
+                                       const struct kafka_record_key *key, struct rt_bytes value) {
+    size_t kept = key->section < KAFKA_SECTION_KINDS ? value.size : 0;
+    struct kafka_stored *stored = rt_alloc_zero(1, sizeof(*stored) + key->name.size + kept);
+    if (key->name.size) memcpy(stored->bytes, key->name.data, key->name.size);
+    if (kept) memcpy(stored->bytes + key->name.size, value.data, kept);
+    stored->group = group;
+    stored->name = RT_BYTES(stored->bytes, key->name.size);
+    stored->value = RT_BYTES(kept ? stored->bytes + key->name.size : NULL, value.size);
+    HASH_ADD_KEYPTR(hh, group->records[key->section], stored->bytes, key->name.size, stored);
+    group->tenancy->bytes += record_bytes(stored);
+    return stored;
+}
+
+static rt_err kind_record_apply(struct kafka_group *group, const struct kafka_record_key *key,
+                                struct rt_bytes value) {
+    const struct kafka_groups *groups = group->server->states[KAFKA_GROUPS];
+    const struct kafka_group_kind *kind = groups->kinds[key->section - KAFKA_SECTION_KINDS];
+    if (!kind) return RT_EUNSUPPORTED;
+    if (!value.size && group->kind != kind) return RT_OK;
+    kafka_group_set_kind(group, kind);
+    return kind->apply(group, &(struct broker_record){key->name, value});
+}
+
+static rt_err own_record_check(struct kafka_group *group, const struct kafka_record_key *key,
+                               struct rt_bytes value) {
+    struct kafka_offset offset;
+    uint64_t since_ms;
+    if (!value.size || key->section == KAFKA_SECTION_CONFIGS) return RT_OK;
+    if (key->section == KAFKA_SECTION_EMPTINESS)
+        return kafka_emptiness_decode(value, &since_ms) ? RT_OK : RT_ECORRUPT;
+    if (!kafka_offset_decode(key->section, key->name, value, &offset)) return RT_ECORRUPT;
+    if (offset.order > group->commits) group->commits = offset.order;
+    return RT_OK;
+}
+
+rt_err kafka_coordinator_apply(struct kafka_coordinator *coordinator,
+                               const struct broker_record *record) {
+    struct kafka_record_key key;
+    if (!kafka_record_key_decode(record->key, &coordinator->scratch, &key)) return RT_ECORRUPT;
+    struct kafka_group *group = kafka_group_open(
+        coordinator, RT_BYTES(key.space.data, key.space.size + 1 + key.group.size));
+    assert(group);
+    rt_err err = key.section < KAFKA_SECTION_KINDS ? own_record_check(group, &key, record->value)
+                                                   : kind_record_apply(group, &key, record->value);
+    if (err) return err;
+    struct kafka_stored *former = kafka_group_record(group, key.section, key.name);
+    if (record->value.size) (void)record_add(group, &key, record->value);
+    if (former) record_free(group, key.section, former);
+    return RT_OK;
+}
+
+struct kafka_offset kafka_stored_offset(const struct kafka_stored *stored,
+                                        enum kafka_section section) {
+    struct kafka_offset offset;
+    bool is_valid = kafka_offset_decode(section, stored->name, stored->value, &offset);
+    assert(is_valid);
+    return offset;
+}
+
+bool kafka_group_offset(struct kafka_group *group, const struct kafka_offset *wanted,
+                        struct kafka_offset *found) {
+    struct rt_buf *name = &group->coordinator->scratch;
+    rt_buf_clear(name);
+    kafka_offset_name_encode(wanted, KAFKA_SECTION_OFFSETS, name);
+    const struct kafka_stored *stored =
+        kafka_group_record(group, KAFKA_SECTION_OFFSETS, rt_buf_bytes(name));
+    if (stored) *found = kafka_stored_offset(stored, KAFKA_SECTION_OFFSETS);
+    return stored != NULL;
+}
+
+struct rt_bytes kafka_group_config(const struct kafka_group *group, const char *name) {
+    const struct kafka_stored *stored =
+        kafka_group_record(group, KAFKA_SECTION_CONFIGS, rt_bytes_of(name));
+    return stored ? stored->value : RT_BYTES_LITERAL("");
+}
+
+// THE BUDGET OF A NAMESPACE
+
+struct kafka_group_space *kafka_coordinator_space(const struct kafka_coordinator *coordinator,
+                                                  struct rt_bytes name) {
+    struct kafka_group_space *space = NULL;
+    HASH_FIND(hh, coordinator->spaces, name.data, name.size, space);
+    return space;
+}
+
+static struct kafka_group_space *space_open(struct kafka_coordinator *coordinator,
+                                            struct rt_bytes name) {
+    struct kafka_group_space *space = kafka_coordinator_space(coordinator, name);
+    if (space) return space;
+    space = rt_alloc_zero(1, sizeof(*space) + name.size + 1);
+    memcpy(space->name, name.data, name.size);
+    HASH_ADD_KEYPTR(hh, coordinator->spaces, space->name, name.size, space);
+    return space;
+}
+
+bool kafka_group_has_room(struct kafka_group *group, size_t more_bytes) {
+    if (group->tenancy->bytes + more_bytes <= (size_t)group->server->settings->group_bytes_max)
+        return true;
+    if (rt_log_allows(&group->server->log_limit, "kafka"))
+        rt_log_warn("kafka", "groups have used up geminga.kafkaGroupBytesPerNamespace namespace=%s",
+                    group->space);
+    return false;
+}
+
+void kafka_group_set_memory(struct kafka_group *group, size_t bytes) {
+    group->tenancy->bytes = group->tenancy->bytes - group->kind_bytes + bytes;
+    group->kind_bytes = bytes;
+    kafka_group_settle_later(group);
+}
+
+// THE LIFE OF A GROUP
+
+void kafka_group_settle_later(struct kafka_group *group) {
+    struct kafka_coordinator *coordinator = group->coordinator;
+    if (!rt_list_is_linked(&group->unsettled_link))
+        rt_list_push_back(&coordinator->unsettled, &group->unsettled_link);
+    if (coordinator->is_started && !rt_timer_is_armed(&coordinator->settle))
+        rt_timer_after(&coordinator->settle, 0);
+}
+
+static struct kafka_group *group_new(struct kafka_coordinator *coordinator,
+                                     struct kafka_group_space *space, struct rt_bytes key) {
+    struct kafka_group *group = rt_alloc_zero(1, sizeof(*group) + key.size);
+    memcpy(group + 1, key.data, key.size);
+    group->server = coordinator->server;
+    group->coordinator = coordinator;
+    group->tenancy = space;
+    group->space = space->name;
+    group->key = RT_BYTES(group + 1, key.size);
+    group->name = rt_bytes_skip(group->key, strlen(space->name) + 1);
+    group->review_ms = kafka_server_now_ms(group->server) + KAFKA_REVIEW_MS;
+    rt_list_init(&group->calls);
+    rt_list_init(&group->unsettled_link);
+    rt_list_push_back(&coordinator->reviews, &group->review_link);
+    HASH_ADD_KEYPTR(hh, space->groups, group->key.data, key.size, group);
+    space->bytes += GROUP_BYTES + key.size;
+    return group;
+}
+
+struct kafka_group *kafka_group_open(struct kafka_coordinator *coordinator, struct rt_bytes key) {
+    struct rt_bytes space_name, name;
+    struct kafka_group *group = NULL;
+    if (!kafka_group_key_split(key, &space_name, &name)) return NULL;
+    struct kafka_group_space *space = space_open(coordinator, space_name);
+    HASH_FIND(hh, space->groups, key.data, key.size, group);
+    if (!group) group = group_new(coordinator, space, key);
+    unused_kind_close(group);
+    kafka_group_settle_later(group);
+    return group;
+}
+
+bool kafka_group_exists(const struct kafka_group *group) {
+    return group->kind || group->records[KAFKA_SECTION_OFFSETS] ||
+           group->records[KAFKA_SECTION_PENDING];
+}
+
+void kafka_group_hold(struct kafka_group *group) {
+    group->holds++;
+}
+
+void kafka_group_drop(struct kafka_group *group) {
+    assert(group->holds);
+    group->holds--;
+    kafka_group_settle_later(group);
+}
+
+void kafka_group_release(struct kafka_group *group) {
+    unused_kind_close(group);
+    for (size_t i = 0; i < KAFKA_SECTIONS; i++) {
+        if (group->records[i]) return;
+    }
+    if (!group->kind && !group_is_in_use(group)) kafka_group_free(group);
+}
+
+void kafka_group_free(struct kafka_group *group) {
+    struct kafka_coordinator *coordinator = group->coordinator;
+    struct kafka_group_space *space = group->tenancy;
+    struct kafka_stored *stored, *next;
+    assert(!group->appends);
+    kafka_group_set_kind(group, NULL);
+    for (enum kafka_section section = 0; section < KAFKA_SECTIONS; section++) {
+        HASH_ITER (hh, group->records[section], stored, next) {
+            record_free(group, section, stored);
+        }
+    }
+    while (!rt_list_is_empty(&group->calls)) rt_list_remove(group->calls.next);
+    rt_list_remove(&group->review_link);
+    rt_list_remove(&group->unsettled_link);
+    space->bytes -= GROUP_BYTES + group->key.size;
+    HASH_DEL(space->groups, group);
+    rt_free(group);
+    if (space->groups) return;
+    assert(!space->bytes);
+    HASH_DEL(coordinator->spaces, space);
+    rt_free(space);
+}

@@ -1,0 +1,72 @@
+// The state of one coordinator: its groups and their stored records. Private to this folder.
+//
+// Loop: the machine's.
+#ifndef GEMINGA_BROKER_LISTENERS_KAFKA_GROUPS_COORDINATOR_H
+#define GEMINGA_BROKER_LISTENERS_KAFKA_GROUPS_COORDINATOR_H
+
+#include "broker/listeners/kafka/groups/formats.h"
+
+enum { KAFKA_REVIEW_MS = 5000 };
+
+// The module's state on one loop.
+struct kafka_groups {
+    struct broker_machine_kind machine_kind;
+    struct broker_machines *machines;
+    const struct kafka_group_kind *kinds[KAFKA_GROUP_TYPES];
+};
+
+struct kafka_coordinator {
+    struct kafka_server *server;
+    struct broker_machine *machine;
+    struct kafka_group_space *spaces;  // uthash by name
+    struct rt_list reviews;            // all groups, by `review_ms`
+    struct rt_list unsettled;          // groups that may have become empty or unused
+    struct rt_timer review, settle;
+    struct kafka_pending_check *pending_checks;  // uthash
+    struct rt_buf scratch;                       // for one function
+    bool is_started;
+};
+
+// The groups of one namespace at a coordinator.
+struct kafka_group_space {
+    struct kafka_group *groups;  // uthash by key
+    size_t bytes;
+    UT_hash_handle hh;
+    char name[];
+};
+
+// The last record of a key.
+struct kafka_stored {
+    struct kafka_group *group;
+    struct rt_bytes name;
+    struct rt_bytes value;  // of a kind's record only the size is kept
+    UT_hash_handle hh;
+    uint8_t bytes[];
+};
+
+uint64_t kafka_server_now_ms(const struct kafka_server *server);   // monotonic
+uint64_t kafka_server_wall_ms(const struct kafka_server *server);  // since 1970
+
+RT_CHECK
+rt_err kafka_coordinator_apply(struct kafka_coordinator *coordinator,
+                               const struct broker_record *record);
+// Both return NULL if there is none.
+struct kafka_group_space *kafka_coordinator_space(const struct kafka_coordinator *coordinator,
+                                                  struct rt_bytes name);
+struct kafka_stored *kafka_group_record(const struct kafka_group *group, enum kafka_section section,
+                                        struct rt_bytes name);
+struct kafka_offset kafka_stored_offset(const struct kafka_stored *stored,
+                                        enum kafka_section section);
+// Finds the committed offset with the topic and partition of `wanted`.
+bool kafka_group_offset(struct kafka_group *group, const struct kafka_offset *wanted,
+                        struct kafka_offset *found);
+
+bool kafka_group_has_members(const struct kafka_group *group);
+bool kafka_group_has_kind_records(const struct kafka_group *group);
+void kafka_group_set_kind(struct kafka_group *group, const struct kafka_group_kind *kind);
+void kafka_group_settle_later(struct kafka_group *group);
+// Closes the kind, and frees the group, if nothing keeps them.
+void kafka_group_release(struct kafka_group *group);
+void kafka_group_free(struct kafka_group *group);
+
+#endif

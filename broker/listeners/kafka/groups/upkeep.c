@@ -1,0 +1,153 @@
+#include "broker/listeners/kafka/groups/upkeep.h"
+
+#include "broker/listeners/kafka/groups/changes.h"
+#include "broker/listeners/kafka/groups/pending.h"
+
+enum {
+    MS_PER_MINUTE = 60000,
+    EXPIRY_CHECK_MS = MS_PER_MINUTE,
+    BARE_GROUP_MS = 10 * MS_PER_MINUTE,  // an empty group without offsets is listed for this time
+    REVIEW_TICK_MS = 1000,
+    REVIEW_RECORDS_MAX = 10000  // in one turn
+};
+
+// The next review repeats changes that fail.
+static void changes_try(struct kafka_changes *changes) {
+    if (changes) RT_IGNORE(kafka_changes_store(changes, NULL));
+}
+
+// EMPTINESS. Its time is stored, so that moves of the coordinator do not put off the expiry.
+
+static bool emptiness_is_wrong(const struct kafka_group *group) {
+    if (kafka_group_has_members(group)) return group->records[KAFKA_SECTION_EMPTINESS] != NULL;
+    return !group->records[KAFKA_SECTION_EMPTINESS] && kafka_group_has_kind_records(group) &&
+           group->kind->has_offsets;
+}
+
+static void emptiness_store(struct kafka_group *group) {
+    struct kafka_changes *changes = kafka_changes_begin(group, KAFKA_CHANGES_EXCLUSIVE);
+    struct rt_buf value = {0};
+    if (!kafka_group_has_members(group))
+        kafka_emptiness_encode(kafka_server_wall_ms(group->server), &value);
+    kafka_changes_put(changes, KAFKA_SECTION_EMPTINESS, RT_BYTES_LITERAL(""), rt_buf_bytes(&value));
+    rt_buf_fini(&value);
+    changes_try(changes);
+}
+
+static uint64_t empty_since_ms(const struct kafka_group *group) {
+    const struct kafka_stored *stored = group->records[KAFKA_SECTION_EMPTINESS];
+    uint64_t since_ms = 0;
+    return stored && kafka_emptiness_decode(stored->value, &since_ms) ? since_ms : 0;
+}
+
+static void settle_fire(struct rt_timer *timer) {
+    struct kafka_coordinator *coordinator =
+        rt_container_of(timer, struct kafka_coordinator, settle);
+    for (struct rt_list *node; (node = rt_list_pop_front(&coordinator->unsettled));) {
+        struct kafka_group *group = rt_container_of(node, struct kafka_group, unsettled_link);
+        if (!group->appends && !group->was_refused && emptiness_is_wrong(group))
+            emptiness_store(group);
+        kafka_group_release(group);
+    }
+}
+
+// EXPIRY
+
+static bool is_older(const struct kafka_group *group, uint64_t time_ms, uint64_t age_ms) {
+    uint64_t now_ms = kafka_server_wall_ms(group->server);
+    return now_ms > time_ms && now_ms - time_ms >= age_ms;
+}
+
+// Members may also name a topic of their own namespace in full.
+bool kafka_group_reads_topic(struct kafka_group *group, struct rt_bytes topic) {
+    struct rt_buf full = {0};
+    if (!kafka_group_has_members(group)) return false;
+    if (group->kind->subscribes_to(group, topic)) return true;
+    rt_buf_print(&full, "%s/", group->space);
+    rt_buf_append(&full, topic);
+    bool reads = group->kind->subscribes_to(group, rt_buf_bytes(&full));
+    rt_buf_fini(&full);
+    return reads;
+}
+
+static void offsets_expire(struct kafka_group *group, uint64_t retention_ms) {
+    struct kafka_changes *changes = NULL;
+    if (!is_older(group, empty_since_ms(group), retention_ms)) return;
+    for (struct kafka_stored *each = group->records[KAFKA_SECTION_OFFSETS]; each;
+         each = each->hh.next) {
+        const struct kafka_offset offset = kafka_stored_offset(each, KAFKA_SECTION_OFFSETS);
+        if (!is_older(group, offset.committed_ms, retention_ms) ||
+            kafka_group_reads_topic(group, offset.topic))
+            continue;
+        if (!changes) changes = kafka_changes_begin(group, KAFKA_CHANGES_EXCLUSIVE);
+        kafka_changes_remove_offset(changes, &offset);
+    }
+    changes_try(changes);
+}
+
+static void group_expire(struct kafka_group *group) {
+    uint64_t retention_ms =
+        (uint64_t)group->server->settings->offsets_retention_minutes * MS_PER_MINUTE;
+    if (group->records[KAFKA_SECTION_OFFSETS]) return offsets_expire(group, retention_ms);
+    if (!group->records[KAFKA_SECTION_EMPTINESS] ||
+        !is_older(group, empty_since_ms(group),
+                  retention_ms < BARE_GROUP_MS ? retention_ms : BARE_GROUP_MS))
+        return;
+    struct kafka_changes *changes = kafka_changes_begin(group, KAFKA_CHANGES_EXCLUSIVE);
+    kafka_changes_remove_group(changes);
+    changes_try(changes);
+}
+
+// REVIEWS
+
+// Returns about the number of records that it has looked at.
+static size_t group_review(struct kafka_group *group, uint64_t now_ms) {
+    group->was_refused = false;
+    kafka_group_settle_later(group);
+    if (group->records[KAFKA_SECTION_PENDING]) {
+        kafka_pending_review(group);
+        return HASH_COUNT(group->records[KAFKA_SECTION_PENDING]);
+    }
+    bool is_changing = group->appends || group->holds || emptiness_is_wrong(group);
+    if (now_ms < group->expiry_ms || is_changing || (group->kind && !group->kind->has_offsets))
+        return 1;
+    group->expiry_ms = now_ms + EXPIRY_CHECK_MS;
+    group_expire(group);
+    return 1 + HASH_COUNT(group->records[KAFKA_SECTION_OFFSETS]);
+}
+
+static void review_fire(struct rt_timer *timer) {
+    struct kafka_coordinator *coordinator =
+        rt_container_of(timer, struct kafka_coordinator, review);
+    uint64_t now_ms = kafka_server_now_ms(coordinator->server);
+    size_t records = 0;
+    while (records < REVIEW_RECORDS_MAX && !rt_list_is_empty(&coordinator->reviews)) {
+        struct kafka_group *group =
+            rt_container_of(coordinator->reviews.next, struct kafka_group, review_link);
+        if (group->review_ms > now_ms) break;
+        group->review_ms = now_ms + KAFKA_REVIEW_MS;
+        rt_list_remove(&group->review_link);
+        rt_list_push_back(&coordinator->reviews, &group->review_link);
+        records += group_review(group, now_ms);
+    }
+    rt_timer_after(timer, records < REVIEW_RECORDS_MAX ? REVIEW_TICK_MS * RT_NS_PER_MS : 0);
+}
+
+void kafka_upkeep_init(struct kafka_coordinator *coordinator) {
+    rt_list_init(&coordinator->reviews);
+    rt_list_init(&coordinator->unsettled);
+    rt_timer_init(&coordinator->review, coordinator->server->loop, review_fire,
+                  "kafka.group_review");
+    rt_timer_init(&coordinator->settle, coordinator->server->loop, settle_fire,
+                  "kafka.group_settle");
+}
+
+void kafka_upkeep_start(struct kafka_coordinator *coordinator) {
+    settle_fire(&coordinator->settle);  // deleted groups of the replay must not be listed
+    rt_timer_after(&coordinator->review, REVIEW_TICK_MS * RT_NS_PER_MS);
+}
+
+void kafka_upkeep_stop(struct kafka_coordinator *coordinator) {
+    rt_timer_cancel(&coordinator->review);
+    rt_timer_cancel(&coordinator->settle);
+}
