@@ -184,8 +184,8 @@ struct rt_slice broker_batch_pulsar_entry(struct broker_form_scratch *scratch,
                                           const struct proto_kafka_batch *batch,
                                           const struct broker_batch_envelope *envelope,
                                           struct rt_slab_pool *pool) {
-    const struct broker_pulsar_wishes wishes = {.partition = envelope->partition,
-                                                .is_for_storage = true};
+    const struct broker_pulsar_wishes wishes = {
+        .partition = envelope->partition, .is_exact = true, .keeps_compressed = true};
     struct rt_buf head = {0};
     struct rt_writer fields = rt_writer_into(&scratch->metadata), w = rt_writer_into(&head);
     struct rt_bytes payload = {0};

@@ -96,7 +96,7 @@ static void key_write(struct broker_form_scratch *scratch, struct rt_bytes key,
 
 static void message_write(struct broker_form_scratch *scratch,
                           const struct proto_kafka_record *record, int64_t timestamp,
-                          bool is_for_storage) {
+                          bool must_be_exact) {
     struct rt_writer w = rt_writer_into(&scratch->built);
     size_t start = form_sized_begin(&scratch->built);
     bool is_exact = !record->header_count || properties_write(scratch, record, &w);
@@ -104,9 +104,9 @@ static void message_write(struct broker_form_scratch *scratch,
     form_write_number(&w, PROTO_SINGLE_PAYLOAD_SIZE, record->value.size);
     if (timestamp > 0) form_write_number(&w, PROTO_SINGLE_EVENT_TIME, (uint64_t)timestamp);
     if (!record->value.data) form_write_number(&w, PROTO_SINGLE_NULL_VALUE, true);
-    if (is_for_storage && !is_exact)
+    if (must_be_exact && !is_exact)
         form_write_bytes(&w, BROKER_FORM_HEADERS_FIELD, record->headers);
-    if (is_for_storage && timestamp <= 0)
+    if (must_be_exact && timestamp <= 0)
         form_write_number(&w, BROKER_FORM_TIMESTAMP_FIELD, (uint64_t)timestamp);
     form_sized_end(&scratch->built, start);
     rt_buf_append(&scratch->built, record->value);
@@ -130,10 +130,10 @@ static int32_t messages_write(struct broker_form_scratch *scratch,
     while (!is_control && proto_kafka_record_next(records, &record)) {
         if (record.offset_delta < next || record.offset_delta > batch->last_offset_delta) {
             rt_reader_fail(records);
-        } else if (record.value.data || !wishes->hides_tombstones) {
+        } else {
             placeholders_write(record.offset_delta - next, &scratch->built);
             message_write(scratch, &record, proto_kafka_batch_timestamp(batch, &record),
-                          wishes->is_for_storage);
+                          wishes->is_exact);
             next = record.offset_delta + 1;
             shown++;
         }
@@ -158,7 +158,7 @@ static enum rt_codec codec_choose(const struct proto_kafka_batch *batch,
     unsigned sent = batch->attributes & PROTO_KAFKA_BATCH_COMPRESSION;
     if (size > (wishes->size_max ? wishes->size_max : PROTO_PULSAR_MESSAGE_SIZE_MAX))
         return RT_CODEC_ZSTD;
-    if (!wishes->is_for_storage || sent == PROTO_KAFKA_UNCOMPRESSED) return RT_CODEC_NONE;
+    if (!wishes->keeps_compressed || sent == PROTO_KAFKA_UNCOMPRESSED) return RT_CODEC_NONE;
     return sent == PROTO_KAFKA_GZIP || sent == PROTO_KAFKA_ZSTD ? RT_CODEC_ZSTD : RT_CODEC_LZ4;
 }
 

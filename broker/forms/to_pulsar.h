@@ -9,9 +9,8 @@ struct broker_pulsar_wishes {
     // Becomes the ordering key of the entry, which its messages do not inherit. A batch mixes keys,
     // so Key_Shared keeps their order only if one consumer gets all batches of a partition.
     struct rt_bytes partition;
-    // Kafka's readers can get the same records from it, and it is compressed if the batch is.
-    bool is_for_storage;
-    bool hides_tombstones;  // records with a null value are marked as compacted out
+    bool is_exact;          // Kafka's readers can get the same records from it
+    bool keeps_compressed;  // it is compressed if the batch is
 };
 
 // Appends the converted entry, with the same broker entry metadata. The record with offset delta i

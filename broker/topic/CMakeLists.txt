@@ -28,6 +28,7 @@ gem_library(gem_broker_topic
         non_persistent.c
         slot_index.c
         publish.c
+        pulsar_form.c
         ordinal_set.c
         ordinal_queue.c
         rate.c

@@ -3,6 +3,7 @@
 #include "broker/storage/log/scattered_read.h"
 #include "broker/topic/chunks.h"
 #include "broker/topic/events.h"
+#include "broker/topic/pulsar_form.h"
 #include "broker/topic/topic.h"
 
 enum { SCARCE_WAIT_MS = 20 };
@@ -144,6 +145,17 @@ static bool chunk_collect(struct broker_consumer *consumer, const struct broker_
     return true;
 }
 
+static void converted_deliver(struct broker_consumer *consumer, struct broker_delivery delivery) {
+    struct managed_entry entry = *delivery.entry;
+    struct broker_entry_facts facts = *delivery.facts;
+    entry.payload = broker_pulsar_form_hold(consumer->subscription->topic, delivery.entry,
+                                            BROKER_FOR_CONSUMER, &facts);
+    delivery.entry = &entry;
+    delivery.facts = &facts;
+    consumer->events->deliver(consumer, &delivery);
+    rt_slice_drop(&entry.payload);
+}
+
 void broker_consumer_hand_over(struct broker_consumer *consumer, struct broker_delivery *delivery,
                                uint32_t slot) {
     struct broker_subscription *subscription = consumer->subscription;
@@ -156,6 +168,8 @@ void broker_consumer_hand_over(struct broker_consumer *consumer, struct broker_d
                                                            .consumer = consumer,
                                                            .messages = messages,
                                                            .slot = slot});
+    if (delivery->facts->is_kafka && !consumer->reads_kafka)
+        return converted_deliver(consumer, *delivery);
     consumer->events->deliver(consumer, delivery);
 }
 

@@ -183,6 +183,10 @@ static bool entry_dispatch(struct broker_subscription *subscription,
     struct broker_consumer *consumer = NULL;
     if (!is_wanted(subscription, entry->ordinal)) return dispatched(subscription, entry, false);
     rt_err err = broker_entry_facts(rt_slice_bytes(entry->payload), &facts);
+    if (facts.is_kafka) {  // it mixes keys, so all batches of the partition go to one consumer
+        facts.has_ordering_key = true;
+        facts.ordering_key = rt_bytes_of(subscription->topic->full);
+    }
     enum broker_sight sight =
         err || facts.is_marker ? BROKER_SIGHT_SKIPPED : parts_see(subscription, entry, &facts);
     struct broker_delivery delivery = {

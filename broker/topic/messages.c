@@ -1,5 +1,6 @@
 #include "broker/topic/messages.h"
 
+#include "broker/forms/to_pulsar.h"
 #include "proto/protobuf/item_inline.h"
 #include "runtime/codec.h"
 
@@ -124,9 +125,24 @@ static bool batch_read(struct broker_entry_messages *self, const struct outside 
     return true;
 }
 
+// If the records are damaged, the entry stays as it is, and is opaque.
+static void kafka_convert(struct broker_entry_messages *self) {
+    const struct broker_pulsar_wishes wishes = {.is_exact = true};
+    struct broker_form_scratch scratch = {0};
+    rt_buf_clear(&self->converted);
+    self->is_converted =
+        !broker_form_to_pulsar(&scratch, &self->parts, &wishes, &self->converted) &&
+        !proto_pulsar_entry_decode(rt_buf_bytes(&self->converted), &self->parts);
+    broker_form_scratch_fini(&scratch);
+}
+
 rt_err broker_entry_messages_read(struct broker_entry_messages *self, struct rt_bytes entry) {
     struct outside outside = {0};
     rt_err err = proto_pulsar_entry_decode(entry, &self->parts);
+    bool is_kafka =
+        !err && broker_form_may_be_kafka(&self->parts) && broker_form_is_kafka(&self->parts);
+    self->is_converted = false;
+    if (is_kafka) kafka_convert(self);
     rt_arena_clear(&self->arena);
     outside.message = rt_arena_alloc(&self->arena, sizeof(*outside.message));
     *outside.message = (struct broker_entry_message){0};
@@ -136,6 +152,7 @@ rt_err broker_entry_messages_read(struct broker_entry_messages *self, struct rt_
     self->form = !outside.is_batch    ? BROKER_ENTRY_SINGLE
                  : self->is_encrypted ? BROKER_ENTRY_OPAQUE
                                       : BROKER_ENTRY_BATCH;
+    if (is_kafka && !self->is_converted) self->form = BROKER_ENTRY_OPAQUE;
     self->batch_size = (uint32_t)outside.messages;
     self->is_chunk = outside.chunks > 1;
     self->is_last_chunk = self->is_chunk && outside.chunk + 1 == outside.chunks;
@@ -158,6 +175,7 @@ bool broker_entry_value(struct broker_entry_messages *messages,
 
 void broker_entry_messages_fini(struct broker_entry_messages *messages) {
     rt_buf_fini(&messages->plain);
+    rt_buf_fini(&messages->converted);
     rt_arena_fini(&messages->arena);
 }
 

@@ -42,12 +42,13 @@ struct broker_entry_messages {
     uint32_t count;       // 1 unless it is a batch that can be read
     uint32_t batch_size;  // as the producer says; 0: not a batch
     bool is_encrypted;
+    bool is_converted;  // from a Kafka entry; all members describe the copy in Pulsar's form
     // One part of a large message.
     bool is_chunk, is_last_chunk;
     struct rt_bytes chunked;  // the id of the large message
     struct proto_pulsar_entry parts;
     uint32_t compression, plain_size;  // enum rt_codec; the size that the producer states
-    struct rt_buf plain;               // private from here
+    struct rt_buf plain, converted;    // private from here
     struct rt_arena arena;
 };
 

@@ -69,8 +69,9 @@ struct broker_consumer {
     uint32_t range_count;  // of the ranges below
     // It decodes messages with the topic's schemas (AUTO_CONSUME).
     bool takes_any_schema;
-    bool reads_compacted;      // readCompacted
-    bool knows_end;            // private: `ended` was called
+    bool reads_compacted;  // readCompacted
+    bool reads_kafka;      // it gets Kafka entries as they are stored, unless a filter cuts them
+    bool knows_end;        // private: `ended` was called
     bool is_sticky, is_loose;  // Key_Shared: see keys.h
     bool is_lost;              // set while it leaves or returns entries because its client has died
     bool is_reserved;          // private: see broker_consumer_reserve

@@ -10,6 +10,7 @@
 #include "broker/parts/transactions/figures.h"
 #include "broker/storage/log/absence.h"
 #include "broker/storage/log/managed_stats.h"
+#include "broker/topic/pulsar_form.h"
 #include "broker/topic/search.h"
 #include "proto/pulsar/metadata_fields.h"
 #include "runtime/codec.h"
@@ -230,6 +231,16 @@ static void entry_reply(struct topic_call *self, const struct managed_entry *ent
     rt_buf_fini(&plain);
 }
 
+static void stored_reply(struct topic_call *self, const struct managed_entry *stored) {
+    struct managed_entry entry = *stored;
+    struct broker_entry_facts facts;
+    if (broker_entry_facts(rt_slice_bytes(stored->payload), &facts))
+        return entry_reply(self, stored);
+    entry.payload = broker_pulsar_form_hold(self->topic, stored, BROKER_FOR_CONSUMER, &facts);
+    entry_reply(self, &entry);
+    rt_slice_drop(&entry.payload);
+}
+
 static void on_read(struct managed_read *read, rt_err err) {
     struct managed_read held = *read;  // the call ends before the payload is released
     struct topic_call *self = &rt_container_of(read, struct message_call, read)->topic;
@@ -241,7 +252,7 @@ static void on_read(struct managed_read *read, rt_err err) {
     else if (err)
         topic_refuse(self, 500, "Failed to read the message: %s", rt_err_text(err));
     else
-        entry_reply(self, &read->entries[0]);
+        stored_reply(self, &read->entries[0]);
     managed_read_fini(&held);
 }
 

@@ -8,6 +8,7 @@
 #include "broker/parts/replication/policy.h"
 #include "broker/storage/log/absence.h"
 #include "broker/storage/log/ledger_dates.h"
+#include "broker/topic/pulsar_form.h"
 #include "runtime/log.h"
 
 enum {
@@ -306,7 +307,10 @@ static bool entry_handle(struct broker_replicator *self, const struct managed_en
         return false;
     }
     if (is_throttled(self)) return false;
-    client_result result = entry_send(self, entry, &facts, remote);
+    struct managed_entry copy = *entry;
+    copy.payload = broker_pulsar_form_hold(self->topic, entry, BROKER_FOR_STORAGE, &facts);
+    client_result result = entry_send(self, &copy, &facts, remote);
+    rt_slice_drop(&copy.payload);
     if (!result) return true;
     if (result == CLIENT_QUEUE_FULL) return false;  // has_room follows
     unsendable_report(self, entry, result);

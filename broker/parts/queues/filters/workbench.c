@@ -91,7 +91,9 @@ static const struct filter_opened *entry_open(struct filter_workbench *self,
         &self->opened[delivery->facts->is_batch ? entry->ordinal % OPENED_MAX : 0];
     if (opened->payload.data == entry->payload.data && opened->payload.size == entry->payload.size)
         return opened;
-    if (self->last->messages.plain.capacity > SHARED_PLAIN_MAX) opened_clear(self->last);
+    const struct broker_entry_messages *last = &self->last->messages;
+    if (last->plain.capacity + last->converted.capacity > SHARED_PLAIN_MAX)
+        opened_clear(self->last);
     self->last = opened;
     rt_slice_drop(&opened->payload);
     opened->payload = rt_slice_hold(entry->payload);
@@ -103,6 +105,7 @@ static const struct filter_opened *entry_open(struct filter_workbench *self,
     rt_err err = broker_entry_messages_read(&opened->messages, rt_slice_bytes(entry->payload));
     assert(!err);  // its facts could be read
     size_t expanded = opened->messages.compression ? opened->messages.plain.size : 0;
+    if (opened->messages.is_converted) expanded += opened->messages.converted.size;
     self->work += opened->messages.count + expanded / BYTES_PER_STEP;
     return opened;
 }

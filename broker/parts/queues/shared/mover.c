@@ -9,6 +9,7 @@
 #include "broker/parts/queues/shared/mover_link.h"
 #include "broker/storage/log/ledger_dates.h"
 #include "broker/storage/log/scattered_read.h"
+#include "broker/topic/pulsar_form.h"
 #include "client/routing.h"
 #include "proto/pulsar/metadata_fields.h"
 
@@ -320,7 +321,10 @@ static bool flight_send(struct queue_mover *self, struct flight *flight) {
             if (!self->in_flight) replication_schemas_copy(&link->schemas, link->producer, own);
             return false;
         }
+        struct rt_slice readable =
+            broker_pulsar_form_hold(link->topic, &flight->entry, BROKER_FOR_STORAGE, &facts);
         why = copy_send(self, flight, &facts, &edit, schema);
+        rt_slice_drop(&readable);
     }
     if (why) unsendable_report(self, flight, why);
     if (why) return false;

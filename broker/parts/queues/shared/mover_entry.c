@@ -1,5 +1,6 @@
 #include "broker/parts/queues/shared/mover_entry.h"
 
+#include "broker/forms/form.h"
 #include "broker/topic/messages.h"
 #include "broker/topic/pieces.h"
 #include "runtime/mem.h"
@@ -121,12 +122,14 @@ static void stamp_set(struct new_fields *fields, const struct queue_move_stamp *
     fields->replaced |= BROKER_METADATA_BIT(PROTO_METADATA_HIGHEST_SEQUENCE_ID);
 }
 
-// The other pieces of a split batch are not beside the copy, so it is no piece.
+// The other pieces of a split batch are not beside the copy, so it is no piece. Nor has a Kafka
+// producer sent it, and the headers of that would hide the new properties.
 static rt_err unmarked_write(struct rt_bytes metadata, struct rt_buf *out) {
     struct rt_reader r = rt_reader_over(metadata);
     struct proto_pb_item item;
     for (const uint8_t *begin = r.at; proto_pb_next(&r, &item); begin = r.at) {
-        if (item.number != BROKER_PIECE_FIELD)
+        if (item.number != BROKER_PIECE_FIELD && item.number != BROKER_FORM_MARK_FIELD &&
+            item.number != BROKER_FORM_HEADERS_FIELD)
             rt_buf_append(out, RT_BYTES(begin, (size_t)(r.at - begin)));
     }
     return rt_reader_failed(&r) ? RT_EPROTO : RT_OK;

@@ -91,7 +91,8 @@ static enum broker_turn split_splits(struct broker_part *part, struct rt_slice b
         broker_split_batch_fini(&split);
     } else if (!self->opaque++) {
         rt_log_warn("broker",
-                    "a batch is encrypted, damaged or too large to be split, and counts as one "
+                    "a batch is of an idempotent Kafka producer, encrypted, damaged or too large "
+                    "to be split, and counts as one "
                     "message; later ones are only counted topic=%s",
                     part->topic->full);
     }

@@ -1,5 +1,6 @@
 #include "broker/parts/queues/split/splitter.h"
 
+#include "broker/forms/form.h"
 #include "broker/topic/entry.h"
 #include "broker/topic/messages.h"
 #include "runtime/digest/crc32c.h"
@@ -71,7 +72,7 @@ static void outside_read(struct splitter *self) {
             self->is_unnumbered = item.value == PROTO_METADATA_UNNUMBERED;
             if ((int64_t)item.value > self->highest) self->highest = (int64_t)item.value;
         }
-        if (item.number == BROKER_PIECE_FIELD) continue;
+        if (item.number == BROKER_PIECE_FIELD || item.number == BROKER_FORM_MARK_FIELD) continue;
         if (item.number < 64 && NOT_INHERITED & BROKER_METADATA_BIT(item.number)) continue;
         rt_buf_append(item.number < PROTO_METADATA_PROPERTIES ? &self->front : &self->back,
                       RT_BYTES(begin, (size_t)(r.at - begin)));
@@ -127,6 +128,10 @@ static void own_fields_write(struct rt_bytes single, struct rt_writer *w) {
     struct rt_reader r = rt_reader_over(single);
     struct proto_pb_item item;
     while (proto_pb_next(&r, &item)) {
+        if (item.number == BROKER_FORM_HEADERS_FIELD)
+            broker_field_write_bytes(w, item.number, item.bytes);
+        if (item.number == BROKER_FORM_TIMESTAMP_FIELD)
+            broker_field_write_number(w, item.number, item.value);
         if (item.number >= sizeof(moved_fields) / sizeof(moved_fields[0])) continue;
         uint32_t number = moved_fields[item.number].number;
         if (!number || item.wire != moved_fields[item.number].wire) continue;
@@ -203,6 +208,12 @@ static bool pieces_write(struct splitter *self, struct broker_split_batch *split
     return true;
 }
 
+// Kafka's sequence numbers recognise only a whole batch, so it must not be stored in part.
+static bool has_kafka_producer(const struct broker_entry_facts *facts) {
+    return (facts->is_kafka || facts->has_kafka_mark) &&
+           broker_form_summarize(&facts->parts).producer_id >= 0;
+}
+
 bool broker_split_batch_make(struct broker_split_batch *split, struct rt_bytes batch,
                              size_t message_size_max) {
     enum { METADATA_ROOM = 1024 };  // within the padding that clients add to the limit of a frame
@@ -212,6 +223,7 @@ bool broker_split_batch_make(struct broker_split_batch *split, struct rt_bytes b
                                          .count_max = BROKER_PIECES_MAX}};
     *split = (struct broker_split_batch){0};
     bool is_split = !broker_entry_facts(batch, &self.facts) && !self.facts.is_chunk &&
+                    !has_kafka_producer(&self.facts) &&
                     !broker_entry_messages_read(&self.messages, batch) &&
                     self.messages.form == BROKER_ENTRY_BATCH &&
                     pieces_write(&self, split, message_size_max + METADATA_ROOM);

@@ -1,0 +1,25 @@
+// Kafka entries (broker/forms) for the readers that know only Pulsar's form. A loop keeps its
+// latest conversions for a moment, so that subscriptions that read the same entries share them.
+//
+// Loop: the topic's.
+#ifndef GEMINGA_BROKER_TOPIC_PULSAR_FORM_H
+#define GEMINGA_BROKER_TOPIC_PULSAR_FORM_H
+
+#include "broker/topic/entry.h"
+
+struct broker_topic;
+struct managed_entry;
+
+enum broker_form_use {
+    BROKER_FOR_CONSUMER,
+    BROKER_FOR_STORAGE,  // in another topic, where Kafka's readers are to get the same records
+};
+
+// Returns a reference to the entry in Pulsar's form, and makes `facts` those of the result. An
+// entry whose records are damaged is returned as it is, and its reader treats it like any damaged
+// batch.
+struct rt_slice broker_pulsar_form_hold(const struct broker_topic *topic,
+                                        const struct managed_entry *entry, enum broker_form_use use,
+                                        struct broker_entry_facts *facts);
+
+#endif
