@@ -35,6 +35,7 @@ gem_library(gem_broker_service
         resolve/record_watch.c
         resolve/partitions_query.c
         resolve/partitions_watch.c
+        resolve/sizes_query.c
         resolve/snapshot.c
     DEPENDS gem_broker_transactions gem_broker_parts gem_broker_schemas gem_broker_auth gem_broker_owners gem_broker_topic gem_client gem_proto gem_runtime)
 gem_folders(manage handles fetch machines transactions)

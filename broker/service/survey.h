@@ -1,6 +1,5 @@
 // What a protocol needs whose clients keep a map of the cluster: the records of topics, their
-// names, the owners of many partitions, and the brokers. Nothing here checks a permission or loads
-// a topic.
+// names, the owners of many partitions, and the brokers. Nothing here checks a permission.
 //
 // Queries follow the rules of resolve.h. One without an `_abandon` ends within a few seconds, and
 // stays in memory until then.
@@ -52,6 +51,7 @@ struct broker_defaults_query {
     void (*done)(struct broker_defaults_query *query, rt_err err);  // RT_ENOTFOUND: no namespace
     bool creates_topics;  // results: whether topics are created on first use
     uint32_t partitions;  // of such topics; 0: they are not partitioned
+    uint32_t partitions_max;
     struct broker_retention retention;
     uint64_t ledger_age_max_ms, ledger_bytes_max;
 };
@@ -77,6 +77,16 @@ struct broker_owners_query {
     void (*done)(struct broker_owners_query *query);
 };
 void broker_survey_owners(struct broker_service *service, struct broker_owners_query *query);
+
+// THE SIZES OF TOPICS that this broker owns. Only this query loads them, and waits for that.
+
+struct broker_sizes_query {
+    const struct broker_name *names;  // borrowed until `done`
+    size_t count;
+    // One copy of each topic's log and compacted ledger, in bytes; -1: not known.
+    void (*done)(struct broker_sizes_query *query, const int64_t *sizes);
+};
+void broker_survey_sizes(struct broker_service *service, struct broker_sizes_query *query);
 
 // THE REGISTERED BROKERS that have a listener
 

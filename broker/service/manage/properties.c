@@ -2,8 +2,8 @@
 // other topics are in the record of the managed ledger, together with some of the broker's.
 #include <string.h>
 
+#include "broker/config/log_configs.h"
 #include "broker/parts/queues/shared/queue_settings.h"
-#include "broker/parts/replication/shadow_record.h"
 #include "broker/service/manage/operations.h"
 #include "broker/service/manage/owner.h"
 #include "broker/service/manage/topic_walk.h"
@@ -20,6 +20,12 @@ static bool removes(const struct manage_job *job) {
 
 static const char *key_of(const struct manage_job *job) {
     return job->request->key ? job->request->key : "";
+}
+
+// Configs are set and removed in one step, so that no mix of old and new ones ever deletes data.
+static bool is_removed_config(const char *key, const json_t *value) {
+    return json_is_null(value) &&
+           rt_bytes_starts_with(rt_bytes_of(key), RT_BYTES_LITERAL(BROKER_LOG_CONFIG_PREFIX));
 }
 
 static void refuse_internal(struct manage_job *job, const char *key) {
@@ -62,14 +68,18 @@ static json_t *log_properties(const struct manage_job *job) {
     return all;
 }
 
-static void log_get(struct manage_job *job) {
-    json_t *all = log_properties(job), *value;
+static void own_properties_hide(json_t *all) {
+    json_t *value;
     const char *key;
     void *next;
     json_object_foreach_safe(all, next, key, value) {
         if (strncmp(key, "geminga.", 8) == 0) json_object_del(all, key);
     }
-    job->result->value = all;
+}
+
+static void log_get(struct manage_job *job) {
+    job->result->value = log_properties(job);
+    own_properties_hide(job->result->value);
     manage_finish(job);
 }
 
@@ -97,7 +107,8 @@ static void log_set(struct manage_job *job) {
     struct proto_ml_property *pairs =
         rt_arena_zero(job->arena, json_object_size(given) + 1, sizeof(*pairs));
     json_object_foreach(given, key, value) {
-        if (manage_property_is_internal(job, key) || !json_is_string(value)) continue;
+        if (manage_property_is_internal(job, key)) continue;
+        if (!json_is_string(value) && !is_removed_config(key, value)) continue;
         pairs[count++] = (struct proto_ml_property){
             rt_bytes_of(key), RT_BYTES(json_string_value(value), json_string_length(value))};
     }
@@ -134,9 +145,18 @@ static void on_record(struct broker_steps *steps, rt_err err) {
     if (!record) return;
     json_t *properties = json_object_get(record, "properties");
     job->result->value = json_is_object(properties) ? json_incref(properties) : json_object();
-    json_object_del(job->result->value, BROKER_SHADOW_ROLE);
+    own_properties_hide(job->result->value);
     json_decref(record);
     manage_finish(job);
+}
+
+static void properties_update(json_t *properties, json_t *given) {
+    const char *key;
+    json_t *value;
+    json_object_update(properties, given);
+    json_object_foreach(given, key, value) {
+        if (is_removed_config(key, value)) json_object_del(properties, key);
+    }
 }
 
 static bool record_change(struct broker_steps *steps, json_t *record) {
@@ -158,7 +178,7 @@ static bool record_change(struct broker_steps *steps, json_t *record) {
     if (removes(job))
         json_object_del(properties, key);
     else
-        json_object_update(properties, job->request->value);
+        properties_update(properties, job->request->value);
     return true;
 }
 

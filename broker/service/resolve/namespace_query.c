@@ -2,7 +2,9 @@
 #include <assert.h>
 #include <stdlib.h>
 
+#include "broker/config/config.h"
 #include "broker/half_names.h"
+#include "broker/partitions.h"
 #include "broker/service/survey.h"
 #include "broker/topic/topic.h"
 
@@ -140,6 +142,7 @@ static void on_space(struct broker_namespace_wait *wait, const struct broker_nam
     if (query && !err) {
         query->creates_topics = space->creation.is_allowed && !space->is_elsewhere;
         query->partitions = space->creation.partitions;
+        query->partitions_max = broker_partitions_max(service->config->partitions_max);
         query->retention = (struct broker_retention){space->settings.retention_ms,
                                                      space->settings.retention_bytes};
         query->ledger_age_max_ms = service->topics->options.age_max_ms;

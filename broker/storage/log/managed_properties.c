@@ -22,7 +22,9 @@ static bool properties_edit(struct managed_op *op, struct managed_draft *draft) 
         if (!bsearch(&next->properties[i], sorted, given, sizeof(*sorted), key_compare))
             changed[count++] = next->properties[i];
     }
-    for (size_t i = 0; i < given && !op->removes; i++) changed[count++] = sorted[i];
+    for (size_t i = 0; i < given && !op->removes; i++) {
+        if (sorted[i].value.data) changed[count++] = sorted[i];  // a null value removes it
+    }
     next->properties = changed;
     next->property_count = count;
     return true;

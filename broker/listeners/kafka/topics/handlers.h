@@ -9,6 +9,16 @@
 void kafka_metadata_handle(struct kafka_request *request);
 void kafka_describe_cluster_handle(struct kafka_request *request);
 void kafka_list_reassignments_handle(struct kafka_request *request);
+void kafka_create_topics_handle(struct kafka_request *request);
+void kafka_delete_topics_handle(struct kafka_request *request);
+void kafka_create_partitions_handle(struct kafka_request *request);
+void kafka_describe_configs_handle(struct kafka_request *request);
+void kafka_alter_configs_handle(struct kafka_request *request);
+void kafka_incremental_alter_configs_handle(struct kafka_request *request);
+void kafka_describe_log_dirs_handle(struct kafka_request *request);
+extern const struct kafka_config_kind kafka_topic_config_kind, kafka_broker_config_kind;
+
+enum { KAFKA_REPLICAS = 1 };  // the leader; the copies on bookies are not shown
 
 // TOPICS THAT A CLIENT MAY SEE (view.c)
 
@@ -38,6 +48,21 @@ uint32_t kafka_default_partitions(const struct kafka_server *server,
 // Returns the properties that every new topic has.
 json_t *kafka_new_topic_properties(const struct kafka_server *server);
 int16_t kafka_error_of_manage(enum broker_manage_error error);
+struct rt_bytes kafka_message_copy(struct kafka_request *request, const char *message);  // or NULL
+
+// The items of a request, one after the other and each in a later turn. Then it is answered.
+enum { KAFKA_SEQUENCE_MAX = 10000 };
+struct kafka_sequence {
+    struct kafka_request *request;
+    size_t at, count;
+    void (*each)(struct kafka_request *request, size_t at);  // leads to kafka_sequence_next
+    struct rt_task task;
+};
+// Returns false after ending a request that has too many items.
+bool kafka_sequence_admit(struct kafka_request *request, size_t count);
+void kafka_sequence_start(struct kafka_sequence *sequence, struct kafka_request *request,
+                          size_t count, void (*each)(struct kafka_request *request, size_t at));
+void kafka_sequence_next(struct kafka_sequence *sequence);
 
 // AUTHORIZED OPERATIONS (cluster.c), as sets of bits
 

@@ -45,3 +45,36 @@ int16_t kafka_error_of_manage(enum broker_manage_error error) {
     }
     return PROTO_KAFKA_REQUEST_TIMED_OUT;
 }
+
+struct rt_bytes kafka_message_copy(struct kafka_request *request, const char *message) {
+    return message ? rt_arena_copy(&request->arena, rt_bytes_of(message)) : RT_BYTES(NULL, 0);
+}
+
+// SEQUENCES
+
+bool kafka_sequence_admit(struct kafka_request *request, size_t count) {
+    if (count <= KAFKA_SEQUENCE_MAX) return true;
+    kafka_request_disconnect(request, "an administrative request names too many resources");
+    return false;
+}
+
+static void sequence_step(struct rt_task *task) {
+    struct kafka_sequence *sequence = rt_container_of(task, struct kafka_sequence, task);
+    struct kafka_request *request = sequence->request;
+    if (sequence->at == sequence->count) return kafka_request_answer(request);
+    if (request->server->is_stopping)
+        return kafka_request_disconnect(request, "the broker is stopping");
+    sequence->each(request, sequence->at);
+}
+
+void kafka_sequence_start(struct kafka_sequence *sequence, struct kafka_request *request,
+                          size_t count, void (*each)(struct kafka_request *request, size_t at)) {
+    *sequence = (struct kafka_sequence){.request = request, .count = count, .each = each};
+    rt_task_init(&sequence->task, sequence_step, "kafka.sequence");
+    rt_defer(request->server->loop, &sequence->task);
+}
+
+void kafka_sequence_next(struct kafka_sequence *sequence) {
+    sequence->at++;
+    rt_defer(sequence->request->server->loop, &sequence->task);
+}

@@ -12,7 +12,7 @@ enum { CREATIONS_MAX = 100, FIRST_VERSION_WITH_ID_KEYS = 12 };
 struct metadata_call {
     struct kafka_view view;
     const struct kafka_nodes *nodes;
-    // For the cluster, then for each topic without an error, as far as the client has asked.
+    // For each topic without an error, if the client has asked for its operations.
     const enum kafka_verdict *verdicts;
     size_t at, creations;  // the topic that is being created, and how many were
     struct broker_defaults_query defaults;

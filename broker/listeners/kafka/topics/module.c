@@ -1,19 +1,23 @@
 #include "broker/listeners/kafka/topics/module.h"
 
-#include "broker/listeners/kafka/topics/config_resources.h"
 #include "broker/listeners/kafka/topics/handlers.h"
+#include "proto/kafka/configs.h"
 #include "proto/kafka/metadata.h"
-
-void kafka_group_configs_register(struct kafka_server *server,
-                                  const struct kafka_config_kind *kind) {
-    kafka_directory_of(server)->group_configs = kind;
-}
+#include "proto/kafka/topics.h"
 
 static const struct kafka_handler handlers[] = {
     {&proto_kafka_metadata_api, 0, 12, .handle = kafka_metadata_handle},
     {&proto_kafka_describe_cluster_api, 0, 2, .handle = kafka_describe_cluster_handle},
     {&proto_kafka_list_partition_reassignments_api, 0, 0,
      .handle = kafka_list_reassignments_handle},
+    {&proto_kafka_create_topics_api, 2, 7, .handle = kafka_create_topics_handle},
+    {&proto_kafka_delete_topics_api, 1, 6, .handle = kafka_delete_topics_handle},
+    {&proto_kafka_create_partitions_api, 0, 3, .handle = kafka_create_partitions_handle},
+    {&proto_kafka_describe_configs_api, 1, 4, .handle = kafka_describe_configs_handle},
+    {&proto_kafka_alter_configs_api, 0, 2, .handle = kafka_alter_configs_handle},
+    {&proto_kafka_incremental_alter_configs_api, 0, 1,
+     .handle = kafka_incremental_alter_configs_handle},
+    {&proto_kafka_describe_log_dirs_api, 1, 4, .handle = kafka_describe_log_dirs_handle},
 };
 
 const struct kafka_module kafka_topics_module = {

@@ -1,0 +1,267 @@
+// CreateTopics, CreatePartitions and DeleteTopics. Each answers when its work is done, whatever
+// the request's timeout. Replication factors and assignments are checked, and have no effect.
+#include "broker/listeners/kafka/topics/config_table.h"
+#include "broker/listeners/kafka/topics/handlers.h"
+#include "broker/listeners/kafka/topics/subject.h"
+#include "proto/kafka/topics.h"
+
+enum { USE_DEFAULT = -1 };
+
+struct administration {
+    struct kafka_view view;  // of the topics that are deleted by id
+    struct kafka_sequence sequence;
+    struct kafka_subject subject;
+    struct item {  // points into the response
+        struct rt_bytes name, *message;
+        int16_t *error;
+    } * items;
+    kafka_subject_fn *found;
+};
+
+// ALL THREE
+
+static size_t index_of(const struct kafka_subject *subject) {
+    return rt_container_of(subject, const struct administration, subject)->sequence.at;
+}
+
+static void on_ended(struct kafka_subject *subject, int16_t error, const char *message) {
+    struct administration *self = rt_container_of(subject, struct administration, subject);
+    *self->items[self->sequence.at].error = error;
+    *self->items[self->sequence.at].message = kafka_message_copy(subject->request, message);
+    kafka_sequence_next(&self->sequence);
+}
+
+static void item_find(struct kafka_request *request, size_t at) {
+    struct administration *self = request->state;
+    if (*self->items[at].error) return kafka_sequence_next(&self->sequence);
+    kafka_subject_find(&self->subject, self->items[at].name, BROKER_MANAGE, self->found);
+}
+
+// Returns NULL after ending the request.
+static struct administration *administration_new(struct kafka_request *request, size_t count,
+                                                 kafka_subject_fn *found) {
+    if (!kafka_sequence_admit(request, count)) return NULL;
+    struct administration *self = request->state = rt_arena_zero(&request->arena, 1, sizeof(*self));
+    self->subject = (struct kafka_subject){.request = request, .ended = on_ended};
+    self->items = rt_arena_zero(&request->arena, count + 1, sizeof(*self->items));
+    self->found = found;
+    return self;
+}
+
+static void administration_start(struct administration *self, size_t count) {
+    struct kafka_request *request = self->subject.request;
+    struct rt_bytes *names = rt_arena_zero(&request->arena, count + 1, sizeof(*names));
+    for (size_t i = 0; i < count; i++) names[i] = self->items[i].name;
+    const bool *duplicates = kafka_duplicates(names, count, &request->arena);
+    for (size_t i = 0; i < count; i++) {
+        if (!duplicates[i] || *self->items[i].error) continue;
+        *self->items[i].error = PROTO_KAFKA_INVALID_REQUEST;
+        *self->items[i].message = RT_BYTES_LITERAL("The request names the topic twice");
+    }
+    kafka_sequence_start(&self->sequence, request, count, item_find);
+}
+
+// This and the other checks return false after ending the work on the topic.
+static bool refuse(struct kafka_subject *subject, int16_t error, const char *message) {
+    kafka_subject_end(subject, error, message);
+    return false;
+}
+
+static bool count_check(struct kafka_subject *subject, int64_t count) {
+    uint32_t present = subject->topic.partitions, most = subject->defaults.partitions_max;
+    if (count > present && count <= most) return true;
+    return refuse(subject, PROTO_KAFKA_INVALID_PARTITIONS,
+                  rt_arena_print(&subject->request->arena,
+                                 "The number of partitions must be above %u, and at most %u",
+                                 present, most));
+}
+
+// CREATE TOPICS
+
+static bool replicas_check(struct kafka_subject *subject,
+                           const struct proto_kafka_create_topics_request_topic *wish) {
+    size_t count = wish->assignments_count;
+    bool *is_assigned = rt_arena_zero(&subject->request->arena, count + 1, sizeof(*is_assigned));
+    if (count && (wish->num_partitions != USE_DEFAULT || wish->replication_factor != USE_DEFAULT))
+        return refuse(
+            subject, PROTO_KAFKA_INVALID_REQUEST,
+            "With assignments, the number of partitions and the replication factor must be -1");
+    if (wish->replication_factor <= 0 && wish->replication_factor != USE_DEFAULT)
+        return refuse(subject, PROTO_KAFKA_INVALID_REPLICATION_FACTOR,
+                      "The replication factor must be above 0, or -1");
+    for (size_t i = 0; i < count; i++) {
+        uint32_t index = (uint32_t)wish->assignments[i].partition_index;
+        if (index >= count || is_assigned[index] || !wish->assignments[i].broker_ids_count)
+            return refuse(subject, PROTO_KAFKA_INVALID_REPLICA_ASSIGNMENT,
+                          "Each partition from 0 on needs one assignment with a broker");
+        is_assigned[index] = true;
+    }
+    return true;
+}
+
+static bool configs_take(struct kafka_subject *subject,
+                         const struct proto_kafka_create_topics_request_topic *wish) {
+    struct kafka_config_change *changes =
+        rt_arena_zero(&subject->request->arena, wish->configs_count + 1, sizeof(*changes));
+    struct rt_why why = {{0}};
+    for (size_t i = 0; i < wish->configs_count; i++)
+        changes[i] = (struct kafka_config_change){wish->configs[i].name, wish->configs[i].value,
+                                                  KAFKA_CONFIG_SET};
+    json_decref(subject->properties);
+    subject->properties = kafka_new_topic_properties(subject->request->server);
+    if (!kafka_configs_patch(NULL, changes, wish->configs_count, subject->properties, &why))
+        return true;
+    return refuse(subject, PROTO_KAFKA_INVALID_CONFIG, why.text);
+}
+
+static void on_created(struct kafka_subject *subject) {
+    struct kafka_request *request = subject->request;
+    struct proto_kafka_create_topics_response *response = request->response;
+    struct proto_kafka_create_topics_response_topic *result = &response->topics[index_of(subject)];
+    const struct kafka_config *configs = kafka_subject_configs(subject);
+    result->topic_id = subject->topic.id;
+    result->num_partitions = (int32_t)subject->topic.partitions;
+    result->replication_factor = KAFKA_REPLICAS;
+    result->configs =
+        PROTO_KAFKA_NEW(&request->arena, create_topics_response_config, KAFKA_TOPIC_CONFIGS);
+    result->configs_count = KAFKA_TOPIC_CONFIGS;
+    for (size_t i = 0; i < KAFKA_TOPIC_CONFIGS; i++) {
+        result->configs[i].name = rt_bytes_of(configs[i].name);
+        result->configs[i].value = configs[i].value;
+        result->configs[i].config_source = (int8_t)configs[i].source;
+    }
+    kafka_subject_succeed(subject);
+}
+
+static void topic_create(struct kafka_subject *subject) {
+    struct kafka_request *request = subject->request;
+    const struct proto_kafka_create_topics_request *body = request->body;
+    const struct proto_kafka_create_topics_request_topic *wish = &body->topics[index_of(subject)];
+    int64_t count =
+        wish->assignments_count ? (int64_t)wish->assignments_count : wish->num_partitions;
+    if (count == USE_DEFAULT) count = kafka_default_partitions(request->server, &subject->defaults);
+    if (subject->topic.presence == KAFKA_TOPIC_EXISTS)
+        return kafka_subject_end(subject, PROTO_KAFKA_TOPIC_ALREADY_EXISTS,
+                                 rt_arena_print(&request->arena, "Topic '%.*s' already exists.",
+                                                (int)wish->name.size,
+                                                (const char *)wish->name.data));
+    if (!replicas_check(subject, wish) || !count_check(subject, count) ||
+        !configs_take(subject, wish))
+        return;
+    const struct broker_topic_record record = {.partitions = (uint32_t)count,
+                                               .properties = subject->properties};
+    kafka_topic_describe(&subject->topic, &record);
+    if (body->validate_only) return on_created(subject);
+    const struct broker_manage_request creation = {.action = BROKER_MANAGE_CREATE_PARTITIONED,
+                                                   .partitions = count,
+                                                   .value = json_deep_copy(subject->properties)};
+    kafka_subject_manage(subject, &creation, on_created);
+}
+
+void kafka_create_topics_handle(struct kafka_request *request) {
+    const struct proto_kafka_create_topics_request *body = request->body;
+    struct proto_kafka_create_topics_response *response = request->response;
+    struct administration *self = administration_new(request, body->topics_count, topic_create);
+    if (!self) return;
+    response->topics =
+        PROTO_KAFKA_NEW(&request->arena, create_topics_response_topic, body->topics_count);
+    response->topics_count = body->topics_count;
+    for (size_t i = 0; i < body->topics_count; i++) {
+        struct proto_kafka_create_topics_response_topic *result = &response->topics[i];
+        result->name = body->topics[i].name;
+        self->items[i] = (struct item){result->name, &result->error_message, &result->error_code};
+    }
+    administration_start(self, body->topics_count);
+}
+
+// CREATE PARTITIONS
+
+static void topic_grow(struct kafka_subject *subject) {
+    const struct proto_kafka_create_partitions_request *body = subject->request->body;
+    const struct proto_kafka_create_partitions_request_topic *wish =
+        &body->topics[index_of(subject)];
+    const struct broker_manage_request growth = {.action = BROKER_MANAGE_GROW,
+                                                 .partitions = wish->count};
+    if (!kafka_subject_require(subject) || !count_check(subject, wish->count)) return;
+    if (!subject->topic.is_partitioned)
+        return kafka_subject_end(
+            subject, PROTO_KAFKA_INVALID_PARTITIONS,
+            "The topic was created as a non-partitioned topic of Pulsar, and cannot grow");
+    if (wish->assignments_count &&
+        wish->assignments_count != (uint32_t)wish->count - subject->topic.partitions)
+        return kafka_subject_end(subject, PROTO_KAFKA_INVALID_REPLICA_ASSIGNMENT,
+                                 "Each new partition needs one assignment");
+    if (body->validate_only) return kafka_subject_succeed(subject);
+    kafka_subject_manage(subject, &growth, kafka_subject_succeed);
+}
+
+void kafka_create_partitions_handle(struct kafka_request *request) {
+    const struct proto_kafka_create_partitions_request *body = request->body;
+    struct proto_kafka_create_partitions_response *response = request->response;
+    struct administration *self = administration_new(request, body->topics_count, topic_grow);
+    if (!self) return;
+    response->results =
+        PROTO_KAFKA_NEW(&request->arena, create_partitions_response_result, body->topics_count);
+    response->results_count = body->topics_count;
+    for (size_t i = 0; i < body->topics_count; i++) {
+        struct proto_kafka_create_partitions_response_result *result = &response->results[i];
+        result->name = body->topics[i].name;
+        self->items[i] = (struct item){result->name, &result->error_message, &result->error_code};
+    }
+    administration_start(self, body->topics_count);
+}
+
+// DELETE TOPICS. As in Kafka, connected clients do not prevent it. An absent topic is deleted, too,
+// which completes a deletion that was interrupted.
+
+static void topic_delete(struct kafka_subject *subject) {
+    static const struct broker_manage_request deletion = {.action = BROKER_MANAGE_DELETE,
+                                                          .is_forced = true};
+    struct proto_kafka_delete_topics_response *response = subject->request->response;
+    struct proto_kafka_uuid *id = &response->responses[index_of(subject)].topic_id;
+    if (!kafka_topic_id_is_zero(id) && memcmp(id, &subject->topic.id, sizeof(*id)) != 0)
+        return kafka_subject_end(subject, PROTO_KAFKA_UNKNOWN_TOPIC_ID, NULL);
+    *id = subject->topic.id;
+    kafka_subject_manage(subject, &deletion, kafka_subject_succeed);
+}
+
+static void on_ids_found(struct kafka_view *view) {
+    struct administration *self = view->request->state;
+    struct proto_kafka_delete_topics_response *response = view->request->response;
+    for (size_t i = 0, found = 0; i < response->responses_count; i++) {
+        struct proto_kafka_delete_topics_response_topic *result = &response->responses[i];
+        if (!result->name.data && !result->error_code) {
+            int16_t error = view->errors[found];
+            if (!error) result->name = view->lookup.topics[found].name.local;
+            result->error_code =
+                error == PROTO_KAFKA_LEADER_NOT_AVAILABLE ? PROTO_KAFKA_REQUEST_TIMED_OUT : error;
+            found++;
+        }
+        self->items[i] = (struct item){result->name, &result->error_message, &result->error_code};
+    }
+    administration_start(self, response->responses_count);
+}
+
+void kafka_delete_topics_handle(struct kafka_request *request) {
+    const struct proto_kafka_delete_topics_request *body = request->body;
+    struct proto_kafka_delete_topics_response *response = request->response;
+    size_t count = body->topics_count + body->topic_names_count;  // a version has only one of them
+    struct administration *self = administration_new(request, count, topic_delete);
+    if (!self) return;
+    struct kafka_topic_key *keys = rt_arena_zero(&request->arena, count + 1, sizeof(*keys));
+    response->responses = PROTO_KAFKA_NEW(&request->arena, delete_topics_response_topic, count);
+    response->responses_count = count;
+    self->view = (struct kafka_view){.request = request, .lookup.keys = keys};
+    for (size_t i = 0; i < count; i++) {
+        struct proto_kafka_delete_topics_response_topic *result = &response->responses[i];
+        result->name = body->topics_count ? body->topics[i].name : body->topic_names[i];
+        if (body->topics_count) result->topic_id = body->topics[i].topic_id;
+        if (kafka_topic_id_is_zero(&result->topic_id) == (result->name.data == NULL)) {
+            result->error_code = PROTO_KAFKA_INVALID_REQUEST;
+            result->error_message = RT_BYTES_LITERAL("A topic needs either a name or an id");
+        } else if (!result->name.data) {
+            keys[self->view.lookup.count++].id = result->topic_id;
+        }
+    }
+    kafka_view_find(&self->view, on_ids_found);
+}

@@ -1,0 +1,221 @@
+// DescribeConfigs, AlterConfigs and IncrementalAlterConfigs: one resource after the other.
+#include "proto/kafka/configs.h"
+
+#include "broker/listeners/kafka/topics/config_resources.h"
+#include "broker/listeners/kafka/topics/handlers.h"
+
+enum { RESOURCE_TOPIC = 2, RESOURCE_BROKER = 4, RESOURCE_GROUP = 32 };
+
+struct configs_request {
+    struct kafka_config_call call;  // first: see kafka_config_call_of
+    struct kafka_sequence sequence;
+    // For both ways to alter.
+    const struct proto_kafka_incremental_alter_configs_request_resource *resources;
+    struct proto_kafka_alter_configs_response_resource *results;
+    const bool *duplicates;
+};
+
+void kafka_group_configs_register(struct kafka_server *server,
+                                  const struct kafka_config_kind *kind) {
+    kafka_directory_of(server)->group_configs = kind;
+}
+
+// Returns NULL after ending the call.
+static const struct kafka_config_kind *call_prepare(struct configs_request *self, int8_t type,
+                                                    struct rt_bytes name) {
+    struct kafka_config_call *call = &self->call;
+    const struct kafka_config_kind *groups =
+        kafka_directory_of(call->request->server)->group_configs;
+    call->name = name;
+    call->state = NULL;
+    call->config_count = 0;
+    if (type == RESOURCE_TOPIC) return &kafka_topic_config_kind;
+    if (type == RESOURCE_BROKER) return &kafka_broker_config_kind;
+    if (type == RESOURCE_GROUP && groups) return groups;
+    call->done(call, PROTO_KAFKA_INVALID_REQUEST, "This type of resource has no configs");
+    return NULL;
+}
+
+static struct configs_request *configs_request_new(struct kafka_request *request) {
+    struct configs_request *self = request->state =
+        rt_arena_zero(&request->arena, 1, sizeof(*self));
+    self->call.request = request;
+    return self;
+}
+
+// DESCRIBING
+
+static bool is_asked_for(const struct proto_kafka_describe_configs_request_resource *resource,
+                         struct rt_bytes name) {
+    for (size_t i = 0; i < resource->configuration_keys_count; i++) {
+        if (rt_bytes_equal(resource->configuration_keys[i], name)) return true;
+    }
+    return !resource->configuration_keys_count;
+}
+
+static void config_describe(struct kafka_request *request, const struct kafka_config *config,
+                            struct proto_kafka_describe_configs_response_config *item) {
+    const struct proto_kafka_describe_configs_request *body = request->body;
+    item->name = rt_bytes_of(config->name);
+    item->value = config->value;
+    item->read_only = config->is_read_only;
+    item->config_source = (int8_t)config->source;
+    item->config_type = (int8_t)config->type;
+    if (!body->include_synonyms) return;
+    item->synonyms = PROTO_KAFKA_NEW(&request->arena, describe_configs_response_synonym, 1);
+    item->synonyms[item->synonyms_count++] = (struct proto_kafka_describe_configs_response_synonym){
+        item->name, item->value, item->config_source};
+}
+
+static void on_described(struct kafka_config_call *call, int16_t error, const char *message) {
+    struct kafka_request *request = call->request;
+    struct configs_request *self = request->state;
+    const struct proto_kafka_describe_configs_request *body = request->body;
+    struct proto_kafka_describe_configs_response *response = request->response;
+    const struct proto_kafka_describe_configs_request_resource *resource =
+        &body->resources[self->sequence.at];
+    struct proto_kafka_describe_configs_response_result *result =
+        &response->results[self->sequence.at];
+    result->resource_type = resource->resource_type;
+    result->resource_name = resource->resource_name;
+    result->error_code = error;
+    result->error_message = kafka_message_copy(request, message);
+    result->configs =
+        PROTO_KAFKA_NEW(&request->arena, describe_configs_response_config, call->config_count);
+    for (size_t i = 0; i < call->config_count && !error; i++) {
+        if (is_asked_for(resource, rt_bytes_of(call->configs[i].name)))
+            config_describe(request, &call->configs[i], &result->configs[result->configs_count++]);
+    }
+    kafka_sequence_next(&self->sequence);
+}
+
+static void resource_describe(struct kafka_request *request, size_t at) {
+    struct configs_request *self = request->state;
+    const struct proto_kafka_describe_configs_request *body = request->body;
+    const struct kafka_config_kind *kind =
+        call_prepare(self, body->resources[at].resource_type, body->resources[at].resource_name);
+    if (kind) kind->describe(&self->call);
+}
+
+void kafka_describe_configs_handle(struct kafka_request *request) {
+    const struct proto_kafka_describe_configs_request *body = request->body;
+    struct proto_kafka_describe_configs_response *response = request->response;
+    if (!kafka_sequence_admit(request, body->resources_count)) return;
+    struct configs_request *self = configs_request_new(request);
+    self->call.done = on_described;
+    response->results_count = body->resources_count;
+    response->results =
+        PROTO_KAFKA_NEW(&request->arena, describe_configs_response_result, body->resources_count);
+    kafka_sequence_start(&self->sequence, request, body->resources_count, resource_describe);
+}
+
+// ALTERING
+
+static void on_altered(struct kafka_config_call *call, int16_t error, const char *message) {
+    struct configs_request *self = call->request->state;
+    size_t at = self->sequence.at;
+    self->results[at] = (struct proto_kafka_alter_configs_response_resource){
+        .error_code = error,
+        .error_message = kafka_message_copy(call->request, message),
+        .resource_type = self->resources[at].resource_type,
+        .resource_name = self->resources[at].resource_name};
+    kafka_sequence_next(&self->sequence);
+}
+
+// Returns why the changes are invalid for any kind of resource, or NULL.
+static const char *changes_take(
+    struct kafka_config_call *call,
+    const struct proto_kafka_incremental_alter_configs_request_config *given, size_t count) {
+    struct rt_arena *arena = &call->request->arena;
+    if (count > KAFKA_SEQUENCE_MAX) return "The request names too many configs";
+    struct kafka_config_change *changes = rt_arena_zero(arena, count + 1, sizeof(*changes));
+    struct rt_bytes *names = rt_arena_zero(arena, count + 1, sizeof(*names));
+    for (size_t i = 0; i < count; i++) names[i] = given[i].name;
+    const bool *duplicates = kafka_duplicates(names, count, arena);
+    for (size_t i = 0; i < count; i++) {
+        uint8_t operation = (uint8_t)given[i].config_operation;
+        if (duplicates[i]) return "The request names a config twice";
+        if (operation > KAFKA_CONFIG_SUBTRACT) return "The operation on a config is unknown";
+        if (operation != KAFKA_CONFIG_DELETE && !given[i].value.data)
+            return "A config has no value";
+        changes[i] = (struct kafka_config_change){names[i], given[i].value, operation};
+    }
+    call->changes = changes;
+    call->change_count = count;
+    return NULL;
+}
+
+static void resource_alter(struct kafka_request *request, size_t at) {
+    struct configs_request *self = request->state;
+    const struct proto_kafka_incremental_alter_configs_request_resource *resource =
+        &self->resources[at];
+    const char *fault = self->duplicates[at]
+                            ? "The request names the resource twice"
+                            : changes_take(&self->call, resource->configs, resource->configs_count);
+    if (fault) return on_altered(&self->call, PROTO_KAFKA_INVALID_REQUEST, fault);
+    const struct kafka_config_kind *kind =
+        call_prepare(self, resource->resource_type, resource->resource_name);
+    if (kind) kind->alter(&self->call);
+}
+
+// Returns the results, which are filled in from the next turn on.
+static struct proto_kafka_alter_configs_response_resource *altering_start(
+    struct kafka_request *request, const struct proto_kafka_incremental_alter_configs_request *body,
+    bool replaces) {
+    struct configs_request *self = configs_request_new(request);
+    size_t count = body->resources_count;
+    struct rt_bytes *keys = rt_arena_zero(&request->arena, count + 1, sizeof(*keys));
+    for (size_t i = 0; i < count; i++) {
+        struct rt_bytes name = body->resources[i].resource_name;
+        keys[i] =
+            rt_bytes_of(rt_arena_print(&request->arena, "%d %.*s", body->resources[i].resource_type,
+                                       (int)name.size, (const char *)name.data));
+    }
+    self->call.replaces = replaces;
+    self->call.only_validates = body->validate_only;
+    self->call.done = on_altered;
+    self->resources = body->resources;
+    self->duplicates = kafka_duplicates(keys, count, &request->arena);
+    self->results = PROTO_KAFKA_NEW(&request->arena, alter_configs_response_resource, count);
+    kafka_sequence_start(&self->sequence, request, count, resource_alter);
+    return self->results;
+}
+
+void kafka_incremental_alter_configs_handle(struct kafka_request *request) {
+    const struct proto_kafka_incremental_alter_configs_request *body = request->body;
+    struct proto_kafka_incremental_alter_configs_response *response = request->response;
+    if (!kafka_sequence_admit(request, body->resources_count)) return;
+    response->responses_count = body->resources_count;
+    response->responses = altering_start(request, body, false);
+}
+
+static void resource_convert(const struct proto_kafka_alter_configs_request_resource *from,
+                             struct proto_kafka_incremental_alter_configs_request_resource *to,
+                             struct rt_arena *arena) {
+    to->resource_type = from->resource_type;
+    to->resource_name = from->resource_name;
+    to->configs_count = from->configs_count;
+    to->configs =
+        PROTO_KAFKA_NEW(arena, incremental_alter_configs_request_config, from->configs_count);
+    for (size_t i = 0; i < from->configs_count; i++) {
+        to->configs[i].name = from->configs[i].name;
+        to->configs[i].config_operation = KAFKA_CONFIG_SET;
+        to->configs[i].value = from->configs[i].value;
+    }
+}
+
+void kafka_alter_configs_handle(struct kafka_request *request) {
+    const struct proto_kafka_alter_configs_request *body = request->body;
+    struct proto_kafka_alter_configs_response *response = request->response;
+    size_t count = body->resources_count;
+    if (!kafka_sequence_admit(request, count)) return;
+    const struct proto_kafka_incremental_alter_configs_request incremental = {
+        .resources =
+            PROTO_KAFKA_NEW(&request->arena, incremental_alter_configs_request_resource, count),
+        .resources_count = count,
+        .validate_only = body->validate_only};
+    for (size_t i = 0; i < count; i++)
+        resource_convert(&body->resources[i], &incremental.resources[i], &request->arena);
+    response->responses_count = count;
+    response->responses = altering_start(request, &incremental, true);
+}

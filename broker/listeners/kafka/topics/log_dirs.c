@@ -1,0 +1,92 @@
+// DescribeLogDirs. A broker has one directory, with the partitions that it leads and that the
+// client may look up.
+#include "broker/listeners/kafka/topics/handlers.h"
+#include "proto/kafka/metadata.h"
+
+struct log_dirs_call {
+    struct kafka_view view;
+    struct broker_sizes_query sizes;  // in the order of the response
+    struct rt_buf names;              // struct broker_name
+    struct proto_kafka_describe_log_dirs_response_result dir;
+};
+
+// A partition whose size is not known has moved to another broker, or cannot be loaded.
+static void on_sizes(struct broker_sizes_query *query, const int64_t *sizes) {
+    struct log_dirs_call *call = rt_container_of(query, struct log_dirs_call, sizes);
+    for (size_t i = 0; i < call->dir.topics_count; i++) {
+        struct proto_kafka_describe_log_dirs_response_topic *topic = &call->dir.topics[i];
+        size_t kept = 0;
+        for (size_t k = 0; k < topic->partitions_count; k++, sizes++) {
+            topic->partitions[k].partition_size = *sizes;
+            if (*sizes >= 0) topic->partitions[kept++] = topic->partitions[k];
+        }
+        topic->partitions_count = kept;
+    }
+    rt_buf_fini(&call->names);
+    kafka_request_answer(call->view.request);
+}
+
+static void topic_add(struct log_dirs_call *call, size_t at,
+                      const struct broker_location **locations) {
+    struct rt_arena *arena = &call->view.request->arena;
+    const struct proto_kafka_describe_log_dirs_request *body = call->view.request->body;
+    const struct proto_kafka_topic_partitions *asked = body->topics ? &body->topics[at] : NULL;
+    const struct kafka_topic *topic = &call->view.lookup.topics[at];
+    struct proto_kafka_describe_log_dirs_response_topic *result =
+        &call->dir.topics[call->dir.topics_count];
+    size_t count = asked ? asked->partitions_count : topic->partitions;
+    result->name = asked ? asked->topic : topic->name.local;
+    result->partitions =
+        PROTO_KAFKA_NEW(arena, describe_log_dirs_response_partition, topic->partitions);
+    for (size_t i = 0; i < count; i++) {
+        uint32_t index = asked ? (uint32_t)asked->partitions[i] : (uint32_t)i;
+        if (index >= topic->partitions || !locations[index] ||
+            locations[index]->kind != BROKER_LOCATION_HERE)
+            continue;
+        locations[index] = NULL;  // the request may name it again
+        const struct broker_name name = kafka_topic_partition_name(topic, index, arena);
+        rt_buf_append(&call->names, RT_BYTES(&name, sizeof(name)));
+        result->partitions[result->partitions_count++].partition_index = (int32_t)index;
+    }
+    call->dir.topics_count += result->partitions_count > 0;
+}
+
+static void on_owners(struct broker_owners_query *query) {
+    struct log_dirs_call *call = rt_container_of(query, struct log_dirs_call, view.owners);
+    struct kafka_request *request = call->view.request;
+    call->dir.topics =
+        PROTO_KAFKA_NEW(&request->arena, describe_log_dirs_response_topic, query->count);
+    for (size_t i = 0, found = 0; i < call->view.lookup.count; i++) {
+        if (!call->view.errors[i]) topic_add(call, i, query->topics[found++].locations);
+    }
+    call->sizes =
+        (struct broker_sizes_query){.names = (const void *)call->names.data,
+                                    .count = call->names.size / sizeof(struct broker_name),
+                                    .done = on_sizes};
+    broker_survey_sizes(request->server->service, &call->sizes);
+}
+
+static void on_found(struct kafka_view *view) {
+    if (view->lookup.is_list_undecided)
+        return kafka_request_disconnect(view->request, "the topics cannot be listed now");
+    kafka_view_find_owners(view, on_owners);
+}
+
+void kafka_describe_log_dirs_handle(struct kafka_request *request) {
+    const struct proto_kafka_describe_log_dirs_request *body = request->body;
+    struct proto_kafka_describe_log_dirs_response *response = request->response;
+    if (body->topics_count > BROKER_RESOLVE_NAMES_MAX)
+        return kafka_request_disconnect(request, "DescribeLogDirs names too many topics");
+    struct log_dirs_call *call = request->state = rt_arena_zero(&request->arena, 1, sizeof(*call));
+    struct kafka_topic_key *keys =
+        rt_arena_zero(&request->arena, body->topics_count + 1, sizeof(*keys));
+    for (size_t i = 0; i < body->topics_count; i++) keys[i].name = body->topics[i].topic;
+    call->dir.log_dir = RT_BYTES_LITERAL("/ledgers");
+    call->dir.total_bytes = call->dir.usable_bytes = -1;
+    response->results = &call->dir;
+    response->results_count = 1;
+    call->view.request = request;
+    call->view.lookup =
+        (struct kafka_lookup){.keys = keys, .count = body->topics_count, .lists = !body->topics};
+    kafka_view_find(&call->view, on_found);
+}

@@ -1,0 +1,111 @@
+#include "broker/listeners/kafka/topics/subject.h"
+
+#include "broker/listeners/kafka/core/names.h"
+#include "broker/listeners/kafka/topics/config_table.h"
+#include "broker/listeners/kafka/topics/handlers.h"
+#include "proto/kafka/errors.h"
+
+// ENDING
+
+void kafka_subject_end(struct kafka_subject *subject, int16_t error, const char *message) {
+    subject->ended(subject, error, message);
+    broker_manage_fini(&subject->managing);
+    json_decref(subject->properties);
+    subject->properties = NULL;
+}
+
+void kafka_subject_succeed(struct kafka_subject *subject) {
+    kafka_subject_end(subject, PROTO_KAFKA_NONE, NULL);
+}
+
+static void end_undecided(struct kafka_subject *subject) {
+    kafka_subject_end(subject, PROTO_KAFKA_REQUEST_TIMED_OUT,
+                      "The records of the topic cannot be read from the metadata service now");
+}
+
+bool kafka_subject_require(struct kafka_subject *subject) {
+    if (subject->topic.presence == KAFKA_TOPIC_EXISTS) return true;
+    kafka_subject_end(subject, PROTO_KAFKA_UNKNOWN_TOPIC_OR_PARTITION, "The topic does not exist");
+    return false;
+}
+
+// FINDING
+
+static void on_record(struct broker_record_watch *watch, rt_err err,
+                      const struct broker_topic_record *record) {
+    struct kafka_subject *subject = rt_container_of(watch, struct kafka_subject, reading);
+    broker_record_watch_end(watch);
+    if (err && err != RT_ENOTFOUND) return end_undecided(subject);
+    subject->topic.presence = KAFKA_TOPIC_ABSENT;
+    if (!err) kafka_topic_describe(&subject->topic, record);
+    subject->properties =
+        json_is_object(record->properties) ? json_incref(record->properties) : json_object();
+    subject->next(subject);
+}
+
+static void on_defaults(struct broker_defaults_query *defaults, rt_err err) {
+    struct kafka_subject *subject = rt_container_of(defaults, struct kafka_subject, defaults);
+    if (err == RT_ENOTFOUND)
+        return kafka_subject_end(subject, PROTO_KAFKA_UNKNOWN_TOPIC_OR_PARTITION,
+                                 "The namespace of the topic does not exist");
+    if (err) return end_undecided(subject);
+    subject->reading.read = on_record;
+    broker_record_watch_start(&subject->reading, subject->request->server->service,
+                              &subject->topic.name);
+}
+
+static void on_permission(struct broker_permission *permission, rt_err err) {
+    struct kafka_subject *subject = rt_container_of(permission, struct kafka_subject, permission);
+    if (err == RT_EACCESS || err == RT_ENOTFOUND)
+        return kafka_subject_end(
+            subject, PROTO_KAFKA_TOPIC_AUTHORIZATION_FAILED,
+            "The role lacks the permission. Only administrators of the tenant change topics");
+    if (err || subject->request->server->is_stopping) return end_undecided(subject);
+    subject->defaults.done = on_defaults;
+    broker_survey_defaults(subject->request->server->service, &subject->topic.name,
+                           &subject->defaults);
+}
+
+void kafka_subject_find(struct kafka_subject *subject, struct rt_bytes name,
+                        enum broker_action action, kafka_subject_fn *next) {
+    struct kafka_request *request = subject->request;
+    const struct broker_access access = {.action = action, .topic = &subject->topic.name};
+    subject->topic = (struct kafka_topic){0};
+    subject->next = next;
+    if (!kafka_topic_name_resolve(request->conn->space, name, &request->arena,
+                                  &subject->topic.name))
+        return kafka_subject_end(subject, PROTO_KAFKA_INVALID_TOPIC_EXCEPTION,
+                                 "A topic's name has 1 to 249 letters, digits, '.', '_' and '-'. "
+                                 "It cannot end in -partition-N, or be that of a system topic");
+    if (broker_service_lacks_metadata(request->server->service)) return end_undecided(subject);
+    broker_permission_check(&subject->permission, &request->conn->principal, &access,
+                            on_permission);
+}
+
+struct kafka_config *kafka_subject_configs(const struct kafka_subject *subject) {
+    const struct kafka_config_layers layers = {
+        broker_service_message_size_max(subject->request->server->service), &subject->defaults,
+        subject->properties};
+    return kafka_topic_configs(&layers, &subject->request->arena);
+}
+
+// MANAGING
+
+// The client's next request must see the change, and the cache's watch may be slower.
+static void on_managed(struct broker_manage_request *managing) {
+    struct kafka_subject *subject = rt_container_of(managing, struct kafka_subject, managing);
+    if (managing->action != BROKER_MANAGE_READ_POLICIES)
+        kafka_cache_forget(kafka_directory_of(subject->request->server), subject->topic.name.full);
+    if (!managing->result.error) return subject->next(subject);
+    kafka_subject_end(subject, kafka_error_of_manage(managing->result.error), managing->result.why);
+}
+
+void kafka_subject_manage(struct kafka_subject *subject,
+                          const struct broker_manage_request *managing, kafka_subject_fn *next) {
+    broker_manage_fini(&subject->managing);
+    subject->managing = *managing;
+    subject->managing.topic = subject->topic.name.full;
+    subject->managing.done = on_managed;
+    subject->next = next;
+    broker_manage_start(&subject->managing, &subject->request->conn->principal);
+}

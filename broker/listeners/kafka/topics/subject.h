@@ -1,0 +1,44 @@
+// One topic that an administrative request is about. Each step goes on with its `next`, or ends the
+// work on the topic with an error. The record is read afresh. Private to this folder.
+//
+// Loop: that of the connection.
+#ifndef GEMINGA_BROKER_LISTENERS_KAFKA_TOPICS_SUBJECT_H
+#define GEMINGA_BROKER_LISTENERS_KAFKA_TOPICS_SUBJECT_H
+
+#include "broker/listeners/kafka/core/request.h"
+#include "broker/listeners/kafka/topics/cache.h"
+#include "broker/service/manage/manage.h"
+
+struct kafka_subject;
+typedef void kafka_subject_fn(struct kafka_subject *subject);
+
+struct kafka_subject {
+    struct kafka_request *request;
+    // `message` is borrowed for the call, and may be NULL. The subject can be used again a turn
+    // later.
+    void (*ended)(struct kafka_subject *subject, int16_t error, const char *message);
+
+    struct kafka_topic topic;  // results of kafka_subject_find
+    json_t *properties;        // an object, which the caller may change
+    struct broker_defaults_query defaults;
+    struct broker_manage_request managing;  // has the result of kafka_subject_manage
+
+    struct broker_permission permission;  // private from here
+    struct broker_record_watch reading;
+    kafka_subject_fn *next;
+};
+
+// Checks the name and the permission, and reads the namespace and the topic, which may be absent.
+void kafka_subject_find(struct kafka_subject *subject, struct rt_bytes name,
+                        enum broker_action action, kafka_subject_fn *next);
+// Returns false after ending the work, if the topic is absent.
+bool kafka_subject_require(struct kafka_subject *subject);
+// `managing` needs neither its topic nor its `done`.
+void kafka_subject_manage(struct kafka_subject *subject,
+                          const struct broker_manage_request *managing, kafka_subject_fn *next);
+// Returns KAFKA_TOPIC_CONFIGS items, by `properties`.
+struct kafka_config *kafka_subject_configs(const struct kafka_subject *subject);
+void kafka_subject_end(struct kafka_subject *subject, int16_t error, const char *message);
+void kafka_subject_succeed(struct kafka_subject *subject);
+
+#endif

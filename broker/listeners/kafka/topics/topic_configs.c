@@ -1,0 +1,122 @@
+// The configs of one topic. Describing and altering begin alike: with the permission, the topic's
+// record, and its retention policy, which overrides the configs.
+#include <inttypes.h>
+
+#include "broker/listeners/kafka/topics/config_table.h"
+#include "broker/listeners/kafka/topics/handlers.h"
+#include "broker/listeners/kafka/topics/subject.h"
+#include "proto/kafka/errors.h"
+
+enum { MINUTE_MS = 60 * 1000, MIB = 1 << 20 };
+#define RETENTION_MS BROKER_LOG_CONFIG_PREFIX "retention.ms"
+#define RETENTION_BYTES BROKER_LOG_CONFIG_PREFIX "retention.bytes"
+
+struct topic_call {
+    struct kafka_subject subject;
+    struct kafka_config_call *call;
+    void (*then)(struct topic_call *self);
+    bool has_policy;
+};
+
+static struct topic_call *call_of(struct kafka_subject *subject) {
+    return rt_container_of(subject, struct topic_call, subject);
+}
+
+static void on_ended(struct kafka_subject *subject, int16_t error, const char *message) {
+    struct kafka_config_call *call = call_of(subject)->call;
+    call->done(call, error, message);
+}
+
+// READING
+
+static json_t *policy_limit(const json_t *policy, const char *key, int64_t unit) {
+    int64_t count = json_integer_value(json_object_get(policy, key)), limit = -1;
+    if (count < 0 || __builtin_mul_overflow(count, unit, &limit)) limit = -1;
+    return json_sprintf("%" PRId64, limit);
+}
+
+static void policies_read(struct kafka_subject *subject, bool is_global);
+
+static void on_policies(struct kafka_subject *subject) {
+    struct topic_call *self = call_of(subject);
+    const json_t *policy = json_object_get(subject->managing.result.value, "retentionPolicies");
+    self->has_policy = json_is_object(policy);
+    if (self->has_policy) {
+        json_object_set_new(subject->properties, RETENTION_MS,
+                            policy_limit(policy, "retentionTimeInMinutes", MINUTE_MS));
+        json_object_set_new(subject->properties, RETENTION_BYTES,
+                            policy_limit(policy, "retentionSizeInMB", MIB));
+    }
+    if (self->has_policy || subject->managing.is_global) return self->then(self);
+    policies_read(subject, true);
+}
+
+static void policies_read(struct kafka_subject *subject, bool is_global) {
+    const struct broker_manage_request reading = {
+        .action = BROKER_MANAGE_READ_POLICIES, .is_global = is_global, .is_permitted = true};
+    kafka_subject_manage(subject, &reading, on_policies);
+}
+
+static void on_found(struct kafka_subject *subject) {
+    if (kafka_subject_require(subject)) policies_read(subject, false);
+}
+
+static void call_start(struct kafka_config_call *call, enum broker_action action,
+                       void (*then)(struct topic_call *self)) {
+    struct topic_call *self = rt_arena_zero(&call->request->arena, 1, sizeof(*self));
+    self->call = call;
+    self->then = then;
+    self->subject = (struct kafka_subject){.request = call->request, .ended = on_ended};
+    kafka_subject_find(&self->subject, call->name, action, on_found);
+}
+
+// DESCRIBING
+
+static void configs_describe(struct topic_call *self) {
+    self->call->configs = kafka_subject_configs(&self->subject);
+    self->call->config_count = KAFKA_TOPIC_CONFIGS;
+    kafka_subject_succeed(&self->subject);
+}
+
+static void topic_describe(struct kafka_config_call *call) {
+    call_start(call, BROKER_LOOKUP, configs_describe);
+}
+
+// ALTERING
+
+static bool contradicts(const struct topic_call *self, const json_t *patch, const char *key) {
+    const json_t *value = json_object_get(patch, key);
+    return self->has_policy && json_is_string(value) &&
+           !json_equal(value, json_object_get(self->subject.properties, key));
+}
+
+static void patch_store(struct topic_call *self, json_t *patch) {
+    struct kafka_subject *subject = &self->subject;
+    if (contradicts(self, patch, RETENTION_MS) || contradicts(self, patch, RETENTION_BYTES))
+        return kafka_subject_end(subject, PROTO_KAFKA_POLICY_VIOLATION,
+                                 "The topic has a retention policy, which overrides this config: "
+                                 "remove it with Pulsar's admin API first");
+    if (self->call->only_validates) return kafka_subject_succeed(subject);
+    const struct broker_manage_request storing = {.action = BROKER_MANAGE_SET_PROPERTIES,
+                                                  .value = json_deep_copy(patch)};
+    kafka_subject_manage(subject, &storing, kafka_subject_succeed);
+}
+
+static void configs_alter(struct topic_call *self) {
+    const struct kafka_config_call *call = self->call;
+    struct rt_why why = {{0}};
+    json_t *patch = json_object();
+    if (call->replaces) kafka_configs_patch_remove_all(patch);
+    if (kafka_configs_patch(self->subject.properties, call->changes, call->change_count, patch,
+                            &why))
+        kafka_subject_end(&self->subject, PROTO_KAFKA_INVALID_CONFIG, why.text);
+    else
+        patch_store(self, patch);
+    json_decref(patch);
+}
+
+static void topic_alter(struct kafka_config_call *call) {
+    call_start(call, BROKER_MANAGE, configs_alter);
+}
+
+const struct kafka_config_kind kafka_topic_config_kind = {topic_describe, topic_alter};
