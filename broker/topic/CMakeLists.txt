@@ -20,6 +20,7 @@ gem_library(gem_broker_topic
         loading.c
         log_rules.c
         messages.c
+        mirror.c
         topic_policies.c
         part.c
         pieces.c

@@ -6,6 +6,7 @@
 #include "broker/half_names.h"
 #include "broker/storage/log/absence.h"
 #include "broker/topic/chunks.h"
+#include "broker/topic/mirror.h"
 #include "broker/topic/topic.h"
 
 static const char *const names[] = {
@@ -204,6 +205,14 @@ static void storage_look(const struct broker_subscription *subscription, struct 
     add(list, (struct broker_blocked_reason){.block = block});
 }
 
+static struct broker_blocked_reason lack_of_consumers(
+    const struct broker_subscription *subscription, uint64_t backlog) {
+    struct broker_blocked_reason why = {.block = BROKER_BLOCK_NO_CONSUMERS, .count = backlog};
+    if (subscription->is_mirror && !broker_mirror_state(subscription).is_idle)
+        why.block = BROKER_BLOCK_MIRROR;
+    return why;
+}
+
 size_t broker_subscription_blocked_reason(const struct broker_subscription *subscription,
                                           struct broker_blocked_reason whys[BROKER_WHYS_MAX]) {
     struct list list = {whys, 0};
@@ -218,8 +227,7 @@ size_t broker_subscription_blocked_reason(const struct broker_subscription *subs
         parts_look(subscription, &list, BROKER_BLOCK_MOVE_STUCK);
     size_t stuck = list.count;
     if (backlog && !subscription->consumer_count)
-        add(&list,
-            (struct broker_blocked_reason){.block = BROKER_BLOCK_NO_CONSUMERS, .count = backlog});
+        add(&list, lack_of_consumers(subscription, backlog));
     if (is_settled) return list.count;
     if (subscription->is_lost)
         add(&list, (struct broker_blocked_reason){.block = BROKER_BLOCK_LOST});
@@ -314,6 +322,9 @@ void broker_blocked_reason_print(const struct broker_blocked_reason *why, struct
     case BROKER_BLOCK_NO_CONSUMERS:
         return rt_buf_print(out, "No consumer is connected; %" PRIu64 " %s", count,
                             count == 1 ? "entry waits" : "entries wait");
+    case BROKER_BLOCK_MIRROR:
+        return rt_buf_print(out, "It shows a Kafka group, which has not committed %" PRIu64 " %s",
+                            count, count == 1 ? "entry" : "entries");
     case BROKER_BLOCK_RATE: return rt_buf_print(out, "A dispatch rate limit is reached");
     case BROKER_BLOCK_UNACKED:
         return rt_buf_print(out,

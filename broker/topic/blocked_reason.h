@@ -13,6 +13,7 @@
     X(BROKER_BLOCK_MOVED, "moving", "by a seek, or it is being removed")                        \
     X(BROKER_BLOCK_CAUGHT_UP, "caughtUp", "there is nothing to deliver")                        \
     X(BROKER_BLOCK_NO_CONSUMERS, "noConsumers", "count: entries")                               \
+    X(BROKER_BLOCK_MIRROR, "kafkaGroup", "it mirrors a group with members; count: entries")     \
     X(BROKER_BLOCK_RATE, "rateLimit", "until_ms")                                               \
     X(BROKER_BLOCK_UNACKED, "subscriptionUnacked", "the limit; count: messages")                \
     X(BROKER_BLOCK_INACTIVE, "inactive", "another consumer is active")                          \

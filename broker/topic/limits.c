@@ -52,7 +52,8 @@ bool broker_limits_subscriptions(const struct broker_topic *topic, struct broker
     const struct broker_subscription *subscription, *next;
     if (!topic->settings.subscriptions_max) return true;
     uint64_t count = broker_topic_subscribing(topic);
-    HASH_ITER (hh, topic->subscriptions, subscription, next) count += subscription->cursor != NULL;
+    HASH_ITER (hh, topic->subscriptions, subscription, next)
+        count += subscription->cursor && !subscription->is_mirror;
     return count < topic->settings.subscriptions_max ||
            refuse(refusal, BROKER_REASON_NOT_ALLOWED,
                   "Exceed the maximum number of subscriptions of the topic");

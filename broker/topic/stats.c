@@ -1,6 +1,7 @@
 #include "broker/topic/stats.h"
 
 #include "broker/storage/log/managed_stats.h"
+#include "broker/topic/mirror.h"
 #include "broker/topic/topic.h"
 
 // TRAFFIC
@@ -210,6 +211,7 @@ uint64_t broker_stats_topic_backlog_bytes(const struct broker_topic *topic) {
     const struct broker_subscription *subscription = topic->subscriptions;
     uint64_t most = 0;
     for (; subscription; subscription = subscription->hh.next) {
+        if (broker_subscription_only_shows(subscription)) continue;
         uint64_t bytes = subscription->cursor ? broker_stats_backlog_bytes(subscription) : 0;
         if (bytes > most) most = bytes;
     }

@@ -1,6 +1,7 @@
 // Opens, closes and deletes the cursors of subscriptions.
 #include "broker/topic/subscribing.h"
 
+#include "broker/topic/mirror.h"
 #include "broker/topic/topic.h"
 #include "runtime/log.h"
 
@@ -17,7 +18,7 @@ struct broker_cursor_change {
     struct broker_ending *ending;   // called when the cursor is closed or deleted; may be NULL
     uint64_t start;                 // of a new cursor
     rt_err err;
-    bool is_opening, deletes;
+    bool is_opening, deletes, makes_mirror;
     struct rt_buf name;
 };
 
@@ -90,6 +91,7 @@ static void on_cursor(struct managed_cursor_open *open, rt_err err) {
     HASH_DEL(topic->changes, change);
     if (!err) {
         made = broker_subscription_new(topic, rt_buf_bytes(&change->name), open->cursor, 0);
+        broker_mirror_recognize(made);
         broker_dispatch_init(made);
         table_add(topic, made);
         broker_subscription_trimmed(made);  // entries may have been trimmed during the opening
@@ -128,6 +130,7 @@ void broker_cursor_creation_resume(struct broker_cursor_change *change, rt_err e
     managed_cursor_options_init(&options);
     options.creates = true;
     options.start = change->start;
+    options.mark = change->makes_mirror ? BROKER_MIRROR_OFFSET : NULL;
     options.events = &topic->events;
     if (topic->topics->planted_bugs & (unsigned)BROKER_BUG_UNWRITTEN_ACKS)
         options.write_delay_ms = INT32_MAX;
@@ -145,6 +148,7 @@ void broker_topic_cursor_open(struct broker_topic *topic, struct rt_bytes name, 
     change = change_new(topic, name);
     change->is_opening = true;
     change->start = start;
+    change->makes_mirror = wait->makes_mirror;
     change->holds = 1;
     rt_list_push_back(&change->waits, &wait->link);
     for (; *kind && topic->state == BROKER_TOPIC_READY; kind++) {

@@ -170,6 +170,7 @@ struct broker_subscription {
     bool is_unreadable;
     bool is_ranked;    // if it is Shared, a feature orders its entries (`ranks` in part.h)
     bool is_system;    // the cursor `__compaction`: nothing expires or is skipped
+    bool is_mirror;    // see mirror.h
     bool is_filtered;  // features select its entries and consumers (`accepts` in part.h)
     struct rt_flush dispatch;
     uint64_t seeing_parts;  // a bit for each row of the table of features that has `sees`

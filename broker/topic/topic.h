@@ -42,7 +42,8 @@ struct broker_wait {
     // Set before broker_topic_get: a replicator, which creates no partition without its partitioned
     // topic.
     bool is_of_replicator;
-    uint64_t start;  // private from here
+    bool makes_mirror;  // set before broker_topic_subscribe: a new subscription is a mirror
+    uint64_t start;     // private from here
     bool creates;
     struct rt_list link;
     struct rt_task task;

@@ -13,6 +13,7 @@
 #include "broker/parts/transactions/figures.h"
 #include "broker/storage/log/absence.h"
 #include "broker/storage/log/managed_stats.h"
+#include "broker/topic/mirror.h"
 
 struct view {
     const struct topic_stats_options *options;
@@ -194,6 +195,9 @@ static void kind(const struct view *view, json_t *out,
     json_object_set_new(out, "subscriptionProperties", properties);
     field_text(out, "type", rt_bytes_of(was_used ? type : "None"));
     if (subscription->active) field_text(out, "activeConsumerName", subscription->active->name);
+    if (subscription->is_mirror)
+        json_object_set_new(out, "kafkaOffset",
+                            json_integer(broker_mirror_state(subscription).offset));
     field_bool(out, "durable", cursor != NULL);
     field_bool(out, "isDurable", cursor != NULL);
     field_bool(out, "replicated", is_replicated(cursor));

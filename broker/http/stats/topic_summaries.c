@@ -106,7 +106,8 @@ static bool needs_help(enum broker_block block) {
 static bool ends_itself(enum broker_block block) {
     return block == BROKER_GOES_ON || block == BROKER_BLOCK_MOVED ||
            block == BROKER_BLOCK_CAUGHT_UP || block == BROKER_BLOCK_TAKEOVER ||
-           block == BROKER_BLOCK_DELAYED || block == BROKER_BLOCK_READING;
+           block == BROKER_BLOCK_DELAYED || block == BROKER_BLOCK_READING ||
+           block == BROKER_BLOCK_MIRROR;
 }
 
 static bool is_blocked(const struct broker_subscription *item, enum broker_block block) {

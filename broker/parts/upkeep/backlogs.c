@@ -3,6 +3,7 @@
 
 #include "broker/parts/upkeep/upkeep.h"
 #include "broker/storage/log/managed_stats.h"
+#include "broker/topic/mirror.h"
 #include "broker/topic/search.h"
 #include "broker/topic/trimming.h"
 #include "runtime/log.h"
@@ -64,6 +65,7 @@ static uint64_t slowest_local(const struct broker_topic *topic) {
          item = item->hh.next) {
         bool follows = topic->settings.replicates && !item->consumer_count &&
                        broker_subscription_is_replicated(item);
+        if (broker_subscription_only_shows(item)) continue;
         uint64_t own = broker_subscription_acks(item)->done;
         if (item->cursor && !item->is_system && !follows && own < done) done = own;
     }

@@ -105,6 +105,9 @@ static bool parts_bar(const struct service_consumer *self,
 void consumer_join(struct service_consumer *self, struct broker_subscription *subscription) {
     struct consumer_joining *joining = self->joining;
     struct broker_refusal refusal;
+    if (subscription->is_mirror)
+        return attachment_refuse(&self->attachment, BROKER_REASON_NOT_ALLOWED,
+                                 "The subscription shows a Kafka group and takes no consumers");
     if ((subscription->cursor != NULL) != joining->is_durable)
         return attachment_refuse(
             &self->attachment, BROKER_REASON_NOT_ALLOWED,

@@ -65,7 +65,8 @@ void subscription_properties_fini(struct subscription_properties *self) {
 
 static bool takes_properties(const struct broker_subscription *subscription) {
     size_t count = 0;
-    if (!subscription->cursor || subscription->consumer_count || subscription->is_system)
+    if (!subscription->cursor || subscription->consumer_count || subscription->is_system ||
+        subscription->is_mirror)
         return false;
     (void)managed_cursor_properties(subscription->cursor, &count);
     return !count;

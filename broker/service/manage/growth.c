@@ -102,7 +102,8 @@ static void local_partition_visit(struct manage_job *job) {
     growth_of(job)->subscribed = 0;
     if (job->at > 0) return local_subscribe_next(job);
     for (const struct broker_subscription *at = job->topic->subscriptions; at; at = at->hh.next) {
-        if (at->cursor) json_array_append_new(job->scratch, subscription_json(at));
+        if (at->cursor && !at->is_mirror)
+            json_array_append_new(job->scratch, subscription_json(at));
     }
     first_partition_done(job);
 }
@@ -119,7 +120,8 @@ static void on_remote_stats(struct manage_job *job) {
         json_t *properties = json_object_get(item, "subscriptionProperties");
         bool is_replicated = json_is_true(json_object_get(item, "isReplicated")) ||
                              json_is_true(json_object_get(item, "replicated"));
-        if (json_is_true(json_object_get(item, "isDurable")))
+        if (json_is_true(json_object_get(item, "isDurable")) &&
+            !json_object_get(item, "kafkaOffset"))
             json_array_append_new(job->scratch,
                                   json_pack("{s:s, s:O*, s:b}", "name", name, "properties",
                                             properties, "replicated", is_replicated));

@@ -22,6 +22,7 @@ struct managed_cursor_options {
     uint64_t start;           // a new cursor counts everything up to this ordinal as acknowledged
     uint64_t write_delay_ms;  // [1000] minimum time between two writes of the state
     uint64_t entries_max;     // [50000] per cursor ledger
+    const char *mark;         // a new cursor is created with this number, as -1; NULL: none
     // `lost` is called when another broker owns the topic; may be NULL.
     struct managed_events *events;
 };
@@ -69,6 +70,7 @@ void managed_cursor_set_properties(struct managed_cursor *cursor,
 void managed_cursor_set_position_properties(struct managed_cursor *cursor,
                                             const struct proto_ml_number *numbers, size_t count);
 
+void managed_cursor_set_write_delay(struct managed_cursor *cursor, uint64_t delay_ms);
 // Completes when all changes up to now are stored. RT_ELOCKED: another broker owns the topic.
 void managed_cursor_flush(struct managed_cursor *cursor, struct managed_op *op,
                           managed_op_done_fn *done);

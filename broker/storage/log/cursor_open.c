@@ -223,6 +223,11 @@ static void on_created(struct meta_record_op *op, rt_err err) {
 static void create(struct managed_cursor *cursor) {
     broker_acks_init(&cursor->acks, cursor->options.start);
     cursor->stored = CURSOR_NO_LEDGER;
+    if (cursor->options.mark) {
+        const struct proto_ml_number mark = {.name = rt_bytes_of(cursor->options.mark),
+                                             .value = -1};
+        managed_cursor_copy_position_properties(cursor, &mark, 1);
+    }
     managed_cursor_encode(cursor, true);
     meta_record_create(cursor->context->records, &managed_cursor_work(cursor)->record,
                        rt_bytes_of(cursor->path), rt_buf_bytes(&cursor->bytes), on_created);

@@ -397,6 +397,10 @@ void managed_cursor_write_now(struct managed_cursor *cursor) {
         own_ledger_create(cursor);
 }
 
+void managed_cursor_set_write_delay(struct managed_cursor *cursor, uint64_t delay_ms) {
+    cursor->options.write_delay_ms = delay_ms;
+}
+
 static void write_delay_fire(struct rt_timer *timer) {
     managed_cursor_write_now(rt_container_of(timer, struct managed_cursor, write_delay));
 }

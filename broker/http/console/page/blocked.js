@@ -29,6 +29,7 @@ const reasons = {
     lostEntries: ["Entries are lost", "Start the missing bookies. If they are gone, skip these entries."],
     unreadableEntry: ["Entry is damaged", "Skip it to go on."],
     storageUnavailable: ["Storage is not available", "Bring the bookies or the object store back, or skip these entries."],
+    kafkaGroup: ["Kafka group", "It moves when the group commits. Kafka's tools show the members and reset the offsets."],
     caughtUp: ["Has everything", "There is nothing to deliver."],
     none: ["Delivers", "Messages are being delivered."],
 };

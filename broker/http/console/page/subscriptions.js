@@ -9,7 +9,7 @@ import { table } from "./table.js";
 import { subscriptionPath } from "./topic_names.js";
 
 const REASONS_MAX = 20;  // subscriptions whose reasons are asked for, those with the largest backlogs
-const CALM = new Set(["none", "caughtUp", "reading", "moving", "takeover", "delayed"]);
+const CALM = new Set(["none", "caughtUp", "reading", "moving", "takeover", "delayed", "kafkaGroup"]);
 
 // Returns a map: subscription → reasons, the most important first.
 export async function reasonsOf(name, subscriptions) {

@@ -49,7 +49,8 @@ static bool is_wanted(const struct broker_topic *topic) {
 static void subscription_configure(const struct expiry *self,
                                    struct broker_subscription *subscription) {
     struct expiring *expiring = expiring_of(subscription);
-    if (!subscription->cursor || subscription->is_system || (!expiring && !self->is_on) ||
+    if (!subscription->cursor || subscription->is_system || subscription->is_mirror ||
+        (!expiring && !self->is_on) ||
         broker_subscription_is_reserved(self->part.topic->topics, rt_bytes_of(subscription->name)))
         return;
     if (!expiring) expiring = expiring_new(subscription);

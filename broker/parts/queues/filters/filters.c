@@ -129,7 +129,7 @@ static void filter_change(struct broker_subscription *subscription,
 static void subscription_configure(struct broker_subscription *subscription) {
     struct rt_buf identity = {0};
     size_t count = 0;
-    if (!subscription->cursor || subscription->is_system) return;
+    if (!subscription->cursor || subscription->is_system || subscription->is_mirror) return;
     const struct proto_ml_property *pairs = managed_cursor_properties(subscription->cursor, &count);
     const struct filter_request request = request_of(pairs, count, &identity);
     if (!has_filter(subscription, rt_buf_bytes(&identity)) ||

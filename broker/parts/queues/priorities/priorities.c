@@ -52,7 +52,7 @@ uint32_t broker_priorities_fairness(const struct broker_subscription *subscripti
 
 static void priorities_ranks(struct broker_part *part, struct broker_subscription *subscription) {
     struct priority_ranking *ranking = ranking_of(subscription);
-    if (!self_of(part)->is_on || subscription->is_system) return;
+    if (!self_of(part)->is_on || subscription->is_system || subscription->is_mirror) return;
     if (!ranking) {
         ranking = RT_NEW(struct priority_ranking);
         broker_note_add(&subscription->notes, &ranking->note, &broker_part_priorities);

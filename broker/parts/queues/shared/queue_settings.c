@@ -52,7 +52,8 @@ struct rt_bytes broker_queue_text(const struct broker_topic *topic,
     struct rt_bytes value = stored_value(topic, subscription, setting);
     if (!value.size) return value;
     struct rt_why why = {{0}};
-    if (broker_topic_is_internal(&topic->name) || (subscription && subscription->is_system))
+    if (broker_topic_is_internal(&topic->name) ||
+        (subscription && (subscription->is_system || subscription->is_mirror)))
         return RT_BYTES(NULL, 0);
     if (!setting->check(value, &why)) return value;
     rt_log_warn("broker", "a wrong setting is ignored topic=%s property=%s why=%s", topic->full,

@@ -1,0 +1,49 @@
+#include "broker/topic/mirror.h"
+
+#include <assert.h>
+
+#include "broker/topic/topic.h"
+
+#define IDLE_NUMBER "geminga.mirrorIsIdle"
+
+// The group's coordinator repeats moves that a crash has undone, so they are stored seldom.
+enum { WRITE_DELAY_MS = 60000 };
+
+static const int64_t *number_find(const struct managed_cursor *cursor, const char *name) {
+    size_t count = 0;
+    const struct proto_ml_number *numbers = managed_cursor_position_properties(cursor, &count);
+    for (size_t i = 0; i < count; i++) {
+        if (rt_bytes_equal(numbers[i].name, rt_bytes_of(name))) return &numbers[i].value;
+    }
+    return NULL;
+}
+
+void broker_mirror_recognize(struct broker_subscription *subscription) {
+    subscription->is_mirror = number_find(subscription->cursor, BROKER_MIRROR_OFFSET) != NULL;
+    if (subscription->is_mirror)
+        managed_cursor_set_write_delay(subscription->cursor, WRITE_DELAY_MS);
+}
+
+struct broker_mirror_state broker_mirror_state(const struct broker_subscription *mirror) {
+    const int64_t *offset = number_find(mirror->cursor, BROKER_MIRROR_OFFSET);
+    const int64_t *is_idle = number_find(mirror->cursor, IDLE_NUMBER);
+    return (struct broker_mirror_state){.offset = offset ? *offset : -1,
+                                        .is_idle = is_idle && *is_idle};
+}
+
+void broker_mirror_set_state(struct broker_subscription *mirror, struct broker_mirror_state state) {
+    const struct broker_mirror_state former = broker_mirror_state(mirror);
+    const struct proto_ml_number numbers[] = {
+        {.name = RT_BYTES_LITERAL(BROKER_MIRROR_OFFSET), .value = state.offset},
+        {.name = RT_BYTES_LITERAL(IDLE_NUMBER), .value = state.is_idle}};
+    assert(mirror->is_mirror);
+    if (former.offset != state.offset || former.is_idle != state.is_idle)
+        managed_cursor_set_position_properties(mirror->cursor, numbers,
+                                               sizeof(numbers) / sizeof(numbers[0]));
+}
+
+bool broker_subscription_only_shows(const struct broker_subscription *subscription) {
+    const struct broker_settings *settings = &subscription->topic->settings;
+    return subscription->is_mirror &&
+           (!settings->has_own_retention || (settings->retention_ms && settings->retention_bytes));
+}

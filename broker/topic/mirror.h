@@ -1,0 +1,26 @@
+// Mirrors: durable subscriptions that show the position of a Kafka group, which is kept elsewhere.
+// A mirror has no consumers. Its cursor is created with the number BROKER_MIRROR_OFFSET, so a name
+// alone does not make one.
+//
+// Loop: the topic's.
+#ifndef GEMINGA_BROKER_TOPIC_MIRROR_H
+#define GEMINGA_BROKER_TOPIC_MIRROR_H
+
+#include "broker/topic/subscription.h"
+
+#define BROKER_MIRROR_OFFSET "geminga.mirroredOffset"
+
+struct broker_mirror_state {
+    int64_t offset;  // -1: it was not moved yet
+    bool is_idle;    // the group has no members
+};
+
+// Sets `is_mirror` of a subscription whose cursor was just opened.
+void broker_mirror_recognize(struct broker_subscription *subscription);
+struct broker_mirror_state broker_mirror_state(const struct broker_subscription *mirror);
+void broker_mirror_set_state(struct broker_subscription *mirror, struct broker_mirror_state state);
+// Whether the subscription keeps no entries and counts for no quota. That is so for a mirror,
+// unless a policy of the topic has turned retention off.
+bool broker_subscription_only_shows(const struct broker_subscription *subscription);
+
+#endif
