@@ -1,0 +1,222 @@
+// DescribeTransactions and ListTransactions. Both see only the namespace of the connection.
+#include <stdlib.h>
+
+#include "broker/listeners/kafka/core/txn_check.h"
+#include "broker/listeners/kafka/groups/calls.h"
+#include "broker/listeners/kafka/transactions/handlers.h"
+#include "broker/listeners/kafka/transactions/ids.h"
+
+// A request may name one id many times. Beyond this size of the response, ids are refused.
+enum { DESCRIBED_BYTES_MAX = 64 << 20 };
+
+// Kafka's states. The first ones are those of enum kafka_txn_status, and the last two never occur.
+enum { PREPARE_COMMIT = KAFKA_STATUS_ABORTED + 1, STATES = PREPARE_COMMIT + 3 };
+static const char *const state_names[STATES] = {
+    "Empty",         "Ongoing",       "PrepareAbort", "CompleteCommit",
+    "CompleteAbort", "PrepareCommit", "Dead",         "PrepareEpochFence"};
+
+static unsigned state_of(const struct kafka_txn_id *id) {
+    return id->state.is_committing ? PREPARE_COMMIT : (unsigned)id->state.record.status;
+}
+
+// DESCRIBING, one id after the other
+
+struct describing {
+    struct kafka_request *request;
+    struct broker_access access;
+    int16_t access_error;
+    struct proto_kafka_describe_transactions_response_state *item, *end;
+    struct broker_machine_call call;
+};
+
+// Returns the name by which a client of `space` knows the topic of a partition.
+static struct rt_bytes topic_name_of(const struct broker_name *name, const char *space) {
+    struct rt_bytes own = {name->tenant.data, name->tenant.size + 1 + name->space.size};
+    const uint8_t *start = rt_bytes_equal(own, rt_bytes_of(space)) ? name->local.data : own.data;
+    const uint8_t *end = name->local.data + name->local.size;
+    if (name->partition >= 0) {
+        while (end[-1] != '-') end--;
+        end -= strlen("-partition-");
+    }
+    return RT_BYTES(start, (size_t)(end - start));
+}
+
+static void partitions_describe(const struct kafka_txn_id *id, struct rt_arena *arena,
+                                struct proto_kafka_describe_transactions_response_state *item) {
+    const struct kafka_txn_members members = id->state.record.members;
+    int32_t *numbers = rt_arena_zero(arena, members.count + 1, sizeof(*numbers));
+    struct proto_kafka_topic_partitions *topic = NULL;
+    item->topics = PROTO_KAFKA_NEW(arena, topic_partitions, members.count);
+    for (size_t i = 0; i < members.count; i++) {
+        struct broker_name name;
+        if (broker_name_parse(members.items[i], &name)) continue;  // a group
+        struct rt_bytes known_as = topic_name_of(&name, id->space->name);
+        if (!topic || !rt_bytes_equal(topic->topic, known_as)) {
+            topic = &item->topics[item->topics_count++];
+            topic->topic = rt_arena_copy(arena, known_as);
+            topic->partitions = &numbers[i];
+        }
+        topic->partitions[topic->partitions_count++] = name.partition < 0 ? 0 : name.partition;
+    }
+}
+
+static void id_describe(struct broker_machine_call *call, struct broker_machine *machine,
+                        void *ids) {
+    struct describing *self = rt_container_of(call, struct describing, call);
+    struct proto_kafka_describe_transactions_response_state *item = self->item;
+    const struct kafka_txn_id *id = kafka_txn_id_find(ids, call->key);
+    (void)machine;
+    if (id && id->state.exists) {
+        const struct kafka_txn_record *record = &id->state.record;
+        item->transaction_state = rt_bytes_of(state_names[state_of(id)]);
+        item->transaction_timeout_ms = record->timeout_ms;
+        item->transaction_start_time_ms = record->began_ms ? (int64_t)record->began_ms : -1;
+        item->producer_id = record->producer.id;
+        item->producer_epoch = record->producer.epoch;
+        partitions_describe(id, &self->request->arena, item);
+    } else {
+        item->error_code = PROTO_KAFKA_TRANSACTIONAL_ID_NOT_FOUND;
+    }
+    broker_machine_answer(call, NULL);
+}
+
+static int16_t item_error(const struct describing *self) {
+    if (self->access_error) return self->access_error;
+    if (!kafka_txn_name_is_valid(self->item->transactional_id)) return PROTO_KAFKA_INVALID_REQUEST;
+    if (self->request->conn->is_closed) return PROTO_KAFKA_COORDINATOR_NOT_AVAILABLE;
+    return self->request->arena.used_bytes > DESCRIBED_BYTES_MAX ? PROTO_KAFKA_POLICY_VIOLATION : 0;
+}
+
+static void describing_continue(struct describing *self) {
+    struct kafka_request *request = self->request;
+    while (self->item < self->end && (self->item->error_code = item_error(self))) self->item++;
+    if (self->item == self->end) return kafka_request_answer(request);
+    self->call.key =
+        kafka_txn_key(request->conn->space, self->item->transactional_id, &request->arena);
+    broker_machine_call_start(request->server->transaction_machines, &self->call);
+}
+
+static void on_described(struct broker_machine_call *call, const struct broker_refusal *refusal,
+                         const struct broker_location *owner) {
+    struct describing *self = rt_container_of(call, struct describing, call);
+    if (refusal) self->item->error_code = kafka_coordinator_error(refusal, owner);
+    self->item++;
+    describing_continue(self);
+}
+
+static void on_describing_verdict(struct kafka_request *request,
+                                  const enum kafka_verdict *verdict) {
+    struct describing *self = request->state;
+    self->access_error =
+        kafka_txn_access_error(*verdict, PROTO_KAFKA_TRANSACTIONAL_ID_AUTHORIZATION_FAILED);
+    describing_continue(self);
+}
+
+void kafka_describe_transactions_handle(struct kafka_request *request) {
+    const struct proto_kafka_describe_transactions_request *body = request->body;
+    struct proto_kafka_describe_transactions_response *response = request->response;
+    size_t count = response->transaction_states_count = body->transactional_ids_count;
+    struct proto_kafka_describe_transactions_response_state *items =
+        PROTO_KAFKA_NEW(&request->arena, describe_transactions_response_state, count);
+    struct describing *self = request->state = rt_arena_alloc(&request->arena, sizeof(*self));
+    response->transaction_states = items;
+    for (size_t i = 0; i < count; i++) items[i].transactional_id = body->transactional_ids[i];
+    *self = (struct describing){.request = request,
+                                .access = kafka_producer_access(request->conn),
+                                .item = items,
+                                .end = items + count,
+                                .call = {.run = id_describe, .done = on_described}};
+    kafka_request_check_access(request, &self->access, 1, on_describing_verdict);
+}
+
+// LISTING
+
+struct listing {
+    struct broker_access access;
+    bool states[STATES];    // that the filter names
+    int64_t *producer_ids;  // of the filter, ascending
+    struct rt_buf items;
+};
+
+static int number_compare(const void *a, const void *b) {
+    int64_t one = *(const int64_t *)a, other = *(const int64_t *)b;
+    return (one > other) - (one < other);
+}
+
+static bool is_listed(const struct kafka_request *request, const struct kafka_txn_id *id,
+                      uint64_t now_ms) {
+    const struct proto_kafka_list_transactions_request *body = request->body;
+    const struct listing *self = request->state;
+    const struct kafka_txn_record *record = &id->state.record;
+    if (!id->state.exists || (body->state_filters_count && !self->states[state_of(id)]))
+        return false;
+    if (body->duration_filter >= 0 && (int64_t)(now_ms - record->began_ms) <= body->duration_filter)
+        return false;
+    return !body->producer_id_filters_count ||
+           bsearch(&record->producer.id, self->producer_ids, body->producer_id_filters_count,
+                   sizeof(int64_t), number_compare);
+}
+
+static void ids_list(struct kafka_request *request, void *ids) {
+    struct listing *self = request->state;
+    const struct kafka_txn_space *space =
+        kafka_txn_space_find(ids, rt_bytes_of(request->conn->space));
+    uint64_t now_ms = kafka_txn_now_ms(ids);
+    for (const struct kafka_txn_id *id = space ? space->ids : NULL; id; id = id->hh.next) {
+        if (!is_listed(request, id, now_ms)) continue;
+        const struct proto_kafka_list_transactions_response_state item = {
+            .transactional_id = rt_arena_copy(&request->arena, kafka_txn_id_name(id)),
+            .producer_id = id->state.record.producer.id,
+            .transaction_state = rt_bytes_of(state_names[state_of(id)])};
+        rt_buf_append(&self->items, RT_BYTES(&item, sizeof(item)));
+    }
+}
+
+// Clients repeat this request only after COORDINATOR_LOAD_IN_PROGRESS.
+static void listing_end(struct kafka_request *request, int16_t error) {
+    struct proto_kafka_list_transactions_response *response = request->response;
+    struct listing *self = request->state;
+    if (error) response->error_code = PROTO_KAFKA_COORDINATOR_LOAD_IN_PROGRESS;
+    if (!error && self->items.size) {
+        response->transaction_states = rt_arena_alloc(&request->arena, self->items.size);
+        response->transaction_states_count =
+            self->items.size / sizeof(*response->transaction_states);
+        memcpy(response->transaction_states, self->items.data, self->items.size);
+    }
+    rt_buf_fini(&self->items);
+    kafka_request_answer(request);
+}
+
+static void on_listing_verdict(struct kafka_request *request, const enum kafka_verdict *verdict) {
+    if (*verdict != KAFKA_PERMITTED)
+        return listing_end(request, kafka_txn_access_error(*verdict, 0));
+    kafka_machines_visit(request, request->server->transaction_machines, ids_list, listing_end);
+}
+
+static void state_filters_read(struct kafka_request *request, struct listing *self) {
+    const struct proto_kafka_list_transactions_request *body = request->body;
+    struct proto_kafka_list_transactions_response *response = request->response;
+    response->unknown_state_filters =
+        rt_arena_zero(&request->arena, body->state_filters_count + 1, sizeof(struct rt_bytes));
+    for (size_t i = 0; i < body->state_filters_count; i++) {
+        const struct rt_bytes name = body->state_filters[i];
+        unsigned state = 0;
+        while (state < STATES && !rt_bytes_equal(name, rt_bytes_of(state_names[state]))) state++;
+        if (state < STATES)
+            self->states[state] = true;
+        else
+            response->unknown_state_filters[response->unknown_state_filters_count++] = name;
+    }
+}
+
+void kafka_list_transactions_handle(struct kafka_request *request) {
+    const struct proto_kafka_list_transactions_request *body = request->body;
+    struct listing *self = request->state = rt_arena_zero(&request->arena, 1, sizeof(*self));
+    size_t count = body->producer_id_filters_count;
+    self->producer_ids = rt_arena_zero(&request->arena, count + 1, sizeof(int64_t));
+    for (size_t i = 0; i < count; i++) self->producer_ids[i] = body->producer_id_filters[i];
+    qsort(self->producer_ids, count, sizeof(int64_t), number_compare);
+    state_filters_read(request, self);
+    self->access = kafka_producer_access(request->conn);
+    kafka_request_check_access(request, &self->access, 1, on_listing_verdict);
+}

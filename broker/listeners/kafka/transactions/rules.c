@@ -1,0 +1,136 @@
+#include "broker/listeners/kafka/transactions/rules.h"
+
+#include "proto/kafka/errors.h"
+
+// No producer gets this epoch, so that the last one can still be fenced.
+enum { EPOCH_END = INT16_MAX };
+
+static const struct kafka_txn_producer no_producer = {-1, -1};
+static const struct kafka_txn_decision waits = {.effect = KAFKA_EFFECT_WAIT};
+
+static struct kafka_txn_decision answer(int16_t error) {
+    return (struct kafka_txn_decision){.effect = KAFKA_EFFECT_ANSWER, .error = error};
+}
+
+static struct kafka_txn_decision change(enum kafka_txn_effect effect,
+                                        const struct kafka_txn_state *state,
+                                        enum kafka_txn_status status) {
+    struct kafka_txn_decision decision = {.effect = effect, .next = state->record};
+    decision.next.status = status;
+    return decision;
+}
+
+static bool is_same(struct kafka_txn_producer a, struct kafka_txn_producer b) {
+    return a.id == b.id && a.epoch == b.epoch && a.epoch != EPOCH_END;
+}
+
+static int16_t producer_check(const struct kafka_txn_state *state,
+                              struct kafka_txn_producer given) {
+    if (!state->exists || given.id != state->record.producer.id)
+        return PROTO_KAFKA_INVALID_PRODUCER_ID_MAPPING;
+    return is_same(given, state->record.producer) ? 0 : PROTO_KAFKA_PRODUCER_FENCED;
+}
+
+// `former` may ask for the new epoch, which clients do after they have given their transaction up.
+static void producer_fence(struct kafka_txn_record *record, struct kafka_txn_producer former) {
+    record->producer.epoch++;
+    record->former = record->producer.epoch < EPOCH_END ? former : no_producer;
+}
+
+static bool is_ending(const struct kafka_txn_state *state) {
+    if (state->record.status == KAFKA_STATUS_OPEN) return state->is_committing;
+    return state->record.status != KAFKA_STATUS_EMPTY && !state->is_settled;
+}
+
+// A producer that names its id and epoch wants to go on with the next epoch. Any other is new, and
+// replaces the present one.
+static struct kafka_txn_decision init_decide(const struct kafka_txn_state *state,
+                                             const struct kafka_txn_input *input) {
+    const struct kafka_txn_record *record = &state->record;
+    bool goes_on = input->producer.id >= 0;
+    if (state->exists && goes_on && !is_same(input->producer, record->producer))
+        return answer(is_same(input->producer, record->former) ? 0 : PROTO_KAFKA_PRODUCER_FENCED);
+    if (is_ending(state)) return waits;
+    if (record->status == KAFKA_STATUS_OPEN) {
+        struct kafka_txn_decision abort = change(KAFKA_EFFECT_STORE, state, KAFKA_STATUS_ABORTING);
+        if (!goes_on) producer_fence(&abort.next, no_producer);
+        return abort;
+    }
+    struct kafka_txn_producer producer = {input->unused_id, 0};
+    if (state->exists && record->producer.epoch < EPOCH_END - 1)
+        producer =
+            (struct kafka_txn_producer){record->producer.id, (int16_t)(record->producer.epoch + 1)};
+    return (struct kafka_txn_decision){
+        .effect = KAFKA_EFFECT_RENEW,
+        .next = {.producer = producer, .former = input->producer, .timeout_ms = input->timeout_ms}};
+}
+
+static struct kafka_txn_decision add_decide(const struct kafka_txn_state *state,
+                                            const struct kafka_txn_input *input,
+                                            struct rt_arena *arena) {
+    int16_t error = producer_check(state, input->producer);
+    if (error) return answer(error);
+    if (is_ending(state)) return waits;
+    if (kafka_txn_members_include(state->record.members, input->members)) return answer(0);
+    struct kafka_txn_decision join = change(KAFKA_EFFECT_JOIN, state, KAFKA_STATUS_OPEN);
+    bool fits = kafka_txn_members_unite(&join.next.members, input->members, arena);
+    return fits ? join : answer(PROTO_KAFKA_POLICY_VIOLATION);
+}
+
+// The wish to abort is stored, because it tells the outcome from a time-out.
+static struct kafka_txn_decision end_decide(const struct kafka_txn_state *state,
+                                            const struct kafka_txn_input *input) {
+    enum kafka_txn_status wanted = input->commits ? KAFKA_STATUS_COMMITTED : KAFKA_STATUS_ABORTED;
+    int16_t error = producer_check(state, input->producer);
+    if (error) return answer(error);
+    if (is_ending(state)) return waits;
+    if (state->record.status != KAFKA_STATUS_OPEN)
+        return answer(state->record.status == wanted ? 0 : PROTO_KAFKA_INVALID_TXN_STATE);
+    if (input->commits) return (struct kafka_txn_decision){.effect = KAFKA_EFFECT_COMMIT};
+    return change(KAFKA_EFFECT_STORE, state, KAFKA_STATUS_ABORTING);
+}
+
+// A group drops its pending offsets after a refusal, so none is given while they may yet commit.
+static struct kafka_txn_decision check_decide(const struct kafka_txn_state *state,
+                                              const struct kafka_txn_input *input) {
+    if (kafka_txn_lacks_outcome(&state->record) && is_ending(state)) return waits;
+    int16_t error = producer_check(state, input->producer);
+    if (!error && !kafka_txn_members_include(state->record.members, input->members))
+        error = PROTO_KAFKA_INVALID_TXN_STATE;
+    return answer(error);
+}
+
+// A producer that does not know of an abort would send the rest of its transaction as a new one.
+static struct kafka_txn_decision outcome_decide(const struct kafka_txn_state *state,
+                                                const struct kafka_txn_input *input) {
+    const struct kafka_txn_record *record = &state->record;
+    bool is_current = record->txn.most == input->txn.most && record->txn.least == input->txn.least;
+    if (!is_current || !kafka_txn_lacks_outcome(record)) return answer(0);
+    struct kafka_txn_decision finish = change(
+        KAFKA_EFFECT_FINISH, state, input->commits ? KAFKA_STATUS_COMMITTED : KAFKA_STATUS_ABORTED);
+    finish.next.members = (struct kafka_txn_members){0};
+    if (!input->commits && record->status == KAFKA_STATUS_OPEN)
+        producer_fence(&finish.next, record->producer);
+    return finish;
+}
+
+static struct kafka_txn_decision expiry_decide(const struct kafka_txn_state *state,
+                                               const struct kafka_txn_input *input) {
+    bool is_unused = state->exists && !kafka_txn_lacks_outcome(&state->record) &&
+                     state->record.changed_ms <= input->unchanged_since_ms;
+    return is_unused ? (struct kafka_txn_decision){.effect = KAFKA_EFFECT_DELETE} : answer(0);
+}
+
+struct kafka_txn_decision kafka_txn_decide(const struct kafka_txn_state *state,
+                                           const struct kafka_txn_input *input,
+                                           struct rt_arena *arena) {
+    switch (input->verb) {
+    case KAFKA_VERB_INIT: return init_decide(state, input);
+    case KAFKA_VERB_ADD: return add_decide(state, input, arena);
+    case KAFKA_VERB_END: return end_decide(state, input);
+    case KAFKA_VERB_CHECK: return check_decide(state, input);
+    case KAFKA_VERB_OUTCOME: return outcome_decide(state, input);
+    case KAFKA_VERB_EXPIRE: break;
+    }
+    return expiry_decide(state, input);
+}

@@ -1,0 +1,117 @@
+// The record of a transactional id, and the decisions that real clients seldom reach.
+#include <criterion/criterion.h>
+
+#include "broker/listeners/kafka/transactions/rules.h"
+#include "proto/kafka/errors.h"
+
+static struct rt_arena arena;
+static struct rt_bytes names[2];
+static struct kafka_txn_state state;
+
+static void state_open(void) {
+    names[0] = kafka_txn_group_member(rt_bytes_of("a"), &arena);
+    names[1] = kafka_txn_group_member(rt_bytes_of("b"), &arena);
+    state = (struct kafka_txn_state){.exists = true,
+                                     .record = {.producer = {7, 3},
+                                                .former = {7, 2},
+                                                .status = KAFKA_STATUS_OPEN,
+                                                .timeout_ms = 256,
+                                                .began_ms = 4,
+                                                .changed_ms = 5,
+                                                .txn = {1, 6},
+                                                .members = {names, 2}}};
+}
+
+static void arena_free(void) {
+    rt_arena_fini(&arena);
+}
+
+TestSuite(kafka_txn, .init = state_open, .fini = arena_free);
+
+// Returns the effect, and stores its record. A request has the present producer unless it names
+// one.
+static struct kafka_txn_decision run(struct kafka_txn_input input) {
+    if (!input.producer.id) input.producer = state.record.producer;
+    const struct kafka_txn_decision decision = kafka_txn_decide(&state, &input, &arena);
+    if (decision.next.producer.id)
+        state = (struct kafka_txn_state){.exists = true, .record = decision.next};
+    return decision;
+}
+#define RUN(name, ...) run((struct kafka_txn_input){.verb = KAFKA_VERB_##name, __VA_ARGS__})
+
+Test(kafka_txn, a_record_has_its_golden_bytes_and_no_truncation_is_accepted) {
+    const struct rt_bytes golden = RT_BYTES_LITERAL(
+        "\1\1\0\0\0\0\0\0\0\7\0\3\0\0\0\0\0\0\0\7\0\2\0\0\1\0\0\0\0\0\0\0\0\4\0\0\0\0\0\0\0\5"
+        "\0\0\0\0\0\0\0\1\0\0\0\0\0\0\0\6\2\0\7group:a\6\1b");
+    struct kafka_txn_record decoded;
+    struct rt_buf out = {0};
+    kafka_txn_record_encode(&state.record, &out);
+    cr_assert(rt_bytes_equal(rt_buf_bytes(&out), golden));
+    for (size_t size = 0; size < golden.size; size++)
+        cr_assert(kafka_txn_record_decode(RT_BYTES(golden.data, size), &arena, &decoded));
+    cr_assert(!kafka_txn_record_decode(golden, &arena, &decoded));
+    rt_buf_clear(&out);
+    kafka_txn_record_encode(&decoded, &out);
+    cr_assert(rt_bytes_equal(rt_buf_bytes(&out), golden));
+    rt_buf_fini(&out);
+}
+
+Test(kafka_txn, only_an_abort_that_was_not_asked_for_raises_the_epoch) {
+    RUN(OUTCOME, .txn = {1, 6});
+    cr_assert_eq(RUN(ADD, .producer = {7, 3}).error, PROTO_KAFKA_PRODUCER_FENCED);
+    state_open();
+    RUN(END, .commits = false);
+    RUN(OUTCOME, .txn = {1, 6});
+    cr_assert(state.record.status == KAFKA_STATUS_ABORTED && state.record.producer.epoch == 3);
+}
+
+Test(kafka_txn, the_outcome_of_another_transaction_changes_nothing) {
+    cr_assert_eq(RUN(OUTCOME, .txn = {1, 5}).effect, KAFKA_EFFECT_ANSWER);
+    cr_assert_eq(RUN(OUTCOME, .txn = {2, 6}).effect, KAFKA_EFFECT_ANSWER);
+}
+
+Test(kafka_txn, the_next_transaction_waits_until_the_former_has_ended_everywhere) {
+    RUN(OUTCOME, .txn = {1, 6}, .commits = true);
+    cr_assert_eq(RUN(END, .commits = true).effect, KAFKA_EFFECT_WAIT);
+    cr_assert_eq(RUN(ADD, .members = {names, 1}).effect, KAFKA_EFFECT_WAIT);
+    state.is_settled = true;
+    cr_assert_eq(RUN(ADD, .members = {names, 1}).effect, KAFKA_EFFECT_JOIN);
+    cr_assert_eq(state.record.members.count, 1);
+}
+
+Test(kafka_txn, a_group_is_not_refused_while_a_fenced_transaction_may_still_commit) {
+    RUN(INIT, .producer = {-1, -1});
+    cr_assert_eq(RUN(CHECK, .producer = {7, 3}, .members = {names, 1}).effect, KAFKA_EFFECT_WAIT);
+    cr_assert_eq(RUN(OUTCOME, .txn = {1, 6}, .commits = true).next.status, KAFKA_STATUS_COMMITTED);
+    cr_assert_eq(RUN(CHECK, .producer = {7, 3}).error, PROTO_KAFKA_PRODUCER_FENCED);
+}
+
+Test(kafka_txn, the_last_epoch_is_fenced_and_followed_by_a_new_producer_id) {
+    state.record.producer.epoch = INT16_MAX - 1;
+    RUN(OUTCOME, .txn = {1, 6});
+    state.is_settled = true;
+    cr_assert_eq(RUN(ADD, .producer = {7, INT16_MAX}).error, PROTO_KAFKA_PRODUCER_FENCED);
+    RUN(INIT, .producer = {-1, -1}, .unused_id = 9);
+    cr_assert(state.record.producer.id == 9 && state.record.producer.epoch == 0);
+}
+
+Test(kafka_txn, an_open_or_recent_id_does_not_expire) {
+    cr_assert_eq(RUN(EXPIRE, .unchanged_since_ms = 5).effect, KAFKA_EFFECT_ANSWER);
+    RUN(OUTCOME, .txn = {1, 6});
+    cr_assert_eq(RUN(EXPIRE, .unchanged_since_ms = 4).effect, KAFKA_EFFECT_ANSWER);
+    cr_assert_eq(RUN(EXPIRE, .unchanged_since_ms = 5).effect, KAFKA_EFFECT_DELETE);
+}
+
+Test(kafka_txn, members_count_once_up_to_their_limit) {
+    struct kafka_txn_members more = {rt_arena_zero(&arena, KAFKA_TXN_MEMBERS_MAX, sizeof(*names)),
+                                     0};
+    while (more.count < KAFKA_TXN_MEMBERS_MAX) {
+        more.items[more.count] = rt_bytes_of(rt_arena_print(&arena, "p%zu", more.count));
+        more.count++;
+    }
+    more.items[0] = more.items[1] = names[0];
+    kafka_txn_members_sort(&more);
+    cr_assert_eq(RUN(ADD, .members = more).next.members.count, KAFKA_TXN_MEMBERS_MAX);
+    cr_assert_eq(RUN(ADD, .members = {&RT_BYTES_LITERAL("q"), 1}).error,
+                 PROTO_KAFKA_POLICY_VIOLATION);
+}
