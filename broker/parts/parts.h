@@ -13,6 +13,7 @@
     X(dedup)            \
     X(halves)           \
     X(entry_metadata)   \
+    X(offsets)          \
     X(transactions)     \
     X(pending_acks)     \
     X(sent_back)        \

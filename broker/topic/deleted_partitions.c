@@ -62,8 +62,9 @@ void broker_deleted_partition_note(const struct broker_topic *topic) {
 bool broker_partition_may_stand_alone(const struct broker_topic *topic) {
     struct broker_common *common = broker_common_of(topic->topics, &kind);
     bool is_wanted = false;
-    if (topic->is_explicit) return true;
-    if (broker_topic_is_system(topic) || (common && item_renew(common, topic, false))) return false;
+    if (!topic->is_explicit &&
+        (broker_topic_is_system(topic) || (common && item_renew(common, topic, false))))
+        return false;
     rt_list_each (node, &topic->waiting) {
         const struct broker_wait *wait = rt_container_of(node, struct broker_wait, link);
         is_wanted |= wait->creates && !wait->is_of_replicator;

@@ -11,7 +11,7 @@
 struct broker_topic;
 
 // The property of a managed ledger that a client has used by offset.
-#define BROKER_OFFSETS_MARK "geminga.offsetShift"
+#define BROKER_OFFSETS_MARK "geminga.offsets"
 
 // Whether the topic was created, configured or used through Kafka's protocol. Its readers have no
 // cursors, so a missing subscription does not show that its messages are not needed.

@@ -26,6 +26,8 @@ bool broker_offsets_require(struct broker_topic *topic);
 int64_t broker_publish_offset(const struct broker_publish *publish);
 // Returns false if they are not known yet. `stable` may lag until the topic is woken.
 bool broker_offsets_bounds(struct broker_topic *topic, struct broker_offset_bounds *bounds);
+// Whether an old entry that has not been counted yet may have this offset. The bounds are known.
+bool broker_offset_is_uncounted(const struct broker_topic *topic, int64_t offset);
 
 // Owned by the caller. It gives offsets to the topic, which must be ready, and holds it.
 struct broker_offset_query {
@@ -40,6 +42,12 @@ struct broker_offset_query {
     struct broker_offset_answer answer;
 };
 void broker_offsets_ask(struct broker_topic *topic, struct broker_offset_query *query);
+
+// For a feature that reads the log in order, markers included. Returns the offset of the entry's
+// first message, with or without a stamp, and moves `*next` behind the entry. `*next` begins as the
+// answer to BROKER_OFFSET_BEHIND_POSITION for the entry in front of the first.
+int64_t broker_offsets_count_entry(const struct broker_topic *topic, uint64_t ordinal,
+                                   const struct broker_entry_facts *facts, int64_t *next);
 
 // For a marker that a feature appends to the log itself. Gives an offset to the encoded entry, if
 // the topic has offsets, and returns it; else -1. The second call follows when it is stored.

@@ -14,6 +14,8 @@ struct broker_offset_bounds {
 enum broker_offset_subject {
     BROKER_OFFSET_START,  // `offset` is bounds.start
     BROKER_OFFSET_END,    // `offset` is bounds.stable, or with reads_uncommitted bounds.end
+    // `offset` is bounds.end, after a write has shown that no other broker has opened the topic.
+    BROKER_OFFSET_CONFIRMED_END,
     // The last entry whose messages all have a lower offset than `value`, which is the mark-delete
     // position of a subscription that goes on there. A value outside of the log counts as its start
     // or end. Answers `position` and `ordinal`. No message behind them has a lower offset than

@@ -2,6 +2,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "broker/parts/offsets/offsets.h"
 #include "broker/parts/transactions/buffer.h"
 #include "broker/parts/transactions/ends.h"
 #include "broker/parts/transactions/marker.h"
@@ -13,6 +14,7 @@ struct broker_txn_marker {
     char key[80];
     struct broker_txn_buffer *buffer;
     struct broker_txn *txn;
+    int64_t offset;  // -1: it has none
     bool commits;
     struct rt_list ends;  // struct broker_txn_end
 };
@@ -49,7 +51,10 @@ static void stored(struct broker_txn_marker *marker, uint64_t ordinal, rt_err er
 }
 
 static void on_added(struct managed_add *add, rt_err err) {
-    stored(rt_container_of(add, struct broker_txn_marker, add), add->ordinal, err);
+    struct broker_txn_marker *marker = rt_container_of(add, struct broker_txn_marker, add);
+    if (!err)
+        broker_offsets_marker_stored(marker->buffer->part.topic, marker->offset, add->ordinal);
+    stored(marker, add->ordinal, err);
 }
 
 // A TERMINATED TOPIC takes no marker. The outcome is stored in its record.
@@ -80,6 +85,7 @@ static void marker_append(struct broker_txn_buffer *self, struct broker_txn *txn
     marker->commits = commits;
     rt_list_init(&marker->ends);
     broker_txn_marker_encode(&txn->id, commits, broker_stats_now_ms(topic->topics), &bytes);
+    marker->offset = broker_offsets_stamp_marker(topic, &bytes);
     struct rt_slice entry = rt_slice_copy(rt_loop_slabs(topic->loop), NULL, rt_buf_bytes(&bytes));
     rt_buf_fini(&bytes);
     rt_err err = managed_ledger_append(topic->log, &marker->add, entry, on_added);

@@ -2,8 +2,8 @@
 //
 //   1000  varint  the offset of the entry's first message
 //   1001  varint  one more than `timestamp_bound`
-#ifndef GEMINGA_BROKER_TOPIC_OFFSET_STAMP_H
-#define GEMINGA_BROKER_TOPIC_OFFSET_STAMP_H
+#ifndef GEMINGA_BROKER_FORMS_OFFSET_STAMP_H
+#define GEMINGA_BROKER_FORMS_OFFSET_STAMP_H
 
 #include "proto/pulsar/pulsar.h"
 

@@ -1,0 +1,414 @@
+// Offsets as a feature of topics: how a topic gets them, stamps, and trimming.
+#include "broker/parts/offsets/offsets.h"
+
+#include <assert.h>
+
+#include "broker/forms/offset_stamp.h"
+#include "broker/parts/compaction/compaction.h"
+#include "broker/parts/offsets/record.h"
+#include "broker/parts/offsets/survey.h"
+#include "broker/storage/log/managed_stats.h"
+#include "broker/topic/log_rules.h"
+#include "broker/topic/properties.h"
+#include "runtime/log.h"
+
+enum {
+    // A log up to this size is counted at once, so that its first offset is 0.
+    SMALL_BYTES_MAX = 64 << 20,
+    SMALL_ENTRIES_MAX = 200000,
+    // Publishes wait while at most this many of the newest entries are counted.
+    CATCH_UP_ENTRIES_MAX = 10000,
+    CATCH_UP_ROUNDS_MAX = 16,  // or after this many rounds, if producers outrun the count
+    DRAIN_CHECK_MS = 5,
+    RETRY_MS = 1000
+};
+
+struct publish_note {
+    int64_t timestamp;
+    uint8_t window;
+    bool has_stamp;
+};
+
+static struct broker_offsets *offsets_of(const struct broker_part *part) {
+    return rt_container_of(part, struct broker_offsets, part);
+}
+
+static bool is_shadow(const struct broker_offsets *self) {
+    return managed_ledger_is_shadow(self->part.topic->log);
+}
+
+static void step_soon(struct broker_offsets *self) {
+    if (self->part.topic->state != BROKER_TOPIC_CLOSING && !rt_timer_is_armed(&self->timer))
+        rt_timer_after(&self->timer, 0);
+}
+
+// THE FIRST OFFSET
+
+static bool is_small(const struct broker_topic *topic) {
+    const struct broker_ledger_list *spans = managed_ledger_spans(topic->log);
+    return managed_ledger_bytes_behind(topic->log, 0) <= SMALL_BYTES_MAX &&
+           broker_ledger_list_last(spans) - broker_ledger_list_first(spans) <= SMALL_ENTRIES_MAX;
+}
+
+// Messages that only a compacted ledger still has need offsets below those of the log.
+static void origin_choose(struct broker_offsets *self) {
+    const struct broker_topic *topic = self->part.topic;
+    const struct broker_ledger_list *spans = broker_offsets_spans(self);
+    if (is_small(topic) && !broker_compaction_ledgers(topic).size &&
+        broker_compaction_figures(topic).ledger < 0)
+        self->segments.end = (struct broker_offset_point){broker_ledger_list_first(spans), 0};
+    else
+        self->segments.end =
+            (struct broker_offset_point){broker_ledger_list_last(spans), BROKER_OFFSETS_WIDE_GAP};
+    self->has_origin = self->is_unrecorded = true;
+}
+
+// STEPS: count the entries behind the last segment, record the result, begin to stamp, and count
+// the entries in front of the first segment.
+
+static void publishes_release(struct broker_offsets *self) {
+    if (!self->holds_publishes) return;
+    self->holds_publishes = false;
+    broker_topic_resume(self->part.topic);
+}
+
+// The caller holds the topic, too.
+static void load_release(struct broker_offsets *self) {
+    if (!self->holds_load) return;
+    self->holds_load = false;
+    broker_topic_drop(self->part.topic);
+}
+
+// Pulsar's clients go on meanwhile, and their entries are counted later.
+static void step_failed(struct broker_offsets *self, const char *what, rt_err err) {
+    const struct broker_topic *topic = self->part.topic;
+    if (topic->state == BROKER_TOPIC_CLOSING) return;
+    if (err != self->last_err)
+        rt_log_warn("broker", "offsets could not be %s topic=%s err=%s", what, topic->full,
+                    rt_err_name(err));
+    self->last_err = err;
+    rt_timer_after(&self->timer, RETRY_MS * RT_NS_PER_MS);
+    publishes_release(self);
+    load_release(self);
+}
+
+static void on_surveyed(struct broker_offsets *self, rt_err err) {
+    struct broker_topic *topic = self->part.topic;
+    if (err == RT_EAGAIN && topic->state == BROKER_TOPIC_LOADING) return load_release(self);
+    if (err) return step_failed(self, "counted", err);
+    step_soon(self);
+    if (topic->state != BROKER_TOPIC_READY) return;
+    self->wants_save = true;
+    if (self->is_known) broker_topic_wake(topic);
+}
+
+static void on_saved(struct broker_offsets_save *save, rt_err err) {
+    struct broker_offsets *self = save->offsets;
+    self->save = NULL;
+    rt_free(save);
+    if (err) return step_failed(self, "stored", err);
+    self->is_unrecorded = self->wants_save = false;
+    if (self->trims_after_save) broker_topic_trim(self->part.topic);
+    self->trims_after_save = false;
+    step_soon(self);
+}
+
+static void save_start(struct broker_offsets *self) {
+    publishes_release(self);  // they never wait for the metadata service
+    self->save = RT_NEW(struct broker_offsets_save);
+    self->save->done = on_saved;
+    broker_offsets_save_start(self, self->save);
+}
+
+static void stamping_begin(struct broker_offsets *self) {
+    struct broker_topic *topic = self->part.topic;
+    self->is_known = true;
+    self->holds_publishes = false;
+    self->next = self->segments.end.offset;
+    step_soon(self);
+    if (topic->state != BROKER_TOPIC_READY) return load_release(self);
+    broker_topic_admit(topic);
+    broker_topic_resume(topic);
+    broker_topic_wake(topic);
+}
+
+// Entries behind the last segment are trimmed only by a truncation, or by the source of a shadow
+// topic. Clients may know their offsets.
+static void trimmed_skip(struct broker_offsets *self) {
+    uint64_t first = broker_ledger_list_first(broker_offsets_spans(self));
+    broker_segments_trim(&self->segments, first);
+    if (self->segments.end.ordinal >= first) return;
+    self->segments.end.ordinal = first;
+    if (is_shadow(self) || !broker_offsets_are_recorded(self->part.topic)) return;
+    self->segments.end.offset += BROKER_OFFSETS_WIDE_GAP;
+    self->is_unrecorded = true;
+}
+
+static void catch_up(struct broker_offsets *self) {
+    const struct broker_topic *topic = self->part.topic;
+    uint64_t last = broker_ledger_list_last(broker_offsets_spans(self));
+    trimmed_skip(self);
+    uint64_t known = self->segments.end.ordinal;
+    if (known < self->survey_goal) return broker_offsets_survey_newer(self, on_surveyed);
+    if (self->is_unrecorded) return save_start(self);
+    struct managed_stats log;
+    managed_ledger_stats(topic->log, &log);
+    if (known == last && !log.pending_adds) return stamping_begin(self);
+    self->holds_publishes |=
+        last - known <= CATCH_UP_ENTRIES_MAX || ++self->survey_rounds > CATCH_UP_ROUNDS_MAX;
+    self->survey_goal = last;
+    rt_timer_after(&self->timer, known == last ? DRAIN_CHECK_MS * RT_NS_PER_MS : 0);
+}
+
+// A shadow topic learns the offsets from the entries of its source, and stores nothing.
+static void source_follow(struct broker_offsets *self) {
+    trimmed_skip(self);
+    if (!self->is_known && self->segments.end.ordinal >= self->survey_goal)
+        stamping_begin(self);
+    else if (self->is_known && broker_offsets_lack_start(self))
+        broker_offsets_survey_older(self, on_surveyed);
+    else if (self->segments.end.ordinal < broker_ledger_list_last(broker_offsets_spans(self)))
+        broker_offsets_survey_newer(self, on_surveyed);
+}
+
+static void step_run(struct broker_offsets *self) {
+    const struct broker_topic *topic = self->part.topic;
+    if (self->survey || self->save) return;
+    if (!self->has_origin && is_shadow(self)) broker_offsets_record_read(self);
+    if (!self->has_origin) return load_release(self);
+    if (topic->state == BROKER_TOPIC_LOADING && !self->holds_load) return;
+    if (is_shadow(self)) return source_follow(self);
+    if (!self->is_known) return catch_up(self);
+    if (self->wants_save) return save_start(self);
+    if (broker_offsets_lack_start(self)) broker_offsets_survey_older(self, on_surveyed);
+}
+
+static void on_timer(struct rt_timer *timer) {
+    struct broker_offsets *self = rt_container_of(timer, struct broker_offsets, timer);
+    struct broker_topic *topic = self->part.topic;
+    broker_topic_hold(topic);
+    step_run(self);
+    broker_topic_drop(topic);
+}
+
+// BEGINNING AND ENDING
+
+static struct broker_offsets *offsets_add(struct broker_topic *topic) {
+    struct broker_offsets *self = RT_NEW(struct broker_offsets);
+    broker_part_add(topic, &self->part, &broker_part_offsets);
+    rt_list_init(&self->queries);
+    rt_timer_init(&self->timer, topic->loop, on_timer, "broker.offsets");
+    self->saved_ledger = self->stored_ledger = self->stored_timestamp = -1;
+    self->survey_goal = broker_ledger_list_last(broker_offsets_spans(self));
+    if (broker_offsets_are_recorded(topic))
+        broker_offsets_record_read(self);
+    else if (!is_shadow(self))
+        origin_choose(self);
+    step_soon(self);
+    return self;
+}
+
+static bool are_demanded(const struct broker_topic *topic) {
+    if (!topic->name.is_persistent || broker_topic_is_internal(&topic->name)) return false;
+    return broker_topic_is_read_by_offset(topic) ||
+           rt_bytes_equal(broker_topic_property(topic, NULL, BROKER_OFFSETS_PROPERTY),
+                          RT_BYTES_LITERAL("true"));
+}
+
+static void offsets_load(struct broker_topic *topic, bool has_cursor) {
+    (void)has_cursor;  // it has none
+    if (managed_ledger_is_shadow(topic->log)) return;
+    struct broker_offsets *self = broker_offsets_of(topic);
+    if (!self && !broker_offsets_are_recorded(topic) && !are_demanded(topic)) return;
+    if (!self) self = offsets_add(topic);
+    self->holds_load = true;
+    broker_topic_hold(topic);
+}
+
+static void offsets_configure(struct broker_topic *topic) {
+    struct broker_offsets *self = broker_offsets_of(topic);
+    if (self)
+        step_soon(self);
+    else if (are_demanded(topic))
+        (void)offsets_add(topic);
+}
+
+bool broker_topic_has_offsets(const struct broker_topic *topic) {
+    return broker_offsets_of(topic) != NULL;
+}
+
+bool broker_offsets_require(struct broker_topic *topic) {
+    struct broker_offsets *self = broker_offsets_of(topic);
+    assert(topic->name.is_persistent);
+    return (self ? self : offsets_add(topic))->is_known;
+}
+
+static void offsets_woken(struct broker_part *part) {
+    struct broker_offsets *self = offsets_of(part);
+    if (is_shadow(self)) step_soon(self);
+    rt_list_each (node, &self->queries)
+        rt_flush_later(part->topic->loop,
+                       &rt_container_of(node, struct broker_offsets_waiter, link)->step);
+}
+
+static void offsets_close(struct broker_part *part, bool deletes) {
+    (void)deletes;
+    rt_timer_cancel(&offsets_of(part)->timer);
+    offsets_woken(part);
+}
+
+static void offsets_end(struct broker_part *part) {
+    struct broker_offsets *self = offsets_of(part);
+    assert(!self->survey && !self->save && rt_list_is_empty(&self->queries));
+    broker_segments_fini(&self->segments);
+    rt_free(self);
+}
+
+// STAMPS
+
+static enum broker_turn offsets_publish(struct broker_part *part, struct broker_publish *publish,
+                                        struct rt_bytes entry) {
+    (void)entry;
+    if (offsets_of(part)->holds_publishes) return BROKER_TURN_WAITS;
+    if (publish->facts->messages <= BROKER_ENTRY_OFFSETS_MAX) return BROKER_TURN_GOES_ON;
+    publish->refusal =
+        (struct broker_refusal){BROKER_REASON_NOT_ALLOWED, "The batch has too many messages"};
+    return BROKER_TURN_REFUSED;
+}
+
+static struct broker_offset_stamp stamp_take(struct broker_offsets *self, uint32_t count) {
+    struct broker_offset_stamp stamp = {self->next, self->stored_timestamp};
+    for (unsigned i = 0; i < 2; i++) {
+        const struct broker_timestamp_window *window = &self->windows[i];
+        if (window->count && window->timestamp > stamp.timestamp_bound)
+            stamp.timestamp_bound = window->timestamp;
+    }
+    self->next += count;
+    return stamp;
+}
+
+static void offsets_stamp(struct broker_part *part, struct broker_publish *publish,
+                          struct rt_writer *fields) {
+    struct broker_offsets *self = offsets_of(part);
+    struct publish_note *note = broker_publish_note(part, publish);
+    if (!self->is_known) return;
+    if (!self->windows[!self->window].count) self->window = !self->window;
+    *note = (struct publish_note){broker_entry_latest_timestamp(publish->facts),
+                                  (uint8_t)self->window, true};
+    struct broker_timestamp_window *window = &self->windows[self->window];
+    if (!window->count++ || note->timestamp > window->timestamp)
+        window->timestamp = note->timestamp;
+    struct broker_offset_stamp stamp = stamp_take(self, publish->facts->messages);
+    publish->offset = stamp.offset;
+    broker_offset_stamp_write(&stamp, fields);
+}
+
+static void entry_stored(struct broker_offsets *self, struct broker_segment entry) {
+    if (entry.ledger != self->stored_ledger || entry.timestamp_bound > self->stored_timestamp)
+        self->stored_timestamp = entry.timestamp_bound;
+    self->stored_ledger = entry.ledger;
+    broker_segments_extend(&self->segments, entry, false);
+    if (entry.ledger == self->saved_ledger) return;
+    self->wants_save = true;
+    if (!self->save && !self->survey) step_soon(self);
+}
+
+// An append that has failed may still be found by the next owner, so its offsets stay unused.
+static void offsets_stored(struct broker_part *part, struct broker_publish *publish, rt_err err) {
+    struct broker_offsets *self = offsets_of(part);
+    struct publish_note *note = broker_publish_note(part, publish);
+    if (!note->has_stamp) return;
+    note->has_stamp = false;
+    self->windows[note->window].count--;
+    if (!publish->is_appended) self->next = publish->offset;
+    if (err) return;
+    entry_stored(self, (struct broker_segment){.ledger = publish->add.position.ledger,
+                                               .end = {publish->add.ordinal,
+                                                       publish->offset + publish->stored.messages},
+                                               .timestamp_bound = note->timestamp});
+}
+
+int64_t broker_publish_offset(const struct broker_publish *publish) {
+    return publish->offset;
+}
+
+int64_t broker_offsets_stamp_marker(struct broker_topic *topic, struct rt_buf *entry) {
+    struct broker_offsets *self = broker_offsets_of(topic);
+    struct rt_buf stamped = {0};
+    if (!self || !self->is_known) return -1;
+    struct broker_offset_stamp stamp = stamp_take(self, 1);
+    broker_offset_stamp_insert(&stamp, rt_buf_bytes(entry), &stamped);
+    rt_buf_fini(entry);
+    *entry = stamped;
+    return stamp.offset;
+}
+
+void broker_offsets_marker_stored(struct broker_topic *topic, int64_t offset, uint64_t ordinal) {
+    struct broker_offsets *self = broker_offsets_of(topic);
+    if (!self || offset < 0) return;
+    int64_t ledger = broker_position_of(broker_offsets_spans(self), ordinal).ledger;
+    entry_stored(self, (struct broker_segment){
+                           .ledger = ledger, .end = {ordinal, offset + 1}, .timestamp_bound = -1});
+}
+
+// TRIMMING
+
+static bool offsets_trim(struct broker_part *part, uint64_t *consumed) {
+    struct broker_offsets *self = offsets_of(part);
+    broker_segments_trim(&self->segments, broker_ledger_list_first(broker_offsets_spans(self)));
+    if (is_shadow(self) || *consumed <= self->trimmable) return true;
+    *consumed = self->trimmable;
+    if (!self->is_known || self->trims_after_save) return true;
+    struct proto_ml_position end =
+        broker_position_of(broker_offsets_spans(self), self->segments.end.ordinal);
+    if (end.ledger == self->saved_ledger && !broker_offsets_end_is_closed(self)) return true;
+    self->wants_save = self->trims_after_save = true;
+    step_soon(self);
+    return false;
+}
+
+static uint64_t offsets_discard(const struct broker_part *part) {
+    const struct broker_offsets *self = offsets_of(part);
+    const struct broker_offset_point start = {0, self->deleted_below};
+    size_t deleted = start.offset ? broker_segments_find(&self->segments, start) : 0;
+    return deleted ? self->segments.items[deleted - 1].end.ordinal : 0;
+}
+
+struct truncation_save {
+    struct broker_offsets_save save;
+    struct managed_op *op;
+    managed_op_done_fn *done;
+};
+
+static void on_truncation_saved(struct broker_offsets_save *save, rt_err err) {
+    struct truncation_save *truncation = rt_container_of(save, struct truncation_save, save);
+    truncation->done(truncation->op, err);
+    rt_free(truncation);
+}
+
+static bool offsets_save(struct broker_part *part, struct managed_op *op,
+                         managed_op_done_fn *done) {
+    struct broker_offsets *self = offsets_of(part);
+    if (!self->is_known || is_shadow(self)) return false;
+    struct truncation_save *truncation = RT_NEW(struct truncation_save);
+    *truncation = (struct truncation_save){
+        .save = {.releases_all = true, .done = on_truncation_saved}, .op = op, .done = done};
+    broker_offsets_save_start(self, &truncation->save);
+    return true;
+}
+
+const struct broker_part_kind broker_part_offsets = {
+    .name = "offsets",
+    .publish_bytes = sizeof(struct publish_note),
+    .load = offsets_load,
+    .configure = offsets_configure,
+    .close = offsets_close,
+    .end = offsets_end,
+    .discards = offsets_discard,
+    .trims = offsets_trim,
+    .saves = offsets_save,
+    .publish = offsets_publish,
+    .labels = offsets_stamp,
+    .stored = offsets_stored,
+    .woken = offsets_woken,
+};

@@ -1,0 +1,272 @@
+// Answers the questions of question.h.
+#include "broker/forms/records.h"
+#include "broker/parts/offsets/record.h"
+#include "broker/parts/offsets/walk.h"
+
+enum { WAIT_MAX_MS = 5000, SCAN_BYTES = 256 << 10 };
+
+struct inquiry {
+    struct broker_offset_query *query;
+    struct broker_offsets *offsets;
+    struct broker_offsets_waiter waiter;
+    struct rt_timer timer;
+    uint64_t deadline_ns;
+    uint64_t stable_goal;  // the last stable entry when the question came
+    bool has_stable_goal;
+    struct broker_offset_walk walk;
+    size_t step_bytes;
+    struct broker_offsets_save save;
+    struct broker_form_scratch scratch;
+    rt_err err;
+    bool is_found;
+    bool looks_further;  // for a later timestamp than the one that was found
+};
+
+static void inquiry_end(struct inquiry *self, rt_err err) {
+    struct broker_topic *topic = self->offsets->part.topic;
+    struct broker_offset_query *query = self->query;
+    broker_form_scratch_fini(&self->scratch);
+    rt_free(self);
+    query->done(query, topic->state == BROKER_TOPIC_READY ? err : RT_EAGAIN);
+    broker_topic_drop(topic);
+}
+
+static struct inquiry *inquiry_of(struct broker_offset_walk *walk) {
+    return rt_container_of(walk, struct inquiry, walk);
+}
+
+// Returns false if the walk has ended, and `err` of the inquiry says how.
+static bool walk_goes_on(struct inquiry *self, rt_err err) {
+    if (self->walk.topic->state != BROKER_TOPIC_READY) err = RT_EAGAIN;
+    if (err) self->err = err;
+    return !self->err && !self->is_found &&
+           broker_offset_walk_step(&self->walk, UINT64_MAX, self->step_bytes);
+}
+
+// POSITIONS
+
+static bool position_visit(struct broker_offset_walk *walk,
+                           const struct broker_walked_entry *entry) {
+    struct inquiry *self = inquiry_of(walk);
+    self->query->answer.ordinal = entry->stored->ordinal - 1;
+    self->query->answer.offset = entry->offset;
+    self->is_found = true;
+    return false;
+}
+
+static void position_step(struct broker_offset_walk *walk, rt_err err) {
+    struct inquiry *self = inquiry_of(walk);
+    struct broker_offset_answer *answer = &self->query->answer;
+    if (walk_goes_on(self, err)) return;
+    if (!self->is_found) {
+        answer->ordinal = self->offsets->segments.end.ordinal;
+        answer->offset = self->offsets->segments.end.offset;
+    }
+    answer->position = broker_position_of(broker_offsets_spans(self->offsets), answer->ordinal);
+    if (self->is_found && walk->place.point.offset == answer->offset) broker_offset_walk_mark(walk);
+    inquiry_end(self, self->err);
+}
+
+static void position_find(struct inquiry *self, struct broker_offset_point from) {
+    self->walk.from = from;
+    self->walk.visit = position_visit;
+    self->walk.done = position_step;
+    self->step_bytes = 1;
+    position_step(&self->walk, RT_OK);
+}
+
+// TIMESTAMPS
+
+// Notes the first record that is late enough, or if the inquiry looks further the latest one.
+static rt_err records_search(struct inquiry *self, const struct broker_walked_entry *entry) {
+    struct broker_offset_answer *answer = &self->query->answer;
+    struct broker_records records;
+    struct proto_kafka_record record;
+    rt_err err = broker_records_open(&records, &self->scratch, &entry->facts.parts);
+    while (!err && !self->is_found && proto_kafka_record_next(&records.reader, &record)) {
+        int64_t offset = entry->offset + record.offset_delta;
+        int64_t timestamp = proto_kafka_batch_timestamp(&records.batch, &record);
+        if (offset < answer->bounds.start || timestamp < self->walk.timestamp_min) continue;
+        answer->offset = offset;
+        answer->timestamp = timestamp;
+        self->is_found = !self->looks_further || timestamp == INT64_MAX;
+        if (!self->is_found) self->walk.timestamp_min = timestamp + 1;
+    }
+    return err;
+}
+
+static bool time_visit(struct broker_offset_walk *walk, const struct broker_walked_entry *entry) {
+    struct inquiry *self = inquiry_of(walk);
+    struct broker_form_summary summary = broker_form_summarize(&entry->facts.parts);
+    if (entry->offset >= self->query->answer.bounds.end)
+        self->is_found = true;
+    else if (!summary.has_max_timestamp || summary.max_timestamp >= walk->timestamp_min)
+        self->err = records_search(self, entry);
+    return !self->err && !self->is_found;
+}
+
+static void time_find(struct inquiry *self, int64_t timestamp_min);
+
+static void time_step(struct broker_offset_walk *walk, rt_err err) {
+    struct inquiry *self = inquiry_of(walk);
+    const struct broker_offset_question *question = &self->query->question;
+    struct broker_offset_answer *answer = &self->query->answer;
+    if (walk_goes_on(self, err)) return;
+    if (!self->err && answer->offset < 0 && question->subject == BROKER_OFFSET_AT_LARGEST_TIME &&
+        !self->looks_further) {
+        self->looks_further = true;  // the record that gave the segments their bound is deleted
+        return time_find(self, 0);
+    }
+    if (!question->reads_uncommitted && answer->offset >= answer->bounds.stable)
+        answer->offset = answer->timestamp = -1;
+    inquiry_end(self, self->err);
+}
+
+static void time_find(struct inquiry *self, int64_t timestamp_min) {
+    struct broker_offset_walk *walk = &self->walk;
+    self->is_found = false;
+    self->step_bytes = SCAN_BYTES;
+    walk->timestamp_min = timestamp_min;
+    walk->reads_compacted = broker_offsets_are_compacted(walk->topic);
+    walk->visit = time_visit;
+    walk->done = time_step;
+    broker_offset_walk_seek(walk, self->query->answer.bounds.start, (struct broker_walk_place){0});
+    time_step(walk, RT_OK);
+}
+
+static void largest_time_find(struct inquiry *self) {
+    const struct broker_segments *segments = &self->offsets->segments;
+    int64_t bound = 0;
+    self->looks_further = broker_offsets_are_compacted(self->walk.topic);
+    for (size_t i = 0; i < segments->count && !self->looks_further; i++) {
+        const struct broker_segment *segment = &segments->items[i];
+        if (segment->end.offset > self->query->answer.bounds.start &&
+            segment->timestamp_bound > bound)
+            bound = segment->timestamp_bound;
+    }
+    time_find(self, bound);
+}
+
+// WRITING THE RECORD
+
+static void on_saved(struct broker_offsets_save *save, rt_err err) {
+    struct inquiry *self = rt_container_of(save, struct inquiry, save);
+    struct broker_offset_answer *answer = &self->query->answer;
+    struct broker_topic *topic = self->walk.topic;
+    if (err || topic->state != BROKER_TOPIC_READY) return inquiry_end(self, err);
+    if (!broker_offsets_bounds(topic, &answer->bounds)) return inquiry_end(self, RT_EBUSY);
+    bool deletes = self->query->question.subject == BROKER_OFFSET_DELETE_BELOW;
+    answer->offset = deletes ? answer->bounds.start : answer->bounds.end;
+    if (deletes) {
+        broker_topic_trim(topic);
+        broker_topic_wake(topic);
+    }
+    inquiry_end(self, self->err);
+}
+
+static void record_write(struct inquiry *self) {
+    if (managed_ledger_is_shadow(self->walk.topic->log)) return inquiry_end(self, RT_EUNSUPPORTED);
+    self->save.done = on_saved;
+    broker_offsets_save_start(self->offsets, &self->save);
+}
+
+// An offset behind the end is refused after a write, which shows that the end is not stale.
+static void start_raise(struct inquiry *self, int64_t offset) {
+    struct broker_offset_answer *answer = &self->query->answer;
+    if (offset == -1) offset = answer->bounds.end;
+    answer->offset = answer->bounds.start;
+    if (offset <= answer->bounds.start) return inquiry_end(self, offset < 0 ? RT_EINVAL : RT_OK);
+    if (offset > answer->bounds.end)
+        self->err = RT_EINVAL;
+    else
+        self->save.deleted_below = offset;
+    self->save.releases_all = offset == answer->bounds.end;
+    record_write(self);
+}
+
+// STARTING
+
+static uint64_t asked_ordinal(const struct inquiry *self) {
+    return broker_ordinal_upto(broker_offsets_spans(self->offsets), self->query->question.position);
+}
+
+static bool can_answer(struct inquiry *self) {
+    const struct broker_offset_question *question = &self->query->question;
+    struct broker_offset_bounds *bounds = &self->query->answer.bounds;
+    struct broker_offsets *offsets = self->offsets;
+    if (!broker_offsets_bounds(self->walk.topic, bounds)) return false;
+    // Later transactions need not be waited for.
+    if (!self->has_stable_goal) self->stable_goal = broker_offsets_last_stable(offsets);
+    self->has_stable_goal = true;
+    if (!question->reads_uncommitted && offsets->stable.ordinal < self->stable_goal) return false;
+    switch (question->subject) {
+    case BROKER_OFFSET_END:
+    case BROKER_OFFSET_CONFIRMED_END: return true;
+    case BROKER_OFFSET_TO_POSITION:
+        return !broker_offset_is_uncounted(self->walk.topic, question->value);
+    case BROKER_OFFSET_BEHIND_POSITION:
+        return asked_ordinal(self) >= broker_segments_begin(&offsets->segments).ordinal;
+    case BROKER_OFFSET_START:
+    case BROKER_OFFSET_AT_TIME:
+    case BROKER_OFFSET_AT_LARGEST_TIME:
+    case BROKER_OFFSET_DELETE_BELOW: break;
+    }
+    return bounds->start >= 0;
+}
+
+static void answer_find(struct inquiry *self) {
+    const struct broker_offset_question *question = &self->query->question;
+    struct broker_offset_answer *answer = &self->query->answer;
+    const struct broker_offset_bounds *bounds = &answer->bounds;
+    int64_t in_log = question->value > bounds->start ? question->value : bounds->start;
+    switch (question->subject) {
+    case BROKER_OFFSET_START: answer->offset = bounds->start; break;
+    case BROKER_OFFSET_END:
+        answer->offset = question->reads_uncommitted ? bounds->end : bounds->stable;
+        break;
+    case BROKER_OFFSET_CONFIRMED_END: return record_write(self);
+    case BROKER_OFFSET_TO_POSITION:
+        return position_find(self, (struct broker_offset_point){0, in_log});
+    case BROKER_OFFSET_BEHIND_POSITION:
+        return position_find(self, (struct broker_offset_point){asked_ordinal(self), -1});
+    case BROKER_OFFSET_AT_TIME: return time_find(self, question->value > 0 ? question->value : 0);
+    case BROKER_OFFSET_AT_LARGEST_TIME: return largest_time_find(self);
+    case BROKER_OFFSET_DELETE_BELOW: return start_raise(self, question->value);
+    }
+    inquiry_end(self, RT_OK);
+}
+
+static void wait_step(struct rt_flush *flush) {
+    struct inquiry *self = rt_container_of(flush, struct inquiry, waiter.step);
+    struct broker_topic *topic = self->walk.topic;
+    bool is_ready = can_answer(self);
+    rt_list_remove(&self->waiter.link);
+    if (!is_ready && topic->state == BROKER_TOPIC_READY &&
+        rt_loop_now(topic->loop) < self->deadline_ns) {
+        rt_list_push_back(&self->offsets->queries, &self->waiter.link);
+        return rt_timer_at(&self->timer, self->deadline_ns);
+    }
+    rt_timer_cancel(&self->timer);
+    rt_flush_forget(topic->loop, flush);
+    if (is_ready) return answer_find(self);
+    inquiry_end(self, RT_EBUSY);
+}
+
+static void on_timer(struct rt_timer *timer) {
+    wait_step(&rt_container_of(timer, struct inquiry, timer)->waiter.step);
+}
+
+void broker_offsets_ask(struct broker_topic *topic, struct broker_offset_query *query) {
+    struct inquiry *self = RT_NEW(struct inquiry);
+    (void)broker_offsets_require(topic);  // can_answer() waits for them
+    query->answer = (struct broker_offset_answer){.offset = -1, .timestamp = -1};
+    self->query = query;
+    self->offsets = broker_offsets_of(topic);
+    self->walk.topic = topic;
+    self->deadline_ns = rt_loop_now(topic->loop) + WAIT_MAX_MS * RT_NS_PER_MS;
+    broker_topic_hold(topic);
+    rt_list_init(&self->waiter.link);
+    rt_flush_init(&self->waiter.step, wait_step, "broker.offset_query");
+    rt_timer_init(&self->timer, topic->loop, on_timer, "broker.offset_query");
+    rt_timer_after(&self->timer, 0);
+}

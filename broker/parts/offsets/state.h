@@ -1,0 +1,95 @@
+// What a topic with offsets keeps in memory. Private to this folder.
+//
+// Loop: the topic's.
+#ifndef GEMINGA_BROKER_PARTS_OFFSETS_STATE_H
+#define GEMINGA_BROKER_PARTS_OFFSETS_STATE_H
+
+#include "broker/parts/offsets/offsets.h"
+#include "broker/parts/offsets/segments.h"
+#include "broker/topic/entry.h"
+#include "broker/topic/topic.h"
+
+// Offsets that are left out where an unknown number of entries is gone, or lies uncounted.
+#define BROKER_OFFSETS_WIDE_GAP (INT64_C(1) << 40)
+
+enum { BROKER_ENTRY_OFFSETS_MAX = 1 << 24, BROKER_OFFSET_MARKS = 8 };
+
+struct broker_offsets {
+    struct broker_part part;
+    struct broker_segments segments;  // `end` is the high watermark
+    int64_t next;                     // the offset of the next entry that is appended
+    bool has_origin;                  // `segments.end` is set
+    bool is_known;                    // the segments have reached the end, and entries get stamps
+    bool holds_load, holds_publishes;
+
+    // Counting (survey.h).
+    struct broker_offset_survey *survey;  // NULL: none is under way
+    uint64_t survey_goal;                 // the last ordinal when the present round began
+    unsigned survey_rounds;
+    struct rt_timer timer;  // of the next step
+    rt_err last_err;        // is not logged again
+
+    // The record (record.h).
+    int64_t deleted_below;
+    int64_t saved_ledger;  // has the stored frontier, and must not be trimmed; -1: no ledger has
+    uint64_t trimmable;    // the record suffices without the entries up to this ordinal
+    struct broker_offsets_save *save;  // NULL: none is under way, but perhaps those of queries
+    // The next owner would not arrive at the same offsets. No client learns them until it would.
+    bool is_unrecorded;
+    bool wants_save, trims_after_save;
+
+    // For the timestamp bounds of stamps: the entries that are stored in the current ledger, and
+    // two generations of entries that are being stored.
+    int64_t stored_ledger, stored_timestamp;
+    struct broker_timestamp_window {
+        int64_t timestamp;
+        size_t count;
+    } windows[2];
+    unsigned window;
+
+    // In front of the oldest open transaction, as last found (bounds.c).
+    struct broker_offset_point stable;
+    bool has_stable;
+    struct broker_stable_search *stable_search;  // NULL: none is under way
+
+    struct broker_offset_point marks[BROKER_OFFSET_MARKS];  // where readers have stopped lately
+    unsigned oldest_mark;
+    struct rt_list queries;  // struct broker_offsets_waiter
+};
+
+// `step` is requested whenever the topic is woken or closes.
+struct broker_offsets_waiter {
+    struct rt_list link;
+    struct rt_flush step;
+};
+
+// Returns NULL if the topic has no offsets.
+static inline struct broker_offsets *broker_offsets_of(const struct broker_topic *topic) {
+    struct broker_part *part = broker_part_of(topic, &broker_part_offsets);
+    return part ? rt_container_of(part, struct broker_offsets, part) : NULL;
+}
+
+static inline const struct broker_ledger_list *broker_offsets_spans(
+    const struct broker_offsets *self) {
+    return managed_ledger_spans(self->part.topic->log);
+}
+
+// Whether the log has entries in front of the first segment.
+static inline bool broker_offsets_lack_start(const struct broker_offsets *self) {
+    return broker_segments_begin(&self->segments).ordinal >
+           broker_ledger_list_first(broker_offsets_spans(self));
+}
+
+// Returns how many offsets an entry takes.
+static inline uint32_t broker_offsets_taken(const struct broker_entry_facts *facts,
+                                            bool has_stamp) {
+    return facts->is_marker && !has_stamp ? 0 : facts->messages;
+}
+
+// Returns the ordinal in front of the oldest open transaction, or else of the last known entry.
+static inline uint64_t broker_offsets_last_stable(const struct broker_offsets *self) {
+    uint64_t readable = broker_topic_last_readable(self->part.topic);
+    return readable < self->segments.end.ordinal ? readable : self->segments.end.ordinal;
+}
+
+#endif

@@ -1,0 +1,204 @@
+#include "broker/parts/offsets/survey.h"
+
+#include <assert.h>
+
+#include "broker/forms/offset_stamp.h"
+#include "broker/forms/records.h"
+#include "runtime/log.h"
+
+enum {
+    READ_COUNT_MAX = 1000,
+    READ_BYTES_MAX = 1 << 20,
+    // A reader that begins within counted entries reads from the start of their segment. Each
+    // segment takes room in the topic's record, so they are not smaller than both of these.
+    SEGMENT_BYTES_MIN = 4 << 20,
+    LEDGER_SEGMENTS_MAX = 8
+};
+
+struct broker_offset_survey {
+    struct broker_offsets *offsets;
+    broker_survey_done_fn *done;
+    // Where the segments go: those of the topic, or `older`, which is counted from 0 and moved to
+    // its place at the first stamp or at the end.
+    struct broker_segments *into, older;
+    bool is_floating;
+    int64_t ledger;
+    uint64_t last;
+    int64_t first_offset;  // from the stamp of the first entry
+    uint64_t segment_entries_min, segment_entries, segment_bytes;
+    bool follows_loss;
+    struct managed_read read;
+};
+
+int64_t broker_entry_latest_timestamp(const struct broker_entry_facts *facts) {
+    struct broker_form_scratch scratch = {0};
+    int64_t timestamp = broker_form_max_timestamp(&scratch, &facts->parts);
+    broker_form_scratch_fini(&scratch);
+    return timestamp < 0 ? -1 : timestamp;
+}
+
+static struct broker_offset_survey *survey_of(struct managed_read *read) {
+    return rt_container_of(read, struct broker_offset_survey, read);
+}
+
+// Whether the topic closes, or the ledger was trimmed.
+static bool is_obsolete(const struct broker_offset_survey *self) {
+    return self->offsets->part.topic->state == BROKER_TOPIC_CLOSING ||
+           !broker_ledger_list_find(broker_offsets_spans(self->offsets), self->ledger);
+}
+
+static rt_err older_join(struct broker_offset_survey *self) {
+    struct broker_segments *segments = &self->offsets->segments, *older = &self->older;
+    int64_t ceiling = broker_segments_begin(segments).offset;
+    if (self->is_floating) broker_segments_shift(older, ceiling - older->end.offset);
+    if (broker_segments_begin(older).offset < 0) return RT_ETOOBIG;
+    broker_segments_end_at(older, ceiling);
+    broker_segments_prepend(segments, older);
+    return RT_OK;
+}
+
+static void survey_end(struct broker_offset_survey *self, rt_err err) {
+    struct broker_offsets *offsets = self->offsets;
+    broker_survey_done_fn *done = self->done;
+    if (!err && self->into == &self->older && !is_obsolete(self)) err = older_join(self);
+    managed_read_fini(&self->read);
+    broker_segments_fini(&self->older);
+    rt_free(self);
+    offsets->survey = NULL;
+    done(offsets, err);
+    broker_topic_drop(offsets->part.topic);
+}
+
+static void entries_read(struct broker_offset_survey *self, uint64_t first, unsigned count,
+                         managed_read_done_fn *done) {
+    if (count > self->last - first) count = (unsigned)(self->last - first + 1);
+    managed_read_fini(&self->read);
+    self->read =
+        (struct managed_read){.first = first, .count_max = count, .size_max = READ_BYTES_MAX};
+    managed_ledger_read(self->offsets->part.topic->log, &self->read, done);
+}
+
+// The next entry has a stamp with this offset, which outweighs what was assumed so far.
+static void stamp_align(struct broker_offset_survey *self, int64_t offset) {
+    if (self->is_floating) broker_segments_shift(self->into, offset - self->into->end.offset);
+    self->is_floating = false;
+    if (offset < self->into->end.offset) broker_segments_end_at(self->into, offset);
+}
+
+// COUNTING
+
+static void entry_count(struct broker_offset_survey *self, const struct managed_entry *entry) {
+    struct broker_entry_facts facts;
+    struct broker_offset_stamp stamp;
+    bool is_decoded = !broker_entry_facts(rt_slice_bytes(entry->payload), &facts);
+    bool has_stamp = is_decoded && broker_offset_stamp_read(&facts.parts, &stamp);
+    if (has_stamp) stamp_align(self, stamp.offset);
+    int64_t end = has_stamp ? stamp.offset : self->into->end.offset;
+    if (is_decoded) end += broker_offsets_taken(&facts, has_stamp);
+    bool is_full = !has_stamp && self->segment_bytes >= SEGMENT_BYTES_MIN &&
+                   self->segment_entries >= self->segment_entries_min;
+    const struct broker_segment more = {.ledger = self->ledger,
+                                        .end = {entry->ordinal, end},
+                                        .timestamp_bound =
+                                            is_decoded ? broker_entry_latest_timestamp(&facts) : -1,
+                                        .is_counted = !has_stamp};
+    // A gap can only lie at the end of a segment, and an earlier survey may have left one.
+    broker_segments_extend(self->into, more,
+                           is_full || self->follows_loss || !self->segment_entries);
+    if (is_full) self->segment_bytes = self->segment_entries = 0;
+    self->segment_bytes += entry->payload.size;
+    self->segment_entries++;
+    self->follows_loss = false;
+}
+
+// Clients may know offsets of newer entries that are lost, so those are not given again.
+static void loss_count(struct broker_offset_survey *self, uint64_t gone) {
+    struct broker_offset_point end = self->into->end;
+    if (gone > self->last) gone = self->last;
+    if (self->into != &self->older) {
+        end.offset += (int64_t)(gone - end.ordinal) * BROKER_ENTRY_OFFSETS_MAX;
+        self->offsets->is_unrecorded = true;
+    }
+    if (!self->follows_loss)
+        rt_log_error("broker", "lost or damaged entries leave a gap in the offsets topic=%s",
+                     self->offsets->part.topic->full);
+    end.ordinal = gone;
+    const struct broker_segment more = {
+        .ledger = self->ledger, .end = end, .timestamp_bound = -1, .is_counted = true};
+    broker_segments_extend(self->into, more, false);
+    self->follows_loss = true;
+}
+
+static bool is_lost(const struct managed_read *read, rt_err err) {
+    return err == RT_ECORRUPT || (err == RT_ENOTFOUND && read->gone >= read->first);
+}
+
+static void on_counted(struct managed_read *read, rt_err err) {
+    struct broker_offset_survey *self = survey_of(read);
+    if (is_obsolete(self)) return survey_end(self, RT_OK);
+    if (err && !is_lost(read, err)) return survey_end(self, err);
+    if (err && read->count_max > 1) return entries_read(self, read->first, 1, on_counted);
+    if (err) loss_count(self, read->gone > read->first ? read->gone : read->first);
+    for (unsigned i = 0; !err && i < read->count; i++) entry_count(self, &read->entries[i]);
+    if (self->into->end.ordinal == self->last) return survey_end(self, RT_OK);
+    entries_read(self, self->into->end.ordinal + 1, READ_COUNT_MAX, on_counted);
+}
+
+// THE FIRST AND THE LAST ENTRY
+
+static void on_probed(struct managed_read *read, rt_err err) {
+    struct broker_offset_survey *self = survey_of(read);
+    const struct broker_topic *topic = self->offsets->part.topic;
+    uint64_t first = self->into->end.ordinal + 1;
+    struct broker_entry_facts facts;
+    struct broker_offset_stamp stamp;
+    if (is_obsolete(self)) return survey_end(self, RT_OK);
+    if (err && !is_lost(read, err)) return survey_end(self, err);
+    if (err || broker_entry_facts(rt_slice_bytes(read->entries[0].payload), &facts) ||
+        !broker_offset_stamp_read(&facts.parts, &stamp)) {
+        if (topic->state == BROKER_TOPIC_LOADING) return survey_end(self, RT_EAGAIN);
+        return entries_read(self, first, READ_COUNT_MAX, on_counted);
+    }
+    if (read->first == first) self->first_offset = stamp.offset;
+    if (read->first < self->last) return entries_read(self, self->last, 1, on_probed);
+    const struct broker_segment all = {.ledger = self->ledger,
+                                       .end = {self->last, stamp.offset + facts.messages},
+                                       .timestamp_bound = stamp.timestamp_bound};
+    stamp_align(self, self->first_offset);
+    broker_segments_extend(self->into, all, false);
+    survey_end(self, RT_OK);
+}
+
+static struct broker_offset_survey *survey_new(struct broker_offsets *offsets, uint64_t ordinal,
+                                               broker_survey_done_fn *done) {
+    const struct broker_ledger_list *spans = broker_offsets_spans(offsets);
+    const struct broker_ledger_span *span =
+        broker_ledger_list_find(spans, broker_position_of(spans, ordinal).ledger);
+    assert(span && !offsets->survey);
+    offsets->survey = RT_NEW(struct broker_offset_survey);
+    *offsets->survey =
+        (struct broker_offset_survey){.offsets = offsets,
+                                      .done = done,
+                                      .older = {.end = {.ordinal = span->before}},
+                                      .ledger = span->ledger,
+                                      .last = span->before + span->entries,
+                                      .segment_entries_min = span->entries / LEDGER_SEGMENTS_MAX};
+    broker_topic_hold(offsets->part.topic);
+    return offsets->survey;
+}
+
+void broker_offsets_survey_newer(struct broker_offsets *self, broker_survey_done_fn *done) {
+    uint64_t first = self->segments.end.ordinal + 1;
+    struct broker_offset_survey *survey = survey_new(self, first, done);
+    survey->into = &self->segments;
+    entries_read(survey, first, 1, on_probed);
+}
+
+void broker_offsets_survey_older(struct broker_offsets *self, broker_survey_done_fn *done) {
+    uint64_t last = broker_segments_begin(&self->segments).ordinal;
+    struct broker_offset_survey *survey = survey_new(self, last, done);
+    survey->into = &survey->older;
+    survey->is_floating = true;
+    survey->last = last;
+    entries_read(survey, survey->older.end.ordinal + 1, 1, on_probed);
+}

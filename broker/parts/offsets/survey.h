@@ -1,0 +1,22 @@
+// A survey finds the segments of entries that the record does not describe, for one ledger. If the
+// first and the last of them have stamps, all have. Otherwise it reads and counts them all. Private
+// to this folder.
+//
+// Loop: the topic's.
+#ifndef GEMINGA_BROKER_PARTS_OFFSETS_SURVEY_H
+#define GEMINGA_BROKER_PARTS_OFFSETS_SURVEY_H
+
+#include "broker/parts/offsets/state.h"
+
+// After an error the caller starts another survey later. RT_EAGAIN: entries have to be counted, for
+// which the load of the topic must not wait. The topic is held during the call.
+typedef void broker_survey_done_fn(struct broker_offsets *self, rt_err err);
+
+// The log must have an entry behind the last segment, or in front of the first one.
+void broker_offsets_survey_newer(struct broker_offsets *self, broker_survey_done_fn *done);
+void broker_offsets_survey_older(struct broker_offsets *self, broker_survey_done_fn *done);
+
+// Returns the latest timestamp of the entry's records, or -1.
+int64_t broker_entry_latest_timestamp(const struct broker_entry_facts *facts);
+
+#endif

@@ -1,0 +1,284 @@
+#include "broker/parts/offsets/walk.h"
+
+#include <assert.h>
+
+#include "broker/forms/offset_stamp.h"
+#include "broker/parts/compaction/compaction.h"
+#include "broker/parts/offsets/state.h"
+
+enum { READ_COUNT_MAX = 500, SKIP_BYTES = 1 << 20, IN_LOG = -1 };
+
+// Exists during a step only, because most walks wait at the end of their topic.
+struct broker_walk_read {
+    struct broker_offset_walk *walk;
+    struct managed_read read;
+    uint64_t horizon;
+    struct broker_segment segment;  // in the log: that of the entries
+};
+
+bool broker_offsets_are_compacted(const struct broker_topic *topic) {
+    return broker_compaction_replaces_log(topic);
+}
+
+// Returns NULL if the topic has no compacted ledger, or it is not open.
+static const struct broker_compaction *compaction_of(const struct broker_topic *topic) {
+    const struct broker_part *part = broker_part_of(topic, &broker_part_compaction);
+    if (!part) return NULL;
+    const struct broker_compaction *self = rt_container_of(part, struct broker_compaction, part);
+    return self->compacted && self->cursor ? self : NULL;
+}
+
+bool broker_walk_place_read(struct broker_topic *topic, const struct broker_walk_place *place,
+                            struct managed_read *read, managed_read_done_fn *done) {
+    if (place->compacted_ledger == IN_LOG) {
+        managed_ledger_read(topic->log, read, done);
+        return true;
+    }
+    const struct broker_compaction *compaction = compaction_of(topic);
+    if (!compaction || compaction->compacted->id != place->compacted_ledger) return false;
+    broker_compacted_read_at(compaction->compacted, read, (int64_t)read->first - 1, done);
+    return true;
+}
+
+static void place_set(struct broker_offset_walk *walk, struct broker_offset_point point,
+                      int64_t compacted_ledger) {
+    walk->place = (struct broker_walk_place){point, compacted_ledger, true};
+    walk->high = point;
+    walk->probes = 0;
+}
+
+void broker_offset_walk_seek(struct broker_offset_walk *walk, int64_t offset,
+                             struct broker_walk_place place) {
+    assert(!walk->read);
+    assert(!place.is_set || place.point.offset <= offset);
+    walk->from.offset = offset;
+    walk->place = place;
+    walk->high = place.point;
+    walk->passed_ledger = 0;
+}
+
+void broker_offset_walk_mark(const struct broker_offset_walk *walk) {
+    struct broker_offsets *offsets = broker_offsets_of(walk->topic);
+    if (!walk->place.is_set || walk->place.compacted_ledger != IN_LOG) return;
+    offsets->marks[offsets->oldest_mark] = walk->place.point;
+    offsets->oldest_mark = (offsets->oldest_mark + 1) % BROKER_OFFSET_MARKS;
+}
+
+int64_t broker_offsets_count_entry(const struct broker_topic *topic, uint64_t ordinal,
+                                   const struct broker_entry_facts *facts, int64_t *next) {
+    const struct broker_segments *segments = &broker_offsets_of(topic)->segments;
+    size_t i = broker_segments_find(segments, (struct broker_offset_point){ordinal - 1, -1});
+    struct broker_offset_stamp stamp;
+    if (i < segments->count && segments->items[i].begin.ordinal == ordinal - 1)
+        *next = segments->items[i].begin.offset;
+    bool has_stamp = broker_offset_stamp_read(&facts->parts, &stamp);
+    int64_t offset = has_stamp ? stamp.offset : *next;
+    *next = offset + broker_offsets_taken(facts, has_stamp);
+    return offset;
+}
+
+// COMPLETING A STEP
+
+static void step_end(struct broker_walk_read *step, rt_err err) {
+    struct broker_offset_walk *walk = step->walk;
+    managed_read_fini(&step->read);
+    rt_free(step);
+    walk->read = NULL;
+    walk->done(walk, err);
+}
+
+// An entry without a usable stamp counts as wanted: a walk that begins too early is only slower.
+static void on_probed(struct managed_read *read, rt_err err) {
+    struct broker_walk_read *step = rt_container_of(read, struct broker_walk_read, read);
+    struct broker_offset_walk *walk = step->walk;
+    struct broker_entry_facts facts;
+    struct broker_offset_stamp stamp;
+    if (err && err != RT_ECORRUPT && err != RT_ENOTFOUND) return step_end(step, err);
+    if (err || broker_entry_facts(rt_slice_bytes(read->entries[0].payload), &facts) ||
+        !broker_offset_stamp_read(&facts.parts, &stamp)) {
+        walk->high.ordinal = read->first - 1;
+        return step_end(step, RT_OK);
+    }
+    bool is_early = walk->timestamp_min && walk->place.compacted_ledger == IN_LOG &&
+                    stamp.timestamp_bound < walk->timestamp_min;
+    if (is_early || stamp.offset + facts.messages <= walk->from.offset) {
+        walk->place.point =
+            (struct broker_offset_point){read->first, stamp.offset + facts.messages};
+    } else {
+        walk->high = (struct broker_offset_point){read->first - 1, stamp.offset};
+        if (stamp.offset <= walk->from.offset) walk->place.point = walk->high;
+    }
+    step_end(step, RT_OK);
+}
+
+// RT_ECANCELED: the visitor stops in front of the entry.
+static rt_err entry_visit(struct broker_walk_read *step, const struct managed_entry *stored) {
+    struct broker_offset_walk *walk = step->walk;
+    struct broker_walked_entry entry = {.stored = stored, .behind = walk->place};
+    struct broker_offset_point *end = &entry.behind.point;
+    struct broker_offset_stamp stamp;
+    bool is_in_log = walk->place.compacted_ledger == IN_LOG;
+    end->ordinal++;
+    if (!broker_entry_facts(rt_slice_bytes(stored->payload), &entry.facts)) {
+        bool has_stamp = broker_offset_stamp_read(&entry.facts.parts, &stamp);
+        if (!has_stamp && !step->segment.is_counted) return RT_EUNSUPPORTED;
+        entry.offset = has_stamp ? stamp.offset : end->offset;
+        end->offset = entry.offset + broker_offsets_taken(&entry.facts, has_stamp);
+        bool is_wanted = end->offset > walk->from.offset;
+        if (is_in_log) {
+            // An entry that was lost when it was counted has no offsets, even if it is back.
+            is_wanted &= end->offset <= step->segment.end.offset;
+            is_wanted &= end->ordinal > walk->from.ordinal && end->ordinal > step->horizon;
+        }
+        if (is_wanted && !walk->visit(walk, &entry)) return RT_ECANCELED;
+        if (is_wanted) walk->from.offset = end->offset;
+    }
+    walk->place = entry.behind;
+    return RT_OK;
+}
+
+// Behind a lost entry the offsets of a counted segment are unknown, so the rest of it is lost, too.
+static rt_err loss_pass(struct broker_walk_read *step, rt_err err) {
+    struct broker_offset_walk *walk = step->walk;
+    const struct managed_read *read = &step->read;
+    bool is_gone = err == RT_ENOTFOUND && read->gone >= read->first;
+    bool is_damaged = err == RT_ECORRUPT && walk->topic->topics->skips_lost;
+    if (walk->place.compacted_ledger != IN_LOG || !(is_gone || is_damaged)) return err;
+    walk->suspects_damage = read->count_max > 1;
+    if (walk->suspects_damage) return RT_OK;  // the next step reads the first entry alone
+    uint64_t gone = is_gone ? read->gone : read->first;
+    if (step->segment.is_counted || gone >= step->segment.end.ordinal)
+        walk->place.point = step->segment.end;
+    else
+        walk->place.point.ordinal = gone;
+    return RT_OK;
+}
+
+static void on_entries(struct managed_read *read, rt_err err) {
+    struct broker_walk_read *step = rt_container_of(read, struct broker_walk_read, read);
+    if (step->walk->topic->state != BROKER_TOPIC_READY) return step_end(step, RT_EAGAIN);
+    if (err) return step_end(step, loss_pass(step, err));
+    step->walk->suspects_damage = false;
+    for (unsigned i = 0; !err && i < read->count && i < read->count_max; i++)
+        err = entry_visit(step, &read->entries[i]);
+    step_end(step, err == RT_ECANCELED ? RT_OK : err);
+}
+
+// FINDING THE PLACE
+
+static void marks_apply(struct broker_offset_walk *walk, const struct broker_offsets *offsets,
+                        const struct broker_segment *segment) {
+    for (unsigned i = 0; i < BROKER_OFFSET_MARKS; i++) {
+        struct broker_offset_point mark = offsets->marks[i];
+        if (mark.ordinal > walk->place.point.ordinal && mark.ordinal < segment->end.ordinal &&
+            (mark.offset <= walk->from.offset || mark.ordinal <= walk->from.ordinal))
+            walk->place.point = mark;
+    }
+}
+
+// Moves the place into the next segment that may have a wanted entry behind the ordinal `passed`,
+// and returns that. NULL: there is none.
+static const struct broker_segment *segment_enter(struct broker_offset_walk *walk,
+                                                  uint64_t passed) {
+    struct broker_offsets *offsets = broker_offsets_of(walk->topic);
+    struct broker_segments *segments = &offsets->segments;
+    struct broker_offset_point *point = &walk->place.point;
+    bool is_placed = walk->place.is_set && walk->place.compacted_ledger == IN_LOG;
+    if (walk->from.ordinal > passed) passed = walk->from.ordinal;
+    if (is_placed && point->ordinal > passed) passed = point->ordinal;
+    broker_segments_trim(segments, broker_ledger_list_first(broker_offsets_spans(offsets)));
+    size_t i =
+        broker_segments_find(segments, (struct broker_offset_point){passed, walk->from.offset});
+    while (i < segments->count && walk->timestamp_min &&
+           segments->items[i].timestamp_bound < walk->timestamp_min)
+        i++;
+    if (i == segments->count) {
+        place_set(walk, segments->end, IN_LOG);
+        return NULL;
+    }
+    const struct broker_segment *segment = &segments->items[i];
+    if (!is_placed || point->ordinal < segment->begin.ordinal) {
+        place_set(walk, segment->begin, IN_LOG);
+        marks_apply(walk, offsets, segment);
+        if (!segment->is_counted) walk->high = segment->end;
+    }
+    if (point->ordinal == segment->begin.ordinal) *point = segment->begin;
+    if (!segment->is_counted && point->ordinal < passed) point->ordinal = passed;
+    return segment;
+}
+
+// Returns whether the walk goes on in the compacted ledger, which stands for the log up to the
+// ordinal `horizon`.
+static bool compacted_enter(struct broker_offset_walk *walk,
+                            const struct broker_compacted *compacted, uint64_t horizon) {
+    const struct broker_walk_place *place = &walk->place;
+    if (walk->passed_ledger == compacted->id + 1) return false;
+    if (!place->is_set || place->compacted_ledger != compacted->id) {
+        if (!place->is_set) (void)segment_enter(walk, 0);
+        if (place->compacted_ledger == IN_LOG && place->point.ordinal >= horizon &&
+            place->point.offset <= walk->from.offset)
+            return false;
+        place_set(walk, (struct broker_offset_point){0, 0}, compacted->id);
+        walk->high.ordinal = (uint64_t)compacted->count;
+    }
+    if (place->point.ordinal < (uint64_t)compacted->count) return true;
+    walk->passed_ledger = compacted->id + 1;
+    return false;
+}
+
+// Returns the entry that the search looks at next; 0: it has ended. Every second probe halves the
+// range, in case the batches differ much in size.
+static uint64_t probe_choose(struct broker_offset_walk *walk) {
+    struct broker_offset_point low = walk->place.point, high = walk->high;
+    bool seeks_time = walk->timestamp_min && walk->place.compacted_ledger == IN_LOG;
+    if (high.ordinal <= low.ordinal || (!seeks_time && low.offset >= walk->from.offset)) {
+        walk->high = low;
+        return 0;
+    }
+    uint64_t entries = high.ordinal - low.ordinal, skipped = entries / 2;
+    if (!seeks_time && walk->probes++ % 2 == 0 && high.offset > walk->from.offset) {
+        double share =
+            (double)(walk->from.offset - low.offset) / (double)(high.offset - low.offset);
+        skipped = (uint64_t)(share * (double)entries);
+    }
+    return low.ordinal + (skipped < entries ? skipped + 1 : entries);
+}
+
+// Reads at most up to the entry `last` of the place's log or ledger.
+static void read_start(struct broker_walk_read *step, uint64_t last, size_t size_max) {
+    struct broker_offset_walk *walk = step->walk;
+    struct broker_offset_point point = walk->place.point;
+    uint64_t probe = probe_choose(walk), left = last - point.ordinal;
+    bool skips = step->segment.is_counted &&
+                 (point.offset < walk->from.offset || point.ordinal < walk->from.ordinal);
+    step->read = (struct managed_read){.first = probe ? probe : point.ordinal + 1, .count_max = 1};
+    if (!probe && !walk->suspects_damage) {
+        step->read.count_max = left < READ_COUNT_MAX ? (unsigned)left : READ_COUNT_MAX;
+        step->read.size_max = skips ? SKIP_BYTES : size_max;
+        step->read.is_shared = walk->is_shared;
+    }
+    bool is_started = broker_walk_place_read(walk->topic, &walk->place, &step->read,
+                                             probe ? on_probed : on_entries);
+    assert(is_started);
+}
+
+bool broker_offset_walk_step(struct broker_offset_walk *walk, uint64_t last, size_t size_max) {
+    const struct broker_compaction *compaction =
+        walk->reads_compacted ? compaction_of(walk->topic) : NULL;
+    uint64_t horizon = compaction ? broker_subscription_acks(compaction->cursor)->done : 0;
+    const struct broker_segment *segment = NULL;
+    assert(!walk->read && size_max);
+    if (compaction && compacted_enter(walk, compaction->compacted, horizon)) {
+        last = (uint64_t)compaction->compacted->count;
+    } else {
+        segment = segment_enter(walk, horizon);
+        if (!segment || walk->place.point.ordinal >= last) return false;
+        if (last > segment->end.ordinal) last = segment->end.ordinal;
+    }
+    walk->read = RT_NEW(struct broker_walk_read);
+    walk->read->walk = walk;
+    walk->read->horizon = horizon;
+    if (segment) walk->read->segment = *segment;
+    read_start(walk->read, last, size_max);
+    return true;
+}
