@@ -1,0 +1,123 @@
+#include "broker/service/offsets/chunk_search.h"
+
+#include <assert.h>
+
+#include "broker/service/offsets/polled.h"
+#include "proto/pulsar/metadata_fields.h"
+
+// Entries of other producers may lie between the chunks, up to LOOK_BACK_MAX in all.
+enum { LOOK_BACK_MAX = 100000, STRIDE_MAX = 256, READ_BYTES_MAX = 1 << 20 };
+
+struct chunk {
+    struct rt_bytes uuid;
+    uint64_t id, count;
+};
+
+static struct chunk chunk_of(const struct broker_entry_facts *facts) {
+    struct rt_reader r = rt_reader_over(facts->parts.metadata);
+    struct proto_pb_item item;
+    struct chunk chunk = {0};
+    while (proto_pb_next(&r, &item)) {
+        if (item.number == PROTO_METADATA_UUID) chunk.uuid = item.bytes;
+        if (item.number == PROTO_METADATA_CHUNK_ID) chunk.id = item.value;
+        if (item.number == PROTO_METADATA_NUM_CHUNKS) chunk.count = item.value;
+    }
+    return chunk;
+}
+
+bool broker_entry_is_last_chunk(const struct broker_entry_facts *facts) {
+    struct chunk chunk = chunk_of(facts);
+    return chunk.id + 1 >= chunk.count;
+}
+
+static void found_release(struct broker_chunk_search *search, bool joins) {
+    struct rt_slice *found = (struct rt_slice *)(void *)search->found.data;
+    if (joins) rt_buf_reserve(&search->payload, search->found_bytes);
+    for (size_t i = search->found.size / sizeof(*found); i--;) {
+        if (joins) rt_buf_append(&search->payload, rt_slice_bytes(found[i]));
+        rt_slice_drop(&found[i]);
+    }
+    rt_buf_fini(&search->found);
+}
+
+static void end_check(struct broker_chunk_search *search) {
+    bool fits = search->found_bytes <= BROKER_POLL_CHUNKED_BYTES_MAX;
+    search->is_over = !search->missing || !fits || search->place.point.ordinal <= search->floor;
+    if (search->is_over) found_release(search, fits && !search->missing);
+}
+
+static void chunk_keep(struct broker_chunk_search *search, struct rt_slice entry,
+                       struct rt_bytes payload) {
+    if (!payload.size) return;
+    struct rt_slice kept = rt_slice_sub(entry, (size_t)(payload.data - entry.data), payload.size);
+    rt_buf_append(&search->found, RT_BYTES(&kept, sizeof(kept)));
+    search->found_bytes += payload.size;
+}
+
+struct broker_chunk_search *broker_chunk_search_new(struct broker_topic *topic,
+                                                    const struct broker_walked_entry *last) {
+    struct broker_chunk_search *search = RT_NEW(struct broker_chunk_search);
+    struct chunk chunk = chunk_of(&last->facts);
+    *search = (struct broker_chunk_search){.offset = last->offset,
+                                           .topic = topic,
+                                           .missing = chunk.id,
+                                           .place = last->behind,
+                                           .stride = 1};
+    if (--search->place.point.ordinal > LOOK_BACK_MAX)
+        search->floor = search->place.point.ordinal - LOOK_BACK_MAX;
+    rt_buf_append(&search->uuid, chunk.uuid);
+    chunk_keep(search, last->stored->payload, last->facts.parts.payload);
+    end_check(search);
+    return search;
+}
+
+// Chunks that were sent twice are passed over.
+static void entry_examine(struct broker_chunk_search *search, struct rt_slice entry) {
+    struct broker_entry_facts facts;
+    if (broker_entry_facts(rt_slice_bytes(entry), &facts) || !facts.is_chunk) return;
+    struct chunk chunk = chunk_of(&facts);
+    if (chunk.id + 1 != search->missing || !rt_bytes_equal(chunk.uuid, rt_buf_bytes(&search->uuid)))
+        return;
+    chunk_keep(search, entry, facts.parts.payload);
+    search->missing--;
+    search->stride = 1;
+}
+
+static void on_read(struct managed_read *read, rt_err err) {
+    struct broker_chunk_search *search = rt_container_of(read, struct broker_chunk_search, read);
+    if (err == RT_ENOTFOUND && read->gone >= read->first) {
+        search->floor = read->gone;
+        err = RT_OK;
+    } else if (!err && read->count < read->count_max) {
+        search->stride = read->count_max / 2;  // the read has not reached the place
+    } else if (!err) {
+        if (search->stride < STRIDE_MAX) search->stride *= 2;
+        for (unsigned i = read->count_max; i-- && search->missing;)
+            entry_examine(search, read->entries[i].payload);
+        search->place.point.ordinal = read->first - 1;
+    }
+    managed_read_fini(read);
+    end_check(search);
+    search->done(search->context, err);
+}
+
+bool broker_chunk_search_step(struct broker_chunk_search *search,
+                              void (*done)(void *context, rt_err err), void *context) {
+    assert(!search->is_over);
+    uint64_t left = search->place.point.ordinal - search->floor;
+    unsigned count = left < search->stride ? (unsigned)left : search->stride;
+    search->done = done;
+    search->context = context;
+    search->read = (struct managed_read){.first = search->place.point.ordinal - count + 1,
+                                         .count_max = count,
+                                         .size_max = READ_BYTES_MAX};
+    return broker_walk_place_read(search->topic, &search->place, &search->read, on_read);
+}
+
+void broker_chunk_search_free(struct broker_chunk_search *search) {
+    if (!search) return;
+    found_release(search, false);
+    rt_buf_fini(&search->uuid);
+    rt_buf_fini(&search->payload);
+    rt_free(search);
+}

@@ -1,0 +1,188 @@
+#include "broker/service/offsets/lane.h"
+
+#include <assert.h>
+
+static struct broker_lane_item *item_pop(struct rt_list *queue) {
+    struct rt_list *node = rt_list_pop_front(queue);
+    return node ? rt_container_of(node, struct broker_lane_item, link) : NULL;
+}
+
+// Moves the item to the end of a queue; NULL: out of all.
+static void item_queue(struct broker_lane_item *item, struct rt_list *queue) {
+    struct broker_poll_lane *lane = item->lane;
+    lane->reserved_bytes -= item->reserved_bytes;
+    item->reserved_bytes = 0;
+    item->is_awaited = queue == &lane->awaited;
+    rt_list_remove(&item->link);
+    if (queue) rt_list_push_back(queue, &item->link);
+}
+
+// A visit that has something to return takes up no further topics, or busy ones would prolong it.
+static void on_reader_changed(struct broker_offset_reader *reader) {
+    struct broker_lane_item *item = rt_container_of(reader, struct broker_lane_item, reader);
+    struct broker_poll_lane *lane = item->lane;
+    if (item->mode == BROKER_ITEM_PAUSED) return;
+    if (item->mode == BROKER_ITEM_REMOVED)
+        item_queue(item, &lane->removed);
+    else if (item->is_awaited)
+        item_queue(item, &lane->changed);
+    else if (!rt_list_is_linked(&item->link))
+        item_queue(item, lane->has_visit && lane->has_advanced ? &lane->postponed : &lane->changed);
+    if (lane->has_visit || item->mode == BROKER_ITEM_REMOVED)
+        return rt_flush_later(lane->service->loop, &lane->pump);
+    if (!lane->has_posted_wake) rt_post(lane->poll_loop, &lane->wake);
+    lane->has_posted_wake = true;
+}
+
+// READING
+
+static bool item_has_advanced(const struct broker_lane_item *item) {
+    return item->shown.polled.end > item->shown.polled.begin;
+}
+
+// Entries that were read before a failure are returned. The next round meets the failure again.
+static void results_take(struct broker_lane_item *item) {
+    struct broker_poll_lane *lane = item->lane;
+    struct broker_offset_reader *reader = &item->reader;
+    struct broker_poll_item *shown = &item->shown;
+    lane->read_bytes += reader->polled.bytes;
+    broker_polled_join(&shown->polled, &reader->polled);
+    if (reader->has_bounds) shown->outcome = BROKER_OFFSETS_OK;
+    if (reader->outcome && !item_has_advanced(item))
+        shown->outcome =
+            reader->outcome == BROKER_OFFSETS_NOT_KNOWN ? BROKER_OFFSETS_NOT_HERE : reader->outcome;
+    shown->bounds = reader->bounds;
+    shown->throttled_until_ns = reader->throttled_until_ns;
+    lane->has_advanced |= item_has_advanced(item);
+    lane->is_urgent |= reader->outcome != BROKER_OFFSETS_OK;
+    if (!rt_list_is_linked(&shown->news_link)) rt_list_push_back(&lane->news, &shown->news_link);
+}
+
+static void item_look(struct broker_lane_item *item) {
+    struct broker_poll_lane *lane = item->lane;
+    const struct broker_polled *polled = &item->shown.polled;
+    enum broker_reader_state state = broker_offset_reader_advance(&item->reader, 0, false);
+    results_take(item);
+    if (state == BROKER_READER_BUSY)
+        return item_queue(item, item->is_overdue ? NULL : &lane->awaited);
+    item->is_overdue = false;
+    if (state == BROKER_READER_IDLE) return;
+    if (item->visit != lane->visits) item->goal = broker_offset_reader_limit(&item->reader);
+    item->visit = lane->visits;
+    if (polled->count && (item->reader.is_full || polled->bytes >= item->bytes_max))
+        lane->is_urgent = true;
+    else
+        item_queue(item, polled->end >= item->goal ? &lane->postponed : &lane->readable);
+}
+
+static void item_read(struct broker_lane_item *item) {
+    struct broker_poll_lane *lane = item->lane;
+    const struct broker_polled *polled = &item->shown.polled;
+    size_t room = lane->room_bytes - lane->read_bytes - lane->reserved_bytes;
+    if (room > item->bytes_max - polled->bytes) room = item->bytes_max - polled->bytes;
+    assert(room);
+    if (broker_offset_reader_advance(&item->reader, room, !polled->count) != BROKER_READER_BUSY)
+        return results_take(item);
+    item_queue(item, &lane->awaited);
+    item->reserved_bytes = room;
+    lane->reserved_bytes += room;
+}
+
+// Items that had no room come first in the next visit.
+static void visit_return(struct broker_poll_lane *lane) {
+    struct broker_lane_item *item;
+    while ((item = item_pop(&lane->awaited))) {
+        item->is_overdue = true;
+        item_queue(item, NULL);
+    }
+    lane->is_urgent |= lane->has_advanced && !rt_list_is_empty(&lane->readable);
+    rt_list_splice(&lane->changed, &lane->readable);
+    rt_list_splice(&lane->changed, &lane->postponed);
+    lane->has_more = !rt_list_is_empty(&lane->changed);
+    lane->has_visit = false;
+    rt_timer_cancel(&lane->patience);
+    if (lane->closes) rt_flush_forget(lane->service->loop, &lane->pump);
+    rt_task_init(&lane->travel, lane->returned, "service.polled");
+    rt_post(lane->poll_loop, &lane->travel);
+}
+
+static void on_impatience(struct rt_timer *timer) {
+    visit_return(rt_container_of(timer, struct broker_poll_lane, patience));
+}
+
+static void removed_free(struct broker_poll_lane *lane) {
+    struct broker_lane_item *item;
+    while ((item = item_pop(&lane->removed))) {
+        if (item->reader.is_working) continue;  // it is queued again when the work has ended
+        broker_offset_reader_fini(&item->reader);
+        lane->item_count--;
+        rt_free(item);
+    }
+}
+
+static void pump_run(struct rt_flush *flush) {
+    struct broker_poll_lane *lane = rt_container_of(flush, struct broker_poll_lane, pump);
+    struct broker_lane_item *item;
+    removed_free(lane);
+    if (!lane->has_visit || (lane->closes && lane->item_count)) return;
+    while ((item = item_pop(&lane->changed))) item_look(item);
+    while (lane->read_bytes + lane->reserved_bytes < lane->room_bytes &&
+           (item = item_pop(&lane->readable)))
+        item_read(item);
+    if (rt_list_is_empty(&lane->awaited)) return visit_return(lane);
+    if (!rt_timer_is_armed(&lane->patience))
+        rt_timer_after(&lane->patience, BROKER_POLL_PATIENCE_MS * RT_NS_PER_MS);
+}
+
+// THE BEGINNING OF A VISIT
+
+static void change_apply(struct broker_lane_item *item) {
+    struct broker_poll_lane *lane = item->lane;
+    if (!item->is_started) {
+        item->is_started = true;
+        item->reader.changed = on_reader_changed;
+        broker_offset_reader_init(&item->reader);
+        rt_list_init(&item->link);
+        lane->item_count++;
+    }
+    item->mode = item->wanted_mode;
+    if (item->mode != BROKER_ITEM_ACTIVE)
+        return item_queue(item, item->mode == BROKER_ITEM_REMOVED ? &lane->removed : NULL);
+    int64_t offset = item->shown.polled.begin;
+    if (item->expected.point.offset != offset) item->expected = (struct broker_walk_place){0};
+    broker_offset_reader_seek(&item->reader, offset, item->expected);
+    item->reader.is_full = false;
+    item_queue(item, &lane->changed);
+}
+
+static void lane_init(struct broker_poll_lane *lane) {
+    rt_list_init(&lane->changed);
+    rt_list_init(&lane->readable);
+    rt_list_init(&lane->awaited);
+    rt_list_init(&lane->postponed);
+    rt_list_init(&lane->removed);
+    rt_flush_init(&lane->pump, pump_run, "service.poll");
+    rt_timer_init(&lane->patience, lane->service->loop, on_impatience, "service.poll_patience");
+}
+
+static void on_visit(struct rt_task *task) {
+    struct broker_poll_lane *lane = rt_container_of(task, struct broker_poll_lane, travel);
+    struct rt_list *node;
+    if (!lane->visits++) lane_init(lane);
+    if (lane->confirms_wake) lane->has_posted_wake = false;
+    lane->has_visit = true;
+    lane->has_advanced = lane->is_urgent = false;
+    lane->read_bytes = 0;
+    while ((node = rt_list_pop_front(&lane->changes)))
+        change_apply(rt_container_of(node, struct broker_lane_item, change_link));
+    pump_run(&lane->pump);
+}
+
+void broker_lane_visit(struct broker_poll_lane *lane) {
+    assert(!lane->is_visited);
+    lane->is_visited = true;
+    lane->confirms_wake = lane->is_woken;
+    lane->is_woken = false;
+    rt_task_init(&lane->travel, on_visit, "service.poll");
+    rt_post(lane->service->loop, &lane->travel);
+}

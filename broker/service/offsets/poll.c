@@ -1,0 +1,205 @@
+#include "broker/service/offsets/poll.h"
+
+#include <assert.h>
+
+#include "broker/service/offsets/lane.h"
+
+struct broker_poll {
+    struct broker_service *service;
+    bool reads_uncommitted, is_closing;
+    unsigned visits;  // under way
+
+    struct broker_poll_round *round;  // NULL: none is under way
+    struct rt_timer wait;
+    size_t read_bytes;
+    bool has_advanced, is_due;
+
+    struct broker_poll_lane *lanes[];  // by the index of their service; NULL: not needed so far
+};
+
+// ROUNDS
+
+static bool round_is_over(const struct broker_poll *poll) {
+    return poll->is_due || (poll->has_advanced && poll->read_bytes >= poll->round->bytes_min);
+}
+
+static void round_end(struct broker_poll *poll) {
+    struct broker_poll_round *round = poll->round;
+    poll->round = NULL;
+    rt_timer_cancel(&poll->wait);
+    for (unsigned i = 0; i < poll->service->count; i++) {
+        if (poll->lanes[i]) rt_list_splice(&round->news, &poll->lanes[i]->news);
+    }
+    round->done(round);
+}
+
+static bool lane_needs_visit(const struct broker_poll_lane *lane, bool is_first) {
+    if (!lane || lane->is_visited) return false;
+    if (is_first) return lane->active_count || !rt_list_is_empty(&lane->changes);
+    return lane->is_woken || lane->has_more;
+}
+
+// The lanes share the room that is left.
+static void lanes_visit(struct broker_poll *poll, bool is_first) {
+    size_t left = poll->round->bytes_max - poll->read_bytes;
+    unsigned count = 0;
+    for (unsigned i = 0; i < poll->service->count; i++)
+        count += lane_needs_visit(poll->lanes[i], is_first);
+    poll->visits += count;
+    for (unsigned i = 0; count && i < poll->service->count; i++) {
+        if (!lane_needs_visit(poll->lanes[i], is_first)) continue;
+        poll->lanes[i]->room_bytes = left / count + 1;
+        broker_lane_visit(poll->lanes[i]);
+    }
+}
+
+static void round_continue(struct broker_poll *poll) {
+    if (!poll->round) return;
+    if (!round_is_over(poll)) return lanes_visit(poll, false);
+    if (!poll->visits) round_end(poll);
+}
+
+static void poll_destroy(struct broker_poll *poll) {
+    struct broker_service *service = poll->service;
+    for (unsigned i = 0; i < service->count; i++) rt_free(poll->lanes[i]);
+    rt_free(poll);
+    broker_service_unref(service);
+}
+
+static void on_returned(struct rt_task *task) {
+    struct broker_poll_lane *lane = rt_container_of(task, struct broker_poll_lane, travel);
+    struct broker_poll *poll = lane->poll;
+    lane->is_visited = false;
+    if (!--poll->visits && poll->is_closing) return poll_destroy(poll);
+    poll->read_bytes += lane->read_bytes;
+    poll->has_advanced |= lane->has_advanced;
+    poll->is_due |= lane->is_urgent;
+    round_continue(poll);
+}
+
+static void on_woken(struct rt_task *task) {
+    struct broker_poll_lane *lane = rt_container_of(task, struct broker_poll_lane, wake);
+    lane->is_woken = true;
+    round_continue(lane->poll);
+}
+
+static void on_waited(struct rt_timer *timer) {
+    struct broker_poll *poll = rt_container_of(timer, struct broker_poll, wait);
+    poll->is_due = true;
+    round_continue(poll);
+}
+
+void broker_poll_start(struct broker_poll *poll, struct broker_poll_round *round) {
+    assert(!poll->round && !poll->visits);
+    if (round->bytes_max > BROKER_POLL_BYTES_MAX) round->bytes_max = BROKER_POLL_BYTES_MAX;
+    if (round->bytes_min > round->bytes_max) round->bytes_min = round->bytes_max;
+    if (round->wait_ms > BROKER_POLL_WAIT_MAX_MS) round->wait_ms = BROKER_POLL_WAIT_MAX_MS;
+    rt_list_init(&round->news);
+    poll->round = round;
+    poll->read_bytes = 0;
+    poll->has_advanced = poll->is_due = false;
+    rt_timer_after(&poll->wait, round->wait_ms * RT_NS_PER_MS);
+    lanes_visit(poll, true);
+}
+
+void broker_poll_hurry(struct broker_poll *poll) {
+    if (poll->round) rt_timer_after(&poll->wait, 0);
+}
+
+// ITEMS
+
+static struct broker_lane_item *item_of(struct broker_poll_item *shown) {
+    struct broker_lane_item *item = rt_container_of(shown, struct broker_lane_item, shown);
+    assert(!item->lane->poll->round);
+    return item;
+}
+
+static void item_change(struct broker_lane_item *item, enum broker_item_mode mode) {
+    struct broker_poll_lane *lane = item->lane;
+    lane->active_count -= item->wanted_mode == BROKER_ITEM_ACTIVE;
+    lane->active_count += mode == BROKER_ITEM_ACTIVE;
+    item->wanted_mode = mode;
+    rt_list_remove(&item->change_link);
+    rt_list_push_back(&lane->changes, &item->change_link);
+}
+
+static struct broker_poll_lane *lane_of(struct broker_poll *poll, struct broker_service *service) {
+    struct broker_poll_lane *lane = poll->lanes[service->index];
+    if (lane) return lane;
+    lane = poll->lanes[service->index] = RT_NEW(struct broker_poll_lane);
+    lane->poll = poll;
+    lane->service = service;
+    lane->poll_loop = poll->service->loop;
+    lane->returned = on_returned;
+    rt_task_init(&lane->wake, on_woken, "service.poll_woken");
+    rt_list_init(&lane->changes);
+    rt_list_init(&lane->news);
+    return lane;
+}
+
+struct broker_poll_item *broker_poll_item_add(struct broker_poll *poll,
+                                              const struct broker_name *name, void *context) {
+    struct broker_lane_item *item = rt_alloc_zero(1, sizeof(*item) + name->full.size);
+    assert(!poll->round);
+    memcpy(item->full_name, name->full.data, name->full.size);
+    item->lane = lane_of(poll, broker_service_of_topic(poll->service, name));
+    item->shown.context = context;
+    item->shown.outcome = BROKER_OFFSETS_NOT_KNOWN;
+    item->reader.service = item->lane->service;
+    item->reader.full_name = RT_BYTES(item->full_name, name->full.size);
+    item->reader.reads_uncommitted = poll->reads_uncommitted;
+    rt_list_init(&item->shown.news_link);
+    rt_list_init(&item->change_link);
+    return &item->shown;
+}
+
+void broker_poll_item_seek(struct broker_poll_item *item, int64_t offset, size_t bytes_max) {
+    struct broker_lane_item *self = item_of(item);
+    self->bytes_max = bytes_max ? bytes_max : 1;
+    if (self->wanted_mode == BROKER_ITEM_ACTIVE && offset == item->polled.begin) return;
+    broker_polled_reset(&item->polled, offset);
+    item_change(self, BROKER_ITEM_ACTIVE);
+}
+
+void broker_poll_item_pause(struct broker_poll_item *item) {
+    item_change(item_of(item), BROKER_ITEM_PAUSED);
+}
+
+void broker_poll_item_release(struct broker_poll_item *item, size_t used) {
+    struct broker_lane_item *self = item_of(item);
+    assert(used <= item->polled.count);
+    rt_list_remove(&item->news_link);
+    if (item->polled.end == item->polled.begin) return;
+    if (used) self->expected = item->polled.entries[used - 1].behind;
+    broker_polled_reset(&item->polled, item->polled.begin);
+    item_change(self, self->wanted_mode);
+}
+
+void broker_poll_item_remove(struct broker_poll_item *item) {
+    broker_poll_item_release(item, 0);
+    item_change(item_of(item), BROKER_ITEM_REMOVED);
+}
+
+// POLLS
+
+struct broker_poll *broker_poll_new(struct broker_service *service, bool reads_uncommitted) {
+    struct broker_poll *poll =
+        rt_alloc_zero(1, sizeof(*poll) + service->count * sizeof(poll->lanes[0]));
+    poll->service = service;
+    poll->reads_uncommitted = reads_uncommitted;
+    rt_timer_init(&poll->wait, service->loop, on_waited, "service.poll_wait");
+    broker_service_ref(service);
+    return poll;
+}
+
+void broker_poll_free(struct broker_poll *poll) {
+    assert(!poll->round);
+    poll->is_closing = true;
+    for (unsigned i = 0; i < poll->service->count; i++) {
+        if (!poll->lanes[i]) continue;
+        poll->visits++;
+        poll->lanes[i]->closes = true;
+        broker_lane_visit(poll->lanes[i]);
+    }
+    if (!poll->visits) poll_destroy(poll);
+}

@@ -1,0 +1,34 @@
+// What a poll has read from one topic (poll.h). It may be handed to another loop.
+#ifndef GEMINGA_BROKER_SERVICE_OFFSETS_POLLED_H
+#define GEMINGA_BROKER_SERVICE_OFFSETS_POLLED_H
+
+#include "broker/parts/offsets/segments.h"
+#include "runtime/slab.h"
+
+struct broker_polled_entry {
+    struct rt_slice bytes;  // as it is stored
+    int64_t offset;         // of its first message
+    struct broker_walk_place behind;
+    // If it is the last chunk of a message: the payloads of all chunks. Empty if some are gone, or
+    // if they exceed BROKER_POLL_CHUNKED_BYTES_MAX.
+    struct rt_buf chunks;
+};
+
+enum { BROKER_POLL_CHUNKED_BYTES_MAX = 64 << 20 };
+
+// All visible entries with offsets from `begin` to below `end`. The first may begin earlier.
+struct broker_polled {
+    int64_t begin, end;
+    struct broker_polled_entry *entries;
+    size_t count, capacity;
+    size_t bytes;
+};
+
+// Takes the entry over.
+void broker_polled_add(struct broker_polled *polled, struct broker_polled_entry entry);
+// Moves the entries of `later`, which begins where `polled` ends, and then begins at its own end.
+void broker_polled_join(struct broker_polled *polled, struct broker_polled *later);
+// Releases everything, and leaves an empty range at this offset.
+void broker_polled_reset(struct broker_polled *polled, int64_t offset);
+
+#endif
