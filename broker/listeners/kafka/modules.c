@@ -4,6 +4,7 @@
 
 #include "broker/listeners/kafka/core/access.h"
 #include "broker/listeners/kafka/core/versions.h"
+#include "broker/listeners/kafka/fetch/module.h"
 #include "broker/listeners/kafka/groups/module.h"
 #include "broker/listeners/kafka/security/module.h"
 #include "broker/listeners/kafka/topics/module.h"
@@ -14,6 +15,7 @@ static const struct kafka_module *const modules[KAFKA_MODULES] = {
     [KAFKA_ACCESS] = &kafka_access_module,
     [KAFKA_VERSIONS] = &kafka_versions_module,
     [KAFKA_TOPICS] = &kafka_topics_module,
+    [KAFKA_FETCH] = &kafka_fetch_module,
     [KAFKA_SECURITY] = &kafka_security_module,
     [KAFKA_GROUPS] = &kafka_groups_module,
     [KAFKA_TRANSACTIONS] = &kafka_transactions_module,

@@ -1,0 +1,116 @@
+#include "broker/listeners/kafka/fetch/fetch.h"
+
+#include "broker/listeners/kafka/fetch/response.h"
+#include "broker/listeners/kafka/fetch/targets.h"
+
+static struct kafka_session *session_of(const struct kafka_request *request) {
+    return request->conn->states[KAFKA_FETCH];
+}
+
+static struct kafka_session_partition *unbound_of(struct rt_list *node) {
+    return rt_container_of(node, struct kafka_session_partition, unbound_link);
+}
+
+// WAITING FOR RECORDS
+
+static void on_polled(struct broker_poll_round *round) {
+    struct kafka_session *session = rt_container_of(round, struct kafka_session, round);
+    struct kafka_request *request = session->request;
+    broker_principal_release(&request->conn->principal, round->bytes_min);
+    kafka_fetch_response_fill(request, session, kafka_fetch_is_full(request->body));
+    kafka_request_answer(request);
+}
+
+static void fetch_hurry(struct kafka_request *request) {
+    broker_poll_hurry(session_of(request)->poll);
+}
+
+static size_t size_within_limit(int32_t asked) {
+    if (asked < 0) return 0;
+    return asked < BROKER_POLL_BYTES_MAX ? (size_t)asked : BROKER_POLL_BYTES_MAX;
+}
+
+static bool may_wait(const struct kafka_request *request, const struct kafka_session *session) {
+    const struct proto_kafka_fetch_request *body = request->body;
+    return body->max_wait_ms > 0 && body->min_bytes > 0 && !rt_list_is_empty(&session->fetched) &&
+           rt_list_is_empty(&session->unbound) && !session->has_revoked &&
+           !request->conn->is_closed && !request->server->is_stopping;
+}
+
+// The client's role is charged for the records that the round may hold while it waits for more.
+static void round_start(struct kafka_request *request) {
+    const struct proto_kafka_fetch_request *body = request->body;
+    struct kafka_session *session = session_of(request);
+    struct broker_principal *principal = &request->conn->principal;
+    struct broker_poll_round *round = &session->round;
+    *round = (struct broker_poll_round){
+        .bytes_min = size_within_limit(body->min_bytes),
+        .bytes_max = size_within_limit(body->max_bytes),
+        .wait_ms = may_wait(request, session) ? (uint64_t)body->max_wait_ms : 0,
+        .done = on_polled};
+    // With 1, a gap is also worth a response, though it has no bytes.
+    if (round->bytes_min <= 1 ||
+        !broker_principal_admits(principal, round->bytes_min, request->conn->software))
+        round->bytes_min = 0;
+    session->request = request;
+    request->hurry = fetch_hurry;
+    broker_poll_start(session->poll, round);
+    broker_principal_charge(principal, round->bytes_min);
+}
+
+// PARTITIONS THAT ARE NEW, OR HAD AN ERROR
+
+struct binding {
+    struct kafka_targets targets;
+    struct kafka_session_topic **topics;
+};
+
+static void on_targets(struct kafka_targets *targets) {
+    const struct binding *binding = rt_container_of(targets, struct binding, targets);
+    rt_list_each_safe (node, &session_of(targets->request)->unbound) {
+        struct kafka_session_partition *partition = unbound_of(node);
+        struct broker_name name;
+        partition->error = kafka_targets_partition(targets, partition->topic->target - 1,
+                                                   (int32_t)partition->key.index, &name);
+        if (!partition->error) kafka_session_bind(partition, &name);
+    }
+    for (size_t i = 0; i < targets->count; i++) {
+        binding->topics[i]->target = 0;
+        if (!targets->errors[i])
+            kafka_session_topic_permit(binding->topics[i], &targets->lookup.topics[i].name);
+    }
+    round_start(targets->request);
+}
+
+static void partitions_bind(struct kafka_request *request, struct kafka_session *session) {
+    struct binding *binding = rt_arena_zero(&request->arena, 1, sizeof(*binding));
+    size_t count = 0;
+    rt_list_each (node, &session->unbound) {
+        struct kafka_session_topic *topic = unbound_of(node)->topic;
+        if (!topic->target) topic->target = ++count;
+    }
+    kafka_targets_init(&binding->targets, request, count);
+    binding->topics = rt_arena_zero(&request->arena, count, sizeof(*binding->topics));
+    rt_list_each (node, &session->unbound) {
+        struct kafka_session_topic *topic = unbound_of(node)->topic;
+        size_t index = topic->target - 1;
+        struct kafka_topic_key *key = &binding->targets.keys[index];
+        binding->topics[index] = topic;
+        kafka_session_topic_name(topic, &key->name, &key->id);
+        kafka_targets_expect(&binding->targets, index, (int32_t)unbound_of(node)->key.index);
+    }
+    kafka_targets_find(&binding->targets, BROKER_CONSUME, on_targets);
+}
+
+void kafka_fetch_handle(struct kafka_request *request) {
+    struct proto_kafka_fetch_response *response = request->response;
+    response->error_code = kafka_session_check(request);
+    if (response->error_code) return kafka_request_answer(request);
+    struct kafka_session *session = kafka_session_update(request);
+    if (!session)
+        return kafka_request_disconnect(
+            request, "a Fetch names too many partitions, or a topic whose name is too long");
+    response->session_id = session->id;
+    if (rt_list_is_empty(&session->unbound)) return round_start(request);
+    partitions_bind(request, session);
+}

@@ -1,0 +1,193 @@
+#include "broker/listeners/kafka/fetch/log_ends.h"
+
+#include "broker/listeners/kafka/fetch/targets.h"
+#include "proto/kafka/errors.h"
+#include "proto/kafka/fetch.h"
+
+enum {
+    LOOKUPS_MAX = 128,       // under way for one request
+    REQUEST_MAX_MS = 20000,  // partitions that are not begun by then are to be asked for again
+    OFFSET_NOT_AVAILABLE_SINCE = 5
+};
+
+// Timestamps with a meaning of their own.
+enum {
+    LATEST = -1,
+    EARLIEST = -2,
+    LARGEST_TIMESTAMP = -3,
+    EARLIEST_LOCAL = -4,
+    LATEST_TIERED = -5
+};
+
+// One partition of a request, and its fields in the response.
+struct errand {
+    struct errands *all;
+    size_t topic;
+    int32_t partition;
+    struct broker_offset_lookup lookup;
+    int16_t *error;
+    int64_t *offset;     // NULL: the answer is known to be "none"
+    int64_t *timestamp;  // NULL: the response has none
+};
+
+struct errands {
+    struct kafka_targets targets;
+    struct errand *items;
+    size_t count, begun, under_way;
+    uint64_t deadline_ns;
+    int16_t not_known;  // the error while the offsets are being counted
+};
+
+static void errands_continue(struct kafka_targets *targets);
+
+static void on_answer(struct broker_offset_lookup *lookup, enum broker_offset_outcome outcome) {
+    struct errand *errand = rt_container_of(lookup, struct errand, lookup);
+    bool is_pending = outcome == BROKER_OFFSETS_NOT_KNOWN || outcome == BROKER_OFFSETS_UNREADABLE;
+    *errand->error = is_pending ? errand->all->not_known : kafka_offsets_error(outcome);
+    if (!outcome) *errand->offset = lookup->answer.offset;
+    if (!outcome && errand->timestamp) *errand->timestamp = lookup->answer.timestamp;
+    errand->all->under_way--;
+    errands_continue(&errand->all->targets);
+}
+
+static int16_t errand_begin(struct errand *errand) {
+    struct errands *all = errand->all;
+    const struct kafka_request *request = all->targets.request;
+    struct broker_name name;
+    int16_t error = kafka_targets_partition(&all->targets, errand->topic, errand->partition, &name);
+    if (error || *errand->error) return error ? error : *errand->error;
+    if (!errand->offset) return PROTO_KAFKA_NONE;
+    if (errand->lookup.question.subject == BROKER_OFFSET_DELETE_BELOW &&
+        !all->targets.lookup.topics[errand->topic].configs.deletes)
+        return PROTO_KAFKA_POLICY_VIOLATION;
+    if (request->conn->is_closed || rt_loop_now(request->server->loop) > all->deadline_ns)
+        return all->not_known;
+    all->under_way++;
+    errand->lookup.done = on_answer;
+    broker_offset_lookup_start(request->server->service, &name, &errand->lookup);
+    return PROTO_KAFKA_NONE;
+}
+
+static void errands_continue(struct kafka_targets *targets) {
+    struct errands *all = rt_container_of(targets, struct errands, targets);
+    while (all->begun < all->count && all->under_way < LOOKUPS_MAX) {
+        struct errand *errand = &all->items[all->begun++];
+        *errand->error = errand_begin(errand);
+    }
+    if (!all->under_way) kafka_request_answer(targets->request);
+}
+
+static struct errands *errands_new(struct kafka_request *request, size_t topics,
+                                   size_t partitions) {
+    struct errands *all = rt_arena_zero(&request->arena, 1, sizeof(*all));
+    kafka_targets_init(&all->targets, request, topics);
+    all->items = rt_arena_zero(&request->arena, partitions + 1, sizeof(*all->items));
+    all->deadline_ns = rt_loop_now(request->server->loop) + REQUEST_MAX_MS * RT_NS_PER_MS;
+    all->not_known = PROTO_KAFKA_NOT_LEADER_OR_FOLLOWER;
+    return all;
+}
+
+static struct errand *errand_add(struct errands *all, size_t topic, int32_t partition) {
+    struct errand *errand = &all->items[all->count++];
+    *errand = (struct errand){.all = all, .topic = topic, .partition = partition};
+    kafka_targets_expect(&all->targets, topic, partition);
+    return errand;
+}
+
+// LIST OFFSETS
+
+// Offloaded ledgers are read like others, so the whole log counts as local.
+static void question_choose(struct errand *errand, int64_t timestamp, int16_t version) {
+    static const int16_t since[] = {
+        [-LARGEST_TIMESTAMP] = 7, [-EARLIEST_LOCAL] = 8, [-LATEST_TIERED] = 9};
+    struct broker_offset_question *question = &errand->lookup.question;
+    question->value = timestamp;
+    if (timestamp >= 0)
+        question->subject = BROKER_OFFSET_AT_TIME;
+    else if (timestamp < LATEST_TIERED || version < since[-timestamp])
+        *errand->error = PROTO_KAFKA_UNSUPPORTED_VERSION;
+    else if (timestamp == LATEST)
+        question->subject = BROKER_OFFSET_END;
+    else if (timestamp == LARGEST_TIMESTAMP)
+        question->subject = BROKER_OFFSET_AT_LARGEST_TIME;
+    else if (timestamp == EARLIEST || timestamp == EARLIEST_LOCAL)
+        question->subject = BROKER_OFFSET_START;
+    else
+        errand->offset = NULL;
+}
+
+static void listed_topic_add(struct errands *all, size_t index,
+                             struct proto_kafka_list_offsets_response_topic *out) {
+    struct kafka_request *request = all->targets.request;
+    const struct proto_kafka_list_offsets_request *body = request->body;
+    const struct proto_kafka_list_offsets_request_topic *topic = &body->topics[index];
+    out->name = all->targets.keys[index].name = topic->name;
+    out->partitions_count = topic->partitions_count;
+    out->partitions =
+        PROTO_KAFKA_NEW(&request->arena, list_offsets_response_partition, topic->partitions_count);
+    for (size_t i = 0; i < topic->partitions_count; i++) {
+        struct errand *errand = errand_add(all, index, topic->partitions[i].partition_index);
+        out->partitions[i].partition_index = errand->partition;
+        errand->error = &out->partitions[i].error_code;
+        errand->offset = &out->partitions[i].offset;
+        errand->timestamp = &out->partitions[i].timestamp;
+        errand->lookup.question.reads_uncommitted = !body->isolation_level;
+        question_choose(errand, topic->partitions[i].timestamp, request->header.api_version);
+    }
+}
+
+void kafka_list_offsets_handle(struct kafka_request *request) {
+    const struct proto_kafka_list_offsets_request *body = request->body;
+    struct proto_kafka_list_offsets_response *response = request->response;
+    size_t partitions = 0;
+    for (size_t i = 0; i < body->topics_count; i++) partitions += body->topics[i].partitions_count;
+    if (partitions > KAFKA_REQUEST_PARTITIONS_MAX)
+        return kafka_request_disconnect(request, "ListOffsets names too many partitions");
+    struct errands *all = errands_new(request, body->topics_count, partitions);
+    if (request->header.api_version >= OFFSET_NOT_AVAILABLE_SINCE)
+        all->not_known = PROTO_KAFKA_OFFSET_NOT_AVAILABLE;
+    response->topics_count = body->topics_count;
+    response->topics =
+        PROTO_KAFKA_NEW(&request->arena, list_offsets_response_topic, body->topics_count);
+    for (size_t i = 0; i < body->topics_count; i++) listed_topic_add(all, i, &response->topics[i]);
+    kafka_targets_find(&all->targets, BROKER_LOOKUP, errands_continue);
+}
+
+// DELETE RECORDS
+
+static void cut_topic_add(struct errands *all, size_t index,
+                          struct proto_kafka_delete_records_response_topic *out) {
+    struct kafka_request *request = all->targets.request;
+    const struct proto_kafka_delete_records_request *body = request->body;
+    const struct proto_kafka_delete_records_request_topic *topic = &body->topics[index];
+    out->name = all->targets.keys[index].name = topic->name;
+    out->partitions_count = topic->partitions_count;
+    out->partitions = PROTO_KAFKA_NEW(&request->arena, delete_records_response_partition,
+                                      topic->partitions_count);
+    for (size_t i = 0; i < topic->partitions_count; i++) {
+        struct errand *errand = errand_add(all, index, topic->partitions[i].partition_index);
+        out->partitions[i].partition_index = errand->partition;
+        out->partitions[i].low_watermark = -1;
+        errand->error = &out->partitions[i].error_code;
+        errand->offset = &out->partitions[i].low_watermark;
+        errand->lookup.question =
+            (struct broker_offset_question){.subject = BROKER_OFFSET_DELETE_BELOW,
+                                            .value = topic->partitions[i].offset,
+                                            .reads_uncommitted = true};
+    }
+}
+
+void kafka_delete_records_handle(struct kafka_request *request) {
+    const struct proto_kafka_delete_records_request *body = request->body;
+    struct proto_kafka_delete_records_response *response = request->response;
+    size_t partitions = 0;
+    for (size_t i = 0; i < body->topics_count; i++) partitions += body->topics[i].partitions_count;
+    if (partitions > KAFKA_REQUEST_PARTITIONS_MAX)
+        return kafka_request_disconnect(request, "DeleteRecords names too many partitions");
+    struct errands *all = errands_new(request, body->topics_count, partitions);
+    response->topics_count = body->topics_count;
+    response->topics =
+        PROTO_KAFKA_NEW(&request->arena, delete_records_response_topic, body->topics_count);
+    for (size_t i = 0; i < body->topics_count; i++) cut_topic_add(all, i, &response->topics[i]);
+    kafka_targets_find(&all->targets, BROKER_MANAGE, errands_continue);
+}

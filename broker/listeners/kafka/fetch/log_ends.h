@@ -1,0 +1,10 @@
+// ListOffsets and DeleteRecords. Loop: that of the connection.
+#ifndef GEMINGA_BROKER_LISTENERS_KAFKA_FETCH_LOG_ENDS_H
+#define GEMINGA_BROKER_LISTENERS_KAFKA_FETCH_LOG_ENDS_H
+
+#include "broker/listeners/kafka/core/request.h"
+
+void kafka_list_offsets_handle(struct kafka_request *request);
+void kafka_delete_records_handle(struct kafka_request *request);
+
+#endif

@@ -1,0 +1,209 @@
+#include "broker/listeners/kafka/fetch/response.h"
+
+#include <assert.h>
+#include <stdlib.h>
+
+#include "broker/forms/to_kafka.h"
+#include "broker/listeners/kafka/fetch/targets.h"
+#include "proto/kafka/errors.h"
+
+enum {
+    STORAGE_ERROR_SINCE = 6,
+    SHARED_BYTES_MIN = 512,  // smaller records are cheaper to copy than to refer to
+    THROTTLE_MAX_MS = 1000   // the client pauses for all partitions, also for those without a rate
+};
+
+struct filling {
+    struct kafka_request *request;
+    struct kafka_session *session;
+    struct broker_form_scratch *scratch;
+    struct rt_buf copied;  // not appended to the partition's records yet
+    size_t bytes;          // of all records so far
+    uint64_t throttle_ns;  // the shortest pause of a partition; 0: none has one
+    bool has_unthrottled;  // a partition has records and no pause
+};
+
+// RECORDS
+
+static void copied_append(struct filling *self, struct proto_kafka_records *records) {
+    if (self->copied.size)
+        kafka_records_append(self->request, records, rt_buf_bytes(&self->copied));
+    rt_buf_clear(&self->copied);
+}
+
+// Returns the part of the batch that lies within the entry, and adds the rest to `copied`.
+static struct rt_bytes batch_make(struct filling *self, const struct broker_polled_entry *entry) {
+    struct proto_pulsar_entry parts;
+    rt_err err = proto_pulsar_entry_decode(rt_slice_bytes(entry->bytes), &parts);
+    assert(!err);  // the poll has decoded it
+    if (!entry->chunks.size)
+        return broker_form_to_kafka(self->scratch, &parts, entry->offset, &self->copied);
+    broker_form_chunks_to_kafka(self->scratch, &parts, rt_buf_bytes(&entry->chunks), entry->offset,
+                                &self->copied);
+    return (struct rt_bytes){0};
+}
+
+static void rest_append(struct filling *self, struct proto_kafka_records *records,
+                        struct rt_slice entry, struct rt_bytes rest) {
+    if (rest.size < SHARED_BYTES_MIN) return rt_buf_append(&self->copied, rest);
+    copied_append(self, records);
+    kafka_records_append_slice(self->request, records,
+                               (struct rt_slice){entry.slab, rest.data, rest.size});
+}
+
+// Returns how many entries it has used. The first batch of a response may exceed the limits.
+static size_t records_fill(struct filling *self, const struct kafka_session_partition *partition,
+                           struct proto_kafka_records *records) {
+    const struct broker_polled *polled = &partition->item->polled;
+    size_t limit = self->bytes + partition->bytes_max, used = 0;
+    int64_t reached = polled->begin;
+    if (limit > self->session->round.bytes_max) limit = self->session->round.bytes_max;
+    for (; used < polled->count && (!self->bytes || self->bytes < limit); used++) {
+        const struct broker_polled_entry *entry = &polled->entries[used];
+        size_t before = self->copied.size;
+        struct rt_bytes rest = batch_make(self, entry);
+        size_t size = self->copied.size - before + rest.size;
+        if (self->bytes && self->bytes + size > limit) {
+            self->copied.size = before;
+            break;
+        }
+        rest_append(self, records, entry->bytes, rest);
+        self->bytes += size;
+        if (size) reached = entry->behind.point.offset;
+    }
+    if (used == polled->count && reached < polled->end &&
+        (!self->bytes || self->bytes + PROTO_KAFKA_GAP_BATCH_SIZE <= limit)) {
+        proto_kafka_gap_batch_encode(polled->end - 1, &self->copied);
+        self->bytes += PROTO_KAFKA_GAP_BATCH_SIZE;
+    }
+    copied_append(self, records);
+    return used;
+}
+
+// PARTITIONS
+
+static void throttle_note(struct filling *self, const struct broker_poll_item *item) {
+    uint64_t now_ns = rt_loop_now(self->request->server->loop);
+    if (item->throttled_until_ns <= now_ns) {
+        self->has_unthrottled |= item->polled.count > 0;
+        return;
+    }
+    uint64_t wait_ns = item->throttled_until_ns - now_ns;
+    if (!self->throttle_ns || wait_ns < self->throttle_ns) self->throttle_ns = wait_ns;
+}
+
+// Returns whether the partition has news for the client.
+static bool partition_fill(struct filling *self, struct kafka_session_partition *partition,
+                           struct proto_kafka_fetch_response_partition *out) {
+    struct broker_poll_item *item = partition->item;
+    out->partition_index = (int32_t)partition->key.index;
+    out->error_code = item ? kafka_offsets_error(item->outcome) : partition->error;
+    if (out->error_code == PROTO_KAFKA_KAFKA_STORAGE_ERROR &&
+        self->request->header.api_version < STORAGE_ERROR_SINCE)
+        out->error_code = PROTO_KAFKA_NOT_LEADER_OR_FOLLOWER;
+    out->high_watermark = out->last_stable_offset = out->log_start_offset = -1;
+    if (!item) return true;
+    throttle_note(self, item);
+    broker_poll_item_release(item, records_fill(self, partition, &out->records));
+    if (out->error_code) return false;  // its topic is still being loaded
+    out->high_watermark = item->bounds.end;
+    out->last_stable_offset = item->bounds.stable;
+    out->log_start_offset = item->bounds.start;
+    if (!self->session->reads_uncommitted)
+        out->aborted_transactions =
+            PROTO_KAFKA_NEW(&self->request->arena, fetch_response_aborted_transaction, 0);
+    bool has_moved = memcmp(&partition->told, &item->bounds, sizeof(item->bounds)) != 0;
+    partition->told = item->bounds;
+    if (out->records.outside_size) partition->turn = self->session->serials++;
+    return has_moved || out->records.outside_size;
+}
+
+static struct kafka_session_partition *news_partition(struct rt_list *node) {
+    return rt_container_of(node, struct broker_poll_item, news_link)->context;
+}
+
+static void failed_unbind(struct kafka_session *session) {
+    kafka_session_drop_revoked(session);
+    rt_list_each_safe (node, &session->round.news) {
+        struct kafka_session_partition *partition = news_partition(node);
+        enum broker_offset_outcome outcome = partition->item->outcome;
+        if (outcome && outcome != BROKER_OFFSETS_NOT_KNOWN)
+            kafka_session_unbind(partition, kafka_offsets_error(outcome));
+    }
+}
+
+struct candidate {
+    uint64_t turn;
+    struct kafka_session_partition *partition;
+};
+
+static void candidate_add(struct rt_buf *candidates, struct kafka_session_partition *partition) {
+    const struct candidate candidate = {partition->turn, partition};
+    rt_buf_append(candidates, RT_BYTES(&candidate, sizeof(candidate)));
+}
+
+static int turn_compare(const void *a, const void *b) {
+    const struct candidate *x = a, *y = b;
+    return (x->turn > y->turn) - (x->turn < y->turn);
+}
+
+// Lists the partitions that the response may name, in their order.
+static void candidates_list(struct kafka_session *session, bool is_full, struct rt_buf *list) {
+    if (is_full) {
+        rt_list_each (node, &session->fetched)
+            candidate_add(list, rt_container_of(node, struct kafka_session_partition, link));
+        return;
+    }
+    rt_list_each (node, &session->round.news) candidate_add(list, news_partition(node));
+    rt_list_each (node, &session->unbound)
+        candidate_add(list, rt_container_of(node, struct kafka_session_partition, unbound_link));
+    if (list->size)
+        qsort(list->data, list->size / sizeof(struct candidate), sizeof(struct candidate),
+              turn_compare);
+}
+
+// Neighbours of the same topic share an item of the response.
+static void topics_fill(struct filling *self, const struct candidate *candidates, size_t count,
+                        bool is_full) {
+    struct proto_kafka_fetch_response *response = self->request->response;
+    struct rt_arena *arena = &self->request->arena;
+    struct proto_kafka_fetch_response_partition *next =
+        PROTO_KAFKA_NEW(arena, fetch_response_partition, count);
+    const struct kafka_session_topic *topic = NULL;
+    size_t runs = 0;
+    for (size_t i = 0; i < count; i++)
+        runs += !i || candidates[i].partition->topic != candidates[i - 1].partition->topic;
+    response->responses = PROTO_KAFKA_NEW(arena, fetch_response_topic, runs);
+    for (size_t i = 0; i < count; i++) {
+        if (!partition_fill(self, candidates[i].partition, next) && !is_full) continue;
+        response->responses_count += candidates[i].partition->topic != topic;
+        topic = candidates[i].partition->topic;
+        struct proto_kafka_fetch_response_topic *out =
+            &response->responses[response->responses_count - 1];
+        if (!out->partitions_count++) {
+            out->partitions = next;
+            kafka_session_topic_name(topic, &out->topic, &out->topic_id);
+        }
+        next++;
+    }
+}
+
+void kafka_fetch_response_fill(struct kafka_request *request, struct kafka_session *session,
+                               bool is_full) {
+    struct proto_kafka_fetch_response *response = request->response;
+    struct kafka_fetches *fetches = request->server->states[KAFKA_FETCH];
+    struct filling filling = {.request = request, .session = session, .scratch = &fetches->scratch};
+    struct rt_buf candidates = {0};
+    failed_unbind(session);
+    candidates_list(session, is_full, &candidates);
+    topics_fill(&filling, (const void *)candidates.data, candidates.size / sizeof(struct candidate),
+                is_full);
+    assert(rt_list_is_empty(&session->round.news));
+    uint64_t throttle_ms = (filling.throttle_ns + RT_NS_PER_MS - 1) / RT_NS_PER_MS;
+    if (!filling.has_unthrottled)
+        response->throttle_time_ms =
+            throttle_ms < THROTTLE_MAX_MS ? (int32_t)throttle_ms : THROTTLE_MAX_MS;
+    rt_buf_fini(&candidates);
+    rt_buf_fini(&filling.copied);
+    broker_form_scratch_trim(&fetches->scratch);
+}

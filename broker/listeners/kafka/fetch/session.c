@@ -1,0 +1,279 @@
+#include "broker/listeners/kafka/fetch/session.h"
+
+#include "broker/listeners/kafka/fetch/targets.h"
+#include "proto/kafka/errors.h"
+
+enum {
+    EPOCH_FIRST = 0,
+    EPOCH_FINAL = -1,
+    TOPIC_IDS_SINCE = 13,
+    RESTING_MAX_S = 60,
+    NAME_SIZE_MAX = 1024,
+    PARTITION_BYTES = 1024  // about what one takes here and on its topic's loop
+};
+
+static struct kafka_session_partition *partition_of(struct rt_list *node) {
+    return rt_container_of(node, struct kafka_session_partition, link);
+}
+
+// TOPICS
+
+static struct rt_bytes topic_key(const struct kafka_session *session, struct rt_bytes name,
+                                 const struct proto_kafka_uuid *id) {
+    return session->has_topic_ids ? RT_BYTES(id->bytes, sizeof(id->bytes)) : name;
+}
+
+static struct kafka_session_topic *topic_find(const struct kafka_session *session,
+                                              struct rt_bytes key) {
+    struct kafka_session_topic *topic = NULL;
+    HASH_FIND(hh, session->topics, key.data, key.size, topic);
+    return topic;
+}
+
+static struct kafka_session_topic *topic_add(struct kafka_session *session, struct rt_bytes key) {
+    struct kafka_session_topic *topic = rt_alloc_zero(1, sizeof(*topic) + key.size);
+    topic->session = session;
+    topic->serial = session->serials++;
+    memcpy(topic->key, key.data, key.size);
+    HASH_ADD_KEYPTR(hh, session->topics, topic->key, key.size, topic);
+    return topic;
+}
+
+void kafka_session_topic_name(const struct kafka_session_topic *topic, struct rt_bytes *name,
+                              struct proto_kafka_uuid *id) {
+    if (topic->session->has_topic_ids)
+        memcpy(id->bytes, topic->key, sizeof(id->bytes));
+    else
+        *name = RT_BYTES(topic->key, topic->hh.keylen);
+}
+
+static void on_revoked(struct broker_grant *grant) {
+    struct kafka_session_topic *topic = rt_container_of(grant, struct kafka_session_topic, grant);
+    topic->is_revoked = topic->session->has_revoked = true;
+    broker_poll_hurry(topic->session->poll);
+}
+
+void kafka_session_topic_permit(struct kafka_session_topic *topic, const struct broker_name *name) {
+    const struct broker_access access = {.action = BROKER_CONSUME, .topic = name};
+    topic->is_revoked = false;
+    topic->grant.revoked = on_revoked;
+    broker_grant_watch(&topic->grant, &topic->session->conn->principal, &access);
+}
+
+// PARTITIONS
+
+void kafka_session_bind(struct kafka_session_partition *partition, const struct broker_name *name) {
+    rt_list_remove(&partition->unbound_link);
+    partition->item = broker_poll_item_add(partition->topic->session->poll, name, partition);
+    broker_poll_item_seek(partition->item, partition->offset, partition->bytes_max);
+}
+
+void kafka_session_unbind(struct kafka_session_partition *partition, int16_t error) {
+    if (partition->item) broker_poll_item_remove(partition->item);
+    partition->item = NULL;
+    partition->error = error;
+    partition->told.end = -1;
+    if (partition->is_fetched && !rt_list_is_linked(&partition->unbound_link))
+        rt_list_push_back(&partition->topic->session->unbound, &partition->unbound_link);
+}
+
+void kafka_session_drop_revoked(struct kafka_session *session) {
+    struct kafka_session_partition *partition = session->has_revoked ? session->partitions : NULL;
+    for (; partition; partition = partition->hh.next) {
+        if (partition->topic->is_revoked && partition->item)
+            kafka_session_unbind(partition, PROTO_KAFKA_TOPIC_AUTHORIZATION_FAILED);
+    }
+    session->has_revoked = false;
+}
+
+static struct kafka_session_partition *partition_find(const struct kafka_session_topic *topic,
+                                                      int32_t index) {
+    struct kafka_session_partition *partition = NULL;
+    if (!topic) return NULL;
+    const struct kafka_partition_key key = {topic->serial, index};
+    HASH_FIND(hh, topic->session->partitions, &key, sizeof(key), partition);
+    return partition;
+}
+
+static struct kafka_session_partition *partition_add(struct kafka_session_topic *topic,
+                                                     int32_t index) {
+    struct kafka_session *session = topic->session;
+    struct kafka_session_partition *partition = RT_NEW(struct kafka_session_partition);
+    partition->key = (struct kafka_partition_key){topic->serial, index};
+    partition->topic = topic;
+    rt_list_init(&partition->link);
+    rt_list_init(&partition->unbound_link);
+    HASH_ADD(hh, session->partitions, key, sizeof(partition->key), partition);
+    topic->partition_count++;
+    broker_principal_charge(&session->conn->principal, PARTITION_BYTES);
+    return partition;
+}
+
+static void partition_free(struct kafka_session *session,
+                           struct kafka_session_partition *partition) {
+    struct kafka_session_topic *topic = partition->topic;
+    if (partition->item) broker_poll_item_remove(partition->item);
+    rt_list_remove(&partition->link);
+    rt_list_remove(&partition->unbound_link);
+    HASH_DEL(session->partitions, partition);
+    rt_free(partition);
+    broker_principal_release(&session->conn->principal, PARTITION_BYTES);
+    if (--topic->partition_count) return;
+    broker_grant_end(&topic->grant);
+    HASH_DEL(session->topics, topic);
+    rt_free(topic);
+}
+
+static void partition_rest(struct kafka_session *session,
+                           struct kafka_session_partition *partition) {
+    if (partition->item) broker_poll_item_pause(partition->item);
+    partition->is_fetched = false;
+    partition->resting_since_ns = rt_loop_now(session->conn->server->loop);
+    rt_list_remove(&partition->unbound_link);
+    rt_list_remove(&partition->link);
+    rt_list_push_back(&session->resting, &partition->link);
+}
+
+static void partition_fetch(struct kafka_session_partition *partition,
+                            const struct proto_kafka_fetch_request_partition *asked, bool is_full) {
+    struct kafka_session *session = partition->topic->session;
+    if (is_full || !partition->is_fetched) {
+        partition->is_fetched = true;
+        partition->turn = session->serials++;
+        partition->told.end = -1;
+        rt_list_remove(&partition->link);
+        rt_list_push_back(&session->fetched, &partition->link);
+    }
+    partition->offset = asked->fetch_offset;
+    partition->bytes_max = asked->partition_max_bytes > 0 ? (size_t)asked->partition_max_bytes : 0;
+    if (partition->item)
+        broker_poll_item_seek(partition->item, partition->offset, partition->bytes_max);
+    else
+        kafka_session_unbind(partition, PROTO_KAFKA_NONE);
+}
+
+static bool has_room(const struct kafka_session *session) {
+    struct kafka_conn *conn = session->conn;
+    return HASH_COUNT(session->partitions) < KAFKA_REQUEST_PARTITIONS_MAX &&
+           broker_principal_admits(&conn->principal, PARTITION_BYTES, conn->software);
+}
+
+static bool topic_fetch(struct kafka_session *session,
+                        const struct proto_kafka_fetch_request_topic *asked, bool is_full) {
+    struct rt_bytes key = topic_key(session, asked->topic, &asked->topic_id);
+    struct kafka_session_topic *topic = topic_find(session, key);
+    for (size_t i = 0; i < asked->partitions_count; i++) {
+        int32_t index = asked->partitions[i].partition;
+        struct kafka_session_partition *partition = partition_find(topic, index);
+        if (!partition && (key.size > NAME_SIZE_MAX || !has_room(session))) return false;
+        if (!topic) topic = topic_add(session, key);
+        partition_fetch(partition ? partition : partition_add(topic, index), &asked->partitions[i],
+                        is_full);
+    }
+    return true;
+}
+
+static void topic_forget(struct kafka_session *session,
+                         const struct proto_kafka_fetch_request_forgotten_topic *forgotten) {
+    const struct kafka_session_topic *topic =
+        topic_find(session, topic_key(session, forgotten->topic, &forgotten->topic_id));
+    for (size_t i = 0; i < forgotten->partitions_count; i++) {
+        struct kafka_session_partition *partition = partition_find(topic, forgotten->partitions[i]);
+        if (partition) partition_rest(session, partition);
+    }
+}
+
+static void resting_expire(struct kafka_session *session) {
+    uint64_t now_ns = rt_loop_now(session->conn->server->loop);
+    rt_list_each_safe (node, &session->resting) {
+        if (now_ns - partition_of(node)->resting_since_ns < RESTING_MAX_S * RT_NS_PER_S) return;
+        partition_free(session, partition_of(node));
+    }
+}
+
+// SESSIONS
+
+// Each loop has its share of geminga.kafkaMaxFetchSessions.
+static void id_renew(struct kafka_session *session, bool is_wanted) {
+    const struct kafka_server *server = session->conn->server;
+    struct kafka_fetches *fetches = server->states[KAFKA_FETCH];
+    fetches->session_count -= session->id != 0;
+    session->id = session->next_epoch = 0;
+    if (!is_wanted ||
+        fetches->session_count * server->service->count >= server->settings->fetch_sessions_max)
+        return;
+    fetches->session_count++;
+    session->id = 1 + (int32_t)rt_random_below(rt_loop_random(server->loop), INT32_MAX);
+}
+
+void kafka_session_forget(struct kafka_conn *conn) {
+    struct kafka_session *session = conn->states[KAFKA_FETCH];
+    if (!session) return;
+    rt_list_splice(&session->resting, &session->fetched);
+    rt_list_each_safe (node, &session->resting) partition_free(session, partition_of(node));
+    broker_poll_free(session->poll);
+    id_renew(session, false);
+    rt_free(session);
+    conn->states[KAFKA_FETCH] = NULL;
+}
+
+bool kafka_fetch_is_full(const struct proto_kafka_fetch_request *body) {
+    return body->session_epoch == EPOCH_FIRST || body->session_epoch == EPOCH_FINAL;
+}
+
+static bool has_topic_ids(const struct kafka_request *request) {
+    return request->header.api_version >= TOPIC_IDS_SINCE;
+}
+
+int16_t kafka_session_check(const struct kafka_request *request) {
+    const struct proto_kafka_fetch_request *body = request->body;
+    const struct kafka_session *session = request->conn->states[KAFKA_FETCH];
+    if (kafka_fetch_is_full(body)) return PROTO_KAFKA_NONE;
+    if (!session || !session->id || session->id != body->session_id ||
+        session->reads_uncommitted != !body->isolation_level)
+        return PROTO_KAFKA_FETCH_SESSION_ID_NOT_FOUND;
+    if (body->session_epoch != session->next_epoch) return PROTO_KAFKA_INVALID_FETCH_SESSION_EPOCH;
+    if (session->has_topic_ids != has_topic_ids(request))
+        return PROTO_KAFKA_FETCH_SESSION_TOPIC_ID_ERROR;
+    return PROTO_KAFKA_NONE;
+}
+
+static struct kafka_session *session_for(const struct kafka_request *request) {
+    const struct proto_kafka_fetch_request *body = request->body;
+    struct kafka_conn *conn = request->conn;
+    struct kafka_session *session = conn->states[KAFKA_FETCH];
+    if (session && session->has_topic_ids == has_topic_ids(request) &&
+        session->reads_uncommitted == !body->isolation_level)
+        return session;
+    kafka_session_forget(conn);
+    session = conn->states[KAFKA_FETCH] = RT_NEW(struct kafka_session);
+    session->conn = conn;
+    session->has_topic_ids = has_topic_ids(request);
+    session->reads_uncommitted = !body->isolation_level;
+    session->poll = broker_poll_new(conn->server->service, session->reads_uncommitted);
+    rt_list_init(&session->fetched);
+    rt_list_init(&session->resting);
+    rt_list_init(&session->unbound);
+    return session;
+}
+
+struct kafka_session *kafka_session_update(const struct kafka_request *request) {
+    const struct proto_kafka_fetch_request *body = request->body;
+    struct kafka_session *session = session_for(request);
+    bool is_full = kafka_fetch_is_full(body), fits = true;
+    struct rt_list unnamed;
+    rt_list_init(&unnamed);
+    if (is_full) {
+        id_renew(session, body->session_epoch == EPOCH_FIRST);
+        rt_list_splice(&unnamed, &session->fetched);
+    }
+    session->next_epoch = session->next_epoch % INT32_MAX + 1;
+    resting_expire(session);
+    kafka_session_drop_revoked(session);
+    for (size_t i = 0; fits && i < body->topics_count; i++)
+        fits = topic_fetch(session, &body->topics[i], is_full);
+    for (size_t i = 0; !is_full && i < body->forgotten_topics_data_count; i++)
+        topic_forget(session, &body->forgotten_topics_data[i]);
+    rt_list_each_safe (node, &unnamed) partition_rest(session, partition_of(node));
+    return fits ? session : NULL;
+}

@@ -1,0 +1,86 @@
+// The partitions that a connection fetches. They are kept from one Fetch to the next, also for a
+// client that uses no fetch session (KIP-227) and names all of them each time. A session with an id
+// ends with its connection; the client then begins another one.
+//
+// Loop: that of the connection.
+#ifndef GEMINGA_BROKER_LISTENERS_KAFKA_FETCH_SESSION_H
+#define GEMINGA_BROKER_LISTENERS_KAFKA_FETCH_SESSION_H
+
+#include "broker/forms/form.h"
+#include "broker/listeners/kafka/core/request.h"
+#include "broker/service/offsets/poll.h"
+#include "proto/kafka/fetch.h"
+#include "runtime/hash.h"
+
+// The module's state on one loop.
+struct kafka_fetches {
+    struct broker_form_scratch scratch;
+    int64_t session_count;  // of those with an id
+};
+
+struct kafka_session_topic {
+    struct kafka_session *session;
+    UT_hash_handle hh;
+    uint64_t serial;
+    struct broker_grant grant;
+    bool is_revoked;
+    size_t partition_count;
+    size_t target;  // while topics are looked up: one more than its index among them
+    uint8_t key[];  // the name as the client gave it, or the id
+};
+
+struct kafka_session_partition {
+    struct kafka_partition_key {
+        uint64_t topic_serial;
+        int64_t index;
+    } key;
+    UT_hash_handle hh;
+    struct kafka_session_topic *topic;
+    struct rt_list link;          // in `fetched` or `resting`
+    struct rt_list unbound_link;  // while it is fetched and has no item
+    struct broker_poll_item *item;
+    int16_t error;  // why it has no item
+    int64_t offset;
+    size_t bytes_max;
+    struct broker_offset_bounds told;  // what the client knows; `end` -1: nothing
+    uint64_t turn;                     // partitions get their records in this order
+    bool is_fetched;
+    uint64_t resting_since_ns;
+};
+
+struct kafka_session {
+    struct kafka_conn *conn;
+    int32_t id, next_epoch;  // id 0: the client has no session
+    bool has_topic_ids, reads_uncommitted, has_revoked;
+    struct kafka_session_topic *topics;          // uthash
+    struct kafka_session_partition *partitions;  // uthash
+    // Clients leave a partition out while they have records of it, so it rests for a while before
+    // it is forgotten.
+    struct rt_list fetched, resting, unbound;
+    uint64_t serials;
+    struct broker_poll *poll;
+    struct broker_poll_round round;
+    struct kafka_request *request;  // of the round
+};
+
+// Whether the request names all of its partitions.
+bool kafka_fetch_is_full(const struct proto_kafka_fetch_request *body);
+// Returns the error of a request that does not continue the connection's session.
+int16_t kafka_session_check(const struct kafka_request *request);
+// Applies a request that has passed the check. NULL: it has more partitions than a session or the
+// client's role may hold.
+struct kafka_session *kafka_session_update(const struct kafka_request *request);
+void kafka_session_forget(struct kafka_conn *conn);
+
+// Sets the name or the id, whichever the client uses.
+void kafka_session_topic_name(const struct kafka_session_topic *topic, struct rt_bytes *name,
+                              struct proto_kafka_uuid *id);
+// Watches the permission to consume the topic.
+void kafka_session_topic_permit(struct kafka_session_topic *topic, const struct broker_name *name);
+// Unbinds the partitions of topics whose permission was revoked. No round is under way.
+void kafka_session_drop_revoked(struct kafka_session *session);
+void kafka_session_bind(struct kafka_session_partition *partition, const struct broker_name *name);
+// The next request looks the partition up again.
+void kafka_session_unbind(struct kafka_session_partition *partition, int16_t error);
+
+#endif

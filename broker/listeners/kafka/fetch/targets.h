@@ -1,0 +1,37 @@
+// The topics that a request names: whether they exist, and whether the client may use them.
+//
+// Loop: that of the connection.
+#ifndef GEMINGA_BROKER_LISTENERS_KAFKA_FETCH_TARGETS_H
+#define GEMINGA_BROKER_LISTENERS_KAFKA_FETCH_TARGETS_H
+
+#include "broker/listeners/kafka/core/access.h"
+#include "broker/listeners/kafka/topics/directory.h"
+#include "broker/service/offsets/lookup.h"
+
+enum { KAFKA_REQUEST_PARTITIONS_MAX = 100000 };  // also of a fetch session
+
+// Lives in the request's arena, and is its `state` until `done`.
+struct kafka_targets {
+    struct kafka_request *request;
+    struct kafka_topic_key *keys;  // the caller fills them
+    size_t count;
+    struct kafka_lookup lookup;  // result: `topics`
+    int16_t *errors;             // result, for each topic
+
+    enum broker_action action;  // private from here
+    void (*done)(struct kafka_targets *targets);
+};
+
+void kafka_targets_init(struct kafka_targets *targets, struct kafka_request *request, size_t count);
+// The topic with this index is expected to have the partition.
+void kafka_targets_expect(struct kafka_targets *targets, size_t index, int32_t partition);
+// `done` runs in a later turn.
+void kafka_targets_find(struct kafka_targets *targets, enum broker_action action,
+                        void (*done)(struct kafka_targets *targets));
+// Returns the error of a partition, or else sets its name.
+int16_t kafka_targets_partition(const struct kafka_targets *targets, size_t index,
+                                int32_t partition, struct broker_name *name);
+
+int16_t kafka_offsets_error(enum broker_offset_outcome outcome);
+
+#endif
