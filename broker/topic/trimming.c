@@ -2,6 +2,7 @@
 
 #include "broker/topic/events.h"
 #include "broker/topic/log_rules.h"
+#include "broker/topic/mirror.h"
 #include "broker/topic/topic.h"
 #include "runtime/log.h"
 
@@ -28,7 +29,7 @@ static uint64_t slowest_of(const struct broker_subscription *subscription, bool 
     for (; subscription; subscription = subscription->hh.next) {
         if (!subscription->cursor || (subscription->is_system && !is_system)) continue;
         uint64_t own = broker_subscription_acks(subscription)->done;
-        if (own < done) done = own;
+        if (own < done && !broker_subscription_only_shows(subscription)) done = own;
     }
     return done;
 }
@@ -126,7 +127,8 @@ uint64_t broker_topic_slowest(const struct broker_topic *topic) {
     uint64_t done = broker_topic_slowest_durable(topic);
     for (; subscription; subscription = subscription->hh.next) {
         uint64_t own = broker_subscription_acks(subscription)->done;
-        if (!subscription->is_system && own < done) done = own;
+        if (!subscription->is_system && own < done && !broker_subscription_only_shows(subscription))
+            done = own;
     }
     return done;
 }
@@ -136,7 +138,7 @@ uint64_t broker_topic_slowest(const struct broker_topic *topic) {
 void broker_subscription_expire(struct broker_subscription *subscription, uint64_t from,
                                 uint64_t ordinal) {
     uint64_t done = broker_subscription_acks(subscription)->done;
-    if (done < from) return;
+    if (done < from || broker_subscription_only_shows(subscription)) return;
     BROKER_HAPPENED(subscription->topic, BROKER_EVENT_EXPIRED, done + 1, ordinal,
                     .subscription = subscription);
     uint64_t skipped = broker_subscription_pass(subscription, ordinal);

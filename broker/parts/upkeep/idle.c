@@ -116,7 +116,9 @@ enum { READER_AWAY_MAX_S = 120 };
 // Returns how long the subscription is kept without consumers; 0: for ever.
 static uint64_t unused_max_s(const struct broker_subscription *subscription) {
     if (!subscription->cursor) return READER_AWAY_MAX_S;
-    if (subscription->is_system || broker_subscription_is_replicated(subscription)) return 0;
+    if (subscription->is_system || subscription->is_mirror ||
+        broker_subscription_is_replicated(subscription))
+        return 0;
     return (uint64_t)subscription->topic->settings.subscription_expiry_min * MINUTE_S;
 }
 
