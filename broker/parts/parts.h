@@ -11,6 +11,7 @@
     X(offload)          \
     X(split)            \
     X(dedup)            \
+    X(idempotence)      \
     X(halves)           \
     X(entry_metadata)   \
     X(offsets)          \

@@ -7,6 +7,7 @@ gem_library(gem_broker_service
         unique_ids.c
         attach/attachment.c
         attach/consumer.c
+        attach/idempotents.c
         attach/joining.c
         attach/producer.c
         attach/publishing.c

@@ -23,6 +23,7 @@ struct broker_entry_facts {
     bool has_ordering_key, has_partition_key, is_base64;  // is_base64: of the partition key
     struct proto_pulsar_entry parts;
     bool is_intact;  // set by the caller that has verified the checksum of the entry
+    struct broker_sequenced *sequenced;  // set by the caller of a publish; see producer.h
 };
 // Returns RT_EPROTO if the entry cannot be decoded.
 RT_CHECK

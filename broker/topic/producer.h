@@ -137,6 +137,8 @@ struct broker_publish {
     struct broker_producer *producer;
     struct broker_topic *topic;
     struct broker_pieces *pieces;  // the split batch that the entry is part of; NULL: none
+    struct broker_sequenced
+        *sequenced;  // for broker/parts/idempotence; NULL: it has no producer id
     struct managed_add add;
     struct broker_stored stored;
     uint64_t began_ns;

@@ -196,7 +196,7 @@ static rt_err append(struct broker_publish *publish, struct rt_slice entry) {
     bool is_as_sent = entry.data == sent.data;
     struct rt_bytes label = label_write(publish, memory);
     if (label.size) {
-        bool has_headroom = is_as_sent && publish->producer->is_kafka;
+        bool has_headroom = is_as_sent && publish->producer->is_kafka && !publish->pieces;
         entry = label_prepend(publish->topic->loop, label, entry, has_headroom);
         rt_slice_drop(&stamped);
         stamped = entry;
@@ -249,7 +249,8 @@ static void submit(struct broker_publish *publish, const struct broker_entry_fac
     if (!err) return;
     parts_stored(publish, err);
     // A later entry might be taken, and deduplication would then drop this one when it comes again.
-    if (!publish->producer->is_unnumbered) publish->producer->is_stopped = true;
+    if (!publish->producer->is_unnumbered || publish->producer->is_kafka)
+        publish->producer->is_stopped = true;
     over_later(publish, err);
 }
 
@@ -322,8 +323,8 @@ static void batch_submit(struct broker_publish *publish, const struct broker_ent
 static void entry_submit(struct broker_publish *publish, const struct broker_entry_facts *facts,
                          struct rt_slice entry) {
     if (publish->producer->is_held_back) return hold_back(publish, entry);
-    // Kafka's producers rely on a batch being stored whole or not at all.
-    if (facts->is_batch && !facts->is_marker && !publish->producer->is_kafka)
+    // Idempotent producers rely on a batch being stored whole or not at all.
+    if (facts->is_batch && !facts->is_marker && !publish->sequenced)
         return batch_submit(publish, facts, entry);
     submit(publish, facts, entry);
 }
@@ -342,6 +343,7 @@ void broker_producer_publish(struct broker_producer *producer, struct broker_pub
     *publish = (struct broker_publish){
         .done = done, .producer = producer, .topic = topic, .index = -1, .offset = -1};
     publish->began_ns = rt_loop_now(topic->loop);
+    publish->sequenced = facts->sequenced;
     publish->stored = (struct broker_stored){entry.size, facts->messages, facts->is_chunk};
     rt_list_push_back(&producer->publishes, &publish->link);
     if (producer->is_stopped) return over_later(publish, RT_EAGAIN);

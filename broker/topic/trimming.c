@@ -46,7 +46,7 @@ static uint64_t trimmable(const struct broker_topic *topic) {
     return slowest_of(topic->cursors, true, done);
 }
 
-static uint64_t last_discarded(const struct broker_topic *topic) {
+uint64_t broker_topic_last_discarded(const struct broker_topic *topic) {
     uint64_t last = 0;
     for (const struct broker_part *part = topic->parts; part; part = part->next) {
         uint64_t own = part->kind->discards ? part->kind->discards(part) : 0;
@@ -66,8 +66,8 @@ void broker_topic_trim(struct broker_topic *topic) {
     topic->trimming->topic = topic;
     topic->topics->upkeep_count++;
     broker_topic_log_rules_apply(topic);
-    managed_ledger_discard(topic->log, &topic->trimming->op, consumed, last_discarded(topic),
-                           on_trimmed);
+    managed_ledger_discard(topic->log, &topic->trimming->op, consumed,
+                           broker_topic_last_discarded(topic), on_trimmed);
 }
 
 // TRUNCATION removes what was stored when it began. First the parts of the topic store what its

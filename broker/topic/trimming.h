@@ -15,6 +15,8 @@ struct broker_subscription;
 uint64_t broker_topic_slowest_durable(const struct broker_topic *topic);
 // The same, readers included: messages expire for them, too.
 uint64_t broker_topic_slowest(const struct broker_topic *topic);
+// Returns the ordinal up to which features let retention keep no entry; 0: none.
+uint64_t broker_topic_last_discarded(const struct broker_topic *topic);
 
 // EXPIRY. Skips entries after the ordinal `from` up to `ordinal`, which were found to be old. A
 // subscription that still needs earlier ones stays where it is, because those were not looked at.

@@ -4,8 +4,10 @@
 #include <string.h>
 
 #include "broker/config/config.h"
+#include "broker/parts/offsets/offsets.h"
 #include "broker/parts/queues/shared/mover.h"
 #include "broker/parts/replication/migration.h"
+#include "broker/parts/transactions/transactions.h"
 #include "broker/service/attach/producer_state.h"
 #include "broker/service/attach/replicator_name.h"
 
@@ -226,7 +228,8 @@ static void copy_options(struct service_producer *self,
                                           .topic_epoch = options->topic_epoch,
                                           .has_topic_epoch = options->has_topic_epoch,
                                           .is_encrypted = options->is_encrypted,
-                                          .is_unnumbered = options->is_unnumbered};
+                                          .is_unnumbered = options->is_unnumbered,
+                                          .is_kafka = options->is_kafka};
     set_name(self, common->name);
     attachment_describe_client(common, &self->core.party);
     self->note_size = options->note_size;
@@ -241,6 +244,8 @@ static void copy_options(struct service_producer *self,
     setup->wait.is_of_replicator = self->core.is_replicator;
     // The replicator of a shadow topic must not bring that topic back after its deletion.
     setup->creates &= !rt_bytes_starts_with(common->name, RT_BYTES_LITERAL("pulsar.repl-"));
+    if (options->completes_partitions)
+        setup->creates = setup->wait.is_explicit = setup->wait.is_of_replicator = true;
 }
 
 struct service_producer *service_producer_attach(struct broker_service *service,
@@ -278,6 +283,17 @@ struct service_producer_info service_producer_info(const struct service_producer
         .topic_epoch = core->topic_epoch,
         .has_topic_epoch = was_ready && core->has_topic_epoch,
         .partition = producer->partition};
+}
+
+int64_t service_producer_start_offset(const struct service_producer *producer) {
+    struct broker_offset_bounds bounds;
+    if (!service_producer_is_ready(producer)) return -1;
+    return broker_offsets_bounds(producer->core.topic, &bounds) ? bounds.start : -1;
+}
+
+bool service_producer_is_in_txn(const struct service_producer *producer,
+                                const struct broker_txn_id *txn) {
+    return broker_txn_presence(producer->core.topic, txn) == BROKER_TXN_UNDER_WAY;
 }
 
 bool producer_replicates(const struct broker_topic *topic,

@@ -11,10 +11,13 @@
 #ifndef GEMINGA_BROKER_SERVICE_ATTACH_PRODUCER_H
 #define GEMINGA_BROKER_SERVICE_ATTACH_PRODUCER_H
 
+#include "broker/parts/idempotence/sequenced.h"
 #include "broker/service/attach/attach.h"
 #include "runtime/slab.h"
 
 struct service_producer;
+
+enum { SERVICE_ENTRY_HEADROOM = 64 };
 
 // What a replicator of another cluster has published.
 enum service_origin { SERVICE_FROM_CLIENT, SERVICE_FROM_REPLICATOR, SERVICE_REPLICATED_MARKER };
@@ -31,6 +34,7 @@ struct service_receipt {
     // The index of the entry's last message over the life of the topic. -1: the topic has no
     // indexes (brokerEntryMetadataInterceptors), or the entry was not stored.
     int64_t index;
+    int64_t offset;     // of its first message; -1 likewise (broker/parts/offsets)
     uint64_t began_ns;  // the loop's time at the publish
     // With `names_sources`: the origin, and for SERVICE_FROM_REPLICATOR the position there.
     enum service_origin origin;
@@ -74,6 +78,11 @@ struct service_producer_options {
     // When the topic moves to a given broker, `closed` waits up to two seconds until that broker
     // has it, and names it (broker/topic/departures.h).
     bool awaits_new_owner;
+    // The caller makes the entries with broker/forms/produced.h and SERVICE_ENTRY_HEADROOM, so they
+    // are not checked again. The topic gets offsets.
+    bool is_kafka;
+    // The topic is a partition, and is created if its partitioned topic counts it.
+    bool completes_partitions;
 };
 
 // Never fails: a refusal comes as an event.
@@ -95,6 +104,11 @@ struct service_producer_info {
     int32_t partition;  // -1: the topic is no partition
 };
 struct service_producer_info service_producer_info(const struct service_producer *producer);
+// Returns the first offset of its topic; -1: that is not known, or the producer is not ready.
+int64_t service_producer_start_offset(const struct service_producer *producer);
+// Whether the transaction has messages on the topic of this ready producer, and takes more.
+bool service_producer_is_in_txn(const struct service_producer *producer,
+                                const struct broker_txn_id *txn);
 
 // PUBLISHING
 
@@ -104,6 +118,9 @@ struct service_publish {
     const struct broker_txn_id *txn;  // is added to the entry if that names none; NULL: none
     // For the replicator of a shadow topic: where the source topic has stored the entry.
     const struct proto_ml_position *shadowed;
+    // With `is_kafka`: the numbers of an idempotent producer's batch, or NULL. Borrowed until
+    // `published`, when they have the verdict.
+    struct broker_sequenced *sequenced;
 };
 // RT_OK: `published` follows, and *note points to `note_size` zeroed bytes that it gets back.
 // Otherwise no event follows. RT_ECLOSED: the producer is not ready. RT_EPROTO: the entry cannot be

@@ -3,11 +3,15 @@
 #include <assert.h>
 #include <stdalign.h>
 
+#include "broker/forms/produced.h"
 #include "broker/parts/queues/shared/mover.h"
 #include "broker/service/attach/producer_state.h"
 #include "proto/pulsar/metadata_fields.h"
 
 enum { REPLICATION_MARKER_FIRST = 10, REPLICATION_MARKER_LAST = 13 };  // marker types
+
+static_assert((int)SERVICE_ENTRY_HEADROOM >= (int)BROKER_ENTRY_HEADROOM,
+              "broker entry metadata fits in front of an entry");
 
 // One allocation holds the publish and the caller's note.
 struct pending_publish {
@@ -44,6 +48,7 @@ static void on_published(struct broker_publish *core, rt_err err) {
                                             .refusal = core->refusal,
                                             .position = core->position,
                                             .index = err ? -1 : core->index,
+                                            .offset = err ? -1 : core->offset,
                                             .began_ns = core->began_ns,
                                             .origin = publish->origin,
                                             .source = publish->source,
@@ -96,9 +101,20 @@ static const struct broker_refusal *refusal_of(const struct broker_producer *pro
     if (is_shadowed != managed_ledger_is_shadow(topic->log))
         return is_shadowed ? &no_shadow : &shadow;
     if (is_txn && !is_shadowed && !has_transactions) return &no_txn;
-    if (!proto_pulsar_entry_is_intact(&facts->parts)) return &broken;
+    if (!producer->is_kafka && !proto_pulsar_entry_is_intact(&facts->parts)) return &broken;
     bool is_foreign = is_shadowed || facts->is_replicated || facts->is_marker;
     return is_foreign && !producer->is_replicator ? &foreign : NULL;
+}
+
+// Only Kafka's listener and replicators may publish what Kafka's readers take for a producer's
+// batch.
+static const struct broker_refusal *form_refusal(const struct broker_entry_facts *facts,
+                                                 struct broker_refusal *refusal) {
+    const char *why =
+        facts->is_kafka || facts->has_kafka_mark ? broker_form_refusal(&facts->parts) : NULL;
+    if (!why) return NULL;
+    *refusal = (struct broker_refusal){BROKER_REASON_NOT_ALLOWED, why};
+    return refusal;
 }
 
 // Sequence ids of different producers may be equal, so a replicator's entry is known by its
@@ -177,12 +193,14 @@ rt_err service_producer_publish(struct service_producer *producer,
     const struct broker_refusal *refused =
         refusal_of(core, &facts, facts.has_txn || adds_txn, publish->shadowed != NULL);
     if (!refused && producer->names_sources) refused = read_origin(&facts, &origin, &source);
+    if (!refused && !core->is_kafka && !publish->shadowed) refused = form_refusal(&facts, refusal);
     if (refused) {
         core->is_stopped = core->is_replicator || is_mover(core);
         *refusal = *refused;
         return RT_EREFUSED;
     }
     facts.is_intact = true;
+    facts.sequenced = publish->sequenced;
     bool answers_early = core->topic->topics->planted_bugs & (unsigned)BROKER_BUG_EARLY_RECEIPT;
     struct pending_publish *pending = publish_new(producer);
     pending->origin = origin;

@@ -1,0 +1,435 @@
+#include "broker/parts/idempotence/idempotence.h"
+
+#include <assert.h>
+
+#include "broker/forms/form.h"
+#include "broker/forms/offset_stamp.h"
+#include "broker/parts/offsets/offsets.h"
+#include "broker/storage/log/cursor.h"
+#include "broker/topic/topic.h"
+#include "runtime/log.h"
+
+enum {
+    READ_COUNT = 500,
+    READ_BYTES = 1 << 20,
+    RETRY_MS = 1000,
+    // A snapshot is due after this much, which bounds the replay after a crash. A large table waits
+    // for more entries, so that snapshots take a bounded share of the work.
+    SNAPSHOT_BYTES = 16 << 20,
+    SNAPSHOT_ENTRIES = 5000,
+    SNAPSHOT_ENTRIES_PER_PRODUCER = 4,
+    // A quiet topic makes one when retention is checked, after this much or this long.
+    QUIET_BYTES = 256 << 10,
+    QUIET_MS = 3600 * 1000
+};
+
+static const char cursor_name[] = "geminga.producers";
+
+// OFF -> OPENING -> REPLAYING -> ON, and back to OFF when the cursor closes or cannot be opened.
+enum state { STATE_OFF, STATE_OPENING, STATE_REPLAYING, STATE_ON };
+
+struct idempotence {
+    struct broker_part part;
+    enum state state;
+    struct broker_idempotents table;
+    struct managed_cursor *cursor;
+    // Ordinals of the last entry that the table, the last snapshot and the stored snapshot include.
+    uint64_t known, saved, kept;
+    uint64_t replay_end;  // no later entry is of an idempotent producer until the replay has ended
+    uint64_t unsaved_bytes, saved_ms;
+    unsigned pending;         // batches that are being stored
+    struct keeping *keeping;  // the snapshot that is being stored; NULL: none
+    struct rt_timer timer;    // repeats a read, or resumes the batches that wait
+    struct rt_task closed;
+    bool
+        has_failed;  // the last step of the recovery has, so batches are refused instead of waiting
+    bool has_undecided;
+    bool trims_when_kept, is_trimming;
+};
+
+static struct idempotence *idempotence_of(const struct broker_part *part) {
+    return rt_container_of(part, struct idempotence, part);
+}
+
+static const struct broker_ledger_list *spans_of(const struct idempotence *self) {
+    return managed_ledger_spans(self->part.topic->log);
+}
+
+static uint64_t now_ms(const struct idempotence *self) {
+    return broker_stats_now_ms(self->part.topic->topics);
+}
+
+// SNAPSHOTS
+
+struct keeping {
+    struct managed_op op;
+    struct idempotence *owner;
+    uint64_t ordinal;
+};
+
+// Gives the table to the cursor, which stores it soon.
+static void snapshot_take(struct idempotence *self) {
+    struct rt_arena arena = {0};
+    size_t count;
+    // Markers of transactions reach the log without a publish.
+    if (self->state == STATE_ON && !self->pending)
+        self->known = broker_ledger_list_last(spans_of(self));
+    if (self->saved == self->known) return;
+    const struct proto_ml_number *numbers = broker_idempotents_save(&self->table, &arena, &count);
+    (void)managed_cursor_ack_upto(self->cursor, self->known);  // false after a truncation
+    managed_cursor_set_position_properties(self->cursor, numbers, count);
+    rt_arena_fini(&arena);
+    self->saved = self->known;
+    self->saved_ms = now_ms(self);
+    self->unsaved_bytes = 0;
+}
+
+static void on_kept(struct managed_op *op, rt_err err) {
+    struct keeping *keeping = rt_container_of(op, struct keeping, op);
+    struct idempotence *self = keeping->owner;
+    if (!err) self->kept = keeping->ordinal;
+    self->keeping = NULL;
+    rt_free(keeping);
+    self->is_trimming = !err && self->trims_when_kept;
+    if (self->is_trimming) broker_topic_trim(self->part.topic);
+    self->is_trimming = self->trims_when_kept = false;
+}
+
+static void snapshot_store(struct idempotence *self) {
+    if (self->keeping) return;
+    snapshot_take(self);
+    self->keeping = RT_NEW(struct keeping);
+    self->keeping->owner = self;
+    self->keeping->ordinal = self->saved;
+    managed_cursor_flush(self->cursor, &self->keeping->op, on_kept);
+}
+
+// The first snapshot costs a ledger, so a quiet partition makes none that would free nothing.
+static bool is_snapshot_useful(const struct idempotence *self) {
+    const struct broker_ledger_list *spans = spans_of(self);
+    if (self->unsaved_bytes >= QUIET_BYTES || now_ms(self) - self->saved_ms >= QUIET_MS)
+        return true;
+    return !spans->count || self->kept < broker_ledger_list_at(spans, spans->count - 1)->before ||
+           self->kept < broker_topic_last_discarded(self->part.topic);
+}
+
+static bool idempotence_trims(struct broker_part *part, uint64_t *consumed) {
+    struct idempotence *self = idempotence_of(part);
+    if (self->state == STATE_OFF) return true;
+    bool is_behind = self->kept < broker_ledger_list_last(spans_of(self));
+    if (self->state == STATE_ON && is_behind && !self->is_trimming && is_snapshot_useful(self)) {
+        self->trims_when_kept = self->kept < *consumed;
+        snapshot_store(self);
+    }
+    if (self->kept < *consumed) *consumed = self->kept;
+    return true;
+}
+
+static bool idempotence_saves(struct broker_part *part, struct managed_op *op,
+                              managed_op_done_fn *done) {
+    struct idempotence *self = idempotence_of(part);
+    if (!self->cursor) return false;
+    if (self->state == STATE_REPLAYING) {  // the rest of the replay is about to be removed
+        broker_idempotents_clear(&self->table);
+        self->known = self->replay_end;
+    }
+    snapshot_take(self);
+    managed_cursor_flush(self->cursor, op, done);
+    return true;
+}
+
+static void idempotence_look_after(struct broker_part *part) {
+    struct idempotence *self = idempotence_of(part);
+    if (self->state == STATE_ON) broker_idempotents_expire(&self->table, now_ms(self));
+}
+
+// CLOSING
+
+static void on_closed(struct rt_task *task) {
+    broker_topic_drop(rt_container_of(task, struct idempotence, closed)->part.topic);
+}
+
+// Batches that are stored from now on are replayed by the next owner.
+static void idempotence_close(struct broker_part *part, bool deletes) {
+    struct idempotence *self = idempotence_of(part);
+    rt_timer_cancel(&self->timer);
+    if (!self->cursor) return;
+    broker_topic_hold(part->topic);
+    rt_task_init(&self->closed, on_closed, "broker.idempotence_closed");
+    if (deletes) {
+        managed_cursor_delete(self->cursor, NULL, &self->closed);
+    } else {
+        snapshot_take(self);
+        managed_cursor_close(self->cursor, &self->closed);
+    }
+    self->cursor = NULL;
+    self->state = STATE_OFF;
+}
+
+static void idempotence_end(struct broker_part *part) {
+    struct idempotence *self = idempotence_of(part);
+    assert(self->state == STATE_OFF && !self->pending);
+    broker_idempotents_clear(&self->table);
+    rt_free(self->keeping);
+    rt_free(self);
+}
+
+// REPLAYING the entries behind the snapshot. Only batches of idempotent producers wait for it.
+
+struct replay {
+    struct managed_read read;
+    struct idempotence *owner;
+};
+
+static void entry_replay(struct idempotence *self, const struct managed_entry *entry) {
+    struct broker_entry_facts facts;
+    struct broker_offset_stamp stamp;
+    if (entry->ordinal <= self->known) return;
+    self->known = entry->ordinal;
+    if (broker_entry_facts(rt_slice_bytes(entry->payload), &facts)) return;
+    const struct broker_form_summary summary = broker_form_summarize(&facts.parts);
+    if (summary.producer_id < 0 || !broker_offset_stamp_read(&facts.parts, &stamp)) return;
+    const struct broker_sequenced batch = {
+        .producer_id = summary.producer_id,
+        .epoch = summary.producer_epoch,
+        .has_txn = facts.has_txn,
+        .txn = facts.txn,
+        .range = {summary.base_sequence, summary.count, stamp.offset, summary.max_timestamp}};
+    broker_idempotents_replay(&self->table, &batch, facts.publish_ms);
+}
+
+// The lost entries may have been of any producer, whose next batch would then seem out of order.
+static void lost_entries_skip(struct idempotence *self, uint64_t last) {
+    if (last <= self->known) return;
+    if (self->table.by_id)
+        rt_log_warn("broker", "idempotent producers were forgotten, as entries are lost topic=%s",
+                    self->part.topic->full);
+    broker_idempotents_clear(&self->table);
+    self->known = last;
+}
+
+static void recovery_fail(struct idempotence *self, rt_err err) {
+    if (!self->has_failed)
+        rt_log_warn("broker", "idempotent producers could not be recovered topic=%s err=%s",
+                    self->part.topic->full, rt_err_name(err));
+    self->has_failed = true;
+    broker_topic_resume(self->part.topic);
+}
+
+static void replay_take(struct idempotence *self, const struct managed_read *read, rt_err err) {
+    // RT_ECORRUPT is about all copies, so another read would not help.
+    uint64_t lost = err == RT_ECORRUPT ? read->first : err == RT_ENOTFOUND ? read->gone : 0;
+    if (err && lost < read->first) {
+        rt_timer_after(&self->timer, RETRY_MS * RT_NS_PER_MS);
+        return recovery_fail(self, err);
+    }
+    lost_entries_skip(self, lost);
+    for (unsigned i = 0; !err && i < read->count; i++) entry_replay(self, &read->entries[i]);
+    self->has_failed = false;
+    self->unsaved_bytes = QUIET_BYTES;  // their ledger is closed, and may be due for trimming
+    rt_timer_after(&self->timer, 0);
+}
+
+static void on_read(struct managed_read *read, rt_err err) {
+    struct replay *replay = rt_container_of(read, struct replay, read);
+    struct idempotence *self = replay->owner;
+    if (self->state == STATE_REPLAYING) replay_take(self, read, err);
+    managed_read_fini(read);
+    rt_free(replay);
+    broker_topic_drop(self->part.topic);
+}
+
+static void replay_continue(struct idempotence *self) {
+    struct broker_topic *topic = self->part.topic;
+    self->state = self->known < self->replay_end ? STATE_REPLAYING : STATE_ON;
+    if (self->state == STATE_ON) {
+        self->has_failed = false;
+        broker_idempotents_expire(&self->table, now_ms(self));
+        return broker_topic_resume(topic);
+    }
+    struct replay *replay = RT_NEW(struct replay);
+    *replay = (struct replay){
+        .read = {.first = self->known + 1, .count_max = READ_COUNT, .size_max = READ_BYTES},
+        .owner = self};
+    broker_topic_hold(topic);
+    managed_ledger_read(topic->log, &replay->read, on_read);
+}
+
+// OPENING
+
+struct opening {
+    struct managed_cursor_open open;
+    struct idempotence *owner;
+};
+
+static void snapshot_load(struct idempotence *self) {
+    size_t count, malformed = 0;
+    const struct proto_ml_number *numbers =
+        managed_cursor_position_properties(self->cursor, &count);
+    for (size_t i = 0; i < count; i++)
+        malformed += !broker_idempotents_load(&self->table, &numbers[i]);
+    if (malformed)
+        rt_log_warn("broker", "idempotent producers could not be decoded topic=%s count=%zu",
+                    self->part.topic->full, malformed);
+    self->known = self->saved = self->kept = managed_cursor_acks(self->cursor)->done;
+    self->saved_ms = now_ms(self);
+}
+
+static void opening_fail(struct idempotence *self, rt_err err) {
+    struct broker_topic *topic = self->part.topic;
+    self->state = STATE_OFF;
+    if (topic->state == BROKER_TOPIC_LOADING)
+        return broker_topic_fail(topic, err, "the cursor of its idempotent producers failed");
+    recovery_fail(self, err);
+    self->has_failed = false;  // the next batch tries again
+}
+
+static void on_cursor(struct managed_cursor_open *open, rt_err err) {
+    struct opening *opening = rt_container_of(open, struct opening, open);
+    struct idempotence *self = opening->owner;
+    struct broker_topic *topic = self->part.topic;
+    if (err) {
+        opening_fail(self, err);
+    } else {
+        self->cursor = open->cursor;
+        snapshot_load(self);
+        if (topic->state == BROKER_TOPIC_CLOSING)
+            idempotence_close(&self->part, topic->is_deleting);
+        if (topic->state == BROKER_TOPIC_READY) replay_continue(self);
+    }
+    rt_free(opening);
+    broker_topic_drop(topic);
+}
+
+static void cursor_open(struct idempotence *self) {
+    struct broker_topic *topic = self->part.topic;
+    struct opening *opening = RT_NEW(struct opening);
+    struct managed_cursor_options options;
+    managed_cursor_options_init(&options);
+    options.creates = true;
+    options.start = self->replay_end = broker_ledger_list_last(spans_of(self));
+    options.events = &topic->events;
+    opening->owner = self;
+    self->state = STATE_OPENING;
+    broker_topic_hold(topic);
+    managed_cursor_open(topic->log, &opening->open, cursor_name, &options, on_cursor);
+}
+
+static void on_timer(struct rt_timer *timer) {
+    struct idempotence *self = rt_container_of(timer, struct idempotence, timer);
+    self->has_undecided = false;
+    if (self->state == STATE_REPLAYING) return replay_continue(self);
+    broker_topic_resume(self->part.topic);
+}
+
+static struct idempotence *idempotence_add(struct broker_topic *topic) {
+    struct idempotence *self = RT_NEW(struct idempotence);
+    broker_part_add(topic, &self->part, &broker_part_idempotence);
+    broker_idempotents_init(&self->table);
+    rt_timer_init(&self->timer, topic->loop, on_timer, "broker.idempotence");
+    return self;
+}
+
+static void idempotence_load(struct broker_topic *topic, bool has_cursor) {
+    if (has_cursor) cursor_open(idempotence_add(topic));
+}
+
+// The replay begins when the topic is ready, so that loading does not wait for it.
+static void idempotence_configure(struct broker_topic *topic) {
+    struct broker_part *part = broker_part_of(topic, &broker_part_idempotence);
+    struct idempotence *self = part ? idempotence_of(part) : NULL;
+    if (self && self->cursor && self->state == STATE_OPENING) replay_continue(self);
+}
+
+// PRODUCERS AND THEIR BATCHES
+
+static void idempotence_arrives(struct broker_topic *topic,
+                                const struct broker_producer *producer) {
+    if (producer->is_kafka && !broker_part_of(topic, &broker_part_idempotence))
+        (void)idempotence_add(topic);
+}
+
+// Each receipt names an offset. A shadow topic refuses the batches anyway.
+static bool idempotence_admits(struct broker_part *part, const struct broker_producer *producer) {
+    return !producer->is_kafka || managed_ledger_is_shadow(part->topic->log) ||
+           broker_offsets_require(part->topic);
+}
+
+static enum broker_turn refuse(struct broker_publish *publish, enum broker_reason reason,
+                               const char *why) {
+    publish->refusal = (struct broker_refusal){reason, why};
+    return BROKER_TURN_REFUSED;
+}
+
+static enum broker_turn idempotence_publish(struct broker_part *part,
+                                            struct broker_publish *publish, struct rt_bytes entry) {
+    struct idempotence *self = idempotence_of(part);
+    (void)entry;
+    if (!publish->sequenced) return BROKER_TURN_GOES_ON;
+    if (self->has_failed)
+        return refuse(publish, BROKER_REASON_STORAGE, "The producers of the topic cannot be read");
+    if (self->state == STATE_OFF) cursor_open(self);
+    if (self->state != STATE_ON) return BROKER_TURN_WAITS;
+    broker_idempotents_judge(&self->table, publish->sequenced);
+    switch (publish->sequenced->verdict) {
+    case BROKER_SEQUENCE_NEXT: self->pending++; return BROKER_TURN_GOES_ON;
+    case BROKER_SEQUENCE_DUPLICATE: return BROKER_TURN_DUPLICATE;
+    case BROKER_SEQUENCE_UNDECIDED: self->has_undecided = true; return BROKER_TURN_WAITS;
+    case BROKER_SEQUENCE_TOO_EARLY:
+        return refuse(publish, BROKER_REASON_STORAGE, "The batch before this one was not stored");
+    case BROKER_SEQUENCE_OLD_EPOCH:
+        return refuse(publish, BROKER_REASON_NOT_ALLOWED, "The producer has a newer epoch");
+    case BROKER_SEQUENCE_OUT_OF_ORDER: break;
+    }
+    return refuse(publish, BROKER_REASON_NOT_ALLOWED, "The sequence number is not the next one");
+}
+
+static void batch_settle(struct idempotence *self, const struct broker_publish *publish,
+                         rt_err err) {
+    struct broker_sequenced *batch = publish->sequenced;
+    self->pending--;
+    batch->range.offset = publish->offset;
+    if (err)
+        broker_idempotents_recall(&self->table, batch);
+    else
+        broker_idempotents_confirm(&self->table, batch, now_ms(self));
+    if (self->has_undecided && publish->is_appended && self->state == STATE_ON)
+        rt_timer_after(&self->timer, 0);
+}
+
+static void idempotence_stored(struct broker_part *part, struct broker_publish *publish,
+                               rt_err err) {
+    struct idempotence *self = idempotence_of(part);
+    if (publish->sequenced) batch_settle(self, publish, err);
+    if (err || self->state != STATE_ON) return;
+    uint64_t producers = HASH_COUNT(self->table.by_id);
+    self->known = publish->add.ordinal;
+    self->unsaved_bytes += publish->stored.bytes;
+    if (self->unsaved_bytes >= SNAPSHOT_BYTES ||
+        self->known - self->saved >= SNAPSHOT_ENTRIES + SNAPSHOT_ENTRIES_PER_PRODUCER * producers)
+        snapshot_store(self);
+}
+
+bool broker_topic_idempotents(const struct broker_topic *topic,
+                              const struct broker_idempotents **table) {
+    const struct broker_part *part = broker_part_of(topic, &broker_part_idempotence);
+    const struct idempotence *self = part ? idempotence_of(part) : NULL;
+    *table = self && self->state == STATE_ON ? &self->table : NULL;
+    return *table || !self || self->state == STATE_OFF;
+}
+
+const struct broker_part_kind broker_part_idempotence = {
+    .name = "idempotence",
+    .cursor = cursor_name,
+    .load = idempotence_load,
+    .configure = idempotence_configure,
+    .arrives = idempotence_arrives,
+    .close = idempotence_close,
+    .end = idempotence_end,
+    .look_after = idempotence_look_after,
+    .trims = idempotence_trims,
+    .saves = idempotence_saves,
+    .admits = idempotence_admits,
+    .publish = idempotence_publish,
+    .stored = idempotence_stored,
+};
