@@ -6,6 +6,7 @@
 #include "broker/listeners/kafka/core/versions.h"
 #include "broker/listeners/kafka/fetch/module.h"
 #include "broker/listeners/kafka/groups/module.h"
+#include "broker/listeners/kafka/produce/module.h"
 #include "broker/listeners/kafka/security/module.h"
 #include "broker/listeners/kafka/topics/module.h"
 #include "broker/listeners/kafka/transactions/module.h"
@@ -19,6 +20,7 @@ static const struct kafka_module *const modules[KAFKA_MODULES] = {
     [KAFKA_SECURITY] = &kafka_security_module,
     [KAFKA_GROUPS] = &kafka_groups_module,
     [KAFKA_TRANSACTIONS] = &kafka_transactions_module,
+    [KAFKA_PRODUCE] = &kafka_produce_module,
 };
 // clang-format on
 

@@ -1,0 +1,130 @@
+// DescribeProducers. The request visits its partitions one after the other, each on its own loop.
+#include "broker/listeners/kafka/produce/handlers.h"
+#include "broker/listeners/kafka/produce/targets.h"
+#include "broker/service/attach/idempotents.h"
+#include "broker/service/attach/topic_load.h"
+#include "proto/kafka/produce.h"
+
+// Partitions beyond this many producers get an error after which clients ask for them again.
+enum { PRODUCERS_MAX = 200000 };
+
+struct description {
+    struct kafka_produce_targets targets;
+    struct rt_task task;
+    size_t topic, partition;  // the one that is visited next
+    size_t producer_count;
+    bool gives_up;  // the remaining partitions are not visited
+    // The visit under way.
+    struct proto_kafka_describe_producers_response_partition *answer;
+    struct broker_name name;
+    struct broker_service *service;
+    struct service_topic_load load;
+};
+
+static void partitions_visit(struct rt_task *task);
+
+// ON THE PARTITION'S LOOP
+
+static bool producers_list(struct description *self) {
+    struct rt_arena *arena = &self->targets.request->arena;
+    size_t count;
+    const struct service_idempotent *items =
+        service_idempotents_list(self->service, self->name.full, arena, &count);
+    if (!items) return false;
+    self->producer_count += count;
+    self->answer->active_producers_count = count;
+    self->answer->active_producers =
+        PROTO_KAFKA_NEW(arena, describe_producers_response_producer, count);
+    for (size_t i = 0; i < count; i++)
+        self->answer->active_producers[i] =
+            (struct proto_kafka_describe_producers_response_producer){
+                .producer_id = items[i].id,
+                .producer_epoch = items[i].epoch,
+                .last_sequence = items[i].last_sequence,
+                .last_timestamp = items[i].last_timestamp,
+                .coordinator_epoch = -1,
+                .current_txn_start_offset = items[i].txn_offset};
+    return true;
+}
+
+// A partition that has no log yet has no producers.
+static void on_loaded(struct service_topic_load *load, rt_err err) {
+    struct description *self = rt_container_of(load, struct description, load);
+    bool is_known = err ? err == RT_ENOTFOUND : producers_list(self);
+    if (!is_known) self->answer->error_code = PROTO_KAFKA_NOT_LEADER_OR_FOLLOWER;
+    self->gives_up = err == RT_EUNREACHABLE || self->producer_count > PRODUCERS_MAX;
+    rt_task_init(&self->task, partitions_visit, "kafka.producers_described");
+    rt_post(self->targets.request->server->loop, &self->task);
+}
+
+static void partition_load(struct rt_task *task) {
+    struct description *self = rt_container_of(task, struct description, task);
+    self->load = (struct service_topic_load){.done = on_loaded};
+    service_topic_load(self->service, &self->name, &self->load);
+}
+
+// ON THE CONNECTION'S LOOP
+
+// Returns false if the partition has its answer without a visit.
+static bool visit_start(struct description *self, const struct kafka_produce_target *target) {
+    struct kafka_request *request = self->targets.request;
+    int32_t partition = self->answer->partition_index;
+    enum proto_kafka_error error = kafka_produce_target_error(target, partition);
+    if (!error && (self->gives_up || request->conn->is_closed || request->server->is_stopping))
+        error = PROTO_KAFKA_NOT_LEADER_OR_FOLLOWER;
+    self->answer->error_code = (int16_t)error;
+    if (error) return false;
+    self->name = kafka_topic_partition_name(&target->topic, (uint32_t)partition, &request->arena);
+    self->service = broker_service_of_topic(request->server->service, &self->name);
+    rt_task_init(&self->task, partition_load, "kafka.producers_describe");
+    rt_post(self->service->loop, &self->task);
+    return true;
+}
+
+static void partitions_visit(struct rt_task *task) {
+    struct description *self = rt_container_of(task, struct description, task);
+    const struct proto_kafka_describe_producers_response *response =
+        self->targets.request->response;
+    for (; self->topic < response->topics_count; self->topic++, self->partition = 0) {
+        while (self->partition < response->topics[self->topic].partitions_count) {
+            self->answer = &response->topics[self->topic].partitions[self->partition++];
+            if (visit_start(self, &self->targets.items[self->topic])) return;
+        }
+    }
+    kafka_request_answer(self->targets.request);
+}
+
+static void on_targets(struct kafka_produce_targets *targets) {
+    partitions_visit(&rt_container_of(targets, struct description, targets)->task);
+}
+
+static void topic_prepare(struct rt_arena *arena, const struct proto_kafka_topic_indexes *asked,
+                          struct proto_kafka_describe_producers_response_topic *answer,
+                          struct kafka_produce_target *target) {
+    size_t count = answer->partitions_count = asked->partition_indexes_count;
+    target->key.name = answer->name = asked->name;
+    answer->partitions = PROTO_KAFKA_NEW(arena, describe_producers_response_partition, count);
+    for (size_t i = 0; i < count; i++) {
+        answer->partitions[i].partition_index = asked->partition_indexes[i];
+        kafka_produce_target_expect(target, asked->partition_indexes[i]);
+    }
+}
+
+void kafka_describe_producers_handle(struct kafka_request *request) {
+    const struct proto_kafka_describe_producers_request *body = request->body;
+    struct proto_kafka_describe_producers_response *response = request->response;
+    struct rt_arena *arena = &request->arena;
+    size_t count = body->topics_count, partitions = 0;
+    for (size_t i = 0; i < count; i++) partitions += body->topics[i].partition_indexes_count;
+    if (count > KAFKA_PRODUCE_TOPICS_MAX || partitions > KAFKA_PRODUCE_PARTITIONS_MAX)
+        return kafka_request_disconnect(request, "DescribeProducers names too many partitions");
+    struct description *self = rt_arena_zero(arena, 1, sizeof(*self));
+    struct kafka_produce_target *items = rt_arena_zero(arena, count + 1, sizeof(*items));
+    response->topics_count = count;
+    response->topics = PROTO_KAFKA_NEW(arena, describe_producers_response_topic, count);
+    for (size_t i = 0; i < count; i++)
+        topic_prepare(arena, &body->topics[i], &response->topics[i], &items[i]);
+    self->targets = (struct kafka_produce_targets){
+        .request = request, .items = items, .count = count, .done = on_targets};
+    kafka_produce_targets_find(&self->targets, BROKER_LOOKUP);
+}

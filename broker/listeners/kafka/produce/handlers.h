@@ -1,0 +1,13 @@
+// The handlers of this module's requests.
+#ifndef GEMINGA_BROKER_LISTENERS_KAFKA_PRODUCE_HANDLERS_H
+#define GEMINGA_BROKER_LISTENERS_KAFKA_PRODUCE_HANDLERS_H
+
+#include "broker/listeners/kafka/core/request.h"
+
+// A request that names more closes its connection.
+enum { KAFKA_PRODUCE_TOPICS_MAX = 20000, KAFKA_PRODUCE_PARTITIONS_MAX = 100000 };
+
+void kafka_produce_handle(struct kafka_request *request);
+void kafka_describe_producers_handle(struct kafka_request *request);
+
+#endif

@@ -1,0 +1,29 @@
+#include "broker/listeners/kafka/produce/module.h"
+
+#include "broker/listeners/kafka/produce/handlers.h"
+#include "broker/listeners/kafka/produce/routes.h"
+
+// Produce is offered from version 0, without which older librdkafka compresses nothing.
+static const struct kafka_handler handlers[] = {
+    {.api = &proto_kafka_produce_api,
+     .version_max = 11,
+     .handle = kafka_produce_handle,
+     .overlaps = true},
+    {.api = &proto_kafka_describe_producers_api, .handle = kafka_describe_producers_handle},
+};
+
+static void module_open(struct kafka_server *server) {
+    server->states[KAFKA_PRODUCE] = RT_NEW(struct broker_form_scratch);
+}
+
+static void module_destroy(struct kafka_server *server) {
+    broker_form_scratch_fini(server->states[KAFKA_PRODUCE]);
+    rt_free(server->states[KAFKA_PRODUCE]);
+}
+
+const struct kafka_module kafka_produce_module = {.handlers = handlers,
+                                                  .handler_count =
+                                                      sizeof(handlers) / sizeof(*handlers),
+                                                  .open = module_open,
+                                                  .forget_conn = kafka_routes_forget,
+                                                  .destroy = module_destroy};

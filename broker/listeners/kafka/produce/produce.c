@@ -1,0 +1,295 @@
+// Produce, on the connection's loop. One request after the other finds its topics, checks its
+// batches and sends one parcel to each loop concerned. From then on the requests overlap.
+#include <assert.h>
+
+#include "broker/listeners/kafka/produce/handlers.h"
+#include "broker/listeners/kafka/produce/outcomes.h"
+#include "broker/listeners/kafka/produce/routes.h"
+#include "broker/listeners/kafka/produce/targets.h"
+#include "runtime/machine.h"
+
+enum {
+    FIRST_VERSION = 3,  // earlier ones have the message formats 0 and 1
+    FIRST_ZSTD_VERSION = 7,
+    SLICE_MS = 4  // for which a request expands batches before other work has its turn
+};
+
+struct shipment {
+    struct kafka_parcel parcel;
+    struct production *production;
+    struct rt_task task;
+};
+
+struct production {
+    struct kafka_produce_targets targets;
+    struct kafka_request *request;
+    const struct proto_kafka_produce_request *body;
+    struct proto_kafka_produce_response *response;
+    struct kafka_routes *routes;
+    struct rt_list link;  // in the `requests` of the routes
+    struct rt_task task;
+    size_t topic, partition;      // the batch that is checked next
+    struct shipment **shipments;  // by loop; NULL: it gets no batch
+    unsigned shipments_away;
+    uint64_t throttled_until_ns;
+};
+
+// THE RESPONSE
+
+static void response_prepare(struct production *self, enum proto_kafka_error error) {
+    struct rt_arena *arena = &self->request->arena;
+    size_t count = self->response->responses_count = self->body->topic_data_count;
+    self->response->responses = PROTO_KAFKA_NEW(arena, produce_response_topic, count);
+    for (size_t i = 0; i < count; i++) {
+        const struct proto_kafka_produce_request_topic *asked = &self->body->topic_data[i];
+        struct proto_kafka_produce_response_topic *topic = &self->response->responses[i];
+        topic->name = asked->name;
+        topic->partition_responses_count = asked->partition_data_count;
+        topic->partition_responses =
+            PROTO_KAFKA_NEW(arena, produce_response_partition, asked->partition_data_count);
+        for (size_t k = 0; k < asked->partition_data_count; k++) {
+            topic->partition_responses[k].index = asked->partition_data[k].index;
+            topic->partition_responses[k].error_code = (int16_t)error;
+            topic->partition_responses[k].base_offset = -1;
+        }
+    }
+}
+
+static int16_t first_error(const struct proto_kafka_produce_response *response) {
+    for (size_t i = 0; i < response->responses_count; i++) {
+        const struct proto_kafka_produce_response_topic *topic = &response->responses[i];
+        for (size_t k = 0; k < topic->partition_responses_count; k++) {
+            int16_t error = topic->partition_responses[k].error_code;
+            if (error) return error;
+        }
+    }
+    return PROTO_KAFKA_NONE;
+}
+
+// With acks=0 only a closed connection makes the client look for the partition's leader again.
+static void production_end(struct production *self) {
+    struct kafka_request *request = self->request;
+    uint64_t now_ns = rt_loop_now(request->server->loop);
+    if (self->throttled_until_ns > now_ns) {
+        uint64_t wait_ns = self->throttled_until_ns - now_ns, wait_ms = wait_ns / RT_NS_PER_MS + 1;
+        self->response->throttle_time_ms = wait_ms < INT32_MAX ? (int32_t)wait_ms : INT32_MAX;
+        kafka_conn_throttle(request->conn, wait_ns);
+    }
+    if (self->body->acks) return kafka_request_answer(request);
+    int16_t error = first_error(self->response);
+    if (!error) return kafka_request_end_silently(request);
+    kafka_request_disconnect(request,
+                             rt_arena_print(&request->arena, "a batch with acks=0 has failed: %s",
+                                            proto_kafka_error_name(error)));
+}
+
+// SHIPMENTS
+
+static void shipment_returned(struct rt_task *task) {
+    const struct shipment *shipment = rt_container_of(task, struct shipment, task);
+    struct production *self = shipment->production;
+    if (shipment->parcel.throttled_until_ns > self->throttled_until_ns)
+        self->throttled_until_ns = shipment->parcel.throttled_until_ns;
+    if (!--self->shipments_away) production_end(self);
+}
+
+static void shipment_send(struct shipment *shipment, struct rt_loop *loop,
+                          void (*run)(struct rt_task *task)) {
+    rt_task_init(&shipment->task, run, "kafka.produce");
+    if (rt_loop_is_current(loop)) return run(&shipment->task);
+    rt_post(loop, &shipment->task);
+}
+
+// This and the next function run on the loop of the partitions.
+static void on_written(struct kafka_parcel *parcel) {
+    struct shipment *shipment = rt_container_of(parcel, struct shipment, parcel);
+    shipment_send(shipment, shipment->production->request->server->loop, shipment_returned);
+}
+
+static void shipment_arrived(struct rt_task *task) {
+    kafka_parcel_write(&rt_container_of(task, struct shipment, task)->parcel);
+}
+
+static struct kafka_parcel *parcel_for(struct production *self, unsigned loop) {
+    struct rt_arena *arena = &self->request->arena;
+    const struct broker_role_lists *lists = &self->request->conn->principal.lists;
+    if (self->shipments[loop]) return &self->shipments[loop]->parcel;
+    struct shipment *shipment = self->shipments[loop] = rt_arena_alloc(arena, sizeof(*shipment));
+    *shipment = (struct shipment){
+        .parcel = {.transactional_id = self->body->transactional_id,
+                   .role_lists = *lists,  // a new login waits until this request has ended
+                   .done = on_written},
+        .production = self};
+    rt_list_init(&shipment->parcel.batches);
+    self->shipments_away++;
+    return &shipment->parcel;
+}
+
+static void shipments_send(struct production *self) {
+    const struct kafka_server *server = self->request->server;
+    struct rt_list *requests = &self->routes->requests;
+    assert(requests->next == &self->link);
+    rt_list_remove(&self->link);
+    if (!rt_list_is_empty(requests))
+        rt_defer(server->loop, &rt_container_of(requests->next, struct production, link)->task);
+    if (!self->shipments_away) return production_end(self);
+    for (unsigned i = 0; i < server->service->count; i++) {
+        if (self->shipments[i])
+            shipment_send(self->shipments[i], server->all[i].loop, shipment_arrived);
+    }
+}
+
+// CHECKING THE BATCHES
+
+static struct broker_batch_rules rules_of(const struct kafka_request *request,
+                                          const struct broker_log_configs *configs) {
+    size_t size_max = broker_service_message_size_max(request->server->service);
+    if (configs->message_bytes_max >= 0 && (size_t)configs->message_bytes_max < size_max)
+        size_max = configs->message_bytes_max ? (size_t)configs->message_bytes_max : 1;
+    uint64_t now_ns = rt_machine_wall_ns(rt_loop_machine(request->server->loop));
+    return (struct broker_batch_rules){.size_max = size_max,
+                                       .requires_keys = configs->compacts,
+                                       .refuses_zstd =
+                                           request->header.api_version < FIRST_ZSTD_VERSION,
+                                       .sets_append_time = configs->stamps_append_time,
+                                       .limits_timestamps = true,
+                                       .now_ms = (int64_t)(now_ns / RT_NS_PER_MS),
+                                       .before_max_ms = configs->timestamp_before_max_ms,
+                                       .after_max_ms = configs->timestamp_after_max_ms};
+}
+
+static struct kafka_outcome batch_check(const struct production *self, struct rt_bytes sent,
+                                        const struct broker_batch_rules *rules,
+                                        struct kafka_batch *batch) {
+    const struct kafka_server *server = self->request->server;
+    struct proto_kafka_produce_response_partition *answer = batch->answer;
+    const struct broker_batch_verdict verdict =
+        broker_batch_check(server->states[KAFKA_PRODUCE], sent, rules, &batch->head);
+    if (verdict.error && verdict.record >= 0) {
+        answer->record_errors_count = 1;
+        answer->record_errors =
+            PROTO_KAFKA_NEW(&self->request->arena, produce_response_record_error, 1);
+        answer->record_errors->batch_index = verdict.record;
+        answer->record_errors->batch_index_error_message = rt_bytes_of(verdict.message);
+    }
+    if (verdict.error || !(batch->head.attributes & PROTO_KAFKA_BATCH_TRANSACTIONAL))
+        return (struct kafka_outcome){(enum proto_kafka_error)verdict.error, verdict.message};
+    if (!self->body->transactional_id.data)
+        return (struct kafka_outcome){PROTO_KAFKA_TRANSACTIONAL_ID_AUTHORIZATION_FAILED,
+                                      "A transactional batch needs a transactional id"};
+    if (!server->transaction_machines)
+        return (struct kafka_outcome){PROTO_KAFKA_INVALID_TXN_STATE, "Transactions are off"};
+    return (struct kafka_outcome){0};
+}
+
+static struct broker_sequenced sequenced_of(const struct proto_kafka_batch *head, bool is_sequel) {
+    return (struct broker_sequenced){
+        .producer_id = head->producer_id,
+        .epoch = head->producer_epoch,
+        .is_sequel = is_sequel,
+        .has_txn = head->attributes & PROTO_KAFKA_BATCH_TRANSACTIONAL,
+        .range = {head->base_sequence, (uint32_t)head->count, -1, head->max_timestamp}};
+}
+
+// Puts the next batch into its parcel, or answers it. Returns whether it is compressed.
+static bool batch_route(struct production *self, const struct broker_batch_rules *rules) {
+    const struct kafka_produce_target *target = &self->targets.items[self->topic];
+    struct rt_bytes sent =
+        self->body->topic_data[self->topic].partition_data[self->partition].records.bytes;
+    struct kafka_batch *batch = rt_arena_zero(&self->request->arena, 1, sizeof(*batch));
+    batch->answer = &self->response->responses[self->topic].partition_responses[self->partition++];
+    struct kafka_outcome outcome = {.error =
+                                        kafka_produce_target_error(target, batch->answer->index)};
+    if (!outcome.error)
+        outcome = batch_check(self, sent, rules, batch);
+    else if (proto_kafka_batch_decode(&sent, &batch->head))
+        batch->head.count = 0;
+    bool has_route = batch->head.count > 0 && !target->is_denied &&
+                     target->topic.presence != KAFKA_TOPIC_ILLEGAL;
+    struct kafka_route *route =
+        has_route ? kafka_route_get(self->routes, &target->topic, batch->answer->index) : NULL;
+    batch->sequenced = sequenced_of(&batch->head, route && kafka_route_note(route, &batch->head));
+    kafka_outcome_answer(outcome, batch->answer);
+    if (!outcome.error) {
+        unsigned loop;
+        batch->writer = kafka_route_writer(self->routes, route, &target->topic, &loop);
+        batch->parcel = parcel_for(self, loop);
+        batch->parcel->count++;
+        rt_list_push_back(&batch->parcel->batches, &batch->link);
+    }
+    return batch->head.attributes & PROTO_KAFKA_BATCH_COMPRESSION;
+}
+
+static void batches_route(struct rt_task *task) {
+    struct production *self = rt_container_of(task, struct production, task);
+    const struct kafka_server *server = self->request->server;
+    uint64_t end_ns = rt_loop_clock(server->loop) + SLICE_MS * RT_NS_PER_MS;
+    for (; self->topic < self->targets.count; self->topic++, self->partition = 0) {
+        struct kafka_topic *topic = &self->targets.items[self->topic].topic;
+        const struct broker_batch_rules rules = rules_of(self->request, &topic->configs);
+        if (server->is_stopping && topic->presence == KAFKA_TOPIC_EXISTS)
+            topic->presence = KAFKA_TOPIC_UNDECIDED;
+        while (self->partition < self->body->topic_data[self->topic].partition_data_count) {
+            if (batch_route(self, &rules) && rt_loop_clock(server->loop) > end_ns)
+                return rt_defer(server->loop, task);
+        }
+    }
+    broker_form_scratch_trim(server->states[KAFKA_PRODUCE]);
+    shipments_send(self);
+}
+
+// THE REQUEST
+
+static void on_targets(struct kafka_produce_targets *targets) {
+    struct production *self = rt_container_of(targets, struct production, targets);
+    rt_task_init(&self->task, batches_route, "kafka.produce_check");
+    batches_route(&self->task);
+}
+
+static void targets_find(struct rt_task *task) {
+    struct production *self = rt_container_of(task, struct production, task);
+    size_t count = self->body->topic_data_count;
+    struct kafka_produce_target *items =
+        rt_arena_zero(&self->request->arena, count + 1, sizeof(*items));
+    for (size_t i = 0; i < count; i++) {
+        const struct proto_kafka_produce_request_topic *topic = &self->body->topic_data[i];
+        items[i].key.name = topic->name;
+        for (size_t k = 0; k < topic->partition_data_count; k++)
+            kafka_produce_target_expect(&items[i], topic->partition_data[k].index);
+    }
+    self->targets = (struct kafka_produce_targets){
+        .request = self->request, .items = items, .count = count, .done = on_targets};
+    kafka_produce_targets_find(&self->targets, BROKER_PRODUCE);
+}
+
+static bool names_too_many(const struct proto_kafka_produce_request *body) {
+    size_t partitions = 0;
+    for (size_t i = 0; i < body->topic_data_count; i++)
+        partitions += body->topic_data[i].partition_data_count;
+    return body->topic_data_count > KAFKA_PRODUCE_TOPICS_MAX ||
+           partitions > KAFKA_PRODUCE_PARTITIONS_MAX;
+}
+
+static enum proto_kafka_error request_error(const struct production *self) {
+    if (self->request->header.api_version < FIRST_VERSION) return PROTO_KAFKA_UNSUPPORTED_VERSION;
+    if (self->body->acks < -1 || self->body->acks > 1) return PROTO_KAFKA_INVALID_REQUIRED_ACKS;
+    return PROTO_KAFKA_NONE;
+}
+
+void kafka_produce_handle(struct kafka_request *request) {
+    if (names_too_many(request->body))
+        return kafka_request_disconnect(request, "Produce names too many topics or partitions");
+    struct production *self = rt_arena_zero(&request->arena, 1, sizeof(*self));
+    self->request = request;
+    self->body = request->body;
+    self->response = request->response;
+    enum proto_kafka_error error = request_error(self);
+    response_prepare(self, error);
+    if (error) return production_end(self);
+    self->shipments =
+        rt_arena_zero(&request->arena, request->server->service->count, sizeof(*self->shipments));
+    self->routes = kafka_routes_of(request->conn);
+    rt_task_init(&self->task, targets_find, "kafka.produce_start");
+    rt_list_push_back(&self->routes->requests, &self->link);
+    if (self->routes->requests.next == &self->link) targets_find(&self->task);
+}

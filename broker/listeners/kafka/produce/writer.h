@@ -1,0 +1,53 @@
+// A writer stores the batches of one connection in one partition, in the order in which it gets
+// them. To the topic it is a producer, which attaches when a batch needs it.
+//
+// Loop: the partition's, except where a comment names the connection's.
+#ifndef GEMINGA_BROKER_LISTENERS_KAFKA_PRODUCE_WRITER_H
+#define GEMINGA_BROKER_LISTENERS_KAFKA_PRODUCE_WRITER_H
+
+#include "broker/forms/produced.h"
+#include "broker/listeners/kafka/core/conn.h"
+#include "broker/service/attach/producer.h"
+#include "proto/kafka/errors.h"
+#include "proto/kafka/produce.h"
+
+struct kafka_writer;
+
+// What the writers of one connection on one loop share. It outlives them.
+struct kafka_sender {
+    struct kafka_server *server;  // of that loop; this and the texts never change
+    const char *space, *role, *proxy, *address, *software;
+    struct broker_principal *principal;  // exists while `attached` is not 0
+    size_t attached;
+};
+
+// The batches of one request for the partitions of one loop.
+struct kafka_parcel {
+    struct rt_list batches;
+    size_t count;  // of those that have no answer yet
+    struct rt_bytes transactional_id;
+    struct broker_role_lists role_lists;
+    uint64_t throttled_until_ns;  // result
+    // All batches have their answer. It may be called before kafka_parcel_write returns.
+    void (*done)(struct kafka_parcel *parcel);
+};
+
+// A batch that has passed its checks.
+struct kafka_batch {
+    struct rt_list link;  // in its parcel, then in the queue of its writer
+    struct kafka_parcel *parcel;
+    struct kafka_writer *writer;
+    struct proto_kafka_batch head;
+    struct broker_sequenced sequenced;  // if it has a producer id
+    struct proto_kafka_produce_response_partition *answer;
+};
+
+void kafka_parcel_write(struct kafka_parcel *parcel);
+
+// On the connection's loop. The name is copied.
+struct kafka_writer *kafka_writer_new(struct kafka_sender *sender, const struct broker_name *name);
+// On the connection's loop, after its last parcel was posted. Batches that have not reached the
+// topic fail. Then the writer is freed, and its reference to the connection ends.
+void kafka_writer_retire(struct kafka_writer *writer, struct kafka_conn *conn);
+
+#endif
