@@ -80,7 +80,8 @@ static const struct {
     const char *key, *harmless, *loss, *remedy;
 } losses[] = {
     {"messagingProtocols", "", "the clients of these protocol handlers would lose their ports",
-     "Move them to Pulsar's protocol, or keep Apache's brokers."},
+     "Move them to Pulsar's protocol, or keep Apache's brokers. Kafka's clients can connect "
+     "(docs/kafka.md), but the offsets of KoP's groups are not taken over."},
     {"brokerInterceptors", "", "these interceptors would no longer run",
      "Remove them, or keep Apache's brokers."},
     {"replicatorPrefix", "pulsar.repl", "replication would begin anew with the next message",

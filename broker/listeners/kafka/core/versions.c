@@ -41,6 +41,27 @@ static void handler_list(struct proto_kafka_api_versions_response *response,
     response->api_keys[at].max_version = handler->version_max;
 }
 
+// Tools look for these features before they use the newer kinds of groups.
+static void features_list(struct kafka_request *request) {
+    static const char *const names[] = {"group.version", "share.version"};
+    struct proto_kafka_api_versions_response *response = request->response;
+    size_t count = sizeof(names) / sizeof(names[0]);
+    response->supported_features =
+        rt_arena_zero(&request->arena, count, sizeof(*response->supported_features));
+    response->finalized_features =
+        rt_arena_zero(&request->arena, count, sizeof(*response->finalized_features));
+    response->supported_features_count = response->finalized_features_count = count;
+    response->finalized_features_epoch = 0;
+    for (size_t i = 0; i < count; i++) {
+        response->supported_features[i].name = response->finalized_features[i].name =
+            rt_bytes_of(names[i]);
+        response->supported_features[i].min_version = response->supported_features[i].max_version =
+            1;
+        response->finalized_features[i].min_version_level = 1;
+        response->finalized_features[i].max_version_level = 1;
+    }
+}
+
 // A request in an unknown version has no body. Every client can read the answer of version 0.
 static void versions_handle(struct kafka_request *request) {
     struct proto_kafka_api_versions_response *response = request->response;
@@ -57,6 +78,7 @@ static void versions_handle(struct kafka_request *request) {
     for (size_t key = 0; !response->error_code && key < KAFKA_API_KEYS; key++) {
         if (request->server->handlers[key]) handler_list(response, request->server->handlers[key]);
     }
+    features_list(request);
     kafka_request_answer(request);
 }
 
