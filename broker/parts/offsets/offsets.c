@@ -19,6 +19,7 @@ enum {
     // Publishes wait while at most this many of the newest entries are counted.
     CATCH_UP_ENTRIES_MAX = 10000,
     CATCH_UP_ROUNDS_MAX = 16,  // or after this many rounds, if producers outrun the count
+    PROGRESS_SAVE_MS = 2000,   // of a long count, so that the next owner need not repeat it
     DRAIN_CHECK_MS = 5,
     RETRY_MS = 1000
 };
@@ -50,12 +51,27 @@ static bool is_small(const struct broker_topic *topic) {
            broker_ledger_list_last(spans) - broker_ledger_list_first(spans) <= SMALL_ENTRIES_MAX;
 }
 
+// While the topic is loaded, its cursors are only listed.
+static bool may_have_compacted_ledger(const struct broker_topic *topic) {
+    if (topic->state == BROKER_TOPIC_LOADING) {
+        const struct meta_record_op *cursors = &topic->loading->record;
+        for (size_t i = 0; i < cursors->name_count; i++) {
+            if (rt_bytes_equal(cursors->names[i], RT_BYTES_LITERAL(BROKER_COMPACTION_CURSOR)))
+                return true;
+        }
+    }
+    const struct broker_part *part = broker_part_of(topic, &broker_part_compaction);
+    if (!part) return false;
+    const struct broker_compaction *compaction =
+        rt_container_of(part, struct broker_compaction, part);
+    return compaction->named >= 0 || compaction->run;
+}
+
 // Messages that only a compacted ledger still has need offsets below those of the log.
 static void origin_choose(struct broker_offsets *self) {
     const struct broker_topic *topic = self->part.topic;
     const struct broker_ledger_list *spans = broker_offsets_spans(self);
-    if (is_small(topic) && !broker_compaction_ledgers(topic).size &&
-        broker_compaction_figures(topic).ledger < 0)
+    if (is_small(topic) && !may_have_compacted_ledger(topic))
         self->segments.end = (struct broker_offset_point){broker_ledger_list_first(spans), 0};
     else
         self->segments.end =
@@ -98,8 +114,11 @@ static void on_surveyed(struct broker_offsets *self, rt_err err) {
     if (err) return step_failed(self, "counted", err);
     step_soon(self);
     if (topic->state != BROKER_TOPIC_READY) return;
-    self->wants_save = true;
-    if (self->is_known) broker_topic_wake(topic);
+    if (rt_loop_now(topic->loop) - self->saved_ns >= PROGRESS_SAVE_MS * RT_NS_PER_MS)
+        self->wants_save = true;
+    if (!self->is_known) return;
+    self->wants_save |= !broker_offsets_lack_start(self);
+    broker_topic_wake(topic);
 }
 
 static void on_saved(struct broker_offsets_save *save, rt_err err) {
@@ -117,6 +136,7 @@ static void save_start(struct broker_offsets *self) {
     publishes_release(self);  // they never wait for the metadata service
     self->save = RT_NEW(struct broker_offsets_save);
     self->save->done = on_saved;
+    self->saved_ns = rt_loop_now(self->part.topic->loop);
     broker_offsets_save_start(self, self->save);
 }
 
@@ -149,6 +169,7 @@ static void catch_up(struct broker_offsets *self) {
     uint64_t last = broker_ledger_list_last(broker_offsets_spans(self));
     trimmed_skip(self);
     uint64_t known = self->segments.end.ordinal;
+    if (self->wants_save && !self->holds_publishes) return save_start(self);
     if (known < self->survey_goal) return broker_offsets_survey_newer(self, on_surveyed);
     if (self->is_unrecorded) return save_start(self);
     struct managed_stats log;

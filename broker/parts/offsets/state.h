@@ -34,6 +34,7 @@ struct broker_offsets {
     int64_t saved_ledger;  // has the stored frontier, and must not be trimmed; -1: no ledger has
     uint64_t trimmable;    // the record suffices without the entries up to this ordinal
     struct broker_offsets_save *save;  // NULL: none is under way, but perhaps those of queries
+    uint64_t saved_ns;                 // when the last of those began
     // The next owner would not arrive at the same offsets. No client learns them until it would.
     bool is_unrecorded;
     bool wants_save, trims_after_save;

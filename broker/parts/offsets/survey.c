@@ -10,9 +10,10 @@ enum {
     READ_COUNT_MAX = 1000,
     READ_BYTES_MAX = 1 << 20,
     // A reader that begins within counted entries reads from the start of their segment. Each
-    // segment takes room in the topic's record, so they are not smaller than both of these.
+    // segment takes room in the topic's record, so their size and number have limits.
     SEGMENT_BYTES_MIN = 4 << 20,
-    LEDGER_SEGMENTS_MAX = 8
+    LEDGER_SEGMENTS_MAX = 8,
+    TOPIC_EXTRA_SEGMENTS_MAX = 512
 };
 
 struct broker_offset_survey {
@@ -175,6 +176,8 @@ static struct broker_offset_survey *survey_new(struct broker_offsets *offsets, u
     const struct broker_ledger_span *span =
         broker_ledger_list_find(spans, broker_position_of(spans, ordinal).ledger);
     assert(span && !offsets->survey);
+    size_t segments = 1 + TOPIC_EXTRA_SEGMENTS_MAX / spans->count;
+    if (segments > LEDGER_SEGMENTS_MAX) segments = LEDGER_SEGMENTS_MAX;
     offsets->survey = RT_NEW(struct broker_offset_survey);
     *offsets->survey =
         (struct broker_offset_survey){.offsets = offsets,
@@ -182,7 +185,7 @@ static struct broker_offset_survey *survey_new(struct broker_offsets *offsets, u
                                       .older = {.end = {.ordinal = span->before}},
                                       .ledger = span->ledger,
                                       .last = span->before + span->entries,
-                                      .segment_entries_min = span->entries / LEDGER_SEGMENTS_MAX};
+                                      .segment_entries_min = span->entries / segments};
     broker_topic_hold(offsets->part.topic);
     return offsets->survey;
 }

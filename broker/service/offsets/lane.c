@@ -2,6 +2,9 @@
 
 #include <assert.h>
 
+// A read may bring more than it was asked for, so tiny limits must not let all start at once.
+enum { RESERVED_BYTES_MIN = 256 << 10 };
+
 static struct broker_lane_item *item_pop(struct rt_list *queue) {
     struct rt_list *node = rt_list_pop_front(queue);
     return node ? rt_container_of(node, struct broker_lane_item, link) : NULL;
@@ -84,8 +87,8 @@ static void item_read(struct broker_lane_item *item) {
     if (broker_offset_reader_advance(&item->reader, room, !polled->count) != BROKER_READER_BUSY)
         return results_take(item);
     item_queue(item, &lane->awaited);
-    item->reserved_bytes = room;
-    lane->reserved_bytes += room;
+    item->reserved_bytes = room > RESERVED_BYTES_MIN ? room : RESERVED_BYTES_MIN;
+    lane->reserved_bytes += item->reserved_bytes;
 }
 
 // Items that had no room come first in the next visit.

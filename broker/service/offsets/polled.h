@@ -21,7 +21,7 @@ struct broker_polled {
     int64_t begin, end;
     struct broker_polled_entry *entries;
     size_t count, capacity;
-    size_t bytes;
+    size_t bytes;  // about what a client gets, with Pulsar's compression undone
 };
 
 // Takes the entry over.

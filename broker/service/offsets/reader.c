@@ -6,6 +6,7 @@
 #include "broker/service/offsets/chunk_search.h"
 #include "broker/service/offsets/topic_access.h"
 #include "broker/topic/blocked_reason.h"
+#include "proto/pulsar/metadata_fields.h"
 #include "runtime/machine.h"
 
 enum { READ_BYTES_MAX = 4 << 20, SCARCE_WAIT_MS = 20 };
@@ -184,12 +185,26 @@ static bool chunks_are_found(struct broker_offset_reader *self,
     return self->chunks->is_over;
 }
 
+// An entry in Pulsar's form is expanded for its reader. If only its stored size counted, most of a
+// result would not fit into the response, and be read again.
+static size_t size_when_sent(const struct broker_entry_facts *facts, size_t stored_size) {
+    struct rt_reader r = rt_reader_over(facts->parts.metadata);
+    struct proto_pb_item item;
+    if (facts->is_kafka) return facts->parts.payload.size;
+    while (proto_pb_next(&r, &item)) {
+        if (item.number == PROTO_METADATA_UNCOMPRESSED_SIZE && (uint32_t)item.value > stored_size)
+            return (uint32_t)item.value;
+    }
+    return stored_size;
+}
+
 static bool entry_take(struct broker_offset_reader *self, struct broker_subscription *subscription,
                        const struct broker_walked_entry *entry) {
     const struct broker_entry_facts *facts = &entry->facts;
     if (facts->is_chunk && !chunks_are_found(self, entry)) return false;
     struct rt_buf chunks = facts->is_chunk ? self->chunks->payload : (struct rt_buf){0};
-    size_t size = chunks.size ? chunks.size : entry->stored->payload.size;
+    size_t stored_size = chunks.size ? chunks.size : entry->stored->payload.size;
+    size_t size = size_when_sent(facts, stored_size);
     self->is_full = size > self->room && !self->takes_oversized;
     if (self->is_full || broker_subscription_throttled(subscription)) return false;
     if (facts->is_chunk) self->chunks->payload = (struct rt_buf){0};
@@ -200,7 +215,7 @@ static bool entry_take(struct broker_offset_reader *self, struct broker_subscrip
     self->polled.bytes += size;
     self->room -= size < self->room ? size : self->room;
     self->takes_oversized = false;
-    const struct broker_stored sent = {size, facts->messages, facts->is_chunk};
+    const struct broker_stored sent = {stored_size, facts->messages, facts->is_chunk};
     broker_subscription_charge(subscription, &sent);
     broker_stats_fetched(self->topic, &sent);
     return true;
