@@ -5,6 +5,7 @@
 
 #include <string.h>
 
+#include "broker/config/log_configs.h"
 #include "broker/parts/replication/shadow_record.h"
 
 // Of several roles, the one that has the permission is noted.
@@ -30,7 +31,8 @@ static bool properties_are_open(struct manage_job *job, json_t *properties) {
     const char *key;
     json_t *value;
     json_object_foreach(properties, key, value) {
-        if (strcmp(key, BROKER_SHADOW_SOURCE) == 0 || !manage_property_is_internal(job, key))
+        if (strcmp(key, BROKER_SHADOW_SOURCE) == 0 || strcmp(key, BROKER_LOG_NONCE) == 0 ||
+            !manage_property_is_internal(job, key))
             continue;
         manage_refuse(job, BROKER_MANAGE_INVALID, "The property %s is set by the broker only", key);
         return false;

@@ -14,8 +14,7 @@ uint32_t kafka_default_partitions(const struct kafka_server *server,
 json_t *kafka_new_topic_properties(const struct kafka_server *server) {
     uint64_t nonce = 0;
     rt_machine_entropy(rt_loop_machine(server->loop), &nonce, sizeof(nonce));
-    return json_pack("{s:o, s:s}", BROKER_LOG_NONCE, json_sprintf("%016" PRIx64, nonce),
-                     "geminga.hasOffsets", "true");
+    return json_pack("{s:o}", BROKER_LOG_NONCE, json_sprintf("%016" PRIx64, nonce));
 }
 
 int16_t kafka_error_of_manage(enum broker_manage_error error) {
