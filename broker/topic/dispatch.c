@@ -6,6 +6,7 @@
 #include "broker/storage/log/scattered_read.h"
 #include "broker/topic/blocked_reason.h"
 #include "broker/topic/delivery.h"
+#include "broker/topic/pulsar_form.h"
 #include "broker/topic/topic.h"
 #include "runtime/log.h"
 
@@ -175,6 +176,17 @@ static enum broker_sight consumer_choose(struct broker_subscription *subscriptio
     return sight;
 }
 
+// A Kafka batch mixes keys, so all batches of the partition get one hash. Returns false if the
+// dispatch has to pause.
+static bool kafka_prepare(struct broker_subscription *subscription,
+                          struct broker_entry_facts *facts) {
+    uint64_t pause_ns = broker_pulsar_form_pause_ns(subscription->topic);
+    facts->has_ordering_key = true;
+    facts->ordering_key = rt_bytes_of(subscription->topic->full);
+    if (pause_ns) rt_timer_after(&subscription->throttle, pause_ns);
+    return !pause_ns;
+}
+
 // Returns false if the entry cannot be dispatched now. Then the dispatch stops at it.
 static bool entry_dispatch(struct broker_subscription *subscription,
                            const struct managed_entry *entry) {
@@ -183,10 +195,7 @@ static bool entry_dispatch(struct broker_subscription *subscription,
     struct broker_consumer *consumer = NULL;
     if (!is_wanted(subscription, entry->ordinal)) return dispatched(subscription, entry, false);
     rt_err err = broker_entry_facts(rt_slice_bytes(entry->payload), &facts);
-    if (facts.is_kafka) {  // it mixes keys, so all batches of the partition go to one consumer
-        facts.has_ordering_key = true;
-        facts.ordering_key = rt_bytes_of(subscription->topic->full);
-    }
+    if (facts.is_kafka && !kafka_prepare(subscription, &facts)) return false;
     enum broker_sight sight =
         err || facts.is_marker ? BROKER_SIGHT_SKIPPED : parts_see(subscription, entry, &facts);
     struct broker_delivery delivery = {

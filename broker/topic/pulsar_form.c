@@ -8,6 +8,7 @@
 
 // The cache takes at most one BUDGET_SHARE of the memory budget.
 enum { SLOTS = 1024, KEPT_MS = 200, KEPT_BYTES_MAX = 16 << 20, BUDGET_SHARE = 64 };
+enum { BYTES_BETWEEN_PAUSES = 16 << 20 };
 
 // A compaction makes another entry with the same position, which the checksum tells apart.
 struct conversion {
@@ -23,6 +24,7 @@ struct converter {
     struct rt_buf output;
     struct rt_timer expiry;
     size_t kept_bytes;
+    size_t made_bytes;  // before compression, since the last pause
     struct conversion slots[SLOTS];
 };
 
@@ -72,7 +74,9 @@ static struct rt_slice entry_convert(struct converter *self, const struct broker
                                                 .keeps_compressed = use == BROKER_FOR_STORAGE};
     if (!rt_timer_is_armed(&self->expiry)) rt_timer_after(&self->expiry, KEPT_MS * RT_NS_PER_MS);
     rt_buf_clear(&self->output);
-    if (!broker_form_to_pulsar(&self->scratch, parts, &wishes, &self->output))
+    rt_err err = broker_form_to_pulsar(&self->scratch, parts, &wishes, &self->output);
+    self->made_bytes += self->scratch.built.size;
+    if (!err)
         return rt_slice_copy(rt_loop_slabs(topic->loop), &rt_loop_machine(topic->loop)->budget,
                              rt_buf_bytes(&self->output));
     rt_log_warn("broker", "a Kafka batch is damaged and was not converted topic=%s entry=%lld:%lld",
@@ -112,4 +116,12 @@ struct rt_slice broker_pulsar_form_hold(const struct broker_topic *topic,
     rt_err err = broker_entry_facts(rt_slice_bytes(result), facts);
     assert(!err);
     return result;
+}
+
+uint64_t broker_pulsar_form_pause_ns(const struct broker_topic *topic) {
+    struct broker_common *common = broker_common_of(topic->topics, &converter_kind);
+    struct converter *self = common ? rt_container_of(common, struct converter, common) : NULL;
+    if (!self || self->made_bytes < BYTES_BETWEEN_PAUSES) return 0;
+    self->made_bytes = 0;
+    return RT_NS_PER_MS;
 }

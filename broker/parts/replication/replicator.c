@@ -207,8 +207,9 @@ static void on_sent(struct client_send *send, client_result result, const struct
 }
 
 // Returns false if the replicator has to wait.
-static bool is_throttled(struct broker_replicator *self) {
+static bool is_throttled(struct broker_replicator *self, bool converts) {
     uint64_t wait_ns = broker_rate_wait(&self->sent, &self->limit, rt_loop_now(self->topic->loop));
+    if (!wait_ns && converts) wait_ns = broker_pulsar_form_pause_ns(self->topic);
     if (wait_ns) rt_timer_after(&self->timer, wait_ns);
     return wait_ns != 0;
 }
@@ -306,7 +307,7 @@ static bool entry_handle(struct broker_replicator *self, const struct managed_en
         replication_schemas_copy(&self->schemas, self->producer, schema);
         return false;
     }
-    if (is_throttled(self)) return false;
+    if (is_throttled(self, facts.is_kafka)) return false;
     struct managed_entry copy = *entry;
     copy.payload = broker_pulsar_form_hold(self->topic, entry, BROKER_FOR_STORAGE, &facts);
     client_result result = entry_send(self, &copy, &facts, remote);

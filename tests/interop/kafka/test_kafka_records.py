@@ -74,7 +74,8 @@ class RecordsCase(unittest.TestCase):
         """Returns the offsets of the receipts."""
         results = []
         producer = confluent_kafka.Producer({"bootstrap.servers": self.server.bootstrap, "compression.type": codec,
-                                             "enable.idempotence": idempotent, "linger.ms": PATIENCE_MS})
+                                             "enable.idempotence": idempotent, "linger.ms": PATIENCE_MS,
+                                             "message.max.bytes": 10 << 20})
         producer.list_topics(self.topic, PATIENCE_S)  # else the first batch may leave in parts
         for batch in batches:
             for key, value, headers, timestamp in batch:
@@ -150,14 +151,6 @@ class KafkaForm(RecordsCase):
                 send_batch(producer, [LONG, b"", b"\0\xff"], described_as.__getitem__)
         expected = [(b"k", LONG, [("a", "ä".encode())], 5), (b"o", b"", [], 3), (None, b"\0\xff", [], 4)]
         self.assertEqual(self.fetch(30), expected * 10)
-
-    def test_a_batch_that_expands_beyond_the_size_of_a_message_is_delivered(self):
-        value = b"x" * (8 << 20)
-        producer = confluent_kafka.Producer({"bootstrap.servers": self.server.bootstrap, "compression.type": "zstd",
-                                             "message.max.bytes": 2 * len(value)})
-        producer.produce(self.topic, value)
-        self.assertEqual(producer.flush(PATIENCE_S), 0)
-        self.assertTrue(self.subscribe().receive(PATIENCE_MS).data() == value)
 
     def test_single_records_of_a_batch_are_acknowledged(self):
         self.produce([record(b"a"), record(b"b"), record(b"c")])
@@ -302,6 +295,12 @@ class Replicated(RecordsCase):
         for codec in CODECS:
             self.produce(RECORDS, codec=codec, idempotent=codec == "zstd")
         self.expect_in_both_protocols(len(CODECS), self.far, self.far_client)
+
+    def test_batches_that_expand_beyond_the_size_of_a_message_are_delivered_in_both_clusters(self):
+        sent = [bytes([number]) * (9 << 20) for number in range(4)]  # enough to make the conversion pause
+        self.produce(*([record(value)] for value in sent), codec="zstd")
+        for client in (self.client, self.far_client):
+            self.assertTrue(values(take(self.subscribe(client=client), len(sent))) == sent)
 
     def test_a_replicators_property_is_no_header(self):
         self.client.create_producer(self.topic).send(b"a", properties={"colour": "red"}, event_timestamp=1000)
