@@ -1,5 +1,6 @@
 #include "broker/listeners/kafka/fetch/targets.h"
 
+#include "broker/listeners/kafka/core/names.h"
 #include "proto/kafka/errors.h"
 
 void kafka_targets_init(struct kafka_targets *targets, struct kafka_request *request,
@@ -64,13 +65,40 @@ void kafka_targets_find(struct kafka_targets *targets, enum broker_action action
     kafka_lookup_start(request->server, &targets->lookup);
 }
 
+// The name of a cached topic is gone after this turn, so the copy gets its own.
+static bool topic_copy_cached(struct kafka_request *request, const struct kafka_topic_key *key,
+                              struct kafka_topic *topic) {
+    const char *space = request->conn->space;
+    const struct kafka_topic *cached = kafka_directory_peek(request->server, space, key->name);
+    if (!cached || cached->partitions < key->partitions_min) return false;
+    *topic = *cached;
+    return kafka_topic_name_resolve(space, key->name, &request->arena, &topic->name);
+}
+
+void kafka_targets_find_at_once(struct kafka_targets *targets, enum broker_action action,
+                                void (*done)(struct kafka_targets *targets)) {
+    struct kafka_request *request = targets->request;
+    struct kafka_topic *topics =
+        rt_arena_zero(&request->arena, targets->count + 1, sizeof(*topics));
+    for (size_t i = 0; i < targets->count; i++) {
+        if (!topic_copy_cached(request, &targets->keys[i], &topics[i]))
+            return kafka_targets_find(targets, action, done);
+    }
+    request->state = targets;
+    targets->action = action;
+    targets->done = done;
+    targets->lookup = (struct kafka_lookup){.arena = &request->arena, .topics = topics};
+    on_topics(&targets->lookup);
+}
+
 int16_t kafka_targets_partition(const struct kafka_targets *targets, size_t index,
                                 int32_t partition, struct broker_name *name) {
     const struct kafka_topic *topic = &targets->lookup.topics[index];
     if (targets->errors[index]) return targets->errors[index];
     if (partition < 0 || (uint32_t)partition >= topic->partitions)
         return PROTO_KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
-    *name = kafka_topic_partition_name(topic, (uint32_t)partition, &targets->request->arena);
+    if (name)
+        *name = kafka_topic_partition_name(topic, (uint32_t)partition, &targets->request->arena);
     return PROTO_KAFKA_NONE;
 }
 

@@ -28,7 +28,10 @@ void kafka_targets_expect(struct kafka_targets *targets, size_t index, int32_t p
 // `done` runs in a later turn.
 void kafka_targets_find(struct kafka_targets *targets, enum broker_action action,
                         void (*done)(struct kafka_targets *targets));
-// Returns the error of a partition, or else sets its name.
+// The same for topics by name, but `done` runs before the call returns if nothing has to be read.
+void kafka_targets_find_at_once(struct kafka_targets *targets, enum broker_action action,
+                                void (*done)(struct kafka_targets *targets));
+// Returns the error of a partition, or else sets its name. `name` may be NULL.
 int16_t kafka_targets_partition(const struct kafka_targets *targets, size_t index,
                                 int32_t partition, struct broker_name *name);
 

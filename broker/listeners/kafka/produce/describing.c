@@ -1,6 +1,6 @@
 // DescribeProducers. The request visits its partitions one after the other, each on its own loop.
+#include "broker/listeners/kafka/fetch/targets.h"
 #include "broker/listeners/kafka/produce/handlers.h"
-#include "broker/listeners/kafka/produce/targets.h"
 #include "broker/service/attach/idempotents.h"
 #include "broker/service/attach/topic_load.h"
 #include "proto/kafka/produce.h"
@@ -9,7 +9,7 @@
 enum { PRODUCERS_MAX = 200000 };
 
 struct description {
-    struct kafka_produce_targets targets;
+    struct kafka_targets targets;
     struct rt_task task;
     size_t topic, partition;  // the one that is visited next
     size_t producer_count;
@@ -66,15 +66,14 @@ static void partition_load(struct rt_task *task) {
 // ON THE CONNECTION'S LOOP
 
 // Returns false if the partition has its answer without a visit.
-static bool visit_start(struct description *self, const struct kafka_produce_target *target) {
+static bool visit_start(struct description *self) {
     struct kafka_request *request = self->targets.request;
-    int32_t partition = self->answer->partition_index;
-    enum proto_kafka_error error = kafka_produce_target_error(target, partition);
+    int16_t error = kafka_targets_partition(&self->targets, self->topic,
+                                            self->answer->partition_index, &self->name);
     if (!error && (self->gives_up || request->conn->is_closed || request->server->is_stopping))
         error = PROTO_KAFKA_NOT_LEADER_OR_FOLLOWER;
-    self->answer->error_code = (int16_t)error;
+    self->answer->error_code = error;
     if (error) return false;
-    self->name = kafka_topic_partition_name(&target->topic, (uint32_t)partition, &request->arena);
     self->service = broker_service_of_topic(request->server->service, &self->name);
     rt_task_init(&self->task, partition_load, "kafka.producers_describe");
     rt_post(self->service->loop, &self->task);
@@ -88,25 +87,26 @@ static void partitions_visit(struct rt_task *task) {
     for (; self->topic < response->topics_count; self->topic++, self->partition = 0) {
         while (self->partition < response->topics[self->topic].partitions_count) {
             self->answer = &response->topics[self->topic].partitions[self->partition++];
-            if (visit_start(self, &self->targets.items[self->topic])) return;
+            if (visit_start(self)) return;
         }
     }
     kafka_request_answer(self->targets.request);
 }
 
-static void on_targets(struct kafka_produce_targets *targets) {
+static void on_targets(struct kafka_targets *targets) {
     partitions_visit(&rt_container_of(targets, struct description, targets)->task);
 }
 
-static void topic_prepare(struct rt_arena *arena, const struct proto_kafka_topic_indexes *asked,
-                          struct proto_kafka_describe_producers_response_topic *answer,
-                          struct kafka_produce_target *target) {
+static void topic_prepare(struct kafka_targets *targets, size_t index,
+                          const struct proto_kafka_topic_indexes *asked,
+                          struct proto_kafka_describe_producers_response_topic *answer) {
+    struct rt_arena *arena = &targets->request->arena;
     size_t count = answer->partitions_count = asked->partition_indexes_count;
-    target->key.name = answer->name = asked->name;
+    targets->keys[index].name = answer->name = asked->name;
     answer->partitions = PROTO_KAFKA_NEW(arena, describe_producers_response_partition, count);
     for (size_t i = 0; i < count; i++) {
         answer->partitions[i].partition_index = asked->partition_indexes[i];
-        kafka_produce_target_expect(target, asked->partition_indexes[i]);
+        kafka_targets_expect(targets, index, asked->partition_indexes[i]);
     }
 }
 
@@ -116,15 +116,13 @@ void kafka_describe_producers_handle(struct kafka_request *request) {
     struct rt_arena *arena = &request->arena;
     size_t count = body->topics_count, partitions = 0;
     for (size_t i = 0; i < count; i++) partitions += body->topics[i].partition_indexes_count;
-    if (count > KAFKA_PRODUCE_TOPICS_MAX || partitions > KAFKA_PRODUCE_PARTITIONS_MAX)
+    if (count > KAFKA_PRODUCE_TOPICS_MAX || partitions > KAFKA_REQUEST_PARTITIONS_MAX)
         return kafka_request_disconnect(request, "DescribeProducers names too many partitions");
     struct description *self = rt_arena_zero(arena, 1, sizeof(*self));
-    struct kafka_produce_target *items = rt_arena_zero(arena, count + 1, sizeof(*items));
+    kafka_targets_init(&self->targets, request, count);
     response->topics_count = count;
     response->topics = PROTO_KAFKA_NEW(arena, describe_producers_response_topic, count);
     for (size_t i = 0; i < count; i++)
-        topic_prepare(arena, &body->topics[i], &response->topics[i], &items[i]);
-    self->targets = (struct kafka_produce_targets){
-        .request = request, .items = items, .count = count, .done = on_targets};
-    kafka_produce_targets_find(&self->targets, BROKER_LOOKUP);
+        topic_prepare(&self->targets, i, &body->topics[i], &response->topics[i]);
+    kafka_targets_find(&self->targets, BROKER_LOOKUP, on_targets);
 }

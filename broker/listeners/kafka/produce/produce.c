@@ -2,10 +2,10 @@
 // batches and sends one parcel to each loop concerned. From then on the requests overlap.
 #include <assert.h>
 
+#include "broker/listeners/kafka/fetch/targets.h"
 #include "broker/listeners/kafka/produce/handlers.h"
 #include "broker/listeners/kafka/produce/outcomes.h"
 #include "broker/listeners/kafka/produce/routes.h"
-#include "broker/listeners/kafka/produce/targets.h"
 #include "runtime/machine.h"
 
 enum {
@@ -21,7 +21,7 @@ struct shipment {
 };
 
 struct production {
-    struct kafka_produce_targets targets;
+    struct kafka_targets targets;
     struct kafka_request *request;
     const struct proto_kafka_produce_request *body;
     struct proto_kafka_produce_response *response;
@@ -193,26 +193,26 @@ static struct broker_sequenced sequenced_of(const struct proto_kafka_batch *head
 
 // Puts the next batch into its parcel, or answers it. Returns whether it is compressed.
 static bool batch_route(struct production *self, const struct broker_batch_rules *rules) {
-    const struct kafka_produce_target *target = &self->targets.items[self->topic];
+    const struct kafka_topic *topic = &self->targets.lookup.topics[self->topic];
     struct rt_bytes sent =
         self->body->topic_data[self->topic].partition_data[self->partition].records.bytes;
     struct kafka_batch *batch = rt_arena_zero(&self->request->arena, 1, sizeof(*batch));
     batch->answer = &self->response->responses[self->topic].partition_responses[self->partition++];
-    struct kafka_outcome outcome = {.error =
-                                        kafka_produce_target_error(target, batch->answer->index)};
+    struct kafka_outcome outcome = {
+        .error = kafka_targets_partition(&self->targets, self->topic, batch->answer->index, NULL)};
     if (!outcome.error)
         outcome = batch_check(self, sent, rules, batch);
     else if (proto_kafka_batch_decode(&sent, &batch->head))
         batch->head.count = 0;
-    bool has_route = batch->head.count > 0 && !target->is_denied &&
-                     target->topic.presence != KAFKA_TOPIC_ILLEGAL;
+    bool has_route = batch->head.count > 0 && topic->name.full.size &&
+                     outcome.error != PROTO_KAFKA_TOPIC_AUTHORIZATION_FAILED;
     struct kafka_route *route =
-        has_route ? kafka_route_get(self->routes, &target->topic, batch->answer->index) : NULL;
+        has_route ? kafka_route_get(self->routes, topic, batch->answer->index) : NULL;
     batch->sequenced = sequenced_of(&batch->head, route && kafka_route_note(route, &batch->head));
     kafka_outcome_answer(outcome, batch->answer);
     if (!outcome.error) {
         unsigned loop;
-        batch->writer = kafka_route_writer(self->routes, route, &target->topic, &loop);
+        batch->writer = kafka_route_writer(self->routes, route, topic, &loop);
         batch->parcel = parcel_for(self, loop);
         batch->parcel->count++;
         rt_list_push_back(&batch->parcel->batches, &batch->link);
@@ -225,10 +225,10 @@ static void batches_route(struct rt_task *task) {
     const struct kafka_server *server = self->request->server;
     uint64_t end_ns = rt_loop_clock(server->loop) + SLICE_MS * RT_NS_PER_MS;
     for (; self->topic < self->targets.count; self->topic++, self->partition = 0) {
-        struct kafka_topic *topic = &self->targets.items[self->topic].topic;
+        const struct kafka_topic *topic = &self->targets.lookup.topics[self->topic];
         const struct broker_batch_rules rules = rules_of(self->request, &topic->configs);
-        if (server->is_stopping && topic->presence == KAFKA_TOPIC_EXISTS)
-            topic->presence = KAFKA_TOPIC_UNDECIDED;
+        if (server->is_stopping)
+            self->targets.errors[self->topic] = PROTO_KAFKA_NOT_LEADER_OR_FOLLOWER;
         while (self->partition < self->body->topic_data[self->topic].partition_data_count) {
             if (batch_route(self, &rules) && rt_loop_clock(server->loop) > end_ns)
                 return rt_defer(server->loop, task);
@@ -240,7 +240,7 @@ static void batches_route(struct rt_task *task) {
 
 // THE REQUEST
 
-static void on_targets(struct kafka_produce_targets *targets) {
+static void on_targets(struct kafka_targets *targets) {
     struct production *self = rt_container_of(targets, struct production, targets);
     rt_task_init(&self->task, batches_route, "kafka.produce_check");
     batches_route(&self->task);
@@ -249,17 +249,14 @@ static void on_targets(struct kafka_produce_targets *targets) {
 static void targets_find(struct rt_task *task) {
     struct production *self = rt_container_of(task, struct production, task);
     size_t count = self->body->topic_data_count;
-    struct kafka_produce_target *items =
-        rt_arena_zero(&self->request->arena, count + 1, sizeof(*items));
+    kafka_targets_init(&self->targets, self->request, count);
     for (size_t i = 0; i < count; i++) {
         const struct proto_kafka_produce_request_topic *topic = &self->body->topic_data[i];
-        items[i].key.name = topic->name;
+        self->targets.keys[i].name = topic->name;
         for (size_t k = 0; k < topic->partition_data_count; k++)
-            kafka_produce_target_expect(&items[i], topic->partition_data[k].index);
+            kafka_targets_expect(&self->targets, i, topic->partition_data[k].index);
     }
-    self->targets = (struct kafka_produce_targets){
-        .request = self->request, .items = items, .count = count, .done = on_targets};
-    kafka_produce_targets_find(&self->targets, BROKER_PRODUCE);
+    kafka_targets_find_at_once(&self->targets, BROKER_PRODUCE, on_targets);
 }
 
 static bool names_too_many(const struct proto_kafka_produce_request *body) {
@@ -267,7 +264,7 @@ static bool names_too_many(const struct proto_kafka_produce_request *body) {
     for (size_t i = 0; i < body->topic_data_count; i++)
         partitions += body->topic_data[i].partition_data_count;
     return body->topic_data_count > KAFKA_PRODUCE_TOPICS_MAX ||
-           partitions > KAFKA_PRODUCE_PARTITIONS_MAX;
+           partitions > KAFKA_REQUEST_PARTITIONS_MAX;
 }
 
 static enum proto_kafka_error request_error(const struct production *self) {

@@ -3,7 +3,6 @@
 #include <assert.h>
 #include <string.h>
 
-#include "broker/listeners/kafka/produce/targets.h"
 #include "runtime/hash.h"
 
 enum { SWEEP_MS = 5 * 60 * 1000, WRITERLESS_MAX = 10000, NAME_BYTES = 512 };
@@ -102,8 +101,9 @@ struct kafka_route *kafka_route_get(struct kafka_routes *routes, const struct ka
     rt_buf_append(key, RT_BYTES(&partition, sizeof(partition)));
     HASH_FIND(hh, routes->items, key->data, key->size, route);
     if (!route) {
-        if (routes->writerless_count >= WRITERLESS_MAX && !kafka_partition_exists(topic, partition))
-            return NULL;
+        bool exists =
+            topic->presence == KAFKA_TOPIC_EXISTS && (uint32_t)partition < topic->partitions;
+        if (routes->writerless_count >= WRITERLESS_MAX && !exists) return NULL;
         route = rt_alloc_zero(1, sizeof(*route) + key->size);
         route->partition = partition;
         route->producer_id = PROTO_KAFKA_ABSENT;
