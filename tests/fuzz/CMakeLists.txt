@@ -69,6 +69,7 @@ gem_fuzz_target(kafka_batch SOURCES fuzz_kafka_batch.c DEPENDS gem_broker_forms 
 gem_fuzz_target(kafka_forms SOURCES fuzz_kafka_forms.c DEPENDS gem_broker_forms gem_proto gem_runtime)
 gem_fuzz_target(kafka_message SOURCES kafka/fuzz_kafka_message.c DEPENDS gem_proto gem_runtime)
 gem_fuzz_target(zookeeper_login SOURCES fuzz_zookeeper_login.c DEPENDS gem_proto gem_runtime)
+gem_fuzz_target(kafka_producers SOURCES kafka/fuzz_kafka_producers.c DEPENDS gem_broker_parts gem_proto gem_runtime)
 gem_fuzz_target(zookeeper_request SOURCES fuzz_zookeeper_request.c DEPENDS gem_proto gem_runtime)
 gem_fuzz_target(stream_frames SOURCES fuzz_stream_frames.c DEPENDS gem_sim gem_runtime RUNS 3000)
 gem_fuzz_target(websocket_frames SOURCES fuzz_websocket_frames.c

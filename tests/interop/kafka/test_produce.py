@@ -1,0 +1,137 @@
+"""Kafka's producers: receipts, the configs of topics, and the policies that hold for every producer."""
+
+import os
+import unittest
+
+import kafka
+import pulsar
+from confluent_kafka import Consumer, KafkaError, Producer, TopicPartition
+from confluent_kafka.admin import AdminClient, NewTopic
+
+from tests.interop.support.kafka_servers import KafkaStandalone
+from tests.interop.support.servers import wait_until
+
+PATIENCE_S = 120
+TOPICS = "persistent/public/default"
+
+
+def code(message):
+    return message.error() and message.error().code()
+
+
+class Producing(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls):
+        cls.server = cls.enterClassContext(KafkaStandalone([
+            "numIOThreads=2", "backlogQuotaCheckIntervalInSeconds=1"]))
+        cls.common = {"bootstrap.servers": cls.server.bootstrap, "log_level": 0}
+
+    def create(self, topic, partitions=1, config=None):
+        admin = AdminClient(self.common)
+        admin.create_topics([NewTopic(topic, partitions, config=config or {})])[topic].result(PATIENCE_S)
+
+    def create_in_namespace(self, space, policy, value):
+        self.server.ask("PUT", f"namespaces/public/{space}")
+        self.server.ask("POST", f"namespaces/public/{space}/{policy}", value)
+        self.server.ask("PUT", f"persistent/public/{space}/t")
+        return f"public/{space}/t"
+
+    def send(self, topic, value=b"value", producer=None, **fields):
+        """Returns the report of one message, which is not sent again."""
+        reports = []
+        producer = Producer(self.common | {"retries": 0}) if producer is None else producer
+        producer.list_topics(topic, PATIENCE_S)
+        producer.produce(topic, value, on_delivery=lambda _, message: reports.append(message), **fields)
+        producer.flush(PATIENCE_S)
+        return reports[0]
+
+    def read(self, topic, count, partitions=1):
+        consumer = Consumer(self.common | {"group.id": "g", "enable.auto.commit": False, "fetch.wait.max.ms": 20})
+        self.addCleanup(consumer.close)
+        consumer.assign([TopicPartition(topic, number, 0) for number in range(partitions)])
+        return consumer.consume(count, PATIENCE_S)
+
+    def test_each_level_of_acks_stores_in_order(self):
+        self.create("acks")
+        values = [os.urandom(700) for _ in range(150)]
+        for number, acks in enumerate((1, "all", 0)):
+            producer = kafka.KafkaProducer(bootstrap_servers=self.server.bootstrap, acks=acks, batch_size=2000,
+                                           enable_idempotence=False)
+            futures = [producer.send("acks", value) for value in values[50 * number:50 * number + 50]]
+            producer.flush()
+            producer.close()
+            if acks:
+                self.assertEqual([future.get().offset - 50 * number for future in futures], list(range(50)))
+        self.assertEqual([message.value() for message in self.read("acks", 150)], values)
+
+    def test_receipts_name_what_is_read_after_unloads_and_a_kill(self):
+        partitions, count, reports = 4, 6000, []
+        self.create("once", partitions)
+        producer = Producer(self.common | {"enable.idempotence": True, "batch.num.messages": 7, "linger.ms": 0})
+        for number in range(count):
+            producer.produce("once", b"%d" % number, partition=number % partitions,
+                             on_delivery=lambda _, message: reports.append(message))
+            if number % 1500 == 1499:
+                while len(reports) < number - 1400:
+                    producer.poll(0.001)
+                if number == 2999:
+                    self.server.restart()
+                else:
+                    self.server.ask("PUT", f"{TOPICS}/once/unload")
+        self.assertEqual(producer.flush(PATIENCE_S), 0)
+        read, told = (sorted((message.partition(), message.offset(), int(message.value())) for message in messages)
+                      for messages in (self.read("once", count, partitions), reports))
+        self.assertTrue(read == told)
+        self.assertTrue([row[2] for row in read] == sorted(range(count), key=lambda number: number % partitions))
+
+    def test_the_configs_of_a_topic_act(self):
+        self.create("strict", config={"cleanup.policy": "compact", "max.message.bytes": "1000",
+                                      "message.timestamp.before.max.ms": "3600000"})
+        self.assertEqual(code(self.send("strict")), KafkaError.INVALID_RECORD)
+        self.assertEqual(code(self.send("strict", bytes(1000), key=b"k")), KafkaError.MSG_SIZE_TOO_LARGE)
+        self.assertEqual(code(self.send("strict", key=b"k", timestamp=5)), KafkaError.INVALID_TIMESTAMP)
+        self.assertEqual(self.send("strict", key=b"k").offset(), 0)
+        self.create("stamped", config={"message.timestamp.type": "LogAppendTime"})
+        stamp = self.send("stamped", timestamp=5).timestamp()
+        self.assertGreater(stamp[1], 5)
+        self.assertEqual(self.read("stamped", 1)[0].timestamp(), stamp)
+
+    def test_a_connection_is_a_publisher_until_it_closes(self):
+        self.server.ask("PUT", f"{TOPICS}/counted")
+        producer = Producer(self.common | {"enable.idempotence": True})
+        self.assertEqual(self.send("counted", producer=producer).offset(), 0)
+        stats = self.server.ask("GET", f"{TOPICS}/counted/stats")
+        self.assertEqual((stats["msgInCounter"], stats["subscriptions"]), (1, {}))
+        self.assertIn("kafka", stats["publishers"][0]["clientVersion"])
+        del producer
+        wait_until("it has left", lambda: not self.server.ask("GET", f"{TOPICS}/counted/stats")["publishers"])
+        self.server.ask("DELETE", f"{TOPICS}/counted")
+
+    def test_topics_that_take_no_plain_messages_refuse_for_good(self):
+        encrypted = self.create_in_namespace("encrypted", "encryptionRequired", True)
+        typed = self.create_in_namespace("typed", "schemaValidationEnforced", True)
+        self.server.ask("POST", f"schemas/{typed}/schema", {"type": "STRING", "schema": "", "properties": {}})
+        for topic in ("ended", "source", "taken"):
+            self.server.ask("PUT", f"{TOPICS}/{topic}")
+        self.server.ask("POST", f"{TOPICS}/ended/terminate")
+        self.server.ask("PUT", f"{TOPICS}/shadow", {"PULSAR.SHADOW_SOURCE": "persistent://public/default/source"})
+        client = pulsar.Client(self.server.url, logger=pulsar.ConsoleLogger(pulsar.LoggerLevel.Error))
+        self.addCleanup(client.close)
+        exclusive = client.create_producer("taken", access_mode=pulsar.ProducerAccessMode.Exclusive)
+        for topic in (encrypted, typed, "ended", "shadow", "taken"):
+            self.assertEqual(code(self.send(topic)), KafkaError.POLICY_VIOLATION, topic)
+        exclusive.close()
+        self.assertEqual(self.send("taken").offset(), 0)
+
+    def test_a_backlog_quota_holds_or_refuses_until_there_is_room(self):
+        for policy, error in (("producer_request_hold", KafkaError.NOT_ENOUGH_REPLICAS),
+                              ("producer_exception", KafkaError.POLICY_VIOLATION)):
+            self.fill_and_empty(self.create_in_namespace(policy, "backlogQuota", {"limitSize": 5000, "policy": policy}),
+                                error)
+
+    def fill_and_empty(self, topic, error):
+        producer = Producer(self.common | {"retries": 0})
+        self.server.ask("PUT", f"persistent/{topic}/subscription/slow")
+        wait_until("the quota acts", lambda: code(self.send(topic, bytes(3000), producer)) == error)
+        self.server.ask("DELETE", f"persistent/{topic}/subscription/slow")
+        wait_until("there is room", lambda: not code(self.send(topic, producer=producer)))
