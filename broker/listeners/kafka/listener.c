@@ -74,6 +74,8 @@ static const struct rt_option keys[] = {
             "Longest text of a committed offset, in bytes.")},
     {NUMBER("offsetsRetentionMinutes", offsets_retention_minutes, "10080", 1, INT32_MAX,
             "How long an empty Kafka group keeps its offsets.")},
+    {KEY("geminga.kafkaGroupSubscriptions", mirrors_groups, RT_OPTION_BOOL, "true",
+         "Show the offsets of each Kafka group as the subscription kafka.GROUP.")},
     {NUMBER(
          "geminga.kafkaGroupBytesPerNamespace", group_bytes_max, "32M", 1024, INT64_MAX,
          "Memory for the members and offsets of a namespace's Kafka groups, at each coordinator."),

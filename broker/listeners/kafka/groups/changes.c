@@ -14,7 +14,7 @@ struct kafka_changes {
     struct rt_arena arena;
     struct rt_buf key, offset;
     struct broker_machine_write each, *whole;
-    unsigned appends;
+    unsigned appends, removals;
     rt_err err;
     struct broker_refusal refusal;
 };
@@ -23,6 +23,7 @@ struct kafka_changes {
 
 static void changes_free(struct kafka_changes *changes) {
     changes->group->appends--;
+    changes->group->removals -= changes->removals;
     changes->group->was_refused |= changes->err || changes->refusal.why;
     kafka_group_settle_later(changes->group);
     rt_free(changes);
@@ -120,6 +121,11 @@ void kafka_changes_put_offset(struct kafka_changes *changes, enum kafka_section 
 }
 
 void kafka_changes_remove_offset(struct kafka_changes *changes, const struct kafka_offset *offset) {
+    struct kafka_offset removal = *offset;
+    removal.metadata.size = 0;
+    changes->removals++;
+    changes->group->removals++;
+    kafka_changes_put_offset(changes, KAFKA_SECTION_UNMIRRORED, &removal);
     kafka_changes_remove(changes, KAFKA_SECTION_OFFSETS,
                          offset_name(changes, KAFKA_SECTION_OFFSETS, offset));
     kafka_changes_divide(changes);

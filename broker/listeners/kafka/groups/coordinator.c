@@ -55,6 +55,35 @@ static void unused_kind_close(struct kafka_group *group) {
         kafka_group_set_kind(group, NULL);
 }
 
+// MIRRORS. After a replay all offsets are sent. If mirrors are turned off, that removes them.
+
+void kafka_stored_mirror_later(struct kafka_stored *stored) {
+    if (!rt_list_is_linked(&stored->mirror_link))
+        rt_list_push_back(&stored->group->coordinator->unmirrored, &stored->mirror_link);
+}
+
+void kafka_group_mirror_later(struct kafka_group *group, uint64_t since_ms) {
+    struct kafka_stored *each;
+    for (each = group->records[KAFKA_SECTION_UNMIRRORED]; each; each = each->hh.next)
+        kafka_stored_mirror_later(each);
+    if (!group->server->settings->mirrors_groups) return;
+    for (each = group->records[KAFKA_SECTION_OFFSETS]; each; each = each->hh.next) {
+        if (kafka_stored_offset(each, KAFKA_SECTION_OFFSETS).committed_ms >= since_ms)
+            kafka_stored_mirror_later(each);
+    }
+}
+
+// A record takes the place of the former in its queue, so that frequent commits do not starve it.
+static void mirror_follow(struct kafka_stored *stored, struct kafka_stored *former) {
+    const struct kafka_group *group = stored->group;
+    if (former && rt_list_is_linked(&former->mirror_link))
+        return rt_list_insert_before(&former->mirror_link, &stored->mirror_link);
+    if (group->coordinator->is_started && !group->server->settings->mirrors_groups) return;
+    if (!former || kafka_stored_offset(former, KAFKA_SECTION_OFFSETS).offset !=
+                       kafka_stored_offset(stored, KAFKA_SECTION_OFFSETS).offset)
+        kafka_stored_mirror_later(stored);
+}
+
 // RECORDS
 
 struct kafka_stored *kafka_group_record(const struct kafka_group *group, enum kafka_section section,
@@ -72,6 +101,7 @@ static size_t record_bytes(const struct kafka_stored *stored) {
 static void record_free(struct kafka_group *group, enum kafka_section section,
                         struct kafka_stored *stored) {
     group->tenancy->bytes -= record_bytes(stored);
+    rt_list_remove(&stored->mirror_link);
     HASH_DEL(group->records[section], stored);
     rt_free(stored);
 }
@@ -83,6 +113,7 @@ static struct kafka_stored *record_add(struct kafka_group *group,
     if (key->name.size) memcpy(stored->bytes, key->name.data, key->name.size);
     if (kept) memcpy(stored->bytes + key->name.size, value.data, kept);
     stored->group = group;
+    rt_list_init(&stored->mirror_link);
     stored->name = RT_BYTES(stored->bytes, key->name.size);
     stored->value = RT_BYTES(kept ? stored->bytes + key->name.size : NULL, value.size);
     HASH_ADD_KEYPTR(hh, group->records[key->section], stored->bytes, key->name.size, stored);
@@ -123,7 +154,12 @@ rt_err kafka_coordinator_apply(struct kafka_coordinator *coordinator,
                                                    : kind_record_apply(group, &key, record->value);
     if (err) return err;
     struct kafka_stored *former = kafka_group_record(group, key.section, key.name);
-    if (record->value.size) (void)record_add(group, &key, record->value);
+    struct kafka_stored *stored =
+        record->value.size ? record_add(group, &key, record->value) : NULL;
+    if (stored && key.section == KAFKA_SECTION_OFFSETS) mirror_follow(stored, former);
+    if (stored && key.section == KAFKA_SECTION_UNMIRRORED) kafka_stored_mirror_later(stored);
+    if (key.section == KAFKA_SECTION_EMPTINESS && coordinator->is_started)
+        kafka_group_mirror_later(group, 0);
     if (former) record_free(group, key.section, former);
     return RT_OK;
 }

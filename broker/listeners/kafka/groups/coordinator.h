@@ -21,6 +21,8 @@ struct kafka_coordinator {
     struct kafka_group_space *spaces;  // uthash by name
     struct rt_list reviews;            // all groups, by `review_ms`
     struct rt_list unsettled;          // groups that may have become empty or unused
+    struct rt_list unmirrored;         // records whose mirrors have to be moved or removed
+    struct kafka_mirroring *mirroring;
     struct rt_timer review, settle;
     struct kafka_pending_check *pending_checks;  // uthash
     struct rt_buf scratch;                       // for one function
@@ -40,6 +42,7 @@ struct kafka_stored {
     struct kafka_group *group;
     struct rt_bytes name;
     struct rt_bytes value;  // of a kind's record only the size is kept
+    struct rt_list mirror_link;
     UT_hash_handle hh;
     uint8_t bytes[];
 };
@@ -60,6 +63,10 @@ struct kafka_offset kafka_stored_offset(const struct kafka_stored *stored,
 // Finds the committed offset with the topic and partition of `wanted`.
 bool kafka_group_offset(struct kafka_group *group, const struct kafka_offset *wanted,
                         struct kafka_offset *found);
+
+void kafka_stored_mirror_later(struct kafka_stored *stored);
+// The same for the group's removals, and for its offsets that were committed at this time or later.
+void kafka_group_mirror_later(struct kafka_group *group, uint64_t since_ms);
 
 bool kafka_group_has_members(const struct kafka_group *group);
 bool kafka_group_has_kind_records(const struct kafka_group *group);

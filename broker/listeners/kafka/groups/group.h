@@ -105,7 +105,8 @@ struct kafka_group {
     uint64_t commits;               // the highest `order` of an offset
     size_t kind_bytes;
     unsigned appends, holds;
-    bool was_refused;  // an append since the last review
+    unsigned removals;  // of offsets, among the appends
+    bool was_refused;   // an append since the last review
 };
 
 // For handlers of broker/service/machines/remote.h, whose `state` is then the coordinator.

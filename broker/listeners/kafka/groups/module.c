@@ -3,8 +3,10 @@
 
 #include "broker/listeners/kafka/groups/classic/kind.h"
 #include "broker/listeners/kafka/groups/handlers.h"
+#include "broker/listeners/kafka/groups/mirroring.h"
 #include "broker/listeners/kafka/groups/pending.h"
 #include "broker/listeners/kafka/groups/upkeep.h"
+#include "broker/service/mirrors/mirrors.h"
 #include "proto/kafka/groups.h"
 #include "proto/kafka/offsets.h"
 
@@ -12,6 +14,7 @@ static void *coordinator_open(struct broker_machine *machine, void *server) {
     struct kafka_coordinator *coordinator = RT_NEW(struct kafka_coordinator);
     coordinator->server = server;
     coordinator->machine = machine;
+    rt_list_init(&coordinator->unmirrored);
     kafka_upkeep_init(coordinator);
     return coordinator;
 }
@@ -27,11 +30,13 @@ static void coordinator_start(void *state) {
         struct kafka_group *group = rt_container_of(node, struct kafka_group, review_link);
         if (group->kind && group->kind->start) group->kind->start(group);
     }
+    kafka_mirroring_start(coordinator);
     kafka_upkeep_start(coordinator);
 }
 
 static void coordinator_close(void *state) {
     struct kafka_coordinator *coordinator = state;
+    kafka_mirroring_stop(coordinator);
     kafka_pending_checks_abandon(coordinator);
     rt_list_each_safe (node, &coordinator->reviews) {
         kafka_group_free(rt_container_of(node, struct kafka_group, review_link));
@@ -53,6 +58,7 @@ static void module_open(struct kafka_server *server) {
                                      .close = coordinator_close};
     groups->machines = broker_machines_open(server->service, &groups->machine_kind, server);
     kafka_group_kind_register(server, &kafka_classic_kind);
+    broker_mirrors_serve(server->service);
     kafka_pending_handler_add(server);
 }
 

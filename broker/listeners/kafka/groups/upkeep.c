@@ -7,6 +7,8 @@ enum {
     MS_PER_MINUTE = 60000,
     EXPIRY_CHECK_MS = MS_PER_MINUTE,
     BARE_GROUP_MS = 10 * MS_PER_MINUTE,  // an empty group without offsets is listed for this time
+    // A move is repeated for this time, in case the owner of its topic crashes before storing it.
+    MIRROR_REPEAT_MS = 5 * MS_PER_MINUTE,
     REVIEW_TICK_MS = 1000,
     REVIEW_RECORDS_MAX = 10000  // in one turn
 };
@@ -104,16 +106,14 @@ static void group_expire(struct kafka_group *group) {
 static size_t group_review(struct kafka_group *group, uint64_t now_ms) {
     group->was_refused = false;
     kafka_group_settle_later(group);
-    if (group->records[KAFKA_SECTION_PENDING]) {
-        kafka_pending_review(group);
-        return HASH_COUNT(group->records[KAFKA_SECTION_PENDING]);
-    }
-    bool is_changing = group->appends || group->holds || emptiness_is_wrong(group);
-    if (now_ms < group->expiry_ms || is_changing || (group->kind && !group->kind->has_offsets))
-        return 1;
+    kafka_pending_review(group);
+    size_t pending = HASH_COUNT(group->records[KAFKA_SECTION_PENDING]);
+    if (now_ms < group->expiry_ms) return 1 + pending;
     group->expiry_ms = now_ms + EXPIRY_CHECK_MS;
-    group_expire(group);
-    return 1 + HASH_COUNT(group->records[KAFKA_SECTION_OFFSETS]);
+    kafka_group_mirror_later(group, kafka_server_wall_ms(group->server) - MIRROR_REPEAT_MS);
+    bool is_changing = pending || group->appends || group->holds || emptiness_is_wrong(group);
+    if (!is_changing && (!group->kind || group->kind->has_offsets)) group_expire(group);
+    return 1 + pending + HASH_COUNT(group->records[KAFKA_SECTION_OFFSETS]);
 }
 
 static void review_fire(struct rt_timer *timer) {

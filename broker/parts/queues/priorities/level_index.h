@@ -52,7 +52,7 @@ void priority_index_trim(struct priority_index *index);
 
 // Whether the subscription delivers by priority, or may do so when it gets consumers.
 static inline bool priority_applies_to(const struct broker_subscription *subscription) {
-    if (subscription->is_system) return false;
+    if (subscription->is_system || subscription->is_mirror) return false;
     return subscription->consumer_count ? subscription->type == BROKER_SUB_SHARED
                                         : subscription->cursor != NULL;
 }

@@ -1,0 +1,169 @@
+#include "broker/listeners/kafka/groups/mirroring.h"
+
+#include "broker/listeners/kafka/groups/changes.h"
+#include "broker/listeners/kafka/groups/topic_checks.h"
+#include "broker/service/mirrors/mirrors.h"
+
+// The pause after a round grows with its moves, which bounds their rate.
+enum { PAUSE_MS = 1000, PAUSE_PER_MOVE_MS = 2, SENDINGS_MAX = 16 };
+
+struct kafka_mirroring {
+    struct kafka_coordinator *coordinator;
+    struct rt_list due;  // records of this round
+    struct rt_list sendings;
+    size_t sending_count, round_moves;
+    struct rt_timer timer;
+};
+
+// One move. Its record may be replaced meanwhile, and its group may go, so it has copies.
+struct sending {
+    struct kafka_mirroring *mirroring;
+    struct rt_list link;
+    struct rt_arena arena;
+    struct rt_bytes group_key, name;
+    enum kafka_section section;
+    uint32_t partition;
+    struct broker_mirror_move move;
+    struct kafka_topic_key key;
+    struct kafka_lookup lookup;
+    struct broker_remote_call call;
+};
+
+static void sending_free(struct sending *sending) {
+    sending->mirroring->sending_count--;
+    rt_list_remove(&sending->link);
+    rt_arena_fini(&sending->arena);
+    rt_free(sending);
+}
+
+// A newer removal with the same name may be on its way to the log, and must not be deleted. The
+// group's review sends a record again that stays.
+static void removal_forget(const struct kafka_stored *removal) {
+    struct kafka_group *group = removal->group;
+    if (group->removals) return;
+    struct kafka_changes *changes = kafka_changes_begin(group, KAFKA_CHANGES_OVERLAPPING);
+    kafka_changes_remove(changes, KAFKA_SECTION_UNMIRRORED, removal->name);
+    RT_IGNORE(kafka_changes_store(changes, NULL));
+}
+
+static void round_continue(struct kafka_mirroring *mirroring);
+
+static void sending_end(struct sending *sending, bool is_done) {
+    struct kafka_mirroring *mirroring = sending->mirroring;
+    const struct kafka_group *group = kafka_group_open(mirroring->coordinator, sending->group_key);
+    struct kafka_stored *stored = kafka_group_record(group, sending->section, sending->name);
+    if (stored && !is_done) kafka_stored_mirror_later(stored);
+    if (stored && sending->section == KAFKA_SECTION_UNMIRRORED &&
+        !rt_list_is_linked(&stored->mirror_link))
+        removal_forget(stored);
+    sending_free(sending);
+    round_continue(mirroring);
+}
+
+static void on_moved(struct broker_remote_call *call, const struct broker_refusal *refusal,
+                     struct rt_bytes answer) {
+    (void)answer;
+    sending_end(rt_container_of(call, struct sending, call), !refusal);
+}
+
+// The mirrors of a deleted topic have gone with it.
+static void on_topic(struct kafka_lookup *lookup) {
+    struct sending *sending = rt_container_of(lookup, struct sending, lookup);
+    const struct kafka_topic *topic = lookup->topics;
+    if (!kafka_topic_has_id(topic, &sending->key.id) || sending->partition >= topic->partitions)
+        return sending_end(sending, topic->presence != KAFKA_TOPIC_UNDECIDED);
+    sending->move.topic =
+        kafka_topic_partition_name(topic, sending->partition, &sending->arena).full;
+    sending->call.done = on_moved;
+    broker_mirror_move_start(sending->mirroring->coordinator->server->service, &sending->move,
+                             &sending->call);
+}
+
+// On a topic of another namespace the name has the group's namespace, too.
+static struct rt_bytes mirror_name(const struct kafka_group *group, struct rt_bytes topic,
+                                   struct rt_arena *arena) {
+    struct rt_buf *name = &group->coordinator->scratch;
+    rt_buf_clear(name);
+    rt_buf_append(name, RT_BYTES_LITERAL(BROKER_MIRROR_PREFIX));
+    if (memchr(topic.data, '/', topic.size)) rt_buf_print(name, "%s/", group->space);
+    rt_buf_append(name, group->name);
+    return rt_arena_copy(arena, rt_buf_bytes(name));
+}
+
+static void sending_start(struct kafka_mirroring *mirroring, const struct kafka_stored *stored,
+                          enum kafka_section section) {
+    const struct kafka_offset offset = kafka_stored_offset(stored, section);
+    const struct kafka_group *group = stored->group;
+    struct sending *sending = RT_NEW(struct sending);
+    struct rt_arena *arena = &sending->arena;
+    bool removes = section == KAFKA_SECTION_UNMIRRORED || !group->server->settings->mirrors_groups;
+    sending->mirroring = mirroring;
+    sending->group_key = rt_arena_copy(arena, group->key);
+    sending->name = rt_arena_copy(arena, stored->name);
+    sending->section = section;
+    sending->partition = (uint32_t)offset.partition;
+    sending->move =
+        (struct broker_mirror_move){.subscription = mirror_name(group, offset.topic, arena),
+                                    .offset = removes ? -1 : offset.offset,
+                                    .is_idle = group->records[KAFKA_SECTION_EMPTINESS] != NULL};
+    sending->key = (struct kafka_topic_key){.name = rt_arena_copy(arena, offset.topic),
+                                            .id = offset.topic_id,
+                                            .partitions_min = sending->partition + 1};
+    sending->lookup = (struct kafka_lookup){.space = rt_arena_optional_text(arena, group->space),
+                                            .keys = &sending->key,
+                                            .count = 1,
+                                            .arena = arena,
+                                            .done = on_topic};
+    rt_list_push_back(&mirroring->sendings, &sending->link);
+    mirroring->sending_count++;
+    mirroring->round_moves++;
+    kafka_lookup_start(group->server, &sending->lookup);
+}
+
+static void round_continue(struct kafka_mirroring *mirroring) {
+    if (mirroring->coordinator->server->is_stopping) return;
+    while (mirroring->sending_count < SENDINGS_MAX && !rt_list_is_empty(&mirroring->due)) {
+        const struct kafka_stored *stored =
+            rt_container_of(rt_list_pop_front(&mirroring->due), struct kafka_stored, mirror_link);
+        const struct kafka_stored *offset =
+            kafka_group_record(stored->group, KAFKA_SECTION_OFFSETS, stored->name);
+        if (offset && offset != stored)
+            removal_forget(stored);  // the offset was committed again
+        else
+            sending_start(mirroring, stored,
+                          offset ? KAFKA_SECTION_OFFSETS : KAFKA_SECTION_UNMIRRORED);
+    }
+    if (!mirroring->sending_count)
+        rt_timer_after(&mirroring->timer,
+                       (PAUSE_MS + mirroring->round_moves * PAUSE_PER_MOVE_MS) * RT_NS_PER_MS);
+}
+
+static void round_fire(struct rt_timer *timer) {
+    struct kafka_mirroring *mirroring = rt_container_of(timer, struct kafka_mirroring, timer);
+    mirroring->round_moves = 0;
+    rt_list_splice(&mirroring->due, &mirroring->coordinator->unmirrored);
+    round_continue(mirroring);
+}
+
+void kafka_mirroring_start(struct kafka_coordinator *coordinator) {
+    struct kafka_mirroring *mirroring = coordinator->mirroring = RT_NEW(struct kafka_mirroring);
+    mirroring->coordinator = coordinator;
+    rt_list_init(&mirroring->due);
+    rt_list_init(&mirroring->sendings);
+    rt_timer_init(&mirroring->timer, coordinator->server->loop, round_fire, "kafka.mirrors");
+    round_continue(mirroring);
+}
+
+void kafka_mirroring_stop(struct kafka_coordinator *coordinator) {
+    struct kafka_mirroring *mirroring = coordinator->mirroring;
+    if (!mirroring) return;
+    rt_list_each_safe (node, &mirroring->sendings) {
+        struct sending *sending = rt_container_of(node, struct sending, link);
+        kafka_lookup_abandon(&sending->lookup);
+        broker_remote_call_abandon(&sending->call);
+        sending_free(sending);
+    }
+    rt_list_splice(&coordinator->unmirrored, &mirroring->due);
+    rt_timer_cancel(&mirroring->timer);
+    rt_free(mirroring);
+}

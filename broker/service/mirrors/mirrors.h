@@ -1,0 +1,28 @@
+// Creates, moves and removes a mirror (broker/topic/mirror.h), on whichever broker has its topic.
+//
+// Loop: that of any service.
+#ifndef GEMINGA_BROKER_SERVICE_MIRRORS_MIRRORS_H
+#define GEMINGA_BROKER_SERVICE_MIRRORS_MIRRORS_H
+
+#include "broker/service/machines/remote.h"
+
+#define BROKER_MIRROR_PREFIX "kafka."  // of the name of each mirror
+
+enum { BROKER_MIRRORS_MAX = 1000 };  // a topic with this many subscriptions gets no further mirror
+
+struct broker_mirror_move {
+    struct rt_bytes topic;  // the full name of a partition, or of a topic that has none
+    struct rt_bytes subscription;
+    int64_t offset;  // of the next message that the group reads; negative: the mirror is removed
+    bool is_idle;    // the group has no members
+};
+
+// Called on every loop of the broker.
+void broker_mirrors_serve(struct broker_service *service);
+// The caller sets `done` of the call, and repeats it after a refusal. A move that can never be made
+// is not refused, as when the topic is missing or an ordinary subscription has the name. A crash of
+// the topic's broker undoes the moves of the last minute, but no creation or removal.
+void broker_mirror_move_start(struct broker_service *service, const struct broker_mirror_move *move,
+                              struct broker_remote_call *call);
+
+#endif
