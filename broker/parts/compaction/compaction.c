@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "broker/parts/compaction/cleanup_policy.h"
 #include "broker/storage/log/managed_stats.h"
 #include "runtime/log.h"
 
@@ -12,21 +13,17 @@ enum { RETRY_MS = 1000, NUMBERS_MAX = 64 };
 static const struct rt_bytes ledger_number = {(const uint8_t *)BROKER_COMPACTION_NUMBER,
                                               sizeof(BROKER_COMPACTION_NUMBER) - 1};
 
-// Returns NULL if the topic never had a compaction.
-static struct broker_compaction *part_of(const struct broker_topic *topic) {
-    struct broker_part *part = broker_part_of(topic, &broker_part_compaction);
-    return part ? rt_container_of(part, struct broker_compaction, part) : NULL;
-}
-
 static void retry_fire(struct rt_timer *timer);
 
 static struct broker_compaction *part_get(struct broker_topic *topic) {
-    struct broker_compaction *self = part_of(topic);
+    struct broker_compaction *self = broker_compaction_of(topic);
     if (self) return self;
     self = RT_NEW(struct broker_compaction);
     broker_part_add(topic, &self->part, &broker_part_compaction);
     self->named = -1;
     rt_list_init(&self->queued);
+    rt_timer_init(&self->cleanup_check, topic->loop, broker_compaction_check_policy,
+                  "broker.cleanup");
     rt_timer_init(&self->retry, topic->loop, retry_fire, "broker.compacted_ledger");
     return self;
 }
@@ -50,6 +47,10 @@ static void on_open(struct broker_compacted_open *open, rt_err err) {
     struct broker_compaction *self = rt_container_of(open, struct broker_compaction, open);
     struct broker_topic *topic = self->part.topic;
     self->is_opening = false;
+    // The log has no copy of these messages, so only the operator may give them up.
+    if (err == RT_ENOTFOUND && self->replaces_log && broker_cleanup_is_on(topic) &&
+        !topic->topics->skips_lost)
+        err = RT_EUNREACHABLE;
     if (err == RT_EREFUSED) {
         rt_log_error("broker",
                      "the cursor __compaction names a ledger that is not of this topic, which is "
@@ -199,13 +200,14 @@ void broker_compaction_run_end(struct broker_compaction *self, rt_err err, const
     if (self->run && self->run->stream.former) broker_compacted_drop(self->run->stream.former);
     rt_free(self->run);
     self->run = NULL;
-    self->is_external = false;
+    self->is_external = self->is_scheduled = false;
     struct broker_ending *adoption = self->adoption;
     self->adoption = NULL;
     if (adoption) adoption->done(adoption, err);
     if (topic->state == BROKER_TOPIC_READY) {
         clean(self);
         broker_topic_wake(topic);
+        if (self->replaces_log && !err) broker_topic_trim(topic);
     }
     broker_compaction_unqueue(self);
     broker_topic_drop(topic);
@@ -221,6 +223,7 @@ static void on_stored(struct managed_op *op, rt_err err) {
     if (self->is_external && self->named != run->output.id) forget(self, self->named);
     if (self->cursor) self->named = run->output.id;
     self->kept = run->stream.end;
+    if (run->is_cleanup && self->cursor) self->summary = run->cleanup.summary;
     self->figures.removed = run->removed;
     self->figures.removed_total += run->removed;
     rt_log_info("broker",
@@ -231,12 +234,29 @@ static void on_stored(struct managed_op *op, rt_err err) {
     broker_compaction_run_end(self, RT_OK, "");
 }
 
+static void numbers_set(struct managed_cursor *cursor, const struct broker_compaction_run *run) {
+    struct proto_ml_number numbers[NUMBERS_MAX + BROKER_CLEANUP_NUMBERS];
+    struct broker_cleanup_summary former;
+    size_t count, kept = 0;
+    const struct proto_ml_number *old = managed_cursor_position_properties(cursor, &count);
+    for (size_t i = 0; i < count && kept < NUMBERS_MAX - 1; i++) {
+        if (!rt_bytes_equal(old[i].name, ledger_number) &&
+            !broker_cleanup_number_read(&old[i], &former))
+            numbers[kept++] = old[i];
+    }
+    numbers[kept++] = (struct proto_ml_number){ledger_number, run->output.id};
+    if (run->is_cleanup) {
+        broker_cleanup_numbers_write(&run->cleanup.summary, &numbers[kept]);
+        kept += BROKER_CLEANUP_NUMBERS;
+    }
+    managed_cursor_set_position_properties(cursor, numbers, kept);
+}
+
 // Consumers get the new ledger from now on. The former one is deleted once the cursor names the new
 // one on disk.
 static void on_new_open(struct broker_compacted_open *open, rt_err err) {
     struct broker_compaction *self = rt_container_of(open, struct broker_compaction, open);
-    struct proto_ml_number numbers[NUMBERS_MAX];
-    size_t count, kept = 0;
+    size_t count;
     self->is_opening = false;
     if (!err && !self->cursor) {
         broker_compacted_drop(open->compacted);
@@ -246,13 +266,9 @@ static void on_new_open(struct broker_compacted_open *open, rt_err err) {
     if (err) return broker_compaction_run_end(self, err, "The new ledger could not be opened");
     compacted_set(self, open->compacted);
     struct managed_cursor *cursor = self->cursor->cursor;
-    const struct proto_ml_number *old = managed_cursor_position_properties(cursor, &count);
-    for (size_t i = 0; i < count && kept < NUMBERS_MAX - 1; i++) {
-        if (!rt_bytes_equal(old[i].name, ledger_number)) numbers[kept++] = old[i];
-    }
-    numbers[kept++] = (struct proto_ml_number){ledger_number, open->compacted->id};
     self->is_storing = true;
-    managed_cursor_set_position_properties(cursor, numbers, kept);
+    self->replaces_log = self->run->is_cleanup;
+    numbers_set(cursor, self->run);
     // This writes the cursor's record too, which has the numbers as well. Without them the
     // compacted ledger would be lost with the cursor's ledger.
     const struct proto_ml_property *properties = managed_cursor_properties(cursor, &count);
@@ -280,13 +296,14 @@ void broker_compaction_take(struct broker_compaction *self) {
 
 static void on_run(struct broker_compaction_run *run, rt_err err) {
     struct broker_topic *topic = run->stream.topic;
-    struct broker_compaction *self = part_of(topic);
+    struct broker_compaction *self = broker_compaction_of(topic);
     figures_add(&self->figures, run, rt_loop_now(topic->loop) - run->began_ns);
     if (err || run->output.id < 0) return broker_compaction_run_end(self, err, rt_err_text(err));
     broker_compaction_take(self);
 }
 
-static void run_begin(struct broker_compaction *self) {
+// Like broker_cleanup_plan, by Pulsar's rules.
+static rt_err run_plan(const struct broker_compaction *self, struct broker_compaction_run *run) {
     struct broker_topic *topic = self->part.topic;
     uint64_t last = broker_topic_last_readable(topic);
     uint64_t done = broker_subscription_acks(self->cursor)->done;
@@ -297,19 +314,34 @@ static void run_begin(struct broker_compaction *self) {
         uint64_t compacted = broker_ordinal_upto(spans, self->compacted->last);
         if (compacted > done) done = compacted;
     }
+    run->stream.first = done + 1;
+    run->stream.end = last;
+    run->keeps_keyless = topic->settings.compacts_keyless;
+    run->is_by_event_time = topic->settings.compacts_by_event_time;
+    return done < last ? RT_OK : RT_ENOTFOUND;
+}
+
+static void run_begin(struct broker_compaction *self) {
+    struct broker_topic *topic = self->part.topic;
+    bool is_cleanup = broker_cleanup_is_on(topic);
     if (self->named >= 0 && !self->compacted)
         return broker_compaction_run_end(self, RT_EUNREACHABLE,
                                          "The former compacted ledger cannot be read");
-    if (done >= last) return broker_compaction_run_end(self, RT_OK, "");  // nothing is new
-    struct broker_compaction_run *run = self->run = RT_NEW(struct broker_compaction_run);
+    if (!is_cleanup && (self->replaces_log || self->is_scheduled))
+        return broker_compaction_run_end(self, RT_ECANCELED,
+                                         "The topic's cleanup.policy does not permit compaction");
+    struct broker_compaction_run *run = RT_NEW(struct broker_compaction_run);
+    rt_err err = is_cleanup ? broker_cleanup_plan(self, run) : run_plan(self, run);
+    if (err) {
+        rt_free(run);
+        return broker_compaction_run_end(self, err == RT_ENOTFOUND ? RT_OK : err,
+                                         "The offsets of the topic are not known yet");
+    }
+    self->run = run;
     run->stream.topic = topic;
     run->stream.cursor = self->cursor;
     if (self->compacted) run->stream.former = broker_compacted_hold(self->compacted);
-    run->stream.first = done + 1;
-    run->stream.end = last;
     run->key_bytes_max = broker_compaction_key_bytes(topic->topics);
-    run->keeps_keyless = topic->settings.compacts_keyless;
-    run->is_by_event_time = topic->settings.compacts_by_event_time;
     run->done = on_run;
     broker_compaction_run_begin(run);
 }
@@ -360,9 +392,10 @@ rt_err broker_compaction_start(struct broker_topic *topic) {
 }
 
 bool broker_compaction_is_due(const struct broker_topic *topic) {
-    const struct broker_compaction *self = part_of(topic);
+    const struct broker_compaction *self = broker_compaction_of(topic);
     if (!is_on(topic) || topic->state != BROKER_TOPIC_READY) return false;
     if (self && self->figures.status == BROKER_COMPACTION_RUNNING) return false;
+    if (broker_cleanup_is_on(topic) || (self && self->replaces_log)) return false;
     uint64_t bytes = self && self->cursor ? broker_stats_backlog_bytes(self->cursor)
                                           : managed_ledger_bytes_behind(topic->log, 0);
     return bytes > topic->settings.compaction_bytes;
@@ -382,17 +415,21 @@ static void compaction_opened(struct broker_subscription *subscription) {
     self->named = -1;
     for (size_t i = 0; i < count; i++) {
         if (rt_bytes_equal(numbers[i].name, ledger_number)) self->named = numbers[i].value;
+        self->replaces_log |= broker_cleanup_number_read(&numbers[i], &self->summary);
     }
+    broker_compaction_follow_policy(self);
     if (self->named >= 0) named_open(self);
 }
 
 static void compaction_closes(struct broker_subscription *subscription, bool deletes) {
-    struct broker_compaction *self = part_of(subscription->topic);
+    struct broker_compaction *self = broker_compaction_of(subscription->topic);
     if (!self || self->cursor != subscription) return;
     self->cursor = NULL;
     self->is_deleted = deletes;
     if (self->run && !self->is_external) broker_compaction_run_cancel(self->run);
     if (!deletes) return;
+    self->replaces_log = false;
+    self->summary = (struct broker_cleanup_summary){0};
     compacted_set(self, NULL);
     forget(self, self->named);
     self->named = -1;
@@ -401,10 +438,15 @@ static void compaction_closes(struct broker_subscription *subscription, bool del
 // With a threshold the cursor exists from the beginning, so that nothing is trimmed from the log
 // that no compaction has seen.
 static void compaction_configure(struct broker_topic *topic) {
-    struct broker_compaction *self = part_of(topic);
-    if (!self && !is_on(topic) && !broker_compaction_ledgers(topic).size) return;
+    struct broker_compaction *self = broker_compaction_of(topic);
+    bool is_cleanup = broker_cleanup_is_on(topic);
+    if (!self && !is_on(topic) && !is_cleanup && !broker_compaction_ledgers(topic).size) return;
     if (!self) self = part_get(topic);
     if (is_on(topic)) cursor_create(self);
+    if (self->run && self->run->is_cleanup &&
+        !broker_cleanup_is_current(topic, &self->run->cleanup))
+        broker_compaction_run_cancel(self->run);
+    broker_compaction_follow_policy(self);
     if (!self->run && !self->is_due) clean(self);
 }
 
@@ -419,6 +461,7 @@ static void compaction_close(struct broker_part *part, bool deletes) {
 static void compaction_end(struct broker_part *part) {
     struct broker_compaction *self = rt_container_of(part, struct broker_compaction, part);
     assert(!self->run);
+    rt_timer_cancel(&self->cleanup_check);
     rt_timer_cancel(&self->retry);
     compacted_set(self, NULL);
     rt_free(self);
@@ -440,70 +483,11 @@ static bool compaction_trims(struct broker_part *part, uint64_t *consumed) {
     return true;
 }
 
-// READERS
-
-static bool compaction_waits(const struct broker_part *part,
-                             const struct broker_subscription *subscription) {
+// `summary` and `kept` are those of the stored cursor.
+static uint64_t compaction_discards(const struct broker_part *part) {
     const struct broker_compaction *self =
         rt_container_of(part, const struct broker_compaction, part);
-    if (!subscription->place) return false;
-    return (self->named >= 0 && !self->compacted) || (self->is_external && self->is_opening);
-}
-
-static bool compaction_reads(struct broker_part *part,
-                             const struct broker_subscription *subscription,
-                             struct managed_read *read, managed_read_done_fn *done) {
-    const struct broker_compaction *self = rt_container_of(part, struct broker_compaction, part);
-    struct broker_compacted *compacted = self->compacted;
-    if (!subscription->place || !compacted || !self->cursor) return false;
-    struct proto_ml_position next = subscription->place->next;
-    uint64_t horizon = broker_subscription_acks(self->cursor)->done;
-    bool is_latest = next.ledger == INT64_MAX;  // clients send various entry ids with it
-    // The subscription began at the end of the topic, and newer messages were compacted since.
-    if (is_latest && read->first <= horizon)
-        next = broker_position_of(managed_ledger_spans(part->topic->log), read->first);
-    if (compacted->count && broker_position_compare(next, compacted->last) <= 0) {
-        broker_compacted_read_from(compacted, read, next, done);
-        return true;
-    }
-    if (read->first > horizon || is_latest) return false;
-    read->first = horizon + 1;
-    broker_place_passed(subscription,
-                        broker_position_of(managed_ledger_spans(part->topic->log), horizon));
-    return false;
-}
-
-bool broker_compaction_last(const struct broker_topic *topic, uint64_t last,
-                            struct proto_ml_position *position, int32_t *index) {
-    const struct broker_compaction *self = part_of(topic);
-    if (!self || !self->compacted || !self->cursor) return false;
-    *position = self->compacted->last;
-    *index = self->compacted->last_index;
-    return last <= broker_subscription_acks(self->cursor)->done;
-}
-
-bool broker_compaction_replaces_log(const struct broker_topic *topic) {
-    const struct broker_compaction *self = part_of(topic);
-    return self && self->cursor && self->replaces_log;
-}
-
-bool broker_compaction_is_away(const struct broker_topic *topic) {
-    const struct broker_compaction *self = part_of(topic);
-    if (!self || !self->cursor || self->named < 0 || self->compacted) return false;
-    uint64_t last = broker_ledger_list_last(managed_ledger_spans(topic->log));
-    return last <= broker_subscription_acks(self->cursor)->done;
-}
-
-struct broker_compaction_figures broker_compaction_figures(const struct broker_topic *topic) {
-    const struct broker_compaction *self = part_of(topic);
-    struct broker_compaction_figures figures = {0};
-    if (self) figures = self->figures;
-    figures.ledger = -1;
-    if (!self || !self->compacted) return figures;
-    figures.ledger = self->compacted->id;
-    figures.ledger_entries = (uint64_t)self->compacted->count;
-    figures.ledger_bytes = (uint64_t)ledger_length(self->compacted->ledger);
-    return figures;
+    return self->compacted && self->summary.made_ms ? self->kept : 0;
 }
 
 const struct broker_part_kind broker_part_compaction = {.name = "compaction",
@@ -515,5 +499,6 @@ const struct broker_part_kind broker_part_compaction = {.name = "compaction",
                                                         .close = compaction_close,
                                                         .end = compaction_end,
                                                         .trims = compaction_trims,
-                                                        .waits = compaction_waits,
-                                                        .reads = compaction_reads};
+                                                        .discards = compaction_discards,
+                                                        .waits = broker_compaction_waits,
+                                                        .reads = broker_compaction_reads};

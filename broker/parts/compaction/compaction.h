@@ -45,8 +45,11 @@ struct broker_compaction {
     // The compacted ledger is being opened; the cursor is being created; its new position is being
     // stored; former ledgers are being deleted; the cursor was deleted.
     bool is_opening, is_creating, is_storing, is_cleaning, is_deleted;
-    bool is_external;                   // a client has made the compaction that `run` describes
-    bool replaces_log;                  // see broker_compaction_replaces_log
+    bool is_external;                       // a client has made the compaction that `run` describes
+    bool replaces_log;                      // see broker_compaction_replaces_log
+    struct broker_cleanup_summary summary;  // if it does
+    bool is_scheduled;                      // cleanup.policy has started the run
+    struct rt_timer cleanup_check;
     bool is_due;                        // a run begins when nothing else is under way
     struct broker_compaction_run *run;  // NULL: none is under way
     struct broker_ending *adoption;     // waits for the end of an external run; NULL: nothing
@@ -71,8 +74,8 @@ struct broker_compaction_figures broker_compaction_figures(const struct broker_t
 // Uses a compacted ledger that a client has written, with the messages up to the position `upto`.
 // The cursor moves only if the ledger's metadata name this topic, and it can be opened. RT_EBUSY:
 // the topic is being compacted. RT_EINVAL: the subscription is not `__compaction`, or is being
-// closed. Otherwise `ending`, which may be NULL, is called when the cursor is stored or the ledger
-// was refused.
+// closed, or cleanup.policy has compacted the topic. Otherwise `ending`, which may be NULL, is
+// called when the cursor is stored or the ledger was refused.
 RT_CHECK
 rt_err broker_compaction_adopt(struct broker_subscription *subscription, int64_t ledger,
                                struct proto_ml_position upto, struct broker_ending *ending);
@@ -106,6 +109,16 @@ void broker_compaction_monitor_stop(struct broker_common *common);
 void broker_compaction_queue(struct broker_compaction *compaction);
 void broker_compaction_unqueue(struct broker_compaction *compaction);  // it ended, or was cancelled
 size_t broker_compaction_key_bytes(const struct broker_topics *topics);
+// Checks the topic's cleanup.policy from now on, for as long as that matters.
+void broker_compaction_follow_policy(struct broker_compaction *compaction);
+void broker_compaction_check_policy(struct rt_timer *cleanup_check);
+// Returns NULL if the topic never had a compaction.
+struct broker_compaction *broker_compaction_of(const struct broker_topic *topic);
+bool broker_compaction_waits(const struct broker_part *part,
+                             const struct broker_subscription *subscription);
+bool broker_compaction_reads(struct broker_part *part,
+                             const struct broker_subscription *subscription,
+                             struct managed_read *read, managed_read_done_fn *done);
 void broker_compaction_run_now(struct broker_compaction *self);
 // Ends the run. `why` explains an error.
 void broker_compaction_run_end(struct broker_compaction *self, rt_err err, const char *why);

@@ -20,6 +20,7 @@ rt_err broker_compaction_adopt(struct broker_subscription *subscription, int64_t
     if (!part || ledger < 0) return RT_EINVAL;
     struct broker_compaction *self = rt_container_of(part, struct broker_compaction, part);
     if (self->cursor != subscription || topic->state != BROKER_TOPIC_READY) return RT_EINVAL;
+    if (self->replaces_log) return RT_EINVAL;  // the client's ledger would lack the offsets
     if (self->figures.status == BROKER_COMPACTION_RUNNING || self->is_opening) return RT_EBUSY;
     struct broker_compaction_run *run = self->run = RT_NEW(struct broker_compaction_run);
     run->stream.topic = topic;

@@ -1,8 +1,16 @@
 // Finds topics whose backlog exceeds the threshold, and runs one compaction of the loop at a time,
 // because each needs much memory.
-#include "broker/parts/compaction/compaction.h"
+#include "broker/parts/compaction/cleanup_policy.h"
+#include "broker/topic/log_rules.h"
+#include "runtime/log.h"
 
-enum { INTERVAL_S = 60, TOPICS_AT_ONCE = 1000, STEP_MS = 5, KEY_MB = 128 };
+enum {
+    INTERVAL_S = 60,
+    POLICY_INTERVAL_MAX_S = 10,
+    TOPICS_AT_ONCE = 1000,
+    STEP_MS = 5,
+    KEY_MB = 128
+};
 
 struct monitor {
     struct broker_common common;
@@ -60,6 +68,48 @@ void broker_compaction_unqueue(struct broker_compaction *compaction) {
     if (!self) return;
     if (self->current == compaction) self->current = NULL;
     start_next(self);
+}
+
+// CLEANUP.POLICY
+
+// Whether the cursor is left from a time when the policy was another. It would keep the log for
+// ever.
+static bool has_stale_cursor(const struct broker_compaction *compaction) {
+    const struct broker_topic *topic = compaction->part.topic;
+    if (!compaction->cursor || !broker_topic_is_read_by_offset(topic)) return false;
+    return compaction->replaces_log || (compaction->named < 0 && !topic->settings.compaction_bytes);
+}
+
+void broker_compaction_follow_policy(struct broker_compaction *compaction) {
+    const struct monitor *self = monitor_of(compaction->part.topic->topics);
+    if (!self || rt_timer_is_armed(&compaction->cleanup_check)) return;
+    if (!broker_cleanup_is_on(compaction->part.topic) && !has_stale_cursor(compaction)) return;
+    uint64_t interval_s =
+        self->interval_s < POLICY_INTERVAL_MAX_S ? self->interval_s : POLICY_INTERVAL_MAX_S;
+    rt_timer_after(&compaction->cleanup_check, interval_s * RT_NS_PER_S);
+}
+
+static void stale_cursor_delete(struct broker_compaction *compaction) {
+    if (!has_stale_cursor(compaction) || compaction->cursor->consumer_count ||
+        compaction->cursor->is_fenced)
+        return;
+    if (compaction->replaces_log && !broker_cleanup_has_expired(compaction)) return;
+    if (compaction->replaces_log)
+        rt_log_info("broker", "compacted messages deleted by retention topic=%s",
+                    compaction->part.topic->full);
+    broker_topic_unsubscribe(compaction->cursor, NULL);
+}
+
+void broker_compaction_check_policy(struct rt_timer *cleanup_check) {
+    struct broker_compaction *compaction =
+        rt_container_of(cleanup_check, struct broker_compaction, cleanup_check);
+    struct broker_topic *topic = compaction->part.topic;
+    if (topic->state != BROKER_TOPIC_READY || !monitor_of(topic->topics)) return;
+    broker_compaction_follow_policy(compaction);
+    if (compaction->figures.status == BROKER_COMPACTION_RUNNING) return;
+    if (!broker_cleanup_is_on(topic)) return stale_cursor_delete(compaction);
+    broker_topic_log_rules_apply(topic);  // closes a ledger that has become too old
+    compaction->is_scheduled = broker_cleanup_is_due(compaction) && !broker_compaction_start(topic);
 }
 
 // THRESHOLDS

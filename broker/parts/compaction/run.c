@@ -13,6 +13,7 @@ static void finish(struct broker_compaction_run *self, rt_err err) {
     broker_survivors_free(self->survivors);
     broker_unit_rows_free(&self->units);
     broker_entry_messages_fini(&self->messages);
+    broker_cleanup_fini(&self->cleanup);
     broker_compaction_output_fini(&self->output);
     rt_buf_fini(&self->bytes);
     self->done(self, err);
@@ -75,7 +76,7 @@ static void pass_end(struct rt_task *task) {
     struct broker_compaction_run *self = rt_container_of(task, struct broker_compaction_run, task);
     if (self->stream.is_cancelled) return finish(self, RT_ECANCELED);
     // An open transaction may be in front of all new entries.
-    if (self->stream.end < self->stream.first) return finish(self, RT_OK);
+    if (self->stream.end < self->stream.first && !self->is_cleanup) return finish(self, RT_OK);
     if (broker_survivors_mark(self->survivors))
         return rt_defer(self->stream.topic->loop, &self->task);
     self->is_writing = !broker_survivors_again(self->survivors);
@@ -90,8 +91,7 @@ static void pass_end(struct rt_task *task) {
 
 // WRITING
 
-// Encodes an entry of the compacted ledger into self->bytes.
-static void entry_encode(struct broker_compaction_run *self, struct proto_ml_position position,
+static void entry_append(struct broker_compaction_run *self, struct proto_ml_position position,
                          struct rt_bytes message) {
     struct proto_pulsar_entry parts;
     struct rt_buf summed = {0};
@@ -106,6 +106,19 @@ static void entry_encode(struct broker_compaction_run *self, struct proto_ml_pos
     rt_buf_clear(&self->bytes);
     broker_compacted_encode(position, self->stream.topic->name.partition, message, &self->bytes);
     rt_buf_fini(&summed);
+    struct rt_slab_pool *slabs = rt_loop_slabs(self->stream.topic->loop);
+    struct rt_slice payload = rt_slice_copy(slabs, NULL, rt_buf_bytes(&self->bytes));
+    broker_compaction_output_add(&self->output, payload);
+    rt_slice_drop(&payload);
+}
+
+static rt_err batch_rewrite(struct broker_compaction_run *self, struct rt_bytes entry,
+                            const bool *kept, struct rt_buf *out) {
+    struct proto_pulsar_entry stored;
+    if (!self->messages.is_converted)
+        return broker_entry_messages_write(&self->messages, kept, out);
+    rt_err err = proto_pulsar_entry_decode(entry, &stored);
+    return err ? err : broker_form_keep_records(&self->cleanup.scratch, &stored, kept, out);
 }
 
 static void entry_write(struct broker_compaction_run *self, const struct managed_entry *entry) {
@@ -120,14 +133,10 @@ static void entry_write(struct broker_compaction_run *self, const struct managed
     }
     if (!kept_count) return;
     struct rt_bytes message = rt_slice_bytes(entry->payload);  // with the broker's entry metadata
-    if (kept_count < present && !broker_entry_messages_write(messages, kept, &rewritten))
+    if (kept_count < present && !batch_rewrite(self, message, kept, &rewritten))
         message = rt_buf_bytes(&rewritten);
-    entry_encode(self, entry->position, message);
+    entry_append(self, entry->position, message);
     rt_buf_fini(&rewritten);
-    struct rt_slab_pool *slabs = rt_loop_slabs(self->stream.topic->loop);
-    struct rt_slice payload = rt_slice_copy(slabs, NULL, rt_buf_bytes(&self->bytes));
-    broker_compaction_output_add(&self->output, payload);
-    rt_slice_drop(&payload);
 }
 
 static void on_ready(struct broker_compaction_output *output) {
@@ -150,11 +159,31 @@ static void on_output(struct broker_compaction_output *output, rt_err err) {
 
 // THE STREAM
 
+static void entry_clean(struct broker_compaction_run *self, const struct managed_entry *entry) {
+    const struct broker_cleanup_input input = {rt_slice_bytes(entry->payload), self->stream.offset,
+                                               &self->survivors->kept};
+    struct rt_buf remains = {0};
+    uint64_t before = self->number;
+    self->last_read = entry->position;
+    if (self->is_writing)
+        broker_cleanup_write(&self->cleanup, &input, &self->number, &remains);
+    else
+        broker_cleanup_look_at(&self->cleanup, input.entry, &self->number, self->survivors,
+                               &self->chunks);
+    self->stream.taken += (unsigned)(self->number - before);
+    if (remains.size) entry_append(self, entry->position, rt_buf_bytes(&remains));
+    rt_buf_fini(&remains);
+}
+
 static bool take(struct broker_compaction_stream *stream, const struct managed_entry *entry) {
     struct broker_compaction_run *self = run_of(stream);
     if (self->is_writing && broker_compaction_output_is_full(&self->output)) return false;
     self->read_entries++;
     self->read_bytes += entry->payload.size;
+    if (self->is_cleanup) {
+        entry_clean(self, entry);
+        return true;
+    }
     if (broker_entry_messages_read(&self->messages, rt_slice_bytes(entry->payload))) return true;
     stream->taken += self->messages.count;
     if (self->is_writing)
@@ -169,6 +198,7 @@ static void ended(struct broker_compaction_stream *stream, rt_err err) {
     // The numbers of messages are wrong if entries were deleted since the first pass.
     if (!err && self->total && self->number != self->total) err = RT_EAGAIN;
     self->total = self->number;
+    self->cleanup.summary.end_offset = stream->next_offset;
     self->err = err;
     if (self->is_writing && err) return broker_compaction_output_abandon(&self->output);
     if (self->is_writing) return broker_compaction_output_close(&self->output);

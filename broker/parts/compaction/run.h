@@ -11,6 +11,7 @@
 
 #include "broker/cluster/unit_table/units.h"
 #include "broker/parts/compaction/chunks.h"
+#include "broker/parts/compaction/cleanup.h"
 #include "broker/parts/compaction/messages.h"
 #include "broker/parts/compaction/output.h"
 #include "broker/parts/compaction/stream.h"
@@ -24,6 +25,8 @@ struct broker_compaction_run {
     size_t key_bytes_max;                    // memory for keys
     bool keeps_keyless;                      // topicCompactionRetainNullKey
     bool is_by_event_time;                   // the newest event of a key survives
+    bool is_cleanup;  // `cleanup` decides what survives, in place of Pulsar's rules
+    struct broker_cleanup cleanup;
     broker_compaction_done_fn *done;
     uint64_t read_entries, read_bytes, keys, removed;  // results
     unsigned passes;

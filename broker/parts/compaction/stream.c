@@ -1,5 +1,8 @@
 #include "broker/parts/compaction/stream.h"
 
+#include "broker/forms/offset_stamp.h"
+#include "broker/parts/offsets/offsets.h"
+
 // A megabyte of compressed batches takes up to 100 ms, and no producer can publish during a turn.
 // So a turn ends after TURN_MESSAGES.
 enum { COUNT_MAX = 1000, BYTES_MAX = 1 << 20, WAIT_MS = 20, TURN_MESSAGES = 500 };
@@ -31,9 +34,27 @@ static enum broker_sight sight_of(const struct broker_compaction_stream *self,
     return sight;
 }
 
+// Sets `offset`, and returns the one behind the entry. Entries that were compacted and trimmed
+// before the topic had offsets are counted from 0, far below those of the log.
+static int64_t offsets_count(struct broker_compaction_stream *self,
+                             const struct managed_entry *entry) {
+    struct broker_entry_facts facts;
+    struct broker_offset_stamp stamp;
+    int64_t behind = self->next_offset;
+    if (!self->counts_offsets || broker_entry_facts(rt_slice_bytes(entry->payload), &facts))
+        return behind;
+    if (self->index < 0) {
+        self->offset = broker_offsets_count_entry(self->topic, entry->ordinal, &facts, &behind);
+        return behind;
+    }
+    self->offset = broker_offset_stamp_read(&facts.parts, &stamp) ? stamp.offset : behind;
+    return self->offset + facts.messages;
+}
+
 // Returns false if the stream pauses or has ended.
 static bool offer(struct broker_compaction_stream *self, const struct managed_entry *entry) {
     bool is_in_log = self->index < 0;
+    if (!is_in_log && entry->ordinal >= self->first) return true;  // it is read from the log
     enum broker_sight sight = is_in_log ? sight_of(self, entry) : BROKER_SIGHT_SENT;
     if (sight == BROKER_SIGHT_WAITS) {
         rt_timer_after(&self->retry, WAIT_MS * RT_NS_PER_MS);
@@ -46,7 +67,10 @@ static bool offer(struct broker_compaction_stream *self, const struct managed_en
         next(self);
         return false;
     }
-    return sight == BROKER_SIGHT_SKIPPED || self->take(self, entry);
+    int64_t behind = offsets_count(self, entry);
+    if (sight != BROKER_SIGHT_SKIPPED && !self->take(self, entry)) return false;
+    self->next_offset = behind;
+    return true;
 }
 
 void broker_compaction_stream_go(struct broker_compaction_stream *self) {
@@ -96,7 +120,10 @@ static void finish(struct rt_task *task) {
 // Reads the next entries. `index` is -1 once the former compacted ledger was read.
 static void next(struct broker_compaction_stream *self) {
     self->read = (struct managed_read){.count_max = COUNT_MAX, .size_max = BYTES_MAX};
-    if (self->index >= 0 && (!self->former || self->index >= self->former->count)) self->index = -1;
+    if (self->index >= 0 && (!self->former || self->index >= self->former->count)) {
+        self->index = -1;
+        if (self->first_offset > self->next_offset) self->next_offset = self->first_offset;
+    }
     if (self->index < 0 && self->ordinal > self->end) {
         rt_task_init(&self->task, finish, "broker.compaction");
         return rt_defer(self->topic->loop, &self->task);
@@ -115,7 +142,7 @@ static void retry_fire(struct rt_timer *timer) {
 }
 
 void broker_compaction_stream_begin(struct broker_compaction_stream *self) {
-    self->index = 0;
+    self->index = self->next_offset = 0;
     self->ordinal = self->first;
     self->has_entries = self->is_reading = false;
     rt_timer_init(&self->retry, self->topic->loop, retry_fire, "broker.compaction");

@@ -70,4 +70,5 @@ void managed_ledger_roll_by(struct managed_ledger *ledger, const struct managed_
     ledger->options.bytes_max = limits->bytes_max;
     ledger->options.age_min_ms = limits->age_min_ms;
     ledger->options.age_max_ms = limits->age_max_ms;
+    if (managed_is_writable(ledger) && managed_is_full(ledger)) managed_run_later(ledger);
 }
