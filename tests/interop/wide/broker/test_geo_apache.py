@@ -3,12 +3,15 @@
 import signal
 import unittest
 
+import confluent_kafka
 import pulsar
 import pulsar.schema
 
+from tests.interop.kafka.test_kafka_records import CODECS, MESSAGES, PATIENCE_MS, PATIENCE_S, RECORDS, described
 from tests.interop.support.bookies import Cluster
 from tests.interop.support.brokers import CLUSTER, Address, ApacheBroker, found
-from tests.interop.support.regions import Region, introduce, replicate
+from tests.interop.support.kafka_servers import KafkaStandalone
+from tests.interop.support.regions import introduce, replicate
 from tests.interop.support.servers import wait_until
 from tests.interop.broker.test_geo_replication import client_of, subscribe_all, take
 
@@ -39,7 +42,7 @@ class WithApache(unittest.TestCase):
         cls.apache = ApacheRegion(cluster, (*CONFIG, *QUORUMS))
         cls.addClassCleanup(cls.apache.broker.close)
         cls.apache.broker.start()
-        cls.ours = Region("west", CONFIG)
+        cls.ours = KafkaStandalone(CONFIG, "west")
         cls.ours.start()
         cls.addClassCleanup(cls.ours.folder.cleanup)
         cls.addClassCleanup(cls.ours.end, signal.SIGKILL)
@@ -75,6 +78,19 @@ class WithApache(unittest.TestCase):
             for at in "01":
                 self.assertEqual([text for text in texts if text.startswith(at)],
                                  [text for text in sent if text.startswith(at)])
+
+    def test_kafkas_records_arrive_as_messages_that_apaches_broker_can_open(self):
+        path = "persistent/public/default/records"
+        self.ours.ask("PUT", path)
+        consumer = self.clients[0].subscribe("records", "s")
+        for codec in CODECS:
+            producer = confluent_kafka.Producer({"bootstrap.servers": self.ours.bootstrap, "compression.type": codec})
+            for key, value, headers, timestamp in RECORDS:
+                producer.produce("records", value, key, headers=headers, timestamp=timestamp)
+            self.assertEqual(producer.flush(PATIENCE_S), 0)
+            self.assertEqual([described(consumer.receive(PATIENCE_MS)) for _ in MESSAGES], MESSAGES)
+        self.apache.ask("PUT", f"{path}/compaction")  # it decodes each message, as Java's client does
+        wait_until("the compaction", lambda: self.apache.ask("GET", f"{path}/compaction")["status"] == "SUCCESS")
 
     def test_partitioned_topics_are_created_on_the_other_side(self):
         for at, name in enumerate(("pa", "pb")):
