@@ -100,12 +100,11 @@ struct broker_batch_verdict broker_batch_check(struct broker_form_scratch *scrat
     if (err == RT_EUNSUPPORTED) return invalid("Only record batches with magic 2 are supported");
     if (err || sent.size) return invalid("A partition takes exactly one whole batch in a request");
     struct broker_batch_verdict result = head_check(batch, rules);
+    // The other attributes are the broker's to set.
+    batch->attributes &= PROTO_KAFKA_BATCH_COMPRESSION | PROTO_KAFKA_BATCH_TRANSACTIONAL;
     if (!result.error) result = records_check(scratch, rules, batch);
     if (result.error) return result;
-    if (batch->attributes & PROTO_KAFKA_BATCH_APPEND_TIME)
-        return verdict(BROKER_BATCH_BAD_TIMESTAMP, "Only the broker may set LogAppendTime");
     batch->leader_epoch = PROTO_KAFKA_ABSENT;
-    batch->attributes &= PROTO_KAFKA_BATCH_COMPRESSION | PROTO_KAFKA_BATCH_TRANSACTIONAL;
     if (batch->producer_id < 0) batch->producer_id = PROTO_KAFKA_ABSENT;
     if (rules->sets_append_time) {
         batch->attributes |= PROTO_KAFKA_BATCH_APPEND_TIME;

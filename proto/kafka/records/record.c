@@ -5,13 +5,22 @@ enum { INT32_SIZE_MAX = 5, INT64_SIZE_MAX = 10 };
 
 // DECODING. The broker reads every record that is produced, so the reader stays in registers.
 
+RT_ALWAYS_INLINE int64_t signed_of(uint64_t zigzag) {
+    return (int64_t)(zigzag >> 1 ^ -(zigzag & 1));
+}
+
 RT_ALWAYS_INLINE int64_t number_read(struct rt_reader *r, unsigned size_max) {
+    if (__builtin_expect(r->at < r->end && *r->at < 0x80, 1)) return signed_of(*r->at++);
+    if (__builtin_expect(rt_reader_left(r) >= 2 && r->at[1] < 0x80, 1)) {
+        r->at += 2;
+        return signed_of((r->at[-2] & 0x7fU) | (unsigned)r->at[-1] << 7);
+    }
     uint64_t bits = 0;
     for (unsigned i = 0; i < size_max && r->at < r->end; i++) {
         uint8_t byte = *r->at++;
         if (i == INT64_SIZE_MAX - 1 && byte > 1) break;
         bits |= (uint64_t)(byte & 0x7f) << 7 * i;
-        if (byte < 0x80) return (int64_t)(bits >> 1 ^ -(bits & 1));
+        if (byte < 0x80) return signed_of(bits);
     }
     rt_reader_fail(r);
     return 0;

@@ -94,7 +94,9 @@ Test(produced, the_largest_timestamp_is_corrected_or_becomes_the_brokers) {
     const struct proto_pulsar_entry entry = kafka_entry_of(checked);
     const struct broker_form_summary summary = broker_form_summarize(&entry);
     cr_assert(summary.is_append_time && summary.max_timestamp == 2000);
-    cr_assert_eq(error_of(entry.payload), BROKER_BATCH_BAD_TIMESTAMP);
+    cr_assert_not(error_of(entry.payload));  // the attribute is ignored if a producer sends it
+    cr_assert(checked.max_timestamp == 3000 &&
+              !(checked.attributes & PROTO_KAFKA_BATCH_APPEND_TIME));
 }
 
 Test(produced, the_envelope_has_these_bytes) {
