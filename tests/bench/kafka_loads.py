@@ -1,0 +1,103 @@
+"""The servers and loads of ./bench kafka."""
+
+import contextlib
+import os
+import re
+import tempfile
+import time
+from dataclasses import dataclass
+from pathlib import Path
+
+from tests.bench.compare import WAIT_S, cpu_s, resident_bytes
+from tests.bench.pulsar_servers import Geminga
+from tests.interop.support.kafka_java import ApacheKafka, program_command, run, tool, tool_command
+from tests.interop.support.servers import free_ports
+
+# Heap and collector of Kafka's start script.
+SERVER_JAVA = ("-Xmx1G", "-Xms1G", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20", "-XX:InitiatingHeapOccupancyPercent=35",
+               "-XX:+ExplicitGCInvokesConcurrent", "-XX:MaxInlineLevel=15")
+CLIENT_JAVA = ("-Xmx1G", "-Xms1G", "-XX:+UseSerialGC")
+SERVERS = ("geminga", "kafka", "synced")
+
+
+@dataclass(frozen=True)
+class Load:
+    title: str
+    size: int
+    partitions: int
+    share: float  # of the bytes that the command line gives to a load
+    properties: tuple[str, ...] = ()
+
+
+@contextlib.contextmanager
+def started(name, parent):
+    """Yields one of SERVERS, which has a `process`, a `folder` and a `bootstrap`."""
+    if name != "geminga":
+        syncs = {"log.flush.interval.messages": 1} if name == "synced" else {}
+        with ApacheKafka({"group.initial.rebalance.delay.ms": 0} | syncs, SERVER_JAVA, parent) as server:
+            yield server
+        return
+    with tempfile.TemporaryDirectory(prefix="bench-", dir=parent) as folder:
+        bootstrap = f"127.0.0.1:{free_ports(1)[0]}"
+        server = Geminga(Path(folder), {"kafkaListeners": f"PLAINTEXT://{bootstrap}",
+                                        "groupInitialRebalanceDelayMs": 0})
+        server.bootstrap = bootstrap
+        try:
+            yield server
+        finally:
+            server.end()
+
+
+def stored_count(server, topic):
+    """Asks each partition for its end, and so waits until all are served."""
+    lines = tool("GetOffsetShell", "--bootstrap-server", server.bootstrap, "--topic", topic).splitlines()
+    return sum(int(line.rpartition(":")[2]) for line in lines)
+
+
+def create(server, topic, load):
+    tool("TopicCommand", "--bootstrap-server", server.bootstrap, "--create", "--topic", topic,
+         "--partitions", load.partitions)
+
+
+def produce(server, topic, load, count):
+    """The time includes that of writing what the server has left in the page cache."""
+    payload = server.folder / "payload"
+    payload.write_text("x" * load.size)
+    command = program_command(
+        "RandomLoad", "--bootstrap-server", server.bootstrap, "--topic", topic, "--num-records", count,
+        "--throughput", -1, "--payload-file", payload, "--command-property", "acks=all",
+        "interceptor.classes=RandomLoad", *load.properties, java=CLIENT_JAVA)
+    before_s = cpu_s(server.process)
+    summary = run(command, timeout=WAIT_S).splitlines()[-1]
+    ended = time.monotonic()
+    os.sync()
+    sync_s = time.monotonic() - ended
+    found = re.match(r"(\d+) records sent, ([\d.]+) records/sec.* (\d+) ms 99th", summary)
+    if not found or int(found[1]) != count:
+        raise RuntimeError(f"not all of {count} records were confirmed: {summary}")
+    return {"rate": count / (count / float(found[2]) + sync_s), "confirmed": float(found[2]), "p99": int(found[3]),
+            "cpu": (cpu_s(server.process) - before_s) * 1e6 / count}
+
+
+def evict(folder):
+    """Drops a server's files from the page cache."""
+    for path in folder.rglob("*"):
+        with contextlib.suppress(FileNotFoundError, IsADirectoryError), open(path, "rb") as file:
+            os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+
+
+def consume(server, topic, count):
+    """Reads the whole topic from the disk."""
+    evict(server.folder / "data")
+    before_s = cpu_s(server.process)
+    lines = run(tool_command("ConsumerPerformance", "--bootstrap-server", server.bootstrap, "--topic", topic,
+                             "--num-records", count, "--timeout", 60000, java=CLIENT_JAVA), timeout=WAIT_S).splitlines()
+    figures = dict(zip(lines[0].split(", "), lines[-1].split(", ")))
+    if int(figures["data.consumed.in.nMsg"]) != count:
+        raise RuntimeError(f"{figures['data.consumed.in.nMsg']} of {count} records were read")
+    return {"read_rate": float(figures["fetch.nMsg.sec"]),
+            "read_cpu": (cpu_s(server.process) - before_s) * 1e6 / count}
+
+
+def peak_mib(server):
+    return resident_bytes(server.process, "VmHWM") / (1 << 20)
