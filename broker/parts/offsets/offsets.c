@@ -9,7 +9,6 @@
 #include "broker/parts/offsets/survey.h"
 #include "broker/storage/log/managed_stats.h"
 #include "broker/topic/log_rules.h"
-#include "broker/topic/properties.h"
 #include "runtime/log.h"
 
 enum {
@@ -229,18 +228,12 @@ static struct broker_offsets *offsets_add(struct broker_topic *topic) {
     return self;
 }
 
-static bool are_demanded(const struct broker_topic *topic) {
-    if (!topic->name.is_persistent || broker_topic_is_internal(&topic->name)) return false;
-    return broker_topic_is_read_by_offset(topic) ||
-           rt_bytes_equal(broker_topic_property(topic, NULL, BROKER_OFFSETS_PROPERTY),
-                          RT_BYTES_LITERAL("true"));
-}
-
 static void offsets_load(struct broker_topic *topic, bool has_cursor) {
     (void)has_cursor;  // it has none
     if (managed_ledger_is_shadow(topic->log)) return;
     struct broker_offsets *self = broker_offsets_of(topic);
-    if (!self && !broker_offsets_are_recorded(topic) && !are_demanded(topic)) return;
+    if (!self && !broker_offsets_are_recorded(topic) && !broker_topic_is_read_by_offset(topic))
+        return;
     if (!self) self = offsets_add(topic);
     self->holds_load = true;
     broker_topic_hold(topic);
@@ -250,7 +243,7 @@ static void offsets_configure(struct broker_topic *topic) {
     struct broker_offsets *self = broker_offsets_of(topic);
     if (self)
         step_soon(self);
-    else if (are_demanded(topic))
+    else if (broker_topic_is_read_by_offset(topic))
         (void)offsets_add(topic);
 }
 

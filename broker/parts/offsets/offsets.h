@@ -10,10 +10,6 @@
 #include "broker/parts/offsets/question.h"
 #include "broker/parts/parts.h"
 
-// A topic that has or inherits this property (broker/topic/properties.h) with the value "true" gets
-// offsets when it is loaded, so before its first message.
-#define BROKER_OFFSETS_PROPERTY "geminga.hasOffsets"
-
 // Whether the topic has offsets, or is getting them.
 bool broker_topic_has_offsets(const struct broker_topic *topic);
 // Gives offsets to a persistent topic that is ready. Returns true if each entry that is published

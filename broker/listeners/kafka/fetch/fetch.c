@@ -94,9 +94,8 @@ static void partitions_bind(struct kafka_request *request, struct kafka_session 
     rt_list_each (node, &session->unbound) {
         struct kafka_session_topic *topic = unbound_of(node)->topic;
         size_t index = topic->target - 1;
-        struct kafka_topic_key *key = &binding->targets.keys[index];
         binding->topics[index] = topic;
-        kafka_session_topic_name(topic, &key->name, &key->id);
+        binding->targets.keys[index].name = topic->name;
         kafka_targets_expect(&binding->targets, index, (int32_t)unbound_of(node)->key.index);
     }
     kafka_targets_find(&binding->targets, BROKER_CONSUME, on_targets);

@@ -4,8 +4,10 @@
 #include "broker/listeners/kafka/fetch/log_ends.h"
 #include "broker/listeners/kafka/fetch/session.h"
 
+// From version 13 on, Fetch names topics by id. Ids are found only in the connection's namespace,
+// so clients could no longer read "tenant/namespace/topic".
 static const struct kafka_handler handlers[] = {
-    {&proto_kafka_fetch_api, 4, 17, .handle = kafka_fetch_handle},
+    {&proto_kafka_fetch_api, 4, 12, .handle = kafka_fetch_handle},
     {&proto_kafka_list_offsets_api, 1, 10, .handle = kafka_list_offsets_handle},
     {&proto_kafka_delete_records_api, 0, 2, .handle = kafka_delete_records_handle},
 };

@@ -180,10 +180,8 @@ static void topics_fill(struct filling *self, const struct candidate *candidates
         topic = candidates[i].partition->topic;
         struct proto_kafka_fetch_response_topic *out =
             &response->responses[response->responses_count - 1];
-        if (!out->partitions_count++) {
-            out->partitions = next;
-            kafka_session_topic_name(topic, &out->topic, &out->topic_id);
-        }
+        out->topic = topic->name;
+        if (!out->partitions_count++) out->partitions = next;
         next++;
     }
 }

@@ -6,7 +6,6 @@
 enum {
     EPOCH_FIRST = 0,
     EPOCH_FINAL = -1,
-    TOPIC_IDS_SINCE = 13,
     RESTING_MAX_S = 60,
     NAME_SIZE_MAX = 1024,
     PARTITION_BYTES = 1024  // about what one takes here and on its topic's loop
@@ -18,33 +17,21 @@ static struct kafka_session_partition *partition_of(struct rt_list *node) {
 
 // TOPICS
 
-static struct rt_bytes topic_key(const struct kafka_session *session, struct rt_bytes name,
-                                 const struct proto_kafka_uuid *id) {
-    return session->has_topic_ids ? RT_BYTES(id->bytes, sizeof(id->bytes)) : name;
-}
-
 static struct kafka_session_topic *topic_find(const struct kafka_session *session,
-                                              struct rt_bytes key) {
+                                              struct rt_bytes name) {
     struct kafka_session_topic *topic = NULL;
-    HASH_FIND(hh, session->topics, key.data, key.size, topic);
+    HASH_FIND(hh, session->topics, name.data, name.size, topic);
     return topic;
 }
 
-static struct kafka_session_topic *topic_add(struct kafka_session *session, struct rt_bytes key) {
-    struct kafka_session_topic *topic = rt_alloc_zero(1, sizeof(*topic) + key.size);
+static struct kafka_session_topic *topic_add(struct kafka_session *session, struct rt_bytes name) {
+    struct kafka_session_topic *topic = rt_alloc_zero(1, sizeof(*topic) + name.size);
     topic->session = session;
     topic->serial = session->serials++;
-    memcpy(topic->key, key.data, key.size);
-    HASH_ADD_KEYPTR(hh, session->topics, topic->key, key.size, topic);
+    memcpy(topic->text, name.data, name.size);
+    topic->name = RT_BYTES(topic->text, name.size);
+    HASH_ADD_KEYPTR(hh, session->topics, topic->text, name.size, topic);
     return topic;
-}
-
-void kafka_session_topic_name(const struct kafka_session_topic *topic, struct rt_bytes *name,
-                              struct proto_kafka_uuid *id) {
-    if (topic->session->has_topic_ids)
-        memcpy(id->bytes, topic->key, sizeof(id->bytes));
-    else
-        *name = RT_BYTES(topic->key, topic->hh.keylen);
 }
 
 static void on_revoked(struct broker_grant *grant) {
@@ -160,13 +147,12 @@ static bool has_room(const struct kafka_session *session) {
 
 static bool topic_fetch(struct kafka_session *session,
                         const struct proto_kafka_fetch_request_topic *asked, bool is_full) {
-    struct rt_bytes key = topic_key(session, asked->topic, &asked->topic_id);
-    struct kafka_session_topic *topic = topic_find(session, key);
+    struct kafka_session_topic *topic = topic_find(session, asked->topic);
     for (size_t i = 0; i < asked->partitions_count; i++) {
         int32_t index = asked->partitions[i].partition;
         struct kafka_session_partition *partition = partition_find(topic, index);
-        if (!partition && (key.size > NAME_SIZE_MAX || !has_room(session))) return false;
-        if (!topic) topic = topic_add(session, key);
+        if (!partition && (asked->topic.size > NAME_SIZE_MAX || !has_room(session))) return false;
+        if (!topic) topic = topic_add(session, asked->topic);
         partition_fetch(partition ? partition : partition_add(topic, index), &asked->partitions[i],
                         is_full);
     }
@@ -175,8 +161,7 @@ static bool topic_fetch(struct kafka_session *session,
 
 static void topic_forget(struct kafka_session *session,
                          const struct proto_kafka_fetch_request_forgotten_topic *forgotten) {
-    const struct kafka_session_topic *topic =
-        topic_find(session, topic_key(session, forgotten->topic, &forgotten->topic_id));
+    const struct kafka_session_topic *topic = topic_find(session, forgotten->topic);
     for (size_t i = 0; i < forgotten->partitions_count; i++) {
         struct kafka_session_partition *partition = partition_find(topic, forgotten->partitions[i]);
         if (partition) partition_rest(session, partition);
@@ -221,10 +206,6 @@ bool kafka_fetch_is_full(const struct proto_kafka_fetch_request *body) {
     return body->session_epoch == EPOCH_FIRST || body->session_epoch == EPOCH_FINAL;
 }
 
-static bool has_topic_ids(const struct kafka_request *request) {
-    return request->header.api_version >= TOPIC_IDS_SINCE;
-}
-
 int16_t kafka_session_check(const struct kafka_request *request) {
     const struct proto_kafka_fetch_request *body = request->body;
     const struct kafka_session *session = request->conn->states[KAFKA_FETCH];
@@ -233,8 +214,6 @@ int16_t kafka_session_check(const struct kafka_request *request) {
         session->reads_uncommitted != !body->isolation_level)
         return PROTO_KAFKA_FETCH_SESSION_ID_NOT_FOUND;
     if (body->session_epoch != session->next_epoch) return PROTO_KAFKA_INVALID_FETCH_SESSION_EPOCH;
-    if (session->has_topic_ids != has_topic_ids(request))
-        return PROTO_KAFKA_FETCH_SESSION_TOPIC_ID_ERROR;
     return PROTO_KAFKA_NONE;
 }
 
@@ -242,13 +221,10 @@ static struct kafka_session *session_for(const struct kafka_request *request) {
     const struct proto_kafka_fetch_request *body = request->body;
     struct kafka_conn *conn = request->conn;
     struct kafka_session *session = conn->states[KAFKA_FETCH];
-    if (session && session->has_topic_ids == has_topic_ids(request) &&
-        session->reads_uncommitted == !body->isolation_level)
-        return session;
+    if (session && session->reads_uncommitted == !body->isolation_level) return session;
     kafka_session_forget(conn);
     session = conn->states[KAFKA_FETCH] = RT_NEW(struct kafka_session);
     session->conn = conn;
-    session->has_topic_ids = has_topic_ids(request);
     session->reads_uncommitted = !body->isolation_level;
     session->poll = broker_poll_new(conn->server->service, session->reads_uncommitted);
     rt_list_init(&session->fetched);

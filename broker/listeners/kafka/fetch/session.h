@@ -25,8 +25,9 @@ struct kafka_session_topic {
     struct broker_grant grant;
     bool is_revoked;
     size_t partition_count;
-    size_t target;  // while topics are looked up: one more than its index among them
-    uint8_t key[];  // the name as the client gave it, or the id
+    size_t target;         // while topics are looked up: one more than its index among them
+    struct rt_bytes name;  // as the client gave it
+    uint8_t text[];
 };
 
 struct kafka_session_partition {
@@ -51,7 +52,7 @@ struct kafka_session_partition {
 struct kafka_session {
     struct kafka_conn *conn;
     int32_t id, next_epoch;  // id 0: the client has no session
-    bool has_topic_ids, reads_uncommitted, has_revoked;
+    bool reads_uncommitted, has_revoked;
     struct kafka_session_topic *topics;          // uthash
     struct kafka_session_partition *partitions;  // uthash
     // Clients leave a partition out while they have records of it, so it rests for a while before
@@ -72,9 +73,6 @@ int16_t kafka_session_check(const struct kafka_request *request);
 struct kafka_session *kafka_session_update(const struct kafka_request *request);
 void kafka_session_forget(struct kafka_conn *conn);
 
-// Sets the name or the id, whichever the client uses.
-void kafka_session_topic_name(const struct kafka_session_topic *topic, struct rt_bytes *name,
-                              struct proto_kafka_uuid *id);
 // Watches the permission to consume the topic.
 void kafka_session_topic_permit(struct kafka_session_topic *topic, const struct broker_name *name);
 // Unbinds the partitions of topics whose permission was revoked. No round is under way.
