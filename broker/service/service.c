@@ -97,6 +97,7 @@ void broker_service_open(struct broker_service *service, struct rt_loop *loop,
                                        .log_limit.burst = LOG_BURST};
     rt_list_init(&service->assignments);
     rt_list_init(&service->hooks);
+    rt_list_init(&service->lease_queues);
 }
 
 void broker_service_ref(struct broker_service *service) {

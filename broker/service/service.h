@@ -49,6 +49,7 @@ struct broker_service {
     uint32_t coordinator_count;            // of transactions; 0: not read yet
     uint64_t name_salt, names;             // for generated names of producers
     struct rt_log_limit log_limit;
+    struct rt_list lease_queues;
     struct rt_list hooks;
     unsigned refs;
     bool is_closing;

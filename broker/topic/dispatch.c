@@ -30,6 +30,13 @@ static bool has_room(const struct broker_subscription *subscription) {
     return !max || subscription->unacked < max;
 }
 
+static uint64_t last_readable(const struct broker_subscription *subscription) {
+    const struct broker_topic *topic = subscription->topic;
+    if (topic->held_from && broker_subscription_reads_uncommitted(subscription))
+        return broker_ledger_list_last(managed_ledger_spans(topic->log));
+    return broker_topic_last_readable(topic);
+}
+
 static bool has_keys(const struct broker_subscription *subscription) {
     return subscription->type == BROKER_SUB_KEY_SHARED;
 }
@@ -393,7 +400,7 @@ static void read_start(struct broker_subscription *subscription, enum broker_rea
                        uint64_t first, uint64_t count) {
     if (waits_for_memory(subscription, first)) return;
     struct managed_read *read = reading_new(subscription, reads);
-    uint64_t last = broker_topic_last_readable(subscription->topic);
+    uint64_t last = last_readable(subscription);
     if (first <= last && last - first < count) count = last - first + 1;
     read->first = first;
     bool sifts = subscription->is_filtered && reads == BROKER_READS_NEW;
@@ -466,7 +473,7 @@ static bool parts_rank(struct broker_subscription *subscription) {
 }
 
 static void read_more(struct broker_subscription *subscription, int64_t permits) {
-    uint64_t last = broker_topic_last_readable(subscription->topic);
+    uint64_t last = last_readable(subscription);
     uint64_t ordinal = has_keys(subscription) ? next_waiting(subscription) : 0;
     if (ordinal)
         return read_start(subscription, BROKER_READS_WAITING, ordinal,

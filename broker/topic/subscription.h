@@ -69,9 +69,10 @@ struct broker_consumer {
     uint32_t range_count;  // of the ranges below
     // It decodes messages with the topic's schemas (AUTO_CONSUME).
     bool takes_any_schema;
-    bool reads_compacted;  // readCompacted
-    bool reads_kafka;      // it gets Kafka entries as they are stored, unless a filter cuts them
-    bool knows_end;        // private: `ended` was called
+    bool reads_compacted;    // readCompacted
+    bool reads_kafka;        // it gets Kafka entries as they are stored, unless a filter cuts them
+    bool reads_uncommitted;  // see broker_subscription_reads_uncommitted
+    bool knows_end;          // private: `ended` was called
     bool is_sticky, is_loose;  // Key_Shared: see keys.h
     bool is_lost;              // set while it leaves or returns entries because its client has died
     bool is_reserved;          // private: see broker_consumer_reserve
@@ -206,6 +207,13 @@ void broker_subscription_free(struct broker_subscription *subscription);
 // Whether each entry is pending at its consumer until it is acknowledged.
 static inline bool broker_subscription_is_shared(const struct broker_subscription *subscription) {
     return subscription->type == BROKER_SUB_SHARED || subscription->type == BROKER_SUB_KEY_SHARED;
+}
+// Whether it gets entries of open and aborted transactions: its only consumer asks for them.
+static inline bool broker_subscription_reads_uncommitted(
+    const struct broker_subscription *subscription) {
+    return subscription->consumer_count == 1 &&
+           rt_container_of(subscription->consumers.next, struct broker_consumer, link)
+               ->reads_uncommitted;
 }
 // Whether geo-replication keeps its position up to date in other clusters
 // (replicateSubscriptionState).

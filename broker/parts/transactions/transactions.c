@@ -228,6 +228,7 @@ enum broker_sight broker_txn_sight(struct broker_topic *topic, const struct mana
 static enum broker_sight txns_see(struct broker_subscription *subscription,
                                   const struct managed_entry *entry,
                                   const struct broker_entry_facts *facts) {
+    if (broker_subscription_reads_uncommitted(subscription)) return BROKER_SIGHT_SENT;
     return broker_txn_sight(subscription->topic, entry, facts);
 }
 
