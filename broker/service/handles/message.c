@@ -2,6 +2,7 @@
 
 #include <assert.h>
 
+#include "broker/forms/to_pulsar.h"
 #include "broker/service/handles/conversions.h"
 #include "client/chunk_assembly.h"
 #include "proto/pulsar/metadata_fields.h"
@@ -115,12 +116,32 @@ static rt_err chunk_join(struct broker_entry_decoder *decoder) {
                                  &fault);
 }
 
+// Unpacks a Kafka entry as Pulsar's consumers would get it.
+static rt_err entry_unpack(struct broker_entry_decoder *decoder, struct rt_slice entry) {
+    enum proto_pulsar_validation_error fault;
+    struct proto_pulsar_entry parts;
+    if (proto_pulsar_entry_decode(rt_slice_bytes(entry), &parts) || !broker_form_is_kafka(&parts))
+        return client_unpack(&decoder->unpacking, decoder->pool, entry, &fault);
+    if (!proto_pulsar_entry_is_intact(&parts)) return RT_ECORRUPT;
+    const struct broker_pulsar_wishes wishes = {.size_max = decoder->unpacking.plain_max};
+    struct broker_form_scratch scratch = {0};
+    struct rt_buf bytes = {0};
+    rt_err err = broker_form_to_pulsar(&scratch, &parts, &wishes, &bytes);
+    if (!err) {
+        struct rt_slice converted = rt_slice_copy(decoder->pool, NULL, rt_buf_bytes(&bytes));
+        err = client_unpack(&decoder->unpacking, decoder->pool, converted, &fault);
+        rt_slice_drop(&converted);
+    }
+    rt_buf_fini(&bytes);
+    broker_form_scratch_fini(&scratch);
+    return err;
+}
+
 rt_err broker_entry_decode(struct broker_entry_decoder *decoder, struct rt_slice entry,
                            const struct broker_message_id *id) {
     struct client_unpacking *unpacking = &decoder->unpacking;
-    enum proto_pulsar_validation_error fault;
     decoder->unpacked = (struct client_message){.id = broker_message_id_to_client(id)};
-    rt_err err = client_unpack(unpacking, decoder->pool, entry, &fault);
+    rt_err err = entry_unpack(decoder, entry);
     if (!err && client_unpacking_is_encrypted(unpacking)) err = RT_EUNSUPPORTED;
     if (!err && client_unpacking_is_chunk(unpacking)) err = chunk_join(decoder);
     if (err) client_unpacking_close(unpacking);
