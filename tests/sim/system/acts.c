@@ -5,6 +5,8 @@
 #include "tests/sim/system/clients.h"
 #include "tests/sim/system/fetchers.h"
 #include "tests/sim/system/halves.h"
+#include "tests/sim/system/kafka/acts.h"
+#include "tests/sim/system/kafka/offsets.h"
 #include "tests/sim/system/machines.h"
 #include "tests/sim/system/nng_clients.h"
 #include "tests/sim/system/nng_one_way.h"
@@ -242,6 +244,7 @@ static void topic_recreate(const struct step *step) {
     topic_prepare(region, topic);
     oracle_log_replaced(region, topic, forces);
     fetchers_rewind(region, topic);
+    offsets_forget(region, topic);
 }
 
 // The call is made in one region. Clients see new partitions when they start.
@@ -297,9 +300,9 @@ static void limits_remove(const struct step *step) {
     limits_lift(step->region);
 }
 
-// All producers but those of nng have schemas, so this excuses nothing.
+// All producers but those of nng and Kafka have schemas, so this excuses nothing.
 static void schemas_enforce(const struct step *step) {
-    if (uses(NNG)) return;
+    if (uses(NNG) || uses(KAFKA)) return;
     rest_insist(step->region, "POST", "true", SPACE_PATH "/schemaValidationEnforced");
 }
 
@@ -343,6 +346,7 @@ static void region_halt(unsigned region, enum disk_job job) {
     for (unsigned t = 0; job != DISKS_BACK_UP && t < TOPICS; t++) {
         clients_stop(region, t);
         fetchers_rewind(region, t);
+        offsets_forget(region, t);
     }
     oracle_fault(region, SECONDS(3), now_ns() + SECONDS(RECOVERY_S));
     run.has_lost_server |= job != DISKS_ERASE;
@@ -422,6 +426,14 @@ const struct act act_rows[] = {
      .is_usual = true},
     {"make a backup, or restore the one that exists", restore, .weight = 1},
     {"install the region anew", reinstall, WITH(REPLICATION), .weight = 1},
+    {"publish by Kafka", publish_by_kafka, WITH(KAFKA), .weight = 12, .is_usual = true},
+    {"work in a transaction of Kafka", transact_by_kafka, WITH(KAFKA_TRANSACTIONS), .weight = 12,
+     .is_usual = true},
+    {"consume by Kafka", consume_by_kafka, WITH(KAFKA), .weight = 8, .is_usual = true},
+    {"kill a client of Kafka", kafka_client_kill, WITH(KAFKA), .weight = 4},
+    {"unload Kafka's coordinators", kafka_coordinators_unload, WITH(KAFKA), .weight = 4},
+    {"compact the logs of Kafka's coordinators", kafka_coordinators_compact, WITH(KAFKA),
+     .weight = 2},
     {"consume from the Shared subscription", consume_shared, WITH(QUEUES), .weight = 6,
      .is_usual = true},
     {"kill the second consumer", second_consumer_kill, WITH(SORTING), .weight = 2},

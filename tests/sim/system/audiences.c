@@ -17,6 +17,10 @@ const struct audience_row audience_rows[AUDIENCES] = {
                        .needs = WITH(FETCHES) | WITH(COMPACTION), .is_reader = true,
                        .is_compacted = true, .fetches = true},
     [LISTENING] = {"a SUB socket", .needs = WITH(NNG_SUB)},
+    [KAFKA_MEMBER] = {"Kafka's group", .needs = WITH(KAFKA), .is_reader = true, .fetches = true,
+                      .is_kafka = true},
+    [KAFKA_READER] = {"Kafka's uncommitted reader", .needs = WITH(KAFKA), .is_reader = true,
+                      .fetches = true, .is_kafka = true},
     [DEAD_LETTERS] = {"undertaker", .needs = WITH(SPLIT)}};
 
 bool audience_exists(struct audience_place place) {

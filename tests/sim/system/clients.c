@@ -5,6 +5,9 @@
 #include "client/transaction.h"
 #include "tests/sim/system/fetchers.h"
 #include "tests/sim/system/halves.h"
+#include "tests/sim/system/kafka/consumers.h"
+#include "tests/sim/system/kafka/process.h"
+#include "tests/sim/system/kafka/producers.h"
 #include "tests/sim/system/library.h"
 #include "tests/sim/system/nng_clients.h"
 
@@ -402,6 +405,7 @@ static void application_grant(struct application *self, struct audience_place pl
 void consumer_grant(struct audience_place place, unsigned count) {
     struct application *second = &second_consumers[place.region][place.topic];
     if (place.audience == LEASING) return nng_consumer_grant(place.region, place.topic, count);
+    if (audience_rows[place.audience].is_kafka) return kafka_consumer_grant(place, count);
     if (audience_rows[place.audience].fetches) return fetcher_grant(place, count);
     second->is_second = true;
     if (is_sorted(place) && (count % 2 || count == ALL_MESSAGES))
@@ -416,6 +420,7 @@ void second_consumer_stop(struct audience_place place) {
 }
 
 void consumer_stop(struct audience_place place) {
+    if (audience_rows[place.audience].is_kafka) return kafka_consumer_kill(place);
     if (audience_rows[place.audience].fetches) return fetcher_stop(place);
     if (worker_consumes(place)) application_stop(&workers[place.region]);
     application_stop(consumer_at(place));
@@ -425,6 +430,7 @@ void consumer_stop(struct audience_place place) {
 const char *consumer_trouble(struct audience_place place) {
     const struct application *self = consumer_at(place);
     if (place.audience == LEASING) return nng_consumer_trouble(place.region, place.topic);
+    if (audience_rows[place.audience].is_kafka) return kafka_consumer_trouble(place);
     if (audience_rows[place.audience].fetches) return fetcher_trouble(place);
     return self->process.can_consume ? "it is subscribed" : self->trouble;
 }
@@ -435,6 +441,8 @@ void clients_stop(unsigned region, unsigned topic) {
     for (unsigned a = 0; a < AUDIENCES; a++)
         consumer_stop((struct audience_place){region, topic, (enum audience)a});
     halves_stop(region, topic);
+    kafka_application_kill(region, topic, false);
+    kafka_application_kill(region, topic, true);
     nng_clients_stop(region, topic);
 }
 
@@ -445,6 +453,7 @@ static void application_disconnect(const struct application *self) {
 
 void clients_disconnect(unsigned region) {
     nng_clients_disconnect(region);
+    processes_disconnect(region);
     application_disconnect(&workers[region]);
     for (unsigned t = 0; t < TOPICS; t++) {
         application_disconnect(&producers[region][t]);

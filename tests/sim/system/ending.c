@@ -4,6 +4,7 @@
 
 #include "tests/sim/system/clients.h"
 #include "tests/sim/system/halves.h"
+#include "tests/sim/system/kafka/acts.h"
 
 // The bounds of the rules.
 enum { ALONE_S = 150, DELIVERY_S = 150, CLEAN_UP_S = 150 };
@@ -43,7 +44,8 @@ static void regions_leave_alone(void) {
     if (!uses(REPLICATION)) return;
     uint64_t calm_ns =
         oracle_calm_ns(EAST) > oracle_calm_ns(WEST) ? oracle_calm_ns(EAST) : oracle_calm_ns(WEST);
-    time_pass(patience_ns(ALONE_S, calm_ns > now_ns() ? 10 : uses(TRANSACTIONS) ? 6 : 2));
+    bool has_transactions = uses(TRANSACTIONS) || uses(KAFKA_TRANSACTIONS);
+    time_pass(patience_ns(ALONE_S, calm_ns > now_ns() ? 10 : has_transactions ? 6 : 2));
     regions_separate(true);
 }
 
@@ -167,6 +169,7 @@ static void everything_delete(void) {
 void ending_run(void) {
     trace("ENDING");
     faults_repair_all();
+    kafka_switch_on();
     for (unsigned r = 0; r < run.regions; r++) limits_lift(r);
     halves_settle();
     clients_end();

@@ -2,6 +2,7 @@
 // for clients is in clients.c, and what it excuses is in oracle.c.
 #include <string.h>
 
+#include "tests/sim/system/kafka/acts.h"
 #include "tests/sim/system/machines.h"
 #include "tests/sim/system/queues.h"
 
@@ -200,6 +201,11 @@ const struct feature_row feature_rows[FEATURES] = {
     [DIRECT_WRITES] = {"direct writes of all entries", .percent = 50,
                        .check_end = region_direct_count},
     [PROXY] = {"a proxy", .percent = 25},
+    [KAFKA] = {"Kafka", .check_end = kafka_check_end},
+    [KAFKA_TRANSACTIONS] = {"Kafka's transactions", .percent = 55, .needs = WITH(KAFKA)},
+    [KAFKA_CONVERTS] = {"Kafka's batches in Pulsar's form", .percent = 20, .needs = WITH(KAFKA),
+                        .flag = "--entryFormat=pulsar"},
+    [KAFKA_LATER] = {"messages from before Kafka's listener", .percent = 15, .needs = WITH(KAFKA)},
     [QUEUES] = {"queues", .prepare_space = queues_prepare_space},
     [QUEUES_BY_NAMESPACE] = {"settings in the namespace", .percent = 35, .needs = WITH(QUEUES)},
     [SPLIT] = {"split", .percent = 80, .needs = WITH(QUEUES)},

@@ -237,6 +237,7 @@ static void delivery_check_time(const struct message *message, struct audience_p
     if (txn && (txn->state == TXN_OPEN || txn->state == TXN_ABORTED) && is_isolated)
         rule_broken("only what was committed arrives", "%s got %s", audience_text(place),
                     message_text(message));
+    if (txn && message->is_idempotent && is_isolated) oracle_txn_shows(txn);
     uint64_t due_ns = message->sent_ns + MILLISECONDS(message->delay_ms);
     if (audience_rows[place.audience].is_shared && now_ns() + MILLISECONDS(CLOCK_SKEW_MS) < due_ns)
         rule_broken("nothing arrives early", "%s got %s", audience_text(place),
@@ -263,6 +264,17 @@ static bool is_pushed_once(const struct message *message, unsigned region) {
         return false;
     return message->is_settled ? message->was_undisturbed
                                : !is_excused_since(region, message->queued_ns);
+}
+
+static bool promises_once(const struct message *message, unsigned region) {
+    if (message->in[region].may_be_twice) return false;
+    return uses(DEDUPLICATION) || is_pushed_once(message, region) ||
+           (message->is_idempotent && message->region == region);
+}
+
+bool oracle_is_stored_once(const struct message *message, unsigned region) {
+    bool is_replica = region != message->region && run.has_lost_server;
+    return promises_once(message, region) && !(is_replica && is_excluded(POSITIONS_CHANGE));
 }
 
 // Earlier messages of the PUSH socket may not count as confirmed yet, so their positions decide.
@@ -306,8 +318,7 @@ static void delivery_check_count(struct message *message, struct audience_place 
     bool may_differ = (!is_read_again || is_replica) && is_excluded(POSITIONS_CHANGE);
     if (!presence->position.is_known || may_differ)
         presence->position = (struct position){id->ledger, id->entry, true};
-    bool is_once = uses(DEDUPLICATION) || is_pushed_once(message, place.region);
-    if (is_once && !presence->may_be_twice && !position_is_at(presence->position, id))
+    if (promises_once(message, place.region) && !position_is_at(presence->position, id))
         rule_broken("a message is stored once", "%s got %s at %lld:%lld, and before at %lld:%lld",
                     audience_text(place), message_text(message), (long long)id->ledger,
                     (long long)id->entry, (long long)presence->position.ledger,
@@ -322,6 +333,7 @@ void oracle_delivery(struct audience_place place, const struct client_message *d
     trace("%s gets message %d at %lld:%lld:%d", audience_text(place), (int)(message - messages),
           (long long)id->ledger, (long long)id->entry, id->batch_index);
     run.verdict->deliveries++;
+    run.verdict->kafka_reached[KAFKA_TO_PULSAR] += message->is_idempotent;
     run.verdict->reached[REACHED_HALF] += message->is_half;
     if (!queue_filter_may_pass(message, place))
         rule_broken("filters let nothing else pass", "%s got %s", audience_text(place),
@@ -366,6 +378,17 @@ void oracle_leased_delivery(struct audience_place place, const struct client_mes
 
 void oracle_unacked_delivery(struct audience_place place, const struct client_message *delivered) {
     oracle_leased_delivery(place, delivered, false);
+}
+
+void oracle_record_delivery(struct audience_place place, struct message *message,
+                            int32_t partition) {
+    struct fate *fate = fate_of(message, place);
+    run.verdict->deliveries++;
+    run.verdict->kafka_reached[message->is_idempotent ? KAFKA_TO_KAFKA : KAFKA_FROM_PULSAR]++;
+    if (message->is_pushed) message->partition = partition;
+    if (place.audience == KAFKA_MEMBER) delivery_check_time(message, place);
+    delivery_check_order(message, place, partition);
+    fate->has_come = fate->is_done = true;
 }
 
 void oracle_broadcast_begins(struct audience_place place, uint64_t dialed_ns, const char *refusal) {
@@ -425,6 +448,11 @@ void oracle_txn_outcome(struct transaction *txn, unsigned region, client_result 
     if (result || txn->state != TXN_ASKED) return;
     txn->state = TXN_COMMITTED;
     txn_apply_acks(txn, region);
+}
+
+bool oracle_txn_shows(const struct transaction *txn) {
+    if (txn->state == TXN_ASKED) transactions[txn - transactions].state = TXN_COMMITTED;
+    return txn->state == TXN_COMMITTED;
 }
 
 // OPERATORS AND FAULTS
@@ -524,7 +552,8 @@ void oracle_back_up(unsigned region) {
     EACH_MESSAGE(m) {
         struct presence *saved = &facts[region].backup[m - messages];
         *saved = m->in[region];
-        saved->is_excused |= !oracle_must_have(m, region) || !saved->position.is_known;
+        bool is_there = saved->position.is_known || (m->is_idempotent && m->region == region);
+        saved->is_excused |= !oracle_must_have(m, region) || !is_there;
     }
 }
 

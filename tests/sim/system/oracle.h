@@ -25,6 +25,8 @@ enum audience {
     TABLE_FETCHER,
     LISTENING,
     DEAD_LETTERS,  // reads the dead letters of SHARED
+    KAFKA_MEMBER,
+    KAFKA_READER,
     AUDIENCES
 };
 
@@ -32,7 +34,7 @@ struct audience_row {
     const char *name;
     uint64_t needs;  // features
     bool is_reader;  // reads what is retained, at the end
-    bool is_shared, is_compacted, fetches;
+    bool is_shared, is_compacted, fetches, is_kafka;
 };
 extern const struct audience_row audience_rows[AUDIENCES];
 
@@ -109,6 +111,7 @@ struct message {
     bool is_pushed, is_settled;
     bool was_undisturbed;  // until it was settled, not even by an unload
     bool is_half;          // `txn` is its row in the database
+    bool is_idempotent;    // from a producer of Kafka
     struct traits traits;
     const struct transaction *txn;
     uint64_t queued_ns, sent_ns, confirmed_ns;
@@ -139,6 +142,9 @@ void oracle_leased_delivery(struct audience_place place, const struct client_mes
                             bool is_confirmed);
 // A fetcher or SUB socket acknowledges nothing, and checks by itself that no entry comes twice.
 void oracle_unacked_delivery(struct audience_place place, const struct client_message *delivered);
+// A consumer of Kafka sees no positions. kafka/offsets.h checks its offsets.
+void oracle_record_delivery(struct audience_place place, struct message *message,
+                            int32_t partition);
 // A SUB socket that dialed at `dialed_ns` is owed the later messages of its region, until a fault.
 // `refusal` NULL: its broadcast was confirmed.
 void oracle_broadcast_begins(struct audience_place place, uint64_t dialed_ns, const char *refusal);
@@ -147,6 +153,9 @@ struct transaction *oracle_txn_begin(void);
 void oracle_txn_commit(struct transaction *txn);
 void oracle_txn_outcome(struct transaction *txn, unsigned region, client_result result,
                         const char *why);
+// A part of a transaction of Kafka is visible, so all of it is owed. False: no commit was asked
+// for.
+bool oracle_txn_shows(const struct transaction *txn);
 void oracle_consumer_stopped(struct audience_place place);
 
 // WHAT OPERATORS AND FAULTS DO
@@ -181,6 +190,7 @@ bool oracle_has_unanswered(void);
 const struct message *oracle_find_owed(struct audience_place place);                 // or NULL
 bool oracle_is_awaited(const struct message *message, struct audience_place place);  // has not come
 bool oracle_must_have(const struct message *message, unsigned region);
+bool oracle_is_stored_once(const struct message *message, unsigned region);
 bool oracle_is_lenient(struct audience_place place);      // an act on it has an unknown outcome
 const char *message_text(const struct message *message);  // valid until the next call
 const char *audience_text(struct audience_place place);

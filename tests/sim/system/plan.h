@@ -43,6 +43,10 @@ enum feature {
     OTHER_STORES,
     DIRECT_WRITES,
     PROXY,
+    KAFKA,  // never drawn: one test gives it to all its seeds
+    KAFKA_TRANSACTIONS,
+    KAFKA_CONVERTS,
+    KAFKA_LATER,
     QUEUES,  // never drawn: one test gives it to all its seeds
     QUEUES_BY_NAMESPACE,
     SPLIT,
@@ -111,6 +115,21 @@ enum reached {
     REACHED_KINDS
 };
 
+// The same for the rules of Kafka.
+enum kafka_reached {
+    KAFKA_RECEIPT,
+    KAFKA_RESENT,
+    KAFKA_TO_KAFKA,
+    KAFKA_TO_PULSAR,
+    KAFKA_FROM_PULSAR,
+    KAFKA_GAP,
+    KAFKA_OFFSET,
+    KAFKA_COMMIT,
+    KAFKA_ABORT,
+    KAFKA_TXN_OFFSET,
+    KAFKA_REACHED_KINDS
+};
+
 // The outcome of a run. Two failures are the same if they have broken the same rule.
 struct verdict {
     char rule[48];  // empty: all rules hold
@@ -118,7 +137,7 @@ struct verdict {
     bool is_hasty;  // the run has waited less than the rules allow, so this is only a suspicion
     unsigned deliveries;
     unsigned direct_entries;  // that the bookies have written directly since their last start
-    unsigned reached[REACHED_KINDS];
+    unsigned reached[REACHED_KINDS], kafka_reached[KAFKA_REACHED_KINDS];
 };
 
 // plan.c

@@ -6,6 +6,7 @@
 #include "broker/node/listener_table.h"
 #include "broker/node/node.h"
 #include "tests/sim/ledger/world.h"
+#include "tests/sim/system/kafka/acts.h"
 #include "tests/sim/system/listener.h"
 
 enum { FLAGS_MAX = 64 };
@@ -98,6 +99,12 @@ static void config_load(struct broker *self) {
                                         "--managedLedgerOffloadAutoTriggerSizeThresholdBytes=0",
                                         "--s3ManagedLedgerOffloadCredentialId=id",
                                         "--s3ManagedLedgerOffloadCredentialSecret=secret"};
+    static const char *const kafka[] = {"--kafkaListeners=PLAINTEXT://0.0.0.0:9092",
+                                        "--kafkaTenant=shop",
+                                        "--kafkaNamespace=main",
+                                        "--offsetsTopicNumPartitions=1",
+                                        "--kafkaTxnLogTopicNumPartitions=1",
+                                        "--groupInitialRebalanceDelayMs=0"};
     char cluster[32], servers[64];
     const char *flags[FLAGS_MAX] = {cluster, servers};
     int count = 2;
@@ -107,6 +114,7 @@ static void config_load(struct broker *self) {
     for (unsigned i = 0; i < COUNT_OF(usual); i++) flags[count++] = usual[i];
     for (unsigned i = 0; uses(OFFLOAD) && !uses(OFFLOAD_BY_POLICY) && i < COUNT_OF(store); i++)
         flags[count++] = store[i];
+    for (unsigned i = 0; kafka_is_on() && i < COUNT_OF(kafka); i++) flags[count++] = kafka[i];
     for (unsigned f = 0; f < FEATURES; f++) {
         if (uses((enum feature)f) && feature_rows[f].flag) flags[count++] = feature_rows[f].flag;
     }

@@ -12,7 +12,7 @@
 #include "tests/lib/seeds.h"
 #include "tests/sim/system/system.h"
 
-enum { SEEDS = 250, QUEUE_SEEDS = 70 };
+enum { SEEDS = 250, QUEUE_SEEDS = 70, KAFKA_SEEDS = 70 };
 
 static bool is_set_to(const char *name, const char *value) {
     const char *text = getenv(name);
@@ -50,6 +50,7 @@ static const struct group {
 struct totals {
     unsigned long long deliveries, direct_entries, failures;
     unsigned long long seeds_with[FEATURES], reached[REACHED_KINDS];
+    unsigned long long kafka_reached[KAFKA_REACHED_KINDS];
     unsigned long long seeds_of[COUNT_OF(queue_groups)][COUNT_OF(neighbour_groups)];
 };
 
@@ -93,17 +94,20 @@ static void features_narrow(struct plan *plan) {
     }
 }
 
-static struct totals seeds_judge(struct test_seeds seeds, bool has_queues) {
+static struct totals seeds_judge(struct test_seeds seeds, uint64_t given_features) {
     struct totals totals = {.deliveries = 0};
     for (uint64_t seed = 0; test_seeds_next(&seeds, &seed);) {
         struct plan plan;
-        plan_draw(&plan, seed, has_queues ? queue_features_of(seed) : 0);
+        plan_draw(&plan, seed,
+                  given_features == WITH(QUEUES) ? queue_features_of(seed) : given_features);
         features_narrow(&plan);
         struct verdict verdict = plan_judge(&plan, 0, true);
         totals.deliveries += verdict.deliveries;
         totals.direct_entries += verdict.direct_entries;
         features_count(&totals, plan.features);
         for (unsigned r = 0; r < REACHED_KINDS; r++) totals.reached[r] += verdict.reached[r];
+        for (unsigned r = 0; r < KAFKA_REACHED_KINDS; r++)
+            totals.kafka_reached[r] += verdict.kafka_reached[r];
         if (!verdict.rule[0]) continue;
         failure_report(&plan, &verdict);
         totals.failures++;
@@ -120,7 +124,7 @@ Test(sim_system, no_message_is_lost_or_stuck_where_features_meet, .timeout = 100
     static const uint64_t known[] = {392, 397, 405, 431,  450,   474,    483,    611,
                                      652, 686, 709, 1918, 40160, 101235, 111742, 2003799};
     struct test_seeds seeds = test_seeds_begin(SEEDS, known, COUNT_OF(known));
-    struct totals totals = seeds_judge(seeds, false);
+    struct totals totals = seeds_judge(seeds, 0);
     cr_assert_eq(totals.failures, 0, "%llu seeds have broken a rule", totals.failures);
     cr_assert(seeds.count < 16 || totals.direct_entries > 0, "no seed has reached direct writes");
 }
@@ -147,12 +151,35 @@ Test(sim_system, queues_keep_their_rules_where_features_meet, .timeout = 100000,
         [REACHED_CHANGE] = {CHANGES, "changes of settings"}};
     static const uint64_t known[] = {708,  851,  1004, 1217,  1346, 2187,
                                      2654, 5060, 9303, 10289, 13235};
-    struct totals totals = seeds_judge(test_seeds_begin(QUEUE_SEEDS, known, COUNT_OF(known)), true);
+    struct totals totals =
+        seeds_judge(test_seeds_begin(QUEUE_SEEDS, known, COUNT_OF(known)), WITH(QUEUES));
     features_print(&totals);
     for (unsigned r = 0; r < REACHED_KINDS; r++) {
         fprintf(stderr, "%8llu %s\n", totals.reached[r], situations[r].name);
         cr_expect(totals.seeds_with[situations[r].feature] < 16 || totals.reached[r] > 0,
                   "there were no %s", situations[r].name);
+    }
+    cr_assert_eq(totals.failures, 0, "%llu seeds have broken a rule", totals.failures);
+}
+
+Test(sim_system, kafka_keeps_its_rules_where_features_meet, .timeout = 100000,
+     .description = TEST_SEEDED) {
+    static const char *const situations[KAFKA_REACHED_KINDS] = {
+        [KAFKA_RECEIPT] = "receipts with an offset",
+        [KAFKA_RESENT] = "batches that were sent again",
+        [KAFKA_TO_KAFKA] = "deliveries from Kafka to Kafka",
+        [KAFKA_TO_PULSAR] = "deliveries from Kafka to Pulsar",
+        [KAFKA_FROM_PULSAR] = "deliveries from Pulsar to Kafka",
+        [KAFKA_GAP] = "gaps between offsets",
+        [KAFKA_OFFSET] = "committed offsets that were read",
+        [KAFKA_COMMIT] = "committed transactions",
+        [KAFKA_ABORT] = "aborted transactions",
+        [KAFKA_TXN_OFFSET] = "offsets of transactions that were read"};
+    struct totals totals = seeds_judge(test_seeds_begin(KAFKA_SEEDS, NULL, 0), WITH(KAFKA));
+    for (unsigned r = 0; r < KAFKA_REACHED_KINDS; r++) {
+        fprintf(stderr, "%8llu %s\n", totals.kafka_reached[r], situations[r]);
+        cr_expect(totals.seeds_with[KAFKA_TRANSACTIONS] < 16 || totals.kafka_reached[r] > 0,
+                  "there were no %s", situations[r]);
     }
     cr_assert_eq(totals.failures, 0, "%llu seeds have broken a rule", totals.failures);
 }

@@ -1,0 +1,161 @@
+#include "tests/sim/system/kafka/offsets.h"
+
+#include <assert.h>
+
+enum { RECORDS_MAX = 4 * MESSAGES_MAX, COMMITS_MAX = 2048 };
+
+static struct log {
+    int64_t end;
+    unsigned count;
+    struct known_record {
+        int64_t offset;
+        const struct message *message;
+    } records[RECORDS_MAX];
+} logs[REGIONS][TOPICS][PARTITIONS_MAX];
+
+static unsigned generations[REGIONS][TOPICS];
+static struct commit commits[COMMITS_MAX];
+static unsigned commit_count;
+
+// LOGS
+
+static struct log *log_of(const struct channel *channel) {
+    return &logs[channel->process->region][channel->process->topic][channel->index];
+}
+
+static const char *log_text(const struct channel *channel) {
+    static char text[128];
+    snprintf(text, sizeof(text), "%s at %s",
+             partition_name(channel->process->topic, channel->index), channel->link.host);
+    return text;
+}
+
+int64_t offsets_end(const struct channel *channel) {
+    return log_of(channel)->end;
+}
+
+void offsets_check_record(const struct channel *channel, const struct message *message,
+                          int64_t offset) {
+    struct log *log = log_of(channel);
+    bool is_once = oracle_is_stored_once(message, channel->process->region);
+    for (const struct known_record *known = log->records; known < log->records + log->count;
+         known++) {
+        if (known->offset == offset && known->message == message) return;
+        if (known->offset == offset)
+            rule_broken("an offset names one message", "%lld of %s was message %d, and is %s",
+                        (long long)offset, log_text(channel), (int)(known->message - messages),
+                        message_text(message));
+        if (known->message == message && is_once)
+            rule_broken("a message has one offset", "%s has %lld and %lld in %s",
+                        message_text(message), (long long)known->offset, (long long)offset,
+                        log_text(channel));
+    }
+    assert(log->count < RECORDS_MAX);
+    log->records[log->count++] = (struct known_record){offset, message};
+    if (offset >= log->end) log->end = offset + 1;
+}
+
+void offsets_check_receipt(const struct channel *channel, const struct message *message,
+                           int64_t offset, int64_t earlier_end) {
+    run.verdict->kafka_reached[KAFKA_RECEIPT]++;
+    if (offset < earlier_end)
+        rule_broken("the high watermark never falls", "%s got %lld in %s, which had reached %lld",
+                    message_text(message), (long long)offset, log_text(channel),
+                    (long long)earlier_end);
+    offsets_check_record(channel, message, offset);
+}
+
+// As in Kafka, a broker that has lost the partition unawares names the last end that it knows.
+void offsets_check_watermark(const struct channel *channel, int64_t watermark,
+                             int64_t earlier_end) {
+    bool may_be_stale = uses(TWO_BROKERS) && run.has_lost_server &&
+                        oracle_calm_ns(channel->process->region) > channel->sent_ns;
+    if (watermark < earlier_end && !may_be_stale)
+        rule_broken("the high watermark never falls", "%s ends at %lld, and had reached %lld",
+                    log_text(channel), (long long)watermark, (long long)earlier_end);
+    if (watermark > log_of(channel)->end) log_of(channel)->end = watermark;
+}
+
+// The offset of a chunked message is that of its last chunk, which may outlast the others.
+static bool may_be_gap(const struct message *message, unsigned region) {
+    return !oracle_must_have(message, region) || (message->size > CHUNK_SIZE && !uses(RETENTION));
+}
+
+void offsets_check_gap(const struct channel *channel, int64_t first, int64_t end) {
+    const struct log *log = log_of(channel);
+    if (first >= end) return;
+    run.verdict->kafka_reached[KAFKA_GAP]++;
+    for (const struct known_record *known = log->records; known < log->records + log->count;
+         known++) {
+        if (known->offset >= first && known->offset < end &&
+            !may_be_gap(known->message, channel->process->region))
+            rule_broken("no offset is passed over", "%s goes from %lld to %lld, without %s at %lld",
+                        log_text(channel), (long long)first, (long long)end,
+                        message_text(known->message), (long long)known->offset);
+    }
+}
+
+void offsets_forget(unsigned region, unsigned topic) {
+    generations[region][topic]++;
+    for (unsigned p = 0; p < PARTITIONS_MAX; p++) {
+        logs[region][topic][p].end = 0;
+        logs[region][topic][p].count = 0;
+    }
+}
+
+// COMMITS
+
+void group_name_choose(struct kafka_process *process, const char *role) {
+    snprintf(process->group, sizeof(process->group), "%s-%s-%s-%u", role,
+             topic_names[process->topic], region_names[process->region],
+             generations[process->region][process->topic]);
+}
+
+struct commit *commit_add(const struct kafka_process *process, unsigned partition, int64_t offset) {
+    if (commit_count == COMMITS_MAX) return NULL;
+    struct commit *commit = &commits[commit_count];
+    *commit = (struct commit){.partition = partition, .offset = offset};
+    memcpy(commit->group, process->group, sizeof(commit->group));
+    snprintf(commit->metadata, sizeof(commit->metadata), "#%u", commit_count++);
+    trace("%s commits %lld of partition %u as %s", commit->group, (long long)offset, partition,
+          commit->metadata);
+    return commit;
+}
+
+void commit_fetch(struct kafka_process *process, unsigned partition, channel_answered *answered) {
+    struct proto_kafka_offset_fetch_request *request = sim_kafka_offset_fetch(
+        &process->arena, process->group, channel_partition(&process->channels[partition]));
+    request->require_stable = true;
+    channel_send(&process->channels[GROUP_CHANNEL], &proto_kafka_offset_fetch_api, 7, request,
+                 answered);
+}
+
+// A commit without a response may take effect at any later time, unless it is in a transaction.
+static void commit_check_latest(const char *group,
+                                const struct proto_kafka_offset_fetch_response_partition *fetched) {
+    const struct commit *found = NULL, *latest = NULL;
+    for (const struct commit *c = commits; c < commits + commit_count; c++) {
+        if ((int32_t)c->partition != fetched->partition_index || strcmp(c->group, group) != 0)
+            continue;
+        if (rt_bytes_equal(fetched->metadata, rt_bytes_of(c->metadata))) found = c;
+        if (c->txn ? c->txn->state == TXN_COMMITTED : c->is_confirmed) latest = c;
+    }
+    if (fetched->committed_offset != (found ? found->offset : -1) ||
+        (found && found->txn && !oracle_txn_shows(found->txn)))
+        rule_broken("only committed offsets are given", "%s has %lld for partition %d", group,
+                    (long long)fetched->committed_offset, fetched->partition_index);
+    if (latest && (!found || (found < latest && (found->is_confirmed || found->txn))))
+        rule_broken("committed offsets last", "%s has %s for partition %d, and not %s", group,
+                    found ? found->metadata : "none", fetched->partition_index, latest->metadata);
+    if (found) run.verdict->kafka_reached[found->txn ? KAFKA_TXN_OFFSET : KAFKA_OFFSET]++;
+}
+
+bool commit_check_fetched(struct channel *channel, const void *answer, int64_t *offset) {
+    const struct proto_kafka_offset_fetch_response *response = answer;
+    if (response->error_code) return channel_accepts(channel, response->error_code);
+    assert(response->topics_count == 1 && response->topics->partitions_count == 1);
+    if (!channel_accepts(channel, response->topics->partitions->error_code)) return false;
+    commit_check_latest(channel->process->group, response->topics->partitions);
+    *offset = response->topics->partitions->committed_offset;
+    return true;
+}

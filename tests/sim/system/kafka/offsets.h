@@ -1,0 +1,39 @@
+// The oracle of offsets: those of messages, the ends of logs, and the commits of groups.
+#ifndef GEMINGA_TESTS_SIM_SYSTEM_KAFKA_OFFSETS_H
+#define GEMINGA_TESTS_SIM_SYSTEM_KAFKA_OFFSETS_H
+
+#include "tests/sim/system/kafka/process.h"
+
+// LOGS. The channel of a partition stands for that partition.
+
+int64_t offsets_end(const struct channel *channel);  // the highest that any client was told
+// `earlier_end` is offsets_end() from before the request was first sent.
+void offsets_check_receipt(const struct channel *channel, const struct message *message,
+                           int64_t offset, int64_t earlier_end);
+void offsets_check_watermark(const struct channel *channel, int64_t watermark, int64_t earlier_end);
+void offsets_check_record(const struct channel *channel, const struct message *message,
+                          int64_t offset);
+// A consumer has got no record from `first` to before `end`.
+void offsets_check_gap(const struct channel *channel, int64_t first, int64_t end);
+// The topic was deleted or restored. Its offsets begin anew, and its applications use new groups.
+void offsets_forget(unsigned region, unsigned topic);
+
+// COMMITS
+
+struct commit {
+    char group[KAFKA_NAME_SIZE], metadata[16];
+    unsigned partition;
+    int64_t offset;
+    struct transaction *txn;  // or NULL
+    bool is_confirmed;
+};
+
+void group_name_choose(struct kafka_process *process, const char *role);
+// For each request that is sent. NULL: there are enough.
+struct commit *commit_add(const struct kafka_process *process, unsigned partition, int64_t offset);
+// Asks for the stable offset. The process must have no commit in flight.
+void commit_fetch(struct kafka_process *process, unsigned partition, channel_answered *answered);
+// Checks the response. Returns false if the process has to ask again.
+bool commit_check_fetched(struct channel *channel, const void *answer, int64_t *offset);
+
+#endif
