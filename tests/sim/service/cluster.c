@@ -127,11 +127,15 @@ static void broker_stop(void *argument) {
     broker_node_close(self->node, &self->task);
 }
 
-void cluster_stop(unsigned broker) {
+void cluster_close_broker(unsigned broker) {
     struct cluster_broker *self = &cluster.brokers[broker];
     self->is_stopped = false;
     cluster_run(cluster_service(broker, 0)->loop, broker_stop, self);
     cluster_await(&self->is_stopped);
+}
+
+void cluster_stop(unsigned broker) {
+    cluster_close_broker(broker);
     cluster_kill(broker);
 }
 

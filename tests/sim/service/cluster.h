@@ -42,6 +42,7 @@ void cluster_close(void);
 void cluster_start(unsigned broker);
 void cluster_kill(unsigned broker);
 void cluster_stop(unsigned broker);
+void cluster_close_broker(unsigned broker);  // the first half of a stop: its process still runs
 
 void cluster_pass_ms(uint64_t ms);
 uint64_t cluster_now_ms(void);
