@@ -178,6 +178,64 @@ Test(sim_kafka_numbering, deleting_records_keeps_the_backlog_of_a_subscription) 
     reading_close();
 }
 
+struct loss {
+    struct ledger_op op;
+    struct broker_topic *topic;
+    size_t index;
+    bool is_done;
+};
+
+static void on_lost(struct ledger_op *op, rt_err err) {
+    cr_assert_eq(err, RT_OK);
+    rt_container_of(op, struct loss, op)->is_done = true;
+}
+
+static void loss_begin(void *argument) {
+    struct loss *loss = argument;
+    ledger_delete(loss->topic->topics->storage->context.ledgers, &loss->op,
+                  managed_ledger_info(loss->topic->log)->ledgers[loss->index].ledger, on_lost);
+}
+
+static void ledger_lose(size_t index) {
+    struct loss loss = {.topic = cluster_topic(cluster_owner(TOPIC), TOPIC), .index = index};
+    cluster_run(loss.topic->loop, loss_begin, &loss);
+    cluster_await(&loss.is_done);
+}
+
+Test(sim_kafka_numbering, the_offsets_of_lost_last_entries_are_not_given_again) {
+    BEGIN(SIM_KAFKA_FLAGS, KEEPS_ALL, "--autoSkipNonRecoverableData=true");
+    expect_range(0, 0);
+    publish_numbers(0, 14);
+    cluster_pass_ms(100);
+    publish("14,15,16,17");
+    offsets_support(false);
+    publish("0");
+    ledger_lose(1);
+    offsets_support(true);
+    int64_t end = reading_offset_at(SIM_KAFKA_LATEST);
+    cr_assert_gt(end, 18);
+    owner_kill();
+    char expected[64];
+    snprintf(expected, sizeof(expected), "9:9 %" PRId64 ":0", end - 1);
+    cr_assert_str_eq(reading_from(9), expected);
+    cr_assert_str_eq(reading_from(12), expected + 4);
+    reading_close();
+}
+
+Test(sim_kafka_numbering, a_transaction_that_is_older_than_the_offsets_holds_the_stable_one) {
+    BEGIN(SIM_KAFKA_FLAGS, KEEPS_ALL, "--transactionCoordinatorEnabled=true");
+    txn_begin();
+    publish("a,b");
+    txn_end(true);
+    txn_begin();
+    publish("open");
+    reading_find_leader();
+    cr_assert_eq(reading_partition(reading_call(reading_request(3)))->last_stable_offset, 2);
+    txn_end(true);
+    cr_assert_str_eq(reading_from(0), "0:a 1:b 2:open 3:-");
+    reading_close();
+}
+
 static unsigned batch_publish(unsigned first, unsigned count) {
     char words[128];
     int size = 0;
