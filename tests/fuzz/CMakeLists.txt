@@ -65,8 +65,8 @@ gem_fuzz_target(raft_message SOURCES fuzz_raft_message.c
     DEPENDS gem_meta_raft gem_proto gem_runtime)
 gem_fuzz_target(zookeeper_files SOURCES fuzz_zookeeper_files.c DEPENDS gem_proto gem_runtime)
 gem_fuzz_target(meta_import SOURCES fuzz_meta_import.c DEPENDS gem_meta_move gem_sim gem_proto gem_runtime RUNS 3000)
-gem_fuzz_target(kafka_batch SOURCES fuzz_kafka_batch.c DEPENDS gem_broker_forms gem_proto gem_runtime)
-gem_fuzz_target(kafka_forms SOURCES fuzz_kafka_forms.c DEPENDS gem_broker_forms gem_proto gem_runtime)
+gem_fuzz_target(kafka_batch SOURCES kafka/fuzz_kafka_batch.c DEPENDS gem_broker_forms gem_proto gem_runtime)
+gem_fuzz_target(kafka_forms SOURCES kafka/fuzz_kafka_forms.c DEPENDS gem_broker_forms gem_proto gem_runtime)
 gem_fuzz_target(kafka_message SOURCES kafka/fuzz_kafka_message.c DEPENDS gem_proto gem_runtime)
 gem_fuzz_target(zookeeper_login SOURCES fuzz_zookeeper_login.c DEPENDS gem_proto gem_runtime)
 gem_fuzz_target(kafka_producers SOURCES kafka/fuzz_kafka_producers.c DEPENDS gem_broker_parts gem_proto gem_runtime)
@@ -74,13 +74,13 @@ gem_fuzz_target(zookeeper_request SOURCES fuzz_zookeeper_request.c DEPENDS gem_p
 gem_fuzz_target(stream_frames SOURCES fuzz_stream_frames.c DEPENDS gem_sim gem_runtime RUNS 3000)
 gem_fuzz_target(websocket_frames SOURCES fuzz_websocket_frames.c
     DEPENDS gem_broker_websocket gem_runtime)
-gem_fuzz_target(kafka_transactions SOURCES fuzz_kafka_transactions.c
+gem_fuzz_target(kafka_transactions SOURCES kafka/fuzz_kafka_transactions.c
     DEPENDS gem_broker_kafka gem_broker_txn_calls gem_broker_machines gem_runtime)
 gem_fuzz_target(message_json
     SOURCES fuzz_message_json.c ${PROJECT_SOURCE_DIR}/cli/messages/message_json.c
         ${PROJECT_SOURCE_DIR}/cli/zk/zk_print.c
     DEPENDS gem::jansson gem_proto gem_runtime)
-gem_fuzz_target(kafka_groups SOURCES broker/fuzz_kafka_groups.c DEPENDS gem_broker_kafka gem::jansson gem_runtime)
-gem_fuzz_target(kafka_sasl SOURCES fuzz_kafka_sasl.c DEPENDS gem_broker_kafka gem::jansson gem_runtime)
+gem_fuzz_target(kafka_groups SOURCES kafka/fuzz_kafka_groups.c DEPENDS gem_broker_kafka gem::jansson gem_runtime)
+gem_fuzz_target(kafka_sasl SOURCES kafka/fuzz_kafka_sasl.c DEPENDS gem_broker_kafka gem::jansson gem_runtime)
 gem_fuzz_target(nng_request SOURCES fuzz_nng_request.c
     DEPENDS gem_broker_nng gem_broker_base gem_proto gem_runtime)
