@@ -89,17 +89,67 @@ void new_topics_create_log(struct manage_job *job, struct proto_ml_property *pro
 
 static void next_log_create(struct manage_job *job);
 
+// The logs behind that of a step are created along with it, so that they share a sync of the
+// metadata service. They are sent first, and canceled when the step ends. The next step takes the
+// first one that has not succeeded.
+enum { WINDOW_LOGS = 63 };
+
+struct log_window {
+    unsigned count, pending;  // `pending` includes the step
+    rt_err step_err;
+    struct window_log {
+        struct meta_record_op op;
+        struct manage_job *job;
+        bool exists;
+    } logs[WINDOW_LOGS];
+};
+
+static void window_advance(struct manage_job *job) {
+    struct log_window *window = new_topics_of(job)->window;
+    rt_err err = window->step_err;
+    if (--window->pending) return;
+    if (err && err != RT_EEXIST) return broker_steps_refuse_err(&job->steps, err, NULL);
+    job->at++;
+    for (unsigned i = 0; i < window->count && window->logs[i].exists; i++) job->at++;
+    next_log_create(job);
+}
+
+static void on_window_log(struct meta_record_op *op, rt_err err) {
+    struct window_log *log = rt_container_of(op, struct window_log, op);
+    log->exists = !err || err == RT_EEXIST;
+    window_advance(log->job);
+}
+
 static void on_log(struct broker_steps *steps, rt_err err) {
     struct manage_job *job = manage_job_of(steps);
-    if (err && err != RT_EEXIST) return broker_steps_refuse_err(steps, err, NULL);
-    job->at++;
-    next_log_create(job);
+    struct log_window *window = new_topics_of(job)->window;
+    window->step_err = err;
+    for (unsigned i = 0; i < window->count; i++) meta_record_cancel(&window->logs[i].op);
+    window_advance(job);
+}
+
+// The path of the steps is that of the partition job->at. The first step makes the parents alone.
+static void window_open(struct manage_job *job) {
+    struct log_window *window = new_topics_of(job)->window;
+    bool is_alone = !job->at || new_topics_of(job)->shadow_source || *job->steps.is_stopping;
+    uint32_t left = is_alone ? 0 : job->partitions - job->at - 1;
+    int stem_size = (int)(strrchr(job->steps.path, '-') - job->steps.path);
+    window->count = left < WINDOW_LOGS ? left : WINDOW_LOGS;
+    window->pending = window->count + 1;
+    for (unsigned i = 0; i < window->count; i++) {
+        const char *path =
+            rt_arena_print(job->arena, "%.*s-%u", stem_size, job->steps.path, job->at + 1 + i);
+        window->logs[i].job = job;
+        meta_record_create(broker_service_records(job->service), &window->logs[i].op,
+                           rt_bytes_of(path), RT_BYTES(NULL, 0), on_window_log);
+    }
 }
 
 static void next_log_create(struct manage_job *job) {
     const char *source = new_topics_of(job)->shadow_source, *role = new_topics_of(job)->shadow_role;
     if (job->at == job->partitions) return job->then(job);
     if (!manage_log_path(job, job->at)) return;
+    window_open(job);
     if (!source) return new_topics_create_log(job, NULL, 0, on_log);
     const char *value = rt_arena_print(job->arena, "%s-partition-%u", source, job->at);
     struct proto_ml_property pairs[] = {
@@ -110,6 +160,7 @@ static void next_log_create(struct manage_job *job) {
 
 void new_topics_create_logs(struct manage_job *job, manage_fn *next) {
     if (!job->name.is_persistent) return next(job);
+    new_topics_of(job)->window = rt_arena_zero(job->arena, 1, sizeof(struct log_window));
     job->at = 0;
     job->then = next;
     next_log_create(job);

@@ -11,7 +11,8 @@ struct new_topics_job {
     struct manage_job job;
     const char *shadow_source;   // NULL: it is no shadow topic
     const char *shadow_role;     // NULL: it has no BROKER_SHADOW_ROLE
-    uint32_t added, topics_max;  // private
+    uint32_t added, topics_max;  // private from here
+    struct log_window *window;
 };
 static inline struct new_topics_job *new_topics_of(struct manage_job *job) {
     return rt_container_of(job, struct new_topics_job, job);
