@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "broker/config/log_configs.h"
 #include "broker/parts/replication/web_request.h"
 #include "broker/service/manage/owner.h"
 #include "broker/service/manage/stored_policies.h"
@@ -15,7 +16,7 @@ struct remote {
     struct replication_cluster_data cluster;  // without web_url: it is not asked
     struct rt_why why;
     struct replication_web_request request;
-    bool is_requesting;
+    bool is_requesting, sends_configs;
 };
 
 // State of one operation, in the memory of the job.
@@ -45,6 +46,8 @@ static void request_end(struct remote_partitions *all) {
     manage_finish(all->job);
 }
 
+static void request_send(struct remote *remote, bool sends_configs);
+
 static void on_answer(struct replication_web_request *request) {
     struct remote *remote = rt_container_of(request, struct remote, request);
     struct manage_job *job = remote->all->job;
@@ -52,6 +55,10 @@ static void on_answer(struct replication_web_request *request) {
     bool exists = status == 409 && !remote->all->grows;
     remote->is_requesting = false;
     rt_buf_fini(&request->answer);
+    // Apache's brokers and earlier releases take only the number.
+    if (status >= 300 && !exists && remote->sends_configs &&
+        rt_timer_is_armed(&remote->all->patience))
+        return request_send(remote, false);
     if (!status)
         failure_log(job, remote->name,
                     request->lacks_token ? "there is no token for it"
@@ -68,6 +75,25 @@ static const char *path_of(const struct remote_partitions *all) {
                           manage_admin_path(all->job), all->grows ? "update" : "create");
 }
 
+// Without its configs, the copy of a Kafka topic would keep no message.
+static void request_send(struct remote *remote, bool sends_configs) {
+    const struct remote_partitions *all = remote->all;
+    struct manage_job *job = all->job;
+    struct rt_buf body = {0};
+    json_t *value = json_integer(job->partitions);
+    if (sends_configs)
+        value = json_pack("{s:o, s:O}", "partitions", value, "properties", job->request->value);
+    broker_json_print(value, &body);
+    remote->is_requesting = true;
+    remote->sends_configs = sends_configs;
+    remote->request = (struct replication_web_request){.done = on_answer};
+    replication_web_request(&remote->request, job->service->loop, &remote->cluster,
+                            all->grows ? "POST" : "PUT", path_of(all),
+                            rt_arena_text(job->arena, rt_buf_bytes(&body)));
+    json_decref(value);
+    rt_buf_fini(&body);
+}
+
 static void patience_fire(struct rt_timer *timer) {
     struct remote_partitions *all = rt_container_of(timer, struct remote_partitions, patience);
     for (size_t i = 0; i < all->count; i++) {
@@ -78,7 +104,6 @@ static void patience_fire(struct rt_timer *timer) {
 static void requests_send(struct remote_partitions *all) {
     struct manage_job *job = all->job;
     struct rt_loop *loop = job->service->loop;
-    const char *body = rt_arena_print(job->arena, "%u", all->job->partitions);
     rt_timer_init(&all->patience, loop, patience_fire, "manage.remote_partitions");
     rt_timer_after(&all->patience, PATIENCE_MS * RT_NS_PER_MS);
     all->running = 1;
@@ -86,10 +111,7 @@ static void requests_send(struct remote_partitions *all) {
         struct remote *remote = &all->remotes[i];
         if (!remote->cluster.web_url) continue;
         all->running++;
-        remote->is_requesting = true;
-        remote->request.done = on_answer;
-        replication_web_request(&remote->request, loop, &remote->cluster,
-                                all->grows ? "POST" : "PUT", path_of(all), body);
+        request_send(remote, json_object_get(job->request->value, BROKER_LOG_NONCE) != NULL);
     }
     request_end(all);
 }
