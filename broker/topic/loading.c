@@ -237,6 +237,19 @@ static void on_whole(struct meta_record_op *op, rt_err err) {
     log_open_or_count(topic);
 }
 
+// A server that lags may lack the record of a new topic. The partition would then run without its
+// properties, which can have a longer retention than the default.
+static void on_whole_read(struct meta_record_op *op, rt_err err) {
+    struct broker_topic *topic = rt_container_of(op, struct broker_topic_loading, record)->topic;
+    struct rt_buf path = {0};
+    if (err != RT_ENOTFOUND) return on_whole(op, err);
+    broker_whole_leave(topic);
+    broker_partitions_path(&topic->name, &path);
+    meta_record_follow(topic->topics->storage->context.records, op, rt_buf_bytes(&path),
+                       &topic->loading->arena, broker_whole_join(topic), on_whole);
+    rt_buf_fini(&path);
+}
+
 // A topic that waits for its policies does not count as being loaded: one namespace whose policies
 // cannot be read would keep topics of all others from being loaded for their bundles.
 static void policies_wait(struct broker_topic *topic) {
@@ -268,7 +281,7 @@ static void on_policies(struct broker_topic *topic, rt_err err) {
     broker_partitions_path(&topic->name, &path);
     meta_record_read(topic->topics->storage->context.records, &topic->loading->record,
                      rt_buf_bytes(&path), &topic->loading->arena, broker_whole_join(topic),
-                     on_whole);
+                     on_whole_read);
     rt_buf_fini(&path);
 }
 
