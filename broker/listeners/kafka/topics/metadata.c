@@ -39,6 +39,25 @@ static void partitions_describe(const struct metadata_call *call,
     }
 }
 
+static bool lacks_leader(const struct proto_kafka_metadata_response *response) {
+    for (size_t i = 0; i < response->topics_count; i++) {
+        const struct proto_kafka_metadata_response_topic *topic = &response->topics[i];
+        if (topic->error_code == PROTO_KAFKA_LEADER_NOT_AVAILABLE) return true;
+        for (size_t k = 0; k < topic->partitions_count; k++) {
+            if (topic->partitions[k].error_code) return true;
+        }
+    }
+    return false;
+}
+
+// Owners go on serving while the metadata service is away, so clients must not forget them.
+static void response_send(struct kafka_request *request) {
+    if (broker_service_lacks_metadata(request->server->service) && lacks_leader(request->response))
+        return kafka_request_disconnect(request,
+                                        "leaders are not known without the metadata service");
+    kafka_request_answer(request);
+}
+
 static void on_owners(struct broker_owners_query *query) {
     struct metadata_call *call = rt_container_of(query, struct metadata_call, view.owners);
     struct kafka_request *request = call->view.request;
@@ -63,7 +82,7 @@ static void on_owners(struct broker_owners_query *query) {
                 kafka_topic_operations(&call->verdicts[found * KAFKA_TOPIC_ACCESSES]);
         partitions_describe(call, query->topics[found++].locations, topic);
     }
-    kafka_request_answer(request);
+    response_send(request);
 }
 
 // Any broker serves the requests for the controller.
