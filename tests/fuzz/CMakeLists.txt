@@ -66,6 +66,7 @@ gem_fuzz_target(raft_message SOURCES fuzz_raft_message.c
 gem_fuzz_target(zookeeper_files SOURCES fuzz_zookeeper_files.c DEPENDS gem_proto gem_runtime)
 gem_fuzz_target(meta_import SOURCES fuzz_meta_import.c DEPENDS gem_meta_move gem_sim gem_proto gem_runtime RUNS 3000)
 gem_fuzz_target(kafka_batch SOURCES kafka/fuzz_kafka_batch.c DEPENDS gem_broker_forms gem_proto gem_runtime)
+gem_fuzz_target(kafka_configs SOURCES kafka/fuzz_kafka_configs.c DEPENDS gem_broker_kafka gem_broker_log_configs gem::jansson gem_runtime)
 gem_fuzz_target(kafka_forms SOURCES kafka/fuzz_kafka_forms.c DEPENDS gem_broker_forms gem_proto gem_runtime)
 gem_fuzz_target(kafka_message SOURCES kafka/fuzz_kafka_message.c DEPENDS gem_proto gem_runtime)
 gem_fuzz_target(zookeeper_login SOURCES fuzz_zookeeper_login.c DEPENDS gem_proto gem_runtime)

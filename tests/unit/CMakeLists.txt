@@ -7,6 +7,7 @@ gem_folders(bookie_client bookie_core bookie_journal bookie_node bookie_protocol
 gem_folders(kafka_security)
 gem_folders(broker_halves)
 gem_folders(kafka_groups)
+gem_folders(kafka_topics)
 gem_folders(kafka_transactions)
 gem_folders(broker_trace)
 gem_folders(broker_topic_policies broker_unit_table)
