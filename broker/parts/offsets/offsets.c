@@ -247,10 +247,6 @@ static void offsets_configure(struct broker_topic *topic) {
         (void)offsets_add(topic);
 }
 
-bool broker_topic_has_offsets(const struct broker_topic *topic) {
-    return broker_offsets_of(topic) != NULL;
-}
-
 bool broker_offsets_require(struct broker_topic *topic) {
     struct broker_offsets *self = broker_offsets_of(topic);
     assert(topic->name.is_persistent);
@@ -340,10 +336,6 @@ static void offsets_stored(struct broker_part *part, struct broker_publish *publ
                                                .end = {publish->add.ordinal,
                                                        publish->offset + publish->stored.messages},
                                                .timestamp_bound = note->timestamp});
-}
-
-int64_t broker_publish_offset(const struct broker_publish *publish) {
-    return publish->offset;
 }
 
 int64_t broker_offsets_stamp_marker(struct broker_topic *topic, struct rt_buf *entry) {

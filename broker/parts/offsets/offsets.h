@@ -10,16 +10,11 @@
 #include "broker/parts/offsets/question.h"
 #include "broker/parts/parts.h"
 
-// Whether the topic has offsets, or is getting them.
-bool broker_topic_has_offsets(const struct broker_topic *topic);
 // Gives offsets to a persistent topic that is ready. Returns true if each entry that is published
 // from now on gets its offset. If not, broker_topic_admit(), broker_topic_resume() and
 // broker_topic_wake() are called when that has changed. It may be called from any function of a
 // part.
 bool broker_offsets_require(struct broker_topic *topic);
-// Returns the offset of the first message of a stored entry; -1: it got none. For `stored` of any
-// part, and for the completion of the publish, also if the topic has closed by then.
-int64_t broker_publish_offset(const struct broker_publish *publish);
 // Returns false if they are not known yet. `stable` may lag until the topic is woken.
 bool broker_offsets_bounds(struct broker_topic *topic, struct broker_offset_bounds *bounds);
 // Whether an old entry that has not been counted yet may have this offset. The bounds are known.

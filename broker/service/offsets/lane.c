@@ -24,7 +24,7 @@ static void item_queue(struct broker_lane_item *item, struct rt_list *queue) {
 static void on_reader_changed(struct broker_offset_reader *reader) {
     struct broker_lane_item *item = rt_container_of(reader, struct broker_lane_item, reader);
     struct broker_poll_lane *lane = item->lane;
-    if (item->mode == BROKER_ITEM_PAUSED) return;
+    if (item->mode == BROKER_ITEM_PAUSED || (item->is_awaited && reader->is_working)) return;
     if (item->mode == BROKER_ITEM_REMOVED)
         item_queue(item, &lane->removed);
     else if (item->is_awaited)
@@ -50,7 +50,8 @@ static void results_take(struct broker_lane_item *item) {
     struct broker_poll_item *shown = &item->shown;
     lane->read_bytes += reader->polled.bytes;
     broker_polled_join(&shown->polled, &reader->polled);
-    if (reader->has_bounds) shown->outcome = BROKER_OFFSETS_OK;
+    shown->outcome = reader->has_bounds || item_has_advanced(item) ? BROKER_OFFSETS_OK
+                                                                   : BROKER_OFFSETS_NOT_KNOWN;
     if (reader->outcome && !item_has_advanced(item))
         shown->outcome =
             reader->outcome == BROKER_OFFSETS_NOT_KNOWN ? BROKER_OFFSETS_NOT_HERE : reader->outcome;
@@ -96,7 +97,7 @@ static void visit_return(struct broker_poll_lane *lane) {
     struct broker_lane_item *item;
     while ((item = item_pop(&lane->awaited))) {
         item->is_overdue = true;
-        item_queue(item, NULL);
+        item_queue(item, &lane->postponed);  // its bounds may have changed meanwhile
     }
     lane->is_urgent |= lane->has_advanced && !rt_list_is_empty(&lane->readable);
     rt_list_splice(&lane->changed, &lane->readable);

@@ -42,8 +42,7 @@ static bool topic_closes(const struct broker_offset_reader *self) {
 
 static void on_timer(struct rt_timer *timer) {
     struct broker_offset_reader *self = rt_container_of(timer, struct broker_offset_reader, timer);
-    if (self->is_working) return;
-    if (topic_closes(self)) {
+    if (topic_closes(self) && !self->is_working) {
         self->outcome = BROKER_OFFSETS_NOT_HERE;
         topic_leave(self);
     }
@@ -54,7 +53,7 @@ static void on_timer(struct rt_timer *timer) {
 static void change_report(struct broker_offset_reader *self) {
     if (topic_closes(self))
         rt_timer_after(&self->timer, 0);
-    else if (!self->is_working)
+    else
         self->changed(self);
 }
 
@@ -227,7 +226,7 @@ static bool entry_visit(struct broker_offset_walk *walk, const struct broker_wal
     int64_t limit = broker_offset_reader_limit(self);
     if (self->must_seek) return false;
     if (entry->offset >= limit) {
-        self->polled.end = walk->from.offset = limit;
+        if (limit > self->polled.end) self->polled.end = walk->from.offset = limit;
         return false;
     }
     subscription_fill(self, &subscription);
@@ -263,8 +262,6 @@ static bool step_start(struct broker_offset_reader *self) {
 // Returns BROKER_READER_READABLE if the topic has readable offsets from the reader's on.
 static enum broker_reader_state range_check(struct broker_offset_reader *self) {
     int64_t offset = self->polled.end;
-    if (!broker_offsets_bounds(self->topic, &self->bounds)) return BROKER_READER_BUSY;
-    self->has_bounds = true;
     if (broker_offset_is_uncounted(self->topic, offset)) return BROKER_READER_IDLE;
     if (offset > self->bounds.end) return end_confirm(self);
     if (offset < self->bounds.start) self->outcome = BROKER_OFFSETS_OUT_OF_RANGE;
@@ -275,10 +272,11 @@ static enum broker_reader_state range_check(struct broker_offset_reader *self) {
 
 enum broker_reader_state broker_offset_reader_advance(struct broker_offset_reader *reader,
                                                       size_t room, bool takes_oversized) {
-    if (reader->is_working) return BROKER_READER_BUSY;
     if (topic_closes(reader)) reader->outcome = BROKER_OFFSETS_NOT_HERE;
     if (reader->outcome) return BROKER_READER_IDLE;
-    if (!reader->topic) return topic_load(reader);
+    if (!reader->topic) return reader->is_working ? BROKER_READER_BUSY : topic_load(reader);
+    reader->has_bounds = broker_offsets_bounds(reader->topic, &reader->bounds);
+    if (reader->is_working || !reader->has_bounds) return BROKER_READER_BUSY;
     if (reader->must_seek) {
         broker_offset_walk_seek(&reader->walk, reader->polled.end, reader->sought);
         chunks_forget(reader);

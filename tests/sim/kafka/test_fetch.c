@@ -171,6 +171,21 @@ Test(sim_kafka_fetch, entries_that_cannot_be_read_are_no_gap) {
     reading_close();
 }
 
+Test(sim_kafka_fetch, the_bounds_are_current_while_a_read_hangs) {
+    BEGIN(SIM_KAFKA_FLAGS, KEEPS_ALL);
+    publish("a b c");
+    cr_assert_eq(owner_admin("PUT", TOPIC_PATH "/unload", NULL), 204);
+    cr_assert_str_eq(reading_from(3), "");
+    for (unsigned i = 0; i < CLUSTER_BOOKIES; i++) rt_sim_pause(cluster.world.sim_nodes[i]);
+    cr_assert_str_eq(reading_from(2), "");
+    cr_assert_eq(reading_delete_below(1), 1);
+    cr_assert_eq(reading_partition(reading_call(reading_request(2)))->log_start_offset, 1);
+    for (unsigned i = 0; i < CLUSTER_BOOKIES; i++) rt_sim_resume(cluster.world.sim_nodes[i]);
+    cluster_pass_ms(100);
+    cr_assert_str_eq(reading_from(2), "2:c");
+    reading_close();
+}
+
 Test(sim_kafka_fetch, a_dispatch_rate_slows_it_and_is_named_as_throttle_time) {
     BEGIN(SIM_KAFKA_FLAGS, KEEPS_ALL, "--dispatchThrottlingRatePerTopicInMsg=5");
     publish_numbers(0, 30);
