@@ -71,7 +71,7 @@ static const struct rt_option keys[] = {
     {MILLISECONDS("groupInitialRebalanceDelayMs", initial_rebalance_delay_ms, "3000", 0,
                   "How long an empty Kafka group waits for further members.")},
     {NUMBER("offsetMetadataMaxSize", offset_metadata_max, "4096", 0, INT16_MAX,
-            "Longest text of a committed offset, in bytes.")},
+            "Longest text of a committed offset, in characters.")},
     {NUMBER("offsetsRetentionMinutes", offsets_retention_minutes, "10080", 1, INT32_MAX,
             "How long an empty Kafka group keeps its offsets.")},
     {KEY("geminga.kafkaGroupSubscriptions", mirrors_groups, RT_OPTION_BOOL, "true",

@@ -10,8 +10,8 @@
 enum {
     GROUP_NOT_FOUND_SINCE = 6,
     FILTER_ITEMS_MAX = 64,
-    // The bits of READ, DELETE and DESCRIBE, which one permission gives.
-    GROUP_OPERATIONS = 1 << 3 | 1 << 6 | 1 << 8
+    // The bits of READ, DELETE, DESCRIBE, DESCRIBE_CONFIGS and ALTER_CONFIGS.
+    GROUP_OPERATIONS = 1 << 3 | 1 << 6 | 1 << 8 | 1 << 10 | 1 << 11
 };
 
 // A group that has only offsets counts as an empty classic one.

@@ -6,6 +6,7 @@
 #include "broker/listeners/kafka/groups/topic_checks.h"
 #include "broker/listeners/kafka/groups/upkeep.h"
 #include "proto/kafka/offsets.h"
+#include "runtime/utf8.h"
 
 enum {
     GROUP_NOT_FOUND_SINCE = 9,
@@ -63,11 +64,20 @@ static void item_add(struct change *change, struct item given) {
         check->key.partitions_min = (uint32_t)item->partition + 1;
 }
 
+// Kafka's limit counts characters. A byte that is not UTF-8 counts as one.
+static bool text_is_longer(struct rt_bytes text, size_t characters) {
+    for (; characters && text.size > characters; characters--) {
+        size_t size = rt_utf8_decode(text, NULL);
+        text = rt_bytes_skip(text, size ? size : 1);
+    }
+    return text.size > characters;
+}
+
 static int16_t item_error(const struct item *item, const struct kafka_settings *settings) {
     if (item->check->error) return item->check->error;
     if ((uint32_t)item->partition >= item->check->topic->partitions)
         return PROTO_KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
-    return item->metadata.size > (size_t)settings->offset_metadata_max
+    return text_is_longer(item->metadata, (size_t)settings->offset_metadata_max)
                ? PROTO_KAFKA_OFFSET_METADATA_TOO_LARGE
                : 0;
 }

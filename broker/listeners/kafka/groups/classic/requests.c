@@ -203,9 +203,10 @@ static void members_leave(struct kafka_classic *classic, struct kafka_request *r
 // The last member is answered when the empty group is stored, or the next coordinator would wait
 // for it.
 static void leave_run(struct kafka_group_call *call) {
-    struct kafka_classic *classic = kafka_classic_of(call->group);
-    if (!classic) return kafka_group_call_fail(call, PROTO_KAFKA_UNKNOWN_MEMBER_ID);
-    members_leave(classic, call->request, kafka_server_now_ms(call->group->server));
+    struct kafka_classic *classic = kafka_classic_of(call->group), empty = {0};
+    members_leave(classic ? classic : &empty, call->request,
+                  kafka_server_now_ms(call->group->server));
+    if (!classic) return kafka_group_call_end(call);
     kafka_classic_changed(call->group);
     if (!classic->is_storing) return kafka_group_call_end(call);
     rt_err err = kafka_group_append(call->group, NULL, 0, &call->write);
