@@ -286,7 +286,7 @@ static void topics_check(struct status_findings *findings, const struct status_f
     topic = blocked_count(facts->blocked, true, &count);
     if (topic)
         command_add(finding_add(findings->notes, "noConsumers",
-                                "Topics that keep messages for a subscription without a consumer: "
+                                "Topics with a backlog for a subscription without a consumer: "
                                 "%zu. This command shows one:",
                                 count),
                     topic);
