@@ -226,6 +226,18 @@ class Groups(GroupTest):
         self.delete()
         self.await_backlog(None)
 
+    def test_a_mirror_lacks_consumers_only_when_its_group_is_empty(self):
+        self.connect(self.server, 1)
+        self.produce([0])
+        self.alter(0)
+        member = self.member()
+        member.read(1)
+        self.await_backlog(1)
+        path = f"{self.path}-partition-0/subscription/kafka.{self.name}/why-blocked"
+        self.assertIn("kafkaGroup", str(self.server.ask("GET", path)))
+        member.consumer.close()
+        wait_until("the group is idle", lambda: "noConsumers" in str(self.server.ask("GET", path)), PATIENCE_S)
+
     def test_a_mirror_does_not_keep_what_retention_deletes(self):
         self.connect(self.server, 1, {"retention.ms": "1"})
         self.alter(0)
