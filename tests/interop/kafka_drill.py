@@ -1,6 +1,6 @@
 """Kafka's producers and a consumer group on three brokers, with an unload every second and kills of brokers:
 
-    build/venv/bin/python -m tests.interop.kafka_drill [--kills 50] [--partitions 200] [--rate 400] [--rest 6] [--seed 1]
+    build/venv/bin/python -m tests.interop.kafka_drill [--kills 50] [--partitions 200] [--rate 400] [--seed 1]
 
 Two producers are idempotent and two are transactional; a fifth of the transactions are aborted. The group reads all the
 time. Afterwards the whole topic is read again by a Kafka consumer, and by a Pulsar subscription that has kept its

@@ -14,8 +14,9 @@ import kafka
 import pulsar
 from confluent_kafka import OFFSET_BEGINNING, Consumer, KafkaError, KafkaException, Producer, TopicPartition, admin
 
+from tests.interop.kafka.test_kafka_security import GUARDED, READ, GuardedCase, acls_of, results
 from tests.interop.support.kafka_servers import KafkaStandalone
-from tests.interop.support.servers import START_TIMEOUT_S, wait_until
+from tests.interop.support.servers import START_TIMEOUT_S, free_ports, wait_until
 
 SHORT_LEDGERS = ("managedLedgerMaxEntriesPerLedger=20", "managedLedgerMinLedgerRolloverTimeMinutes=0",
                  "retentionCheckIntervalInSeconds=1", "numIOThreads=2")
@@ -26,13 +27,16 @@ class OffsetsCase(unittest.TestCase):
     def setUp(self):
         self.topic = f"t-{uuid.uuid4()}"
         self.path = f"persistent/public/default/{self.topic}"
+        self.admin = None
+        self.addCleanup(delattr, self, "admin")
 
     def settings(self):
         return {"bootstrap.servers": self.server.bootstrap, "log_level": 0}
 
     def manage(self, call, argument):
-        client = admin.AdminClient(self.settings())
-        future, = getattr(client, call)(argument).values()
+        if self.admin is None:
+            self.admin = admin.AdminClient(self.settings())
+        future, = getattr(self.admin, call)(argument).values()
         return future.result(START_TIMEOUT_S)
 
     def create(self, partitions=1, **configs):
@@ -78,14 +82,12 @@ class StandaloneTest(OffsetsCase):
         times = [1000 + 10 * number + draw.randrange(300) for number in range(200)]
         times[40] = 9000
         self.produce({"value": b"v", "timestamp": time} for time in times)
-        client = admin.AdminClient(self.settings())
         for start in (0, 41):
             self.manage("delete_records", [TopicPartition(self.topic, 0, start)])
             kept = list(enumerate(times))[start:]
             for time in (0, 9000, 9001, *draw.sample(range(1000, 3300), 30)):
-                future, = client.list_offsets({TopicPartition(self.topic, 0): admin.OffsetSpec.for_timestamp(time)}).values()
-                found = future.result(START_TIMEOUT_S)
-                self.assertEqual((found.offset, found.timestamp), next((each for each in kept if each[1] >= time), (-1, -1)))
+                first = next((each for each in kept if each[1] >= time), (-1, -1))
+                self.assertEqual(self.offset_of(admin.OffsetSpec.for_timestamp(time)), first)
             self.assertEqual(self.offset_of(admin.OffsetSpec.max_timestamp()), max(kept, key=lambda each: each[1]))
 
     def test_records_below_the_log_start_are_out_of_range(self):
@@ -159,7 +161,8 @@ class StandaloneTest(OffsetsCase):
             for number in range(30):
                 producer.send(b"%d" % number, partition_key=str(min(number, 2)))
             self.server.ask("PUT", f"{self.path}/compaction")
-            wait_until("it is compacted", lambda: self.server.ask("GET", f"{self.path}/compaction")["status"] == "SUCCESS")
+            wait_until("it is compacted",
+                       lambda: self.server.ask("GET", f"{self.path}/compaction")["status"] == "SUCCESS")
             producer.send(b"30", partition_key="last")
         self.server.ask("PUT", f"{self.path}/properties", {"kafka.cleanup.policy": "compact"})
 
@@ -175,7 +178,8 @@ class StandaloneTest(OffsetsCase):
         shadow = f"{self.topic}-shadow"
         self.server.ask("PUT", self.path)
         self.produce([{"value": b"a"}, {"value": b"b"}])
-        self.server.ask("PUT", f"{self.path}-shadow", {"PULSAR.SHADOW_SOURCE": f"persistent://public/default/{self.topic}"})
+        self.server.ask("PUT", f"{self.path}-shadow",
+                        {"PULSAR.SHADOW_SOURCE": f"persistent://public/default/{self.topic}"})
         self.server.ask("PUT", f"{self.path}/shadowTopics", [f"persistent://public/default/{shadow}"])
         wait_until("the shadow is fed", lambda: self.produce([{"value": b"c"}]) or len(self.read(1, shadow)) > 1)
         wait_until("the shadow has caught up", lambda: self.read(1, shadow) == self.read(1))
@@ -198,12 +202,40 @@ class StandaloneTest(OffsetsCase):
             self.assertEqual(sorted((record.partition, record.offset, record.value) for record in records), expected)
 
 
+class PermissionTest(GuardedCase):
+    @classmethod
+    def setUpClass(cls):
+        port, = free_ports(1)
+        cls.server = cls.enterClassContext(KafkaStandalone([
+            *GUARDED, "authenticationProviders=AuthenticationProviderToken",
+            f"kafkaListeners=SASL_PLAINTEXT://127.0.0.1:{port}"], listens=False))
+        cls.server.bootstrap = f"127.0.0.1:{port}"
+
+    def test_a_revocation_ends_a_waiting_fetch(self):
+        self.allow(self.role, READ)
+        self.assertIsNone(self.send(Producer(self.as_role("admin"))))
+        consumer = Consumer(self.as_role(self.role) | {"group.id": "g", "enable.auto.commit": False,
+                                                       "fetch.wait.max.ms": 280_000, "socket.timeout.ms": 300_000})
+        self.addCleanup(consumer.close)
+        consumer.assign([TopicPartition(self.topic, 0, 0)])
+        self.assertEqual(consumer.poll(START_TIMEOUT_S).value(), b"v")
+        results(self.admin.delete_acls([acls_of(self.role)]))
+        self.assertEqual(consumer.poll(START_TIMEOUT_S).error().code(), KafkaError.TOPIC_AUTHORIZATION_FAILED)
+
+    def test_a_consumer_may_not_delete_records(self):
+        self.allow(self.role, READ)
+        client = admin.AdminClient(self.as_role(self.role))
+        self.assert_fails(KafkaError.TOPIC_AUTHORIZATION_FAILED,
+                          lambda: results(client.delete_records([TopicPartition(self.topic, 0, 0)])))
+
+
 class OldTopicTest(OffsetsCase):
     def test_a_large_offloaded_topic_from_before_the_listener_has_dense_offsets(self):
         folder = self.enterContext(tempfile.TemporaryDirectory(prefix="offloaded-"))
         self.server = self.enterContext(KafkaStandalone([
             *SHORT_LEDGERS, *KEEPS_ALL, "managedLedgerOffloadDriver=filesystem", f"fileSystemURI=file://{folder}",
-            "managedLedgerOffloadAutoTriggerSizeThresholdBytes=0", "managedLedgerOffloadDeletionLagMs=0"], listens=False))
+            "managedLedgerOffloadAutoTriggerSizeThresholdBytes=0", "managedLedgerOffloadDeletionLagMs=0",
+        ], listens=False))
         values = [b"%4d" % number * 125_000 for number in range(140)]
         with self.pulsar() as client:
             producer = client.create_producer(self.topic, batching_enabled=True, batching_max_messages=3,
@@ -211,7 +243,8 @@ class OldTopicTest(OffsetsCase):
             for number, value in enumerate(values):
                 producer.send_async(value, lambda *_: None, event_timestamp=1000 + number)
             producer.flush()
-        wait_until("it is offloaded", lambda: self.server.ask("GET", f"{self.path}/internalStats")["ledgers"][0]["offloaded"])
+        wait_until("it is offloaded",
+                   lambda: self.server.ask("GET", f"{self.path}/internalStats")["ledgers"][0]["offloaded"])
         self.server.listens = True
         self.server.restart(signal.SIGTERM)
         self.produce([{"value": b"new"}])
