@@ -485,7 +485,7 @@ Test(manage, a_metadata_service_that_is_away_is_no_evidence_that_a_topic_is_miss
 static void stop_run(uint64_t seed) {
     struct managing requests[] = {
         *REQUEST(DELETE, .loop = 1, .topic = "p", .request.is_forced = true),
-        *REQUEST(CREATE_PARTITIONED, .loop = 1, .topic = "q", .request.partitions = 500),
+        *REQUEST(CREATE_PARTITIONED, .loop = 1, .topic = "q", .request.partitions = 32000),
         *REQUEST(GROW, .topic = "p", .request.partitions = 20),
         *REQUEST(SET_POLICY, .loop = 1, POLICY("messageTTL"), .json = "5")};
     cluster_open(seed, NULL);
