@@ -1,8 +1,10 @@
 """Kafka's clients list, create, configure and delete topics. Rules of time are in tests/sim/kafka/test_cleanup.c."""
 
 import base64
+import contextlib
 import signal
 import unittest
+import urllib.error
 import uuid
 
 import pulsar
@@ -183,9 +185,13 @@ class Compaction(TopicCase):
 
     def compact(self, suffix=""):
         path = f"{PATH}/{self.topic}{suffix}/compaction"
-        self.server.ask("PUT", path)
-        wait_until("the compaction has ended", lambda: self.server.ask("GET", path)["status"] != "RUNNING")
-        self.assertEqual(self.server.ask("GET", path)["status"], "SUCCESS")
+
+        def has_started():
+            with contextlib.suppress(urllib.error.HTTPError):  # the policy may have started a run
+                return self.server.ask("PUT", path) is None
+
+        wait_until("the compaction has started", has_started)
+        wait_until("the compaction has succeeded", lambda: self.server.ask("GET", path)["status"] == "SUCCESS")
 
     def test_the_last_record_of_each_key_keeps_its_offset(self):
         self.create(config={"cleanup.policy": "compact", "delete.retention.ms": "3600000"})
@@ -226,6 +232,19 @@ class Compaction(TopicCase):
         self.alter({"cleanup.policy": "compact"})
         self.compact()
         self.assertEqual(self.read(), [(1, b"k", b"2"), (2, b"empty", b"")])
+
+    def test_keys_that_only_pulsars_compacted_ledger_has_get_offsets(self):
+        producer, path = self.pulsar.create_producer(self.topic), f"{PATH}/{self.topic}"
+        for key in ("a", "b"):
+            producer.send(b"old", partition_key=key)
+        self.compact()
+        self.server.ask("PUT", f"{path}/unload")
+        producer.send(b"new", partition_key="b")
+        wait_until("the log is trimmed", lambda: len(self.server.ask("GET", f"{path}/internalStats")["ledgers"]) == 1)
+        logged = self.read()
+        self.alter({"cleanup.policy": "compact"})
+        self.compact()
+        self.assertEqual(self.read(), [(0, b"a", b"old"), logged[-1]])
 
     def test_aborted_and_open_records_replace_nothing(self):
         self.create(config={"cleanup.policy": "compact"})
