@@ -25,7 +25,7 @@ struct broker_offset_query {
     struct broker_offset_question question;
     // Runs once, in a later turn. The topic may have begun to close only if there is an error.
     //   RT_EAGAIN        the topic closes
-    //   RT_EBUSY         the offsets are not known yet, after a wait of some seconds
+    //   RT_EBUSY         the offsets are not known after some seconds, or a search takes too long
     //   RT_EINVAL        the offset to delete below lies behind the end, or is negative
     //   RT_EUNSUPPORTED  nothing can be deleted from a shadow topic
     //   others           entries or the topic's record cannot be reached now

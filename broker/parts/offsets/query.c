@@ -3,7 +3,8 @@
 #include "broker/parts/offsets/record.h"
 #include "broker/parts/offsets/walk.h"
 
-enum { WAIT_MAX_MS = 5000, SCAN_BYTES = 256 << 10 };
+// A search is given up when its client has done so, or the repeated ones would pile up.
+enum { WAIT_MAX_MS = 5000, SEARCH_MAX_MS = 25000, SCAN_BYTES = 256 << 10 };
 
 struct inquiry {
     struct broker_offset_query *query;
@@ -37,6 +38,9 @@ static struct inquiry *inquiry_of(struct broker_offset_walk *walk) {
 
 // Returns false if the walk has ended, and `err` of the inquiry says how.
 static bool walk_goes_on(struct inquiry *self, rt_err err) {
+    if (!self->is_found &&
+        rt_loop_now(self->walk.topic->loop) > self->deadline_ns + SEARCH_MAX_MS * RT_NS_PER_MS)
+        err = RT_EBUSY;
     if (self->walk.topic->state != BROKER_TOPIC_READY) err = RT_EAGAIN;
     if (err) self->err = err;
     return !self->err && !self->is_found &&

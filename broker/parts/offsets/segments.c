@@ -92,7 +92,7 @@ size_t broker_segments_find(const struct broker_segments *segments,
 // THE TOPIC'S RECORD
 
 // Reads a decimal number within these limits, and the character behind it.
-static int64_t number_read(struct rt_reader *r, int64_t min, int64_t max, char delimiter) {
+static int64_t number_read(struct rt_reader *r, int64_t min, int64_t max, uint8_t delimiter) {
     int64_t value = 0;
     size_t digits = 0;
     uint8_t c = rt_read_u8(r);

@@ -25,9 +25,9 @@ struct broker_offsets {
     // Counting (survey.h).
     struct broker_offset_survey *survey;  // NULL: none is under way
     uint64_t survey_goal;                 // the last ordinal when the present round began
+    struct rt_timer timer;                // of the next step
+    rt_err last_err;                      // is not logged again
     unsigned survey_rounds;
-    struct rt_timer timer;  // of the next step
-    rt_err last_err;        // is not logged again
 
     // The record (record.h).
     int64_t deleted_below;
@@ -49,8 +49,8 @@ struct broker_offsets {
     unsigned window;
 
     // In front of the oldest open transaction, as last found (bounds.c).
-    struct broker_offset_point stable;
     bool has_stable;
+    struct broker_offset_point stable;
     struct broker_stable_search *stable_search;  // NULL: none is under way
 
     struct broker_offset_point marks[BROKER_OFFSET_MARKS];  // where readers have stopped lately

@@ -25,11 +25,11 @@ struct broker_offset_reader {
 
     // Results. A failure lasts until a seek, or for ever if the topic has closed.
     enum broker_offset_outcome outcome;
-    struct broker_offset_bounds bounds;
     bool has_bounds;
+    struct broker_offset_bounds bounds;
     struct broker_polled polled;  // the caller takes the entries by broker_polled_join()
-    bool is_full;                 // an entry did not fit; the caller resets this
     uint64_t throttled_until_ns;
+    bool is_full;     // an entry did not fit; the caller resets this
     bool is_working;  // an operation is under way
 
     struct broker_topic *topic;  // private from here; NULL: it is not loaded, or has closed

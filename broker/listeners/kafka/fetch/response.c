@@ -180,6 +180,7 @@ static void topics_fill(struct filling *self, const struct candidate *candidates
         topic = candidates[i].partition->topic;
         struct proto_kafka_fetch_response_topic *out =
             &response->responses[response->responses_count - 1];
+        assert(topic);
         out->topic = topic->name;
         if (!out->partitions_count++) out->partitions = next;
         next++;

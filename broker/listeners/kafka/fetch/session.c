@@ -1,5 +1,7 @@
 #include "broker/listeners/kafka/fetch/session.h"
 
+#include <assert.h>
+
 #include "broker/listeners/kafka/fetch/targets.h"
 #include "proto/kafka/errors.h"
 
@@ -102,6 +104,7 @@ static void partition_free(struct kafka_session *session,
     if (partition->item) broker_poll_item_remove(partition->item);
     rt_list_remove(&partition->link);
     rt_list_remove(&partition->unbound_link);
+    assert(session->partitions && session->topics);
     HASH_DEL(session->partitions, partition);
     rt_free(partition);
     broker_principal_release(&session->conn->principal, PARTITION_BYTES);
