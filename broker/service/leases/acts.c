@@ -1,0 +1,280 @@
+// The subscription is looked up again after each wait, because it may have been deleted meanwhile.
+#include "broker/service/leases/acts.h"
+
+#include <stdio.h>
+
+#include "broker/parts/transactions/pending_acks.h"
+#include "broker/service/offsets/topic_access.h"
+#include "broker/topic/limits.h"
+
+static struct broker_subscription *subscription_find(const struct lease_act *self) {
+    return broker_topic_subscription(self->wait.topic, self->order.subscription);
+}
+
+static const struct broker_ledger_list *spans_of(const struct lease_act *self) {
+    return managed_ledger_spans(self->wait.topic->log);
+}
+
+static struct lease_act *act_of_query(struct broker_offset_query *query) {
+    return rt_container_of(query, struct lease_act, query);
+}
+
+static void offsets_ask(struct lease_act *self, struct broker_offset_question question,
+                        void (*done)(struct broker_offset_query *query, rt_err err)) {
+    question.reads_uncommitted = true;
+    self->query = (struct broker_offset_query){.question = question, .done = done};
+    broker_offsets_ask(self->wait.topic, &self->query);
+}
+
+static struct broker_offset_question behind(const struct lease_act *self, uint64_t ordinal) {
+    return (struct broker_offset_question){.subject = BROKER_OFFSET_BEHIND_POSITION,
+                                           .position = broker_position_of(spans_of(self), ordinal)};
+}
+
+// THE END
+
+static void act_refuse(struct lease_act *self, enum broker_reason reason, const char *why) {
+    snprintf(self->why.text, sizeof(self->why.text), "%s", why);
+    self->refusal = (struct broker_refusal){reason, self->why.text};
+    self->done(self);
+}
+
+static void act_end(struct lease_act *self, rt_err err) {
+    if (!err) return self->done(self);
+    act_refuse(self, BROKER_REASON_NOT_READY, rt_err_text(err));
+}
+
+static void on_stored(struct managed_op *op, rt_err err) {
+    act_end(rt_container_of(op, struct lease_act, flush), err);
+}
+
+// LEASES
+
+static void on_woken(struct lease_waiter *waiter, bool is_closed) {
+    act_end(rt_container_of(waiter, struct lease_act, waiter), is_closed ? RT_ECLOSED : RT_OK);
+}
+
+static void messages_await(struct lease_act *self, struct broker_subscription *subscription) {
+    struct broker_refusal refusal;
+    struct lease_queue *queue = lease_queue_open(self->service, subscription, &refusal);
+    if (!queue) return act_refuse(self, refusal.reason, refusal.why);
+    lease_queue_prepare(queue, &self->order.terms, (uint64_t)self->order.appetite.messages);
+    if (self->is_canceled)
+        self->done(self);
+    else
+        rt_list_push_back(&queue->waiters, &self->waiter.link);
+    lease_queue_advance(queue);
+}
+
+static void messages_take(struct lease_act *self, struct lease_queue *queue) {
+    if (!queue || self->is_canceled) return self->done(self);
+    const struct lease_taking taking = {self->order.holder, rt_loop_now(self->service->loop),
+                                        &self->order.appetite, &self->runs, &self->batches};
+    lease_queue_prepare(queue, &self->order.terms, queue->wanted);
+    lease_table_take(&queue->table, &taking);
+    lease_queue_advance(queue);
+    self->done(self);
+}
+
+static void messages_settle(struct lease_act *self, struct lease_queue *queue) {
+    const struct broker_lease_order *order = &self->order;
+    uint64_t now_ns = rt_loop_now(self->service->loop);
+    if (queue) queue->table.terms = order->terms;
+    if (!queue || !lease_table_settle(&queue->table, order->holder, order->settlements,
+                                      order->settlement_count, now_ns))
+        return act_refuse(self, BROKER_REASON_NO_CONSUMER,
+                          "A message is not locked for this consumer, or not any more");
+    lease_queue_advance(queue);
+    broker_txn_cursor_flush(queue->consumer.subscription, &self->flush, on_stored);
+}
+
+// THE START, from the last step to the first
+
+static void subscription_move(struct lease_act *self, struct broker_subscription *subscription) {
+    uint64_t first = broker_ledger_list_first(spans_of(self));
+    if (self->start_ordinal < first) return broker_subscription_reset(subscription, first);
+    broker_subscription_reset_at(subscription, self->start_ordinal + 1, self->skipped,
+                                 self->messages);
+}
+
+static void subscription_use(struct lease_act *self, struct broker_subscription *subscription) {
+    if (!subscription->cursor || subscription->is_fenced) return act_end(self, RT_EAGAIN);
+    if (self->order.act == BROKER_LEASE_AWAIT) return messages_await(self, subscription);
+    broker_subscription_disconnect(subscription);
+    subscription_move(self, subscription);
+    lease_failures_erase(subscription->cursor);
+    broker_txn_cursor_flush(subscription, &self->flush, on_stored);
+}
+
+static void on_created(struct broker_wait *wait, rt_err err) {
+    struct lease_act *self = rt_container_of(wait, struct lease_act, wait);
+    if (err || wait->topic->state != BROKER_TOPIC_READY)
+        return act_end(self, err ? err : RT_EAGAIN);
+    if (self->skipped && !wait->subscription->consumer_count)
+        subscription_move(self, wait->subscription);
+    subscription_use(self, wait->subscription);
+}
+
+static void subscription_open(struct lease_act *self) {
+    struct broker_subscription *subscription = subscription_find(self);
+    struct broker_topic *topic = self->wait.topic;
+    struct broker_refusal refusal;
+    if (subscription) return subscription_use(self, subscription);
+    if (!broker_limits_type(topic, BROKER_SUB_SHARED, &refusal) ||
+        !broker_limits_subscription(topic, &refusal))
+        return act_refuse(self, refusal.reason, refusal.why);
+    uint64_t first = broker_ledger_list_first(spans_of(self));
+    self->wait = (struct broker_wait){.done = on_created};
+    broker_topic_subscribe(topic, self->order.subscription,
+                           self->start_ordinal > first ? self->start_ordinal : first, &self->wait);
+}
+
+static void on_entry_end_found(struct broker_offset_query *query, rt_err err) {
+    struct lease_act *self = act_of_query(query);
+    if (err) return act_end(self, err);
+    int64_t messages = self->skipped + query->answer.offset - self->order.start.value;
+    self->messages = messages < UINT32_MAX ? (uint32_t)messages : UINT32_MAX;
+    subscription_open(self);
+}
+
+static void on_entry_found(struct broker_offset_query *query, rt_err err) {
+    struct lease_act *self = act_of_query(query);
+    const struct broker_offset_answer *answer = &query->answer;
+    int64_t wanted = self->order.start.value;
+    if (err) return act_end(self, err);
+    self->start_ordinal = answer->ordinal;
+    if (wanted <= answer->offset || wanted >= answer->bounds.end ||
+        answer->ordinal >= broker_ledger_list_last(spans_of(self)))
+        return subscription_open(self);
+    self->skipped = (uint32_t)(wanted - answer->offset);
+    offsets_ask(self, behind(self, answer->ordinal + 1), on_entry_end_found);
+}
+
+static void entry_find(struct lease_act *self) {
+    int64_t wanted = self->order.start.value;
+    if (wanted > 0 && wanted < INT64_MAX)
+        return offsets_ask(
+            self, (struct broker_offset_question){BROKER_OFFSET_TO_POSITION, .value = wanted},
+            on_entry_found);
+    if (wanted > 0) self->start_ordinal = broker_ledger_list_last(spans_of(self));
+    subscription_open(self);
+}
+
+static void on_time_found(struct broker_offset_query *query, rt_err err) {
+    struct lease_act *self = act_of_query(query);
+    if (err) return act_end(self, err);
+    self->order.start.value =
+        query->answer.offset < 0 ? query->answer.bounds.end : query->answer.offset;
+    entry_find(self);
+}
+
+static void start_find(struct lease_act *self) {
+    if (!self->order.start.is_time) return entry_find(self);
+    offsets_ask(
+        self,
+        (struct broker_offset_question){BROKER_OFFSET_AT_TIME, .value = self->order.start.value},
+        on_time_found);
+}
+
+// DESCRIBING AND DELETING
+
+static uint32_t first_open_index(const struct broker_batch_acks *batch) {
+    for (uint32_t i = 0; batch && i < batch->word_count; i++) {
+        if (batch->words[i]) return 64 * i + (uint32_t)__builtin_ctzll(batch->words[i]);
+    }
+    return 0;
+}
+
+// Returns `bound` unless the queue has all unacknowledged entries up to its latest.
+static int64_t lag_count(const struct lease_act *self,
+                         const struct broker_subscription *subscription, int64_t bound) {
+    const struct lease_queue *queue = lease_queue_of(subscription);
+    if (!queue || !queue->intake.next_ordinal) return bound;
+    const struct lease_table *table = &queue->table;
+    uint64_t unread = broker_ledger_list_last(spans_of(self)) + 1 - queue->intake.next_ordinal;
+    if (broker_subscription_backlog(subscription) > table->entry_count + unread) return bound;
+    int64_t rest = self->query.answer.bounds.end - queue->intake.next_offset;
+    int64_t lag =
+        (int64_t)(table->counts[LEASE_FREE] + table->counts[LEASE_LEASED]) + (rest > 0 ? rest : 0);
+    return lag < bound ? lag : bound;
+}
+
+static void on_mark_found(struct broker_offset_query *query, rt_err err) {
+    struct lease_act *self = act_of_query(query);
+    const struct broker_offset_answer *answer = &query->answer;
+    const struct broker_subscription *subscription = err ? NULL : subscription_find(self);
+    if (!subscription) return act_end(self, err);
+    const struct broker_acks *acks = broker_subscription_acks(subscription);
+    self->offset = answer->offset + first_open_index(broker_acks_batch(acks, answer->ordinal + 1));
+    if (self->offset < answer->bounds.start) self->offset = answer->bounds.start;
+    int64_t bound = answer->bounds.end - self->offset - (int64_t)acks->behind;
+    self->lag = lag_count(self, subscription, bound > 0 ? bound : 0);
+    self->done(self);
+}
+
+static void on_deleted(struct broker_ending *ending, rt_err err) {
+    act_end(rt_container_of(ending, struct lease_act, ending), err);
+}
+
+static void subscription_delete(struct lease_act *self, struct broker_subscription *subscription) {
+    if (!subscription) return act_end(self, self->wait.topic->changes ? RT_EAGAIN : RT_OK);
+    if (subscription->is_fenced) return act_end(self, RT_EAGAIN);
+    broker_subscription_disconnect(subscription);
+    self->ending.done = on_deleted;
+    broker_topic_unsubscribe(subscription, &self->ending);
+}
+
+// STARTING
+
+// The queue may have uncommitted entries, which this holder must not get.
+static bool is_stricter(const struct broker_lease_order *order, const struct lease_queue *queue) {
+    bool reads = order->act == BROKER_LEASE_AWAIT || order->act == BROKER_LEASE_TAKE;
+    return reads && queue->consumer.reads_uncommitted && !order->terms.reads_uncommitted;
+}
+
+static void on_loaded(struct broker_wait *wait, rt_err err) {
+    struct lease_act *self = rt_container_of(wait, struct lease_act, wait);
+    if (err == RT_ENOTFOUND)
+        return act_refuse(self, BROKER_REASON_NO_TOPIC, "Topic does not exist");
+    if (err) return act_end(self, err);
+    struct broker_subscription *subscription = subscription_find(self);
+    if (subscription && !subscription->cursor)
+        return act_refuse(self, BROKER_REASON_NOT_ALLOWED,
+                          "NonDurable subscription with the same name already exists.");
+    struct lease_queue *queue = subscription ? lease_queue_of(subscription) : NULL;
+    if (queue && is_stricter(&self->order, queue)) {
+        lease_queue_close(queue);
+        queue = NULL;
+    }
+    switch (self->order.act) {
+    case BROKER_LEASE_AWAIT:
+        return subscription ? subscription_use(self, subscription) : start_find(self);
+    case BROKER_LEASE_TAKE: return messages_take(self, queue);
+    case BROKER_LEASE_SETTLE: return messages_settle(self, queue);
+    case BROKER_LEASE_RESET: return start_find(self);
+    case BROKER_LEASE_DELETE: return subscription_delete(self, subscription);
+    case BROKER_LEASE_DESCRIBE:
+        if (!subscription) return self->done(self);
+        return offsets_ask(self, behind(self, broker_subscription_acks(subscription)->done),
+                           on_mark_found);
+    }
+}
+
+void lease_act_start(struct lease_act *act) {
+    act->offset = act->lag = -1;
+    act->wait.done = on_loaded;
+    act->waiter.wake = on_woken;
+    rt_list_init(&act->waiter.link);
+    if (!broker_subscription_is_valid(act->order.subscription))
+        return act_refuse(act, BROKER_REASON_SUBSCRIPTION_NAME,
+                          "The name is too long, or no valid UTF-8");
+    if (!service_offsets_topic_get(act->service, act->full_name, &act->wait))
+        act_end(act, RT_ECANCELED);
+}
+
+void lease_act_cancel(struct lease_act *act) {
+    act->is_canceled = true;
+    if (!rt_list_is_linked(&act->waiter.link)) return;
+    rt_list_remove(&act->waiter.link);
+    act->done(act);
+}

@@ -1,0 +1,28 @@
+// Turns the deliveries of a subscription into entries of a table: joins chunks, converts them to
+// Kafka's batches, and finds their offsets.
+//
+// Loop: the topic's.
+#ifndef GEMINGA_BROKER_SERVICE_LEASES_INTAKE_H
+#define GEMINGA_BROKER_SERVICE_LEASES_INTAKE_H
+
+#include "broker/service/leases/failures.h"
+#include "broker/topic/topic.h"
+
+struct lease_intake {
+    struct broker_subscription *subscription;
+    struct lease_table *table;
+    // The search for the offset of an entry without a stamp has ended. After an error the entry is
+    // missing from the table.
+    void (*searched)(struct lease_intake *intake, rt_err err);
+    struct lease_failures failures;
+    struct lease_search *search;           // no delivery is taken meanwhile
+    struct rt_buf chunk_ordinals, chunks;  // of a message whose last chunk is still to come
+    uint64_t next_ordinal;                 // behind the latest entry
+    int64_t next_offset;
+};
+
+void lease_intake_fini(struct lease_intake *intake);
+// Does not change the subscription.
+void lease_intake_add(struct lease_intake *intake, const struct broker_delivery *delivery);
+
+#endif

@@ -1,0 +1,72 @@
+// Leases: a durable Shared subscription whose messages are lent one by one, by offset and for a
+// time. A call loads its topic, which must be one of this broker. The caller has checked the
+// permission.
+//
+// Loop: that of any service, whichever loop the topic has.
+#ifndef GEMINGA_BROKER_SERVICE_LEASES_LEASES_H
+#define GEMINGA_BROKER_SERVICE_LEASES_LEASES_H
+
+#include "broker/refusal.h"
+#include "broker/service/leases/terms.h"
+#include "broker/service/service.h"
+#include "runtime/slab.h"
+
+enum broker_lease_act {
+    BROKER_LEASE_AWAIT,  // ends when messages are free. Creates the subscription at `start`.
+    BROKER_LEASE_TAKE,   // does not wait, and may get nothing
+    // Ends when the result is stored. BROKER_REASON_NO_CONSUMER: the holder lacks one of the
+    // leases, and nothing has changed.
+    BROKER_LEASE_SETTLE,
+    BROKER_LEASE_DESCRIBE,
+    BROKER_LEASE_RESET,  // creates or moves the subscription, and ends all leases
+    BROKER_LEASE_DELETE  // also succeeds if there is no subscription
+};
+
+struct broker_lease_start {
+    bool is_time;
+    int64_t value;  // milliseconds since 1970, or an offset. 0 is the start, INT64_MAX the end.
+};
+
+struct broker_lease_order {
+    enum broker_lease_act act;
+    struct rt_bytes subscription;
+    uint64_t holder;  // not 0, and unique within this broker
+    struct broker_lease_terms terms;
+    struct broker_lease_start start;
+    struct broker_lease_appetite appetite;
+    const struct broker_lease_settlement *settlements;  // ascending, without overlaps
+    size_t settlement_count;
+};
+
+struct broker_lease_result {
+    // TAKE. The batches are in Kafka's form, and may have further messages.
+    const struct broker_lease_run *runs;
+    const struct rt_slice *batches;
+    size_t run_count, batch_count;
+    struct broker_lease_appetite appetite;  // what is left of it
+    // DESCRIBE: the first unfinished offset, and at most how many messages are unfinished. Both are
+    // -1 if there is no subscription.
+    int64_t offset, lag;
+};
+
+struct broker_lease_call {
+    // Runs once, in a later turn, with either a refusal or a result. Both are valid during the
+    // call. After a temporary refusal the act may have happened.
+    void (*done)(struct broker_lease_call *call, const struct broker_refusal *refusal,
+                 const struct broker_lease_result *result);
+    struct lease_visit *visit;  // private
+};
+// `topic` is a persistent partition, or a topic that is not partitioned. It is copied, like
+// `order`.
+void broker_lease_call_start(struct broker_service *service, const struct broker_name *topic,
+                             const struct broker_lease_order *order,
+                             struct broker_lease_call *call);
+// `done` is not called, and the struct may be freed at once. Harmless if it is not under way.
+void broker_lease_call_abandon(struct broker_lease_call *call);
+
+// Releases the holder's leases on all subscriptions of this name, before any later call of this
+// loop.
+void broker_leases_release(struct broker_service *service, struct rt_bytes subscription,
+                           uint64_t holder);
+
+#endif

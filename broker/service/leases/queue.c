@@ -1,0 +1,210 @@
+#include "broker/service/leases/queue.h"
+
+#include "broker/parts/offsets/offsets.h"
+#include "broker/topic/limits.h"
+
+enum {
+    IDLE_MS = 10000,
+    RELEASE_STEP_MS = 20,  // leases that end within this time share a pass over the table
+    FREE_BYTES_MAX = 1 << 20,
+    BYTES_MAX = 64 << 20
+};
+
+static struct lease_queue *queue_of(const struct broker_consumer *consumer) {
+    return rt_container_of(consumer, struct lease_queue, consumer);
+}
+
+static uint64_t now_ns(const struct lease_queue *self) {
+    return rt_loop_now(self->timer.loop);
+}
+
+static void waiters_wake(struct lease_queue *self, bool is_closed) {
+    for (struct rt_list *node; (node = rt_list_pop_front(&self->waiters));) {
+        struct lease_waiter *waiter = rt_container_of(node, struct lease_waiter, link);
+        waiter->wake(waiter, is_closed);
+    }
+}
+
+// THE CONSUMER
+
+static void queue_free(struct broker_consumer *consumer) {
+    struct lease_queue *self = queue_of(consumer);
+    waiters_wake(self, true);
+    rt_timer_cancel(&self->timer);
+    rt_list_remove(&self->link);
+    lease_intake_fini(&self->intake);
+    lease_table_fini(&self->table);
+    broker_party_fini(&consumer->party);
+    rt_free(self);
+}
+
+void lease_queue_close(struct lease_queue *queue) {
+    broker_subscription_leave(&queue->consumer);
+    queue_free(&queue->consumer);
+}
+
+// A filter cuts batches, whose messages would then lose their offsets.
+static bool is_full(const struct broker_consumer *consumer) {
+    const struct lease_queue *self = queue_of(consumer);
+    const struct lease_table *table = &self->table;
+    if (self->intake.search || consumer->subscription->is_filtered) return true;
+    if (self->intake.chunk_ordinals.size) return false;
+    return table->counts[LEASE_FREE] >= self->wanted || table->free_bytes >= FREE_BYTES_MAX ||
+           table->bytes >= BYTES_MAX;
+}
+
+static void on_delivery(struct broker_consumer *consumer, const struct broker_delivery *delivery) {
+    lease_intake_add(&queue_of(consumer)->intake, delivery);
+    rt_timer_after(&queue_of(consumer)->timer, 0);
+}
+
+static const struct broker_consumer_events events = {
+    .deliver = on_delivery, .is_full = is_full, .closed = queue_free};
+
+// ADVANCING
+
+static void ordinal_ack(struct lease_queue *self, uint64_t ordinal, const uint64_t *unacked,
+                        size_t words) {
+    const struct broker_subscription *subscription = self->consumer.subscription;
+    if (broker_acks_has(broker_subscription_acks(subscription), ordinal)) return;
+    const struct broker_entry_id id = {
+        .position = broker_position_of(managed_ledger_spans(subscription->topic->log), ordinal),
+        .unacked = unacked,
+        .unacked_words = words};
+    broker_consumer_ack(&self->consumer, &id);
+}
+
+static void entry_ack_part(struct lease_queue *self, const struct lease_entry *entry) {
+    size_t words = (entry->count + 63) / 64;
+    uint64_t *unacked = rt_alloc_zero(words, sizeof(*unacked));
+    for (uint32_t i = 0; i < entry->count; i++)
+        unacked[i / 64] |= (uint64_t)(entry->messages[i].state != LEASE_FINISHED) << i % 64;
+    ordinal_ack(self, entry->ordinal, unacked, words);
+    rt_free(unacked);
+}
+
+static void entry_ack(struct lease_queue *self, struct lease_entry *entry) {
+    if (entry->counts[LEASE_FINISHED] < entry->count) return entry_ack_part(self, entry);
+    const uint64_t *chunks = (const void *)entry->earlier_chunks.data;
+    for (size_t i = 0; i < entry->earlier_chunks.size / sizeof(*chunks); i++)
+        ordinal_ack(self, chunks[i], NULL, 0);
+    ordinal_ack(self, entry->ordinal, NULL, 0);
+    lease_table_remove(&self->table, entry);
+}
+
+void lease_queue_advance(struct lease_queue *queue) {
+    struct lease_table *table = &queue->table;
+    struct broker_consumer *consumer = &queue->consumer;
+    for (struct rt_list *node; (node = rt_list_pop_front(&table->changed));)
+        entry_ack(queue, rt_container_of(node, struct lease_entry, changed_link));
+    if (table->have_failures_changed)
+        lease_failures_store(&queue->intake.failures, table, consumer->subscription->cursor);
+    table->have_failures_changed = false;
+    if (lease_table_offers(table)) waiters_wake(queue, false);
+    int64_t missing = (int64_t)queue->wanted - consumer->permits;
+    if (!is_full(consumer)) broker_consumer_flow(consumer, missing > 0 ? (uint32_t)missing : 0);
+    uint64_t review_ns = now_ns(queue) + IDLE_MS * RT_NS_PER_MS;
+    rt_timer_at(&queue->timer, table->first_end_ns < review_ns
+                                   ? table->first_end_ns + RELEASE_STEP_MS * RT_NS_PER_MS
+                                   : review_ns);
+}
+
+static void ended_leases_release(struct lease_queue *self) {
+    if (self->table.first_end_ns <= now_ns(self))
+        lease_table_release(&self->table, 0, now_ns(self));
+}
+
+static void on_timer(struct rt_timer *timer) {
+    struct lease_queue *self = rt_container_of(timer, struct lease_queue, timer);
+    if (!rt_list_is_empty(&self->waiters)) self->used_ns = now_ns(self);
+    ended_leases_release(self);
+    lease_queue_advance(self);
+    if (!self->table.counts[LEASE_LEASED] && now_ns(self) - self->used_ns >= IDLE_MS * RT_NS_PER_MS)
+        lease_queue_close(self);
+}
+
+static void on_searched(struct lease_intake *intake, rt_err err) {
+    struct lease_queue *self = rt_container_of(intake, struct lease_queue, intake);
+    if (err) return lease_queue_close(self);
+    lease_queue_advance(self);
+}
+
+// The subscription may have taken an entry back, as when it expires or an operator skips it.
+static void stale_entries_drop(struct lease_queue *self) {
+    const struct broker_subscription *subscription = self->consumer.subscription;
+    struct broker_offset_bounds bounds;
+    int64_t start = broker_offsets_bounds(subscription->topic, &bounds) ? bounds.start : 0;
+    rt_list_each_safe (node, &self->table.entries) {
+        struct lease_entry *entry = rt_container_of(node, struct lease_entry, link);
+        if (!entry->counts[LEASE_FREE]) continue;
+        const struct broker_pending *pending = broker_pending_of(subscription, entry->ordinal);
+        if (pending && pending->consumer == &self->consumer)
+            lease_table_finish_free_below(&self->table, entry, start);
+        else
+            lease_table_remove(&self->table, entry);
+    }
+}
+
+void lease_queue_prepare(struct lease_queue *queue, const struct broker_lease_terms *terms,
+                         uint64_t wanted) {
+    queue->table.terms = *terms;
+    queue->consumer.reads_uncommitted = terms->reads_uncommitted;
+    queue->wanted = wanted < terms->leases_max ? wanted : terms->leases_max;
+    queue->used_ns = now_ns(queue);
+    if (queue->table.counts[LEASE_FREE]) stale_entries_drop(queue);
+}
+
+// OPENING
+
+struct lease_queue *lease_queue_of(const struct broker_subscription *subscription) {
+    rt_list_each (node, &subscription->consumers) {
+        const struct broker_consumer *consumer =
+            rt_container_of(node, struct broker_consumer, link);
+        if (consumer->events == &events) return queue_of(consumer);
+    }
+    return NULL;
+}
+
+static struct lease_queue *queue_new(struct broker_service *service,
+                                     struct broker_subscription *subscription) {
+    struct lease_queue *self = RT_NEW(struct lease_queue);
+    self->consumer = (struct broker_consumer){.events = &events,
+                                              .name = RT_BYTES_LITERAL("leases"),
+                                              .party = {.address = "", .client = "geminga"},
+                                              .takes_any_schema = true,
+                                              .reads_kafka = true};
+    self->intake = (struct lease_intake){
+        .subscription = subscription, .table = &self->table, .searched = on_searched};
+    lease_table_init(&self->table);
+    lease_failures_load(&self->intake.failures, subscription->cursor);
+    rt_list_init(&self->waiters);
+    rt_list_push_back(&service->lease_queues, &self->link);
+    rt_timer_init(&self->timer, service->loop, on_timer, "service.leases");
+    return self;
+}
+
+struct lease_queue *lease_queue_open(struct broker_service *service,
+                                     struct broker_subscription *subscription,
+                                     struct broker_refusal *refusal) {
+    static const struct broker_refusal filtered = {BROKER_REASON_NOT_ALLOWED,
+                                                   "The subscription has a filter"},
+                                       fenced = {BROKER_REASON_NOT_READY, "Subscription is fenced"},
+                                       other_type = {BROKER_REASON_CONSUMER_BUSY,
+                                                     "Subscription is of different type"};
+    if (subscription->is_filtered) {
+        *refusal = filtered;
+        return NULL;
+    }
+    struct lease_queue *self = lease_queue_of(subscription);
+    if (self) return self;
+    if (!broker_limits_type(subscription->topic, BROKER_SUB_SHARED, refusal) ||
+        !broker_limits_consumer(subscription, refusal))
+        return NULL;
+    (void)broker_offsets_require(subscription->topic);  // entries without a stamp are searched
+    self = queue_new(service, subscription);
+    rt_err err = broker_subscription_join(subscription, &self->consumer, BROKER_SUB_SHARED);
+    if (!err) return self;
+    *refusal = err == RT_EBUSY ? other_type : fenced;
+    queue_free(&self->consumer);
+    return NULL;
+}

@@ -1,0 +1,40 @@
+// The one consumer through which all holders of leases use a Shared subscription. It leaves when it
+// is unused, and its leases end when the subscription closes it.
+//
+// Loop: the topic's.
+#ifndef GEMINGA_BROKER_SERVICE_LEASES_QUEUE_H
+#define GEMINGA_BROKER_SERVICE_LEASES_QUEUE_H
+
+#include "broker/service/leases/intake.h"
+#include "broker/service/service.h"
+
+// Waits until messages can be taken, or the queue closes.
+struct lease_waiter {
+    struct rt_list link;                                        // removing it ends the wait
+    void (*wake)(struct lease_waiter *waiter, bool is_closed);  // must not use the queue
+};
+
+struct lease_queue {
+    struct broker_consumer consumer;
+    struct rt_list link;  // in the service
+    struct lease_table table;
+    struct lease_intake intake;
+    struct rt_list waiters;
+    struct rt_timer timer;
+    uint64_t wanted;  // free messages that are kept ready
+    uint64_t used_ns;
+};
+
+struct lease_queue *lease_queue_of(const struct broker_subscription *subscription);  // or NULL
+// Returns NULL with a refusal. The subscription is durable.
+struct lease_queue *lease_queue_open(struct broker_service *service,
+                                     struct broker_subscription *subscription,
+                                     struct broker_refusal *refusal);
+void lease_queue_close(struct lease_queue *queue);
+// Before a holder waits or takes: drops what must not be delivered any more, and reads ahead.
+void lease_queue_prepare(struct lease_queue *queue, const struct broker_lease_terms *terms,
+                         uint64_t wanted);
+// After a change of the table or of the waiters: updates the cursor, and wakes what can go on.
+void lease_queue_advance(struct lease_queue *queue);
+
+#endif

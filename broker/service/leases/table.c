@@ -1,0 +1,240 @@
+#include "broker/service/leases/table.h"
+
+#include <assert.h>
+
+#include "runtime/loop.h"
+#include "runtime/mem.h"
+
+static struct lease_entry *entry_of(const struct rt_list *node) {
+    return rt_container_of(node, struct lease_entry, link);
+}
+
+// ENTRIES
+
+struct lease_entry *lease_entry_new(uint32_t count, struct rt_slice batch) {
+    struct lease_entry *entry = rt_alloc_zero(1, sizeof(*entry) + count * sizeof(*entry->messages));
+    entry->count = count;
+    entry->batch = batch;
+    rt_list_init(&entry->changed_link);
+    return entry;
+}
+
+void lease_entry_free(struct lease_entry *entry) {
+    rt_slice_drop(&entry->batch);
+    rt_buf_fini(&entry->earlier_chunks);
+    rt_free(entry);
+}
+
+static size_t entry_bytes(const struct lease_entry *entry) {
+    return sizeof(*entry) + entry->count * sizeof(*entry->messages) + entry->batch.size;
+}
+
+static void entry_mark_changed(struct lease_table *table, struct lease_entry *entry) {
+    if (!rt_list_is_linked(&entry->changed_link))
+        rt_list_push_back(&table->changed, &entry->changed_link);
+}
+
+void lease_table_init(struct lease_table *table) {
+    *table = (struct lease_table){.first_end_ns = UINT64_MAX};
+    rt_list_init(&table->entries);
+    rt_list_init(&table->changed);
+}
+
+void lease_table_fini(struct lease_table *table) {
+    rt_list_each_safe (node, &table->entries) lease_table_remove(table, entry_of(node));
+    assert(!table->bytes && !table->free_bytes);
+}
+
+void lease_table_add(struct lease_table *table, struct lease_entry *entry) {
+    struct rt_list *before = table->entries.prev;
+    while (before != &table->entries && entry_of(before)->offset > entry->offset)
+        before = before->prev;
+    if (before != &table->entries && entry_of(before)->offset == entry->offset)
+        return lease_entry_free(entry);
+    rt_list_insert_before(before->next, &entry->link);
+    for (uint32_t i = 0; i < entry->count; i++) entry->counts[entry->messages[i].state]++;
+    for (unsigned state = 0; state < LEASE_STATES; state++)
+        table->counts[state] += entry->counts[state];
+    assert(!entry->counts[LEASE_LEASED]);
+    table->entry_count++;
+    table->bytes += entry_bytes(entry);
+    if (entry->counts[LEASE_FREE])
+        table->free_bytes += entry_bytes(entry);
+    else
+        entry_mark_changed(table, entry);
+}
+
+void lease_table_remove(struct lease_table *table, struct lease_entry *entry) {
+    for (unsigned state = 0; state < LEASE_STATES; state++)
+        table->counts[state] -= entry->counts[state];
+    table->entry_count--;
+    table->bytes -= entry_bytes(entry);
+    if (entry->counts[LEASE_FREE]) table->free_bytes -= entry_bytes(entry);
+    rt_list_remove(&entry->link);
+    rt_list_remove(&entry->changed_link);
+    lease_entry_free(entry);
+}
+
+// MESSAGES
+
+static void message_become(struct lease_table *table, struct lease_entry *entry,
+                           struct lease_message *message, enum lease_state state) {
+    assert(message->state != LEASE_FINISHED && message->state != state);
+    table->counts[message->state]--;
+    table->counts[state]++;
+    if (!--entry->counts[message->state] && message->state == LEASE_FREE)
+        table->free_bytes -= entry_bytes(entry);
+    if (!entry->counts[state]++ && state == LEASE_FREE) table->free_bytes += entry_bytes(entry);
+    message->state = state;
+    if (state != LEASE_LEASED && message->failures) table->have_failures_changed = true;
+    if (state == LEASE_FINISHED) entry_mark_changed(table, entry);
+}
+
+static void message_renew(struct lease_table *table, struct lease_message *message,
+                          uint64_t now_ns) {
+    message->end_ns = now_ns + table->terms.duration_ms * RT_NS_PER_MS;
+    if (message->end_ns < table->first_end_ns) table->first_end_ns = message->end_ns;
+}
+
+static void message_release(struct lease_table *table, struct lease_entry *entry,
+                            struct lease_message *message) {
+    bool is_last = ++message->failures >= table->terms.deliveries_max;
+    message_become(table, entry, message, is_last ? LEASE_FINISHED : LEASE_FREE);
+}
+
+static void run_extend(struct rt_buf *runs, const struct lease_entry *entry, uint32_t index,
+                       uint32_t deliveries) {
+    const struct broker_lease_run run = {entry->offset + index, entry->offset + index, deliveries};
+    struct broker_lease_run *last =
+        runs->size ? (void *)(runs->data + runs->size - sizeof(run)) : NULL;
+    if (index && last && last->last + 1 == run.first && last->deliveries == deliveries)
+        last->last++;
+    else
+        rt_buf_append(runs, RT_BYTES(&run, sizeof(run)));
+}
+
+// TAKING
+
+bool lease_table_offers(const struct lease_table *table) {
+    return table->counts[LEASE_FREE] && table->counts[LEASE_LEASED] < table->terms.leases_max;
+}
+
+// The last delivery of a message is made alone, so that a message that crashes its holders does not
+// take its neighbors with it. Returns false if nothing more is to be taken.
+static bool entry_take(struct lease_table *table, struct lease_entry *entry,
+                       const struct lease_taking *taking) {
+    struct broker_lease_appetite *appetite = taking->appetite;
+    for (uint32_t i = 0; i < entry->count; i++) {
+        struct lease_message *message = &entry->messages[i];
+        if (message->state != LEASE_FREE) continue;
+        bool is_last = message->failures + 1 >= table->terms.deliveries_max;
+        if (is_last && appetite->has_taken) return false;
+        message_become(table, entry, message, LEASE_LEASED);
+        message_renew(table, message, taking->now_ns);
+        message->holder = taking->holder;
+        run_extend(taking->runs, entry, i, message->failures + 1);
+        appetite->has_taken = true;
+        appetite->messages = is_last ? 0 : appetite->messages - 1;
+        if (is_last || !lease_table_offers(table) || (appetite->is_exact && !appetite->messages))
+            return false;
+    }
+    return appetite->messages > 0;
+}
+
+void lease_table_take(struct lease_table *table, const struct lease_taking *taking) {
+    struct broker_lease_appetite *appetite = taking->appetite;
+    bool goes_on = lease_table_offers(table) && appetite->messages > 0;
+    for (struct rt_list *node = table->entries.next; goes_on && node != &table->entries;
+         node = node->next) {
+        struct lease_entry *entry = entry_of(node);
+        uint32_t free_count = entry->counts[LEASE_FREE];
+        if (!free_count) continue;
+        if (appetite->has_taken && (int64_t)entry->batch.size > appetite->bytes) return;
+        goes_on = entry_take(table, entry, taking);
+        if (entry->counts[LEASE_FREE] == free_count) return;
+        const struct rt_slice batch = rt_slice_hold(entry->batch);
+        rt_buf_append(taking->batches, RT_BYTES(&batch, sizeof(batch)));
+        appetite->bytes -= (int64_t)batch.size;
+    }
+}
+
+// SETTLING
+
+// Moves `node` on to the entry with this offset. Returns NULL if there is none.
+static struct lease_message *message_seek(const struct lease_table *table, struct rt_list **node,
+                                          int64_t offset) {
+    for (; *node != &table->entries && entry_of(*node)->offset <= offset; *node = (*node)->next) {
+        struct lease_entry *entry = entry_of(*node);
+        if (offset - entry->offset < entry->count) return &entry->messages[offset - entry->offset];
+    }
+    return NULL;
+}
+
+static bool holder_has(const struct lease_table *table, uint64_t holder,
+                       const struct broker_lease_settlement *settlements, size_t count) {
+    struct rt_list *node = table->entries.next;
+    for (size_t i = 0; i < count; i++) {
+        assert(!i || settlements[i - 1].last < settlements[i].first);
+        for (int64_t offset = settlements[i].first; offset <= settlements[i].last; offset++) {
+            const struct lease_message *message = message_seek(table, &node, offset);
+            if (!message || message->state != LEASE_LEASED || message->holder != holder)
+                return false;
+        }
+    }
+    return true;
+}
+
+bool lease_table_settle(struct lease_table *table, uint64_t holder,
+                        const struct broker_lease_settlement *settlements, size_t count,
+                        uint64_t now_ns) {
+    if (!holder_has(table, holder, settlements, count)) return false;
+    struct rt_list *node = table->entries.next;
+    for (size_t i = 0; i < count; i++) {
+        for (int64_t offset = settlements[i].first; offset <= settlements[i].last; offset++) {
+            struct lease_message *message = message_seek(table, &node, offset);
+            assert(message);
+            switch (settlements[i].verdict) {
+            case BROKER_LEASE_FINISH:
+                message_become(table, entry_of(node), message, LEASE_FINISHED);
+                break;
+            case BROKER_LEASE_RELEASE: message_release(table, entry_of(node), message); break;
+            case BROKER_LEASE_RENEW: message_renew(table, message, now_ns); break;
+            }
+        }
+    }
+    return true;
+}
+
+void lease_table_release(struct lease_table *table, uint64_t holder, uint64_t now_ns) {
+    table->first_end_ns = UINT64_MAX;
+    rt_list_each (node, &table->entries) {
+        struct lease_entry *entry = entry_of(node);
+        for (uint32_t i = 0; i < entry->count && entry->counts[LEASE_LEASED]; i++) {
+            struct lease_message *message = &entry->messages[i];
+            if (message->state != LEASE_LEASED) continue;
+            if (message->holder == holder || message->end_ns <= now_ns)
+                message_release(table, entry, message);
+            else if (message->end_ns < table->first_end_ns)
+                table->first_end_ns = message->end_ns;
+        }
+    }
+}
+
+void lease_table_finish_free_below(struct lease_table *table, struct lease_entry *entry,
+                                   int64_t offset) {
+    for (uint32_t i = 0; i < entry->count && entry->offset + i < offset; i++) {
+        if (entry->messages[i].state == LEASE_FREE)
+            message_become(table, entry, &entry->messages[i], LEASE_FINISHED);
+    }
+}
+
+void lease_table_list_failures(const struct lease_table *table, struct rt_buf *runs) {
+    rt_list_each (node, &table->entries) {
+        const struct lease_entry *entry = entry_of(node);
+        for (uint32_t i = 0; i < entry->count; i++) {
+            const struct lease_message *message = &entry->messages[i];
+            if (message->failures && message->state != LEASE_FINISHED)
+                run_extend(runs, entry, i, message->failures);
+        }
+    }
+}

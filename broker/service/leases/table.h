@@ -1,0 +1,71 @@
+// The entries that a subscription has handed to its queue, and the state of each message. Pure.
+//
+//   FREE -> LEASED -> FINISHED
+//     ^-------/  released, or the lease has ended; after the last delivery it is FINISHED
+#ifndef GEMINGA_BROKER_SERVICE_LEASES_TABLE_H
+#define GEMINGA_BROKER_SERVICE_LEASES_TABLE_H
+
+#include "broker/service/leases/terms.h"
+#include "runtime/list.h"
+#include "runtime/slab.h"
+
+enum lease_state { LEASE_FREE, LEASE_LEASED, LEASE_FINISHED, LEASE_STATES };
+
+struct lease_message {
+    uint64_t holder, end_ns;
+    uint32_t failures;  // deliveries that have come back
+    enum lease_state state;
+};
+
+struct lease_entry {
+    int64_t offset;
+    uint32_t count, counts[LEASE_STATES];
+    struct rt_slice batch;
+    uint64_t ordinal;
+    struct rt_buf earlier_chunks;  // their ordinals
+    struct rt_list link, changed_link;
+    struct lease_message messages[];
+};
+
+struct lease_table {
+    struct broker_lease_terms terms;
+    struct rt_list entries;  // by offset
+    uint64_t entry_count, bytes, counts[LEASE_STATES];
+    uint64_t free_bytes;    // of entries with a free message
+    uint64_t first_end_ns;  // no lease ends earlier; UINT64_MAX: there is none
+    // What the caller has to store, and then resets: entries with newly finished messages.
+    struct rt_list changed;
+    bool have_failures_changed;
+};
+
+// Takes over the slice. All messages are free.
+struct lease_entry *lease_entry_new(uint32_t count, struct rt_slice batch);
+void lease_entry_free(struct lease_entry *entry);
+
+void lease_table_init(struct lease_table *table);
+void lease_table_fini(struct lease_table *table);
+// Takes over the entry. It is freed if the table has its offset already.
+void lease_table_add(struct lease_table *table, struct lease_entry *entry);
+void lease_table_remove(struct lease_table *table, struct lease_entry *entry);  // and frees it
+
+bool lease_table_offers(const struct lease_table *table);
+
+struct lease_taking {
+    uint64_t holder, now_ns;
+    struct broker_lease_appetite *appetite;
+    struct rt_buf *runs, *batches;  // get struct broker_lease_run, and held struct rt_slice
+};
+// Leases free messages, the lowest offsets first.
+void lease_table_take(struct lease_table *table, const struct lease_taking *taking);
+// The settlements ascend. Returns false, and changes nothing, unless the holder has all messages.
+bool lease_table_settle(struct lease_table *table, uint64_t holder,
+                        const struct broker_lease_settlement *settlements, size_t count,
+                        uint64_t now_ns);
+// Releases the leases that have ended, and those of `holder` (0: none).
+void lease_table_release(struct lease_table *table, uint64_t holder, uint64_t now_ns);
+void lease_table_finish_free_below(struct lease_table *table, struct lease_entry *entry,
+                                   int64_t offset);
+// Appends a struct broker_lease_run for each run of unfinished messages with equal failures.
+void lease_table_list_failures(const struct lease_table *table, struct rt_buf *runs);
+
+#endif
