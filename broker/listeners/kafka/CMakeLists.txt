@@ -3,6 +3,7 @@ file(GLOB_RECURSE sources CONFIGURE_DEPENDS RELATIVE "${CMAKE_CURRENT_SOURCE_DIR
 gem_library(gem_broker_kafka
     SOURCES ${sources}
     DEPENDS
+        gem_broker_leases
         gem_broker_mirrors
         gem_broker_txn_calls
         gem_broker_machines gem_broker_offsets gem_broker_fetch gem_broker_manage gem_broker_handles gem_broker_service

@@ -2,12 +2,14 @@
 
 #include <assert.h>
 
+#include "broker/listeners/kafka/assigned/module.h"
 #include "broker/listeners/kafka/core/access.h"
 #include "broker/listeners/kafka/core/versions.h"
 #include "broker/listeners/kafka/fetch/module.h"
 #include "broker/listeners/kafka/groups/module.h"
 #include "broker/listeners/kafka/produce/module.h"
 #include "broker/listeners/kafka/security/module.h"
+#include "broker/listeners/kafka/shares/module.h"
 #include "broker/listeners/kafka/topics/module.h"
 #include "broker/listeners/kafka/transactions/module.h"
 
@@ -19,6 +21,8 @@ static const struct kafka_module *const modules[KAFKA_MODULES] = {
     [KAFKA_FETCH] = &kafka_fetch_module,
     [KAFKA_SECURITY] = &kafka_security_module,
     [KAFKA_GROUPS] = &kafka_groups_module,
+    [KAFKA_ASSIGNED] = &kafka_assigned_module,
+    [KAFKA_SHARES] = &kafka_shares_module,
     [KAFKA_TRANSACTIONS] = &kafka_transactions_module,
     [KAFKA_PRODUCE] = &kafka_produce_module,
 };

@@ -1,0 +1,224 @@
+#include "broker/listeners/kafka/assigned/heartbeat.h"
+
+#include "broker/listeners/kafka/assigned/keeper.h"
+#include "broker/listeners/kafka/assigned/plan.h"
+#include "broker/listeners/kafka/assigned/topic_access.h"
+#include "broker/listeners/kafka/core/names.h"
+#include "proto/kafka/assigned.h"
+
+enum { ID_SIZE_MAX = 1024, TOPICS_MAX = 10000 };
+
+struct heartbeat {
+    const struct kafka_group_kind *kind;
+    struct rt_bytes group;
+    struct broker_access access;
+    struct kafka_beat_call call;
+    struct kafka_topic_match match;
+    int16_t error;
+    const char *message;  // NULL: none
+};
+
+// THE ANSWER
+
+static void heartbeat_answer(struct kafka_request *request) {
+    const struct heartbeat *self = request->state;
+    struct proto_kafka_consumer_group_heartbeat_response answer = {.error_code = self->error};
+    if (self->message) answer.error_message = rt_bytes_of(self->message);
+    if (!self->error) {
+        answer.member_id = self->call.beat.member_id;
+        answer.member_epoch = self->call.epoch;
+        answer.heartbeat_interval_ms = self->call.interval_ms;
+    }
+    if (!self->error && self->call.assignment.items) {
+        answer.assignment = PROTO_KAFKA_NEW(&request->arena, assignment, 1);
+        answer.assignment->topic_partitions = kafka_partition_set_to_topics(
+            self->call.assignment, &answer.assignment->topic_partitions_count, &request->arena);
+    }
+    // Both responses have the same fields.
+    _Static_assert(sizeof(answer) == sizeof(struct proto_kafka_share_group_heartbeat_response), "");
+    memcpy(request->response, &answer, sizeof(answer));
+    kafka_request_answer(request);
+}
+
+static void heartbeat_refuse(struct kafka_request *request, int16_t error, const char *message) {
+    struct heartbeat *self = request->state;
+    self->error = error;
+    self->message = message;
+    heartbeat_answer(request);
+}
+
+// AT THE COORDINATOR
+
+static void call_run(struct kafka_group_call *call) {
+    struct heartbeat *self = call->request->state;
+    struct kafka_group *group = call->group;
+    int16_t error = 0;
+    if (self->call.beat.epoch == KAFKA_EPOCH_JOINS)
+        error = kafka_group_claim(group, self->kind);
+    else if (group->kind != self->kind)
+        error = PROTO_KAFKA_UNKNOWN_MEMBER_ID;
+    if (error == PROTO_KAFKA_GROUP_ID_NOT_FOUND)
+        self->message =
+            "The group has another type. A consumer group changes its protocol only "
+            "while it has no members, and never to or from a share group.";
+    if (error) return kafka_group_call_fail(call, error);
+    kafka_keeper_take_beat(call, &self->call);
+}
+
+static void call_fail(struct kafka_request *request, size_t index, int16_t error) {
+    (void)index;  // there is one group
+    ((struct heartbeat *)request->state)->error = error;
+}
+
+static void pattern_match(struct kafka_request *request, struct rt_bytes pattern);
+
+static void call_finish(struct kafka_request *request) {
+    struct heartbeat *self = request->state;
+    if (self->error || !self->call.due_pattern.size || self->call.has_tried_pattern)
+        return heartbeat_answer(request);
+    pattern_match(request, self->call.due_pattern);
+}
+
+static void call_start(struct kafka_request *request) {
+    static const struct kafka_group_api api = {
+        .run = call_run, .fail = call_fail, .finish = call_finish};
+    kafka_group_request_run(request, &((struct heartbeat *)request->state)->group, 1, &api);
+}
+
+// PATTERNS. They are matched here, where the member's permissions are known.
+
+// A member keeps the topics of a pattern that it has had before.
+static void pattern_give_up(struct kafka_request *request) {
+    const struct heartbeat *self = request->state;
+    if (self->call.beat.epoch != KAFKA_EPOCH_JOINS) return call_start(request);
+    heartbeat_refuse(request, PROTO_KAFKA_COORDINATOR_LOAD_IN_PROGRESS, NULL);
+}
+
+static void on_matched_checked(struct kafka_request *request, const enum kafka_verdict *verdicts) {
+    struct heartbeat *self = request->state;
+    struct kafka_name_set all = self->match.names, permitted = {.items = all.items};
+    for (size_t i = 0; i < all.items_count; i++) {
+        if (verdicts[i] == KAFKA_UNDECIDED) return pattern_give_up(request);
+        if (verdicts[i] == KAFKA_PERMITTED) permitted.items[permitted.items_count++] = all.items[i];
+    }
+    if (permitted.items_count > TOPICS_MAX)
+        return heartbeat_refuse(request, PROTO_KAFKA_INVALID_REQUEST,
+                                "The pattern matches more than 10000 topics.");
+    self->call.beat.matched = permitted;
+    call_start(request);
+}
+
+static void on_matched(struct kafka_request *request) {
+    struct heartbeat *self = request->state;
+    if (!self->match.names.items) return pattern_give_up(request);
+    kafka_group_topics_check(request, self->group, self->match.names, on_matched_checked);
+}
+
+static void pattern_match(struct kafka_request *request, struct rt_bytes pattern) {
+    struct heartbeat *self = request->state;
+    struct rt_why why = {{0}};
+    self->call.has_tried_pattern = true;
+    self->match = (struct kafka_topic_match){.request = request, .done = on_matched};
+    if (kafka_topic_match_start(&self->match, pattern, &why))
+        heartbeat_refuse(request, PROTO_KAFKA_INVALID_REGULAR_EXPRESSION,
+                         rt_arena_print(&request->arena, "The pattern is invalid: %s", why.text));
+}
+
+// PERMISSIONS
+
+static void on_named_checked(struct kafka_request *request, const enum kafka_verdict *verdicts) {
+    const struct kafka_beat *beat = &((struct heartbeat *)request->state)->call.beat;
+    int16_t error = kafka_group_topics_error(verdicts, beat->named.items_count);
+    if (error) return heartbeat_refuse(request, error, NULL);
+    if (beat->pattern.size) return pattern_match(request, beat->pattern);
+    call_start(request);
+}
+
+static void on_group_checked(struct kafka_request *request, const enum kafka_verdict *verdicts) {
+    const struct heartbeat *self = request->state;
+    if (verdicts[0] == KAFKA_DENIED)
+        return heartbeat_refuse(request, PROTO_KAFKA_GROUP_AUTHORIZATION_FAILED, NULL);
+    if (self->call.beat.epoch < KAFKA_EPOCH_JOINS) return call_start(request);
+    kafka_group_topics_check(request, self->group, self->call.beat.named, on_named_checked);
+}
+
+// THE REQUEST
+
+static void consumer_beat_read(struct kafka_request *request, struct heartbeat *self) {
+    const struct proto_kafka_consumer_group_heartbeat_request *body = request->body;
+    struct rt_arena *arena = &request->arena;
+    self->group = body->group_id;
+    self->call.beat =
+        (struct kafka_beat){.member_id = body->member_id,
+                            .instance_id = body->instance_id,
+                            .rack_id = body->rack_id,
+                            .assignor = body->server_assignor,
+                            .pattern = body->subscribed_topic_regex,
+                            .epoch = body->member_epoch,
+                            .rebalance_timeout_ms = body->rebalance_timeout_ms,
+                            .named = kafka_name_set_from(body->subscribed_topic_names,
+                                                         body->subscribed_topic_names_count, arena),
+                            .owned = kafka_partition_set_from_topics(
+                                body->topic_partitions, body->topic_partitions_count, arena)};
+    if (request->header.api_version || body->member_epoch || body->member_id.size) return;
+    unsigned long long random[2];
+    rt_random_fill(rt_loop_random(request->server->loop), random, sizeof(random));
+    self->call.beat.member_id =
+        rt_bytes_of(rt_arena_print(arena, "%016llx%016llx", random[0], random[1]));
+}
+
+static void share_beat_read(struct kafka_request *request, struct heartbeat *self) {
+    const struct proto_kafka_share_group_heartbeat_request *body = request->body;
+    self->group = body->group_id;
+    self->call.beat = (struct kafka_beat){
+        .member_id = body->member_id,
+        .rack_id = body->rack_id,
+        .epoch = body->member_epoch,
+        .named = kafka_name_set_from(body->subscribed_topic_names,
+                                     body->subscribed_topic_names_count, &request->arena),
+        .owned = kafka_partition_set_new(0, &request->arena)};
+}
+
+// Returns NULL if the heartbeat is valid.
+static const char *beat_find_fault(const struct kafka_beat *beat) {
+    if (!beat->member_id.size || (beat->instance_id.data && !beat->instance_id.size))
+        return "The member id or instance id is empty.";
+    if (beat->member_id.size > ID_SIZE_MAX || beat->instance_id.size > ID_SIZE_MAX ||
+        beat->rack_id.size > ID_SIZE_MAX)
+        return "The ids of member, instance and rack may have at most 1024 bytes.";
+    if (beat->epoch < (beat->instance_id.size ? KAFKA_EPOCH_AWAY : KAFKA_EPOCH_LEAVES))
+        return "The member epoch is invalid.";
+    if (beat->named.items_count > TOPICS_MAX) return "A member may have at most 10000 topics.";
+    for (size_t i = 0; i < beat->named.items_count; i++) {
+        struct rt_bytes name = beat->named.items[i];
+        if (!name.size || memchr(name.data, '/', name.size))
+            return "A topic of this type of group needs a name without tenant and namespace.";
+    }
+    if (beat->epoch != KAFKA_EPOCH_JOINS) return NULL;
+    if (beat->rebalance_timeout_ms < 0) return "A joining member needs a rebalance timeout.";
+    if (!beat->owned.items || beat->owned.items_count)
+        return "A joining member needs an empty list of partitions.";
+    return beat->named.items || beat->pattern.data ? NULL
+                                                   : "A joining member needs a subscription.";
+}
+
+void kafka_assigned_heartbeat_handle(struct kafka_request *request,
+                                     const struct kafka_group_kind *kind) {
+    struct heartbeat *self = request->state = rt_arena_zero(&request->arena, 1, sizeof(*self));
+    struct kafka_beat *beat = &self->call.beat;
+    self->kind = kind;
+    if (kind->type == KAFKA_GROUP_SHARE)
+        share_beat_read(request, self);
+    else
+        consumer_beat_read(request, self);
+    beat->client_id = request->header.client_id;
+    const char *fault = self->group.size ? beat_find_fault(beat) : "The group id is empty.";
+    if (fault) return heartbeat_refuse(request, PROTO_KAFKA_INVALID_REQUEST, fault);
+    if (beat->assignor.data &&
+        !rt_bytes_equal(beat->assignor, RT_BYTES_LITERAL(KAFKA_ASSIGNOR_UNIFORM)) &&
+        !rt_bytes_equal(beat->assignor, RT_BYTES_LITERAL(KAFKA_ASSIGNOR_RANGE)))
+        return heartbeat_refuse(request, PROTO_KAFKA_UNSUPPORTED_ASSIGNOR,
+                                "The assignors are uniform and range.");
+    self->access = kafka_group_access(request->conn, self->group);
+    kafka_request_check_access(request, &self->access, 1, on_group_checked);
+}

@@ -1,0 +1,292 @@
+#include "broker/listeners/kafka/assigned/keeper.h"
+
+#include <assert.h>
+
+#include "broker/listeners/kafka/assigned/config_values.h"
+#include "broker/listeners/kafka/assigned/plan.h"
+
+enum {
+    REVIEW_MS = 500,
+    LOOKUP_MS = 1000,
+    LOOKUP_MS_PER_TOPIC = 2,
+    UNSETTLED_INTERVAL_MS = 500,  // of a member that waits for partitions
+    // A pause after each plan lets the changes of a large group share the next one.
+    PLAN_PAUSE_NS_PER_ITEM = 10000,
+    PLAN_PAUSE_MAX_MS = 5000,
+    // The members of a larger group match their patterns less often than they send heartbeats.
+    MATCHES_PER_INTERVAL = 16,
+    REMOVALS_MAX = 1000  // in one append
+};
+
+static uint64_t now_ns(const struct kafka_keeper *self) {
+    return rt_loop_now(self->group->server->loop);
+}
+
+static int64_t interval_ms(const struct kafka_keeper *self) {
+    return kafka_group_setting(self->group, self->roster.is_shared ? KAFKA_SHARE_HEARTBEAT_MS
+                                                                   : KAFKA_CONSUMER_HEARTBEAT_MS);
+}
+
+static rt_err records_append(struct kafka_keeper *self, const struct broker_record *records,
+                             size_t count) {
+    assert(!self->is_writing);
+    rt_err err = kafka_group_append(self->group, records, count, &self->write);
+    self->is_writing = !err;
+    return err;
+}
+
+// HEARTBEATS
+
+static void beat_answer(struct kafka_keeper *self, struct kafka_beat_call *beat,
+                        const struct kafka_roster_member *member) {
+    beat->epoch = member->state.epoch;
+    beat->interval_ms = (int32_t)interval_ms(self);
+    if (!member->is_settled && beat->interval_ms > UNSETTLED_INTERVAL_MS)
+        beat->interval_ms = UNSETTLED_INTERVAL_MS;
+    if (beat->tells_assignment)
+        beat->assignment = kafka_partition_set_without(
+            member->state.assigned, (struct kafka_partition_set){0}, &beat->call->request->arena);
+    kafka_group_call_end(beat->call);
+}
+
+// The records of the heartbeat are applied.
+static void beat_conclude(struct kafka_keeper *self, struct kafka_beat_call *beat) {
+    struct kafka_roster_member *member = kafka_roster_member(&self->roster, beat->beat.member_id);
+    if (member) member->heard_ns = now_ns(self);
+    if (beat->beat.epoch < KAFKA_EPOCH_JOINS) {
+        beat->epoch = beat->beat.epoch;
+        return kafka_group_call_end(beat->call);
+    }
+    assert(member);
+    if (beat->has_tried_pattern) member->matched_ns = now_ns(self);
+    if (!beat->awaits_plan) return beat_answer(self, beat, member);
+    if (beat->has_waited)
+        return kafka_group_call_fail(beat->call, PROTO_KAFKA_COORDINATOR_LOAD_IN_PROGRESS);
+    beat->has_waited = true;
+    rt_list_push_back(&self->beats_for_plan, &beat->link);
+}
+
+static bool pattern_is_due(const struct kafka_keeper *self, const struct kafka_beat_call *beat,
+                           const struct kafka_roster_member *member) {
+    if (!member->state.pattern.size || beat->beat.pattern.data) return false;
+    if (beat->has_tried_pattern || beat->has_waited || beat->beat.epoch <= KAFKA_EPOCH_JOINS)
+        return false;
+    uint64_t interval_ns = (uint64_t)interval_ms(self) * RT_NS_PER_MS;
+    uint64_t skipped = HASH_COUNT(self->roster.members) / MATCHES_PER_INTERVAL;
+    return now_ns(self) >= member->matched_ns + skipped * interval_ns + interval_ns / 2;
+}
+
+static void beat_run(struct kafka_keeper *self, struct kafka_beat_call *beat) {
+    struct kafka_group_call *call = beat->call;
+    struct rt_arena *arena = &call->request->arena;
+    struct kafka_roster_member *member = kafka_roster_member(&self->roster, beat->beat.member_id);
+    if (beat->has_waited && !member)
+        return kafka_group_call_fail(call, PROTO_KAFKA_UNKNOWN_MEMBER_ID);
+    const struct kafka_beat_outcome outcome = kafka_beat_decide(&self->roster, &beat->beat, arena);
+    if (outcome.error) return kafka_group_call_fail(call, outcome.error);
+    if (member && pattern_is_due(self, beat, member)) {
+        member->heard_ns = now_ns(self);
+        beat->due_pattern = rt_arena_copy(arena, member->state.pattern);
+        return kafka_group_call_end(call);
+    }
+    beat->awaits_plan = outcome.awaits_plan;
+    beat->tells_assignment = outcome.tells_assignment;
+    if (!outcome.record_count) return beat_conclude(self, beat);
+    size_t size = outcome.records[0].value.size, former = member ? member->value.size : 0;
+    if (outcome.awaits_plan && size > former && !kafka_group_has_room(self->group, size - former))
+        return kafka_group_call_fail(call, PROTO_KAFKA_GROUP_MAX_SIZE_REACHED);
+    rt_err err = records_append(self, outcome.records, outcome.record_count);
+    if (err) return kafka_group_call_fail(call, kafka_append_error(err));
+    self->writer = beat;
+}
+
+// TIME-OUTS. A new coordinator gives each member its whole time again.
+
+static bool member_is_late(struct kafka_roster_member *member, uint64_t now, int64_t session_ms) {
+    if (!member->heard_ns) member->heard_ns = now;
+    if (now - member->heard_ns > (uint64_t)session_ms * RT_NS_PER_MS) return true;
+    if (!member->state.revoking.items_count) return false;
+    if (!member->revoking_since_ns) member->revoking_since_ns = now;
+    return now - member->revoking_since_ns >
+           (uint64_t)member->state.rebalance_timeout_ms * RT_NS_PER_MS;
+}
+
+static void late_members_remove(struct kafka_keeper *self) {
+    int64_t session_ms = kafka_group_setting(
+        self->group, self->roster.is_shared ? KAFKA_SHARE_SESSION_MS : KAFKA_CONSUMER_SESSION_MS);
+    struct rt_arena arena = {0};
+    struct broker_record records[REMOVALS_MAX];
+    size_t count = 0;
+    self->review_due_ns = now_ns(self) + REVIEW_MS * RT_NS_PER_MS;
+    for (struct kafka_roster_member *member = self->roster.members; member && count < REMOVALS_MAX;
+         member = member->hh.next) {
+        if (member_is_late(member, now_ns(self), session_ms))
+            records[count++] = kafka_roster_member_record(member->id, NULL, &arena);
+    }
+    if (count) (void)records_append(self, records, count);  // the next review tries again
+    rt_arena_fini(&arena);
+}
+
+// TOPICS AND PLANS
+
+static void on_topics_found(struct kafka_lookup *lookup) {
+    struct kafka_keeper *self = rt_container_of(lookup, struct kafka_keeper, lookup);
+    self->is_looking = self->has_lookup_failed = false;
+    for (size_t i = 0; i < lookup->count; i++) {
+        const struct kafka_topic *topic = &lookup->topics[i];
+        struct rt_bytes name = lookup->keys[i].name;
+        if (topic->presence == KAFKA_TOPIC_UNDECIDED)
+            self->has_lookup_failed = true;
+        else if (topic->presence == KAFKA_TOPIC_EXISTS)
+            kafka_roster_learn_topic(&self->roster, name, topic->id, topic->partitions);
+        else
+            kafka_roster_learn_topic(&self->roster, name, (struct proto_kafka_uuid){{0}}, 0);
+    }
+    self->lookup_due_ns =
+        now_ns(self) + (LOOKUP_MS + LOOKUP_MS_PER_TOPIC * lookup->count) * RT_NS_PER_MS;
+    rt_arena_fini(&self->lookup_arena);
+    rt_timer_after(&self->timer, 0);
+}
+
+static void topics_look_up_if_due(struct kafka_keeper *self) {
+    const struct kafka_roster *roster = &self->roster;
+    bool is_urgent = roster->unknown_topics && !self->has_lookup_failed;
+    if (self->is_looking || (!is_urgent && now_ns(self) < self->lookup_due_ns)) return;
+    struct rt_arena *arena = &self->lookup_arena;
+    struct kafka_topic_key *keys = rt_arena_zero(arena, HASH_COUNT(roster->topics), sizeof(*keys));
+    size_t count = 0;
+    for (const struct kafka_roster_topic *topic = roster->topics; topic; topic = topic->hh.next) {
+        if (topic->subscriber_count)
+            keys[count++] = (struct kafka_topic_key){rt_arena_copy(arena, topic->name), topic->id,
+                                                     topic->partitions};
+    }
+    self->is_looking = true;
+    self->lookup = (struct kafka_lookup){.space = self->group->space,
+                                         .keys = keys,
+                                         .count = count,
+                                         .is_fresh = !roster->digest,
+                                         .arena = arena,
+                                         .done = on_topics_found};
+    kafka_lookup_start(self->group->server, &self->lookup);
+}
+
+// A plan without a topic that is not known would take its partitions from their members.
+static bool wants_plan(const struct kafka_keeper *self) {
+    return self->roster.needs_plan && !self->roster.unknown_topics;
+}
+
+static void plan_renew(struct kafka_keeper *self) {
+    uint64_t pause_ns = kafka_plan_make(&self->roster) * (uint64_t)PLAN_PAUSE_NS_PER_ITEM;
+    if (pause_ns > PLAN_PAUSE_MAX_MS * RT_NS_PER_MS) pause_ns = PLAN_PAUSE_MAX_MS * RT_NS_PER_MS;
+    struct rt_arena arena = {0};
+    size_t count;
+    const struct broker_record *records = kafka_plan_records(&self->roster, &count, &arena);
+    if (count && records_append(self, records, count)) {
+        self->roster.needs_plan = true;
+        pause_ns += REVIEW_MS * RT_NS_PER_MS;
+    }
+    rt_arena_fini(&arena);
+    self->plan_due_ns = now_ns(self) + pause_ns;
+    rt_list_splice(&self->beats, &self->beats_for_plan);
+}
+
+// ADVANCING. One append is under way at a time, so each decision sees all earlier ones.
+
+static void upkeep_run(struct kafka_keeper *self) {
+    if (now_ns(self) >= self->review_due_ns) late_members_remove(self);
+    topics_look_up_if_due(self);
+    if (!self->is_writing && wants_plan(self) && now_ns(self) >= self->plan_due_ns)
+        plan_renew(self);
+    bool is_plan_next = wants_plan(self) && self->plan_due_ns < self->review_due_ns;
+    rt_timer_at(&self->timer, is_plan_next ? self->plan_due_ns : self->review_due_ns);
+}
+
+static void keeper_advance(struct kafka_keeper *self) {
+    const struct kafka_roster *roster = &self->roster;
+    while (!self->is_writing) {
+        if (roster->members) upkeep_run(self);
+        bool is_stuck = roster->unknown_topics && self->has_lookup_failed;
+        if (!roster->members || !roster->needs_plan || is_stuck)
+            rt_list_splice(&self->beats, &self->beats_for_plan);
+        if (self->is_writing || rt_list_is_empty(&self->beats)) return;
+        beat_run(self,
+                 rt_container_of(rt_list_pop_front(&self->beats), struct kafka_beat_call, link));
+    }
+}
+
+static void on_written(struct broker_machine_write *write, const struct broker_refusal *refusal) {
+    struct kafka_keeper *self = rt_container_of(write, struct kafka_keeper, write);
+    struct kafka_beat_call *beat = self->writer;
+    self->is_writing = false;
+    self->writer = NULL;
+    if (refusal) {
+        self->roster.needs_plan = true;
+        if (beat) kafka_group_call_fail(beat->call, kafka_coordinator_error(refusal, NULL));
+        return rt_timer_after(&self->timer, REVIEW_MS * RT_NS_PER_MS);
+    }
+    if (beat) beat_conclude(self, beat);
+    keeper_advance(self);
+}
+
+static void on_timer(struct rt_timer *timer) {
+    keeper_advance(rt_container_of(timer, struct kafka_keeper, timer));
+}
+
+void kafka_keeper_take_beat(struct kafka_group_call *call, struct kafka_beat_call *beat) {
+    struct kafka_keeper *self = call->group->state;
+    if (self->change) return kafka_group_call_fail(call, PROTO_KAFKA_COORDINATOR_LOAD_IN_PROGRESS);
+    beat->call = call;
+    beat->beat.client_host = rt_bytes_of(call->client_host);
+    rt_list_push_back(&self->beats, &beat->link);
+    keeper_advance(self);
+}
+
+// THE KIND
+
+struct kafka_keeper *kafka_keeper_new(struct kafka_group *group, bool is_shared) {
+    struct kafka_keeper *self = RT_NEW(struct kafka_keeper);
+    self->group = group;
+    self->roster.is_shared = is_shared;
+    self->write.done = on_written;
+    rt_list_init(&self->beats);
+    rt_list_init(&self->beats_for_plan);
+    rt_timer_init(&self->timer, group->server->loop, on_timer, "kafka.assigned");
+    return self;
+}
+
+rt_err kafka_keeper_apply(struct kafka_group *group, const struct broker_record *record) {
+    struct kafka_keeper *self = group->state;
+    rt_err err = kafka_roster_apply(&self->roster, record);
+    kafka_group_set_memory(group, sizeof(*self) + kafka_roster_memory(&self->roster));
+    return err;
+}
+
+void kafka_keeper_start(struct kafka_group *group) {
+    struct kafka_keeper *self = group->state;
+    rt_timer_after(&self->timer, 0);
+}
+
+void kafka_keeper_close(struct kafka_group *group) {
+    struct kafka_keeper *self = group->state;
+    assert(!self->is_writing);
+    rt_timer_cancel(&self->timer);
+    kafka_lookup_abandon(&self->lookup);
+    rt_arena_fini(&self->lookup_arena);
+    kafka_roster_fini(&self->roster);
+    rt_free(self);
+}
+
+static const char *state_name(const struct kafka_roster *roster) {
+    if (!roster->members) return "Empty";
+    if (roster->is_shared) return "Stable";
+    if (roster->needs_plan || !kafka_plan_is_stored(roster)) return "Assigning";
+    return roster->settled_members < HASH_COUNT(roster->members) ? "Reconciling" : "Stable";
+}
+
+struct kafka_group_summary kafka_keeper_summarize(const struct kafka_group *group) {
+    const struct kafka_roster *roster = &((const struct kafka_keeper *)group->state)->roster;
+    return (struct kafka_group_summary){.state = state_name(roster),
+                                        .protocol_type =
+                                            rt_bytes_of(roster->is_shared ? "share" : "consumer"),
+                                        .has_members = roster->members != NULL};
+}

@@ -1,0 +1,52 @@
+// The state of a consumer group or share group at its coordinator. It stores what heartbeats
+// decide, follows the topics, makes plans and removes members that are late.
+//
+// Loop: the coordinator's.
+#ifndef GEMINGA_BROKER_LISTENERS_KAFKA_ASSIGNED_KEEPER_H
+#define GEMINGA_BROKER_LISTENERS_KAFKA_ASSIGNED_KEEPER_H
+
+#include "broker/listeners/kafka/assigned/reconcile.h"
+#include "broker/listeners/kafka/groups/calls.h"
+#include "broker/listeners/kafka/topics/directory.h"
+
+// One heartbeat, in the arena of its request.
+struct kafka_beat_call {
+    struct kafka_beat beat;
+    bool has_tried_pattern;
+
+    // Results. If `due_pattern` is not empty, the caller matches it and repeats the call.
+    struct rt_bytes due_pattern;
+    int32_t epoch, interval_ms;
+    struct kafka_partition_set assignment;  // `items` NULL: the member knows it
+
+    struct kafka_group_call *call;  // private from here
+    struct rt_list link;
+    bool awaits_plan, has_waited, tells_assignment;
+};
+
+struct kafka_keeper {
+    struct kafka_group *group;
+    struct kafka_roster roster;
+    struct kafka_share_change *change;  // no member joins while it is under way
+
+    struct rt_list beats, beats_for_plan;  // private from here
+    struct kafka_beat_call *writer;        // NULL: the append is not for a heartbeat
+    struct broker_machine_write write;
+    struct kafka_lookup lookup;
+    struct rt_arena lookup_arena;
+    struct rt_timer timer;
+    uint64_t review_due_ns, lookup_due_ns, plan_due_ns;
+    bool is_writing, is_looking, has_lookup_failed;
+};
+
+// Ends `call` now or later. The group's state is a keeper.
+void kafka_keeper_take_beat(struct kafka_group_call *call, struct kafka_beat_call *beat);
+
+// For struct kafka_group_kind.
+struct kafka_keeper *kafka_keeper_new(struct kafka_group *group, bool is_shared);
+rt_err kafka_keeper_apply(struct kafka_group *group, const struct broker_record *record);
+void kafka_keeper_start(struct kafka_group *group);
+void kafka_keeper_close(struct kafka_group *group);
+struct kafka_group_summary kafka_keeper_summarize(const struct kafka_group *group);
+
+#endif

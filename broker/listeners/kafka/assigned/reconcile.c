@@ -1,0 +1,139 @@
+#include "broker/listeners/kafka/assigned/reconcile.h"
+
+#include "broker/listeners/kafka/assigned/plan.h"
+
+// CHECKS
+
+// A member whose last answer was lost still has its previous epoch.
+static bool epoch_is_accepted(const struct kafka_roster *roster,
+                              const struct kafka_member_state *state,
+                              const struct kafka_beat *beat) {
+    if (beat->epoch <= KAFKA_EPOCH_JOINS || beat->epoch == state->epoch) return true;
+    if (state->epoch == KAFKA_EPOCH_AWAY || beat->epoch != state->previous_epoch) return false;
+    size_t held = kafka_partition_set_count_common(beat->owned, state->assigned) +
+                  kafka_partition_set_count_common(beat->owned, state->revoking);
+    return roster->is_shared || (beat->owned.items && held == beat->owned.items_count);
+}
+
+// `instance` is the member that has the heartbeat's instance id.
+static int16_t beat_check(const struct kafka_roster *roster, const struct kafka_beat *beat,
+                          const struct kafka_roster_member *member,
+                          const struct kafka_roster_member *instance) {
+    bool joins = beat->epoch == KAFKA_EPOCH_JOINS;
+    if (instance && instance != member) {
+        if (!joins || member) return PROTO_KAFKA_FENCED_INSTANCE_ID;
+        return instance->state.epoch == KAFKA_EPOCH_AWAY ? 0 : PROTO_KAFKA_UNRELEASED_INSTANCE_ID;
+    }
+    if (joins) return 0;
+    if (!member || (beat->instance_id.size && !instance)) return PROTO_KAFKA_UNKNOWN_MEMBER_ID;
+    return epoch_is_accepted(roster, &member->state, beat) ? 0 : PROTO_KAFKA_FENCED_MEMBER_EPOCH;
+}
+
+// THE NEXT STATE
+
+static void state_update(struct kafka_member_state *state, const struct kafka_beat *beat) {
+    if (beat->epoch == KAFKA_EPOCH_JOINS)
+        *state =
+            (struct kafka_member_state){.assigned = state->assigned, .matched = state->matched};
+    state->client_id = beat->client_id;
+    state->client_host = beat->client_host;
+    if (beat->instance_id.data) state->instance_id = beat->instance_id;
+    if (beat->rack_id.data) state->rack_id = beat->rack_id;
+    if (beat->assignor.data) state->assignor = beat->assignor;
+    if (beat->pattern.data) state->pattern = beat->pattern;
+    if (beat->rebalance_timeout_ms >= 0) state->rebalance_timeout_ms = beat->rebalance_timeout_ms;
+    if (beat->named.items) state->named = beat->named;
+    if (beat->matched.items) state->matched = beat->matched;
+    if (!state->pattern.size) state->matched = (struct kafka_name_set){0};
+}
+
+static bool may_own_any(const struct kafka_beat *beat, struct kafka_partition_set set) {
+    return set.items_count &&
+           (!beat->owned.items || kafka_partition_set_count_common(set, beat->owned));
+}
+
+// Returns the member's target without the partitions that other members still own.
+static struct kafka_partition_set target_available(const struct kafka_roster *roster,
+                                                   const struct kafka_roster_member *member,
+                                                   struct rt_arena *arena) {
+    struct kafka_partition_set set = kafka_partition_set_new(member->target.items_count, arena);
+    for (size_t i = 0; i < member->target.items_count; i++) {
+        const struct kafka_partition_id *id = &member->target.items[i];
+        if (!kafka_roster_is_owned(roster, id) ||
+            kafka_partition_set_has(member->state.assigned, id) ||
+            kafka_partition_set_has(member->state.revoking, id))
+            set.items[set.items_count++] = *id;
+    }
+    return set;
+}
+
+// A member keeps its epoch while it gives partitions up, so that it can commit their offsets.
+static void state_reconcile(const struct kafka_roster *roster,
+                            const struct kafka_roster_member *member, const struct kafka_beat *beat,
+                            struct kafka_member_state *state, struct rt_arena *arena) {
+    if (may_own_any(beat, state->revoking)) return;
+    struct kafka_partition_set surplus =
+        kafka_partition_set_without(state->assigned, member->target, arena);
+    if (!roster->is_shared && may_own_any(beat, surplus)) {
+        state->assigned = kafka_partition_set_without(state->assigned, surplus, arena);
+        state->revoking = surplus;
+        return;
+    }
+    if (surplus.items_count || state->revoking.items_count || state->epoch == KAFKA_EPOCH_JOINS)
+        state->commit_epoch_min = roster->epoch.number;
+    if (state->epoch != roster->epoch.number) state->previous_epoch = beat->epoch;
+    state->epoch = roster->epoch.number;
+    state->revoking = (struct kafka_partition_set){0};
+    state->assigned = target_available(roster, member, arena);
+}
+
+// DECISIONS
+
+static struct kafka_beat_outcome leave_decide(const struct kafka_roster_member *member,
+                                              const struct kafka_beat *beat,
+                                              struct rt_arena *arena) {
+    struct kafka_member_state state = member->state;
+    state.epoch = KAFKA_EPOCH_AWAY;
+    state.revoking = (struct kafka_partition_set){0};
+    bool stays = beat->epoch == KAFKA_EPOCH_AWAY;
+    return (struct kafka_beat_outcome){
+        .records = {kafka_roster_member_record(member->id, stays ? &state : NULL, arena)},
+        .record_count = 1};
+}
+
+// After an error or a lost answer a client sends all fields again.
+static bool may_have_missed_answer(const struct kafka_roster *roster,
+                                   const struct kafka_beat *beat) {
+    if (roster->is_shared) return beat->named.items != NULL;
+    return beat->owned.items && (beat->named.items || beat->pattern.data);
+}
+
+struct kafka_beat_outcome kafka_beat_decide(const struct kafka_roster *roster,
+                                            const struct kafka_beat *beat, struct rt_arena *arena) {
+    const struct kafka_roster_member *member = kafka_roster_member(roster, beat->member_id),
+                                     *instance = kafka_roster_instance(roster, beat->instance_id);
+    struct kafka_beat_outcome outcome = {.error = beat_check(roster, beat, member, instance)};
+    if (outcome.error) return outcome;
+    if (member && beat->epoch < KAFKA_EPOCH_JOINS) return leave_decide(member, beat, arena);
+
+    const struct kafka_roster_member *former = member ? member : instance;
+    struct kafka_member_state state = former ? former->state : (struct kafka_member_state){0};
+    state_update(&state, beat);
+    bool is_alike = member && kafka_member_subscribes_alike(&state, &member->state);
+    bool has_plan = is_alike && member->target.items && kafka_plan_is_stored(roster);
+    if (has_plan) state_reconcile(roster, member, beat, &state, arena);
+    // A client says only once that it has given partitions up.
+    bool reports = state.revoking.items_count && beat->owned.items;
+    outcome.awaits_plan = !has_plan && (!is_alike || reports || state.epoch == KAFKA_EPOCH_JOINS);
+    outcome.tells_assignment = !member || may_have_missed_answer(roster, beat) ||
+                               beat->epoch != member->state.epoch ||
+                               !kafka_partition_set_equals(state.assigned, member->state.assigned);
+
+    struct broker_record record = kafka_roster_member_record(beat->member_id, &state, arena);
+    if (!member || !rt_bytes_equal(record.value, member->value))
+        outcome.records[outcome.record_count++] = record;
+    if (instance && !member)
+        outcome.records[outcome.record_count++] =
+            kafka_roster_member_record(instance->id, NULL, arena);
+    return outcome;
+}

@@ -1,0 +1,114 @@
+// The members of a group, their topics, and the stored records that they are built from. Pure.
+//
+// A value is a version byte, 0, and a struct in Kafka's flexible encoding.
+//
+//   KEY             VALUE
+//   "e"             kafka_roster_epoch
+//   "m" member id   kafka_member_state
+//   "t" topic       no struct: the share group may have subscriptions on this topic
+#ifndef GEMINGA_BROKER_LISTENERS_KAFKA_ASSIGNED_ROSTER_H
+#define GEMINGA_BROKER_LISTENERS_KAFKA_ASSIGNED_ROSTER_H
+
+#include "broker/listeners/kafka/assigned/sets.h"
+#include "broker/service/machines/machines.h"
+#include "runtime/hash.h"
+
+enum { KAFKA_EPOCH_JOINS = 0, KAFKA_EPOCH_LEAVES = -1, KAFKA_EPOCH_AWAY = -2 };
+
+// clang-format off
+PROTO_KAFKA_RECORD(kafka_roster_epoch,
+    (int32, number),
+    (int64, digest));  // of the plan that has this epoch
+PROTO_KAFKA_RECORD(kafka_member_state,
+    (int32, epoch),
+    (int32, previous_epoch),
+    (int32, commit_epoch_min),  // the member has given up no partition since it got this epoch
+    (int32, rebalance_timeout_ms),
+    (string, instance_id, .nullable = true),
+    (string, rack_id, .nullable = true),
+    (string, client_id),
+    (string, client_host),
+    (string, assignor),
+    (string, pattern),
+    (one_of(kafka_name_set), named),
+    (one_of(kafka_name_set), matched),  // by the pattern, and permitted to the member
+    (one_of(kafka_partition_set), assigned),
+    (one_of(kafka_partition_set), revoking));  // it has not confirmed yet that it gave them up
+// clang-format on
+
+struct kafka_roster_topic {
+    UT_hash_handle hh;
+    struct rt_bytes name;
+    uint32_t subscriber_count;
+    bool is_used;   // it has a record
+    bool is_known;  // the next two are set
+    struct proto_kafka_uuid id;
+    uint32_t partitions;  // 0: it does not exist
+    size_t plan_index;    // while a plan is made
+};
+
+struct kafka_roster_member {
+    UT_hash_handle hh, by_instance;
+    struct rt_bytes id;
+    struct rt_arena arena;  // of the next three
+    struct rt_bytes value;
+    struct kafka_member_state state;
+    struct kafka_roster_topic **topics;  // named or matched
+    size_t topic_count;
+    struct kafka_partition_set target;  // `items` NULL: no plan has included the member
+    bool is_settled, has_instance;
+    // The coordinator's times, which are 0 at first.
+    uint64_t heard_ns, revoking_since_ns, matched_ns;
+};
+
+// A zeroed struct is an empty consumer group.
+struct kafka_roster {
+    bool is_shared;  // a share group: partitions have many members, and are not revoked
+    struct kafka_roster_epoch epoch;
+    struct kafka_roster_member *members, *instances;
+    struct kafka_roster_topic *topics;
+    struct kafka_roster_owned *owned;
+    size_t unknown_topics, settled_members, member_bytes;
+    bool needs_plan;  // members, subscriptions or topics have changed
+    // The plan (plan.h).
+    struct rt_arena targets;
+    int64_t digest;
+    bool uses_range;
+};
+
+void kafka_roster_fini(struct kafka_roster *roster);
+// RT_ECORRUPT: the record is not understood, and nothing has changed.
+RT_CHECK
+rt_err kafka_roster_apply(struct kafka_roster *roster, const struct broker_record *record);
+// Notes what the directory says of a topic, if the group still has it.
+void kafka_roster_learn_topic(struct kafka_roster *roster, struct rt_bytes name,
+                              struct proto_kafka_uuid id, uint32_t partitions);
+void kafka_roster_count_settled(struct kafka_roster *roster);  // after the targets have changed
+
+// These three return NULL if there is none.
+struct kafka_roster_member *kafka_roster_member(const struct kafka_roster *roster,
+                                                struct rt_bytes id);
+struct kafka_roster_member *kafka_roster_instance(const struct kafka_roster *roster,
+                                                  struct rt_bytes instance_id);
+struct kafka_roster_topic *kafka_roster_topic(const struct kafka_roster *roster,
+                                              struct rt_bytes name);
+// Whether a member of a consumer group has the partition, or is still giving it up.
+bool kafka_roster_is_owned(const struct kafka_roster *roster, const struct kafka_partition_id *id);
+struct kafka_name_set kafka_roster_used_topics(const struct kafka_roster *roster,
+                                               struct rt_arena *arena);
+size_t kafka_roster_memory(const struct kafka_roster *roster);
+bool kafka_member_subscribes_alike(const struct kafka_member_state *a,
+                                   const struct kafka_member_state *b);
+
+// RECORDS
+
+struct broker_record kafka_roster_epoch_record(struct kafka_roster_epoch epoch,
+                                               struct rt_arena *arena);
+// `state` NULL: the record removes the member.
+struct broker_record kafka_roster_member_record(struct rt_bytes id,
+                                                const struct kafka_member_state *state,
+                                                struct rt_arena *arena);
+struct broker_record kafka_roster_topic_record(struct rt_bytes name, bool is_used,
+                                               struct rt_arena *arena);
+
+#endif

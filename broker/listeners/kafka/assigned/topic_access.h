@@ -1,0 +1,37 @@
+// Which topics a client may consume in a group, by name or by pattern.
+//
+// Loop: that of the connection.
+#ifndef GEMINGA_BROKER_LISTENERS_KAFKA_ASSIGNED_TOPIC_ACCESS_H
+#define GEMINGA_BROKER_LISTENERS_KAFKA_ASSIGNED_TOPIC_ACCESS_H
+
+#include "broker/listeners/kafka/assigned/sets.h"
+#include "broker/listeners/kafka/core/access.h"
+#include "broker/listeners/kafka/topics/directory.h"
+
+// A name that no topic can have needs only the permission for the group.
+struct broker_access kafka_group_topic_access(struct kafka_request *request, struct rt_bytes group,
+                                              struct rt_bytes topic);
+// As kafka_request_check_access(), with a verdict for each name.
+void kafka_group_topics_check(struct kafka_request *request, struct rt_bytes group,
+                              struct kafka_name_set names, kafka_verdicts_fn *done);
+// Returns the error of a coordinator's API for these verdicts, or 0.
+int16_t kafka_group_topics_error(const enum kafka_verdict *verdicts, size_t count);
+
+// Lists the topics of the namespace whose names match a pattern. It checks no permission.
+struct kafka_topic_match {
+    struct kafka_request *request;
+    void (*done)(struct kafka_request *request);  // in a later turn
+    struct kafka_name_set names;                  // the result; `items` NULL: it is not known
+
+    struct rt_pattern *pattern;  // private from here
+    struct kafka_lookup lookup;
+    struct rt_task task;
+    size_t next;
+    bool is_within_name;
+};
+// RT_EINVAL: the pattern is invalid, and `done` is not called.
+RT_CHECK
+rt_err kafka_topic_match_start(struct kafka_topic_match *match, struct rt_bytes pattern,
+                               struct rt_why *why);
+
+#endif

@@ -1,0 +1,138 @@
+// A topic is recorded before its first subscription is made, and until its last one is deleted.
+#include "broker/listeners/kafka/shares/kind.h"
+
+#include "broker/listeners/kafka/assigned/keeper.h"
+
+// It lives in the arena of its request.
+struct kafka_share_change {
+    struct kafka_group_call *call;
+    struct kafka_tour tour;
+    struct broker_machine_write write;
+    bool deletes_group;
+};
+
+static struct kafka_keeper *keeper_of(const struct kafka_group_call *call) {
+    return call->group->state;
+}
+
+struct kafka_tour_topic *kafka_share_group_topics(const struct kafka_group *group, size_t *count,
+                                                  struct rt_arena *arena) {
+    const struct kafka_keeper *keeper = group->state;
+    struct kafka_name_set names = kafka_roster_used_topics(&keeper->roster, arena);
+    struct kafka_tour_topic *topics = rt_arena_zero(arena, names.items_count, sizeof(*topics));
+    for (size_t i = 0; i < names.items_count; i++) topics[i].name = names.items[i];
+    *count = names.items_count;
+    return topics;
+}
+
+// CHANGES
+
+static void change_end(struct kafka_share_change *self, int16_t error) {
+    keeper_of(self->call)->change = NULL;
+    kafka_group_drop(self->call->group);
+    if (self->deletes_group && !error) return kafka_group_call_delete(self->call);
+    kafka_group_call_fail(self->call, error);
+}
+
+static bool has_failed(const struct kafka_tour_topic *topic) {
+    return topic->error != PROTO_KAFKA_UNKNOWN_TOPIC_OR_PARTITION && kafka_tour_topic_error(topic);
+}
+
+static void on_recorded(struct broker_machine_write *write, const struct broker_refusal *refusal) {
+    struct kafka_share_change *self = rt_container_of(write, struct kafka_share_change, write);
+    if (!refusal && self->tour.act == BROKER_LEASE_RESET) return kafka_tour_start(&self->tour);
+    change_end(self, kafka_coordinator_error(refusal, NULL));
+}
+
+// The record of the epoch keeps a group without topics in existence.
+static void topics_record(struct kafka_share_change *self, bool are_used) {
+    const struct kafka_tour *tour = &self->tour;
+    struct broker_record *records =
+        rt_arena_zero(tour->arena, tour->topic_count + 1, sizeof(*records));
+    size_t count = 0, size = 0;
+    records[count++] = kafka_roster_epoch_record(keeper_of(self->call)->roster.epoch, tour->arena);
+    for (size_t i = 0; i < tour->topic_count; i++) {
+        const struct kafka_tour_topic *topic = &tour->topics[i];
+        if (are_used ? topic->error != 0 : has_failed(topic)) continue;
+        records[count++] = kafka_roster_topic_record(topic->name, are_used, tour->arena);
+        size += sizeof(struct kafka_roster_topic) + topic->name.size;
+    }
+    if (are_used && !kafka_group_has_room(self->call->group, size))
+        return change_end(self, PROTO_KAFKA_POLICY_VIOLATION);
+    self->write.done = on_recorded;
+    rt_err err = kafka_group_append(self->call->group, records, count, &self->write);
+    if (err) change_end(self, kafka_append_error(err));
+}
+
+static void on_toured(struct kafka_tour *tour) {
+    struct kafka_share_change *self = rt_container_of(tour, struct kafka_share_change, tour);
+    if (tour->is_undecided) return change_end(self, PROTO_KAFKA_COORDINATOR_NOT_AVAILABLE);
+    if (tour->act == BROKER_LEASE_RESET) return change_end(self, 0);
+    if (!self->deletes_group) return topics_record(self, false);
+    for (size_t i = 0; i < tour->topic_count; i++) {
+        if (has_failed(&tour->topics[i]))
+            return change_end(self, PROTO_KAFKA_COORDINATOR_NOT_AVAILABLE);
+    }
+    change_end(self, 0);
+}
+
+static void change_start(struct kafka_group_call *call, enum broker_lease_act act,
+                         struct kafka_tour_topic *topics, size_t count, bool deletes_group) {
+    struct kafka_keeper *keeper = keeper_of(call);
+    struct kafka_group *group = call->group;
+    if (keeper->roster.members) return kafka_group_call_fail(call, PROTO_KAFKA_NON_EMPTY_GROUP);
+    if (keeper->change)
+        return kafka_group_call_fail(call, PROTO_KAFKA_COORDINATOR_LOAD_IN_PROGRESS);
+    struct rt_arena *arena = &call->request->arena;
+    struct kafka_share_change *self = keeper->change = rt_arena_zero(arena, 1, sizeof(*self));
+    self->call = call;
+    self->deletes_group = deletes_group;
+    self->tour = (struct kafka_tour){.server = group->server,
+                                     .arena = arena,
+                                     .space = group->space,
+                                     .group = group->name,
+                                     .act = act,
+                                     .topics = topics,
+                                     .topic_count = count,
+                                     .done = on_toured};
+    kafka_group_hold(group);
+    if (act == BROKER_LEASE_RESET) return topics_record(self, true);
+    kafka_tour_start(&self->tour);
+}
+
+void kafka_share_group_change(struct kafka_group_call *call, enum broker_lease_act act,
+                              struct kafka_tour_topic *topics, size_t count) {
+    int16_t error =
+        call->group->kind == &kafka_share_group_kind ? 0 : PROTO_KAFKA_GROUP_ID_NOT_FOUND;
+    if (act == BROKER_LEASE_RESET) error = kafka_group_claim(call->group, &kafka_share_group_kind);
+    if (error) return kafka_group_call_fail(call, error);
+    change_start(call, act, topics, count, false);
+}
+
+// THE KIND
+
+static void *group_open(struct kafka_group *group) {
+    return kafka_keeper_new(group, true);
+}
+
+static void group_close(struct kafka_group *group) {
+    struct kafka_keeper *keeper = group->state;
+    if (keeper->change) kafka_tour_abandon(&keeper->change->tour);
+    kafka_keeper_close(group);
+}
+
+static void deletion_prepare(struct kafka_group *group, struct kafka_group_call *call) {
+    size_t count;
+    struct kafka_tour_topic *topics =
+        kafka_share_group_topics(group, &count, &call->request->arena);
+    change_start(call, BROKER_LEASE_DELETE, topics, count, true);
+}
+
+const struct kafka_group_kind kafka_share_group_kind = {.type = KAFKA_GROUP_SHARE,
+                                                        .name = "share",
+                                                        .open = group_open,
+                                                        .apply = kafka_keeper_apply,
+                                                        .start = kafka_keeper_start,
+                                                        .close = group_close,
+                                                        .summarize = kafka_keeper_summarize,
+                                                        .prepare_deletion = deletion_prepare};

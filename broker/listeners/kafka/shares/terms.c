@@ -1,0 +1,95 @@
+#include "broker/listeners/kafka/shares/terms.h"
+
+#include "broker/listeners/kafka/assigned/config_values.h"
+#include "broker/listeners/kafka/assigned/keeper.h"
+
+#define HANDLER "kafka.share-terms"
+#define SUBSCRIPTION_PREFIX "kafka-share."
+
+enum { KEEP_MS = 5000 };
+
+struct rt_bytes kafka_share_subscription(struct rt_bytes group, struct rt_arena *arena) {
+    size_t size = sizeof(SUBSCRIPTION_PREFIX) - 1 + group.size;
+    void *name = rt_arena_alloc(arena, size);
+    struct rt_writer writer = rt_writer_over(name, size);
+    rt_write_bytes(&writer, RT_BYTES_LITERAL(SUBSCRIPTION_PREFIX));
+    rt_write_bytes(&writer, group);
+    return RT_BYTES(name, size);
+}
+
+// AT THE COORDINATOR
+
+static void question_serve(struct broker_remote_request *request) {
+    const struct kafka_group *group = kafka_group_open(request->state, request->key);
+    if (!group)
+        return kafka_question_refuse(request, BROKER_REASON_NOT_ALLOWED,
+                                     "The name of the group is invalid");
+    struct rt_arena arena = {0};
+    struct kafka_share_terms terms = {
+        .lock_ms = (int32_t)kafka_group_setting(group, KAFKA_SHARE_LOCK_MS),
+        .deliveries_max = (int32_t)kafka_group_setting(group, KAFKA_SHARE_DELIVERIES_MAX),
+        .locks_max = (int32_t)kafka_group_setting(group, KAFKA_SHARE_LOCKS_MAX),
+        .renews = kafka_group_setting(group, KAFKA_SHARE_RENEWS),
+        .reads_committed = kafka_group_setting(group, KAFKA_SHARE_READS_COMMITTED),
+        .start = kafka_group_setting(group, KAFKA_SHARE_START)};
+    const struct kafka_keeper *keeper =
+        group->kind && group->kind->type == KAFKA_GROUP_SHARE ? group->state : NULL;
+    if (keeper && !keeper->change) terms.topics = kafka_roster_used_topics(&keeper->roster, &arena);
+    kafka_question_answer(request, &kafka_share_terms_table, &terms);
+    rt_arena_fini(&arena);
+}
+
+void kafka_share_terms_serve(struct kafka_server *server) {
+    const struct broker_remote_handler handler = {
+        .name = HANDLER, .machines = kafka_group_machines(server), .run = question_serve};
+    broker_remote_handler_add(server->service, &handler);
+}
+
+// AT THE CONNECTION
+
+static void terms_keep(struct kafka_share_conn *conn, struct rt_bytes group,
+                       const struct kafka_share_terms *terms) {
+    struct rt_arena *arena = &conn->terms_arena;
+    rt_arena_clear(arena);
+    struct kafka_share_terms *copy = rt_arena_alloc(arena, sizeof(*copy));
+    *copy = *terms;
+    copy->topics = kafka_name_set_from(terms->topics.items, terms->topics.items_count, arena);
+    conn->terms = copy;
+    conn->terms_group = rt_arena_copy(arena, group);
+}
+
+// While the coordinator is away, the kept terms go on to count.
+static void on_answered(struct kafka_question *question, const struct broker_refusal *refusal,
+                        const void *answer) {
+    struct kafka_share_terms_query *query =
+        rt_container_of(question, struct kafka_share_terms_query, question);
+    struct kafka_share_conn *conn = kafka_share_conn_of(query->request->conn);
+    if (!refusal) terms_keep(conn, query->group, answer);
+    conn->terms_ns = rt_loop_now(question->server->loop);
+    query->done(query->request, conn->terms);
+}
+
+static bool kept_terms_suffice(const struct kafka_share_conn *conn,
+                               const struct kafka_share_terms_query *query) {
+    if (!conn->terms || query->is_fresh) return false;
+    for (size_t i = 0; i < query->topics.items_count; i++) {
+        if (!kafka_name_set_has(conn->terms->topics, query->topics.items[i])) return false;
+    }
+    return rt_loop_now(query->request->server->loop) - conn->terms_ns < KEEP_MS * RT_NS_PER_MS;
+}
+
+void kafka_share_terms_find(struct kafka_share_terms_query *query) {
+    struct kafka_request *request = query->request;
+    struct kafka_share_conn *conn = kafka_share_conn_of(request->conn);
+    if (!rt_bytes_equal(conn->terms_group, query->group)) conn->terms = NULL;
+    if (kept_terms_suffice(conn, query)) return query->done(request, conn->terms);
+    query->question = (struct kafka_question){
+        .server = request->server,
+        .call = {.handler = HANDLER,
+                 .key = kafka_group_key(request->conn->space, query->group, &request->arena)},
+        .answer_table = &kafka_share_terms_table,
+        .arena = &request->arena,
+        .patience_ms = conn->terms ? 0 : KEEP_MS,
+        .done = on_answered};
+    kafka_question_ask(&query->question, NULL, NULL);
+}
