@@ -70,6 +70,7 @@ gem_fuzz_target(kafka_configs SOURCES kafka/fuzz_kafka_configs.c DEPENDS gem_bro
 gem_fuzz_target(kafka_forms SOURCES kafka/fuzz_kafka_forms.c DEPENDS gem_broker_forms gem_proto gem_runtime)
 gem_fuzz_target(kafka_message SOURCES kafka/fuzz_kafka_message.c DEPENDS gem_proto gem_runtime)
 gem_fuzz_target(zookeeper_login SOURCES fuzz_zookeeper_login.c DEPENDS gem_proto gem_runtime)
+gem_fuzz_target(kafka_assigned SOURCES kafka/fuzz_kafka_assigned.c DEPENDS gem_broker_kafka gem::jansson gem_runtime)
 gem_fuzz_target(kafka_producers SOURCES kafka/fuzz_kafka_producers.c DEPENDS gem_broker_parts gem_proto gem_runtime)
 gem_fuzz_target(zookeeper_request SOURCES fuzz_zookeeper_request.c DEPENDS gem_proto gem_runtime)
 gem_fuzz_target(stream_frames SOURCES fuzz_stream_frames.c DEPENDS gem_sim gem_runtime RUNS 3000)

@@ -1,0 +1,68 @@
+"""Share groups and group.protocol=consumer with Kafka's Java client and tools."""
+
+import signal
+import subprocess
+import unittest
+
+from confluent_kafka import Producer
+
+from tests.interop.support.kafka_java import PATIENCE_S, program_command, run, tool
+from tests.interop.support.kafka_servers import KafkaBrokers, KafkaStandalone
+
+HEARTBEAT = "geminga.kafkaHeartbeatIntervalMs=200"
+# Kafka 4.4 prints the same, except that its start offsets lag behind: 0+7 and 8+0.
+STORY = """\
+0#1 1#1 2#1 3#1 [Optional.empty]
+offsets [1+7]
+1#1 [Optional.empty]
+state Stable [[story-0]]
+reset GroupNotEmptyException
+delete GroupNotEmptyException
+as consumer group GroupIdNotFoundException
+state Empty []
+reset null
+offsets [7+3]
+7#1 8#1 9#1 [Optional.empty]
+8#2 [Optional.empty]
+offsets [10+0]
+delete offsets null
+offsets []
+delete null
+state GroupIdNotFoundException
+"""
+
+
+class Shares(unittest.TestCase):
+    maxDiff = None
+
+    def test_the_story_is_that_of_apache_kafka(self):
+        with KafkaBrokers(2, [HEARTBEAT]) as cluster:
+            self.assertEqual(run(program_command("Assigned", cluster.bootstrap, "story")), STORY)
+
+    def test_the_tools_work(self):
+        with KafkaStandalone([HEARTBEAT]) as server:
+            def call(name, *arguments):
+                return tool(name, "--bootstrap-server", server.bootstrap, "--group", "workers", *arguments)
+            producer = Producer({"bootstrap.servers": server.bootstrap, "enable.idempotence": True, "log_level": 0})
+            for value in "abc":
+                producer.produce("jobs", value)
+            self.assertEqual(producer.flush(PATIENCE_S), 0)
+            call("ConfigCommand", "--alter", "--add-config", "share.auto.offset.reset=earliest")
+            self.assertIn("share.auto.offset.reset=earliest", call("ConfigCommand", "--describe"))
+            self.assertEqual(call("consumer.ConsoleShareConsumer", "--topic", "jobs", "--max-messages", 3), "a\nb\nc\n")
+            call("consumer.group.ShareGroupCommand", "--reset-offsets", "--topic", "jobs", "--to-earliest", "--execute")
+            self.assertRegex(call("consumer.group.ShareGroupCommand", "--describe"), r"workers +jobs +0 +0 +3")
+
+    def test_faults_cost_no_record_no_acknowledgement_and_no_rebalance(self):
+        with KafkaBrokers(2, [HEARTBEAT]) as cluster:
+            program = self.enterContext(subprocess.Popen(program_command("Assigned", cluster.bootstrap, "faults"),
+                                                         stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True))
+            self.addCleanup(program.kill)
+            faults = (lambda: cluster.ask("PUT", "namespaces/public/default/unload"),
+                      lambda: cluster.ask("PUT", "namespaces/pulsar/system/unload"),
+                      lambda: cluster.restart(0), lambda: cluster.restart(1), lambda: cluster.restart(0, signal.SIGTERM))
+            for fault in faults:
+                print(file=program.stdin, flush=True)
+                self.assertEqual(program.stdout.readline(), "sent\n")
+                fault()
+            self.assertEqual(program.communicate("\n")[0], "sent\nshared 18000 consumed 18000 repeated 0 revoked 0\n")

@@ -1,0 +1,337 @@
+// Time and faults in share groups and in consumer groups that the broker assigns.
+#include "proto/kafka/assigned.h"
+#include "proto/kafka/configs.h"
+#include "proto/kafka/shares.h"
+#include "tests/lib/seeds.h"
+#include "tests/sim/kafka/reading.h"
+
+#define GROUP "g"
+
+enum { ACCEPT = 1, RELEASE, REJECT, RENEW };
+enum { ATTEMPTS = 200, PAUSE_MS = 200, RESOURCE_GROUP = 32, MEMBERS = 3, WAIT_MS = 500 };
+
+struct member {
+    struct sim_kafka_client client;
+    int32_t epoch;      // of the share session, or in the consumer group
+    size_t partitions;  // of its last assignment
+};
+
+static struct member members[MEMBERS], *const anna = &members[0], *const bert = &members[1];
+static struct proto_kafka_uuid topic_id;
+
+static struct rt_bytes id_of(const struct member *member) {
+    return RT_BYTES(&"abc"[member - members], 1);
+}
+
+static void stage_close(void) {
+    for (unsigned i = 0; i < MEMBERS; i++) sim_kafka_close(&members[i].client);
+    reading_close();
+    memset(members, 0, sizeof(members));
+}
+
+static void broker_restart(unsigned broker) {
+    cluster_kill(broker);
+    cluster_start(broker);
+}
+
+static void configure(const char *name, const char *value) {
+    struct proto_kafka_incremental_alter_configs_request_config config = {
+        rt_bytes_of(name), .value = rt_bytes_of(value)};
+    struct proto_kafka_incremental_alter_configs_request_resource resource = {
+        RESOURCE_GROUP, rt_bytes_of(GROUP), &config, 1};
+    const struct proto_kafka_incremental_alter_configs_request request = {&resource, 1, false};
+    cr_assert_eq(
+        SIM_KAFKA_CALL(&reading, incremental_alter_configs, 1, &request)->responses->error_code, 0);
+}
+
+// The responses of both heartbeats have the same fields.
+static struct proto_kafka_consumer_group_heartbeat_response heartbeat(
+    const struct proto_kafka_api *api, const void *request) {
+    for (unsigned attempt = 0;; attempt++, cluster_pass_ms(PAUSE_MS)) {
+        struct proto_kafka_consumer_group_heartbeat_response response;
+        cr_assert_lt(attempt, ATTEMPTS);
+        sim_kafka_find_coordinator(&reading, SIM_KAFKA_OF_GROUP, GROUP);
+        sim_kafka_send(&reading, api, 1, request);
+        const void *received = sim_kafka_receive(&reading);
+        if (!received) continue;
+        memcpy(&response, received, sizeof(response));
+        if (response.assignment && response.assignment->topic_partitions_count)
+            topic_id = response.assignment->topic_partitions->topic_id;
+        if (response.error_code < PROTO_KAFKA_COORDINATOR_LOAD_IN_PROGRESS ||
+            response.error_code > PROTO_KAFKA_NOT_COORDINATOR)
+            return response;
+    }
+}
+
+// CONSUMER GROUPS
+
+// The member says that it has the first `owned` partitions.
+static int16_t beat(struct member *member, size_t owned) {
+    struct rt_bytes topic = rt_bytes_of("t");
+    struct proto_kafka_topic_id_partitions partitions = {topic_id, (int32_t[]){0, 1}, owned};
+    const struct proto_kafka_consumer_group_heartbeat_request request = {
+        rt_bytes_of(GROUP),
+        id_of(member),
+        member->epoch,
+        .rebalance_timeout_ms = 10000,
+        .subscribed_topic_names = &topic,
+        .subscribed_topic_names_count = 1,
+        .topic_partitions = &partitions,
+        .topic_partitions_count = owned > 0};
+    const struct proto_kafka_consumer_group_heartbeat_response response =
+        heartbeat(&proto_kafka_consumer_group_heartbeat_api, &request);
+    if (response.error_code) return response.error_code;
+    const struct proto_kafka_assignment *assignment = response.assignment;
+    member->epoch = response.member_epoch;
+    member->partitions = assignment && assignment->topic_partitions_count
+                             ? assignment->topic_partitions->partitions_count
+                             : 0;
+    return 0;
+}
+
+static int16_t commit(const struct member *member, int32_t epoch) {
+    struct proto_kafka_offset_commit_request *request =
+        sim_kafka_offset_commit(&reading.arena, GROUP, (struct sim_kafka_partition){"t", 0}, 0);
+    request->member_id = id_of(member);
+    request->generation_id_or_member_epoch = epoch;
+    return SIM_KAFKA_CALL(&reading, offset_commit, 9, request)->topics->partitions->error_code;
+}
+
+// Anna has both partitions, and is told to give one up for Bert.
+static void revocation_begin(void) {
+    static const char *const flags[] = {SIM_KAFKA_FLAGS, NULL};
+    cluster_open(1, flags);
+    cr_assert_eq(cluster_admin(0, "PUT", TOPIC_PATH "/partitions", "2"), 204);
+    cr_assert(!beat(anna, 0) && anna->partitions == 2);
+    cr_assert(!beat(bert, 0) && bert->partitions == 0);
+    cr_assert(!beat(anna, 2) && anna->partitions == 1 && anna->epoch == 1);
+}
+
+Test(sim_kafka_assigned, a_revocation_goes_on_at_the_next_coordinator) {
+    revocation_begin();
+    broker_restart(reading.broker);
+    cr_assert(!beat(bert, 0) && bert->partitions == 0);
+    cr_assert_eq(commit(anna, 1), 0);
+    cluster_pass_ms(1000);
+    cr_assert(!beat(anna, 1) && anna->partitions == 1 && anna->epoch == 2);
+    cr_assert(!beat(bert, 0) && bert->partitions == 1 && bert->epoch == 2);
+    cr_assert_eq(commit(anna, 1), PROTO_KAFKA_STALE_MEMBER_EPOCH);
+    cr_assert_eq(commit(anna, 2), 0);
+    stage_close();
+}
+
+Test(sim_kafka_assigned, members_that_are_slow_or_silent_are_removed) {
+    revocation_begin();
+    configure("consumer.session.timeout.ms", "20000");
+    cluster_pass_ms(8000);
+    cr_assert(!beat(anna, 2) && !beat(bert, 0) && bert->partitions == 0);
+    cluster_pass_ms(4000);
+    cr_assert_eq(beat(anna, 2), PROTO_KAFKA_UNKNOWN_MEMBER_ID);
+    cr_assert(!beat(bert, 0) && bert->partitions == 2);
+    cluster_pass_ms(19000);
+    cr_assert(!beat(bert, 2));
+    cluster_pass_ms(21000);
+    cr_assert_eq(beat(bert, 2), PROTO_KAFKA_UNKNOWN_MEMBER_ID);
+    stage_close();
+}
+
+// SHARE GROUPS
+
+static void group_open(const char *start) {
+    struct rt_bytes topic = rt_bytes_of("t");
+    const struct proto_kafka_share_group_heartbeat_request request = {
+        rt_bytes_of(GROUP), id_of(anna), .subscribed_topic_names = &topic,
+        .subscribed_topic_names_count = 1};
+    cr_assert_eq(heartbeat(&proto_kafka_share_group_heartbeat_api, &request).error_code, 0);
+    configure("share.auto.offset.reset", start);
+}
+
+static void fetch_send(struct member *member, int32_t count, int32_t wait_ms) {
+    struct proto_kafka_share_topic topic = {topic_id, &(struct proto_kafka_share_partition){0}, 1};
+    if (!member->epoch)
+        sim_kafka_find_leader(&member->client, (struct sim_kafka_partition){"t", 0});
+    const struct proto_kafka_share_fetch_request request = {
+        rt_bytes_of(GROUP),     id_of(member),        member->epoch++,         wait_ms,
+        .max_bytes = INT32_MAX, .max_records = count, .share_acquire_mode = 1, .topics = &topic,
+        .topics_count = 1};
+    sim_kafka_send(&member->client, &proto_kafka_share_fetch_api, 2, &request);
+}
+
+static const struct proto_kafka_share_fetch_response_partition *fetch(struct member *member,
+                                                                      int32_t count) {
+    for (unsigned attempt = 0;; attempt++, cluster_pass_ms(PAUSE_MS)) {
+        cr_assert_lt(attempt, ATTEMPTS);
+        fetch_send(member, count, WAIT_MS);
+        const struct proto_kafka_share_fetch_response *response =
+            sim_kafka_receive(&member->client);
+        if (response && !response->error_code && !response->responses->partitions->error_code)
+            return response->responses->partitions;
+        member->epoch = 0;
+    }
+}
+
+// `wanted` has "OFFSET:VALUE#DELIVERIES " for each acquired record.
+static void expect(struct member *member, int32_t count, const char *wanted) {
+    const char *got = "";
+    for (unsigned round = 0; round < 4 && count; round++) {
+        const struct proto_kafka_share_fetch_response_partition *part = fetch(member, count);
+        const char *records =
+            reading_text(&(struct proto_kafka_fetch_response_partition){.records = part->records});
+        for (size_t i = 0; i < part->acquired_records_count; i++) {
+            const struct proto_kafka_share_fetch_response_acquired *run =
+                &part->acquired_records[i];
+            for (long long at = run->first_offset; at <= run->last_offset; at++, count--) {
+                const char *word = strstr(records, rt_arena_print(&reading.arena, "%lld:", at));
+                cr_assert(word, "%lld is not in %s", at, records);
+                got = rt_arena_print(&reading.arena, "%s%.*s#%d ", got, (int)strcspn(word, " "),
+                                     word, run->delivery_count);
+            }
+        }
+    }
+    cr_assert_str_eq(got, wanted);
+}
+
+static void ack_send(struct member *member, int64_t offset, int8_t type) {
+    struct proto_kafka_acknowledgement_batch batch = {offset, offset, &type, 1};
+    struct proto_kafka_share_topic topic = {topic_id,
+                                            &(struct proto_kafka_share_partition){0, &batch, 1}, 1};
+    const struct proto_kafka_share_acknowledge_request request = {
+        rt_bytes_of(GROUP), id_of(member), member->epoch++, type == RENEW, &topic, 1};
+    sim_kafka_send(&member->client, &proto_kafka_share_acknowledge_api, 2, &request);
+}
+
+static int ack_receive(struct member *member) {
+    const struct proto_kafka_share_acknowledge_response *response =
+        sim_kafka_receive(&member->client);
+    if (!response) return PROTO_KAFKA_NETWORK_EXCEPTION;
+    return response->error_code ? response->error_code
+                                : response->responses->partitions->error_code;
+}
+
+static int ack(struct member *member, int64_t offset, int8_t type) {
+    ack_send(member, offset, type);
+    return ack_receive(member);
+}
+
+Test(sim_kafka_shares, locks_end_with_their_time_or_their_session) {
+    BEGIN(SIM_KAFKA_FLAGS);
+    cr_assert_str_eq(reading_from(0), "");
+    publish("old");
+    group_open("latest");
+    configure("share.record.lock.duration.ms", "10000");
+    expect(anna, 1, "");
+    publish("a,b,c");
+    expect(anna, 2, "1:a#1 2:b#1 ");
+    expect(bert, 1, "3:c#1 ");
+    cr_assert_eq(ack(bert, 1, ACCEPT), PROTO_KAFKA_INVALID_RECORD_STATE);
+    cluster_pass_ms(7000);
+    cr_assert(!ack(anna, 1, RENEW) && !ack(bert, 3, REJECT));
+    cluster_pass_ms(4000);
+    cr_assert_eq(ack(anna, 2, ACCEPT), PROTO_KAFKA_INVALID_RECORD_STATE);
+    expect(bert, 9, "2:b#2 ");
+    sim_kafka_close(&anna->client);
+    expect(bert, 1, "1:a#2 ");
+    bert->epoch++;
+    cr_assert_eq(ack(bert, 1, ACCEPT), PROTO_KAFKA_INVALID_SHARE_SESSION_EPOCH);
+    bert->epoch = -1;
+    cr_assert_eq(ack(bert, 1, ACCEPT), 0);
+    expect(anna, 9, "2:b#3 ");
+    fetch_send(anna, 1, 50000);
+    cluster_pass_ms(100);
+    uint64_t began_ms = cluster_now_ms();
+    cluster_stop(anna->client.broker);
+    cr_assert_lt(cluster_now_ms() - began_ms, 10000);
+    stage_close();
+}
+
+Test(sim_kafka_shares, parts_of_batches_and_counts_outlast_a_kill) {
+    BEGIN(SIM_KAFKA_FLAGS);
+    cr_assert_str_eq(reading_from(0), "");
+    publish("x,a,b,c d");
+    cr_assert_eq(reading_delete_below(1), 1);
+    group_open("earliest");
+    configure("share.delivery.count.limit", "2");
+    expect(anna, 4, "1:a#1 2:b#1 3:c#1 4:d#1 ");
+    cr_assert(!ack(anna, 2, ACCEPT) && !ack(anna, 3, RELEASE));
+    broker_restart(anna->client.broker);
+    expect(bert, 9, "1:a#1 3:c#2 4:d#1 ");
+    cr_assert(!ack(bert, 3, RELEASE));
+    expect(bert, 9, "");
+    stage_close();
+}
+
+Test(sim_kafka_shares, the_isolation_level_decides_about_transactions) {
+    BEGIN(SIM_KAFKA_FLAGS, "--transactionCoordinatorEnabled=true");
+    cr_assert_str_eq(reading_from(0), "");
+    group_open("earliest");
+    txn_begin();
+    publish("open");
+    expect(anna, 1, "0:open#1 ");
+    publish("ahead");
+    configure("share.isolation.level", "read_committed");
+    expect(bert, 9, "");
+    txn_end(false);
+    txn_begin();
+    publish("good");
+    expect(bert, 9, "");
+    txn_end(true);
+    expect(bert, 9, "3:good#1 ");
+    stage_close();
+}
+
+// FAULTS. The entries are older than the topic's offsets.
+
+enum { RECORDS = 40 };
+enum fate { UNSETTLED, IN_DOUBT, CONFIRMED };
+
+static void fault_maybe(struct rt_random *dice, unsigned broker) {
+    if (rt_random_below(dice, 12)) return;
+    cluster_pass_ms(rt_random_below(dice, 6));
+    if (rt_random_below(dice, 2))
+        broker_restart(broker);
+    else
+        cluster_admin(broker, "PUT", TOPIC_PATH "/unload", NULL);
+}
+
+static void round_play(struct rt_random *dice, int64_t base, enum fate *fates) {
+    struct member *member = &members[rt_random_below(dice, MEMBERS)];
+    const struct proto_kafka_share_fetch_response_partition *part = fetch(member, 3);
+    for (size_t i = 0; i < part->acquired_records_count; i++) {
+        for (int64_t at = part->acquired_records[i].first_offset;
+             at <= part->acquired_records[i].last_offset; at++) {
+            cr_assert(at >= base && at < base + RECORDS && fates[at - base] != CONFIRMED);
+            uint64_t choice = rt_random_below(dice, 8);
+            fates[at - base] = UNSETTLED;
+            if (!choice) continue;
+            ack_send(member, at, choice == 1 ? RELEASE : ACCEPT);
+            fault_maybe(dice, member->client.broker);
+            int error = ack_receive(member);
+            if (choice > 1 && error != PROTO_KAFKA_INVALID_RECORD_STATE)
+                fates[at - base] = error ? IN_DOUBT : CONFIRMED;
+        }
+    }
+}
+
+Test(sim_kafka_shares, no_record_is_lost_and_no_confirmed_one_returns, .description = TEST_SEEDED) {
+    static const char *const flags[] = {SIM_KAFKA_FLAGS, KEEPS_ALL, NULL};
+    struct test_seeds seeds = test_seeds_begin(8, NULL, 0);
+    for (uint64_t seed; test_seeds_next(&seeds, &seed);) {
+        enum fate fates[RECORDS] = {0};
+        struct rt_random dice;
+        rt_random_seed(&dice, seed);
+        cluster_open(seed, flags);
+        producer_open();
+        for (unsigned i = 0; i < RECORDS; i += 8) publish("a,b,c,d,e f g,h");
+        producer_close();
+        group_open("earliest");
+        configure("share.record.lock.duration.ms", "3000");
+        configure("share.delivery.count.limit", "25");
+        int64_t base = reading_offset_at(SIM_KAFKA_EARLIEST);
+        for (unsigned settled = 0, round = 0; settled < RECORDS; round++) {
+            cr_assert_lt(round, ATTEMPTS, "seed %u: record %u is lost", (unsigned)seed, settled);
+            round_play(&dice, base, fates);
+            for (settled = 0; settled < RECORDS && fates[settled] != UNSETTLED;) settled++;
+        }
+        stage_close();
+    }
+}
