@@ -20,7 +20,6 @@ gem_library(gem_broker_topic
         loading.c
         log_rules.c
         messages.c
-        mirror.c
         topic_policies.c
         part.c
         pieces.c
@@ -42,6 +41,7 @@ gem_library(gem_broker_topic
         subscription/consumers.c
         subscription/progress.c
         subscription/redelivery.c
+        subscription/mirror.c
         subscription/subscription.c
         takers.c
         topic.c

@@ -2,6 +2,7 @@
 // So the coordinator reads its offsets only after an append, which proves that no other broker has
 // taken over. Then the connection's loop leaves out offsets of topics that were deleted or are
 // forbidden.
+#include <assert.h>
 #include <stdlib.h>
 
 #include "broker/listeners/kafka/groups/changes.h"
@@ -48,6 +49,7 @@ static void named_partitions_list(struct kafka_request *request, size_t index, i
     answer->topics =
         PROTO_KAFKA_NEW(&request->arena, offset_fetch_response_topic, asked->topics_count);
     answer->topics_count = asked->topics_count;
+    assert(asked->topics || !asked->topics_count);
     for (size_t i = 0; i < asked->topics_count; i++) {
         struct proto_kafka_offset_fetch_response_topic *topic = &answer->topics[i];
         topic->name = asked->topics[i].name;

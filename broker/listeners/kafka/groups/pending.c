@@ -1,5 +1,7 @@
 #include "broker/listeners/kafka/groups/pending.h"
 
+#include <assert.h>
+
 #include "broker/listeners/kafka/groups/changes.h"
 #include "broker/listeners/kafka/groups/txn_end.h"
 
@@ -98,6 +100,7 @@ struct kafka_pending_check {
 };
 
 static void check_free(struct kafka_coordinator *coordinator, struct kafka_pending_check *self) {
+    assert(coordinator->pending_checks);
     HASH_DEL(coordinator->pending_checks, self);
     rt_buf_fini(&self->key);
     rt_free(self);

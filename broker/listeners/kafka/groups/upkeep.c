@@ -63,7 +63,7 @@ static bool is_older(const struct kafka_group *group, uint64_t time_ms, uint64_t
 // Members may also name a topic of their own namespace in full.
 bool kafka_group_reads_topic(struct kafka_group *group, struct rt_bytes topic) {
     struct rt_buf full = {0};
-    if (!kafka_group_has_members(group)) return false;
+    if (!group->kind || !kafka_group_has_members(group)) return false;
     if (group->kind->subscribes_to(group, topic)) return true;
     rt_buf_print(&full, "%s/", group->space);
     rt_buf_append(&full, topic);
