@@ -183,6 +183,10 @@ static void snapshot_get(struct broker_txn_buffer *self) {
     struct broker_txn_call *call = call_new(self);
     call->get.done = on_snapshot;
     if (!snapshots) return on_snapshot(&call->get, RT_EUNSUPPORTED, RT_BYTES(NULL, 0));
+    // The search reads the snapshots of the whole namespace, and an empty log has no transactions.
+    if (!self->has_start &&
+        broker_ledger_list_first(spans_of(self)) == broker_ledger_list_last(spans_of(self)))
+        return on_snapshot(&call->get, RT_ENOTFOUND, RT_BYTES(NULL, 0));
     broker_snapshot_get(snapshots, self->part.topic, &call->get);
 }
 
