@@ -76,6 +76,12 @@ static struct rt_slice entry_convert(struct converter *self, const struct broker
     rt_buf_clear(&self->output);
     rt_err err = broker_form_to_pulsar(&self->scratch, parts, &wishes, &self->output);
     self->made_bytes += self->scratch.built.size;
+    if (self->output.size > wishes.size_max + PROTO_PULSAR_FRAME_PADDING)
+        rt_log_warn("broker",
+                    "a converted Kafka batch is too large for Pulsar's clients; lower "
+                    "max.message.bytes topic=%s entry=%lld:%lld",
+                    topic->full, (long long)entry->position.ledger,
+                    (long long)entry->position.entry);
     if (!err)
         return rt_slice_copy(rt_loop_slabs(topic->loop), &rt_loop_machine(topic->loop)->budget,
                              rt_buf_bytes(&self->output));
