@@ -2,7 +2,7 @@
 
     build/venv/bin/python -m tests.interop.franz_go_suite [--apache | --brokers 3] [--records N] [TEST[/SUBTEST] ...]
 
-These are the tests of pkg/kgo that use a broker; pkg/kadm has none. Each runs in a process of its own, and its output is
+These are the tests of pkg/kgo that use a broker; pkg/kadm has none. Each runs in its own process, and its output is
 in build/interop/franz-go-logs. Servers and tests share a network namespace that has only loopback, because a client of
 franz-go falls back to port 9092. Run by hand: it takes minutes.
 """

@@ -227,8 +227,8 @@ class KafkaForm(RecordsCase):
     def test_headers_give_a_deadline_and_a_priority(self):
         self.server.ask("PUT", f"{self.path}/subscription/s")
         self.server.ask("PUT", f"{self.path}/properties", {"queue.ttl": "1h", "queue.priority.max": "9"})
-        self.produce([record(b"expired", queue_expiresAt="1", queue_priority="9")], [record(b"low", queue_priority="1")],
-                     [record(b"high", queue_priority="8")])
+        self.produce([record(b"expired", queue_expiresAt="1", queue_priority="9")],
+                     [record(b"low", queue_priority="1")], [record(b"high", queue_priority="8")])
         self.assertEqual(values(take(self.subscribe(consumer_type=SHARED), 2)), [b"high", b"low"])
         self.assertEqual(self.fetch(2), [record(b"low", queue_priority="1"), record(b"high", queue_priority="8")])
 
