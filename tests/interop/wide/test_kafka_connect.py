@@ -129,7 +129,8 @@ class Connect(unittest.TestCase):
             "old.bootstrap.servers": old.bootstrap, "new.bootstrap.servers": self.servers.bootstrap,
             "old.plugin.discovery": "service_load", "new.plugin.discovery": "service_load",
             "new.scheduled.rebalance.max.delay.ms": 0, "emit.checkpoints.interval.seconds": 1,
-            "sync.group.offsets.interval.seconds": 1})
+            "sync.group.offsets.interval.seconds": 1, "refresh.groups.interval.seconds": 2,
+            "new.offset.flush.interval.ms": 1000})
         self.until("the old group commits", lambda: old_group.commit(
             offsets=places(STEP // PARTITIONS), asynchronous=False))
         self.until("the topic is created", lambda: "orders" in new_group.list_topics(timeout=5).topics)
@@ -139,14 +140,14 @@ class Connect(unittest.TestCase):
             self.servers.restart(broker)
         numbers = range(STEP, (BROKERS + 2) * STEP)
         copies = self.read("orders", PARTITIONS, lambda found: len({one.value() for one in found}) == len(numbers))
-        print(f"{len(copies)} copies of {len(numbers)} records")
         for partition in range(PARTITIONS):
             found = dict.fromkeys((int(one.value()), one.key(), one.timestamp()[1], *one.headers())
                                   for one in copies if one.partition() == partition)
             self.assertTrue(list(found) == [(n, b"key", n + 1, ("h", b"\xff")) for n in numbers[partition::PARTITIONS]])
         old_group.commit(offsets=places(numbers.stop // PARTITIONS), asynchronous=False)
         self.until("the group's offsets are translated", lambda: all(
-            place.offset == new_group.get_watermark_offsets(place, 5)[1] for place in new_group.committed(places(0), 5)))
+            place.offset == new_group.get_watermark_offsets(place, 5)[1]
+            for place in new_group.committed(places(0), 5)))
         admin = AdminClient({"bootstrap.servers": self.servers.bootstrap})
         configs, = admin.describe_configs([ConfigResource("topic", "orders")]).values()
         self.assertEqual(configs.result()["retention.ms"].value, "-1")

@@ -270,6 +270,27 @@ Test(sim_kafka_groups, a_full_namespace_takes_no_new_group_but_moves_its_offsets
 
 // TRANSACTIONS
 
+// The commit names a missing topic, too, for which the broker has to ask the metadata service.
+static void txn_offset_send(struct proto_kafka_end_txn_request txn, int64_t offset) {
+    struct proto_kafka_txn_offset_commit_request_partition item = {.committed_offset = offset};
+    struct proto_kafka_txn_offset_commit_request_topic topics[] = {
+        {.name = rt_bytes_of("t"), .partitions = &item, .partitions_count = 1},
+        {.name = rt_bytes_of("missing")}};
+    const struct proto_kafka_txn_offset_commit_request request = {
+        .transactional_id = txn.transactional_id,
+        .group_id = GROUP,
+        .producer_id = txn.producer_id,
+        .producer_epoch = txn.producer_epoch,
+        .topics = topics,
+        .topics_count = 2};
+    sim_kafka_send(&client, &proto_kafka_txn_offset_commit_api, 2, &request);
+}
+
+static void txn_offset_receive(void) {
+    const struct proto_kafka_txn_offset_commit_response *response = sim_kafka_receive(&client);
+    cr_assert_eq(response->topics->partitions->error_code, 0);
+}
+
 static struct proto_kafka_end_txn_request txn_with_offset(int64_t offset) {
     const struct rt_bytes id = rt_bytes_of("x");
     const struct proto_kafka_init_producer_id_request init = {.transactional_id = id,
@@ -280,20 +301,11 @@ static struct proto_kafka_end_txn_request txn_with_offset(int64_t offset) {
     const struct proto_kafka_add_offsets_to_txn_request add = {id, given->producer_id,
                                                                given->producer_epoch, GROUP};
     cr_assert_eq(SIM_KAFKA_CALL(&client, add_offsets_to_txn, 1, &add)->error_code, 0);
-    struct proto_kafka_txn_offset_commit_request_partition item = {.committed_offset = offset};
-    struct proto_kafka_txn_offset_commit_request_topic topic = {
-        .name = rt_bytes_of("t"), .partitions = &item, .partitions_count = 1};
-    const struct proto_kafka_txn_offset_commit_request request = {.transactional_id = id,
-                                                                  .group_id = GROUP,
-                                                                  .producer_id = add.producer_id,
-                                                                  .producer_epoch =
-                                                                      add.producer_epoch,
-                                                                  .topics = &topic,
-                                                                  .topics_count = 1};
+    const struct proto_kafka_end_txn_request txn = {id, add.producer_id, add.producer_epoch, true};
     coordinator_find();
-    cr_assert_eq(
-        SIM_KAFKA_CALL(&client, txn_offset_commit, 2, &request)->topics->partitions->error_code, 0);
-    return (struct proto_kafka_end_txn_request){id, add.producer_id, add.producer_epoch, true};
+    txn_offset_send(txn, offset);
+    txn_offset_receive();
+    return txn;
 }
 
 static void txn_commit(struct proto_kafka_end_txn_request request) {
@@ -317,5 +329,28 @@ Test(sim_kafka_groups, pending_offsets_block_until_their_transaction_ends) {
     (void)txn_with_offset(8);
     cluster_pass_ms(2 * MINUTE_MS);
     cr_assert_eq(fetch(), 7, "the timeout aborts");
+    end();
+}
+
+Test(sim_kafka_groups, an_offset_that_is_stored_after_its_transaction_is_dropped) {
+    struct sim_kafka_client producer = {0};
+    begin(8, "--managedLedgerMaxEntriesPerLedger=1000");
+    cluster_stop(1);
+    client.broker = 0;
+    cluster_pass_ms(10000);
+    txn_commit(txn_with_offset(4));
+    const struct proto_kafka_end_txn_request txn = txn_with_offset(5);
+    sim_kafka_find_coordinator(&producer, SIM_KAFKA_OF_TRANSACTION, "x");
+    rt_sim_pause(cluster.world.service.sim_node);
+    txn_offset_send(txn, 6);
+    cluster_pass_ms(200);
+    cr_assert_eq(SIM_KAFKA_CALL(&producer, end_txn, 1, &txn)->error_code, 0);
+    cluster_pass_ms(500);
+    rt_sim_resume(cluster.world.service.sim_node);
+    txn_offset_receive();
+    cr_assert_eq(fetch(), -PROTO_KAFKA_UNSTABLE_OFFSET_COMMIT);
+    cluster_pass_ms(15000);
+    cr_assert_eq(fetch(), 5);
+    sim_kafka_close(&producer);
     end();
 }
