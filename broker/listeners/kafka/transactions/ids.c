@@ -75,7 +75,7 @@ void kafka_txn_id_release(struct kafka_txn_ids *ids, struct kafka_txn_id *id) {
     HASH_DEL(space->ids, id);
     rt_free(id);
     if (space->ids) return;
-    assert(!space->bytes);
+    assert(ids->spaces && !space->bytes);
     HASH_DEL(ids->spaces, space);
     rt_free(space);
 }

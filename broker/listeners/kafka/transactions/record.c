@@ -84,7 +84,7 @@ bool kafka_txn_members_unite(struct kafka_txn_members *all, struct kafka_txn_mem
 // THE RECORD
 
 static void members_write(struct rt_writer *w, struct kafka_txn_members members) {
-    struct rt_bytes last = {0};
+    struct rt_bytes last = RT_BYTES_LITERAL("");
     rt_write_varint(w, members.count);
     for (size_t i = 0; i < members.count; i++) {
         const struct rt_bytes name = members.items[i];
@@ -99,7 +99,7 @@ static void members_write(struct rt_writer *w, struct kafka_txn_members members)
 
 static bool members_read(struct rt_reader *r, struct rt_arena *arena,
                          struct kafka_txn_members *members) {
-    struct rt_bytes last = {0};
+    struct rt_bytes last = RT_BYTES_LITERAL("");
     size_t bytes = 0;
     *members = (struct kafka_txn_members){.count = rt_read_varint(r)};
     if (members->count > KAFKA_TXN_MEMBERS_MAX) return false;
