@@ -24,10 +24,9 @@ enum { RECORD_VERSION = 1 };
 static struct rt_bytes bytes_join(struct rt_bytes head, struct rt_bytes tail,
                                   struct rt_arena *arena) {
     size_t size = head.size + tail.size;
-    void *joined = rt_arena_alloc(arena, size);
-    struct rt_writer w = rt_writer_over(joined, size);
-    rt_write_bytes(&w, head);
-    rt_write_bytes(&w, tail);
+    uint8_t *joined = rt_arena_alloc(arena, size);
+    memcpy(joined, head.data, head.size);
+    if (tail.size) memcpy(joined + head.size, tail.data, tail.size);
     return RT_BYTES(joined, size);
 }
 
