@@ -4,6 +4,9 @@
 // An entry is copied if its slab is more than PINNED_RATIO_MAX times as large as the entry, unless
 // the entries of this topic fill whole slabs, as those of a busy producer do.
 enum { CAPACITY_FIRST = 2, PINNED_RATIO_MAX = 4, UNREAD_COUNT_MAX = 16 };
+// A topic without readers keeps larger entries than this only in the first part of the loop's
+// memory.
+enum { UNREAD_SMALL_BYTES = 4 << 10, UNREAD_SHARE = 16 };
 
 static struct managed_entry *entry_at(const struct managed_tail *tail, size_t index) {
     return &tail->entries[(tail->first + index) & (tail->capacity - 1)];
@@ -49,6 +52,9 @@ static void capacity_grow(struct managed_tail *tail) {
 static bool has_room(const struct managed_tail *tail, struct rt_slice payload) {
     const struct managed_tails *all = tail->all;
     if (tail->is_unread && tail->count >= UNREAD_COUNT_MAX) return false;
+    if (tail->is_unread && all && payload.size > UNREAD_SMALL_BYTES &&
+        all->bytes + payload.size > all->bytes_max / UNREAD_SHARE)
+        return false;
     return tail->bytes + payload.size <= tail->bytes_max &&
            (!all || all->bytes + counted_if_put(tail, payload) <= all->bytes_max);
 }

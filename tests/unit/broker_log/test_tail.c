@@ -64,3 +64,13 @@ Test(managed_tail, a_topic_keeps_few_entries_until_it_is_read) {
     managed_tail_fini(&tail);
     rt_slab_pool_free(pool);
 }
+
+Test(managed_tail, large_entries_that_nobody_reads_leave_the_memory_to_others) {
+    static struct managed_tails all = {.bytes_max = 1 << 20};
+    pool = rt_slab_pool_new(0);
+    tail = (struct managed_tail){.all = &all, .bytes_max = 1 << 20, .is_unread = true};
+    (void)slab_put(12);
+    cr_expect_eq(all.bytes, all.bytes_max / 16);
+    managed_tail_fini(&tail);
+    rt_slab_pool_free(pool);
+}
