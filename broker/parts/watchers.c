@@ -37,6 +37,10 @@ void broker_watcher_remove(struct broker_watcher *watcher) {
     rt_list_remove(&watcher->link);
 }
 
+bool broker_watcher_is_alone(const struct broker_watcher *watcher) {
+    return watcher->link.next == watcher->link.prev;
+}
+
 struct broker_index_marks *broker_topic_index_marks(const struct broker_topic *topic) {
     struct broker_part *part = broker_part_of(topic, &broker_part_watchers);
     assert(part);

@@ -17,6 +17,7 @@ struct broker_watcher {
 // The topic must be ready. The caller holds it until it has removed the watcher.
 void broker_watcher_add(struct broker_topic *topic, struct broker_watcher *watcher);
 void broker_watcher_remove(struct broker_watcher *watcher);
+bool broker_watcher_is_alone(const struct broker_watcher *watcher);  // on its topic
 
 // The message indexes of some entries that watchers have read. A reader that goes on behind one of
 // these entries needs no search.

@@ -6,7 +6,7 @@
 #include "broker/parts/compaction/compaction.h"
 #include "broker/parts/offsets/state.h"
 
-enum { READ_COUNT_MAX = 500, SKIP_BYTES = 1 << 20, IN_LOG = -1 };
+enum { FIRST_READ_COUNT = 16, READ_COUNT_MAX = 500, SKIP_BYTES = 1 << 20, IN_LOG = -1 };
 
 // Exists during a step only, because most walks wait at the end of their topic.
 struct broker_walk_read {
@@ -154,11 +154,18 @@ static rt_err loss_pass(struct broker_walk_read *step, rt_err err) {
     return RT_OK;
 }
 
+static size_t mean_size(const struct managed_read *read) {
+    size_t size = 0;
+    for (unsigned i = 0; i < read->count; i++) size += read->entries[i].payload.size;
+    return size / read->count;
+}
+
 static void on_entries(struct managed_read *read, rt_err err) {
     struct broker_walk_read *step = rt_container_of(read, struct broker_walk_read, read);
     if (step->walk->topic->state != BROKER_TOPIC_READY) return step_end(step, RT_EAGAIN);
     if (err) return step_end(step, loss_pass(step, err));
     step->walk->suspects_damage = false;
+    if (!err && read->count) step->walk->entry_bytes = mean_size(read);
     for (unsigned i = 0; !err && i < read->count && i < read->count_max; i++)
         err = entry_visit(step, &read->entries[i]);
     step_end(step, err == RT_ECANCELED ? RT_OK : err);
@@ -244,6 +251,15 @@ static uint64_t probe_choose(struct broker_offset_walk *walk) {
     return low.ordinal + (skipped < entries ? skipped + 1 : entries);
 }
 
+// A bookie reads ahead by the count that it is asked for. With many partitions, its cache drops
+// what lies beyond the size before the next read comes.
+static unsigned count_estimate(const struct broker_offset_walk *walk, size_t size, uint64_t left) {
+    uint64_t count = walk->entry_bytes ? size / walk->entry_bytes : FIRST_READ_COUNT;
+    if (count > READ_COUNT_MAX) count = READ_COUNT_MAX;
+    if (count > left) count = left;
+    return count ? (unsigned)count : 1;
+}
+
 // Reads at most up to the entry `last` of the place's log or ledger.
 static void read_start(struct broker_walk_read *step, uint64_t last, size_t size_max) {
     struct broker_offset_walk *walk = step->walk;
@@ -253,8 +269,8 @@ static void read_start(struct broker_walk_read *step, uint64_t last, size_t size
                  (point.offset < walk->from.offset || point.ordinal < walk->from.ordinal);
     step->read = (struct managed_read){.first = probe ? probe : point.ordinal + 1, .count_max = 1};
     if (!probe && !walk->suspects_damage) {
-        step->read.count_max = left < READ_COUNT_MAX ? (unsigned)left : READ_COUNT_MAX;
         step->read.size_max = skips ? SKIP_BYTES : size_max;
+        step->read.count_max = count_estimate(walk, step->read.size_max, left);
         step->read.is_shared = walk->is_shared;
     }
     bool is_started = broker_walk_place_read(walk->topic, &walk->place, &step->read,

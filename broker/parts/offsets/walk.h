@@ -36,6 +36,7 @@ struct broker_offset_walk {
     // Private from here.
     struct broker_offset_point high;  // while it searches: in front of an entry that is wanted
     unsigned probes;
+    size_t entry_bytes;     // the mean size of the entries of the last read; 0: there was none
     int64_t passed_ledger;  // one more than the id of a compacted ledger that has nothing more
     bool suspects_damage;
     struct broker_walk_read *read;  // NULL: no step is under way

@@ -213,6 +213,7 @@ static bool entry_take(struct broker_offset_reader *self, struct broker_subscrip
                                                    entry->offset, entry->behind, chunks});
     self->polled.bytes += size;
     self->room -= size < self->room ? size : self->room;
+    self->is_full = self->room < size;  // a read for the rest would most likely be in vain
     self->takes_oversized = false;
     const struct broker_stored sent = {stored_size, facts->messages, facts->is_chunk};
     broker_subscription_charge(subscription, &sent);
@@ -254,6 +255,8 @@ static bool step_start(struct broker_offset_reader *self) {
         chunks_forget(self);
     }
     uint64_t last = self->reads_uncommitted ? UINT64_MAX : broker_topic_last_readable(self->topic);
+    // The only reader would fill the log's cache with entries that nobody asks for again.
+    self->walk.is_shared = !broker_watcher_is_alone(&self->watcher);
     self->walk.reads_compacted = broker_offsets_are_compacted(self->topic);
     return broker_offset_walk_step(&self->walk, last,
                                    self->room < READ_BYTES_MAX ? self->room : READ_BYTES_MAX);
@@ -297,8 +300,7 @@ enum broker_reader_state broker_offset_reader_advance(struct broker_offset_reade
 
 void broker_offset_reader_init(struct broker_offset_reader *reader) {
     reader->watcher.changed = on_topic_changed;
-    reader->walk =
-        (struct broker_offset_walk){.is_shared = true, .visit = entry_visit, .done = on_walked};
+    reader->walk = (struct broker_offset_walk){.visit = entry_visit, .done = on_walked};
     rt_timer_init(&reader->timer, reader->service->loop, on_timer, "service.offset_reader");
 }
 
