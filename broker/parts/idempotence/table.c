@@ -9,8 +9,12 @@ static struct broker_idempotent *producer_of(const struct rt_list *node) {
     return rt_container_of(node, struct broker_idempotent, link);
 }
 
+// With thousands of partitions each step through the hash table misses the cache, and the last
+// writer mostly comes again.
 static struct broker_idempotent *producer_find(const struct broker_idempotents *table, int64_t id) {
     struct broker_idempotent *producer = NULL;
+    if (!rt_list_is_empty(&table->by_age) && producer_of(table->by_age.prev)->id == id)
+        return producer_of(table->by_age.prev);
     HASH_FIND(hh, table->by_id, &id, sizeof(id), producer);
     return producer;
 }
