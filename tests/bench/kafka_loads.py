@@ -13,9 +13,9 @@ from tests.bench.pulsar_servers import Geminga
 from tests.interop.support.kafka_java import ApacheKafka, program_command, run, tool, tool_command
 from tests.interop.support.servers import free_ports
 
-# Heap and collector of Kafka's start script.
+# Heap and collector of Kafka's start script. The compiler's threads stay, for work_s().
 SERVER_JAVA = ("-Xmx1G", "-Xms1G", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20", "-XX:InitiatingHeapOccupancyPercent=35",
-               "-XX:+ExplicitGCInvokesConcurrent", "-XX:MaxInlineLevel=15")
+               "-XX:+ExplicitGCInvokesConcurrent", "-XX:MaxInlineLevel=15", "-XX:-UseDynamicNumberOfCompilerThreads")
 CLIENT_JAVA = ("-Xmx1G", "-Xms1G", "-XX:+UseSerialGC")
 SERVERS = ("geminga", "kafka", "synced")
 
@@ -48,8 +48,17 @@ def started(name, parent):
             server.end()
 
 
+def work_s(server):
+    """The server's CPU time without that of Java's compiler, which a server that runs for long no longer pays."""
+    ticks = 0
+    for path in Path(f"/proc/{server.process.pid}/task").glob("*/stat"):
+        with contextlib.suppress(FileNotFoundError, ProcessLookupError):
+            name, _, fields = path.read_text().rpartition(")")
+            ticks += sum(map(int, fields.split()[11:13])) if "CompilerThre" in name else 0
+    return cpu_s(server.process) - ticks / os.sysconf("SC_CLK_TCK")
+
+
 def stored_count(server, topic):
-    """Asks each partition for its end, and so waits until all are served."""
     lines = tool("GetOffsetShell", "--bootstrap-server", server.bootstrap, "--topic", topic).splitlines()
     return sum(int(line.rpartition(":")[2]) for line in lines)
 
@@ -59,15 +68,15 @@ def create(server, topic, load):
          "--partitions", load.partitions)
 
 
-def produce(server, topic, load, count):
+def produce(server, topic, load, count, flags=()):
     """The time includes that of writing what the server has left in the page cache."""
     payload = server.folder / "payload"
     payload.write_text("x" * load.size)
     command = program_command(
         "RandomLoad", "--bootstrap-server", server.bootstrap, "--topic", topic, "--num-records", count,
-        "--throughput", -1, "--payload-file", payload, "--command-property", "acks=all",
+        "--throughput", -1, "--payload-file", payload, *flags, "--command-property", "acks=all",
         "interceptor.classes=RandomLoad", *load.properties, java=CLIENT_JAVA)
-    before_s = cpu_s(server.process)
+    before_s = work_s(server)
     summary = run(command, timeout=WAIT_S).splitlines()[-1]
     ended = time.monotonic()
     os.sync()
@@ -76,7 +85,15 @@ def produce(server, topic, load, count):
     if not found or int(found[1]) != count:
         raise RuntimeError(f"not all of {count} records were confirmed: {summary}")
     return {"rate": count / (count / float(found[2]) + sync_s), "confirmed": float(found[2]), "p99": int(found[3]),
-            "cpu": (cpu_s(server.process) - before_s) * 1e6 / count}
+            "cpu": (work_s(server) - before_s) * 1e6 / count}
+
+
+def touch(server, topic, partitions):
+    """Writes to nearly every partition, so that no measurement pays for a first batch. Returns the count."""
+    count = 7 * partitions
+    produce(server, topic, Load("", 8, partitions, 0, ("batch.size=512",)), count,
+            ("--key-distribution", "range", "--record-key-range", count))
+    return count
 
 
 def evict(folder):
@@ -89,14 +106,14 @@ def evict(folder):
 def consume(server, topic, count):
     """Reads the whole topic from the disk."""
     evict(server.folder / "data")
-    before_s = cpu_s(server.process)
+    before_s = work_s(server)
     lines = run(tool_command("ConsumerPerformance", "--bootstrap-server", server.bootstrap, "--topic", topic,
                              "--num-records", count, "--timeout", 60000, java=CLIENT_JAVA), timeout=WAIT_S).splitlines()
     figures = dict(zip(lines[0].split(", "), lines[-1].split(", ")))
     if int(figures["data.consumed.in.nMsg"]) != count:
         raise RuntimeError(f"{figures['data.consumed.in.nMsg']} of {count} records were read")
     return {"read_rate": float(figures["fetch.nMsg.sec"]),
-            "read_cpu": (cpu_s(server.process) - before_s) * 1e6 / count}
+            "read_cpu": (work_s(server) - before_s) * 1e6 / count}
 
 
 def peak_mib(server):
