@@ -6,7 +6,7 @@ gem_sim_test(system
         queue_changes.c queue_rules.c queue_setup.c queue_trace.c rest.c run.c servers.c
         shrink.c store.c test_system.c tools.c ../ledger/nodes.c
         kafka/acts.c kafka/consumers.c kafka/offsets.c kafka/process.c kafka/producers.c
-        ../kafka/link.c ../kafka/requests.c
+        kafka/sharers.c ../kafka/link.c ../kafka/requests.c
     DEPENDS gem_broker_node gem_broker_fetch gem_broker_machines gem_broker_proxy
         gem_broker_config gem_client gem_autorecovery gem_bookie_repairer gem_ledger
         gem_bookie_node gem_meta_node gem_meta_client gem_sim gem_proto gem_runtime

@@ -21,6 +21,8 @@ const struct audience_row audience_rows[AUDIENCES] = {
                       .is_kafka = true},
     [KAFKA_READER] = {"Kafka's uncommitted reader", .needs = WITH(KAFKA), .is_reader = true,
                       .fetches = true, .is_kafka = true},
+    [KAFKA_SHARER] = {"share-group", .needs = WITH(KAFKA_SHARES), .is_shared = true,
+                      .is_kafka = true},
     [DEAD_LETTERS] = {"undertaker", .needs = WITH(SPLIT)}};
 
 bool audience_exists(struct audience_place place) {

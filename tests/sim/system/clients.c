@@ -8,6 +8,7 @@
 #include "tests/sim/system/kafka/consumers.h"
 #include "tests/sim/system/kafka/process.h"
 #include "tests/sim/system/kafka/producers.h"
+#include "tests/sim/system/kafka/sharers.h"
 #include "tests/sim/system/library.h"
 #include "tests/sim/system/nng_clients.h"
 
@@ -405,6 +406,7 @@ static void application_grant(struct application *self, struct audience_place pl
 void consumer_grant(struct audience_place place, unsigned count) {
     struct application *second = &second_consumers[place.region][place.topic];
     if (place.audience == LEASING) return nng_consumer_grant(place.region, place.topic, count);
+    if (place.audience == KAFKA_SHARER) return sharer_grant(place, count);
     if (audience_rows[place.audience].is_kafka) return kafka_consumer_grant(place, count);
     if (audience_rows[place.audience].fetches) return fetcher_grant(place, count);
     second->is_second = true;
@@ -420,6 +422,7 @@ void second_consumer_stop(struct audience_place place) {
 }
 
 void consumer_stop(struct audience_place place) {
+    if (place.audience == KAFKA_SHARER) return sharer_kill(place);
     if (audience_rows[place.audience].is_kafka) return kafka_consumer_kill(place);
     if (audience_rows[place.audience].fetches) return fetcher_stop(place);
     if (worker_consumes(place)) application_stop(&workers[place.region]);
@@ -430,6 +433,7 @@ void consumer_stop(struct audience_place place) {
 const char *consumer_trouble(struct audience_place place) {
     const struct application *self = consumer_at(place);
     if (place.audience == LEASING) return nng_consumer_trouble(place.region, place.topic);
+    if (place.audience == KAFKA_SHARER) return sharer_trouble(place);
     if (audience_rows[place.audience].is_kafka) return kafka_consumer_trouble(place);
     if (audience_rows[place.audience].fetches) return fetcher_trouble(place);
     return self->process.can_consume ? "it is subscribed" : self->trouble;

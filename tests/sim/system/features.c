@@ -206,6 +206,13 @@ const struct feature_row feature_rows[FEATURES] = {
     [KAFKA_CONVERTS] = {"Kafka's batches in Pulsar's form", .percent = 20, .needs = WITH(KAFKA),
                         .flag = "--entryFormat=pulsar"},
     [KAFKA_LATER] = {"messages from before Kafka's listener", .percent = 15, .needs = WITH(KAFKA)},
+    // These two remove messages that the retention would keep for Pulsar's readers.
+    [KAFKA_COMPACTS] = {"Kafka's compaction", .percent = 85, .excludes = WITH(RETENTION),
+                        .needs = WITH(KAFKA) | WITH(COMPACTION),
+                        .prepare_topic = kafka_compaction_prepare_topic},
+    [KAFKA_PURGES] = {"deletion of records", .percent = 70,
+                      .excludes = WITH(RETENTION) | WITH(KAFKA_COMPACTS), .needs = WITH(KAFKA)},
+    [KAFKA_SHARES] = {"share groups", .percent = 40, .needs = WITH(KAFKA) | WITH(RETENTION)},
     [QUEUES] = {"queues", .prepare_space = queues_prepare_space},
     [QUEUES_BY_NAMESPACE] = {"settings in the namespace", .percent = 35, .needs = WITH(QUEUES)},
     [SPLIT] = {"split", .percent = 80, .needs = WITH(QUEUES)},

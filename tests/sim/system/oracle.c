@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "tests/sim/system/kafka/offsets.h"
 #include "tests/sim/system/queues.h"
 
 enum {
@@ -92,7 +93,10 @@ static bool is_broadcast(const struct message *message, unsigned region) {
 static bool is_owed(const struct message *message, struct audience_place place, bool has_to_ack) {
     if (message->topic != place.topic) return false;
     if (audience_rows[place.audience].is_compacted && message->is_replaced) return false;
-    if (audience_rows[place.audience].fetches && may_be_trimmed(message, place.region))
+    if (audience_rows[place.audience].is_kafka && record_may_be_removed(message, place))
+        return false;
+    if (audience_rows[place.audience].fetches && !record_is_retained(message, place) &&
+        may_be_trimmed(message, place.region))
         return false;
     if (place.audience == LISTENING && !is_broadcast(message, place.region)) return false;
     for (unsigned r = 0; r < run.regions; r++) {
@@ -246,9 +250,11 @@ static void delivery_check_time(const struct message *message, struct audience_p
 
 static void delivery_check_order(const struct message *message, struct audience_place place,
                                  int32_t partition) {
-    if (audience_rows[place.audience].is_shared || oracle_is_lenient(place)) return;
+    const struct audience_row *row = &audience_rows[place.audience];
+    bool is_compacted = row->is_compacted || (row->is_kafka && uses(KAFKA_COMPACTS));
+    if (row->is_shared || oracle_is_lenient(place)) return;
     // Of a message that was stored twice, a compaction keeps the last copy, but all chunks.
-    if (audience_rows[place.audience].is_compacted && uses(CHUNKS) && !uses(DEDUPLICATION)) return;
+    if (is_compacted && uses(CHUNKS) && !uses(DEDUPLICATION)) return;
     oracle_limits_apply();
     for (const struct message *m = messages; m < message; m++) {
         if (m->producer != message->producer || m->partition != partition) continue;
@@ -380,13 +386,13 @@ void oracle_unacked_delivery(struct audience_place place, const struct client_me
     oracle_leased_delivery(place, delivered, false);
 }
 
-void oracle_record_delivery(struct audience_place place, struct message *message,
-                            int32_t partition) {
+void oracle_record_delivery(struct audience_place place, struct message *message, unsigned index) {
+    int32_t partition = run.partitions[place.topic] ? (int32_t)index : -1;
     struct fate *fate = fate_of(message, place);
     run.verdict->deliveries++;
     run.verdict->kafka_reached[message->is_idempotent ? KAFKA_TO_KAFKA : KAFKA_FROM_PULSAR]++;
     if (message->is_pushed) message->partition = partition;
-    if (place.audience == KAFKA_MEMBER) delivery_check_time(message, place);
+    if (place.audience != KAFKA_READER) delivery_check_time(message, place);
     delivery_check_order(message, place, partition);
     fate->has_come = fate->is_done = true;
 }

@@ -27,6 +27,7 @@ enum audience {
     DEAD_LETTERS,  // reads the dead letters of SHARED
     KAFKA_MEMBER,
     KAFKA_READER,
+    KAFKA_SHARER,
     AUDIENCES
 };
 
@@ -85,6 +86,7 @@ struct presence {
     struct position position;
     int64_t schema_version;  // as delivered; -1: none
     unsigned failures;       // rejections, crashes and transactions of SHARED's consumers
+    bool may_be_purged;      // by Kafka's DeleteRecords
     bool is_dead_letter;
     bool has_come_back;  // a letter that was sent back has arrived, or has become a letter again
     struct fate fates[AUDIENCES];
@@ -142,9 +144,8 @@ void oracle_leased_delivery(struct audience_place place, const struct client_mes
                             bool is_confirmed);
 // A fetcher or SUB socket acknowledges nothing, and checks by itself that no entry comes twice.
 void oracle_unacked_delivery(struct audience_place place, const struct client_message *delivered);
-// A consumer of Kafka sees no positions. kafka/offsets.h checks its offsets.
-void oracle_record_delivery(struct audience_place place, struct message *message,
-                            int32_t partition);
+// A consumer of Kafka sees the index of a partition, and offsets, which kafka/offsets.h checks.
+void oracle_record_delivery(struct audience_place place, struct message *message, unsigned index);
 // A SUB socket that dialed at `dialed_ns` is owed the later messages of its region, until a fault.
 // `refusal` NULL: its broadcast was confirmed.
 void oracle_broadcast_begins(struct audience_place place, uint64_t dialed_ns, const char *refusal);

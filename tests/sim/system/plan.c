@@ -51,6 +51,7 @@ void plan_draw(struct plan *plan, uint64_t seed, uint64_t given_features) {
     *plan = (struct plan){.seed = seed, .features = given_features};
     for (unsigned f = 0; f < FEATURES; f++) {
         const struct feature_row *row = &feature_rows[f];
+        if (row->excludes & plan->features) continue;
         if (!(row->needs & ~plan->features) && is_chosen(seed, row->name, row->percent))
             plan->features |= WITH(f);
     }

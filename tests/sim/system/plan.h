@@ -47,6 +47,9 @@ enum feature {
     KAFKA_TRANSACTIONS,
     KAFKA_CONVERTS,
     KAFKA_LATER,
+    KAFKA_COMPACTS,
+    KAFKA_PURGES,
+    KAFKA_SHARES,
     QUEUES,  // never drawn: one test gives it to all its seeds
     QUEUES_BY_NAMESPACE,
     SPLIT,
@@ -127,6 +130,9 @@ enum kafka_reached {
     KAFKA_COMMIT,
     KAFKA_ABORT,
     KAFKA_TXN_OFFSET,
+    KAFKA_COMPACTED,
+    KAFKA_PURGE,
+    KAFKA_ACCEPTED,
     KAFKA_REACHED_KINDS
 };
 

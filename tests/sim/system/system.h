@@ -58,9 +58,10 @@ unsigned partition_count(unsigned topic);  // at least 1
 
 struct feature_row {
     const char *name;
-    unsigned percent;  // of the seeds that have what it needs
-    uint64_t needs;    // other features
-    const char *flag;  // of the brokers
+    unsigned percent;   // of the seeds that have what it needs
+    uint64_t needs;     // other features
+    uint64_t excludes;  // it is not drawn together with these
+    const char *flag;   // of the brokers
     void (*prepare_space)(unsigned region);
     void (*prepare_topic)(unsigned region, unsigned topic);
     void (*check_end)(unsigned region);  // its own rule, after all messages were consumed

@@ -173,12 +173,15 @@ Test(sim_system, kafka_keeps_its_rules_where_features_meet, .timeout = 100000,
         [KAFKA_GAP] = "gaps between offsets",
         [KAFKA_OFFSET] = "committed offsets that were read",
         [KAFKA_COMMIT] = "committed transactions",
+        [KAFKA_COMPACTED] = "records that a compaction had removed",
+        [KAFKA_PURGE] = "deletions of records",
+        [KAFKA_ACCEPTED] = "records that a share group has accepted",
         [KAFKA_ABORT] = "aborted transactions",
         [KAFKA_TXN_OFFSET] = "offsets of transactions that were read"};
     struct totals totals = seeds_judge(test_seeds_begin(KAFKA_SEEDS, NULL, 0), WITH(KAFKA));
     for (unsigned r = 0; r < KAFKA_REACHED_KINDS; r++) {
         fprintf(stderr, "%8llu %s\n", totals.kafka_reached[r], situations[r]);
-        cr_expect(totals.seeds_with[KAFKA_TRANSACTIONS] < 16 || totals.kafka_reached[r] > 0,
+        cr_expect(totals.seeds_with[KAFKA] < KAFKA_SEEDS || totals.kafka_reached[r] > 0,
                   "there were no %s", situations[r]);
     }
     cr_assert_eq(totals.failures, 0, "%llu seeds have broken a rule", totals.failures);

@@ -3,8 +3,9 @@
 #include "tests/sim/system/clients.h"
 #include "tests/sim/system/kafka/consumers.h"
 #include "tests/sim/system/kafka/producers.h"
+#include "tests/sim/system/kafka/sharers.h"
 
-enum { OLDER_MESSAGES = 20, UNSTORED_S = 3, RECOVERY_S = 12 };
+enum { OLDER_MESSAGES = 20, UNSTORED_S = 3, RECOVERY_S = 12, PUBLISH_MS = 5, TXN_MS = 60 };
 
 static bool is_switched_on;
 
@@ -49,6 +50,29 @@ void consume_by_kafka(const struct step *step) {
     if (listener_prepare(step)) kafka_consumer_grant(consumer_choose(step), count);
 }
 
+void consume_by_share_group(const struct step *step) {
+    const struct audience_place place = {step->region, step->topic, KAFKA_SHARER};
+    if (!listener_prepare(step)) return;
+    if (step->number % 5 == 0) sharer_kill(place);
+    sharer_grant(place, step->number % 3 ? 1 + step->number / 100 : ALL_MESSAGES);
+}
+
+// Requests take a few milliseconds, so a fault of another step seldom hits one.
+void kafka_requests_interrupt(const struct step *step) {
+    struct rt_random random;
+    struct step fault = *step;
+    if (!listener_prepare(step)) return;
+    rt_random_seed(&random, run.plan->seed + step->number);
+    do {
+        fault.act = &fault_rows[rt_random_below(&random, fault_row_count)];
+    } while (!fault.act->is_local || fault.act->needs);
+    bool transacts = uses(KAFKA_TRANSACTIONS) && rt_random_below(&random, 2);
+    (transacts ? transact_by_kafka : publish_by_kafka)(step);
+    time_pass(rt_random_below(&random, MILLISECONDS(transacts ? TXN_MS : PUBLISH_MS)));
+    fault_begin(&fault);
+    faults_await_repair(step->region);
+}
+
 void kafka_client_kill(const struct step *step) {
     if (step->number % 2)
         kafka_consumer_kill(consumer_choose(step));
@@ -68,6 +92,11 @@ void kafka_coordinators_unload(const struct step *step) {
 
 void kafka_coordinators_compact(const struct step *step) {
     coordinators_call(step, "compaction");
+}
+
+void kafka_compaction_prepare_topic(unsigned region, unsigned topic) {
+    rest_insist(region, "PUT", "{\"kafka.cleanup.policy\":\"compact\"}", TOPIC_PATH "/properties",
+                topic_names[topic]);
 }
 
 void kafka_check_end(unsigned region) {

@@ -6,11 +6,12 @@
 #include "proto/kafka/records/batch.h"
 #include "tests/sim/system/kafka/offsets.h"
 
+enum { PURGE_TIMEOUT_MS = 5000, PURGE_MIN = 5 };
 enum { NO_POSITION = -1, SESSION_MS = 1800000, REBALANCE_MS = 2000, END_S = 150 };
 
 // A consumer's view of one partition.
 struct stream {
-    int64_t position, committed;
+    int64_t position, committed, purged;
     bool needs_start;  // there is no position, or it is out of range
     int64_t earlier_end;
     int32_t session_id, session_epoch;
@@ -68,19 +69,8 @@ static void record_take(struct channel *channel, struct rt_bytes value, int64_t 
           (long long)offset);
     offsets_check_gap(channel, stream->position, offset);
     offsets_check_record(channel, message, offset);
-    oracle_record_delivery(place, message,
-                           run.partitions[place.topic] ? (int32_t)channel->index : -1);
+    oracle_record_delivery(place, message, channel->index);
     stream->position = offset + 1;
-}
-
-// A last chunk whose earlier chunks were trimmed or not replicated comes as a marked record. It
-// counts as a gap, so a whole message that is owed still has to come.
-static bool is_rest_of_chunks(const struct proto_kafka_record *record) {
-    struct rt_reader headers = rt_reader_over(record->headers);
-    struct proto_kafka_record_header header;
-    return uses(CHUNKS) && (!uses(RETENTION) || uses(REPLICATION)) &&
-           proto_kafka_record_header_next(&headers, &header) &&
-           rt_bytes_equal(header.value, RT_BYTES_LITERAL("chunk"));
 }
 
 static void batch_take(struct channel *channel, const struct proto_kafka_batch *batch) {
@@ -92,8 +82,7 @@ static void batch_take(struct channel *channel, const struct proto_kafka_batch *
         if (record.offset_delta <= last_delta || record.offset_delta > batch->last_offset_delta)
             malformed_report(channel, "an offset is out of place");
         last_delta = record.offset_delta;
-        if (offset >= stream->position && !(batch->attributes & PROTO_KAFKA_BATCH_CONTROL) &&
-            !is_rest_of_chunks(&record))
+        if (offset >= stream->position && record_is_message(batch, &record))
             record_take(channel, record.value, offset);
     }
     if (!count || count != batch->count || !rt_reader_done(&records))
@@ -124,6 +113,9 @@ static void partition_take(struct channel *channel,
     if (stream->needs_start || !channel_accepts(channel, result->error_code)) return;
     stream->credit--;
     offsets_check_watermark(channel, result->high_watermark, stream->earlier_end);
+    if (stream->purged && result->log_start_offset < stream->purged)
+        rule_broken("deleted records stay deleted", "partition %u starts at %lld, not at %lld",
+                    channel->index, (long long)result->log_start_offset, (long long)stream->purged);
     if (result->last_stable_offset > result->high_watermark)
         malformed_report(channel, "the last stable offset lies behind the end");
     batches_take(channel, result->records.bytes,
@@ -164,14 +156,15 @@ static void fetch_send(struct consumer *self, struct channel *channel) {
                  is_member(self) ? 12 : process_draw(process, 4, 12), request, on_fetched);
 }
 
-// A position is out of range only if the log has been trimmed beyond it.
+// A position is out of range only if records have been deleted beyond it.
 static void on_start(struct channel *channel, const void *answer) {
     const struct proto_kafka_list_offsets_response *response = answer;
     struct stream *stream = stream_of(channel);
     assert(response->topics_count == 1 && response->topics->partitions_count == 1);
     if (!channel_accepts(channel, response->topics->partitions->error_code)) return;
     int64_t start = response->topics->partitions->offset;
-    if (start <= stream->position || (stream->position != NO_POSITION && uses(RETENTION)))
+    if (start <= stream->position ||
+        (stream->position != NO_POSITION && start > offsets_purged(channel)))
         rule_broken("positions last", "%s: %lld is out of range, and partition %u starts at %lld",
                     audience_text(consumer_of(channel)->place), (long long)stream->position,
                     channel->index, (long long)start);
@@ -179,9 +172,29 @@ static void on_start(struct channel *channel, const void *answer) {
     stream->needs_start = false;
 }
 
+static void on_purged(struct channel *channel, const void *answer) {
+    const struct proto_kafka_delete_records_response *response = answer;
+    if (!channel_accepts(channel, response->topics->partitions->error_code)) return;
+    stream_of(channel)->purged = response->topics->partitions->low_watermark;
+    run.verdict->kafka_reached[KAFKA_PURGE]++;
+}
+
+// As Kafka Streams does, the member deletes the records before its commit.
+static void purge_send(struct consumer *self, struct channel *channel) {
+    struct proto_kafka_delete_records_request_partition partition = {(int32_t)channel->index,
+                                                                     stream_of(channel)->committed};
+    struct proto_kafka_delete_records_request_topic topic = {
+        rt_bytes_of(topic_names[self->place.topic]), &partition, 1};
+    const struct proto_kafka_delete_records_request request = {&topic, 1, PURGE_TIMEOUT_MS};
+    offsets_purge(channel, partition.offset);
+    channel_send(channel, &proto_kafka_delete_records_api, 2, &request, on_purged);
+}
+
 static void stream_advance(struct consumer *self, struct channel *channel) {
     const struct stream *stream = stream_of(channel);
     if (!stream->credit || !channel_is_ready(channel, 1)) return;
+    if (uses(KAFKA_PURGES) && stream->committed >= stream->purged + PURGE_MIN)
+        return purge_send(self, channel);
     if (!stream->needs_start) return fetch_send(self, channel);
     channel_send(channel, &proto_kafka_list_offsets_api, process_draw(&self->process, 1, 7),
                  sim_kafka_list_offsets(&self->process.arena, channel_partition(channel),

@@ -5,11 +5,12 @@
 enum { RECORDS_MAX = 4 * MESSAGES_MAX, COMMITS_MAX = 2048 };
 
 static struct log {
-    int64_t end;
+    int64_t end, purged;
     unsigned count;
     struct known_record {
         int64_t offset;
         const struct message *message;
+        bool is_accepted;
     } records[RECORDS_MAX];
 } logs[REGIONS][TOPICS][PARTITIONS_MAX];
 
@@ -17,7 +18,31 @@ static unsigned generations[REGIONS][TOPICS];
 static struct commit commits[COMMITS_MAX];
 static unsigned commit_count;
 
+// WHAT IS OWED
+
+static bool may_be_compacted(const struct message *message) {
+    if (!uses(KAFKA_COMPACTS) || !message->is_replaced) return false;
+    for (const struct message *m = message + 1; m < messages + message_count; m++) {
+        bool counts = !m->txn || m->txn->state == TXN_ASKED || m->txn->state == TXN_COMMITTED;
+        if (m->producer == message->producer && m->key == message->key && counts) return true;
+    }
+    return false;
+}
+
+bool record_may_be_removed(const struct message *message, struct audience_place place) {
+    return may_be_compacted(message) ||
+           (place.audience == KAFKA_READER && message->in[place.region].may_be_purged);
+}
+
+bool record_is_retained(const struct message *message, struct audience_place place) {
+    if (!audience_rows[place.audience].is_kafka) return false;
+    return uses(KAFKA_COMPACTS) || (message->is_idempotent && message->region == place.region);
+}
+
 // LOGS
+
+#define EACH_RECORD(r, log) \
+    for (struct known_record * (r) = (log)->records; (r) < (log)->records + (log)->count; (r)++)
 
 static struct log *log_of(const struct channel *channel) {
     return &logs[channel->process->region][channel->process->topic][channel->index];
@@ -30,6 +55,21 @@ static const char *log_text(const struct channel *channel) {
     return text;
 }
 
+// A last chunk whose earlier chunks were trimmed or not replicated comes as a marked record. It
+// counts as a gap, so a whole message that is owed still has to come.
+static bool is_rest_of_chunks(const struct proto_kafka_record *record) {
+    struct rt_reader headers = rt_reader_over(record->headers);
+    struct proto_kafka_record_header header;
+    return uses(CHUNKS) && (!uses(RETENTION) || uses(REPLICATION)) &&
+           proto_kafka_record_header_next(&headers, &header) &&
+           rt_bytes_equal(header.value, RT_BYTES_LITERAL("chunk"));
+}
+
+bool record_is_message(const struct proto_kafka_batch *batch,
+                       const struct proto_kafka_record *record) {
+    return !(batch->attributes & PROTO_KAFKA_BATCH_CONTROL) && !is_rest_of_chunks(record);
+}
+
 int64_t offsets_end(const struct channel *channel) {
     return log_of(channel)->end;
 }
@@ -38,8 +78,7 @@ void offsets_check_record(const struct channel *channel, const struct message *m
                           int64_t offset) {
     struct log *log = log_of(channel);
     bool is_once = oracle_is_stored_once(message, channel->process->region);
-    for (const struct known_record *known = log->records; known < log->records + log->count;
-         known++) {
+    EACH_RECORD(known, log) {
         if (known->offset == offset && known->message == message) return;
         if (known->offset == offset)
             rule_broken("an offset names one message", "%lld of %s was message %d, and is %s",
@@ -51,7 +90,7 @@ void offsets_check_record(const struct channel *channel, const struct message *m
                         log_text(channel));
     }
     assert(log->count < RECORDS_MAX);
-    log->records[log->count++] = (struct known_record){offset, message};
+    log->records[log->count++] = (struct known_record){.offset = offset, .message = message};
     if (offset >= log->end) log->end = offset + 1;
 }
 
@@ -78,15 +117,19 @@ void offsets_check_watermark(const struct channel *channel, int64_t watermark,
 
 // The offset of a chunked message is that of its last chunk, which may outlast the others.
 static bool may_be_gap(const struct message *message, unsigned region) {
+    if (uses(KAFKA_COMPACTS) && !oracle_is_stored_once(message, region)) return true;
+    if (may_be_compacted(message)) {
+        run.verdict->kafka_reached[KAFKA_COMPACTED] += !message->txn;
+        return true;
+    }
     return !oracle_must_have(message, region) || (message->size > CHUNK_SIZE && !uses(RETENTION));
 }
 
 void offsets_check_gap(const struct channel *channel, int64_t first, int64_t end) {
-    const struct log *log = log_of(channel);
+    struct log *log = log_of(channel);
     if (first >= end) return;
     run.verdict->kafka_reached[KAFKA_GAP]++;
-    for (const struct known_record *known = log->records; known < log->records + log->count;
-         known++) {
+    EACH_RECORD(known, log) {
         if (known->offset >= first && known->offset < end &&
             !may_be_gap(known->message, channel->process->region))
             rule_broken("no offset is passed over", "%s goes from %lld to %lld, without %s at %lld",
@@ -95,10 +138,40 @@ void offsets_check_gap(const struct channel *channel, int64_t first, int64_t end
     }
 }
 
+void offsets_check_acquired(const struct channel *channel, const struct message *message,
+                            int64_t offset) {
+    offsets_check_record(channel, message, offset);
+    EACH_RECORD(known, log_of(channel)) {
+        if (known->offset == offset && known->is_accepted)
+            rule_broken("acknowledgements last", "the share group got %lld of %s again",
+                        (long long)offset, log_text(channel));
+    }
+}
+
+void offsets_accept(const struct channel *channel, int64_t offset) {
+    run.verdict->kafka_reached[KAFKA_ACCEPTED]++;
+    EACH_RECORD(known, log_of(channel)) {
+        known->is_accepted |= known->offset == offset;
+    }
+}
+
+void offsets_purge(const struct channel *channel, int64_t offset) {
+    struct log *log = log_of(channel);
+    if (offset > log->purged) log->purged = offset;
+    EACH_RECORD(known, log) {
+        if (known->offset < offset)
+            messages[known->message - messages].in[channel->process->region].may_be_purged = true;
+    }
+}
+
+int64_t offsets_purged(const struct channel *channel) {
+    return log_of(channel)->purged;
+}
+
 void offsets_forget(unsigned region, unsigned topic) {
     generations[region][topic]++;
     for (unsigned p = 0; p < PARTITIONS_MAX; p++) {
-        logs[region][topic][p].end = 0;
+        logs[region][topic][p].end = logs[region][topic][p].purged = 0;
         logs[region][topic][p].count = 0;
     }
 }

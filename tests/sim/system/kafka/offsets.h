@@ -2,10 +2,18 @@
 #ifndef GEMINGA_TESTS_SIM_SYSTEM_KAFKA_OFFSETS_H
 #define GEMINGA_TESTS_SIM_SYSTEM_KAFKA_OFFSETS_H
 
+#include "proto/kafka/records/batch.h"
 #include "tests/sim/system/kafka/process.h"
+
+// By Kafka's compaction or by DeleteRecords.
+bool record_may_be_removed(const struct message *message, struct audience_place place);
+// For a consumer of Kafka, also if the namespace has no retention.
+bool record_is_retained(const struct message *message, struct audience_place place);
 
 // LOGS. The channel of a partition stands for that partition.
 
+bool record_is_message(const struct proto_kafka_batch *batch,
+                       const struct proto_kafka_record *record);
 int64_t offsets_end(const struct channel *channel);  // the highest that any client was told
 // `earlier_end` is offsets_end() from before the request was first sent.
 void offsets_check_receipt(const struct channel *channel, const struct message *message,
@@ -15,6 +23,13 @@ void offsets_check_record(const struct channel *channel, const struct message *m
                           int64_t offset);
 // A consumer has got no record from `first` to before `end`.
 void offsets_check_gap(const struct channel *channel, int64_t first, int64_t end);
+// The share group has got a record; its acknowledgement was confirmed.
+void offsets_check_acquired(const struct channel *channel, const struct message *message,
+                            int64_t offset);
+void offsets_accept(const struct channel *channel, int64_t offset);
+// A client asks to delete the records before `offset`; the highest such offset.
+void offsets_purge(const struct channel *channel, int64_t offset);
+int64_t offsets_purged(const struct channel *channel);
 // The topic was deleted or restored. Its offsets begin anew, and its applications use new groups.
 void offsets_forget(unsigned region, unsigned topic);
 

@@ -3,6 +3,7 @@
 #include <assert.h>
 
 #include "proto/kafka/groups.h"
+#include "proto/kafka/shares.h"
 
 enum {
     TIMEOUT_MS = 8000,
@@ -26,7 +27,7 @@ unsigned process_draw(struct kafka_process *process, unsigned low, unsigned high
 
 // FAILURES
 
-static void channel_fail(struct channel *self, const char *why) {
+void channel_fail(struct channel *self, const char *why) {
     struct kafka_process *process = self->process;
     snprintf(process->trouble, sizeof(process->trouble), "%s for %s, channel %u, at %s: %s",
              self->api->name, topic_names[process->topic], self->index, self->link.host, why);
@@ -39,7 +40,8 @@ static void channel_fail(struct channel *self, const char *why) {
 
 // Each API has its own errors. Java's consumer gives up at an error that it does not expect.
 static bool is_retriable(const struct channel *self, int error) {
-    bool is_fetch = self->api == &proto_kafka_fetch_api;
+    bool is_fetch =
+        self->api == &proto_kafka_fetch_api || self->api == &proto_kafka_share_fetch_api;
     bool is_of_partition = self->index < PARTITIONS_MAX;
     switch (error) {
     case PROTO_KAFKA_NOT_LEADER_OR_FOLLOWER:
@@ -48,6 +50,8 @@ static bool is_retriable(const struct channel *self, int error) {
     case PROTO_KAFKA_LEADER_NOT_AVAILABLE: return is_of_partition && !is_fetch;
     case PROTO_KAFKA_NOT_ENOUGH_REPLICAS: return self->api == &proto_kafka_produce_api;
     case PROTO_KAFKA_REQUEST_TIMED_OUT: return !is_fetch;
+    case PROTO_KAFKA_SHARE_SESSION_NOT_FOUND:
+    case PROTO_KAFKA_INVALID_SHARE_SESSION_EPOCH:
     case PROTO_KAFKA_FETCH_SESSION_ID_NOT_FOUND:
     case PROTO_KAFKA_INVALID_FETCH_SESSION_EPOCH: return is_fetch;
     case PROTO_KAFKA_COORDINATOR_LOAD_IN_PROGRESS:
@@ -84,6 +88,7 @@ static void on_metadata(struct channel *self, const void *answer) {
     if (!channel_accepts(self, response->topics->error_code)) return;
     if (self->index >= response->topics->partitions_count && self->index < PARTITIONS_AT_FIRST)
         channel_accepts(self, PROTO_KAFKA_UNKNOWN_TOPIC_OR_PARTITION);
+    self->process->topic_id = response->topics->topic_id;
     channel_route(self, sim_kafka_leader_host(response, (int32_t)self->index));
 }
 
@@ -101,7 +106,7 @@ static void channel_look_up(struct channel *self) {
         .key_type = is_group ? SIM_KAFKA_OF_GROUP : SIM_KAFKA_OF_TRANSACTION};
     sim_kafka_link_dial(&self->link, rt_sim_node_name(broker));
     if (self->index < PARTITIONS_MAX)
-        channel_send(self, &proto_kafka_metadata_api, process_draw(process, 4, 12),
+        channel_send(self, &proto_kafka_metadata_api, 12,
                      sim_kafka_metadata(&process->arena, topic_names[process->topic], false),
                      on_metadata);
     else if (request.key.size)

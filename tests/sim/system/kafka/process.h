@@ -40,6 +40,7 @@ struct kafka_process {
     char group[KAFKA_NAME_SIZE], transactional_id[KAFKA_NAME_SIZE];
 
     unsigned number, partition_count;
+    struct proto_kafka_uuid topic_id;  // from the last lookup
     struct rt_loop *loop;
     struct rt_task wake;
     struct rt_arena arena;  // cleared after each event
@@ -63,6 +64,7 @@ void channel_send(struct channel *channel, const struct proto_kafka_api *api, un
 // Returns true for no error. If clients try again after this error, the channel ignores its other
 // responses and looks for its broker. Any other error breaks a rule.
 bool channel_accepts(struct channel *channel, int error);
+void channel_fail(struct channel *self, const char *why);  // likewise, without an error
 struct sim_kafka_partition channel_partition(const struct channel *channel);
 
 #endif
