@@ -52,7 +52,7 @@ ORDER = {
 APART = {
     "broker/parts": ("parts.h", "parts.c", "replication/replication.h", "replication/remote.h",
                      "replication/cluster_data.h", "replication/schema_versions.h", "replication/shadows.h",
-                     "queues/shared/holders.h", "offsets/offsets.h", "compaction/compaction.h"),
+                     "queues/shared/holders.h", "offsets/offsets.h", "offsets/recount.h", "compaction/compaction.h"),
     "broker/coordinators": (),
     "broker/listeners": (),
 }

@@ -2,6 +2,7 @@
 
 #include "broker/forms/offset_stamp.h"
 #include "broker/parts/offsets/offsets.h"
+#include "broker/parts/offsets/recount.h"
 
 // A megabyte of compressed batches takes up to 100 ms, and no producer can publish during a turn.
 // So a turn ends after TURN_MESSAGES.
@@ -91,6 +92,23 @@ static bool may_pass(const struct broker_compaction_stream *self, uint64_t gone)
     return gone && (gone <= broker_ledger_list_first(spans) || self->topic->topics->skips_lost);
 }
 
+static void on_loss_passed(void *context, rt_err err, struct broker_offset_point behind) {
+    struct broker_compaction_stream *self = context;
+    self->is_reading = false;
+    if (err || self->is_cancelled) return end(self, self->is_cancelled ? RT_ECANCELED : err);
+    self->ordinal = behind.ordinal + 1;
+    self->next_offset = behind.offset;
+    next(self);
+}
+
+static void loss_pass(struct broker_compaction_stream *self, uint64_t gone) {
+    const struct broker_offset_point loss = {gone, self->next_offset};
+    entries_drop(self);
+    self->is_reading =
+        self->counts_offsets && broker_offsets_recount(self->topic, loss, on_loss_passed, self);
+    if (!self->is_reading) on_loss_passed(self, RT_OK, loss);
+}
+
 static void on_read(struct managed_read *read, rt_err err) {
     struct broker_compaction_stream *self =
         rt_container_of(read, struct broker_compaction_stream, read);
@@ -98,11 +116,7 @@ static void on_read(struct managed_read *read, rt_err err) {
     self->has_entries = true;
     self->at = 0;
     if (self->is_cancelled) return end(self, RT_ECANCELED);
-    if (err == RT_ENOTFOUND && may_pass(self, read->gone)) {
-        self->ordinal = read->gone + 1;
-        entries_drop(self);
-        return next(self);
-    }
+    if (err == RT_ENOTFOUND && may_pass(self, read->gone)) return loss_pass(self, read->gone);
     if (err) return end(self, err);
     if (self->index >= 0)
         self->index += read->count;

@@ -4,6 +4,7 @@
 
 #include "broker/forms/offset_stamp.h"
 #include "broker/parts/compaction/compaction.h"
+#include "broker/parts/offsets/recount.h"
 #include "broker/parts/offsets/state.h"
 
 enum { FIRST_READ_COUNT = 16, READ_COUNT_MAX = 500, SKIP_BYTES = 1 << 20, IN_LOG = -1 };
@@ -137,21 +138,22 @@ static rt_err entry_visit(struct broker_walk_read *step, const struct managed_en
     return RT_OK;
 }
 
-// Behind a lost entry the offsets of a counted segment are unknown, so the rest of it is lost, too.
-static rt_err loss_pass(struct broker_walk_read *step, rt_err err) {
+static void on_recounted(void *context, rt_err err, struct broker_offset_point next) {
+    struct broker_walk_read *step = context;
+    if (!err) step->walk->place.point = next;
+    step_end(step, err);
+}
+
+static void loss_pass(struct broker_walk_read *step, rt_err err) {
     struct broker_offset_walk *walk = step->walk;
-    const struct managed_read *read = &step->read;
-    bool is_gone = err == RT_ENOTFOUND && read->gone >= read->first;
-    bool is_damaged = err == RT_ECORRUPT && walk->topic->topics->skips_lost;
-    if (walk->place.compacted_ledger != IN_LOG || !(is_gone || is_damaged)) return err;
-    walk->suspects_damage = read->count_max > 1;
-    if (walk->suspects_damage) return RT_OK;  // the next step reads the first entry alone
-    uint64_t gone = is_gone ? read->gone : read->first;
-    if (step->segment.is_counted || gone >= step->segment.end.ordinal)
-        walk->place.point = step->segment.end;
-    else
-        walk->place.point.ordinal = gone;
-    return RT_OK;
+    const struct broker_offset_point loss = {
+        broker_offsets_last_lost(walk->topic, &step->read, err), walk->place.point.offset};
+    if (walk->place.compacted_ledger != IN_LOG || !loss.ordinal) return step_end(step, err);
+    walk->suspects_damage = step->read.count_max > 1;  // the next step reads the first entry alone
+    if (walk->suspects_damage) return step_end(step, RT_OK);
+    if (broker_offsets_recount(walk->topic, loss, on_recounted, step)) return;
+    walk->place.point = loss.ordinal < step->segment.end.ordinal ? loss : step->segment.end;
+    step_end(step, RT_OK);
 }
 
 static size_t mean_size(const struct managed_read *read) {
@@ -163,7 +165,7 @@ static size_t mean_size(const struct managed_read *read) {
 static void on_entries(struct managed_read *read, rt_err err) {
     struct broker_walk_read *step = rt_container_of(read, struct broker_walk_read, read);
     if (step->walk->topic->state != BROKER_TOPIC_READY) return step_end(step, RT_EAGAIN);
-    if (err) return step_end(step, loss_pass(step, err));
+    if (err) return loss_pass(step, err);
     step->walk->suspects_damage = false;
     if (!err && read->count) step->walk->entry_bytes = mean_size(read);
     for (unsigned i = 0; !err && i < read->count && i < read->count_max; i++)

@@ -2,6 +2,7 @@
 
 #include <assert.h>
 
+#include "broker/parts/offsets/recount.h"
 #include "broker/service/offsets/polled.h"
 #include "proto/pulsar/metadata_fields.h"
 
@@ -83,10 +84,20 @@ static void entry_examine(struct broker_chunk_search *search, struct rt_slice en
     search->stride = 1;
 }
 
+// A single lost entry may be of another producer. More are a whole ledger, or were trimmed.
+static void loss_pass(struct broker_chunk_search *search, uint64_t lost) {
+    search->stride = 1;
+    if (lost > search->read.first)
+        search->floor = lost;
+    else if (search->read.count_max == 1)
+        search->place.point.ordinal = lost - 1;
+}
+
 static void on_read(struct managed_read *read, rt_err err) {
     struct broker_chunk_search *search = rt_container_of(read, struct broker_chunk_search, read);
-    if (err == RT_ENOTFOUND && read->gone >= read->first) {
-        search->floor = read->gone;
+    uint64_t lost = broker_offsets_last_lost(search->topic, read, err);
+    if (lost) {
+        loss_pass(search, lost);
         err = RT_OK;
     } else if (!err && read->count < read->count_max) {
         search->stride = read->count_max / 2;  // the read has not reached the place
