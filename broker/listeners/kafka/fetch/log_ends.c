@@ -77,8 +77,11 @@ static void errands_continue(struct kafka_targets *targets) {
     if (!all->under_way) kafka_request_answer(targets->request);
 }
 
+// Returns NULL if they are too many.
 static struct errands *errands_new(struct kafka_request *request, size_t topics,
                                    size_t partitions) {
+    if (topics > KAFKA_REQUEST_PARTITIONS_MAX || partitions > KAFKA_REQUEST_PARTITIONS_MAX)
+        return NULL;
     struct errands *all = rt_arena_zero(&request->arena, 1, sizeof(*all));
     kafka_targets_init(&all->targets, request, topics);
     all->items = rt_arena_zero(&request->arena, partitions + 1, sizeof(*all->items));
@@ -141,9 +144,9 @@ void kafka_list_offsets_handle(struct kafka_request *request) {
     struct proto_kafka_list_offsets_response *response = request->response;
     size_t partitions = 0;
     for (size_t i = 0; i < body->topics_count; i++) partitions += body->topics[i].partitions_count;
-    if (partitions > KAFKA_REQUEST_PARTITIONS_MAX)
-        return kafka_request_disconnect(request, "ListOffsets names too many partitions");
     struct errands *all = errands_new(request, body->topics_count, partitions);
+    if (!all)
+        return kafka_request_disconnect(request, "ListOffsets names too many topics or partitions");
     if (request->header.api_version >= OFFSET_NOT_AVAILABLE_SINCE)
         all->not_known = PROTO_KAFKA_OFFSET_NOT_AVAILABLE;
     response->topics_count = body->topics_count;
@@ -182,9 +185,10 @@ void kafka_delete_records_handle(struct kafka_request *request) {
     struct proto_kafka_delete_records_response *response = request->response;
     size_t partitions = 0;
     for (size_t i = 0; i < body->topics_count; i++) partitions += body->topics[i].partitions_count;
-    if (partitions > KAFKA_REQUEST_PARTITIONS_MAX)
-        return kafka_request_disconnect(request, "DeleteRecords names too many partitions");
     struct errands *all = errands_new(request, body->topics_count, partitions);
+    if (!all)
+        return kafka_request_disconnect(request,
+                                        "DeleteRecords names too many topics or partitions");
     response->topics_count = body->topics_count;
     response->topics =
         PROTO_KAFKA_NEW(&request->arena, delete_records_response_topic, body->topics_count);
