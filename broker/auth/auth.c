@@ -287,9 +287,11 @@ uint64_t broker_auth_now_s(const struct broker_auth *auth) {
 // AUTHORIZATION by the tenant's record, then by the namespace's
 
 static void permit_end(struct broker_permit *permit, rt_err err) {
-    json_decref(permit->tenant_record);
+    json_t *tenant = permit->tenant_record, *space = permit->space_record;
     rt_arena_fini(&permit->arena);
     permit->done(permit, err);
+    json_decref(tenant);
+    json_decref(space);
 }
 
 // Entries of system topics, such as policies, take effect without the checks of the admin API. So
@@ -366,8 +368,9 @@ rt_err broker_auth_record(struct rt_bytes data, json_t **record) {
     return RT_ECORRUPT;
 }
 
-static void permit_decide(struct broker_permit *permit, const json_t *space) {
-    const struct decision by = {permit->auth, permit->tenant_record, space, &permit->wish};
+static void permit_decide(struct broker_permit *permit) {
+    const struct decision by = {permit->auth, permit->tenant_record, permit->space_record,
+                                &permit->wish};
     bool may = decide(&by, permit->roles, permit->lists, &permit->permitted_role);
     permit_end(permit, may ? RT_OK : RT_EACCESS);
 }
@@ -382,13 +385,13 @@ static void record_get(struct broker_permit *permit);
 static void record_got(struct broker_permit *permit, rt_err err, json_t *record) {
     if (permit->has_tenant) {
         if (err && err != RT_ENOTFOUND) return permit_end(permit, err);
-        permit_decide(permit, record);
-        return json_decref(record);
+        permit->space_record = record;
+        return permit_decide(permit);
     }
     permit->has_tenant = true;
     permit->tenant_record = record;
     if (err) return permit_end(permit, err);
-    if (!permit->space.size) return permit_decide(permit, NULL);
+    if (!permit->space.size) return permit_decide(permit);
     permit->path = rt_arena_print(&permit->arena, "%s/%.*s", permit->path, (int)permit->space.size,
                                   (const char *)permit->space.data);
     record_get(permit);
@@ -429,7 +432,7 @@ void broker_permit_ask(struct broker_permit *permit, struct meta_records *record
                        broker_permit_done_fn *done) {
     permit->records = records;
     permit->done = done;
-    permit->tenant_record = NULL;
+    permit->tenant_record = permit->space_record = NULL;
     permit->has_tenant = permit->is_canceled = false;
     permit->path = rt_arena_print(&permit->arena, "/admin/policies/%.*s", (int)permit->tenant.size,
                                   (const char *)permit->tenant.data);

@@ -88,12 +88,12 @@ struct broker_permit {
     struct broker_access_request wish;
     // The result after RT_OK: the client's role that has the permission. It is borrowed as well.
     struct rt_bytes permitted_role;
-    broker_permit_done_fn *done;  // private from here
+    json_t *tenant_record, *space_record;  // as far as they were read; valid until `done` returns
+    broker_permit_done_fn *done;           // private from here
     struct meta_records *records;
     struct meta_record_op record;
     struct rt_arena arena;
     const char *path;  // of the record that is being read
-    json_t *tenant_record;
     bool has_tenant, is_canceled;
 };
 // Errors: RT_EACCESS: the records were read and do not grant the permission. RT_ENOTFOUND: the

@@ -137,6 +137,12 @@ struct broker_access {
     struct rt_bytes subscription;
     bool accepts_any_topic;  // the permission on any one topic of `space` is enough
 };
+// Returns `space`, or the same of `topic`.
+static inline struct rt_bytes broker_access_space(const struct broker_access *access) {
+    const struct broker_name *topic = access->topic;
+    if (!topic) return access->space;
+    return RT_BYTES(topic->tenant.data, topic->tenant.size + 1 + topic->space.size);
+}
 
 struct broker_permission;
 // RT_EACCESS: the records were read and do not give the permission. RT_ENOTFOUND: the tenant does
@@ -145,12 +151,18 @@ struct broker_permission;
 typedef void broker_permission_fn(struct broker_permission *permission, rt_err err);
 struct broker_permission {  // private; zeroed or used before
     struct broker_permission_check *check;
+    const json_t *tenant, *space;
 };
 // `done` is called once in a later turn, also for a superuser. A caller that wants to go on in the
 // same turn asks broker_principal_is_superuser first.
 void broker_permission_check(struct broker_permission *permission,
                              const struct broker_principal *principal,
                              const struct broker_access *access, broker_permission_fn *done);
+// Decides another access in the same namespace from the records of this check. Only within a `done`
+// that has got RT_OK, RT_EACCESS or RT_ENOTFOUND.
+bool broker_permission_also_allows(const struct broker_permission *permission,
+                                   const struct broker_principal *principal,
+                                   const struct broker_access *access);
 // `done` is not called, and the struct may be freed at once. Harmless if no check is under way.
 void broker_permission_abandon(struct broker_permission *permission);
 

@@ -187,10 +187,7 @@ static void on_service_close(struct broker_service_hook *hook) {
 
 static struct broker_grant_watch *watch_of(struct broker_service *service,
                                            const struct broker_access *access) {
-    const struct broker_name *topic = access->topic;
-    const struct rt_bytes name =
-        topic ? RT_BYTES(topic->tenant.data, topic->tenant.size + 1 + topic->space.size)
-              : access->space;
+    const struct rt_bytes name = broker_access_space(access);
     struct broker_grant_watch *watch = NULL;
     HASH_FIND(hh, service->grant_watches, name.data, name.size, watch);
     if (watch) return watch;

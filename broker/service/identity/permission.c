@@ -23,11 +23,11 @@ static void check_finish(struct broker_permission_check *check, rt_err err) {
     struct broker_service *service = check->service;
     broker_permission_fn *done = check->done;
     broker_deadline_stop(&check->deadline);
+    if (permission)
+        *permission = (struct broker_permission){.tenant = check->permit.tenant_record,
+                                                 .space = check->permit.space_record};
     rt_free(check);
-    if (permission) {
-        permission->check = NULL;
-        done(permission, err);
-    }
+    if (permission) done(permission, err);
     broker_service_unref(service);
 }
 
@@ -107,6 +107,20 @@ void broker_permission_check(struct broker_permission *permission,
         return records_ask(check, principal, access);
     rt_task_init(&check->task, on_decided, "broker.permission");
     rt_defer(check->service->loop, &check->task);
+}
+
+bool broker_permission_also_allows(const struct broker_permission *permission,
+                                   const struct broker_principal *principal,
+                                   const struct broker_access *access) {
+    const char *const roles[] = {principal->role, principal->proxy};
+    const struct broker_access_request wish = {.action = access->action,
+                                               .topic = access->topic,
+                                               .subscription = access->subscription,
+                                               .accepts_any_topic = access->accepts_any_topic};
+    if (broker_principal_is_superuser(principal)) return true;
+    return principal->is_known && !principal->has_expired &&
+           broker_auth_allows(principal->service->auth, roles, principal->lists, permission->tenant,
+                              permission->space, &wish);
 }
 
 void broker_permission_abandon(struct broker_permission *permission) {

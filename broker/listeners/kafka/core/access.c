@@ -2,7 +2,11 @@
 
 #include "runtime/hash.h"
 
-enum { KNOWN_BYTES_MAX = 4 << 20 };  // for one connection; beyond it the oldest are forgotten
+enum {
+    KNOWN_BYTES_MAX = 4 << 20,  // for one connection; beyond it the oldest are forgotten
+    TURN_ACCESSES_MAX = 256,    // are decided with one read of the records
+    CHECK_MAX_MS = 20000        // accesses that are not reached by then stay undecided
+};
 
 // WHAT A CONNECTION IS KNOWN TO BE PERMITTED
 
@@ -75,7 +79,7 @@ static void conn_forget(struct kafka_conn *conn) {
 
 const struct kafka_module kafka_access_module = {.forget_conn = conn_forget};
 
-// CHECKING, one access after the other
+// CHECKING. Neighbours in the same namespace share a read of its records.
 
 struct access_check {
     struct broker_permission permission;
@@ -83,30 +87,41 @@ struct access_check {
     const struct broker_access *accesses;
     enum kafka_verdict *verdicts;
     size_t at, count;
+    uint64_t deadline_ns;
     bool has_failed;  // the records could not be read, and are not asked for again
     kafka_verdicts_fn *done;
 };
 
 static void check_continue(struct access_check *check);
 
+static void neighbours_decide(struct access_check *check) {
+    struct kafka_conn *conn = check->request->conn;
+    struct rt_bytes space = broker_access_space(&check->accesses[check->at]);
+    for (size_t left = TURN_ACCESSES_MAX; left && check->at < check->count; left--, check->at++) {
+        const struct broker_access *access = &check->accesses[check->at];
+        if (!rt_bytes_equal(broker_access_space(access), space)) return;
+        if (broker_permission_also_allows(&check->permission, &conn->principal, access))
+            access_remember(conn, access);
+        else
+            check->verdicts[check->at] = KAFKA_DENIED;
+    }
+}
+
 static void on_permission(struct broker_permission *permission, rt_err err) {
     struct access_check *check = rt_container_of(permission, struct access_check, permission);
-    bool is_denied = err == RT_EACCESS || err == RT_ENOTFOUND;
-    check->has_failed = err && !is_denied;
-    if (err)
-        check->verdicts[check->at] = is_denied ? KAFKA_DENIED : KAFKA_UNDECIDED;
-    else
-        access_remember(check->request->conn, &check->accesses[check->at]);
-    check->at++;
+    check->has_failed = err && err != RT_EACCESS && err != RT_ENOTFOUND;
+    if (!check->has_failed) neighbours_decide(check);
     check_continue(check);
 }
 
 static void check_continue(struct access_check *check) {
     struct kafka_conn *conn = check->request->conn;
+    bool may_read = !check->has_failed && !conn->server->is_stopping &&
+                    rt_loop_now(conn->server->loop) < check->deadline_ns;
     for (; check->at < check->count; check->at++) {
         const struct broker_access *access = &check->accesses[check->at];
         if (access_is_known(known_accesses_of(conn), access)) continue;
-        if (!check->has_failed && !conn->server->is_stopping)
+        if (may_read)
             return broker_permission_check(&check->permission, &conn->principal, access,
                                            on_permission);
         check->verdicts[check->at] = KAFKA_UNDECIDED;
@@ -119,11 +134,13 @@ void kafka_request_check_access(struct kafka_request *request, const struct brok
     enum kafka_verdict *verdicts = rt_arena_zero(&request->arena, count + 1, sizeof(*verdicts));
     if (broker_principal_is_superuser(&request->conn->principal)) return done(request, verdicts);
     struct access_check *check = rt_arena_alloc(&request->arena, sizeof(*check));
-    *check = (struct access_check){.request = request,
-                                   .accesses = accesses,
-                                   .verdicts = verdicts,
-                                   .count = count,
-                                   .done = done};
+    *check = (struct access_check){
+        .request = request,
+        .accesses = accesses,
+        .verdicts = verdicts,
+        .count = count,
+        .deadline_ns = rt_loop_now(request->server->loop) + CHECK_MAX_MS * RT_NS_PER_MS,
+        .done = done};
     check_continue(check);
 }
 
