@@ -1,9 +1,9 @@
 #include "broker/listeners/kafka/settings_check.h"
 
 #include "broker/listeners/kafka/core/endpoints.h"
+#include "broker/listeners/kafka/core/names.h"
 #include "broker/listeners/kafka/core/settings.h"
 #include "broker/listeners/kafka/security/login.h"
-#include "broker/service/resolve.h"
 
 // Returns what the broker lacks for this endpoint; NULL: nothing.
 static const char *endpoint_needs(const struct broker_config *config,
@@ -59,9 +59,9 @@ static rt_err mechanisms_check(const char *list, struct rt_why *why) {
 static bool has_valid_namespace(const struct kafka_settings *settings) {
     struct rt_buf space = {0};
     rt_buf_print(&space, "%s/%s", settings->tenant, settings->space);
-    bool is_valid = broker_namespace_is_valid(rt_buf_bytes(&space));
+    bool is_valid = kafka_namespace_is_legal(rt_buf_bytes(&space));
     rt_buf_fini(&space);
-    return is_valid && !strchr(settings->tenant, '/') && !strchr(settings->space, '/');
+    return is_valid;
 }
 
 rt_err kafka_settings_check(const struct broker_config *config, const void *values,

@@ -171,6 +171,13 @@ class StandaloneTest(GuardedCase):
             self.assertEqual(wire.ask(framed(b"\0ann\0" + password)), answer)
         self.assertTrue(wire.ask(NO_TOPICS))
 
+    def test_a_login_names_only_a_namespace_that_can_exist(self):
+        for space, answer in ((b"a/b", b""), (b"/b", None), (b"a/b\nforged line", None), (b"a b/c", None)):
+            with self.subTest(space):
+                wire = Wire(self, self.port)
+                wire.ask(request(SASL_HANDSHAKE, 0, body=b"\0\5PLAIN"))
+                self.assertEqual(wire.ask(framed(b"\0" + space + b"/ann\0secret")), answer)
+
     def test_acls_are_the_permissions_and_end_on_open_connections(self):
         self.allow(self.role, WRITE, READ, admin.AclOperation.DESCRIBE)
         granted = self.ask("GET", f"persistent/public/default/{self.topic}/permissions")

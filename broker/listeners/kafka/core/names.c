@@ -26,3 +26,13 @@ bool kafka_topic_name_resolve(const char *space, struct rt_bytes given, struct r
            !broker_namespace_cluster(name->space).size && name->partition < 0 &&
            !broker_name_is_system(name);
 }
+
+bool kafka_namespace_is_legal(struct rt_bytes space) {
+    struct rt_arena arena = {0};
+    struct broker_name name;
+    bool is_legal = broker_label_is_valid(space) &&
+                    kafka_topic_name_resolve(rt_arena_text(&arena, space), RT_BYTES_LITERAL("t"),
+                                             &arena, &name);
+    rt_arena_fini(&arena);
+    return is_legal;
+}

@@ -7,6 +7,8 @@
 
 // Whether Kafka permits this name: 1 to 249 of A-Z a-z 0-9 . _ -, but not "." or "..".
 bool kafka_topic_name_is_legal(struct rt_bytes local);
+// Whether this is a "tenant/namespace" in which topics can have names.
+bool kafka_namespace_is_legal(struct rt_bytes space);
 // Finds the topic that a client in the namespace `space` means by "t" or "tenant/namespace/t".
 // Returns false if the name is not legal, or is that of a partition or of a system topic.
 bool kafka_topic_name_resolve(const char *space, struct rt_bytes given, struct rt_arena *arena,

@@ -1,9 +1,9 @@
 #include "broker/listeners/kafka/security/login.h"
 
+#include "broker/listeners/kafka/core/names.h"
 #include "broker/listeners/kafka/security/managing.h"
 #include "broker/listeners/kafka/security/sasl_messages.h"
 #include "broker/listeners/kafka/security/scram.h"
-#include "broker/service/resolve.h"
 #include "proto/kafka/errors.h"
 #include "proto/kafka/session.h"
 #include "runtime/text/base64.h"
@@ -118,11 +118,8 @@ static void login_accept(struct login *login, struct rt_bytes message) {
 static bool namespace_enter(struct login *login) {
     struct kafka_conn *conn = login->conn;
     struct rt_bytes space = login->claim.space;
-    struct kafka_sasl_claim parts;
     if (!space.size || rt_bytes_equal(space, rt_bytes_of(conn->space))) return true;
-    kafka_sasl_user_split(space, &parts);
-    if (conn->principal.is_known || parts.space.size != space.size ||
-        !broker_label_is_valid(space) || !broker_namespace_is_valid(space)) {
+    if (conn->principal.is_known || !kafka_namespace_is_legal(space)) {
         login_refuse(login, "the namespace is invalid, or is not that of the first login");
         return false;
     }
