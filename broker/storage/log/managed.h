@@ -300,8 +300,8 @@ void managed_ledger_offload_by(struct managed_ledger *ledger,
 void managed_ledger_retain(struct managed_ledger *ledger, int64_t ms, int64_t bytes);
 // Takes over the size and the ages at which a ledger is full.
 void managed_ledger_roll_by(struct managed_ledger *ledger, const struct managed_options *limits);
-// As managed_ledger_set_property, for several properties at once. Their keys differ, and empty
-// values are stored. Borrows the properties until the operation is done.
+// As managed_ledger_set_property, for several properties at once. Their keys differ. A null value
+// removes the property, and an empty one is stored. Borrows them until the operation is done.
 void managed_ledger_set_properties(struct managed_ledger *ledger, struct managed_op *op,
                                    const struct proto_ml_property *properties, size_t count,
                                    managed_op_done_fn *done);
