@@ -93,7 +93,8 @@ class Case(unittest.TestCase):
 
     def configure(self, key, value):
         entry = admin.ConfigEntry(key, value, incremental_operation=admin.AlterConfigOpType.SET)
-        results(self.admin.incremental_alter_configs([admin.ConfigResource("group", self.name, incremental_configs=[entry])]))
+        group = admin.ConfigResource("group", self.name, incremental_configs=[entry])
+        results(self.admin.incremental_alter_configs([group]))
 
     def sharer(self, config=None):
         consumer = ShareConsumer(self.in_group | {"share.acknowledgement.mode": "explicit"} | (config or {}))

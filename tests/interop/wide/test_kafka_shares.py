@@ -60,7 +60,8 @@ class Shares(unittest.TestCase):
             self.addCleanup(program.kill)
             faults = (lambda: cluster.ask("PUT", "namespaces/public/default/unload"),
                       lambda: cluster.ask("PUT", "namespaces/pulsar/system/unload"),
-                      lambda: cluster.restart(0), lambda: cluster.restart(1), lambda: cluster.restart(0, signal.SIGTERM))
+                      lambda: cluster.restart(0), lambda: cluster.restart(1),
+                      lambda: cluster.restart(0, signal.SIGTERM))
             for fault in faults:
                 print(file=program.stdin, flush=True)
                 self.assertEqual(program.stdout.readline(), "sent\n")

@@ -293,13 +293,14 @@ static void fault_maybe(struct rt_random *dice, unsigned broker) {
         cluster_admin(broker, "PUT", TOPIC_PATH "/unload", NULL);
 }
 
-static void round_play(struct rt_random *dice, int64_t base, enum fate *fates) {
+static void round_play(struct rt_random *dice, int64_t base, enum fate *fates, unsigned seed) {
     struct member *member = &members[rt_random_below(dice, MEMBERS)];
     const struct proto_kafka_share_fetch_response_partition *part = fetch(member, 3);
     for (size_t i = 0; i < part->acquired_records_count; i++) {
         for (int64_t at = part->acquired_records[i].first_offset;
              at <= part->acquired_records[i].last_offset; at++) {
-            cr_assert(at >= base && at < base + RECORDS && fates[at - base] != CONFIRMED);
+            cr_assert(at >= base && at < base + RECORDS && fates[at - base] != CONFIRMED,
+                      "seed %u: a record has returned", seed);
             uint64_t choice = rt_random_below(dice, 8);
             fates[at - base] = UNSETTLED;
             if (!choice) continue;
@@ -329,7 +330,7 @@ Test(sim_kafka_shares, no_record_is_lost_and_no_confirmed_one_returns, .descript
         int64_t base = reading_offset_at(SIM_KAFKA_EARLIEST);
         for (unsigned settled = 0, round = 0; settled < RECORDS; round++) {
             cr_assert_lt(round, ATTEMPTS, "seed %u: record %u is lost", (unsigned)seed, settled);
-            round_play(&dice, base, fates);
+            round_play(&dice, base, fates, (unsigned)seed);
             for (settled = 0; settled < RECORDS && fates[settled] != UNSETTLED;) settled++;
         }
         stage_close();

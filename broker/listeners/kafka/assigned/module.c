@@ -57,8 +57,13 @@ static void module_open(struct kafka_server *server) {
 }
 
 static const struct kafka_handler handlers[] = {
-    {&proto_kafka_consumer_group_heartbeat_api, 0, 1, .handle = heartbeat_handle},
-    {&proto_kafka_consumer_group_describe_api, 0, 1,
+    {.api = &proto_kafka_consumer_group_heartbeat_api,
+     .version_min = 0,
+     .version_max = 1,
+     .handle = heartbeat_handle},
+    {.api = &proto_kafka_consumer_group_describe_api,
+     .version_min = 0,
+     .version_max = 1,
      .handle = kafka_consumer_group_describe_handle},
 };
 

@@ -201,7 +201,9 @@ void kafka_roster_count_settled(struct kafka_roster *roster) {
 }
 
 static void instance_remove(struct kafka_roster *roster, struct kafka_roster_member *member) {
-    if (member->has_instance) HASH_DELETE(by_instance, roster->instances, member);
+    if (!member->has_instance) return;
+    assert(roster->instances);
+    HASH_DELETE(by_instance, roster->instances, member);
     member->has_instance = false;
 }
 
