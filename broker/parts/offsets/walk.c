@@ -29,6 +29,20 @@ static const struct broker_compaction *compaction_of(const struct broker_topic *
     return self->compacted && self->cursor ? self : NULL;
 }
 
+bool broker_walk_place_follows_compacted(const struct broker_topic *topic,
+                                         const struct broker_walk_place *place, uint64_t *horizon,
+                                         struct broker_walk_place *end) {
+    const struct broker_compaction *compaction = compaction_of(topic);
+    if (place->compacted_ledger != IN_LOG || !compaction || !compaction->compacted->count ||
+        !broker_offsets_are_compacted(topic))
+        return false;
+    *horizon = broker_subscription_acks(compaction->cursor)->done;
+    *end = (struct broker_walk_place){{(uint64_t)compaction->compacted->count, place->point.offset},
+                                      compaction->compacted->id,
+                                      true};
+    return true;
+}
+
 bool broker_walk_place_read(struct broker_topic *topic, const struct broker_walk_place *place,
                             struct managed_read *read, managed_read_done_fn *done) {
     if (place->compacted_ledger == IN_LOG) {

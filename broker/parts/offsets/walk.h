@@ -53,6 +53,11 @@ void broker_offset_walk_mark(const struct broker_offset_walk *walk);
 
 // Whether readers by offset get the compacted ledger in place of the older part of the log.
 bool broker_offsets_are_compacted(const struct broker_topic *topic);
+// For reading backwards from a place in the log. Returns whether compacted entries stand for the
+// log up to the ordinal `horizon`, and the place behind the last of them.
+bool broker_walk_place_follows_compacted(const struct broker_topic *topic,
+                                         const struct broker_walk_place *place, uint64_t *horizon,
+                                         struct broker_walk_place *end);
 // Reads entries by their numbers in the log or compacted ledger of a place. Returns false if that
 // ledger was replaced.
 bool broker_walk_place_read(struct broker_topic *topic, const struct broker_walk_place *place,

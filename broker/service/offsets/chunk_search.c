@@ -41,7 +41,27 @@ static void found_release(struct broker_chunk_search *search, bool joins) {
     rt_buf_fini(&search->found);
 }
 
+static void place_set(struct broker_chunk_search *search, struct broker_walk_place place) {
+    search->place = place;
+    search->floor = place.point.ordinal > LOOK_BACK_MAX ? place.point.ordinal - LOOK_BACK_MAX : 0;
+}
+
+// A compaction may have ended between the chunks. The search reads the log down to that horizon,
+// and goes on at the end of the compacted ledger.
+static void horizon_follow(struct broker_chunk_search *search) {
+    struct broker_walk_place end;
+    uint64_t horizon = 0;
+    if (search->topic->state != BROKER_TOPIC_READY ||
+        !broker_walk_place_follows_compacted(search->topic, &search->place, &horizon, &end))
+        return;
+    if (search->place.point.ordinal <= horizon)
+        place_set(search, end);
+    else if (search->floor < horizon)
+        search->floor = horizon;
+}
+
 static void end_check(struct broker_chunk_search *search) {
+    horizon_follow(search);
     bool fits = search->found_bytes <= BROKER_POLL_CHUNKED_BYTES_MAX;
     search->is_over = !search->missing || !fits || search->place.point.ordinal <= search->floor;
     if (search->is_over) found_release(search, fits && !search->missing);
@@ -64,8 +84,8 @@ struct broker_chunk_search *broker_chunk_search_new(struct broker_topic *topic,
                                            .missing = chunk.id,
                                            .place = last->behind,
                                            .stride = 1};
-    if (--search->place.point.ordinal > LOOK_BACK_MAX)
-        search->floor = search->place.point.ordinal - LOOK_BACK_MAX;
+    search->place.point.ordinal--;
+    place_set(search, search->place);
     rt_buf_append(&search->uuid, chunk.uuid);
     chunk_keep(search, last->stored->payload, last->facts.parts.payload);
     end_check(search);

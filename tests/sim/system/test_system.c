@@ -178,7 +178,9 @@ Test(sim_system, kafka_keeps_its_rules_where_features_meet, .timeout = 100000,
         [KAFKA_ACCEPTED] = "records that a share group has accepted",
         [KAFKA_ABORT] = "aborted transactions",
         [KAFKA_TXN_OFFSET] = "offsets of transactions that were read"};
-    struct totals totals = seeds_judge(test_seeds_begin(KAFKA_SEEDS, NULL, 0), WITH(KAFKA));
+    static const uint64_t known[] = {2437, 2441};
+    struct totals totals =
+        seeds_judge(test_seeds_begin(KAFKA_SEEDS, known, COUNT_OF(known)), WITH(KAFKA));
     for (unsigned r = 0; r < KAFKA_REACHED_KINDS; r++) {
         fprintf(stderr, "%8llu %s\n", totals.kafka_reached[r], situations[r]);
         cr_expect(totals.seeds_with[KAFKA] < KAFKA_SEEDS || totals.kafka_reached[r] > 0,
