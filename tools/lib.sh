@@ -9,7 +9,7 @@ packages_test=(libcriterion-dev openssl mold python3-venv curl nng-utils)
 packages_interop=(default-jdk-headless maven libzookeeper-mt-dev g++ make haproxy kcat)
 # Node.js is often there from elsewhere, and then Debian's npm cannot be installed beside it.
 command -v npm >/dev/null || packages_interop+=(nodejs npm)
-command -v go >/dev/null || packages_interop+=(golang-go)  # any from 1.18 on will do
+command -v go >/dev/null || packages_interop+=(golang-go)  # the tests of Kafka's clients are skipped before 1.21
 packages_browser=(chromium)  # for wide/console_browser and wide/foreign_page
 packages_bench=(fio strace)
 packages_clang=(clang lld llvm libclang-rt-14-dev)

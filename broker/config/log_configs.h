@@ -14,7 +14,7 @@ enum { BROKER_LOG_UNSET = -2, BROKER_LOG_RETENTION_MS = 7 * 24 * 3600 * 1000 };
 struct broker_log_configs {
     bool compacts, deletes;     // cleanup.policy
     bool stamps_append_time;    // message.timestamp.type is LogAppendTime
-    int64_t message_bytes_max;  // max.message.bytes; BROKER_LOG_UNSET: the broker's maxMessageSize
+    int64_t message_bytes_max;  // max.message.bytes; BROKER_LOG_UNSET: the listener's default
     // How far a record's timestamp may be from the broker's clock; INT64_MAX: any.
     int64_t timestamp_before_max_ms, timestamp_after_max_ms;
     // BROKER_LOG_UNSET: the namespace or the broker decides. A retention of -1 has no limit.

@@ -84,6 +84,13 @@ class Producing(unittest.TestCase):
         self.assertTrue(read == told)
         self.assertTrue([row[2] for row in read] == sorted(range(count), key=lambda number: number % partitions))
 
+    def test_a_batch_has_at_most_a_mebibyte_unless_the_topic_permits_more(self):
+        self.create("usual")
+        self.create("roomy", config={"max.message.bytes": "3000000"})
+        producer = Producer(self.common | {"message.max.bytes": 3000000})
+        self.assertEqual(code(self.send("usual", bytes(2000000), producer)), KafkaError.MSG_SIZE_TOO_LARGE)
+        self.assertEqual(self.send("roomy", bytes(2000000), producer).offset(), 0)
+
     def test_the_configs_of_a_topic_act(self):
         self.create("strict", config={"cleanup.policy": "compact", "max.message.bytes": "1000",
                                       "message.timestamp.before.max.ms": "3600000"})

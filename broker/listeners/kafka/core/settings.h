@@ -18,6 +18,7 @@ struct kafka_settings {
     int64_t default_partitions;
 
     // PRODUCERS
+    int64_t message_bytes_max;
     int entry_format;  // enum kafka_entry_format
 
     // FETCHES

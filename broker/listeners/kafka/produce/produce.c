@@ -144,8 +144,10 @@ static void shipments_send(struct production *self) {
 static struct broker_batch_rules rules_of(const struct kafka_request *request,
                                           const struct broker_log_configs *configs) {
     size_t size_max = broker_service_message_size_max(request->server->service);
-    if (configs->message_bytes_max >= 0 && (size_t)configs->message_bytes_max < size_max)
-        size_max = configs->message_bytes_max ? (size_t)configs->message_bytes_max : 1;
+    int64_t wanted_max = configs->message_bytes_max >= 0
+                             ? configs->message_bytes_max
+                             : request->server->settings->message_bytes_max;
+    if ((size_t)wanted_max < size_max) size_max = wanted_max ? (size_t)wanted_max : 1;
     uint64_t now_ns = rt_machine_wall_ns(rt_loop_machine(request->server->loop));
     return (struct broker_batch_rules){.size_max = size_max,
                                        .requires_keys = configs->compacts,

@@ -50,8 +50,8 @@ static void settings_add(struct broker_call *self) {
 
 static void topic_defaults_add(struct broker_call *self) {
     struct kafka_request *request = self->call->request;
-    const struct kafka_config_layers layers = {
-        broker_service_message_size_max(request->server->service), &self->defaults, NULL};
+    const struct kafka_config_layers layers = {(size_t)request->server->settings->message_bytes_max,
+                                               &self->defaults, NULL};
     struct kafka_config *configs = kafka_topic_configs(&layers, &request->arena);
     for (size_t i = 0; i < KAFKA_TOPIC_CONFIGS; i++) {
         configs[i].name = kafka_config_broker_name(i);

@@ -84,7 +84,7 @@ void kafka_subject_find(struct kafka_subject *subject, struct rt_bytes name,
 
 struct kafka_config *kafka_subject_configs(const struct kafka_subject *subject) {
     const struct kafka_config_layers layers = {
-        broker_service_message_size_max(subject->request->server->service), &subject->defaults,
+        (size_t)subject->request->server->settings->message_bytes_max, &subject->defaults,
         subject->properties};
     return kafka_topic_configs(&layers, &subject->request->arena);
 }
