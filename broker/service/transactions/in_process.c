@@ -42,7 +42,8 @@ static struct service_txn_order order_of(const struct proto_pulsar_command *comm
 static void on_called(struct service_txn_call *call, const struct broker_refusal *refusal) {
     struct sent_command *self = rt_container_of(call, struct sent_command, call);
     client_result result =
-        refusal ? CLIENT_REFUSED + (int)broker_pulsar_error(refusal->reason) : CLIENT_OK;
+        refusal ? (client_result)(CLIENT_REFUSED + (int)broker_pulsar_error(refusal->reason))
+                : CLIENT_OK;
     self->events->done(self->owner, result, refusal ? refusal->why : "", NULL);
     rt_free(self);
 }

@@ -30,7 +30,7 @@ Test(sim_kafka_fetch, waits_for_enough_bytes_or_for_its_time) {
     cr_assert_str_eq(wait_ends_at_once(), "0:a");
     wait_begin(0, 1000);
     publish_bytes(1000);
-    cr_assert(!strncmp(wait_ends_at_once(), "0:a 1:xxx", 9));
+    cr_assert(strncmp(wait_ends_at_once(), "0:a 1:xxx", 9) == 0);
     wait_begin(2, 1000);
     publish("b");
     cluster_pass_ms(16000);
@@ -147,7 +147,7 @@ Test(sim_kafka_fetch, a_broker_that_has_lost_the_topic_unawares_calls_no_offset_
     rt_sim_cut(cluster.world.sim, owner, cluster.world.service.sim_node);
     for (unsigned i = 0; i < 15; i++) {
         const char *text = text_of(reading_request(2));
-        cr_assert(!*text || !strcmp(text, "error 6"), "%s", text);
+        cr_assert(!*text || strcmp(text, "error 6") == 0, "%s", text);
         cluster_pass_ms(1000);
     }
     rt_sim_heal_all(cluster.world.sim);

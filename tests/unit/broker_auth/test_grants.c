@@ -105,8 +105,8 @@ Test(broker_grants, an_indexed_record_decides_as_the_stored_one) {
     static const char *const subscriptions[] = {"mine", "other"};
     for (size_t i = 0; i < 2 * sizeof(roles) / sizeof(roles[0]); i++) {
         const char *role = roles[i / 2], *subscription = subscriptions[i % 2];
-        const struct broker_access_request request = {BROKER_CONSUME, &name,
-                                                      rt_bytes_of(subscription), true, false};
+        const struct broker_access_request request = {
+            BROKER_CONSUME, &name, rt_bytes_of(subscription), true, false, false};
         cr_expect_eq(broker_grants_allow(tenant, space, role, &request),
                      may_with(role, BROKER_CONSUME, topic, subscription, "", true), "%s", role);
     }

@@ -49,7 +49,8 @@ static void take(uint64_t holder) {
 static void settle(uint64_t holder) {
     int64_t first = (int64_t)rt_random_below(&dice, OFFSETS),
             last = first + (int64_t)rt_random_below(&dice, 3);
-    const struct broker_lease_settlement item = {first, last, rt_random_below(&dice, 3)};
+    const struct broker_lease_settlement item = {
+        first, last, (enum broker_lease_verdict)rt_random_below(&dice, 3)};
     bool is_held = true;
     for (int64_t at = first; at <= last; at++)
         is_held &= at < OFFSETS && model[at].state == LEASE_LEASED && model[at].holder == holder;
