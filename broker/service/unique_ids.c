@@ -68,7 +68,11 @@ static void on_read(struct meta_record_op *op, rt_err err) {
     self->wanted = self->end;
     if (self->is_closed || (!is_new && (err || !record_parse(self, op->data))))
         return reservation_end(self);
-    rt_machine_entropy(rt_loop_machine(self->service->loop), &word, sizeof(word));
+    struct rt_machine *machine = rt_loop_machine(self->service->loop);
+    // A restore sets the record back while clients keep their numbers. The clock goes on.
+    int64_t now_us = (int64_t)(rt_machine_wall_ns(machine) / RT_NS_PER_US);
+    if (self->wanted < now_us) self->wanted = now_us;
+    rt_machine_entropy(machine, &word, sizeof(word));
     struct meta_records *records = broker_service_records(self->service);
     struct rt_bytes record = rt_bytes_of(
         rt_arena_print(&self->arena, "%" PRId64 " %" PRIx64, self->wanted + BLOCK_SIZE, word));

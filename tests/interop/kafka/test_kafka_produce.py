@@ -1,6 +1,8 @@
 """Kafka's producers: receipts, the configs of topics, and the policies that hold for every producer."""
 
 import os
+import shutil
+import signal
 import unittest
 
 import kafka
@@ -8,6 +10,7 @@ import pulsar
 from confluent_kafka import Consumer, KafkaError, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, NewTopic
 
+from tests.interop.kafka.test_kafka_connections import Wire, request
 from tests.interop.support.kafka_servers import KafkaStandalone
 from tests.interop.support.servers import wait_until
 
@@ -90,6 +93,24 @@ class Producing(unittest.TestCase):
         producer = Producer(self.common | {"message.max.bytes": 3000000})
         self.assertEqual(code(self.send("usual", bytes(2000000), producer)), KafkaError.MSG_SIZE_TOO_LARGE)
         self.assertEqual(self.send("roomy", bytes(2000000), producer).offset(), 0)
+
+    def test_a_restore_gives_out_no_producer_id_again(self):
+        def new_producer_id():
+            init_producer_id = request(22, 0, body=b"\xff\xff\0\0\0\1")
+            answer = Wire(self, server.kafka_port).ask(init_producer_id)
+            self.assertEqual(answer[8:10], b"\0\0")
+            return int.from_bytes(answer[10:18])
+
+        server = self.enterContext(KafkaStandalone(["numIOThreads=1"]))
+        server.end(signal.SIGTERM)
+        shutil.copytree(f"{server.folder.name}/data", f"{server.folder.name}/backup")
+        server.start()
+        before = new_producer_id()
+        server.end(signal.SIGTERM)
+        shutil.rmtree(f"{server.folder.name}/data")
+        os.rename(f"{server.folder.name}/backup", f"{server.folder.name}/data")
+        server.start()
+        self.assertGreater(new_producer_id(), before)
 
     def test_the_configs_of_a_topic_act(self):
         self.create("strict", config={"cleanup.policy": "compact", "max.message.bytes": "1000",
