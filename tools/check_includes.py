@@ -97,7 +97,6 @@ DOORS = {
     "crypt.h": ("runtime/digest/password_hash.c",),
     "protobuf-c/*": ("proto/*",),
     "*.pb-c.h": ("proto/*",),
-    "lz4frame.h": ("runtime/compression/framing.c",),
     "lz4*.h": ("*",),  # one file only: see check_lz4
     "snappy-c.h": ("runtime/codec.c",),
     "zlib.h": ("runtime/codec.c", "runtime/compression/framing.c", "runtime/compression/gunzip.c"),
@@ -262,8 +261,10 @@ def check_system(source, include, known, report):
 
 
 def check_lz4(sources, report):
+    frames = ("runtime/compression/framing.c", "lz4frame.h")  # Kafka's framing has a door of its own
     users = [(source, include) for source in sources for include in source.includes
-             if include.system and fnmatch.fnmatch(include.target, "lz4*.h") and include.target not in DOORS]
+             if include.system and fnmatch.fnmatch(include.target, "lz4*.h")
+             and (source.path, include.target) != frames]
     for source, include in users:
         if source.path != users[0][0].path:
             report.error(source.path, include.line, f"<{include.target}>: lz4 has one door, "
