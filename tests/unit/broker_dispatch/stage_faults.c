@@ -165,6 +165,15 @@ void __wrap_managed_ledger_truncate(struct managed_ledger *ledger, struct manage
     __wrap_managed_ledger_trim(ledger, op, consumed, done);
 }
 
+void __wrap_managed_ledger_discard(struct managed_ledger *ledger, struct managed_op *op,
+                                   uint64_t consumed, uint64_t discarded, managed_op_done_fn *done);
+void __wrap_managed_ledger_discard(struct managed_ledger *ledger, struct managed_op *op,
+                                   uint64_t consumed, uint64_t discarded,
+                                   managed_op_done_fn *done) {
+    (void)discarded;
+    __wrap_managed_ledger_trim(ledger, op, consumed, done);
+}
+
 void __wrap_managed_cursor_flush(struct managed_cursor *cursor, struct managed_op *op,
                                  managed_op_done_fn *done);
 void __wrap_managed_cursor_flush(struct managed_cursor *cursor, struct managed_op *op,
