@@ -4,11 +4,16 @@
 
 static struct rt_slice stored;
 
-static struct rt_slice entry_of(const struct stage *stage, const char *text) {
+static struct rt_slice entry_of(const struct stage *stage, struct rt_bytes label,
+                                const char *text) {
+    enum { LABEL_MAGIC = 0x0e02 };
     const struct proto_pulsar_metadata metadata = {.producer_name = RT_BYTES_LITERAL("p"),
                                                    .publish_time = 5};
     struct rt_buf bytes = {0};
     struct rt_writer w = rt_writer_into(&bytes);
+    rt_write_be16(&w, LABEL_MAGIC);
+    rt_write_be32(&w, (uint32_t)label.size);
+    rt_write_bytes(&w, label);
     proto_pulsar_entry_encode(&metadata, rt_bytes_of(text), &w);
     rt_buf_append(&bytes, rt_bytes_of(text));
     struct rt_slice entry =
@@ -25,10 +30,11 @@ static void load(struct stage *stage) {
 }
 
 static void publish(struct stage *stage) {
-    struct rt_slice plain = entry_of(stage, "batch of three");
+    uint8_t label[BROKER_ENTRY_HEADROOM];
+    struct rt_writer fields = rt_writer_over(label, sizeof(label));
     struct broker_publish publish = {.stored = {.messages = 3}};
-    stored = broker_part_entry_metadata.stamps(stage->topic.parts, &publish, plain);
-    rt_slice_drop(&plain);
+    broker_part_entry_metadata.labels(stage->topic.parts, &publish, &fields);
+    stored = entry_of(stage, RT_BYTES(label, fields.written), "batch of three");
     stage_store(stage, stored);
 }
 
