@@ -88,7 +88,9 @@ static void member_enter(struct planning *self, uint32_t number) {
     for (size_t i = 0; i < member->topic_count; i++) {
         if (!member->topics[i]->partitions) continue;
         struct kafka_assignor_topic *share = &self->shares[member->topics[i]->plan_index];
-        share->subscribers[share->subscriber_count++] = number;
+        uint32_t count = share->subscriber_count;
+        bool is_repeated = count && share->subscribers[count - 1] == number;
+        if (!is_repeated) share->subscribers[share->subscriber_count++] = number;
     }
     struct kafka_partition_set kept =
         member->target.items ? member->target : member->state.assigned;
