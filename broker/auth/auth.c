@@ -3,11 +3,11 @@
 #include <assert.h>
 #include <string.h>
 
-#include "broker/auth/comma_list.h"
 #include "broker/auth/grant_records.h"
 #include "broker/auth/openid.h"
 #include "broker/auth/passwords.h"
 #include "runtime/log.h"
+#include "runtime/text/comma_list.h"
 
 struct broker_auth {
     struct rt_machine *machine;
@@ -22,7 +22,7 @@ struct broker_auth {
 };
 
 static bool list_has(const char *list, const char *wanted) {
-    return comma_list_has(list, rt_bytes_of(wanted));
+    return rt_comma_list_has(list, rt_bytes_of(wanted));
 }
 
 static bool ends_with(struct rt_bytes text, const char *end) {
@@ -34,7 +34,8 @@ static bool ends_with(struct rt_bytes text, const char *end) {
 
 static rt_err providers_take(struct broker_auth *auth, struct rt_why *why) {
     const char *list = auth->config->auth_providers;
-    for (struct rt_bytes item = comma_list_next(&list); item.size; item = comma_list_next(&list)) {
+    for (struct rt_bytes item = rt_comma_list_next(&list); item.size;
+         item = rt_comma_list_next(&list)) {
         if (ends_with(item, "AuthenticationProviderToken"))
             auth->takes_tokens = true;
         else if (ends_with(item, "AuthenticationProviderOpenID"))
@@ -213,7 +214,7 @@ rt_err broker_auth_identify(const struct broker_auth *auth,
 static struct rt_bytes role_among(const char *configured, const char *role, const char *list) {
     if (role && list_has(configured, role)) return rt_bytes_of(role);
     for (struct rt_bytes item; broker_role_list_next(&list, &item);) {
-        if (comma_list_has(configured, item)) return item;
+        if (rt_comma_list_has(configured, item)) return item;
     }
     return RT_BYTES("", 0);
 }
@@ -247,7 +248,7 @@ const char *broker_auth_original_fault(const struct broker_auth *auth, const cha
     if (broker_auth_is_proxy(auth, role)) {
         if (!original.size)
             return "originalPrincipal must be provided when connecting with a proxy role.";
-        return comma_list_has(auth->config->proxy_roles, original)
+        return rt_comma_list_has(auth->config->proxy_roles, original)
                    ? "originalPrincipal cannot be a proxy role."
                    : NULL;
     }

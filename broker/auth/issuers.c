@@ -3,9 +3,9 @@
 #include <assert.h>
 #include <string.h>
 
-#include "broker/auth/comma_list.h"
 #include "broker/auth/issuer_load.h"
 #include "runtime/log.h"
+#include "runtime/text/comma_list.h"
 
 enum {
     RETRY_FIRST_S = 1,
@@ -324,7 +324,7 @@ struct issuers *issuers_new(struct rt_machine *machine, const struct broker_open
                             const char *kubernetes_url) {
     struct issuers *self = RT_NEW(struct issuers);
     size_t room = 1;
-    for (const char *list = config->issuers; comma_list_next(&list).size;) room++;
+    for (const char *list = config->issuers; rt_comma_list_next(&list).size;) room++;
     self->config = config;
     self->kubernetes_url = optional_copy(kubernetes_url);
     self->sources = rt_alloc_zero(room, sizeof(*self->sources));
@@ -335,7 +335,8 @@ struct issuers *issuers_new(struct rt_machine *machine, const struct broker_open
                                              .loop = rt_machine_loop(machine, i),
                                              .copies = rt_alloc_zero(room, sizeof(struct copy))};
     const char *list = config->issuers;
-    for (struct rt_bytes issuer; (issuer = comma_list_next(&list)).size;) source_add(self, issuer);
+    for (struct rt_bytes issuer; (issuer = rt_comma_list_next(&list)).size;)
+        source_add(self, issuer);
     if (kubernetes_url) source_add(self, RT_BYTES("", 0));
     return self;
 }

@@ -2,19 +2,19 @@
 
 #include <string.h>
 
-#include "broker/auth/comma_list.h"
+#include "runtime/text/comma_list.h"
 #include "runtime/tls.h"
 
 // OPTIONS
 
 static rt_err issuers_check(const struct broker_openid_config *config, struct rt_why *why) {
     const char *list = config->issuers;
-    struct rt_bytes issuer = comma_list_next(&list);
+    struct rt_bytes issuer = rt_comma_list_next(&list);
     if (!issuer.size && config->fallback == BROKER_OPENID_NO_FALLBACK)
         return rt_why_set(why, RT_EINVAL,
                           "authenticationProviders has AuthenticationProviderOpenID: set "
                           "openIDAllowedTokenIssuers or openIDFallbackDiscoveryMode");
-    for (; issuer.size; issuer = comma_list_next(&list)) {
+    for (; issuer.size; issuer = rt_comma_list_next(&list)) {
         if (key_set_url_is_valid(issuer, config->requires_https)) continue;
         return rt_why_set(
             why, RT_EINVAL, "openIDAllowedTokenIssuers: %.*s %s", (int)issuer.size,
@@ -59,7 +59,7 @@ rt_err broker_openid_open(struct broker_openid *openid, struct rt_machine *machi
     const char *audiences = config->audiences;
     struct rt_buf kubernetes_url = {0};
     rt_err err = issuers_check(config, why);
-    if (!err && !comma_list_next(&audiences).size)
+    if (!err && !rt_comma_list_next(&audiences).size)
         err = rt_why_set(why, RT_EINVAL,
                          "authenticationProviders has AuthenticationProviderOpenID: set "
                          "openIDAllowedAudiences");
@@ -84,7 +84,7 @@ static const char *key_id_of(const struct jwt *jwt) {
 
 static bool is_allowed_audience(const char *allowed, const json_t *audience) {
     return json_is_string(audience) &&
-           comma_list_has(allowed, rt_bytes_of(json_string_value(audience)));
+           rt_comma_list_has(allowed, rt_bytes_of(json_string_value(audience)));
 }
 
 static bool has_audience(const char *allowed, const json_t *claim) {

@@ -2,9 +2,9 @@
 // run functions. The settings may differ from the file by variables and dynamic configuration.
 #include <string.h>
 
-#include "broker/auth/comma_list.h"
 #include "broker/node/listener_table.h"
 #include "cli/migrate/plan.h"
+#include "runtime/text/comma_list.h"
 
 static const char subject[] = "running broker";
 
@@ -39,9 +39,9 @@ bool plan_ask_broker(struct plan *plan, struct admin_session *session) {
 // SETTINGS
 
 static bool has_items_of(const char *list, const char *other) {
-    for (struct rt_bytes item = comma_list_next(&other); item.size;
-         item = comma_list_next(&other)) {
-        if (!comma_list_has(list, item)) return false;
+    for (struct rt_bytes item = rt_comma_list_next(&other); item.size;
+         item = rt_comma_list_next(&other)) {
+        if (!rt_comma_list_has(list, item)) return false;
     }
     return true;
 }

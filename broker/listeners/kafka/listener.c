@@ -5,6 +5,7 @@
 #include "broker/listeners/kafka/core/server.h"
 #include "broker/listeners/kafka/ports.h"
 #include "broker/listeners/kafka/settings_check.h"
+#include "runtime/text/comma_list.h"
 
 #define KEY(key, field, kind, standard, text)                                        \
     .name = (key), .type = (kind), .offset = offsetof(struct kafka_settings, field), \
@@ -115,7 +116,7 @@ static const struct broker_statistic statistics[KAFKA_STATISTICS] = {
 
 static bool settings_are_enabled(const void *values) {
     const char *list = ((const struct kafka_settings *)values)->listeners;
-    return list && kafka_list_next(&list).size;
+    return list && rt_comma_list_next(&list).size;
 }
 
 static bool settings_need_transactions(const void *values) {

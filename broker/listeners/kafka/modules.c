@@ -43,21 +43,21 @@ static void handlers_register(struct kafka_server *server, const struct kafka_mo
 void kafka_modules_open(struct kafka_server *server) {
     server->modules = modules;
     for (size_t i = 0; i < KAFKA_MODULES; i++) {
-        if (modules[i] && modules[i]->open) modules[i]->open(server);
+        if (modules[i]->open) modules[i]->open(server);
     }
     for (size_t i = 0; i < KAFKA_MODULES; i++) {
-        if (modules[i]) handlers_register(server, modules[i]);
+        handlers_register(server, modules[i]);
     }
 }
 
 void kafka_modules_close(struct kafka_server *server) {
     for (size_t i = KAFKA_MODULES; server->modules && i-- > 0;) {
-        if (modules[i] && modules[i]->close) modules[i]->close(server);
+        if (modules[i]->close) modules[i]->close(server);
     }
 }
 
 void kafka_modules_destroy(struct kafka_server *server) {
     for (size_t i = KAFKA_MODULES; server->modules && i-- > 0;) {
-        if (modules[i] && modules[i]->destroy) modules[i]->destroy(server);
+        if (modules[i]->destroy) modules[i]->destroy(server);
     }
 }

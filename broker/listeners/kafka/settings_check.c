@@ -4,6 +4,7 @@
 #include "broker/listeners/kafka/core/names.h"
 #include "broker/listeners/kafka/core/settings.h"
 #include "broker/listeners/kafka/security/login.h"
+#include "runtime/text/comma_list.h"
 
 // Returns what the broker lacks for this endpoint; NULL: nothing.
 static const char *endpoint_needs(const struct broker_config *config,
@@ -46,7 +47,7 @@ static rt_err advertised_check(const struct kafka_settings *settings, struct rt_
 }
 
 static rt_err mechanisms_check(const char *list, struct rt_why *why) {
-    for (struct rt_bytes name; (name = kafka_list_next(&list)).size;) {
+    for (struct rt_bytes name; (name = rt_comma_list_next(&list)).size;) {
         if (!kafka_sasl_mechanism_is_known(name))
             return rt_why_set(why, RT_EINVAL,
                               "saslAllowedMechanisms: %.*s is none of PLAIN, SCRAM-SHA-256, "

@@ -9,6 +9,7 @@
 #include "broker/listeners/nng/reply.h"
 #include "broker/listeners/nng/verbs.h"
 #include "broker/service/handles/subscriber.h"
+#include "runtime/text/comma_list.h"
 
 enum { FEED_IDLE_MS = 60000, WAITING_MAX = 1000 };
 
@@ -124,7 +125,7 @@ void broker_nng_feeds_renew(struct broker_nng_server *server) {
     struct rt_why why = {{0}};
     const struct broker_nng_login *anonymous = NULL;
     if (broker_nng_log_in(server, RT_BYTES(NULL, 0), &anonymous, &why)) return;
-    for (struct rt_bytes name; (name = broker_nng_list_next(&list)).size;) {
+    for (struct rt_bytes name; (name = rt_comma_list_next(&list)).size;) {
         struct feed *feed = feed_find_or_open(server, anonymous, name);
         if (feed) feed->is_configured = true;
     }

@@ -2,6 +2,7 @@
 
 #include "broker/config/config.h"
 #include "broker/names.h"
+#include "runtime/text/comma_list.h"
 
 #define KEY(key, field, kind, standard, text)                                             \
     .name = (key), .type = (kind), .offset = offsetof(struct broker_nng_settings, field), \
@@ -16,7 +17,7 @@ static rt_err urls_check(const struct rt_option *option, const char *value, stru
 
 static rt_err topics_check(const struct rt_option *option, const char *value, struct rt_why *why) {
     (void)option;
-    for (struct rt_bytes topic; (topic = broker_nng_list_next(&value)).size;) {
+    for (struct rt_bytes topic; (topic = rt_comma_list_next(&value)).size;) {
         struct rt_buf full = {0};
         struct broker_name name;
         broker_name_complete(topic, &full);
@@ -62,14 +63,6 @@ const char *broker_nng_key_of(enum rt_nng_protocol protocol) {
     return broker_nng_keys[protocol].name;
 }
 
-struct rt_bytes broker_nng_list_next(const char **list) {
-    const char *first = *list + strspn(*list, ", ");
-    size_t size = strcspn(first, ",");
-    *list = first + size;
-    while (size && first[size - 1] == ' ') size--;
-    return RT_BYTES(first, size);
-}
-
 static bool has_urls(const char *list) {
     return list && list[strspn(list, ", ")] && strcmp(list, no_socket) != 0;
 }
@@ -89,7 +82,7 @@ char *broker_nng_urls_of(const struct broker_config *config,
     if (given[0] || (protocol == RT_NNG_PUB && !permits_sub(config)))
         return rt_strdup(has_urls(given) ? given : "");
     struct rt_buf urls = {0};
-    for (struct rt_bytes url; (url = broker_nng_list_next(&requests)).size;) {
+    for (struct rt_bytes url; (url = rt_comma_list_next(&requests)).size;) {
         if (rt_bytes_starts_with(url, rt_bytes_of(ipc_scheme)))
             rt_buf_print(&urls, "%.*s.%s,", (int)url.size, (const char *)url.data,
                          protocol == RT_NNG_PULL ? "push" : "sub");

@@ -26,7 +26,5 @@ rt_err broker_nng_settings_check(const struct broker_config *config, const void 
 char *broker_nng_urls_of(const struct broker_config *config,
                          const struct broker_nng_settings *settings, enum rt_nng_protocol protocol);
 const char *broker_nng_key_of(enum rt_nng_protocol protocol);
-// Removes the next item from a list with commas, and returns it. Empty: the list has ended.
-struct rt_bytes broker_nng_list_next(const char **list);
 
 #endif

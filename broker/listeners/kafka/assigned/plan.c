@@ -24,7 +24,7 @@ struct planning {
     struct rt_arena arena;
     struct planned_member *members;  // by lasting name
     uint32_t member_count;
-    struct planned_topic *topics;         // those that exist, by id
+    struct planned_topic *topics;         // the existing topics, sorted by id
     struct kafka_assignor_topic *shares;  // for each of them
     size_t topic_count;
 };

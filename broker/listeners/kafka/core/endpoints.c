@@ -3,13 +3,7 @@
 #include <stdio.h>
 
 #include "runtime/address.h"
-
-struct rt_bytes kafka_list_next(const char **list) {
-    const char *first = *list + strspn(*list, ", ");
-    size_t size = strcspn(first, ", ");
-    *list = first + size;
-    return RT_BYTES(first, size);
-}
+#include "runtime/text/comma_list.h"
 
 static rt_err endpoint_parse(struct rt_bytes item, struct kafka_endpoint *endpoint) {
     char text[RT_ADDRESS_SIZE];
@@ -35,7 +29,7 @@ static const struct kafka_endpoint *endpoint_named(const struct kafka_endpoints 
 rt_err kafka_endpoints_parse(const char *list, struct kafka_endpoints *endpoints,
                              struct rt_why *why) {
     endpoints->count = 0;
-    for (struct rt_bytes item; (item = kafka_list_next(&list)).size;) {
+    for (struct rt_bytes item; (item = rt_comma_list_next(&list)).size;) {
         struct kafka_endpoint endpoint;
         if (endpoint_parse(item, &endpoint))
             return rt_why_set(why, RT_EINVAL, "\"%.*s\" is not NAME://HOST:PORT", (int)item.size,
@@ -60,7 +54,7 @@ bool kafka_endpoint_find(const char *list, struct rt_bytes name, struct kafka_en
 }
 
 static struct rt_bytes protocol_of(struct rt_bytes name, const char *protocol_map) {
-    for (struct rt_bytes item; (item = kafka_list_next(&protocol_map)).size;) {
+    for (struct rt_bytes item; (item = rt_comma_list_next(&protocol_map)).size;) {
         if (item.size > name.size && rt_bytes_starts_with(item, name) &&
             item.data[name.size] == ':')
             return rt_bytes_skip(item, name.size + 1);

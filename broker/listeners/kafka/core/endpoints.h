@@ -32,7 +32,4 @@ RT_CHECK
 rt_err kafka_endpoint_secure(struct kafka_endpoint *endpoint, const char *protocol_map,
                              struct rt_why *why);
 
-// Returns the next item of a list with commas, and moves `list` behind it. Empty: the end.
-struct rt_bytes kafka_list_next(const char **list);
-
 #endif

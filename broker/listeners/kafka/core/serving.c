@@ -109,7 +109,7 @@ static void modules_forget_conn(struct kafka_conn *conn) {
     conn->is_forgotten = true;
     for (size_t i = KAFKA_MODULES; i-- > 0;) {
         const struct kafka_module *module = conn->server->modules[i];
-        if (module && module->forget_conn) module->forget_conn(conn);
+        if (module->forget_conn) module->forget_conn(conn);
     }
 }
 

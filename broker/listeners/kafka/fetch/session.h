@@ -15,7 +15,7 @@
 // The module's state on one loop.
 struct kafka_fetches {
     struct broker_form_scratch scratch;
-    int64_t session_count;  // of those with an id
+    int64_t session_count;  // the sessions that have an id
 };
 
 struct kafka_session_topic {

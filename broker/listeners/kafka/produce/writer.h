@@ -24,7 +24,7 @@ struct kafka_sender {
 // The batches of one request for the partitions of one loop.
 struct kafka_parcel {
     struct rt_list batches;
-    size_t count;  // of those that have no answer yet
+    size_t count;  // the batches that have no answer yet
     struct rt_bytes transactional_id;
     struct broker_role_lists role_lists;
     uint64_t throttled_until_ns;  // result

@@ -7,6 +7,7 @@
 #include "proto/kafka/errors.h"
 #include "proto/kafka/session.h"
 #include "runtime/text/base64.h"
+#include "runtime/text/comma_list.h"
 
 enum { NONCE_BYTES = 24, MS_PER_S = 1000 };
 
@@ -45,7 +46,7 @@ bool kafka_sasl_mechanism_is_known(struct rt_bytes name) {
 static bool mechanism_is_allowed(const struct kafka_settings *settings, enum mechanism mechanism) {
     const char *list = settings->sasl_mechanisms;
     if (mechanism == MECHANISMS) return false;
-    for (struct rt_bytes name; (name = kafka_list_next(&list)).size;) {
+    for (struct rt_bytes name; (name = rt_comma_list_next(&list)).size;) {
         if (mechanism_named(name) == mechanism) return true;
     }
     return !settings->sasl_mechanisms[0];
