@@ -1,0 +1,29 @@
+// Converts between MQTT's messages and those of data topics. No I/O.
+#ifndef GEMINGA_BROKER_LISTENERS_MQTT_RULES_CONVERSION_H
+#define GEMINGA_BROKER_LISTENERS_MQTT_RULES_CONVERSION_H
+
+#include "broker/listeners/mqtt/core/message.h"
+#include "broker/listeners/mqtt/rules/rules.h"
+#include "broker/service/handles/message.h"
+#include "runtime/arena.h"
+
+// Memory for results. Zeroed at first, and used for many messages. A result borrows from it, from
+// the arguments and from the rules, until the next conversion.
+struct mqtt_conversion {  // private
+    struct rt_arena arena;
+    struct rt_buf properties, name, base64;
+};
+void mqtt_conversion_fini(struct mqtt_conversion *conversion);
+
+// `route` is that of the message's name. The caller adds the sequence id.
+void mqtt_message_to_broker(struct mqtt_conversion *conversion, const struct mqtt_route *route,
+                            const struct mqtt_message *message, struct broker_message *out);
+
+// `topic` is the full name of the data topic, without the partition. A message of a device is
+// accepted also if the rules have changed since. Returns false if the message has no content, or
+// no name that this topic may carry; the caller skips and counts it.
+bool mqtt_message_from_broker(struct mqtt_conversion *conversion, const struct mqtt_rules *rules,
+                              struct rt_bytes topic, const struct broker_message *message,
+                              struct mqtt_message *out);
+
+#endif

@@ -1,0 +1,68 @@
+// The rules and permissions of one namespace at one moment, and the mapping of names to data
+// topics. The value is counted and does not change; watch.h gives a new one after each change. No
+// I/O.
+//
+// Loop: the one that made the value. Everything that it returns lives as long as the value.
+#ifndef GEMINGA_BROKER_LISTENERS_MQTT_RULES_RULES_H
+#define GEMINGA_BROKER_LISTENERS_MQTT_RULES_RULES_H
+
+#include "runtime/bytes.h"
+
+struct mqtt_rules;
+
+struct mqtt_rules *mqtt_rules_hold(struct mqtt_rules *rules);
+void mqtt_rules_drop(struct mqtt_rules *rules);  // also NULL
+
+// For a front that runs alone. The bytes have all that decisions need, also the broker's superusers
+// and whether it authorizes. They are secret, and may have some megabytes.
+void mqtt_rules_encode(const struct mqtt_rules *rules, struct rt_buf *out);
+RT_CHECK
+rt_err mqtt_rules_decode(struct rt_bytes bytes, struct mqtt_rules **rules, struct rt_why *why);
+
+struct rt_bytes mqtt_rules_space(const struct mqtt_rules *rules);  // "tenant/namespace"
+// False: the namespace does not exist or is being deleted. It then has no data topics, and
+// permissions.h refuses everything.
+bool mqtt_rules_space_exists(const struct mqtt_rules *rules);
+
+// DATA TOPICS
+
+struct mqtt_data_topic {
+    struct rt_bytes name;  // full, and never a partition; a NUL follows
+    bool is_read;          // feeds read it, so shards subscribe before anything is published to it
+    bool is_written;       // devices publish to it
+    bool may_create;       // the broker creates it if it is missing
+    // Not 0: the wall clock when its last two-way rule was removed. `is_read` is false, and a shard
+    // that still has a subscription reads it to the end and then unsubscribes.
+    uint64_t retired_ms;
+};
+// The default topic comes first. Topics whose names contain a level are not listed.
+const struct mqtt_data_topic *mqtt_rules_topics(const struct mqtt_rules *rules, size_t *count);
+// Returns NULL if the topic is not listed.
+const struct mqtt_data_topic *mqtt_rules_find_topic(const struct mqtt_rules *rules,
+                                                    struct rt_bytes name);
+// Whether a listed topic may have messages for this valid filter, which has no "$share/NAME/".
+bool mqtt_rules_topic_can_match(const struct mqtt_rules *rules, const struct mqtt_data_topic *topic,
+                                struct rt_bytes filter);
+
+// MAPPING
+
+// Zeroed at first, and used for many names. The results last until the next use, and may borrow
+// from the name and the rules.
+struct mqtt_route {
+    struct rt_bytes topic;                 // the full name of the data topic
+    const struct mqtt_data_topic *listed;  // NULL: `topic` contains a level, and has to exist
+    struct rt_bytes ordering_key;          // chooses the partition; the name if the rule gives none
+    bool has_ordering_key;                 // the rule gives one
+    bool allows_batches;
+
+    const struct mqtt_rule *rule;  // private from here
+    struct rt_buf topic_text, key_text;
+};
+// `name` is valid. RT_EACCESS (code 0x87): devices cannot publish there. RT_EINVAL (code 0x90): a
+// level is not fit for the name of a data topic.
+RT_CHECK
+rt_err mqtt_rules_route(const struct mqtt_rules *rules, struct rt_bytes name,
+                        struct mqtt_route *route);
+void mqtt_route_fini(struct mqtt_route *route);
+
+#endif
