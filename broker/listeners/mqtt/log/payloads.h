@@ -1,0 +1,64 @@
+// Messages in a shard's log. A payload is a counted handle of a whole message. Records and images
+// name it by its number, and the log keeps it, wherever that is, as long as it is held:
+//
+//     payload = mqtt_payload_add(shard, message);
+//     rt_write_varint(mqtt_record_begin(shard, part, type), payload->number);
+//     mqtt_record_end(shard);  // `apply` calls mqtt_payload_find() and mqtt_payload_hold()
+//     mqtt_payload_drop(shard, payload);
+//
+// Loop: the shard's.
+#ifndef GEMINGA_BROKER_LISTENERS_MQTT_LOG_PAYLOADS_H
+#define GEMINGA_BROKER_LISTENERS_MQTT_LOG_PAYLOADS_H
+
+#include "broker/listeners/mqtt/core/message.h"
+#include "broker/listeners/mqtt/log/shard.h"
+
+struct mqtt_payload {
+    uint64_t number;  // lasting; from 1 on, in the order in which the shard has added them
+    uint32_t size;    // of the stored message, with its topic and properties
+
+    uint32_t holds;  // private from here
+    uint64_t entry;
+    uint32_t offset;
+    struct rt_list link;
+    struct mqtt_payload *next_in_bucket;
+    struct mqtt_cached *cached;
+};
+
+// Copies the message to the log and to the cache. The caller has one hold.
+struct mqtt_payload *mqtt_payload_add(struct mqtt_shard *shard, const struct mqtt_message *message);
+// Adds no hold. A replay finds every payload that was held when the record or image with its number
+// was added, however old it is. So NULL means that the record is damaged.
+struct mqtt_payload *mqtt_payload_find(const struct mqtt_shard *shard, uint64_t number);
+
+static inline struct mqtt_payload *mqtt_payload_hold(struct mqtt_payload *payload) {
+    payload->holds++;
+    return payload;
+}
+
+// Needs no record: if a replay brings the holder back, the message is there too.
+void mqtt_payload_drop(struct mqtt_shard *shard, struct mqtt_payload *payload);
+
+// READING, while the shard serves
+
+// Returns false if the message is not in memory. It is valid while the payload is held, and at most
+// until the running callback returns.
+bool mqtt_payload_peek(struct mqtt_shard *shard, struct mqtt_payload *payload,
+                       struct mqtt_message *message);
+
+// Embedded by the caller, and zeroed at first.
+struct mqtt_payload_load {
+    struct mqtt_loading *loading;  // NULL: it is not under way
+};
+// Brings payloads into memory. `done` runs in a later callback, in which mqtt_payload_peek()
+// succeeds for each of them; never if the shard closes first. Failed reads are repeated.
+//
+// The array is copied, and the payloads are held meanwhile. Any number of loads may be under way:
+// they share reads, and wait in order for memory. One load should ask for at most about 1 MiB, or
+// for one payload.
+void mqtt_payloads_load(struct mqtt_shard *shard, struct mqtt_payload_load *load,
+                        struct mqtt_payload *const *payloads, size_t count,
+                        void (*done)(struct mqtt_payload_load *load));
+void mqtt_payload_load_cancel(struct mqtt_payload_load *load);  // harmless if it is not under way
+
+#endif

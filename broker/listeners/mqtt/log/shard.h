@@ -1,0 +1,180 @@
+// A shard: the state of some sessions, and the log from which the next owner rebuilds it. The state
+// is divided into parts, each with its own records.
+//
+// RECORDS. A record is applied when it is added, by the function that a replay uses. All records
+// that are added between two calls of `seal`, and so all of one callback, are stored together or
+// not at all, whatever their size. Anything that leaves the shard first waits for its mark to be
+// stored. If storing fails, the shard closes and is replayed; adding never fails.
+//
+// CHECKPOINTS. A pass asks one part after the other for images of its state, a step in each turn,
+// while other records are added between the steps. Images are not applied when they are added.
+// A replay gives each part, in the order in which they were added:
+//
+//   - the images of the last complete pass, and no other images;
+//   - every record from the part's first step in that pass on, and no earlier record.
+//
+// So a part that writes everything in one step gets its images and then exactly the later records.
+// A part that takes several steps keeps these rules:
+//
+//   1. Each object that exists from the first step to the last gets an image, within one step.
+//   2. An image replaces the object, if the replay has it already.
+//   3. A replay ignores a record about an unknown object. Its image follows, unless it ends first.
+//   4. An object that is created during the pass needs no image if its record makes it whole.
+//   5. What a record does to one object does not depend on another object.
+//
+// Parts begin at different places of the log, so `apply` never reads or changes another part.
+//
+// Loop: that of the shard's partition.
+#ifndef GEMINGA_BROKER_LISTENERS_MQTT_LOG_SHARD_H
+#define GEMINGA_BROKER_LISTENERS_MQTT_LOG_SHARD_H
+
+#include "broker/listeners/mqtt/core/placement.h"
+#include "broker/service/listener.h"
+#include "broker/service/machines/remote.h"
+
+// These numbers are stored. Parts open and start in this order, and close in the opposite one.
+enum mqtt_part {
+    MQTT_PART_LOG = 0,  // the log's own records
+    MQTT_PART_PUBLISHING = 1,
+    MQTT_PART_FEED = 2,
+    MQTT_PART_RETAINED = 3,
+    MQTT_PART_GROUPS = 4,
+    MQTT_PART_SESSIONS = 5,
+    MQTT_PART_COUNT
+};
+
+struct mqtt_shard;
+
+// Every function but `open` and `close` may be NULL. `state` is the result of `open`.
+struct mqtt_part_kind {
+    void *(*open)(struct mqtt_shard *shard);  // returns an empty state
+    // Changes the state by a record or an image, and adds no record. `type` is the part's own, and
+    // `body` is borrowed. After an error, for bytes that are not understood, the shard never serves.
+    rt_err (*apply)(void *state, uint8_t type, struct rt_bytes body);
+    // The replay of all parts has ended. From now on the part may add records and start timers.
+    void (*start)(void *state);
+    // One step of a pass: adds images until mqtt_shard_step_is_full(), and no other records.
+    // Returns true after the last image. A pass that has begun ends, unless the shard closes.
+    bool (*write_images)(void *state, bool is_first_step);
+    // Records are about to be stored, and the part may add some that belong to them.
+    void (*seal)(void *state);
+    // mqtt_shard_stored() has grown, and the pressure may have fallen. Runs after the waiters.
+    void (*stored)(void *state);
+    // A call from mqtt_shard_call(), which the part answers at once or later.
+    void (*serve)(void *state, struct broker_remote_request *request);
+    // Frees the state at once, also without `start`, in a callback of its own. The part drops its
+    // payloads and abandons its operations. Waiters and loads are cancelled already. It adds no
+    // record and answers no call.
+    void (*close)(void *state);
+};
+
+// THE SHARDS OF A LOOP
+
+// The listener embeds one for each service, and sets the members before `machines`.
+struct mqtt_shards {
+    struct broker_service *service;
+    const struct broker_listener *listener;     // for settings and statistics
+    const struct mqtt_part_kind *const *kinds;  // MQTT_PART_COUNT of them; NULL: no such part
+    void *shared[MQTT_PART_COUNT];              // what a part keeps once for the loop
+    uint32_t shard_count;                       // [16] of a cluster that has no shards yet
+    size_t cache_bytes_max;                     // [32 MiB] of payloads, for this loop
+    size_t pass_bytes_min;                      // [1 MiB] a log that grew less gets no pass
+
+    // For broker_machine_call_start() with `names_partition`, whose `partition` may be a shard's
+    // index or a placement, and for handlers of remote.h, whose key is such a number in 4 bytes,
+    // big-endian. The state of a machine is its struct mqtt_shard.
+    struct broker_machines *machines;
+    struct rt_list serving;  // struct mqtt_shard, from before `start` until before `close`
+
+    struct mqtt_payload_cache *cache;  // private from here
+    unsigned open_count;
+    struct rt_task *closed;
+};
+void mqtt_shards_open(struct mqtt_shards *shards);  // in the listener's `open_loop`
+// In the listener's `close_loop`. Defers `closed` when every shard has closed.
+void mqtt_shards_close(struct mqtt_shards *shards, struct rt_task *closed);
+// Returns NULL unless the shard with this index or placement serves on this loop.
+struct mqtt_shard *mqtt_shards_find(const struct mqtt_shards *shards, uint32_t placement);
+uint32_t mqtt_shards_count(const struct mqtt_shards *shards);  // in the cluster; 0: not known yet
+
+// ONE SHARD
+
+// Parts only read it.
+struct mqtt_shard {
+    struct mqtt_shards *shards;
+    struct rt_loop *loop;
+    uint32_t index, count;  // among the shards of the cluster
+    // Is stored, at least 1, and higher than that of each earlier life of this shard.
+    uint64_t epoch;
+    bool is_serving;               // false during the replay and in `close`
+    void *parts[MQTT_PART_COUNT];  // their states
+    struct rt_list link;           // in `serving`
+};
+
+static inline bool mqtt_shard_has(const struct mqtt_shard *shard, struct rt_bytes space,
+                                  struct rt_bytes name) {
+    return mqtt_placement(space, name) % shard->count == shard->index;
+}
+
+// Nothing more is stored, and the shard closes in a later turn. It is replayed if this broker still
+// owns it. `why` is logged.
+void mqtt_shard_restart(struct mqtt_shard *shard, const char *why);
+
+// ADDING, while the shard serves. Write the body to the result of a `begin`, then call
+// mqtt_record_end(), which applies a record. In between only payloads may be added.
+
+struct rt_writer *mqtt_record_begin(struct mqtt_shard *shard, enum mqtt_part part, uint8_t type);
+struct rt_writer *mqtt_image_begin(struct mqtt_shard *shard, enum mqtt_part part, uint8_t type);
+void mqtt_record_end(struct mqtt_shard *shard);
+bool mqtt_shard_step_is_full(const struct mqtt_shard *shard);
+// Has the log store something, also without a record. Once that is stored, this broker has owned
+// the shard at the time of this call.
+void mqtt_shard_touch(struct mqtt_shard *shard);
+// Several MiB wait for storage. Parts then take no new work, until their `stored` finds it false.
+bool mqtt_shard_is_pressed(const struct mqtt_shard *shard);
+
+// WAITING. Marks grow, and begin at 0 in each life of a shard.
+
+// Everything that was added so far is stored when mqtt_shard_stored() has reached the result.
+// Within `apply` this includes the record that is being applied.
+uint64_t mqtt_shard_mark(const struct mqtt_shard *shard);
+uint64_t mqtt_shard_stored(const struct mqtt_shard *shard);
+
+// Embedded by the caller, and zeroed at first.
+struct mqtt_waiter {
+    void (*done)(struct mqtt_waiter *waiter);  // private, as are all
+    struct rt_list link;
+    uint64_t mark;
+};
+// `done` runs when the present mark is stored: in a later callback, in the order of these calls,
+// and never if the shard closes first. The waiter must not be waiting.
+void mqtt_shard_wait(struct mqtt_shard *shard, struct mqtt_waiter *waiter,
+                     void (*done)(struct mqtt_waiter *waiter));
+void mqtt_waiter_cancel(struct mqtt_waiter *waiter);  // harmless if it does not wait
+
+static inline bool mqtt_waiter_is_waiting(const struct mqtt_waiter *waiter) {
+    return waiter->done != NULL;
+}
+
+// CALLS TO A PART of a shard on any loop or broker, by the rules of remote.h
+
+// The caller has set `bytes` and `done`, and may use broker_remote_call_abandon(). `placement` may
+// also be the index of a shard.
+void mqtt_shard_call(struct mqtt_shards *shards, uint32_t placement, enum mqtt_part part,
+                     struct broker_remote_call *call);
+// As broker_remote_answer(), but the answer leaves when the present mark is stored.
+void mqtt_shard_answer(struct mqtt_shard *shard, struct broker_remote_request *request,
+                       struct rt_bytes answer);
+
+// FOR OPERATORS
+
+struct mqtt_log_figures {
+    uint64_t log_bytes;      // that storage keeps
+    uint64_t image_bytes;    // of the last complete pass
+    uint64_t pending_bytes;  // added and not stored
+    uint64_t payloads, payload_bytes;
+    uint64_t passes, copied_bytes, replayed_bytes;  // in this life of the shard
+};
+struct mqtt_log_figures mqtt_shard_figures(const struct mqtt_shard *shard);
+
+#endif
