@@ -1,0 +1,51 @@
+// The front's end of the links. A channel joins one connection to its session. It finds the shard,
+// keeps requests until they are confirmed, and hides moves of the shard and broken links.
+//
+// Loop: the caller's. Callbacks may call every function of a channel.
+#ifndef GEMINGA_BROKER_LISTENERS_MQTT_LINK_FRONT_END_H
+#define GEMINGA_BROKER_LISTENERS_MQTT_LINK_FRONT_END_H
+
+#include "broker/listeners/mqtt/link/caller.h"
+#include "broker/listeners/mqtt/link/events.h"
+
+struct mqtt_front_end;  // one for each loop
+struct mqtt_channel;
+
+// `owner` is that of mqtt_channel_open(). No callback runs within a call of this header, except
+// `answered` for a PUBLISH that the front has refused itself.
+struct mqtt_channel_events {
+    // The first event. After a refusal the channel is gone, and must not be used in the callback
+    // either. The code is 0x88 if the shard has not answered within about 10 s.
+    void (*connected)(void *owner, const struct mqtt_connected *connected);
+    void (*answered)(void *owner, const struct mqtt_answer *answer);  // in the order of requests
+    // Returns false if the message is not sent, as when it is too large for the device.
+    bool (*deliver)(void *owner, const struct mqtt_delivery *delivery);
+    void (*release)(void *owner, uint16_t packet_id, uint8_t code);  // PUBREL
+    void (*has_room)(void *owner);  // mqtt_channel_is_full() has become false
+    // The shard has ended the connection. The channel is gone, as after a refusal.
+    void (*closed)(void *owner, uint8_t code);
+};
+
+// Copies `caller` and borrows `events`.
+struct mqtt_front_end *mqtt_front_end_open(const struct mqtt_caller *caller,
+                                           const struct mqtt_channel_events *events);
+// Defers `drained` when the shards have confirmed the end of all channels, or after 2 s.
+void mqtt_front_end_drain(struct mqtt_front_end *end, struct rt_task *drained);
+// Frees it at once. All channels have been closed. Not to be called from a callback of a channel.
+void mqtt_front_end_close(struct mqtt_front_end *end);
+
+// Arguments are copied.
+struct mqtt_channel *mqtt_channel_open(struct mqtt_front_end *end,
+                                       const struct mqtt_connect *connect, void *owner);
+// Valid as long as the channel, so the front needs no copy.
+const struct mqtt_device_facts *mqtt_channel_device(const struct mqtt_channel *channel);
+// Any request but DISCARD and DISCONNECT, also before `connected` and while the channel is full.
+void mqtt_channel_request(struct mqtt_channel *channel, const struct mqtt_request *request);
+// Asked after a request: so much waits for storage that the device must not be read.
+bool mqtt_channel_is_full(const struct mqtt_channel *channel);
+// Says whether the socket is full. At most 256 KiB and one message are delivered while it is.
+void mqtt_channel_set_blocked(struct mqtt_channel *channel, bool is_blocked);
+// The connection has ended, and no callback follows. Its requests still reach the shard.
+void mqtt_channel_close(struct mqtt_channel *channel, const struct mqtt_disconnect *disconnect);
+
+#endif
