@@ -1,1 +1,1 @@
-gem_folders(kafka nng pulsar websocket)
+gem_folders(kafka mqtt nng pulsar websocket)

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "broker/listeners/kafka/listener.h"
+#include "broker/listeners/mqtt/listener.h"
 #include "broker/listeners/nng/listener.h"
 #include "broker/listeners/pulsar/front/row.h"
 
@@ -11,6 +12,7 @@ const struct broker_listener_kind *const broker_listener_table[] = {
     &broker_pulsar_listener,
     &broker_nng_listener,
     &broker_kafka_listener,
+    &broker_mqtt_listener,
     NULL,
 };
 

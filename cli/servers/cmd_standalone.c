@@ -126,6 +126,17 @@ static rt_err kafka_port_override(struct process *p) {
     return broker_key_override(p, "kafkaListeners", "--kafka-port", listeners);
 }
 
+static rt_err mqtt_ports_override(struct process *p) {
+    char listeners[sizeof("mqtt://:65535,ws://:65535")] = "";
+    if (p->config.mqtt_port >= 0)
+        snprintf(listeners, sizeof(listeners), "mqtt://:%hu", (uint16_t)p->config.mqtt_port);
+    size_t used = strlen(listeners);
+    if (p->config.mqtt_websocket_port >= 0)
+        snprintf(listeners + used, sizeof(listeners) - used, "%sws://:%hu", used ? "," : "",
+                 (uint16_t)p->config.mqtt_websocket_port);
+    return broker_key_override(p, "mqttListeners", "--mqtt-port", listeners);
+}
+
 // Reads the keys of broker.conf and bookkeeper.conf from the same file and environment.
 static int tiers_config_open(struct process *p) {
     struct rt_config_extra extra = {.take = take_any};
@@ -143,6 +154,7 @@ static int tiers_config_open(struct process *p) {
     if (!err)
         err = broker_key_override(p, "geminga.nngSubUrl", "--nng-sub-url", p->config.nng_sub_url);
     if (!err) err = kafka_port_override(p);
+    if (!err) err = mqtt_ports_override(p);
     if (err || bookie_err) return CLI_FAILED;
     source.argc = p->call->argc;
     source.argv = p->call->argv;

@@ -1,0 +1,33 @@
+// The MQTT listener on one loop, in a broker or in a front that runs alone. Each folder keeps the
+// state that it has for a loop here.
+//
+// Loop: `loop`. Every loop may read the members above the folders' states, since they never change.
+#ifndef GEMINGA_BROKER_LISTENERS_MQTT_CORE_SERVER_H
+#define GEMINGA_BROKER_LISTENERS_MQTT_CORE_SERVER_H
+
+#include "broker/listeners/mqtt/core/settings.h"
+#include "broker/listeners/mqtt/core/statistics.h"
+
+#define MQTT_LISTENER "mqtt"  // in logs, metrics and the broker's registration
+
+struct mqtt_server {
+    struct rt_loop *loop;
+    struct broker_service *service;          // NULL in a front that runs alone
+    const struct broker_listener *listener;  // NULL: nothing is counted
+    const struct mqtt_settings *settings;
+    const struct broker_config *config;
+    const struct broker_auth *auth;
+    const struct mqtt_endpoints *endpoints;  // the ports of this process, with their namespaces
+    struct mqtt_server *all;                 // the servers of the process, by index
+    unsigned index, count;                   // `index` is also that of the loop
+
+    struct mqtt_front *front;
+};
+
+// One atomic addition, so a fast path adds once for a batch. Only a gauge may fall.
+static inline void mqtt_count(const struct mqtt_server *server, enum mqtt_statistic statistic,
+                              int64_t more) {
+    if (server->listener) broker_listener_count(server->listener, statistic, more);
+}
+
+#endif

@@ -1,0 +1,34 @@
+// The values of the MQTT listener's keys in broker.conf. keys.c has their names and meanings.
+#ifndef GEMINGA_BROKER_LISTENERS_MQTT_CORE_SETTINGS_H
+#define GEMINGA_BROKER_LISTENERS_MQTT_CORE_SETTINGS_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+struct mqtt_settings {
+    // CONNECTIONS
+    char *listeners;
+    char *tenant, *space;  // for entries of `listeners` that name no namespace
+    int64_t packet_bytes_max, levels_max, aliases_max;
+    int64_t receive_max, input_bytes_max;  // of one device's publishes that wait for storage
+    int64_t output_bytes_max;              // queued for one device
+    int64_t connect_timeout_ms, stop_ms;
+    int64_t keep_alive_max_s, connections_per_s;  // 0: no limit
+
+    // LINKS
+    int64_t claim_ms;
+
+    // SHARDS AND THEIR LOGS
+    int64_t shard_count;  // counts only when the topic of the shards is created
+
+    // SESSIONS
+    int64_t filters_max;
+    int64_t window_max, window_v3;  // unacknowledged deliveries
+    int64_t inbox_messages_max, inbox_bytes_max;
+    int64_t session_expiry_max_s;  // UINT32_MAX: no limit
+
+    // SHARED SUBSCRIPTIONS
+    int64_t groups_max;
+};
+
+#endif

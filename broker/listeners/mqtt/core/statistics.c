@@ -1,0 +1,27 @@
+#include "broker/listeners/mqtt/core/statistics.h"
+
+#define COUNTER(id, name, help) [MQTT_STATISTIC_##id] = {"geminga_mqtt_" name "_total", help, false}
+#define GAUGE(id, name, help) [MQTT_STATISTIC_##id] = {"geminga_mqtt_" name, help, true}
+
+const struct broker_statistic mqtt_statistics[MQTT_STATISTICS] = {
+    // FRONT
+    COUNTER(RECEIVED, "messages_received", "PUBLISH packets from devices."),
+    COUNTER(SENT, "messages_sent", "PUBLISH packets to devices."),
+    COUNTER(INVALID_PACKETS, "invalid_packets",
+            "Packets that were malformed, too large or against the protocol."),
+    COUNTER(FAILED_LOGINS, "failed_logins", "Credentials of devices that were refused."),
+    COUNTER(REFUSED_CONNECTS, "refused_connects", "CONNECT packets that were refused."),
+    COUNTER(DENIED, "denied", "Publishes and filters for which a device had no permission."),
+    COUNTER(KEEP_ALIVE_TIMEOUTS, "keep_alive_timeouts",
+            "Connections that were closed because the device was silent."),
+    COUNTER(DROPPED_SLOW, "dropped_slow",
+            "Messages of QoS 0 that were dropped because a device read too slowly."),
+
+    // LINKS
+
+    // LOGS AND RETAINED MESSAGES
+
+    // PUBLISHING, FEEDS AND GROUPS
+
+    // SESSIONS
+};

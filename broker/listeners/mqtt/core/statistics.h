@@ -1,0 +1,31 @@
+// The MQTT listener's numbers in /metrics. mqtt_count (server.h) adds to them.
+#ifndef GEMINGA_BROKER_LISTENERS_MQTT_CORE_STATISTICS_H
+#define GEMINGA_BROKER_LISTENERS_MQTT_CORE_STATISTICS_H
+
+#include "broker/service/listener.h"
+
+enum mqtt_statistic {
+    // FRONT
+    MQTT_STATISTIC_RECEIVED,
+    MQTT_STATISTIC_SENT,
+    MQTT_STATISTIC_INVALID_PACKETS,
+    MQTT_STATISTIC_FAILED_LOGINS,
+    MQTT_STATISTIC_REFUSED_CONNECTS,
+    MQTT_STATISTIC_DENIED,
+    MQTT_STATISTIC_KEEP_ALIVE_TIMEOUTS,
+    MQTT_STATISTIC_DROPPED_SLOW,
+
+    // LINKS
+
+    // LOGS AND RETAINED MESSAGES
+
+    // PUBLISHING, FEEDS AND GROUPS
+
+    // SESSIONS
+
+    MQTT_STATISTICS
+};
+
+extern const struct broker_statistic mqtt_statistics[MQTT_STATISTICS];
+
+#endif

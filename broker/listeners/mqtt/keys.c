@@ -1,0 +1,95 @@
+// The listener's row, with its keys of broker.conf.
+#include "broker/listeners/mqtt/front/front.h"
+#include "broker/listeners/mqtt/listener.h"
+#include "runtime/text/comma_list.h"
+
+#define KEY(key, field, kind, standard, text)                                       \
+    .name = (key), .type = (kind), .offset = offsetof(struct mqtt_settings, field), \
+    .fallback = (standard), .help = (text)
+#define TEXT(key, field, standard, text) KEY(key, field, RT_OPTION_TEXT, standard, text)
+#define NUMBER(key, field, standard, least, most, text) \
+    KEY(key, field, RT_OPTION_INT, standard, text), .min = (least), .max = (most)
+#define BYTES(key, field, standard, least, most, text) \
+    NUMBER(key, field, standard, least, most, text), .unit_bytes = 1
+#define MILLISECONDS(key, field, standard, least, text) \
+    NUMBER(key, field, standard, least, INT32_MAX, text), .unit_ns = RT_NS_PER_MS
+
+static const struct rt_option keys[] = {
+    // CONNECTIONS
+    {TEXT("mqttListeners", listeners, "",
+          "Ports for MQTT clients, with commas: mqtt://HOST:PORT, mqtt+ssl://, ws:// or ws+ssl://. "
+          "An empty host is bindAddress. /TENANT/NAMESPACE may follow the port.")},
+    {TEXT("defaultTenant", tenant, "public", "The tenant of MQTT ports that name none.")},
+    {TEXT("defaultNamespace", space, "default", "The namespace of MQTT ports that name none.")},
+    {BYTES("mqttMessageMaxLength", packet_bytes_max, "1M", 128, 256 << 20,
+           "Largest packet of an MQTT client. It has to be below maxMessageSize.")},
+    {NUMBER("geminga.mqttMaxTopicLevels", levels_max, "128", 1, 65536,
+            "Most levels of an MQTT topic or filter.")},
+    {NUMBER("geminga.mqttMaxTopicAliases", aliases_max, "32", 0, 1024,
+            "Topic aliases that an MQTT client may define.")},
+    {NUMBER("geminga.mqttReceiveMaximum", receive_max, "100", 1, UINT16_MAX,
+            "Unacknowledged publishes that an MQTT client may have.")},
+    {BYTES("geminga.mqttMaxInputBytes", input_bytes_max, "1M", 1024, 1 << 30,
+           "An MQTT client is not read while this much of its input waits for storage.")},
+    {BYTES("geminga.mqttMaxOutputBytes", output_bytes_max, "1M", 1024, 1 << 30,
+           "While an MQTT client has not read this much output, its messages of QoS 0 are dropped "
+           "and the others wait in its session.")},
+    {MILLISECONDS("geminga.mqttConnectTimeoutMs", connect_timeout_ms, "10000", 1,
+                  "An MQTT client has to send CONNECT within this time.")},
+    {MILLISECONDS("geminga.mqttStopMs", stop_ms, "5000", 0,
+                  "A server that stops spreads the closing of its MQTT connections over at most "
+                  "this time.")},
+    {NUMBER("geminga.mqttMaxKeepAliveSeconds", keep_alive_max_s, "0", 0, UINT16_MAX,
+            "Clients of MQTT 5 with a longer keep-alive, or none, get this one. 0: no limit.")},
+    {NUMBER("geminga.mqttMaxConnectsPerSecond", connections_per_s, "0", 0, 1000000,
+            "A server refuses MQTT clients that connect beyond this rate. 0: no limit.")},
+
+    // LINKS
+    {MILLISECONDS("geminga.mqttClaimTimeoutMs", claim_ms, "10000", 1,
+                  "An MQTT connection counts as lost if its server has not reached the shard of "
+                  "its session for this time.")},
+
+    // SHARDS AND THEIR LOGS
+    {NUMBER("geminga.mqttShards", shard_count, "16", 1, 1024,
+            "Number of logs of MQTT sessions. Counts only when their topic is created.")},
+
+    // SESSIONS
+    {NUMBER("geminga.mqttMaxSubscriptions", filters_max, "1000", 1, UINT16_MAX,
+            "Most filters of an MQTT session.")},
+    {NUMBER("geminga.mqttMaxInflight", window_max, "1000", 1, 16384,
+            "Most unacknowledged deliveries to a client of MQTT 5.")},
+    {NUMBER("geminga.mqttMaxInflightV3", window_v3, "32", 1, 16384,
+            "Most unacknowledged deliveries to a client of MQTT 3.")},
+    {NUMBER("geminga.mqttMaxInboxMessages", inbox_messages_max, "100000", 1, INT32_MAX,
+            "An MQTT session with more waiting messages drops the oldest.")},
+    {BYTES("geminga.mqttMaxInboxBytes", inbox_bytes_max, "256M", 1024, INT64_MAX,
+           "An MQTT session with more waiting bytes drops the oldest message.")},
+    {NUMBER("geminga.mqttMaxSessionExpirySeconds", session_expiry_max_s, "4294967295", 0,
+            UINT32_MAX,
+            "How long an MQTT session may outlive its connection. The default is for ever.")},
+
+    // SHARED SUBSCRIPTIONS
+    {NUMBER("geminga.mqttMaxSharedGroups", groups_max, "1000", 0, INT32_MAX,
+            "Most groups of MQTT's shared subscriptions.")},
+};
+
+static bool settings_are_enabled(const void *values) {
+    const char *list = ((const struct mqtt_settings *)values)->listeners;
+    return list && rt_comma_list_next(&list).size;
+}
+
+const struct broker_listener_kind broker_mqtt_listener = {
+    .name = MQTT_LISTENER,
+    .keys = keys,
+    .key_count = sizeof(keys) / sizeof(keys[0]),
+    .settings_size = sizeof(struct mqtt_settings),
+    .statistics = mqtt_statistics,
+    .statistic_count = MQTT_STATISTICS,
+    .is_enabled = settings_are_enabled,
+    .open = mqtt_listener_open,
+    .open_loop = mqtt_listener_open_loop,
+    .listen = mqtt_listener_listen,
+    .drain = mqtt_listener_drain,
+    .close = mqtt_listener_close,
+    .close_loop = mqtt_listener_close_loop,
+    .destroy = mqtt_listener_destroy};
