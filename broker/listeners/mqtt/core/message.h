@@ -2,13 +2,13 @@
 #ifndef GEMINGA_BROKER_LISTENERS_MQTT_CORE_MESSAGE_H
 #define GEMINGA_BROKER_LISTENERS_MQTT_CORE_MESSAGE_H
 
-#include "runtime/bytes.h"
+#include "proto/mqtt/packets.h"
 
 // All memory is borrowed.
 struct mqtt_message {
     struct rt_bytes topic;  // a valid name, never an alias
     struct rt_bytes payload;
-    // Those that a server forwards unchanged, encoded as in MQTT 5 without the length in front:
+    // What a server forwards unchanged, encoded as in MQTT 5 without the length in front:
     // payload format, content type, response topic, correlation data and user properties.
     struct rt_bytes properties;
     struct rt_bytes client, role;  // of the publisher; empty: none
@@ -17,5 +17,34 @@ struct mqtt_message {
     uint8_t qos;
     bool retain, expires;
 };
+
+// The message of a decoded PUBLISH or will, without publisher and time. It borrows from the packet
+// and from `scratch`, whose content may be replaced.
+struct mqtt_message mqtt_message_of(const struct proto_mqtt_content *content,
+                                    struct rt_bytes properties, struct rt_buf *scratch);
+
+// The PUBLISH that forwards the message at this time, with the message's own QoS and RETAIN. The
+// caller then sets what depends on the receiver.
+struct proto_mqtt_delivery mqtt_message_delivery(const struct mqtt_message *message,
+                                                 uint64_t now_ms);
+
+// EXPIRY
+
+// The first time at which the message has expired. UINT64_MAX: never, or it is not published yet.
+// The interval 0 counts as one second, so that such a message reaches connected subscribers.
+uint64_t mqtt_message_deadline_ms(const struct mqtt_message *message);
+bool mqtt_message_has_expired(const struct mqtt_message *message, uint64_t now_ms);
+// The interval less the whole seconds that the message has waited, and at least 0.
+uint32_t mqtt_message_remaining_s(const struct mqtt_message *message, uint64_t now_ms);
+
+// ENCODING for links and logs. The encoded message knows its length, and the payload is its end.
+
+size_t mqtt_message_size(const struct mqtt_message *message);
+void mqtt_message_write(struct rt_writer *w, const struct mqtt_message *message);
+void mqtt_message_write_head(struct rt_writer *w,
+                             const struct mqtt_message *message);  // no payload
+// Borrows from the reader's bytes. Fails the reader if lengths or flags are wrong. Name and
+// properties are not checked again.
+void mqtt_message_read(struct rt_reader *r, struct mqtt_message *message);
 
 #endif
