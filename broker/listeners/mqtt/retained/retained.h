@@ -1,0 +1,64 @@
+// Retained messages. Each belongs to the shard that the placement of its topic names, which takes
+// it from its feed and keeps a copy in its log. A subscription on any shard scans them in pages.
+//
+// Loop: the shard's, while it serves. `space` is a namespace, "tenant/namespace".
+#ifndef GEMINGA_BROKER_LISTENERS_MQTT_RETAINED_RETAINED_H
+#define GEMINGA_BROKER_LISTENERS_MQTT_RETAINED_RETAINED_H
+
+#include "broker/listeners/mqtt/core/message.h"
+#include "broker/listeners/mqtt/log/shard.h"
+
+struct mqtt_origin;  // where a message lies in its data topic (feed/feed.h)
+
+extern const struct mqtt_part_kind mqtt_retained_part;
+
+// Called on every shard for every message with RETAIN that its feed passes, also for one of QoS 0
+// while it catches up, in the callback that routes the message.
+void mqtt_retained_offer(struct mqtt_shard *shard, struct rt_bytes space,
+                         const struct mqtt_message *message, const struct mqtt_origin *origin);
+
+// SCANS. A scan is a cursor: opaque bytes that a session stores, and that outlast a replay.
+
+// Appends the first cursor of a scan. Called in the callback that stores the subscription: the scan
+// leaves out messages that the feed passes later, since the subscription gets them anyway.
+void mqtt_retained_scan_begin(struct mqtt_shard *shard, struct rt_bytes space,
+                              struct rt_buf *cursor);
+
+struct mqtt_retained_page {
+    const struct mqtt_message *messages;  // none has expired; a page may be empty
+    size_t count;
+    struct rt_bytes cursor;  // for the next page; empty: the scan has ended
+};
+
+// Embedded by the caller, who sets the members before `fetching`. Their bytes are copied.
+struct mqtt_retained_fetch {
+    struct rt_bytes space, filter, cursor;
+    uint32_t count_max;  // at least 1. A page also ends at about 256 KiB.
+    // Runs once, in a later callback. Shards that do not answer are asked until they do. The caller
+    // queues the messages within this call, so that no old value follows a newer one.
+    void (*done)(struct mqtt_retained_fetch *fetch, const struct mqtt_retained_page *page);
+
+    struct mqtt_fetching *fetching;  // NULL: it is not under way
+};
+void mqtt_retained_fetch_start(struct mqtt_shard *shard, struct mqtt_retained_fetch *fetch);
+// Harmless if it is not under way. The caller's `close` cancels its fetches.
+void mqtt_retained_fetch_cancel(struct mqtt_retained_fetch *fetch);
+
+// FOR OPERATORS, about the messages of this shard
+
+struct mqtt_retained_view {
+    struct rt_bytes topic;  // valid until the calling callback returns
+    uint64_t published_ms;
+    uint32_t size;  // of the stored message
+    uint8_t qos;
+};
+// Fills `views` with messages that match a valid filter, and returns their number. `cursor` is empty
+// at first, and again after the last message. A call may find none before the end.
+size_t mqtt_retained_list(struct mqtt_shard *shard, struct rt_bytes space, struct rt_bytes filter,
+                          struct rt_buf *cursor, struct mqtt_retained_view *views,
+                          size_t count_max);
+// Adds a record, or returns false if there is no such message.
+bool mqtt_retained_delete(struct mqtt_shard *shard, struct rt_bytes space, struct rt_bytes topic);
+uint64_t mqtt_retained_count(const struct mqtt_shard *shard, struct rt_bytes space);
+
+#endif
