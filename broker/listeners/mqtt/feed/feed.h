@@ -1,0 +1,96 @@
+// The feed offers each shard the messages of the data topics, in the order of their partitions. Its
+// position is stored together with the records that an offer adds, so that after a replay a message
+// is offered again exactly if these records were lost.
+//
+// Loop: the shard's. No callback runs before the call that caused it has returned, nor after the
+// shard has begun to close.
+#ifndef GEMINGA_BROKER_LISTENERS_MQTT_FEED_FEED_H
+#define GEMINGA_BROKER_LISTENERS_MQTT_FEED_FEED_H
+
+#include "broker/listeners/mqtt/core/message.h"
+#include "runtime/list.h"
+
+struct mqtt_shard;
+struct mqtt_feed;  // the feed of one namespace for one shard; it lives as long as the shard
+
+// `space` is a valid "tenant/namespace". The shard follows it from now on. Also during a replay.
+struct mqtt_feed *mqtt_feed_of(struct mqtt_shard *shard, struct rt_bytes space);
+
+// OFFERS
+
+// The place of a message in its partition. It rises also if the topic is deleted and made again.
+struct mqtt_position {
+    int64_t ledger, entry;
+    uint32_t index;  // within a batch; UINT32_MAX: behind all messages of the entry
+};
+int mqtt_position_compare(struct mqtt_position a, struct mqtt_position b);
+
+// Valid during the callback.
+struct mqtt_offer {
+    const struct mqtt_message *message;
+    struct rt_bytes space;
+    uint64_t source;  // a hash of the partition's name, which may be stored
+    struct mqtt_position position;
+    // An earlier owner of the shard may have been offered the message, so it is not sent at QoS 0.
+    bool is_catching_up;
+    // The receiver's own pointer for this namespace, which saves it a lookup. NULL at first.
+    void **cache;
+};
+
+// Receivers are called in this order. The first gets only messages with RETAIN.
+enum mqtt_feed_receiver { MQTT_FEED_RETAINED, MQTT_FEED_SESSIONS, MQTT_FEED_RECEIVERS };
+typedef void mqtt_offer_fn(struct mqtt_shard *shard, const struct mqtt_offer *offer);
+// Called in the `start` of a part.
+void mqtt_feed_set_receiver(struct mqtt_shard *shard, enum mqtt_feed_receiver receiver,
+                            mqtt_offer_fn *offer);
+// No further message is offered until mqtt_feed_resume. Also within an offer. Other shards go on.
+// The feed pauses by itself while the shard's log is full.
+void mqtt_feed_pause(struct mqtt_shard *shard);
+void mqtt_feed_resume(struct mqtt_shard *shard);
+
+// WAITING. A wait has no time limit and does not fail: a partition that does not answer is asked
+// again.
+
+struct mqtt_feed_wait;
+typedef void mqtt_feed_wait_fn(struct mqtt_feed_wait *wait);
+struct mqtt_feed_wait {  // private; zeroed at first
+    struct mqtt_barrier *barrier;
+};
+
+// Completes when the shard was offered every message for these filters that was acknowledged before
+// the call. The filters are valid, lack "$share/NAME/", and are borrowed for the call. Without
+// filters it waits for all messages. The namespace is ready then: its data topics keep each later
+// message for all shards. Records that `done` adds come before the next offer, also in a replay.
+void mqtt_feed_barrier(struct mqtt_feed *feed, const struct rt_bytes *filters, size_t count,
+                       struct mqtt_feed_wait *wait, mqtt_feed_wait_fn *done);
+// `done` is not called, and the wait may be freed. Harmless if it is not under way.
+void mqtt_feed_wait_abandon(struct mqtt_feed_wait *wait);
+
+// POSITIONS OF A SHARD, as bytes that may be stored and sent to other shards: 28 for each partition
+
+// Appends the positions in all partitions that may have messages for `filter`.
+void mqtt_feed_positions_encode(const struct mqtt_feed *feed, struct rt_bytes filter,
+                                struct rt_buf *out);
+// Completes when this shard was offered all that the other one was. The bytes may be invalid.
+void mqtt_feed_await_positions(struct mqtt_feed *feed, struct rt_bytes positions,
+                               struct mqtt_feed_wait *wait, mqtt_feed_wait_fn *done);
+// Whether the message lies behind the positions, so that their shard is offered it later. False if
+// they do not name its partition.
+bool mqtt_positions_precede(struct rt_bytes positions, uint64_t source,
+                            struct mqtt_position position);
+
+// FOR OPERATORS
+
+struct mqtt_feed_state {  // valid during the call
+    // A partition, or a data topic whose partitions are not known.
+    struct rt_bytes topic;
+    struct mqtt_position position;
+    uint64_t behind_ms;   // since the shard was last at the end of the partition
+    const char *failure;  // of the last attempt; NULL: none
+    bool is_retired;      // no rule names it any more, and it is read to its end
+};
+void mqtt_feed_inspect(struct mqtt_shard *shard, struct rt_bytes space,
+                       void (*visit)(void *context, const struct mqtt_feed_state *state),
+                       void *context);
+
+#endif
