@@ -17,8 +17,9 @@ struct mqtt_device_facts {
     struct rt_bytes space;   // "tenant/namespace"
     struct rt_bytes client;  // never empty: the front assigns ids
     struct rt_bytes role, address;
-    uint32_t packet_size_max;  // 0: no limit
-    uint16_t receive_max;      // never 0
+    struct rt_bytes role_list;  // of a token with several roles; empty: none
+    uint32_t packet_size_max;   // 0: no limit
+    uint16_t receive_max;       // never 0
     uint16_t keep_alive_s;
     uint8_t version;  // 3, 4 or 5
 };
