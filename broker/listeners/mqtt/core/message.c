@@ -1,0 +1,146 @@
+// An encoded message has these fields. Numbers and lengths are varints; `bytes` have a length in
+// front.
+//
+//   flags         one byte
+//   published_ms  number
+//   expiry_s      number, with EXPIRES
+//   topic         bytes
+//   properties    bytes, with HAS_PROPERTIES
+//   client, role  bytes each, with HAS_PUBLISHER
+//   extension     bytes, with HAS_EXTENSION: fields of a later release, which this one skips
+//   payload       bytes
+//
+// The highest flag is refused. It is left for a layout that this release must not read.
+#include "broker/listeners/mqtt/core/message.h"
+
+#include <assert.h>
+
+enum {
+    QOS_MASK = 0x03,
+    RETAIN = 0x04,
+    EXPIRES = 0x08,
+    HAS_PROPERTIES = 0x10,
+    HAS_PUBLISHER = 0x20,
+    HAS_EXTENSION = 0x40,
+    OTHER_LAYOUT = 0x80,
+};
+enum { MS_PER_S = 1000 };
+
+struct mqtt_message mqtt_message_of(const struct proto_mqtt_content *content,
+                                    struct rt_bytes properties, struct rt_buf *scratch) {
+    struct mqtt_message message = {.topic = content->topic,
+                                   .payload = content->payload,
+                                   .qos = content->qos,
+                                   .retain = content->retain};
+    if (!properties.size) return message;
+    message.properties = proto_mqtt_forwarded_properties(properties, scratch);
+    message.expires = proto_mqtt_has_property(properties, PROTO_MQTT_MESSAGE_EXPIRY);
+    message.expiry_s = proto_mqtt_property_number(properties, PROTO_MQTT_MESSAGE_EXPIRY, 0);
+    return message;
+}
+
+struct proto_mqtt_delivery mqtt_message_delivery(const struct mqtt_message *message,
+                                                 uint64_t now_ms) {
+    return (struct proto_mqtt_delivery){
+        .topic = message->topic,
+        .payload = message->payload,
+        .properties = message->properties,
+        .expiry_s = mqtt_message_remaining_s(message, now_ms),
+        .qos = message->qos,
+        .retain = message->retain,
+        .expires = message->expires,
+    };
+}
+
+// EXPIRY
+
+uint64_t mqtt_message_deadline_ms(const struct mqtt_message *message) {
+    if (!message->expires || !message->published_ms) return UINT64_MAX;
+    uint64_t life_ms = (uint64_t)(message->expiry_s ? message->expiry_s : 1) * MS_PER_S;
+    // A Pulsar producer chooses its publish time.
+    return message->published_ms > UINT64_MAX - life_ms ? UINT64_MAX
+                                                        : message->published_ms + life_ms;
+}
+
+bool mqtt_message_has_expired(const struct mqtt_message *message, uint64_t now_ms) {
+    return now_ms >= mqtt_message_deadline_ms(message);
+}
+
+uint32_t mqtt_message_remaining_s(const struct mqtt_message *message, uint64_t now_ms) {
+    if (!message->published_ms || now_ms <= message->published_ms) return message->expiry_s;
+    uint64_t waited_s = (now_ms - message->published_ms) / MS_PER_S;
+    return waited_s < message->expiry_s ? message->expiry_s - (uint32_t)waited_s : 0;
+}
+
+// ENCODING
+
+static unsigned flags_of(const struct mqtt_message *message) {
+    assert(message->qos <= PROTO_MQTT_QOS_MAX);
+    unsigned flags = message->qos;
+    if (message->retain) flags |= RETAIN;
+    if (message->expires) flags |= EXPIRES;
+    if (message->properties.size) flags |= HAS_PROPERTIES;
+    if (message->client.size || message->role.size) flags |= HAS_PUBLISHER;
+    return flags;
+}
+
+static size_t field_size(struct rt_bytes bytes) {
+    return proto_mqtt_varint_size(bytes.size) + bytes.size;
+}
+
+static void write_field(struct rt_writer *w, struct rt_bytes bytes) {
+    rt_write_varint(w, bytes.size);
+    rt_write_bytes(w, bytes);
+}
+
+static struct rt_bytes read_field(struct rt_reader *r) {
+    return rt_read_bytes(r, rt_read_varint(r));
+}
+
+size_t mqtt_message_size(const struct mqtt_message *message) {
+    unsigned flags = flags_of(message);
+    size_t size = 1 + proto_mqtt_varint_size(message->published_ms) + field_size(message->topic);
+    if (flags & EXPIRES) size += proto_mqtt_varint_size(message->expiry_s);
+    if (flags & HAS_PROPERTIES) size += field_size(message->properties);
+    if (flags & HAS_PUBLISHER) size += field_size(message->client) + field_size(message->role);
+    return size + field_size(message->payload);
+}
+
+void mqtt_message_write_head(struct rt_writer *w, const struct mqtt_message *message) {
+    unsigned flags = flags_of(message);
+    rt_write_u8(w, (uint8_t)flags);
+    rt_write_varint(w, message->published_ms);
+    if (flags & EXPIRES) rt_write_varint(w, message->expiry_s);
+    write_field(w, message->topic);
+    if (flags & HAS_PROPERTIES) write_field(w, message->properties);
+    if (flags & HAS_PUBLISHER) {
+        write_field(w, message->client);
+        write_field(w, message->role);
+    }
+    rt_write_varint(w, message->payload.size);
+}
+
+void mqtt_message_write(struct rt_writer *w, const struct mqtt_message *message) {
+    mqtt_message_write_head(w, message);
+    rt_write_bytes(w, message->payload);
+}
+
+void mqtt_message_read(struct rt_reader *r, struct mqtt_message *message) {
+    unsigned flags = rt_read_u8(r);
+    *message = (struct mqtt_message){
+        .qos = flags & QOS_MASK, .retain = flags & RETAIN, .expires = flags & EXPIRES};
+    message->published_ms = rt_read_varint(r);
+    uint64_t expiry_s = flags & EXPIRES ? rt_read_varint(r) : 0;
+    message->expiry_s = (uint32_t)expiry_s;
+    message->topic = read_field(r);
+    if (flags & HAS_PROPERTIES) message->properties = read_field(r);
+    if (flags & HAS_PUBLISHER) {
+        message->client = read_field(r);
+        message->role = read_field(r);
+    }
+    if (flags & HAS_EXTENSION) read_field(r);
+    message->payload = read_field(r);
+    if (flags & OTHER_LAYOUT || message->qos > PROTO_MQTT_QOS_MAX || expiry_s > UINT32_MAX ||
+        message->topic.size > PROTO_MQTT_STRING_MAX)
+        rt_reader_fail(r);
+}
