@@ -98,6 +98,8 @@ void broker_service_open(struct broker_service *service, struct rt_loop *loop,
     rt_list_init(&service->assignments);
     rt_list_init(&service->hooks);
     rt_list_init(&service->lease_queues);
+    rt_list_init(&service->document_followers);
+    rt_list_init(&service->operator_doors);
 }
 
 void broker_service_ref(struct broker_service *service) {

@@ -50,6 +50,7 @@ struct broker_service {
     uint64_t name_salt, names;             // for generated names of producers
     struct rt_log_limit log_limit;
     struct rt_list lease_queues;
+    struct rt_list document_followers, operator_doors;
     struct rt_list hooks;
     unsigned refs;
     bool is_closing;

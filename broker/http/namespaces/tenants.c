@@ -160,6 +160,7 @@ static void deletes(struct admin_call *call) {
                                         "/namespace",
                                         "/schemas",
                                         "/side-logs",
+                                        "/admin/listener-documents",
                                         "/admin/policies"};
     enum { ROOTS = sizeof(roots) / sizeof(roots[0]) };
     char **paths = rt_arena_zero(call->arena, ROOTS, sizeof(*paths));

@@ -1,0 +1,251 @@
+// A follower reads the document, then the records of the tenants and namespaces that it names. One
+// watch of the metadata client is registered at all of them.
+#include "broker/service/documents/watch.h"
+
+#include <assert.h>
+
+#include "broker/auth/auth.h"
+#include "broker/service/documents/snapshot.h"
+
+enum { RETRY_MS = 1000, SESSION_END_MS = 100 };
+
+struct document_follower {
+    struct broker_service *service;
+    const struct broker_document_kind *kind;
+    struct rt_list link;  // in the service, while other watches may join
+    struct broker_service_hook hook;
+    struct rt_list served, waiting;  // watches that have `value`, and watches that do not
+    json_t *snapshot;                // the newest one, also if it gave no value
+    void *value;
+    struct rt_timer step;
+    struct rt_timer retry;
+    struct meta_client_watch change;
+    bool is_stale;
+
+    json_t *draft;   // NULL: no read is under way
+    json_t *unread;  // its keys are the tenants and namespaces that the draft still lacks
+    struct meta_record_op op;
+    struct rt_arena arena;
+    struct rt_bytes path;
+    char space[];
+};
+
+static void step_soon(struct document_follower *self) {
+    rt_timer_after(&self->step, 0);
+}
+
+static bool is_unwanted(const struct document_follower *self) {
+    return self->service->is_closing ||
+           (rt_list_is_empty(&self->served) && rt_list_is_empty(&self->waiting));
+}
+
+// READING
+
+static void draft_adopt(struct document_follower *self) {
+    struct rt_why why = {{0}};
+    void *value = NULL;
+    if (json_equal(self->snapshot, self->draft)) return;
+    json_decref(self->snapshot);
+    self->snapshot = json_incref(self->draft);
+    if (self->kind->make(self->snapshot, &value, &why)) {
+        rt_log_error("broker", "ignored an invalid document namespace=%s name=%s why=\"%s\"",
+                     self->space, self->kind->name, why.text);
+        return;
+    }
+    if (self->value) self->kind->drop(self->value);
+    self->value = value;
+    rt_list_splice(&self->waiting, &self->served);
+}
+
+static void read_end(struct document_follower *self, rt_err err) {
+    if (!err) draft_adopt(self);
+    // A corrupt record has a watch, so it is read again when it changes.
+    if (err && err != RT_ECORRUPT) rt_timer_after(&self->retry, RETRY_MS * RT_NS_PER_MS);
+    json_decref(self->draft);
+    json_decref(self->unread);
+    self->draft = self->unread = NULL;
+    rt_arena_fini(&self->arena);
+    step_soon(self);
+}
+
+static void record_follow(struct document_follower *self, const char *path,
+                          meta_record_done_fn *done) {
+    self->path = rt_bytes_of(path);
+    meta_record_follow(broker_service_records(self->service), &self->op, self->path, &self->arena,
+                       &self->change, done);
+}
+
+// Keeps only what decides permissions, so that a change of other policies gives an equal snapshot.
+static json_t *grants_of(const struct document_follower *self, json_t *record) {
+    if (!broker_service_authorizes(self->service)) return json_object();
+    broker_grants_index(record);
+    return json_pack("{s:O*,s:O*,s:O*}", "adminRoles", json_object_get(record, "adminRoles"),
+                     "auth_policies", json_object_get(record, "auth_policies"),
+                     "subscription_auth_mode", json_object_get(record, "subscription_auth_mode"));
+}
+
+static void policies_read_next(struct document_follower *self);
+
+static void on_policies(struct meta_record_op *op, rt_err err) {
+    struct document_follower *self = rt_container_of(op, struct document_follower, op);
+    const char *name = json_object_iter_key(json_object_iter(self->unread));
+    json_t *record = NULL;
+    if (err == RT_ENOTFOUND &&
+        !meta_records_are_current(broker_service_records(self->service), self->path))
+        err = RT_EUNREACHABLE;
+    if (!err) err = broker_auth_record(op->data, &record);
+    if (err && err != RT_ENOTFOUND) return read_end(self, err);
+    if (!err && !json_is_true(json_object_get(record, "deleted")))
+        json_object_set_new(json_object_get(self->draft, "records"), name, grants_of(self, record));
+    json_decref(record);
+    json_object_del(self->unread, name);
+    policies_read_next(self);
+}
+
+static void policies_read_next(struct document_follower *self) {
+    const char *name = json_object_iter_key(json_object_iter(self->unread));
+    if (is_unwanted(self)) return read_end(self, RT_ECANCELED);
+    if (!name) return read_end(self, RT_OK);
+    rt_arena_clear(&self->arena);
+    record_follow(self, rt_arena_print(&self->arena, "/admin/policies/%s", name), on_policies);
+}
+
+static void unread_fill(struct document_follower *self, const json_t *document) {
+    json_t *spaces = json_pack("{s:n}", self->space);
+    bool authorizes = broker_service_authorizes(self->service);
+    if (document && authorizes) self->kind->list_spaces(document, spaces);
+    self->unread = json_copy(spaces);
+    for (void *at = json_object_iter(spaces); at && authorizes;
+         at = json_object_iter_next(spaces, at)) {
+        const char *space = json_object_iter_key(at);
+        json_object_setn_new(self->unread, space, strcspn(space, "/"), json_null());
+    }
+    json_decref(spaces);
+}
+
+static void on_document(struct meta_record_op *op, rt_err err) {
+    struct document_follower *self = rt_container_of(op, struct document_follower, op);
+    json_t *document = NULL;
+    if (!err) err = broker_auth_record(op->data, &document);
+    if (err && err != RT_ENOTFOUND) return read_end(self, err);
+    if (document) json_object_set_new(self->draft, "document", document);
+    unread_fill(self, document);
+    policies_read_next(self);
+}
+
+static void read_begin(struct document_follower *self) {
+    const struct broker_config *config = self->service->config;
+    self->is_stale = false;
+    rt_timer_cancel(&self->retry);
+    self->draft = json_pack("{s:s,s:b,s:b,s:o,s:{}}", "space", self->space, "authorizes",
+                            broker_service_authorizes(self->service), "wildcards",
+                            config->authorizes_wildcards, "superusers",
+                            broker_json_text(rt_bytes_of(config->superusers)), "records");
+    assert(self->draft);
+    record_follow(
+        self,
+        rt_arena_print(&self->arena, BROKER_DOCUMENTS_PATH "/%s/%s", self->space, self->kind->name),
+        on_document);
+}
+
+// THE LIFE OF A FOLLOWER. Only its step calls watches and frees it.
+
+// While the session with the metadata service is being replaced, `change` cannot be cancelled.
+static void follower_end(struct document_follower *self) {
+    struct broker_service *service = self->service;
+    const struct rt_list *registrations = &self->change.registrations;
+    rt_list_remove(&self->link);
+    if (self->draft) return meta_record_cancel(&self->op);
+    meta_records_unwatch(broker_service_records(service), &self->change);
+    if (registrations->next && !rt_list_is_empty(registrations))
+        return rt_timer_after(&self->step, SESSION_END_MS * RT_NS_PER_MS);
+    rt_list_splice(&self->waiting, &self->served);
+    while (!rt_list_is_empty(&self->waiting))
+        broker_document_watch_end(
+            rt_container_of(self->waiting.next, struct broker_document_watch, link));
+    rt_timer_cancel(&self->step);
+    rt_timer_cancel(&self->retry);
+    broker_service_hook_remove(&self->hook);
+    if (self->value) self->kind->drop(self->value);
+    json_decref(self->snapshot);
+    rt_free(self);
+    broker_service_unref(service);
+}
+
+static void on_step(struct rt_timer *timer) {
+    struct document_follower *self = rt_container_of(timer, struct document_follower, step);
+    if (is_unwanted(self)) return follower_end(self);
+    if (self->is_stale && !self->draft) read_begin(self);
+    while (self->value && !rt_list_is_empty(&self->waiting)) {
+        struct broker_document_watch *watch =
+            rt_container_of(rt_list_pop_front(&self->waiting), struct broker_document_watch, link);
+        rt_list_push_back(&self->served, &watch->link);
+        watch->changed(watch, self->value);
+    }
+}
+
+static void on_retry(struct rt_timer *timer) {
+    struct document_follower *self = rt_container_of(timer, struct document_follower, retry);
+    self->is_stale = true;
+    step_soon(self);
+}
+
+static void on_change(struct meta_client_watch *change, const struct proto_zk_event *event) {
+    (void)event;  // After the end of a session, changes may have been missed, too.
+    on_retry(&rt_container_of(change, struct document_follower, change)->retry);
+}
+
+static void on_service_close(struct broker_service_hook *hook) {
+    step_soon(rt_container_of(hook, struct document_follower, hook));
+}
+
+static struct document_follower *follower_new(struct broker_service *service,
+                                              const struct broker_document_kind *kind,
+                                              struct rt_bytes space) {
+    struct document_follower *self = rt_alloc_zero(1, sizeof(*self) + space.size + 1);
+    self->service = service;
+    self->kind = kind;
+    self->hook.close = on_service_close;
+    self->change.fired = on_change;
+    self->is_stale = true;
+    memcpy(self->space, space.data, space.size);
+    rt_list_init(&self->link);
+    rt_list_init(&self->served);
+    rt_list_init(&self->waiting);
+    rt_timer_init(&self->step, service->loop, on_step, "broker.document");
+    rt_timer_init(&self->retry, service->loop, on_retry, "broker.document_retry");
+    broker_service_ref(service);
+    broker_service_hook_add(service, &self->hook);
+    return self;
+}
+
+// A loop follows only the few namespaces that have a port.
+static struct document_follower *follower_shared(struct broker_service *service,
+                                                 const struct broker_document_kind *kind,
+                                                 struct rt_bytes space) {
+    rt_list_each (node, &service->document_followers) {
+        struct document_follower *self = rt_container_of(node, struct document_follower, link);
+        if (self->kind == kind && rt_bytes_equal(rt_bytes_of(self->space), space)) return self;
+    }
+    struct document_follower *self = follower_new(service, kind, space);
+    rt_list_push_back(&service->document_followers, &self->link);
+    return self;
+}
+
+void broker_document_watch_start(struct broker_document_watch *watch,
+                                 struct broker_service *service,
+                                 const struct broker_document_kind *kind, struct rt_bytes space) {
+    assert(!watch->follower);
+    if (service->is_closing) return;
+    watch->follower = watch->is_fresh ? follower_new(service, kind, space)
+                                      : follower_shared(service, kind, space);
+    rt_list_push_back(&watch->follower->waiting, &watch->link);
+    step_soon(watch->follower);
+}
+
+void broker_document_watch_end(struct broker_document_watch *watch) {
+    if (!watch->follower) return;
+    rt_list_remove(&watch->link);
+    step_soon(watch->follower);
+    watch->follower = NULL;
+}
