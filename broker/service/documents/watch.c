@@ -113,7 +113,7 @@ static void policies_read_next(struct document_follower *self) {
 static void unread_fill(struct document_follower *self, const json_t *document) {
     json_t *spaces = json_pack("{s:n}", self->space);
     bool authorizes = broker_service_authorizes(self->service);
-    if (document && authorizes) self->kind->list_spaces(document, spaces);
+    if (document && authorizes) self->kind->list_spaces(document, rt_bytes_of(self->space), spaces);
     self->unread = json_copy(spaces);
     for (void *at = json_object_iter(spaces); at && authorizes;
          at = json_object_iter_next(spaces, at)) {

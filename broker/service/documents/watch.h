@@ -10,7 +10,7 @@
 struct broker_document_kind {
     const char *name;  // of the record: "mqtt"
     // Adds the other namespaces whose grants count for the document, as keys of `spaces`.
-    void (*list_spaces)(const json_t *document, json_t *spaces);
+    void (*list_spaces)(const json_t *document, struct rt_bytes space, json_t *spaces);
     // Makes the listener's value from a snapshot (snapshot.h), to which it may keep a reference.
     // After an error the former value stays.
     rt_err (*make)(json_t *snapshot, void **value, struct rt_why *why);

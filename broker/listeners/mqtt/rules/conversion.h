@@ -7,6 +7,9 @@
 #include "broker/service/handles/message.h"
 #include "runtime/arena.h"
 
+// The producers of shards have this name, followed by "tenant/namespace/" and more.
+#define MQTT_PRODUCER_PREFIX "geminga.own.mqtt/"
+
 // Memory for results. Zeroed at first, and used for many messages. A result borrows from it, from
 // the arguments and from the rules, until the next conversion.
 struct mqtt_conversion {  // private

@@ -7,8 +7,8 @@
 
 struct mqtt_actor {
     struct rt_bytes client, role;  // role empty: none
-    // `lists.client` of the principal, which a token with several roles has; empty: none. A session
-    // stores it beside its role.
+    // broker_role_list_bytes() of the principal's `lists.client`, which a token with several roles
+    // has; empty: none. A session stores it beside its role.
     struct rt_bytes role_list;
 };
 

@@ -14,7 +14,7 @@ struct mqtt_rules *mqtt_rules_hold(struct mqtt_rules *rules);
 void mqtt_rules_drop(struct mqtt_rules *rules);  // also NULL
 
 // For a front that runs alone. The bytes have all that decisions need, also the broker's superusers
-// and whether it authorizes. They are secret, and may have some megabytes.
+// and whether it authorizes. They may have some megabytes.
 void mqtt_rules_encode(const struct mqtt_rules *rules, struct rt_buf *out);
 RT_CHECK
 rt_err mqtt_rules_decode(struct rt_bytes bytes, struct mqtt_rules **rules, struct rt_why *why);
@@ -31,9 +31,6 @@ struct mqtt_data_topic {
     bool is_read;          // feeds read it, so shards subscribe before anything is published to it
     bool is_written;       // devices publish to it
     bool may_create;       // the broker creates it if it is missing
-    // Not 0: the wall clock when its last two-way rule was removed. `is_read` is false, and a shard
-    // that still has a subscription reads it to the end and then unsubscribes.
-    uint64_t retired_ms;
 };
 // The default topic comes first. Topics whose names contain a level are not listed.
 const struct mqtt_data_topic *mqtt_rules_topics(const struct mqtt_rules *rules, size_t *count);

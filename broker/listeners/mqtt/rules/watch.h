@@ -16,6 +16,7 @@ struct mqtt_rules_watch {  // zeroed at first
     // NULL until the first `changed`. The watch holds it, and drops the former value after
     // `changed`.
     struct mqtt_rules *rules;
+    bool is_fresh;  // as in struct broker_document_watch
 
     mqtt_rules_changed_fn *changed;  // private from here
     struct broker_document_watch document;

@@ -1,0 +1,259 @@
+#include "broker/listeners/mqtt/rules/conversion.h"
+
+#include <assert.h>
+
+#include "broker/listeners/mqtt/rules/value.h"
+#include "proto/mqtt/names.h"
+#include "proto/mqtt/properties.h"
+#include "runtime/text/base64.h"
+
+#define OWN_PREFIX RT_BYTES_LITERAL("mqtt.")
+#define USER_PREFIX RT_BYTES_LITERAL("mqtt.user.")
+
+enum field {
+    QOS,
+    RETAIN,
+    CLIENT,
+    ROLE,
+    EXPIRY,
+    FORMAT,
+    CONTENT_TYPE,
+    RESPONSE_TOPIC,
+    CORRELATION,
+    FIELDS
+};
+#define NAME(text) \
+    { (const uint8_t *)(text), sizeof(text) - 1 }
+static const struct rt_bytes field_names[FIELDS] = {
+    [QOS] = NAME("mqtt.qos"),
+    [RETAIN] = NAME("mqtt.retain"),
+    [CLIENT] = NAME("mqtt.client"),
+    [ROLE] = NAME("mqtt.role"),
+    [EXPIRY] = NAME("mqtt.expiry"),
+    [FORMAT] = NAME("mqtt.format"),
+    [CONTENT_TYPE] = NAME("mqtt.contentType"),
+    [RESPONSE_TOPIC] = NAME("mqtt.responseTopic"),
+    [CORRELATION] = NAME("mqtt.correlation"),
+};
+
+// Brokers act on properties that begin like this, so a device's own ones get USER_PREFIX.
+static const struct rt_bytes reserved_prefixes[] = {NAME("mqtt."), NAME("queue."), NAME("geminga."),
+                                                    NAME("entry.format")};
+
+static bool is_reserved(struct rt_bytes name) {
+    for (size_t i = 0; i < sizeof(reserved_prefixes) / sizeof(reserved_prefixes[0]); i++) {
+        if (rt_bytes_starts_with(name, reserved_prefixes[i])) return true;
+    }
+    return false;
+}
+
+static void conversion_clear(struct mqtt_conversion *conversion) {
+    rt_arena_clear(&conversion->arena);
+    rt_buf_clear(&conversion->properties);
+    rt_buf_clear(&conversion->name);
+    rt_buf_clear(&conversion->base64);
+}
+
+void mqtt_conversion_fini(struct mqtt_conversion *conversion) {
+    rt_arena_fini(&conversion->arena);
+    rt_buf_fini(&conversion->properties);
+    rt_buf_fini(&conversion->name);
+    rt_buf_fini(&conversion->base64);
+}
+
+// TO A DATA TOPIC. `properties` of the conversion is an array of Pulsar's properties.
+
+static void property_add(struct mqtt_conversion *conversion, struct rt_bytes key,
+                         struct rt_bytes value) {
+    const struct proto_pulsar_property property = {.key = key, .value = value};
+    rt_buf_append(&conversion->properties, RT_BYTES(&property, sizeof(property)));
+}
+
+static struct rt_bytes digit_of(unsigned number) {
+    static const char digits[] = "012";
+    assert(number < strlen(digits));
+    return RT_BYTES(digits + number, 1);
+}
+
+static struct rt_bytes user_name_escape(struct rt_arena *arena, struct rt_bytes name) {
+    if (!is_reserved(name)) return name;
+    uint8_t *escaped = rt_arena_alloc(arena, USER_PREFIX.size + name.size);
+    memcpy(escaped, USER_PREFIX.data, USER_PREFIX.size);
+    memcpy(escaped + USER_PREFIX.size, name.data, name.size);
+    return RT_BYTES(escaped, USER_PREFIX.size + name.size);
+}
+
+static void forwarded_add(struct mqtt_conversion *conversion,
+                          const struct proto_mqtt_property *property) {
+    if (property->key == PROTO_MQTT_USER_PROPERTY) {
+        property_add(conversion, user_name_escape(&conversion->arena, property->name),
+                     property->value);
+    } else if (property->key == PROTO_MQTT_PAYLOAD_FORMAT) {
+        property_add(conversion, field_names[FORMAT], digit_of(property->number != 0));
+    } else if (property->key == PROTO_MQTT_CONTENT_TYPE) {
+        property_add(conversion, field_names[CONTENT_TYPE], property->value);
+    } else if (property->key == PROTO_MQTT_RESPONSE_TOPIC) {
+        property_add(conversion, field_names[RESPONSE_TOPIC], property->value);
+    } else if (property->key == PROTO_MQTT_CORRELATION_DATA && !conversion->base64.size) {
+        rt_base64_encode(property->value, false, &conversion->base64);
+        property_add(conversion, field_names[CORRELATION], rt_buf_bytes(&conversion->base64));
+    }
+}
+
+void mqtt_message_to_broker(struct mqtt_conversion *conversion, const struct mqtt_route *route,
+                            const struct mqtt_message *message, struct broker_message *out) {
+    struct rt_reader r = rt_reader_over(message->properties);
+    conversion_clear(conversion);
+    property_add(conversion, field_names[QOS], digit_of(message->qos));
+    if (message->retain) property_add(conversion, field_names[RETAIN], RT_BYTES_LITERAL("true"));
+    if (message->client.size) property_add(conversion, field_names[CLIENT], message->client);
+    if (message->role.size) property_add(conversion, field_names[ROLE], message->role);
+    if (message->expires)
+        property_add(conversion, field_names[EXPIRY],
+                     rt_bytes_of(rt_arena_print(&conversion->arena, "%u", message->expiry_s)));
+    for (struct proto_mqtt_property property; proto_mqtt_next_property(&r, &property);)
+        forwarded_add(conversion, &property);
+    *out = (struct broker_message){
+        .payload = rt_slice_static(message->payload),
+        .key = message->topic,
+        .has_key = true,
+        .ordering_key = route->has_ordering_key ? route->ordering_key : RT_BYTES(NULL, 0),
+        .has_ordering_key = route->has_ordering_key,
+        .properties = (const void *)conversion->properties.data,
+        .properties_count = conversion->properties.size / sizeof(struct proto_pulsar_property)};
+}
+
+// FROM A DATA TOPIC. `properties` of the conversion is encoded as in MQTT 5.
+
+// Only superusers can use such a producer name.
+static bool is_from_device(const struct mqtt_rules *rules, struct rt_bytes producer) {
+    const struct rt_bytes prefix = RT_BYTES_LITERAL(MQTT_PRODUCER_PREFIX);
+    const struct rt_bytes space = mqtt_rules_space(rules),
+                          rest = rt_bytes_skip(producer, prefix.size);
+    return rt_bytes_starts_with(producer, prefix) && rt_bytes_starts_with(rest, space) &&
+           rest.size > space.size && rest.data[space.size] == '/';
+}
+
+// Returns nothing if the key is not a name that a message may have.
+static struct rt_bytes key_as_name(struct mqtt_conversion *conversion,
+                                   const struct broker_message *message) {
+    struct rt_bytes key = message->key;
+    if (!message->has_key) return RT_BYTES(NULL, 0);
+    if (message->key_is_base64) {
+        if (rt_base64_decode(key, &conversion->name)) return RT_BYTES(NULL, 0);
+        key = rt_buf_bytes(&conversion->name);
+    }
+    return proto_mqtt_name_is_valid(key) && !mqtt_name_is_reserved(key) ? key : RT_BYTES(NULL, 0);
+}
+
+static bool rule_reads(const struct mqtt_rule *rule, struct rt_bytes topic) {
+    return rule->is_read && !rule->is_suspended && rt_bytes_equal(rule->topic.full, topic);
+}
+
+// A topic carries only the names that map to it, so its producers cannot speak for another topic.
+static struct rt_bytes name_by_rules(const struct mqtt_document *document, struct rt_bytes topic,
+                                     struct rt_bytes key) {
+    if (key.size && rule_reads(mqtt_document_rule(document, key), topic)) return key;
+    for (const struct mqtt_rule *rule = document->rules; rule->filter.size; rule++) {
+        if (rule->name.size && rule_reads(rule, topic)) return rule->name;
+    }
+    return RT_BYTES(NULL, 0);
+}
+
+static bool number_parse(struct rt_bytes text, uint32_t max, uint32_t *number) {
+    uint64_t value = 0;
+    for (size_t i = 0; i < text.size; i++) {
+        if (text.data[i] < '0' || text.data[i] > '9') return false;
+        value = value * 10 + (uint64_t)(text.data[i] - '0');
+        if (value > max) return false;
+    }
+    *number = (uint32_t)value;
+    return text.size > 0;
+}
+
+// An invalid value is left out.
+static void field_take(struct mqtt_conversion *conversion, enum field field, struct rt_bytes value,
+                       struct mqtt_message *out) {
+    struct rt_writer w = rt_writer_into(&conversion->properties);
+    uint32_t number;
+    switch (field) {
+    case QOS:
+        if (number_parse(value, 2, &number)) out->qos = (uint8_t)number;
+        break;
+    case RETAIN:
+        out->retain =
+            rt_bytes_equal(value, RT_BYTES_LITERAL("true")) || rt_bytes_equal(value, digit_of(1));
+        break;
+    case CLIENT:
+        if (proto_mqtt_string_is_valid(value)) out->client = value;
+        break;
+    case ROLE:
+        if (proto_mqtt_string_is_valid(value)) out->role = value;
+        break;
+    case EXPIRY: out->expires = number_parse(value, UINT32_MAX, &out->expiry_s); break;
+    case FORMAT:
+        if (number_parse(value, 1, &number))
+            proto_mqtt_put_number(&w, PROTO_MQTT_PAYLOAD_FORMAT, number);
+        break;
+    case CONTENT_TYPE:
+        if (proto_mqtt_string_is_valid(value))
+            proto_mqtt_put_bytes(&w, PROTO_MQTT_CONTENT_TYPE, value);
+        break;
+    case RESPONSE_TOPIC:
+        if (proto_mqtt_name_is_valid(value))
+            proto_mqtt_put_bytes(&w, PROTO_MQTT_RESPONSE_TOPIC, value);
+        break;
+    case CORRELATION:
+        if (!rt_base64_decode(value, &conversion->base64) && conversion->base64.size <= UINT16_MAX)
+            proto_mqtt_put_bytes(&w, PROTO_MQTT_CORRELATION_DATA,
+                                 rt_buf_bytes(&conversion->base64));
+        break;
+    case FIELDS: break;
+    }
+}
+
+static void user_property_take(struct mqtt_conversion *conversion, struct rt_bytes name,
+                               struct rt_bytes value) {
+    struct rt_writer w = rt_writer_into(&conversion->properties);
+    if (rt_bytes_starts_with(name, USER_PREFIX))
+        name = rt_bytes_skip(name, USER_PREFIX.size);
+    else if (is_reserved(name))
+        return;
+    if (proto_mqtt_string_is_valid(name) && proto_mqtt_string_is_valid(value))
+        proto_mqtt_put_user_property(&w, name, value);
+}
+
+// Of a field that is repeated, the first value counts. `ignored` has a bit for each field.
+static void properties_take(struct mqtt_conversion *conversion,
+                            const struct broker_message *message, unsigned ignored,
+                            struct mqtt_message *out) {
+    for (size_t i = 0; i < message->properties_count; i++) {
+        const struct proto_pulsar_property *property = &message->properties[i];
+        enum field field = rt_bytes_starts_with(property->key, OWN_PREFIX) ? QOS : FIELDS;
+        while (field < FIELDS && !rt_bytes_equal(property->key, field_names[field])) field++;
+        if (field == FIELDS)
+            user_property_take(conversion, property->key, property->value);
+        else if (!(ignored & 1u << field))
+            field_take(conversion, field, property->value, out);
+        ignored |= 1u << field;
+    }
+    out->properties = rt_buf_bytes(&conversion->properties);
+}
+
+bool mqtt_message_from_broker(struct mqtt_conversion *conversion, const struct mqtt_rules *rules,
+                              struct rt_bytes topic, const struct broker_message *message,
+                              struct mqtt_message *out) {
+    if (message->is_damaged || message->is_too_large) return false;
+    conversion_clear(conversion);
+    bool is_device = is_from_device(rules, message->producer_name);
+    struct rt_bytes name = key_as_name(conversion, message);
+    if (!is_device) name = name_by_rules(&rules->document, topic, name);
+    if (!name.size) return false;
+    *out = (struct mqtt_message){.topic = name,
+                                 .payload = rt_slice_bytes(message->payload),
+                                 .published_ms = message->publish_time_ms,
+                                 .qos = 1};
+    // An application that copies a device's properties into its answer must not trigger No Local.
+    properties_take(conversion, message, is_device ? 0 : 1u << CLIENT | 1u << ROLE, out);
+    return true;
+}

@@ -1,0 +1,52 @@
+#include "broker/listeners/mqtt/rules/watch.h"
+
+#include "broker/listeners/mqtt/rules/value.h"
+
+// An invalid document lists nothing here, and is reported when the value is made.
+static void spaces_list(const json_t *value, struct rt_bytes space, json_t *spaces) {
+    struct rt_arena arena = {0};
+    struct mqtt_document document;
+    size_t count =
+        mqtt_document_parse(value, space, &arena, &document, NULL) ? 0 : document.rule_count;
+    for (size_t i = 0; i < count; i++) {
+        const struct rt_bytes name = mqtt_rule_access(&document.rules[i], BROKER_LOOKUP).space;
+        json_object_setn_new(spaces, (const char *)name.data, name.size, json_null());
+    }
+    rt_arena_fini(&arena);
+}
+
+static rt_err value_make(json_t *snapshot, void **value, struct rt_why *why) {
+    struct mqtt_rules *rules = NULL;
+    rt_err err = mqtt_rules_new(snapshot, &rules, why);
+    *value = rules;
+    return err;
+}
+
+static void value_drop(void *value) {
+    mqtt_rules_drop(value);
+}
+
+static const struct broker_document_kind kind = {
+    .name = MQTT_DOCUMENT_NAME, .list_spaces = spaces_list, .make = value_make, .drop = value_drop};
+
+static void on_changed(struct broker_document_watch *document, void *value) {
+    struct mqtt_rules_watch *watch = rt_container_of(document, struct mqtt_rules_watch, document);
+    struct mqtt_rules *former = watch->rules;
+    watch->rules = mqtt_rules_hold(value);
+    watch->changed(watch);
+    mqtt_rules_drop(former);
+}
+
+void mqtt_rules_watch_start(struct mqtt_rules_watch *watch, struct broker_service *service,
+                            struct rt_bytes space, mqtt_rules_changed_fn *changed) {
+    watch->changed = changed;
+    watch->document.changed = on_changed;
+    watch->document.is_fresh = watch->is_fresh;
+    broker_document_watch_start(&watch->document, service, &kind, space);
+}
+
+void mqtt_rules_watch_end(struct mqtt_rules_watch *watch) {
+    broker_document_watch_end(&watch->document);
+    mqtt_rules_drop(watch->rules);
+    watch->rules = NULL;
+}
