@@ -1,0 +1,229 @@
+#include "broker/listeners/mqtt/link/peers.h"
+
+#include <assert.h>
+
+#include "broker/listeners/mqtt/core/placement.h"
+#include "broker/listeners/mqtt/link/wire.h"
+#include "broker/service/machines/remote_wire.h"
+#include "proto/mqtt/codes.h"
+#include "runtime/hash.h"
+
+enum { OUTPUT_BYTES_MAX = 4 << 20 };
+
+struct mqtt_peer {
+    UT_hash_handle hh;
+    uint64_t number;
+    struct mqtt_peers *peers;
+    void *owner;
+    struct rt_list waiting;
+    uint64_t last_request;
+    size_t used_credit;
+    bool takes_requests, awaits_credit;
+};
+
+static void peer_free(struct mqtt_peers *peers, struct mqtt_peer *peer) {
+    HASH_DEL(peers->items, peer);
+    rt_list_remove(&peer->waiting);
+    rt_free(peer);
+}
+
+void mqtt_peer_set_owner(struct mqtt_peer *peer, void *owner) {
+    peer->owner = owner;
+}
+
+// TO THE FRONT
+
+static struct rt_writer event_begin(struct mqtt_peers *peers, enum mqtt_shard_event type,
+                                    uint64_t connection) {
+    struct rt_writer w = mqtt_batch_writer(&peers->out);
+    mqtt_link_event_write(&w, type, connection);
+    rt_flush_later(peers->loop, &peers->flush);
+    return w;
+}
+
+void mqtt_peer_connected(struct mqtt_peer *peer, const struct mqtt_connected *connected) {
+    struct rt_writer w = event_begin(peer->peers, MQTT_EVENT_CONNECTED, peer->number);
+    mqtt_link_connected_write(&w, connected);
+    if (proto_mqtt_code_is_failure(connected->code)) return peer_free(peer->peers, peer);
+    peer->takes_requests = true;
+}
+
+void mqtt_peer_answer(struct mqtt_peer *peer, uint64_t number, struct rt_bytes codes) {
+    assert(number <= peer->last_request);
+    struct rt_writer w = event_begin(peer->peers, MQTT_EVENT_CONFIRM, peer->number);
+    rt_write_varint(&w, number);
+    broker_sized_write(&w, codes);
+}
+
+void mqtt_peer_confirm(struct mqtt_peer *peer, uint64_t number) {
+    mqtt_peer_answer(peer, number, RT_BYTES(NULL, 0));
+}
+
+// Returns the offset of the message in the open batch.
+static size_t message_share(struct mqtt_peers *peers, uint64_t key,
+                            const struct mqtt_message *message) {
+    const uint64_t golden_ratio = UINT64_C(0x9e3779b97f4a7c15);
+    struct mqtt_shared_message *shared =
+        &peers->messages[key * golden_ratio >> (64 - MQTT_SHARED_MESSAGE_BITS)];
+    if (key && shared->key == key && shared->batch == peers->batch) return shared->offset;
+    struct mqtt_message anonymous = *message;
+    anonymous.client = anonymous.role = RT_BYTES(NULL, 0);
+    struct rt_writer w = event_begin(peers, MQTT_EVENT_MESSAGE, 0);
+    *shared = (struct mqtt_shared_message){key, peers->batch, mqtt_batch_size(&peers->out)};
+    mqtt_message_write(&w, &anonymous);
+    return shared->offset;
+}
+
+void mqtt_peer_deliver(struct mqtt_peer *peer, uint64_t message_key,
+                       const struct mqtt_delivery *delivery) {
+    assert(!delivery->qos || (delivery->packet_id && delivery->tag));
+    size_t offset = message_share(peer->peers, message_key, delivery->message);
+    struct rt_writer w = event_begin(peer->peers, MQTT_EVENT_DELIVERY, peer->number);
+    rt_write_varint(&w, offset);
+    mqtt_link_delivery_write(&w, delivery);
+    peer->used_credit += mqtt_link_delivery_cost(delivery);
+}
+
+void mqtt_peer_release(struct mqtt_peer *peer, uint16_t packet_id, uint64_t tag, uint8_t code) {
+    struct rt_writer w = event_begin(peer->peers, MQTT_EVENT_RELEASE, peer->number);
+    rt_write_be16(&w, packet_id);
+    rt_write_varint(&w, tag);
+    rt_write_u8(&w, code);
+}
+
+void mqtt_peer_close(struct mqtt_peer *peer, uint8_t code) {
+    struct rt_writer w = event_begin(peer->peers, MQTT_EVENT_CLOSE, peer->number);
+    rt_write_u8(&w, code);
+    peer_free(peer->peers, peer);
+}
+
+void mqtt_peers_seal(struct mqtt_peers *peers) {
+    mqtt_batch_seal(&peers->out);
+    peers->batch++;
+}
+
+// CREDIT
+
+static bool output_has_room(const struct mqtt_peers *peers) {
+    return mqtt_batches_queued(&peers->out) < OUTPUT_BYTES_MAX;
+}
+
+bool mqtt_peer_can_take(struct mqtt_peer *peer) {
+    if (peer->used_credit >= MQTT_LINK_CREDIT) {
+        peer->awaits_credit = true;
+        return false;
+    }
+    if (output_has_room(peer->peers)) return true;
+    if (!rt_list_is_linked(&peer->waiting))
+        rt_list_push_back(&peer->peers->waiting, &peer->waiting);
+    return false;
+}
+
+void mqtt_peers_wake(struct mqtt_peers *peers) {
+    struct rt_list *node;
+    while (output_has_room(peers) && (node = rt_list_pop_front(&peers->waiting)))
+        peers->events->has_room(rt_container_of(node, struct mqtt_peer, waiting)->owner);
+}
+
+// FROM THE FRONT. Each handler returns false if the event is invalid. Events for a peer that the
+// shard has closed were on their way, and are skipped.
+
+// Returns NULL if the session belongs to another shard.
+static struct mqtt_peer *peer_new(struct mqtt_peers *peers, uint64_t number,
+                                  const struct mqtt_device_facts *device) {
+    if (mqtt_placement(device->space, device->client) % peers->shard_count != peers->shard)
+        return NULL;
+    struct mqtt_peer *peer = RT_NEW(struct mqtt_peer);
+    peer->number = number;
+    peer->peers = peers;
+    rt_list_init(&peer->waiting);
+    HASH_ADD(hh, peers->items, number, sizeof(peer->number), peer);
+    return peer;
+}
+
+static bool on_connect(struct mqtt_peers *peers, struct mqtt_connection_id id,
+                       struct rt_reader *r) {
+    struct mqtt_connect connect;
+    mqtt_link_connect_read(r, &connect);
+    connect.age_ms = rt_read_be32(r);
+    if (rt_reader_failed(r)) return false;
+    struct mqtt_peer *peer = peer_new(peers, id.number, &connect.device);
+    if (!peer) return false;
+    peers->events->connect(peers->context, peer, id, &connect);
+    return true;
+}
+
+static bool on_claim(struct mqtt_peers *peers, struct mqtt_connection_id id, struct rt_reader *r) {
+    struct mqtt_device_facts device;
+    mqtt_link_device_read(r, &device);
+    uint32_t used_credit = rt_read_be32(r);
+    if (rt_reader_failed(r)) return false;
+    struct mqtt_peer *peer = peer_new(peers, id.number, &device);
+    if (!peer) return false;
+    peer->used_credit = used_credit;
+    peer->takes_requests = true;
+    peers->events->claim(peers->context, peer, id, &device);
+    return true;
+}
+
+static bool on_request(struct mqtt_peer *peer, struct rt_reader *r, struct rt_buf *scratch,
+                       bool is_repeated) {
+    struct mqtt_request request;
+    mqtt_link_request_read(r, scratch, &request);
+    if (rt_reader_failed(r)) return false;
+    if (!peer) return true;
+    if (!peer->takes_requests || request.number <= peer->last_request) return false;
+    request.is_repeated = is_repeated;
+    peer->last_request = request.number;
+    peer->takes_requests = request.type != MQTT_REQUEST_DISCONNECT;
+    peer->peers->events->request(peer->owner, &request);
+    return true;
+}
+
+static bool on_credit(struct mqtt_peer *peer, struct rt_reader *r) {
+    uint64_t credit = rt_read_varint(r);
+    if (rt_reader_failed(r)) return false;
+    if (!peer) return true;
+    if (credit > peer->used_credit) return false;
+    peer->used_credit -= credit;
+    if (!peer->awaits_credit) return true;
+    peer->awaits_credit = false;
+    if (mqtt_peer_can_take(peer)) peer->peers->events->has_room(peer->owner);
+    return true;
+}
+
+static bool event_handle(struct mqtt_peers *peers, struct rt_reader *r, struct rt_buf *scratch) {
+    struct mqtt_peer *peer = NULL;
+    uint8_t type = rt_read_u8(r);
+    const struct mqtt_connection_id id = {peers->front, rt_read_varint(r)};
+    if (!id.number) return false;
+    HASH_FIND(hh, peers->items, &id.number, sizeof(id.number), peer);
+    switch (type) {
+    case MQTT_EVENT_CONNECT: return !peer && on_connect(peers, id, r);
+    case MQTT_EVENT_CLAIM: return !peer && on_claim(peers, id, r);
+    case MQTT_EVENT_REQUEST: return on_request(peer, r, scratch, false);
+    case MQTT_EVENT_REPEATED_REQUEST: return on_request(peer, r, scratch, true);
+    case MQTT_EVENT_CREDIT: return on_credit(peer, r);
+    default: return false;
+    }
+}
+
+bool mqtt_peers_receive(void *context, struct rt_bytes batch) {
+    struct rt_reader r = rt_reader_over(batch);
+    struct rt_buf scratch = {0};
+    bool is_valid = true;
+    while (is_valid && rt_reader_left(&r)) is_valid = event_handle(context, &r, &scratch);
+    rt_buf_fini(&scratch);
+    return is_valid;
+}
+
+void mqtt_peers_close(struct mqtt_peers *peers, bool reports_loss) {
+    while (peers->items) {
+        void *owner = peers->items->owner;
+        assert(!peers->items->hh.prev);
+        peer_free(peers, peers->items);
+        if (reports_loss) peers->events->lost(owner);
+    }
+    rt_flush_forget(peers->loop, &peers->flush);
+    mqtt_batches_clear(&peers->out);
+}

@@ -1,0 +1,58 @@
+// The calls by which a front keeps its link to one shard: OPEN, and then at most one SEND and one
+// POLL at a time. Any failure breaks the link.
+//
+// Loop: the caller's.
+#ifndef GEMINGA_BROKER_LISTENERS_MQTT_LINK_UPLINK_H
+#define GEMINGA_BROKER_LISTENERS_MQTT_LINK_UPLINK_H
+
+#include "broker/listeners/mqtt/link/batches.h"
+#include "broker/listeners/mqtt/link/caller.h"
+#include "broker/listeners/mqtt/link/wire.h"
+
+struct mqtt_uplink;
+
+// What the links of one front share.
+struct mqtt_uplinks {
+    struct mqtt_caller caller;
+    uint64_t front;
+    void (*opened)(struct mqtt_uplink *uplink, uint32_t shard_count);
+    mqtt_batch_fn *received;  // its context is the link
+    // The link has broken or could not be opened, and is stopped.
+    void (*failed)(struct mqtt_uplink *uplink);
+
+    uint64_t generation;  // private from here
+    struct rt_log_limit log_limit;
+};
+
+enum mqtt_uplink_state {
+    MQTT_UPLINK_STOPPED,
+    MQTT_UPLINK_WAITING,  // for the next attempt
+    MQTT_UPLINK_OPENING,
+    MQTT_UPLINK_OPEN,
+};
+
+struct mqtt_uplink {
+    struct mqtt_uplinks *all;
+    enum mqtt_uplink_state state;
+    unsigned failures;  // since the shard last answered a POLL
+
+    uint32_t shard, piece_max;  // private from here
+    uint64_t generation, sequences[MQTT_LINK_VERB_COUNT];
+    struct mqtt_call send, poll;  // OPEN uses `send`
+    bool is_sending;
+    struct mqtt_batch_output out;
+    struct rt_buf partial;
+    struct rt_flush flush;
+    struct rt_timer timer;
+};
+
+void mqtt_uplink_init(struct mqtt_uplink *uplink, struct mqtt_uplinks *all);
+// Makes one attempt, after a pause that grows with `failures`. Does nothing unless it is stopped.
+void mqtt_uplink_start(struct mqtt_uplink *uplink, uint32_t shard);
+// No callback follows, and the struct may be freed. Not to be called from `received`.
+void mqtt_uplink_stop(struct mqtt_uplink *uplink);
+// Begins an event on the open link, and returns the writer for its body.
+struct rt_writer mqtt_uplink_event(struct mqtt_uplink *uplink, enum mqtt_front_event type,
+                                   uint64_t connection);
+
+#endif

@@ -1,0 +1,79 @@
+// The bytes of a link. README.md describes them. Readers check everything that the other end relies
+// on, and their results borrow from the reader's bytes and the scratch buffer. Pure.
+#ifndef GEMINGA_BROKER_LISTENERS_MQTT_LINK_WIRE_H
+#define GEMINGA_BROKER_LISTENERS_MQTT_LINK_WIRE_H
+
+#include "broker/listeners/mqtt/link/events.h"
+
+enum {
+    MQTT_LINK_VERSION = 1,
+    MQTT_LINK_SHARDS_MAX = 1024,
+    MQTT_LINK_PIECE_MAX = 1 << 20,  // of the stream, in one call or answer
+    MQTT_LINK_CREDIT = 256 << 10,   // for the deliveries to one connection
+};
+
+// CALLS
+
+enum mqtt_link_verb { MQTT_LINK_OPEN, MQTT_LINK_SEND, MQTT_LINK_POLL, MQTT_LINK_VERB_COUNT };
+
+struct mqtt_link_call {
+    enum mqtt_link_verb verb;
+    uint64_t front;
+    uint64_t generation;  // grows with each link that the front opens
+    uint64_t sequence;    // counts the link's calls with this verb, from 0 on
+    struct rt_bytes piece;
+};
+void mqtt_link_call_write(struct rt_writer *w, const struct mqtt_link_call *call);
+// RT_EUNSUPPORTED: it has another version.
+RT_CHECK
+rt_err mqtt_link_call_read(struct rt_bytes bytes, struct mqtt_link_call *call);
+
+// The answer to OPEN.
+struct mqtt_link_terms {
+    uint32_t shard_count, piece_max;
+};
+void mqtt_link_terms_write(struct rt_writer *w, const struct mqtt_link_terms *terms);
+bool mqtt_link_terms_read(struct rt_bytes bytes, struct mqtt_link_terms *terms);
+
+// EVENTS
+
+enum mqtt_front_event {
+    MQTT_EVENT_CONNECT,
+    MQTT_EVENT_CLAIM,
+    MQTT_EVENT_REQUEST,
+    MQTT_EVENT_REPEATED_REQUEST,
+    MQTT_EVENT_CREDIT,
+};
+
+enum mqtt_shard_event {
+    MQTT_EVENT_CONNECTED,
+    MQTT_EVENT_CONFIRM,
+    MQTT_EVENT_MESSAGE,
+    MQTT_EVENT_DELIVERY,
+    MQTT_EVENT_RELEASE,
+    MQTT_EVENT_CLOSE,
+};
+
+void mqtt_link_event_write(struct rt_writer *w, unsigned type, uint64_t connection);
+
+void mqtt_link_device_write(struct rt_writer *w, const struct mqtt_device_facts *device);
+void mqtt_link_device_read(struct rt_reader *r, struct mqtt_device_facts *device);
+// Without `age_ms`.
+void mqtt_link_connect_write(struct rt_writer *w, const struct mqtt_connect *connect);
+void mqtt_link_connect_read(struct rt_reader *r, struct mqtt_connect *connect);
+// Without `is_repeated`.
+void mqtt_link_request_write(struct rt_writer *w, const struct mqtt_request *request);
+void mqtt_link_request_read(struct rt_reader *r, struct rt_buf *scratch,
+                            struct mqtt_request *request);
+
+void mqtt_link_connected_write(struct rt_writer *w, const struct mqtt_connected *connected);
+void mqtt_link_connected_read(struct rt_reader *r, struct mqtt_connected *connected);
+// Without `message`.
+void mqtt_link_delivery_write(struct rt_writer *w, const struct mqtt_delivery *delivery);
+void mqtt_link_delivery_read(struct rt_reader *r, struct rt_buf *scratch,
+                             struct mqtt_delivery *delivery);
+
+// The credit that a delivery takes.
+size_t mqtt_link_delivery_cost(const struct mqtt_delivery *delivery);
+
+#endif
