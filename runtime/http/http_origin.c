@@ -88,6 +88,13 @@ static bool header_is(const char *header, const char *value) {
     return header && strcmp(header, value) == 0;
 }
 
+static bool is_neighbor(const struct site *origin, const struct site *host) {
+    return equals_ignoring_case(origin->name, host->name) || is_localhost(origin->name) ||
+           rt_bytes_equal(origin->name, RT_BYTES_LITERAL("127.0.0.1")) ||
+           rt_bytes_equal(origin->name, RT_BYTES_LITERAL("[::1]")) ||
+           rt_bytes_equal(origin->scheme, RT_BYTES_LITERAL("file"));
+}
+
 // Behind a proxy that rewrites Host, only Sec-Fetch-Site tells that a page is the server's own.
 // Pages cannot set that header. Images and scripts are fetched without Origin; a link that the user
 // follows has the destination "document" and is served.
@@ -96,6 +103,7 @@ static bool is_own_page(const struct rt_http_page *page, const struct site *host
     const struct site origin = site_parse(rt_bytes_of(page->origin ? page->origin : ""));
     if (header_is(page->fetch_site, "same-origin") || is_listed(sites->allowed, &origin, false))
         return true;
+    if (page->origin && sites->serves_no_pages) return is_neighbor(&origin, host);
     if (page->origin) return origin.scheme.size && have_same_authority(&origin, host);
     return !page->fetch_site || header_is(page->fetch_site, "none") ||
            header_is(page->fetch_destination, "document");

@@ -15,6 +15,8 @@ struct rt_http_sites {
     // Exceptions, separated by commas: origins ("https://app.example:8443"), host names, which
     // stand for all their origins, or "*". NULL: none.
     const char *allowed;
+    // The port's own pages come from another port of its host, or from the browser's computer.
+    bool serves_no_pages;
 };
 
 // The headers of a request that tell which page has sent it. NULL: absent.

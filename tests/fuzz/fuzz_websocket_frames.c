@@ -2,8 +2,8 @@
 // byte by byte must give the same events, and memory must stay within the limit.
 #include <assert.h>
 
-#include "broker/listeners/websocket/frames.h"
 #include "broker/listeners/websocket/messages.h"
+#include "runtime/http/websocket_frames.h"
 #include "tests/fuzz/fuzz.h"
 
 enum { MESSAGE_MAX = 300 };

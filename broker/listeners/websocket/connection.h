@@ -5,8 +5,8 @@
 #ifndef GEMINGA_BROKER_LISTENERS_WEBSOCKET_CONNECTION_H
 #define GEMINGA_BROKER_LISTENERS_WEBSOCKET_CONNECTION_H
 
-#include "broker/listeners/websocket/frames.h"
 #include "runtime/http/http.h"
+#include "runtime/http/websocket_frames.h"
 
 struct websocket_connection;
 

@@ -1,7 +1,7 @@
 #include <criterion/criterion.h>
 #include <string.h>
 
-#include "broker/listeners/websocket/frames.h"
+#include "runtime/http/websocket_frames.h"
 
 enum { MESSAGE_MAX = 1000 };
 

@@ -2,7 +2,7 @@
 //   1 byte: 0x80 last frame of the message, 0x70 reserved, 0x0f opcode
 //   1 byte: 0x80 masked, 0x7f length; 126: 2 more bytes have the length, 127: 8 more bytes
 //   4 bytes of mask, which clients must use; then the payload
-#include "broker/listeners/websocket/frames.h"
+#include "runtime/http/websocket_frames.h"
 
 #include <assert.h>
 #include <string.h>
@@ -66,6 +66,8 @@ static void header_done(struct websocket_parser *parser, struct websocket_event 
     const char *problem = header_problem(parser);
     uint64_t size = payload_size(parser);
     if (problem) return fail(parser, event, WEBSOCKET_PROTOCOL_ERROR, problem);
+    if (parser->is_stream && (parser->header[0] & OPCODE) == WEBSOCKET_TEXT)
+        return fail(parser, event, WEBSOCKET_WRONG_TYPE, "only binary frames are accepted");
     if (!is_control(parser) && size > parser->message_size_max - parser->message.size)
         return fail(parser, event, WEBSOCKET_TOO_BIG, "the message is too large");
     if (!is_control(parser) && !parser->in_message) {
@@ -119,6 +121,13 @@ static void control_done(struct websocket_parser *parser, struct websocket_event
         fail(parser, event, WEBSOCKET_PROTOCOL_ERROR, "the close frame has no valid code");
 }
 
+static void message_report(struct websocket_parser *parser, struct websocket_event *event) {
+    parser->has_message = true;
+    *event = (struct websocket_event){.type = WEBSOCKET_MESSAGE,
+                                      .opcode = parser->message_opcode,
+                                      .data = rt_buf_bytes(&parser->message)};
+}
+
 static void frame_done(struct websocket_parser *parser, struct websocket_event *event) {
     bool is_last = parser->header[0] & LAST;
     struct rt_bytes data = rt_buf_bytes(&parser->message);
@@ -127,11 +136,9 @@ static void frame_done(struct websocket_parser *parser, struct websocket_event *
     if (is_control(parser)) return control_done(parser, event);
     if (!is_last) return;
     parser->in_message = false;
-    parser->has_message = true;
     if (parser->message_opcode == WEBSOCKET_TEXT && rt_utf8_valid_size(data) < data.size)
         return fail(parser, event, WEBSOCKET_BAD_DATA, "the text is not valid UTF-8");
-    *event = (struct websocket_event){
-        .type = WEBSOCKET_MESSAGE, .opcode = parser->message_opcode, .data = data};
+    message_report(parser, event);
 }
 
 static struct rt_bytes first_of(struct rt_bytes in, uint64_t size) {
@@ -151,6 +158,7 @@ size_t websocket_parser_feed(struct websocket_parser *parser, struct rt_bytes in
             some = first_of(in, parser->left);
             payload_add(parser, some);
             if (parser->left == 0) frame_done(parser, event);
+            if (parser->is_stream && parser->message.size) message_report(parser, event);
         } else {
             some = first_of(in, header_size(parser) - parser->header_size);
             if (!some.size) break;

@@ -2,8 +2,8 @@
 //
 // Messages may arrive in several frames, with control frames between them. Memory grows with the
 // bytes that have arrived, never with an announced length.
-#ifndef GEMINGA_BROKER_LISTENERS_WEBSOCKET_FRAMES_H
-#define GEMINGA_BROKER_LISTENERS_WEBSOCKET_FRAMES_H
+#ifndef GEMINGA_RUNTIME_HTTP_WEBSOCKET_FRAMES_H
+#define GEMINGA_RUNTIME_HTTP_WEBSOCKET_FRAMES_H
 
 #include "runtime/bytes.h"
 
@@ -21,6 +21,7 @@ enum websocket_status {
     WEBSOCKET_NORMAL = 1000,
     WEBSOCKET_GOING_AWAY = 1001,
     WEBSOCKET_PROTOCOL_ERROR = 1002,
+    WEBSOCKET_WRONG_TYPE = 1003,
     WEBSOCKET_NO_STATUS = 1005,  // the close frame has no code; never sent
     WEBSOCKET_BAD_DATA = 1007,
     WEBSOCKET_POLICY = 1008,
@@ -49,6 +50,9 @@ struct websocket_event {
 // Private; zero-initialise it and set message_size_max.
 struct websocket_parser {
     size_t message_size_max;
+    // May be set, too. Text then fails, and binary messages are reported in parts as they arrive.
+    // Such a parser may be fed again after websocket_parser_fini.
+    bool is_stream;
     uint8_t header[WEBSOCKET_HEADER_MAX];
     size_t header_size;
     uint64_t left;  // bytes of the current frame's payload that have not arrived
