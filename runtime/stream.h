@@ -94,6 +94,9 @@ struct rt_stream_options {
     uint64_t stall_timeout_ms;  // [30000] while output is queued and the peer accepts none of it
     struct rt_budget *budget;   // [the machine's] for receive memory
     const struct rt_tls *tls;   // for tls+tcp; borrowed while the listener or connection lives
+    // For very many quiet peers: the connection holds buffers only while they have content. The
+    // budget never stops its reading between frames, so on_frame must not keep slices.
+    bool is_mostly_idle;
 };
 
 // Disables a time limit.

@@ -384,12 +384,33 @@ void rt_input_undelay(struct rt_conn *conn) {
     if (conn->behind_send) rt_input_continue(conn);
 }
 
+static void slab_release(struct rt_conn_input *in) {
+    if (in->slab) rt_slab_drop(in->slab);
+    in->slab = NULL;
+    in->start = in->end = 0;
+}
+
+static bool waits_without_slab(struct rt_conn *conn) {
+    if (!conn->options.is_mostly_idle || conn->in.slab || !conn->transport->await_input)
+        return false;
+    conn->receiving = conn->transport->await_input(conn);
+    return conn->receiving;
+}
+
+void rt_conn_readable(struct rt_conn *conn) {
+    assert(conn->receiving && !conn->in.slab);
+    receive(conn);
+}
+
 void rt_input_continue(struct rt_conn *conn) {
     conn->behind_send = false;
-    if (conn->receiving || conn->parked || !deliver(conn)) return;
+    if (conn->receiving || conn->parked) return;
+    bool needs_input = deliver(conn);
+    if (conn->options.is_mostly_idle && conn->in.start == conn->in.end) slab_release(&conn->in);
+    if (!needs_input) return;
     if (conn->ended)
         end(conn);
-    else if (!waits_for_send(conn))
+    else if (!waits_for_send(conn) && !waits_without_slab(conn))
         receive(conn);
     if (conn->overdraft_spent) rt_input_overdraft_settle(conn);
 }
@@ -401,9 +422,7 @@ static bool receive_failed(struct rt_conn *conn, size_t size, rt_err err) {
     if (conn->state != CONN_OPEN) return true;
     if (given_up) {
         conn->in.receive_size = RECEIVE_MIN;
-        rt_slab_drop(conn->in.slab);
-        conn->in.slab = NULL;
-        conn->in.start = conn->in.end = 0;
+        slab_release(&conn->in);
         rt_input_continue(conn);
         return true;
     }

@@ -178,8 +178,10 @@ static void output_flush(struct rt_flush *flush) {
 }
 
 // Releases the output buffers of an idle connection.
-static void output_rest(struct rt_conn_output *out) {
-    if (out->queue.capacity > IDLE_RING_MAX) rt_slice_queue_clear(&out->queue);
+static void output_rest(struct rt_conn *conn) {
+    struct rt_conn_output *out = &conn->out;
+    if (out->queue.capacity > IDLE_RING_MAX || conn->options.is_mostly_idle)
+        rt_slice_queue_clear(&out->queue);
     if (out->staging) rt_slab_drop(out->staging);
     out->staging = NULL;
 }
@@ -200,7 +202,7 @@ void rt_conn_sent(struct rt_conn *conn, size_t size, rt_err err) {
     if (conn->out.queue.count > 0) {
         rt_flush_later(conn->loop, &conn->flush);
     } else {
-        output_rest(&conn->out);
+        output_rest(conn);
         if (conn->finishing) rt_conn_close(conn, RT_OK);
     }
     rt_input_undelay(conn);

@@ -32,6 +32,9 @@ struct rt_tls {
     // With verify_peer, a server also accepts clients without a certificate. An invalid certificate
     // still ends the connection.
     bool cert_optional;
+    // A server gives tickets, with which a client resumes its session for two hours. They hold for
+    // this context only, and until its files change.
+    bool resumes_sessions;
     bool any_server_name;     // a client verifies the server's certificate, but not the name in it
     const char *server_name;  // client: SNI and the name to verify; NULL: host of the address
     // Lists with commas. NULL or empty: TLSv1.2 and TLSv1.3, and the cipher suites of OpenSSL.

@@ -21,6 +21,10 @@ struct rt_transport {
     // Starts one receive into `memory`, which rt_conn_received reports. Transports that pass
     // references ignore `memory` and report with rt_conn_received_slices.
     void (*receive)(struct rt_conn *conn, uint8_t *memory, size_t capacity);
+    // Starts a receive without memory, which reports rt_conn_readable when input has arrived, or
+    // an error to rt_conn_received. Returns false instead if input may be there already. NULL if
+    // not supported.
+    bool (*await_input)(struct rt_conn *conn);
     // Cancels a receive that has waited for long, so that its memory can be used elsewhere. The
     // receive still reports: either data that arrived in the meantime, or RT_ECANCELED. NULL if not
     // supported.
@@ -66,6 +70,7 @@ struct rt_incoming {
 
 // Reports from a transport to stream.c.
 void rt_conn_opened(struct rt_conn *conn);
+void rt_conn_readable(struct rt_conn *conn);  // calls `receive` before it returns
 // Size 0 with RT_OK: the peer has finished cleanly, but may still read our output.
 void rt_conn_received(struct rt_conn *conn, size_t size, rt_err err);
 void rt_conn_received_slices(struct rt_conn *conn, struct rt_slice *slices, unsigned count,

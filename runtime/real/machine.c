@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/random.h>
+#include <sys/resource.h>
 #include <time.h>
 
 #include "runtime/cgroup.h"
@@ -130,6 +131,14 @@ static rt_err log_set_up(struct real_machine *real, struct rt_log *log, struct r
     return RT_OK;
 }
 
+// The usual soft limit of 1,024 protects programs that use select(), which we do not.
+static void files_limit_raise(void) {
+    struct rlimit files;
+    if (getrlimit(RLIMIT_NOFILE, &files) != 0) return;
+    files.rlim_cur = files.rlim_max;
+    setrlimit(RLIMIT_NOFILE, &files);
+}
+
 rt_err rt_real_open(const struct rt_real_options *options, struct rt_machine **machine,
                     struct rt_why *why) {
     static const struct rt_real_options defaults;
@@ -141,6 +150,7 @@ rt_err rt_real_open(const struct rt_real_options *options, struct rt_machine **m
         rt_free(real);
         return err;
     }
+    files_limit_raise();
     real->backend = backend_make();
     real->base.backend = &real->backend;
     real->own_name = rt_strdup(options->name ? options->name : "");

@@ -53,9 +53,10 @@ struct tcp_link {
     bool readable;      // the last receive did not find the end of the received data
     bool hung_up;       // the peer has finished or the connection is broken: stays readable
     bool unreceiving;
-    bool had_backlog;  // output has waited for the peer since `taken` was noted
-    uint64_t written;  // bytes given to the socket
-    uint64_t taken;    // those that the peer had acknowledged at the last look
+    bool awaits_input;  // a receive without memory is in flight
+    bool had_backlog;   // output has waited for the peer since `taken` was noted
+    uint64_t written;   // bytes given to the socket
+    uint64_t taken;     // those that the peer had acknowledged at the last look
     uint64_t read_ns;
     struct rt_splice *splice;  // NULL: all input is received into memory.
     size_t last_size;          // The size of the last receive or splice.
@@ -98,7 +99,7 @@ static void step_later(struct tcp_link *link) {
 
 static void report_received(struct tcp_link *link, size_t size, rt_err err) {
     link->memory = NULL;
-    link->unreceiving = false;
+    link->unreceiving = link->awaits_input = false;
     rt_conn_received(link->conn, size, err);
 }
 
@@ -189,6 +190,19 @@ static void link_receive(struct rt_conn *conn, uint8_t *memory, size_t capacity)
         step_later(link);
 }
 
+static bool link_await_input(struct rt_conn *conn) {
+    struct tcp_link *link = conn->transport_state;
+    link->awaits_input = !link->readable;
+    return link->awaits_input;
+}
+
+// The memory is asked for first, so that link_receive does not defer a step for it.
+static void input_arrived(struct tcp_link *link) {
+    if (link->awaits_input) rt_conn_readable(link->conn);
+    link->awaits_input = false;
+    link->readable = true;
+}
+
 static void link_unreceive(struct rt_conn *conn) {
     struct tcp_link *link = conn->transport_state;
     link->unreceiving = true;
@@ -260,7 +274,7 @@ static void link_ready(struct real_source *source, uint32_t events) {
     struct tcp_link *link = rt_container_of(source, struct tcp_link, source);
     if (link->closing) return;
     if (events & (EPOLLRDHUP | EPOLLHUP | EPOLLERR)) link->hung_up = true;
-    if (events & EPOLLIN || link->hung_up) link->readable = true;
+    if (events & EPOLLIN || link->hung_up) input_arrived(link);
     if (link->sending && events & (EPOLLOUT | EPOLLHUP | EPOLLERR)) {
         link->sending = false;
         rt_conn_sent(link->conn, 0, RT_OK);  // the connection sends again
@@ -286,7 +300,7 @@ static void link_gone(struct tcp_link *link) {
 }
 
 static void report_canceled(struct tcp_link *link) {
-    if (link->memory) report_received(link, 0, RT_ECANCELED);
+    if (link->memory || link->awaits_input) report_received(link, 0, RT_ECANCELED);
     if (!link->sending) return;
     link->sending = false;
     rt_conn_sent(link->conn, 0, RT_ECANCELED);
@@ -379,6 +393,7 @@ const struct rt_transport real_tcp = {
     .accept = link_accept,
     .refuse = real_tcp_refuse,
     .receive = link_receive,
+    .await_input = link_await_input,
     .unreceive = link_unreceive,
     .send = link_send,
     .read_ns = link_read_ns,

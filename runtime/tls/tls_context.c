@@ -73,8 +73,8 @@ static int verify_mode(const struct rt_tls *tls, bool server) {
     return SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT;
 }
 
-// Sessions are not resumed. A ticket that a client has not read when it closes turns its close into
-// a reset, and our connections live long.
+// Sessions are not resumed by default. A ticket that a client has not read when it closes turns its
+// close into a reset, and our connections live long.
 static void rules_set(SSL_CTX *ssl) {
     SSL_CTX_set_options(ssl, SSL_OP_NO_TICKET | SSL_OP_NO_RENEGOTIATION | SSL_OP_NO_COMPRESSION |
                                  SSL_OP_CIPHER_SERVER_PREFERENCE);
@@ -83,11 +83,33 @@ static void rules_set(SSL_CTX *ssl) {
     if (!SSL_CTX_set_num_tickets(ssl, 0)) rt_panic("TLS tickets cannot be switched off");
 }
 
+// Each resumption gives a new ticket, so a client could otherwise outlast its certificate.
+static SSL_TICKET_RETURN ticket_check(SSL *ssl, SSL_SESSION *session, const unsigned char *key_name,
+                                      size_t key_name_size, SSL_TICKET_STATUS status,
+                                      void *argument) {
+    (void)ssl, (void)key_name, (void)key_name_size, (void)argument;
+    if (status != SSL_TICKET_SUCCESS && status != SSL_TICKET_SUCCESS_RENEW)
+        return SSL_TICKET_RETURN_IGNORE_RENEW;
+    const X509 *cert = SSL_SESSION_get0_peer(session);
+    bool has_expired = cert && X509_cmp_current_time(X509_get0_notAfter(cert)) <= 0;
+    return has_expired ? SSL_TICKET_RETURN_IGNORE_RENEW : SSL_TICKET_RETURN_USE_RENEW;
+}
+
+static void tickets_allow(SSL_CTX *ssl) {
+    static const unsigned char purpose[] = "geminga";
+    SSL_CTX_clear_options(ssl, SSL_OP_NO_TICKET);
+    if (!SSL_CTX_set_num_tickets(ssl, 1) ||
+        !SSL_CTX_set_session_id_context(ssl, purpose, sizeof(purpose)) ||
+        !SSL_CTX_set_session_ticket_cb(ssl, NULL, ticket_check, NULL))
+        rt_panic("TLS tickets cannot be switched on");
+}
+
 rt_err rt_tls_make(const struct rt_tls *tls, bool server, struct rt_tls_made **made,
                    struct rt_why *why) {
     SSL_CTX *ssl = SSL_CTX_new(server ? TLS_server_method() : TLS_client_method());
     if (!ssl) rt_panic("TLS: out of memory");
     rules_set(ssl);
+    if (server && tls->resumes_sessions) tickets_allow(ssl);
     SSL_CTX_set_verify(ssl, verify_mode(tls, server), NULL);
     rt_err err = rt_tls_rules_set(ssl, tls, why);
     if (!err && tls->cert_file) err = own_cert_set(ssl, tls, why);

@@ -305,7 +305,8 @@ static struct rt_stream_options under_options(const struct rt_conn *conn) {
                                       .open_timeout_ms = RT_NO_TIMEOUT,
                                       .frame_timeout_ms = RT_NO_TIMEOUT,
                                       .stall_timeout_ms = RT_NO_TIMEOUT,
-                                      .budget = conn->options.budget};
+                                      .budget = conn->options.budget,
+                                      .is_mostly_idle = conn->options.is_mostly_idle};
 }
 
 // OPENING
