@@ -23,6 +23,7 @@ gem_library(gem_broker_service
         attach/transactions.c
         attach/unsubscribing.c
         identity/grant_watch.c
+        identity/logins.c
         identity/permission.c
         identity/principal.c
         identity/role_share.c
