@@ -29,8 +29,9 @@ static const struct rt_option keys[] = {
             "Topic aliases that an MQTT client may define.")},
     {NUMBER("geminga.mqttReceiveMaximum", receive_max, "100", 1, UINT16_MAX,
             "Unacknowledged publishes that an MQTT client may have.")},
-    {BYTES("geminga.mqttMaxInputBytes", input_bytes_max, "1M", 1024, 1 << 30,
-           "An MQTT client is not read while this much of its input waits for storage.")},
+    {BYTES("geminga.mqttBufferBytes", buffer_bytes, "256M", 1 << 20, INT64_MAX,
+           "Memory for the unread output of all MQTT clients, and again for their incomplete "
+           "packets. The slowest clients are disconnected when it runs short.")},
     {BYTES("geminga.mqttMaxOutputBytes", output_bytes_max, "1M", 1024, 1 << 30,
            "While an MQTT client has not read this much output, its messages of QoS 0 are dropped "
            "and the others wait in its session.")},
@@ -78,6 +79,11 @@ static bool settings_are_enabled(const void *values) {
     return list && rt_comma_list_next(&list).size;
 }
 
+static rt_err settings_check(const struct broker_config *config, const void *values,
+                             struct rt_why *why) {
+    return mqtt_front_check(config, values, why);
+}
+
 const struct broker_listener_kind broker_mqtt_listener = {
     .name = MQTT_LISTENER,
     .keys = keys,
@@ -86,6 +92,7 @@ const struct broker_listener_kind broker_mqtt_listener = {
     .statistics = mqtt_statistics,
     .statistic_count = MQTT_STATISTICS,
     .is_enabled = settings_are_enabled,
+    .check = settings_check,
     .open = mqtt_listener_open,
     .open_loop = mqtt_listener_open_loop,
     .listen = mqtt_listener_listen,

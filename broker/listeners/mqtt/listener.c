@@ -2,6 +2,7 @@
 
 #include "broker/listeners/mqtt/core/endpoints.h"
 #include "broker/listeners/mqtt/front/front.h"
+#include "broker/listeners/mqtt/front/in_broker.h"
 
 // The state that a folder has on each loop. Any function may be NULL.
 struct module {
@@ -23,7 +24,7 @@ static const struct module modules[] = {
     // SHARDS
 
     // FRONT
-    {0},
+    {.open = mqtt_front_open_in_broker, .close = mqtt_front_close_in_broker},
 };
 enum { MODULES = sizeof(modules) / sizeof(modules[0]) };
 
@@ -70,6 +71,7 @@ rt_err mqtt_listener_open(struct broker_listener *listener, struct rt_why *why) 
                                                  .count = first->count};
         state->loops[i].server = &state->servers[i];
     }
+    state->ports = mqtt_ports_new(state->servers);
     listener->state = state;
     return RT_OK;
 }
@@ -88,17 +90,17 @@ rt_err mqtt_listener_open_loop(struct broker_listener *listener, struct broker_s
 rt_err mqtt_listener_listen(struct broker_listener *listener, struct broker_address *address,
                             struct rt_why *why) {
     const struct state *state = listener->state;
-    (void)why;
-    address->url = state->servers->settings->listeners;
-    return RT_OK;
+    return mqtt_ports_listen(state->ports, listener->service->host, address, why);
 }
 
 void mqtt_listener_drain(struct broker_listener *listener, struct rt_task *drained) {
-    rt_defer(listener->service->loop, drained);
+    const struct state *state = listener->state;
+    mqtt_ports_stop(state->ports, true, drained);
 }
 
 void mqtt_listener_close(struct broker_listener *listener, struct rt_task *closed) {
-    rt_defer(listener->service->loop, closed);
+    const struct state *state = listener->state;
+    mqtt_ports_stop(state->ports, false, closed);
 }
 
 static void module_close_next(struct rt_task *task) {
@@ -125,5 +127,6 @@ void mqtt_listener_destroy(struct broker_listener *listener) {
         for (unsigned loop = 0; modules[i].destroy && loop < state->servers->count; loop++)
             modules[i].destroy(&state->servers[loop]);
     }
+    mqtt_ports_free(state->ports);
     state_free(state);
 }

@@ -22,6 +22,7 @@ struct mqtt_server {
     unsigned index, count;                   // `index` is also that of the loop
 
     struct mqtt_front *front;
+    struct mqtt_endpoint_watch *endpoint_watches;
 };
 
 // One atomic addition, so a fast path adds once for a batch. Only a gauge may fall.

@@ -10,8 +10,9 @@ struct mqtt_settings {
     char *listeners;
     char *tenant, *space;  // for entries of `listeners` that name no namespace
     int64_t packet_bytes_max, levels_max, aliases_max;
-    int64_t receive_max, input_bytes_max;  // of one device's publishes that wait for storage
-    int64_t output_bytes_max;              // queued for one device
+    int64_t receive_max;
+    int64_t buffer_bytes;      // for all devices
+    int64_t output_bytes_max;  // queued for one device
     int64_t connect_timeout_ms, stop_ms;
     int64_t keep_alive_max_s, connections_per_s;  // 0: no limit
 

@@ -1,5 +1,5 @@
 // The front as its host sees it. The host is a broker or the front that runs alone. It fills in a
-// struct mqtt_server for each loop, and opens the rules and the links there before the front.
+// struct mqtt_server for each loop, and tells each loop the rules of the ports' namespaces.
 //
 // Of `listener` the front uses the bind address, the certificate, the metrics and the limits of
 // connections. It never uses `service`.
@@ -9,6 +9,8 @@
 #define GEMINGA_BROKER_LISTENERS_MQTT_FRONT_FRONT_H
 
 #include "broker/listeners/mqtt/core/server.h"
+#include "broker/listeners/mqtt/link/caller.h"
+#include "broker/listeners/mqtt/rules/rules.h"
 
 struct mqtt_ports;
 
@@ -17,8 +19,9 @@ RT_CHECK
 rt_err mqtt_front_check(const struct broker_config *config, const struct mqtt_settings *settings,
                         struct rt_why *why);
 
-// Both run on the server's loop. The close follows the stop of the ports.
-void mqtt_front_open(struct mqtt_server *server);
+// These three run on the server's loop. The close follows the stop of the ports.
+void mqtt_front_open(struct mqtt_server *server, const struct mqtt_caller *caller);
+void mqtt_front_set_rules(struct mqtt_server *server, struct mqtt_rules *rules);  // holds them
 void mqtt_front_close(struct mqtt_server *server, struct rt_task *closed);
 
 struct mqtt_ports *mqtt_ports_new(struct mqtt_server *servers);

@@ -1,0 +1,178 @@
+#include "broker/listeners/mqtt/front/conn.h"
+
+#include <assert.h>
+
+#include "broker/listeners/mqtt/front/output.h"
+#include "broker/listeners/mqtt/front/websocket.h"
+#include "runtime/escape.h"
+
+enum {
+    RULES_WAIT_MS = 10000,
+    FINISH_MS = 2000,
+    LINGER_MS = 500,
+    CLOSE_MS = 5000,
+    SILENCE_MS_PER_S = 1500,  // of the keep-alive
+    UNREAD_BYTES_MAX = 64 << 10,
+    LOGGED_CLIENT_MAX = 128
+};
+
+// READING AND TIME
+
+static bool waits_for_server(const struct mqtt_conn *conn) {
+    return conn->is_throttled || conn->login || broker_connection_is_pending(&conn->admission);
+}
+
+// A full socket alone does not stop the reading, since a slow device still pings and publishes.
+bool mqtt_conn_takes_packets(const struct mqtt_conn *conn) {
+    if (conn->state != MQTT_CONN_OPEN && conn->state != MQTT_CONN_NEW) return false;
+    return !waits_for_server(conn) && conn->unread_bytes < UNREAD_BYTES_MAX;
+}
+
+static uint64_t deadline_after(const struct mqtt_conn *conn, uint64_t limit_ms) {
+    return conn->since_ns + limit_ms * RT_NS_PER_MS;
+}
+
+static uint64_t open_deadline(const struct mqtt_conn *conn) {
+    uint64_t deadline_ns = UINT64_MAX;
+    if (conn->keep_alive_s && !waits_for_server(conn))
+        deadline_ns = deadline_after(conn, (uint64_t)conn->keep_alive_s * SILENCE_MS_PER_S);
+    bool expires_first = conn->expires_ns && !conn->login && conn->expires_ns < deadline_ns;
+    return expires_first ? conn->expires_ns : deadline_ns;
+}
+
+// Logins and links have time limits of their own.
+static uint64_t deadline_of(const struct mqtt_conn *conn) {
+    switch ((enum mqtt_conn_state)conn->state) {
+    case MQTT_CONN_NEW:
+        return deadline_after(conn, (uint64_t)conn->front->settings->connect_timeout_ms);
+    case MQTT_CONN_AWAITS_RULES: return deadline_after(conn, RULES_WAIT_MS);
+    case MQTT_CONN_AWAITS_LOGIN:
+    case MQTT_CONN_AWAITS_SESSION: break;
+    case MQTT_CONN_OPEN: return open_deadline(conn);
+    case MQTT_CONN_FINISHING: return deadline_after(conn, FINISH_MS);
+    case MQTT_CONN_LINGERING: return deadline_after(conn, LINGER_MS);
+    case MQTT_CONN_CLOSING: return deadline_after(conn, CLOSE_MS);
+    }
+    return UINT64_MAX;
+}
+
+// Input after the end is read and dropped, since a close with unread input resets the connection.
+// During a login the stream is read, so that no password is hashed for a device that has given up.
+static bool reads_stream(const struct mqtt_conn *conn) {
+    if (conn->state > MQTT_CONN_OPEN) return true;
+    if (conn->has_backlog) return false;
+    return conn->state == MQTT_CONN_AWAITS_LOGIN || mqtt_conn_takes_packets(conn);
+}
+
+void mqtt_conn_steer(struct mqtt_conn *conn) {
+    uint64_t deadline_ns =
+        conn->has_backlog && mqtt_conn_takes_packets(conn) ? 0 : deadline_of(conn);
+    (reads_stream(conn) ? rt_conn_resume : rt_conn_pause)(&conn->stream);
+    if (deadline_ns == UINT64_MAX) return rt_timer_cancel(&conn->timer);
+    rt_timer_at(&conn->timer, deadline_ns);
+}
+
+void mqtt_conn_become(struct mqtt_conn *conn, enum mqtt_conn_state state) {
+    assert(state >= conn->state);
+    conn->state = (uint8_t)state;
+    conn->since_ns = rt_loop_now(conn->front->loop);
+    mqtt_conn_steer(conn);
+}
+
+static void stream_finish(struct mqtt_conn *conn) {
+    rt_conn_finish(&conn->stream);
+    mqtt_conn_become(conn, MQTT_CONN_CLOSING);
+}
+
+static void open_time_out(struct mqtt_conn *conn) {
+    if (open_deadline(conn) == conn->expires_ns)
+        return mqtt_conn_end(conn, PROTO_MQTT_NOT_AUTHORIZED, "the token has expired");
+    mqtt_count(conn->front->server, MQTT_STATISTIC_KEEP_ALIVE_TIMEOUTS, 1);
+    mqtt_conn_end(conn, PROTO_MQTT_KEEP_ALIVE_TIMEOUT, NULL);
+}
+
+void mqtt_conn_check_time(struct mqtt_conn *conn) {
+    if (rt_loop_now(conn->front->loop) < deadline_of(conn)) return mqtt_conn_steer(conn);
+    switch ((enum mqtt_conn_state)conn->state) {
+    case MQTT_CONN_AWAITS_RULES:
+    case MQTT_CONN_AWAITS_LOGIN:
+    case MQTT_CONN_AWAITS_SESSION:
+        return mqtt_conn_end(conn, PROTO_MQTT_SERVER_UNAVAILABLE,
+                             "the rules of the namespace cannot be read");
+    case MQTT_CONN_OPEN: return open_time_out(conn);
+    case MQTT_CONN_FINISHING: return mqtt_conn_end(conn, conn->end_code, conn->end_reason);
+    case MQTT_CONN_LINGERING: return stream_finish(conn);
+    case MQTT_CONN_NEW:
+    case MQTT_CONN_CLOSING: return rt_conn_close(&conn->stream, RT_ETIMEDOUT);
+    }
+}
+
+// ENDING
+
+void mqtt_conn_log(struct mqtt_conn *conn, const char *event, const char *reason) {
+    struct rt_buf line = {0};
+    if (!rt_log_allows(&conn->front->log_limit, MQTT_LISTENER)) return;
+    rt_buf_print(&line, "%s peer=%s reason=\"", event, rt_conn_peer(&conn->stream));
+    rt_escape_text(&line, rt_bytes_of(reason), false);
+    rt_buf_print(&line, "\"");
+    if (conn->channel) {
+        struct rt_bytes client = mqtt_channel_device(conn->channel)->client;
+        if (client.size > LOGGED_CLIENT_MAX) client.size = LOGGED_CLIENT_MAX;
+        rt_buf_print(&line, " client=");
+        rt_escape_shell_word(&line, client);
+    }
+    rt_log_info(MQTT_LISTENER, "%.*s", (int)line.size, (const char *)line.data);
+    rt_buf_fini(&line);
+}
+
+void mqtt_conn_leave(struct mqtt_conn *conn, const struct mqtt_disconnect *disconnect) {
+    if (conn->state > MQTT_CONN_FINISHING) return;
+    if (conn->login) broker_login_check_abandon(conn->login);
+    if (conn->channel) mqtt_channel_close(conn->channel, disconnect);
+    conn->login = NULL;
+    conn->channel = NULL;
+    if (conn->websocket) mqtt_websocket_send_close(conn);
+    if (disconnect->code == PROTO_MQTT_PACKET_TOO_LARGE)
+        return mqtt_conn_become(conn, MQTT_CONN_LINGERING);
+    stream_finish(conn);
+}
+
+static void code_send(struct mqtt_conn *conn, enum proto_mqtt_type type, uint8_t code,
+                      const char *reason) {
+    struct rt_buf properties = {0};
+    struct rt_writer w = rt_writer_into(&properties);
+    if (reason && proto_mqtt_string_is_valid(rt_bytes_of(reason)))
+        proto_mqtt_put_bytes(&w, PROTO_MQTT_REASON_STRING, rt_bytes_of(reason));
+    struct proto_mqtt_packet packet = {
+        .type = type, .code = code, .properties = rt_buf_bytes(&properties)};
+    (void)mqtt_output_packet(conn, &packet, properties.size);  // the close follows in any case
+    rt_buf_fini(&properties);
+}
+
+void mqtt_conn_end(struct mqtt_conn *conn, uint8_t code, const char *reason) {
+    bool was_accepted = conn->state >= MQTT_CONN_OPEN;
+    if (conn->state > MQTT_CONN_FINISHING) return;
+    if (reason)
+        mqtt_conn_log(conn, was_accepted ? "closed a connection" : "refused a connection", reason);
+    if (was_accepted && conn->version == PROTO_MQTT_V5)
+        code_send(conn, PROTO_MQTT_DISCONNECT, code, reason);
+    if (!was_accepted && conn->version) {
+        assert(proto_mqtt_code_is_failure(code));
+        mqtt_count(conn->front->server, MQTT_STATISTIC_REFUSED_CONNECTS, 1);
+        code_send(conn, PROTO_MQTT_CONNACK, code, reason);
+    }
+    mqtt_conn_leave(conn, &(struct mqtt_disconnect){.code = code});
+}
+
+void mqtt_conn_finish(struct mqtt_conn *conn, uint8_t code, const char *reason) {
+    if (conn->state >= MQTT_CONN_FINISHING) return;
+    if (!conn->unanswered) return mqtt_conn_end(conn, code, reason);
+    conn->end_code = code;
+    conn->end_reason = reason;
+    mqtt_conn_become(conn, MQTT_CONN_FINISHING);
+}
+
+void mqtt_conn_reject(struct mqtt_conn *conn, uint8_t code, const char *reason) {
+    mqtt_count(conn->front->server, MQTT_STATISTIC_INVALID_PACKETS, 1);
+    mqtt_conn_finish(conn, code, reason);
+}

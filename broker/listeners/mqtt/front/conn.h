@@ -1,0 +1,31 @@
+// The states of a connection: when it is read, its time limits, and its end. No function frees it.
+#ifndef GEMINGA_BROKER_LISTENERS_MQTT_FRONT_CONN_H
+#define GEMINGA_BROKER_LISTENERS_MQTT_FRONT_CONN_H
+
+#include "broker/listeners/mqtt/front/state.h"
+
+void mqtt_conn_become(struct mqtt_conn *conn, enum mqtt_conn_state state);
+// Whether the next packet may be handled now.
+bool mqtt_conn_takes_packets(const struct mqtt_conn *conn);
+// Pauses or resumes the stream, and sets the timer. Called after each change of what the connection
+// waits for.
+void mqtt_conn_steer(struct mqtt_conn *conn);
+// Called when the timer has fired.
+void mqtt_conn_check_time(struct mqtt_conn *conn);
+
+// Logs at a limited rate.
+void mqtt_conn_log(struct mqtt_conn *conn, const char *event, const char *reason);
+
+// ENDING. These do nothing to a connection that has ended.
+
+// Ends the connection without a word to the device.
+void mqtt_conn_leave(struct mqtt_conn *conn, const struct mqtt_disconnect *disconnect);
+// Sends the code in CONNACK or DISCONNECT, as far as the version has it, and ends the connection.
+// Its will is published. A reason is also logged; it may be NULL.
+void mqtt_conn_end(struct mqtt_conn *conn, uint8_t code, const char *reason);
+// The same, after the earlier requests have been answered or 2 s have passed. `reason` is static.
+void mqtt_conn_finish(struct mqtt_conn *conn, uint8_t code, const char *reason);
+// mqtt_conn_finish() for an invalid packet, which is counted.
+void mqtt_conn_reject(struct mqtt_conn *conn, uint8_t code, const char *reason);
+
+#endif

@@ -1,0 +1,14 @@
+// Cuts a connection's bytes into packets, and hands them to their handlers in order. Bytes are
+// copied only if their packet is incomplete or has to wait.
+#ifndef GEMINGA_BROKER_LISTENERS_MQTT_FRONT_INPUT_H
+#define GEMINGA_BROKER_LISTENERS_MQTT_FRONT_INPUT_H
+
+#include "broker/listeners/mqtt/front/state.h"
+
+void mqtt_input_feed(struct mqtt_conn *conn, struct rt_bytes bytes);
+// Handles the packets that have waited, as far as the connection takes them.
+void mqtt_input_continue(struct mqtt_conn *conn);
+// The stream has closed. Ends the connection after the packets that have waited.
+void mqtt_input_end(struct mqtt_conn *conn);
+
+#endif

@@ -1,0 +1,82 @@
+#include "broker/listeners/mqtt/front/output.h"
+
+#include <assert.h>
+
+#include "broker/listeners/mqtt/front/websocket.h"
+
+enum { IN_PLACE_MAX = 4 << 10 };  // larger packets are encoded into a buffer first
+
+static void answer_send(struct mqtt_conn *conn, struct rt_bytes packet) {
+    if (!packet.size) return;
+    if (rt_conn_is_full(&conn->stream)) conn->unread_bytes += (uint32_t)packet.size;
+    if (conn->websocket) mqtt_websocket_begin_frame(conn, packet.size);
+    rt_conn_send(&conn->stream, packet);
+}
+
+bool mqtt_output_packet(struct mqtt_conn *conn, struct proto_mqtt_packet *packet,
+                        size_t optional_size) {
+    struct rt_buf encoded = {0};
+    struct rt_writer w = rt_writer_into(&encoded);
+    packet->version = conn->version;
+    if (proto_mqtt_encoded_size(packet) > conn->packet_size_max)
+        packet->properties.size -= optional_size;
+    proto_mqtt_encode(&w, packet);
+    bool fits = encoded.size <= conn->packet_size_max;
+    if (fits) answer_send(conn, rt_buf_bytes(&encoded));
+    rt_buf_fini(&encoded);
+    return fits;
+}
+
+void mqtt_output_ack(struct mqtt_conn *conn, enum proto_mqtt_type type, uint16_t id, uint8_t code) {
+    uint8_t encoded[PROTO_MQTT_ACK_SIZE_MAX];
+    struct rt_writer w = rt_writer_over(encoded, sizeof(encoded));
+    proto_mqtt_encode_ack(&w, conn->version, type, id, code);
+    answer_send(conn, RT_BYTES(encoded, w.written));
+}
+
+static void large_publish_send(struct mqtt_conn *conn, const struct proto_mqtt_delivery *publish) {
+    struct rt_buf head = {0};
+    struct rt_writer w = rt_writer_into(&head);
+    proto_mqtt_encode_delivery_head(&w, publish, conn->version);
+    rt_conn_send(&conn->stream, rt_buf_bytes(&head));
+    rt_conn_send(&conn->stream, publish->payload);
+    rt_buf_fini(&head);
+}
+
+static void publish_send(struct mqtt_conn *conn, const struct proto_mqtt_delivery *publish,
+                         size_t size) {
+    if (conn->websocket) mqtt_websocket_begin_frame(conn, size);
+    if (size > IN_PLACE_MAX) return large_publish_send(conn, publish);
+    struct rt_writer w = rt_writer_over(rt_conn_reserve(&conn->stream, size), size);
+    proto_mqtt_encode_delivery_head(&w, publish, conn->version);
+    rt_write_bytes(&w, publish->payload);
+    assert(w.written == size);
+}
+
+// The shard stops sending to a full socket by itself. This is for very many of them at once.
+static bool must_shed(const struct mqtt_conn *conn) {
+    const struct rt_budget *budget = &conn->front->stream_budget;
+    return rt_conn_is_full(&conn->stream) && rt_budget_used(budget) > budget->limit_bytes;
+}
+
+bool mqtt_output_delivery(struct mqtt_conn *conn, const struct mqtt_delivery *delivery) {
+    struct mqtt_front *front = conn->front;
+    const struct mqtt_message *message = delivery->message;
+    struct proto_mqtt_delivery publish =
+        mqtt_message_delivery(message, message->expires ? mqtt_front_wall_ms(front) : 0);
+    publish.qos = delivery->qos;
+    publish.retain = delivery->retain;
+    publish.dup = delivery->dup;
+    publish.id = delivery->packet_id;
+    publish.identifiers = delivery->identifiers;
+    publish.identifier_count = delivery->identifier_count;
+    size_t size = proto_mqtt_delivery_size(&publish, conn->version);
+    if (size > conn->packet_size_max) return false;
+    if (!delivery->qos && !delivery->retain && must_shed(conn)) {
+        mqtt_front_count(front, &front->dropped);
+        return false;
+    }
+    publish_send(conn, &publish, size);
+    mqtt_front_count(front, &front->sent);
+    return true;
+}

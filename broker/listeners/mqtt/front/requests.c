@@ -1,0 +1,239 @@
+#include "broker/listeners/mqtt/front/requests.h"
+
+#include <assert.h>
+
+#include "broker/listeners/mqtt/front/conn.h"
+#include "broker/listeners/mqtt/front/output.h"
+#include "proto/mqtt/names.h"
+
+enum { ALIAS_BYTES_MAX = 128 << 10, IDS_STEP = 16 };
+
+static void request_send(struct mqtt_conn *conn, const struct mqtt_request *request,
+                         bool needs_answer) {
+    conn->unanswered += needs_answer;
+    mqtt_channel_request(conn->channel, request);
+    conn->is_throttled = conn->channel && mqtt_channel_is_full(conn->channel);
+}
+
+static bool has_too_many_levels(const struct mqtt_conn *conn, struct rt_bytes text) {
+    size_t most = (size_t)conn->front->settings->levels_max;
+    return text.size >= most && proto_mqtt_level_count(text) > most;
+}
+
+static uint8_t permission_refusal(const struct mqtt_conn *conn, bool is_permitted) {
+    if (is_permitted) return 0;
+    mqtt_count(conn->front->server, MQTT_STATISTIC_DENIED, 1);
+    return PROTO_MQTT_NOT_AUTHORIZED;
+}
+
+// ALIASES
+
+struct mqtt_alias {
+    uint32_t size;
+    uint8_t name[];
+};
+
+static void alias_define(struct mqtt_conn *conn, struct mqtt_alias **slot, struct rt_bytes name) {
+    if (*slot) conn->alias_bytes -= (*slot)->size;
+    *slot = rt_realloc(*slot, sizeof(**slot) + name.size);
+    (*slot)->size = (uint32_t)name.size;
+    memcpy((*slot)->name, name.data, name.size);
+    conn->alias_bytes += (*slot)->size;
+    if (conn->alias_bytes > ALIAS_BYTES_MAX)
+        mqtt_conn_reject(conn, PROTO_MQTT_QUOTA_EXCEEDED, "the names of aliases exceed 128 KiB");
+}
+
+// Defines the alias, or replaces an empty name. It may end the connection.
+static void alias_apply(struct mqtt_conn *conn, uint32_t alias, struct rt_bytes *name) {
+    size_t most = (size_t)conn->front->settings->aliases_max;
+    if (alias > most)
+        return mqtt_conn_reject(conn, PROTO_MQTT_ALIAS_INVALID, "the alias is above the maximum");
+    if (!conn->aliases)
+        conn->aliases = (struct mqtt_alias **)rt_alloc_zero(most, sizeof(struct mqtt_alias *));
+    struct mqtt_alias **slot = &conn->aliases[alias - 1];
+    if (name->size) return alias_define(conn, slot, *name);
+    if (!*slot) return mqtt_conn_reject(conn, PROTO_MQTT_PROTOCOL_ERROR, "the alias is unknown");
+    *name = RT_BYTES((*slot)->name, (*slot)->size);
+}
+
+void mqtt_requests_fini(struct mqtt_conn *conn) {
+    for (int64_t i = 0; conn->aliases && i < conn->front->settings->aliases_max; i++)
+        rt_free(conn->aliases[i]);
+    rt_free((void *)conn->aliases);
+    rt_free(conn->unreleased);
+}
+
+// RECEIVE MAXIMUM. Only publishes that wait for the device's PUBREL count against it. Several
+// client libraries ignore the limit, and must not be disconnected because storage is slow; the
+// channel stops the reading instead.
+
+static size_t unreleased_find(const struct mqtt_conn *conn, uint16_t id) {
+    size_t at = 0;
+    while (at < conn->unreleased_count && conn->unreleased[at] != id) at++;
+    return at;
+}
+
+static void unreleased_remove(struct mqtt_conn *conn, uint16_t id) {
+    size_t at = unreleased_find(conn, id);
+    if (at < conn->unreleased_count)
+        conn->unreleased[at] = conn->unreleased[--conn->unreleased_count];
+}
+
+static bool window_admits(struct mqtt_conn *conn, uint8_t qos, uint16_t id) {
+    size_t count = conn->unreleased_count;
+    if (!qos || conn->version != PROTO_MQTT_V5 || unreleased_find(conn, id) < count) return true;
+    if (count >= (size_t)conn->front->settings->receive_max) return false;
+    if (qos == 1) return true;
+    if (count % IDS_STEP == 0)
+        conn->unreleased = rt_realloc(conn->unreleased, (count + IDS_STEP) * sizeof(uint16_t));
+    conn->unreleased[conn->unreleased_count++] = id;
+    return true;
+}
+
+// PUBLISHING
+
+uint8_t mqtt_publish_refusal(const struct mqtt_conn *conn, const struct mqtt_device_facts *device,
+                             struct rt_bytes name) {
+    const struct mqtt_actor actor = mqtt_actor_of_device(device);
+    if (has_too_many_levels(conn, name)) return PROTO_MQTT_TOPIC_NAME_INVALID;
+    return permission_refusal(conn, mqtt_may_publish(mqtt_conn_rules(conn), &actor, name));
+}
+
+// Before MQTT 5 an acknowledgement cannot fail, and it would say that the message is stored.
+static void publish_refuse(struct mqtt_conn *conn, const struct mqtt_request *request) {
+    const char *reason = proto_mqtt_code_text(request->code);
+    uint8_t qos = request->message.qos;
+    mqtt_conn_log(conn, "refused a message", reason);
+    if (qos && conn->version == PROTO_MQTT_V5) return request_send(conn, request, true);
+    if (qos || request->code != PROTO_MQTT_NOT_AUTHORIZED)
+        mqtt_conn_finish(conn, request->code, NULL);
+}
+
+void mqtt_requests_publish(struct mqtt_conn *conn, const struct proto_mqtt_packet *packet) {
+    struct mqtt_front *front = conn->front;
+    struct proto_mqtt_content content = packet->publish;
+    uint32_t alias = proto_mqtt_property_number(packet->properties, PROTO_MQTT_TOPIC_ALIAS, 0);
+    mqtt_front_count(front, &front->received);
+    if (alias) alias_apply(conn, alias, &content.topic);
+    if (conn->state != MQTT_CONN_OPEN) return;
+    if (!window_admits(conn, content.qos, packet->id))
+        return mqtt_conn_reject(conn, PROTO_MQTT_RECEIVE_MAXIMUM_EXCEEDED,
+                                "too many messages wait for PUBREL");
+    struct mqtt_request request = {
+        .type = MQTT_REQUEST_PUBLISH,
+        .packet_id = packet->id,
+        .code = mqtt_publish_refusal(conn, mqtt_channel_device(conn->channel), content.topic),
+        .message = mqtt_message_of(&content, packet->properties, &front->scratch)};
+    request.message.published_ms = mqtt_front_wall_ms(front);
+    if (request.code) return publish_refuse(conn, &request);
+    request_send(conn, &request, content.qos > 0);
+}
+
+void mqtt_requests_release(struct mqtt_conn *conn, const struct proto_mqtt_packet *packet) {
+    const struct mqtt_request request = {.type = MQTT_REQUEST_RELEASE, .packet_id = packet->id};
+    unreleased_remove(conn, packet->id);
+    request_send(conn, &request, true);
+}
+
+void mqtt_requests_acknowledge(struct mqtt_conn *conn, const struct proto_mqtt_packet *packet) {
+    static const enum mqtt_request_type types[] = {[PROTO_MQTT_PUBACK] = MQTT_REQUEST_ACKNOWLEDGE,
+                                                   [PROTO_MQTT_PUBREC] = MQTT_REQUEST_RECEIVED,
+                                                   [PROTO_MQTT_PUBCOMP] = MQTT_REQUEST_COMPLETE};
+    const struct mqtt_request request = {
+        .type = types[packet->type], .packet_id = packet->id, .code = packet->code};
+    request_send(conn, &request, false);
+}
+
+// SUBSCRIBING
+
+// The limit of the index bounds the time that one packet takes.
+static uint8_t filter_refusal(const struct mqtt_conn *conn, struct rt_bytes filter, size_t index) {
+    const struct mqtt_actor actor = mqtt_actor_of_device(mqtt_channel_device(conn->channel));
+    if (index >= (size_t)conn->front->settings->filters_max) return PROTO_MQTT_QUOTA_EXCEEDED;
+    if (has_too_many_levels(conn, filter)) return PROTO_MQTT_FILTER_INVALID;
+    return permission_refusal(conn, mqtt_may_subscribe(mqtt_conn_rules(conn), &actor, filter));
+}
+
+static void filters_send(struct mqtt_conn *conn, enum mqtt_request_type type,
+                         const struct proto_mqtt_packet *packet,
+                         const struct mqtt_filter_request *filters) {
+    const struct mqtt_request request = {
+        .type = type,
+        .packet_id = packet->id,
+        .filters = filters,
+        .filter_count = packet->count,
+        .identifier =
+            proto_mqtt_property_number(packet->properties, PROTO_MQTT_SUBSCRIPTION_IDENTIFIER, 0)};
+    request_send(conn, &request, true);
+}
+
+void mqtt_requests_subscribe(struct mqtt_conn *conn, const struct proto_mqtt_packet *packet) {
+    struct mqtt_filter_request *filters = rt_alloc_zero(packet->count, sizeof(*filters));
+    struct rt_reader r = rt_reader_over(packet->list);
+    for (size_t i = 0; i < packet->count; i++) {
+        proto_mqtt_next_subscription(&r, &filters[i].filter, &filters[i].options);
+        filters[i].refusal = filter_refusal(conn, filters[i].filter, i);
+    }
+    filters_send(conn, MQTT_REQUEST_SUBSCRIBE, packet, filters);
+    rt_free(filters);
+}
+
+void mqtt_requests_unsubscribe(struct mqtt_conn *conn, const struct proto_mqtt_packet *packet) {
+    struct mqtt_filter_request *filters = rt_alloc_zero(packet->count, sizeof(*filters));
+    struct rt_reader r = rt_reader_over(packet->list);
+    for (size_t i = 0; i < packet->count; i++) proto_mqtt_next_filter(&r, &filters[i].filter);
+    filters_send(conn, MQTT_REQUEST_UNSUBSCRIBE, packet, filters);
+    rt_free(filters);
+}
+
+// DISCONNECTING
+
+void mqtt_requests_disconnect(struct mqtt_conn *conn, const struct proto_mqtt_packet *packet) {
+    struct rt_bytes properties = packet->properties;
+    const struct mqtt_disconnect disconnect = {
+        .code = packet->code,
+        .cancels_will = packet->code == PROTO_MQTT_SUCCESS,
+        .has_session_expiry = proto_mqtt_has_property(properties, PROTO_MQTT_SESSION_EXPIRY),
+        .session_expiry_s = proto_mqtt_property_number(properties, PROTO_MQTT_SESSION_EXPIRY, 0)};
+    if (disconnect.session_expiry_s && !conn->session_expiry_s)
+        return mqtt_conn_reject(conn, PROTO_MQTT_PROTOCOL_ERROR,
+                                "a session expiry of 0 cannot be raised");
+    mqtt_conn_leave(conn, &disconnect);
+}
+
+// ANSWERS
+
+static void publish_answer(struct mqtt_conn *conn, const struct mqtt_answer *answer) {
+    uint8_t code = answer->codes.data[0];
+    if (proto_mqtt_code_is_failure(code)) {
+        if (conn->version != PROTO_MQTT_V5)
+            return mqtt_conn_end(conn, code, proto_mqtt_code_text(code));
+        unreleased_remove(conn, answer->packet_id);
+    }
+    mqtt_output_ack(conn, answer->qos == 1 ? PROTO_MQTT_PUBACK : PROTO_MQTT_PUBREC,
+                    answer->packet_id, code);
+}
+
+static void filters_answer(struct mqtt_conn *conn, const struct mqtt_answer *answer) {
+    struct proto_mqtt_packet packet = {
+        .type = answer->type == MQTT_REQUEST_SUBSCRIBE ? PROTO_MQTT_SUBACK : PROTO_MQTT_UNSUBACK,
+        .id = answer->packet_id,
+        .list = answer->codes};
+    if (!mqtt_output_packet(conn, &packet, 0))
+        mqtt_conn_end(conn, PROTO_MQTT_PACKET_TOO_LARGE,
+                      "the answer exceeds the client's maximum packet size");
+}
+
+void mqtt_requests_answered(void *owner, const struct mqtt_answer *answer) {
+    struct mqtt_conn *conn = owner;
+    assert(conn->unanswered > 0);
+    conn->unanswered--;
+    if (answer->type == MQTT_REQUEST_PUBLISH)
+        publish_answer(conn, answer);
+    else if (answer->type == MQTT_REQUEST_RELEASE)
+        mqtt_output_ack(conn, PROTO_MQTT_PUBCOMP, answer->packet_id, answer->codes.data[0]);
+    else
+        filters_answer(conn, answer);
+    if (conn->state == MQTT_CONN_FINISHING && !conn->unanswered)
+        mqtt_conn_end(conn, conn->end_code, conn->end_reason);
+}

@@ -1,0 +1,12 @@
+// Joins a connection to the events of its stream, its timer and its channel.
+#ifndef GEMINGA_BROKER_LISTENERS_MQTT_FRONT_SERVING_H
+#define GEMINGA_BROKER_LISTENERS_MQTT_FRONT_SERVING_H
+
+#include "broker/listeners/mqtt/front/state.h"
+
+extern const struct mqtt_channel_events mqtt_serving_events;
+
+// `endpoint` is an index. The connection frees itself when its stream has closed.
+void mqtt_serving_accept(struct mqtt_front *front, size_t endpoint, struct rt_incoming *incoming);
+
+#endif

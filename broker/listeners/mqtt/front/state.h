@@ -1,0 +1,108 @@
+// The front of one loop, and its connections. Private to this folder.
+#ifndef GEMINGA_BROKER_LISTENERS_MQTT_FRONT_STATE_H
+#define GEMINGA_BROKER_LISTENERS_MQTT_FRONT_STATE_H
+
+#include "broker/listeners/mqtt/core/endpoints.h"
+#include "broker/listeners/mqtt/core/server.h"
+#include "broker/listeners/mqtt/link/front_end.h"
+#include "broker/listeners/mqtt/rules/permissions.h"
+#include "broker/service/identity/logins.h"
+#include "proto/mqtt/packets.h"
+#include "runtime/stream.h"
+
+struct mqtt_front {
+    struct mqtt_server *server;
+    struct rt_loop *loop;
+    const struct mqtt_settings *settings;
+    struct mqtt_front_end *links;
+    struct broker_logins *logins;
+    struct mqtt_rules *rules[MQTT_ENDPOINTS_MAX];  // by endpoint; NULL: not known yet
+    struct rt_list conns;
+    size_t conn_count;
+    bool is_stopping;
+    uint64_t rate_ns;  // when the accepted CONNECT packets would have ended at the permitted rate
+
+    // Devices have budgets of their own, so that they cannot use up that of other protocols.
+    struct rt_budget stream_budget;
+    struct rt_list hoarders;  // connections with a large incomplete packet, the oldest first
+    size_t hoarded_bytes;
+
+    struct rt_flush turn_end;  // adds the next three to the statistics
+    int64_t received, sent, dropped;
+    uint64_t wall_ms, wall_read_ns;  // the wall clock, and the turn that has read it
+    struct rt_buf scratch;
+    struct rt_log_limit log_limit;
+};
+
+// A connection takes these states in their order, and may skip any.
+enum mqtt_conn_state {
+    MQTT_CONN_NEW,
+    MQTT_CONN_AWAITS_RULES,
+    MQTT_CONN_AWAITS_LOGIN,
+    MQTT_CONN_AWAITS_SESSION,
+    MQTT_CONN_OPEN,
+    MQTT_CONN_FINISHING,  // it ends when its earlier requests have been answered
+    MQTT_CONN_LINGERING,  // it has ended, and the device is still sending a packet
+    MQTT_CONN_CLOSING     // its last output is being sent
+};
+
+// There may be a million of them, so what few devices use is allocated apart.
+struct mqtt_conn {
+    struct rt_conn stream;
+    struct mqtt_front *front;
+    struct rt_list link, hoarder;
+    struct broker_connection admission;
+    struct mqtt_channel *channel;      // from AWAITS_SESSION to FINISHING
+    struct broker_login_check *login;  // NULL: none is under way
+    struct mqtt_websocket *websocket;
+    struct rt_buf input;    // received, and not handled yet
+    struct rt_buf connect;  // the CONNECT, until the channel has it
+    struct mqtt_alias **aliases;
+    uint16_t *unreleased;  // MQTT 5: the ids of QoS 2 publishes without PUBREL
+
+    struct rt_timer timer;
+    uint64_t since_ns;       // of the state; while OPEN, of the last packet
+    uint64_t expires_ns;     // of the credentials; 0: never
+    const char *end_reason;  // static; with `end_code` while FINISHING
+    uint32_t hoarded_bytes, alias_bytes;
+    uint32_t unanswered;        // requests
+    uint32_t unread_bytes;      // of answers that were queued since the stream became full
+    uint32_t packet_size_max;   // that the device accepts
+    uint32_t session_expiry_s;  // as the device has asked for it
+    uint16_t keep_alive_s, unreleased_count;
+    uint8_t state, version, end_code;
+    uint8_t endpoint;     // an index
+    uint8_t auth_method;  // an index into the table of connect.c; 0: none
+    bool has_assigned_id, has_server_keep_alive;
+    bool is_throttled;  // the channel is full
+    bool has_backlog;   // `input` may have whole packets
+    bool has_left;      // nothing follows `input`
+};
+
+static inline const struct mqtt_rules *mqtt_conn_rules(const struct mqtt_conn *conn) {
+    return conn->front->rules[conn->endpoint];
+}
+
+static inline const struct mqtt_endpoint *mqtt_conn_endpoint(const struct mqtt_conn *conn) {
+    return &conn->front->server->endpoints->items[conn->endpoint];
+}
+
+static inline struct mqtt_actor mqtt_actor_of_device(const struct mqtt_device_facts *device) {
+    return (struct mqtt_actor){
+        .client = device->client, .role = device->role, .role_list = device->role_list};
+}
+
+static inline uint64_t mqtt_front_wall_ms(struct mqtt_front *front) {
+    uint64_t now_ns = rt_loop_now(front->loop);
+    if (front->wall_read_ns != now_ns)
+        front->wall_ms = rt_machine_wall_ns(rt_loop_machine(front->loop)) / RT_NS_PER_MS;
+    front->wall_read_ns = now_ns;
+    return front->wall_ms;
+}
+
+// `counter` is `received`, `sent` or `dropped`.
+static inline void mqtt_front_count(struct mqtt_front *front, int64_t *counter) {
+    if (!(*counter)++) rt_flush_later(front->loop, &front->turn_end);
+}
+
+#endif
