@@ -85,13 +85,26 @@ static rt_err attempt_watch(struct real_dial *dial) {
     return RT_OK;
 }
 
+// Returns 0 or an errno. The port is left to connect(), which can use it for several peers.
+static int source_bind(struct rt_loop *loop, int fd) {
+    const struct real_machine *real = real_machine_of(rt_loop_machine(loop));
+    struct real_addresses own;
+    int on = 1;
+    if (!real->source_count) return 0;
+    const char *host = real->sources[rt_random_below(rt_loop_random(loop), real->source_count)];
+    if (!real_resolve_at_once(host, 0, &own)) return EADDRNOTAVAIL;
+    if (setsockopt(fd, IPPROTO_IP, IP_BIND_ADDRESS_NO_PORT, &on, sizeof(on)) != 0) return errno;
+    return bind(fd, &own.at[0].any, real_address_size(&own.at[0])) != 0 ? errno : 0;
+}
+
 // Tries the remaining addresses, up to one whose answer has to be waited for.
 static void go_on(struct real_dial *dial) {
     bool keepalive = real_machine_of(rt_loop_machine(dial->loop))->dial_keepalive;
     while (dial->tried < dial->addresses.count) {
         const union real_address *address = &dial->addresses.at[dial->tried++];
         int fd = real_tcp_socket(address->any.sa_family, keepalive);
-        int code = fd < 0 || connect(fd, &address->any, real_address_size(address)) ? errno : 0;
+        int code = fd < 0 ? errno : source_bind(dial->loop, fd);
+        if (!code && connect(fd, &address->any, real_address_size(address)) != 0) code = errno;
         real_count_syscalls(rt_loop_machine(dial->loop), 2);
         if (code == EINPROGRESS) {
             dial->fd = fd;

@@ -156,6 +156,8 @@ rt_err rt_real_open(const struct rt_real_options *options, struct rt_machine **m
     real->own_name = rt_strdup(options->name ? options->name : "");
     real->accept_keepalive = !options->no_accept_keepalive;
     real->dial_keepalive = !options->no_dial_keepalive;
+    real->sources = options->sources;
+    real->source_count = options->source_count;
     real->base.name = real->own_name;
     real->base.metrics = rt_metrics_new();
     struct rt_host host;

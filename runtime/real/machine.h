@@ -23,6 +23,8 @@ struct real_machine {
     char *own_name;
     bool started;
     bool accept_keepalive, dial_keepalive;  // of TCP connections
+    const char *const *sources;
+    size_t source_count;
     _Alignas(64) atomic_uint_fast64_t syscalls;
 };
 

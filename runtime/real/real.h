@@ -13,6 +13,9 @@ struct rt_real_options {
     // TCP keepalive closes connections whose peer vanished without a FIN. The system decides when
     // its probes start (net.ipv4.tcp_keepalive_time). Enabled unless switched off here.
     bool no_accept_keepalive, no_dial_keepalive;
+    // [the system chooses] IP addresses, of which each dialed connection takes one; borrowed.
+    const char *const *sources;
+    size_t source_count;
 };
 
 // Opens a machine whose loops do not run before rt_real_start, so that objects can be set up first.
