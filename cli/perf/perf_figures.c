@@ -59,19 +59,26 @@ static void whole_print(const struct perf_figures *figures) {
 
 // JSON OUTPUT
 
+void perf_latency_print(const struct rt_histogram *latency, bool json) {
+    static const char *const names[] = {"p50", "p95", "p99", "p99.9", "p99.99", "p99.999"};
+    if (!json) return latency_print(stdout, latency, QUANTILES_SHORT);
+    printf("\"latencyMs\":{\"mean\":%.3f", ms(rt_histogram_mean(latency)));
+    for (unsigned i = 0; i < QUANTILES; i++)
+        printf(",\"%s\":%.3f", names[i], ms(rt_histogram_quantile(latency, quantiles[i])));
+    printf(",\"max\":%.3f}", ms(rt_histogram_quantile(latency, 1)));
+}
+
 static void json_print(const struct perf_figures *figures, const struct perf_counts *counts,
                        const char *kind) {
-    static const char *const names[] = {"p50", "p95", "p99", "p99.9", "p99.99", "p99.999"};
     double seconds = seconds_of(figures, counts);
     printf(
         "{\"kind\":\"%s\",\"seconds\":%.3f,\"messages\":%llu,\"bytes\":%llu,\"failures\":%llu,"
-        "\"messagesPerSecond\":%.3f,\"mbitPerSecond\":%.3f,\"latencyMs\":{\"mean\":%.3f",
+        "\"messagesPerSecond\":%.3f,\"mbitPerSecond\":%.3f,",
         kind, seconds, (unsigned long long)counts->messages, (unsigned long long)counts->bytes,
         (unsigned long long)counts->failures, (double)counts->messages / seconds,
-        mbit_of(counts, seconds), ms(rt_histogram_mean(&counts->latency)));
-    for (unsigned i = 0; i < QUANTILES; i++)
-        printf(",\"%s\":%.3f", names[i], ms(rt_histogram_quantile(&counts->latency, quantiles[i])));
-    printf(",\"max\":%.3f}}\n", ms(rt_histogram_quantile(&counts->latency, 1)));
+        mbit_of(counts, seconds));
+    perf_latency_print(&counts->latency, true);
+    puts("}");
     fflush(stdout);
 }
 

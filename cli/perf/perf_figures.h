@@ -26,6 +26,8 @@ void perf_begin(struct perf_figures *figures, struct rt_loop *loop, uint64_t rep
 void perf_count(struct perf_figures *figures, size_t bytes, uint64_t latency_ns);
 void perf_failed(struct perf_figures *figures);
 void perf_end(struct perf_figures *figures);  // prints the totals
+// Prints the mean and the quantiles as text, or as the JSON member "latencyMs".
+void perf_latency_print(const struct rt_histogram *latency, bool json);
 // Writes the distribution in the format of HdrHistogram's plotter (value, quantile, count,
 // 1/(1-quantile)).
 bool perf_histogram_write(const struct perf_figures *figures, const char *path);

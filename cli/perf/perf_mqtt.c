@@ -1,0 +1,307 @@
+// `geminga perf mqtt`: a load for any MQTT server. This file has the flags and the start.
+#include <string.h>
+
+#include "cli/perf/mqtt_run.h"
+#include "cli/shared/pulsar_run.h"
+#include "proto/mqtt/names.h"
+#include "runtime/ip.h"
+
+enum {
+    CLIENTS_MAX = 1000000,
+    SESSIONS_MAX = 1000000000,
+    PAIRS_MAX = 4000000,  // of publishers and their subscribers, or of publishers and packet ids
+    PAYLOAD_SIZE_MAX = 16 << 20
+};
+
+static const char *const protocols[] = {"3.1", "3.1.1", "5", NULL};
+static const struct perf_mqtt_scenario *const scenarios[] = {
+    &perf_mqtt_traffic, &perf_mqtt_idle, &perf_mqtt_sessions, &perf_mqtt_fill, &perf_mqtt_return};
+
+#define AT(member) .offset = offsetof(struct perf_mqtt_config, member)
+#define TEXT(member, preset) .type = RT_OPTION_TEXT, AT(member), .fallback = (preset)
+#define SWITCH(member) .type = RT_OPTION_BOOL, AT(member), .fallback = "false"
+#define NUMBER(member, preset, low, high) \
+    .type = RT_OPTION_INT, AT(member), .fallback = (preset), .min = (low), .max = (high)
+#define SECONDS(member, preset, low, high)                                                     \
+    .type = RT_OPTION_DURATION, AT(member), .fallback = (preset), .min = (low), .max = (high), \
+    .unit_ns = RT_NS_PER_S
+static const struct rt_option options[] = {
+    {.name = "mqttUrl",
+     TEXT(servers, "mqtt://localhost:1883"),
+     .help = "-u: mqtt://HOST:PORT, or mqtt+ssl://HOST:PORT for TLS. Clients are spread over "
+             "several addresses with commas between them."},
+    {.name = "protocol",
+     .type = RT_OPTION_CHOICE,
+     AT(protocol),
+     .fallback = "3.1.1",
+     .choices = protocols,
+     .help = "Version of MQTT."},
+    {.name = "publishers",
+     NUMBER(publishers, "1", 1, CLIENTS_MAX),
+     .help = "Number of clients that publish, each to a topic of its own."},
+    {.name = "subscribers",
+     NUMBER(subscribers, "0", 0, CLIENTS_MAX),
+     .help = "Number of clients that subscribe. With idle, this many of the devices do."},
+    {.name = "groups",
+     NUMBER(groups, "1", 1, CLIENTS_MAX),
+     .help = "Publishers and subscribers are dealt into this many groups. A subscriber gets the "
+             "messages of its group."},
+    {.name = "shared",
+     SWITCH(shared),
+     .help = "The subscribers of a group share one subscription."},
+    {.name = "persistent",
+     SWITCH(persistent),
+     .help = "Subscribers and idle devices have persistent sessions, which stay on the server."},
+    {.name = "devices",
+     NUMBER(devices, "1000", 1, SESSIONS_MAX),
+     .help = "Number of devices in all scenarios but traffic."},
+    {.name = "wave",
+     NUMBER(wave, "500", 1, CLIENTS_MAX),
+     .help = "Number of clients that connect at the same time."},
+    {.name = "qos",
+     NUMBER(qos, "1", 0, PROTO_MQTT_QOS_MAX),
+     .help = "-q: QoS of messages and subscriptions."},
+    {.name = "retain", SWITCH(retain), .help = "Publish retained messages."},
+    {.name = "size",
+     .type = RT_OPTION_SIZE,
+     AT(size),
+     .fallback = "100",
+     .min = sizeof(struct perf_mqtt_stamp),
+     .max = PAYLOAD_SIZE_MAX,
+     .help = "-s: size of a payload. It is random, except for its number and time."},
+    {.name = "rate",
+     NUMBER(rate, "100", 0, INT32_MAX),
+     .help = "-r: number of messages per second, over all publishers. 0 is no limit. Latencies "
+             "count from the time at which a message is due."},
+    {.name = "maxOutstanding",
+     NUMBER(window, "10", 1, UINT16_MAX),
+     .help = "-o: maximum number of unacknowledged messages per publisher. An MQTT 5 server may "
+             "allow fewer."},
+    {.name = "maxAhead",
+     NUMBER(ahead, "0", 0, INT32_MAX),
+     .help = "Maximum number of messages that a publisher is ahead of its average subscriber. It "
+             "finds the rate that a server delivers without a backlog. 0 is no limit."},
+    {.name = "numMessages",
+     NUMBER(messages, "0", 0, INT32_MAX),
+     .help = "-m: number of messages after which traffic ends; 0 is no limit. With fill and "
+             "return, the number for each session."},
+    {.name = "testDuration",
+     SECONDS(duration_s, "0", 0, UINT32_MAX),
+     .help = "-time: how long clients publish or idle after all have connected. 0 is no limit."},
+    {.name = "timeout",
+     SECONDS(timeout_s, "30", 1, UINT32_MAX),
+     .help =
+         "Time without progress after which the test ends, and missing messages count as lost."},
+    {.name = "keepAlive",
+     SECONDS(keep_alive_s, "60", 0, UINT16_MAX),
+     .help = "Time between two pings of a client. 0 is no pings."},
+    {.name = "sessionExpiry",
+     SECONDS(expiry_s, "86400", 1, UINT32_MAX),
+     .help = "How long a persistent session of MQTT 5 outlives its connection."},
+    {.name = "prefix",
+     TEXT(prefix, "perf"),
+     .help = "Start of all client ids and topics. Tests that run at the same time need different "
+             "ones."},
+    {.name = "sourceAddresses",
+     TEXT(sources, ""),
+     .help = "IP addresses of this computer from which clients connect, with commas between them. "
+             "One address has about 28,000 ports."},
+    {.name = "username", TEXT(user, ""), .help = "User name of all clients."},
+    {.name = "password",
+     TEXT(password, ""),
+     .help = "Password or token of all clients. GEMINGA_PASSWORD keeps it off the command line."},
+    {.name = "tlsTrustCertsFilePath",
+     .also = "trustCertFile",
+     TEXT(ca_file, "/etc/ssl/certs/ca-certificates.crt"),
+     .help = "File with the CA certificates that the server's certificate is checked against."},
+    {.name = "tlsCertificateFilePath",
+     TEXT(cert_file, ""),
+     .help = "File with the client certificate, for servers that require one."},
+    {.name = "tlsKeyFilePath",
+     TEXT(key_file, ""),
+     .help = "File with the private key of the client certificate."},
+    {.name = "reportInterval",
+     SECONDS(report_s, "10", 1, UINT32_MAX),
+     .help = "Time between two reports. Each has the totals so far."},
+    {.name = "json", SWITCH(json), .help = "Print each report as a JSON object."},
+};
+static const struct rt_option_table table = {
+    .name = "perf mqtt", .options = options, .count = sizeof(options) / sizeof(options[0])};
+
+static const struct pulsar_short shorts[] = {
+    {"-u", "--mqtt-url"},     {"--url", "--mqtt-url"},
+    {"-q", "--qos"},          {"-s", "--size"},
+    {"-r", "--rate"},         {"-o", "--max-outstanding"},
+    {"-m", "--num-messages"}, {"-time", "--test-duration"},
+};
+
+struct command {
+    struct perf_mqtt_config config;
+    struct perf_mqtt_run run;
+    struct rt_real_options machine;
+    struct rt_arena arena;
+    struct rt_signals signals;
+    struct rt_task start;
+};
+
+// FLAGS
+
+static const char **list_split(const char *text, struct rt_arena *arena, size_t *count) {
+    const char **items = rt_arena_zero(arena, strlen(text) + 1, sizeof(*items));
+    for (*count = 0; *text; text += *text == ',') {
+        size_t size = strcspn(text, ",");
+        items[(*count)++] = rt_arena_print(arena, "%.*s", (int)size, text);
+        text += size;
+    }
+    return items;
+}
+
+static rt_err server_parse(const char *url, struct perf_mqtt_server *server, struct rt_why *why) {
+    struct rt_address address;
+    struct rt_bytes text = rt_bytes_of(url);
+    server->has_tls = rt_bytes_starts_with(text, RT_BYTES_LITERAL("mqtt+ssl://")) ||
+                      rt_bytes_starts_with(text, RT_BYTES_LITERAL("mqtts://"));
+    bool is_mqtt = server->has_tls || rt_bytes_starts_with(text, RT_BYTES_LITERAL("mqtt://"));
+    if (!is_mqtt || rt_address_parse(url, &address, NULL))
+        return rt_why_set(why, RT_EINVAL,
+                          "expected mqtt://HOST:PORT or mqtt+ssl://HOST:PORT, not '%s'", url);
+    rt_address_print(server->address, sizeof(server->address), "tcp", address.host, address.port);
+    memcpy(server->host, address.host, sizeof(server->host));
+    return RT_OK;
+}
+
+static rt_err servers_read(struct command *command, struct rt_why *why) {
+    const struct perf_mqtt_config *config = &command->config;
+    struct perf_mqtt_run *run = &command->run;
+    const char **urls = list_split(config->servers, &command->arena, &run->server_count);
+    struct rt_tls tls = {.ca_file = config->ca_file,
+                         .cert_file = config->cert_file[0] ? config->cert_file : NULL,
+                         .key_file = config->key_file[0] ? config->key_file : NULL,
+                         .verify_peer = true};
+    if (!run->server_count) return rt_why_set(why, RT_EINVAL, "--mqtt-url is empty");
+    run->servers = rt_arena_zero(&command->arena, run->server_count, sizeof(*run->servers));
+    for (size_t i = 0; i < run->server_count; i++) {
+        rt_err err = server_parse(urls[i], &run->servers[i], why);
+        if (!err && run->servers[i].has_tls && !run->tls)
+            err = rt_tls_context_open(&tls, false, &run->tls, why);
+        if (err) return err;
+    }
+    return RT_OK;
+}
+
+static rt_err sources_read(struct command *command, struct rt_why *why) {
+    struct rt_real_options *machine = &command->machine;
+    machine->sources = list_split(command->config.sources, &command->arena, &machine->source_count);
+    for (size_t i = 0; i < machine->source_count; i++) {
+        struct rt_ip ip;
+        if (!rt_ip_parse(rt_bytes_of(machine->sources[i]), &ip))
+            return rt_why_set(why, RT_EINVAL, "--source-addresses: '%s' is no IP address",
+                              machine->sources[i]);
+    }
+    return RT_OK;
+}
+
+static rt_err flags_check(const struct perf_mqtt_run *run, struct rt_why *why) {
+    const struct perf_mqtt_config *config = run->config;
+    struct rt_bytes prefix = rt_bytes_of(config->prefix);
+    int64_t copies = config->shared ? 1 : config->subscribers / config->groups;
+    if (!run->scenario)
+        return rt_why_set(why, RT_EINVAL,
+                          "expected one of traffic, idle, sessions, fill and return");
+    if (prefix.size > PERF_MQTT_PREFIX_MAX || !proto_mqtt_name_is_valid(prefix))
+        return rt_why_set(why, RT_EINVAL, "--prefix needs 1 to %d bytes without + and #",
+                          PERF_MQTT_PREFIX_MAX);
+    if (strlen(config->user) > UINT16_MAX || strlen(config->password) > UINT16_MAX)
+        return rt_why_set(why, RT_EINVAL, "user name and password have at most 65,535 bytes");
+    if (config->publishers * (copies + config->window) > PAIRS_MAX)
+        return rt_why_set(
+            why, RT_EINVAL,
+            "too much to track: raise --groups, or lower --publishers or --max-outstanding");
+    if (run->scenario == &perf_mqtt_fill && (!config->messages || config->subscribers))
+        return rt_why_set(why, RT_EINVAL, "fill needs --num-messages, and takes no --subscribers");
+    return RT_OK;
+}
+
+static const struct perf_mqtt_scenario *scenario_find(const char *const *words, size_t count) {
+    for (size_t i = 0; count == 1 && i < sizeof(scenarios) / sizeof(scenarios[0]); i++) {
+        if (strcmp(words[0], scenarios[i]->name) == 0) return scenarios[i];
+    }
+    return count ? NULL : &perf_mqtt_traffic;
+}
+
+// RUNNING
+
+static void on_start(struct rt_task *task) {
+    perf_mqtt_start(&rt_container_of(task, struct command, start)->run);
+}
+
+static void on_stop(struct rt_signals *signals, int signal_number) {
+    (void)signal_number;  // all signals stop the command
+    perf_mqtt_stop(&rt_container_of(signals, struct command, signals)->run);
+}
+
+static void run_to_end(struct command *command, struct rt_machine *machine) {
+    struct perf_mqtt_run *run = &command->run;
+    run->loop = rt_machine_loop(machine, 0);
+    run->over = rt_latch_new();
+    command->signals.on_stop = on_stop;
+    rt_task_init(&command->start, on_start, "perf mqtt start");
+    rt_real_start(machine);
+    rt_post(run->loop, &command->start);
+    rt_signals_start(&command->signals, run->loop);
+    rt_latch_wait(run->over);
+    rt_signals_stop(&command->signals);
+    rt_latch_free(run->over);
+    rt_real_close(machine);
+}
+
+static int command_run(struct command *command, struct rt_why *why) {
+    struct rt_log_options log = {.level = RT_LOG_ERROR};
+    struct rt_machine *machine;
+    if (flags_check(&command->run, why) || sources_read(command, why) || servers_read(command, why))
+        return CLI_USAGE;
+    command->machine.loop_count = command->machine.worker_count = 1;
+    rt_signals_block();
+    if (rt_log_open(&log, &command->machine.log, why)) return CLI_FAILED;
+    rt_err err = rt_real_open(&command->machine, &machine, why);
+    if (!err) run_to_end(command, machine);
+    rt_log_close(command->machine.log);
+    return err || command->run.has_failed ? CLI_FAILED : CLI_OK;
+}
+
+static int run_mqtt(const struct cli_call *call) {
+    struct command *command = RT_NEW(struct command);
+    const char **words = rt_arena_zero(&command->arena, (size_t)call->argc + 1, sizeof(*words));
+    struct rt_why why = {{0}};
+    size_t count = 0;
+    int status = pulsar_config_load(call, "perf mqtt", shorts, sizeof(shorts) / sizeof(shorts[0]),
+                                    &command->config, words, &count);
+    if (!status) {
+        command->run.config = &command->config;
+        command->run.scenario = scenario_find(words, count);
+        status = command_run(command, &why);
+        rt_config_fini(&table, &command->config);
+    }
+    if (why.text[0]) pulsar_complain("perf mqtt", "%s", why.text);
+    if (command->run.tls) rt_tls_context_free(command->run.tls);
+    rt_arena_fini(&command->arena);
+    rt_free(command);
+    return status;
+}
+
+const struct cli_command cli_command_perf_mqtt = {
+    .name = "mqtt",
+    .summary = "Put a load on any MQTT server, and count lost and repeated messages.",
+    .usage = "[traffic|idle|sessions|fill|return] [FLAGS]",
+    .about =
+        "  traffic    Publishers send to subscribers. This is the default.\n"
+        "  idle       Devices connect and stay.\n"
+        "  sessions   Devices connect in waves, subscribe, and leave a session behind.\n"
+        "  fill       Publishers send messages to each of these sessions.\n"
+        "  return     The devices resume their sessions in waves and take the messages.\n"
+        "The exit status is 1 if a connection fails or the server breaks the promise of the QoS.\n"
+        "Example:\n"
+        "  geminga perf mqtt --publishers 1000 --subscribers 10 --groups 10 -r 0 -time 10s",
+    .options = &table,
+    .run = run_mqtt,
+};

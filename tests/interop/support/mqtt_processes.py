@@ -1,0 +1,94 @@
+"""Any MQTT server as a process on loopback, and Mosquitto. Needs only Python's own modules."""
+
+import contextlib
+import getpass
+import os
+import signal
+import subprocess
+import tempfile
+from pathlib import Path
+
+from tests.interop.support.mqtt_wire import Client, Refused
+from tests.interop.support.registries import conda_forge
+from tests.interop.support.servers import START_TIMEOUT_S, free_ports, wait_until
+
+UNAVAILABLE = (0x03, 0x88, 0x89)  # codes of CONNACK after which a device tries again
+
+
+def connect_patiently(port, client_id=None, **options):
+    """A Client. It tries again while the server says that it is unavailable, as it may after a start."""
+    def attempt():
+        try:
+            return Client(port, client_id, **options)
+        except Refused as refusal:
+            if refusal.code not in UNAVAILABLE:
+                raise
+            return None
+    return wait_until("the server is available", attempt)
+
+
+class MqttServer:
+    mqtt_port: int
+
+    def connect(self, client_id=None, **options):
+        return connect_patiently(self.mqtt_port, client_id, **options)
+
+
+def mosquitto_program(name):
+    """From conda-forge, because Debian's package starts a daemon."""
+    return str(next(conda_forge("mosquitto", "mosquitto=2").glob(f"*bin/{name}")))
+
+
+class MqttProcess(MqttServer):
+    """A context manager. A subclass has command()."""
+
+    def __init__(self, parent=None):
+        self.own = tempfile.TemporaryDirectory(prefix="mqtt-", dir=parent)
+        self.folder, self.process, self.environment = Path(self.own.name), None, {}
+        self.mqtt_port, = free_ports(1)
+
+    def __enter__(self):
+        try:
+            self.start()
+        except BaseException:
+            self.__exit__()
+            raise
+        return self
+
+    def __exit__(self, *_):
+        self.end(signal.SIGKILL)
+        self.own.cleanup()
+
+    def start(self):
+        with open(self.folder / "log", "ab") as log:
+            self.process = subprocess.Popen(self.command(), stdin=subprocess.DEVNULL, stdout=log, cwd=self.folder,
+                                            stderr=subprocess.STDOUT, env=os.environ | self.environment)
+        wait_until("the server accepts a client", self.serves)
+
+    def serves(self):
+        if self.process.poll() is not None:
+            raise RuntimeError(f"the server ended with {self.process.returncode}:\n{self.whole_log()[-4000:]}")
+        with contextlib.suppress(ConnectionError), Client(self.mqtt_port, version=4):
+            return True
+        return False
+
+    def whole_log(self):
+        return (self.folder / "log").read_text(errors="replace")
+
+    def end(self, number):
+        if self.process:
+            self.process.send_signal(number)
+            self.process.wait(START_TIMEOUT_S)
+            self.process = None
+
+
+class Mosquitto(MqttProcess):
+    def __init__(self, config=(), parent=None):
+        """config: lines of mosquitto.conf."""
+        super().__init__(parent)
+        lines = [f"user {getpass.getuser()}", "allow_anonymous true", "set_tcp_nodelay true", "max_queued_messages 0",
+                 "max_packet_size 1048576", f"listener {self.mqtt_port} 127.0.0.1", *config]
+        (self.folder / "mosquitto.conf").write_text("".join(f"{line}\n" for line in lines))
+
+    def command(self):
+        return [mosquitto_program("mosquitto"), "-c", str(self.folder / "mosquitto.conf")]
