@@ -86,3 +86,9 @@ gem_fuzz_target(kafka_groups SOURCES kafka/fuzz_kafka_groups.c DEPENDS gem_broke
 gem_fuzz_target(kafka_sasl SOURCES kafka/fuzz_kafka_sasl.c DEPENDS gem_broker_kafka gem::jansson gem_runtime)
 gem_fuzz_target(nng_request SOURCES fuzz_nng_request.c
     DEPENDS gem_broker_nng gem_broker_base gem_proto gem_runtime)
+
+file(GLOB mqtt_targets CONFIGURE_DEPENDS mqtt/*.c)
+foreach(source IN LISTS mqtt_targets)
+    string(REGEX REPLACE ".*/fuzz_(.*)\\.c" "\\1" name "${source}")
+    gem_fuzz_target(${name} SOURCES "${source}" DEPENDS gem_broker_mqtt gem::jansson gem_proto gem_runtime)
+endforeach()
