@@ -4,6 +4,7 @@
 
 #include "runtime/digest/md5.h"
 #include "runtime/digest/password_hash.h"
+#include "runtime/hash.h"
 #include "runtime/log.h"
 
 enum { DIGEST = RT_MD5_SIZE, ROUNDS = 1000, SALT_MAX = 8, SUM_SIZE = 22, PASSWORD_MAX = 256 };
@@ -133,6 +134,27 @@ static bool hash_matches(struct rt_bytes password, const struct entry *entry) {
 
 // THE FILE
 
+struct broker_password_user {
+    UT_hash_handle hh;
+    struct rt_bytes line;
+};
+
+static const struct broker_password_user *user_find(const struct broker_passwords *passwords,
+                                                    struct rt_bytes name) {
+    struct broker_password_user *user = NULL;
+    if (name.size) HASH_FIND(hh, passwords->users, name.data, name.size, user);
+    return user;
+}
+
+// The first line of a name counts.
+static void user_add(struct broker_passwords *passwords, struct rt_bytes line) {
+    struct rt_bytes rest = line, name = field_next(&rest, ':');
+    if (user_find(passwords, name)) return;
+    struct broker_password_user *user = rt_arena_zero(&passwords->arena, 1, sizeof(*user));
+    user->line = rt_arena_copy(&passwords->arena, line);
+    HASH_ADD_KEYPTR(hh, passwords->users, user->line.data, name.size, user);
+}
+
 static rt_err line_check(struct rt_bytes line, unsigned number, unsigned *highest_cost,
                          struct rt_why *why) {
     struct entry entry;
@@ -149,38 +171,47 @@ static rt_err line_check(struct rt_bytes line, unsigned number, unsigned *highes
     return RT_OK;
 }
 
-rt_err broker_passwords_open(struct broker_passwords *passwords, struct rt_machine *machine,
-                             const char *given, struct rt_why *why) {
+rt_err broker_passwords_parse(struct broker_passwords *passwords, struct rt_bytes lines,
+                              struct rt_why *why) {
     unsigned highest_cost = 0;
-    rt_err err = broker_key_read(machine, given, &passwords->lines, why);
-    struct rt_bytes rest = rt_buf_bytes(&passwords->lines);
-    for (unsigned number = 1; rest.size && !err; number++) {
-        struct rt_bytes line = line_next(&rest);
-        if (line.size) err = line_check(line, number, &highest_cost, why);
+    for (unsigned number = 1; lines.size; number++) {
+        struct rt_bytes line = line_next(&lines);
+        if (!line.size) continue;
+        rt_err err = line_check(line, number, &highest_cost, why);
+        if (err) return err;
+        user_add(passwords, line);
     }
-    if (!err && highest_cost > COST_QUIET_MAX)
+    if (highest_cost > COST_QUIET_MAX)
         rt_log_warn("broker",
                     "basicAuthConf has the bcrypt cost %u: each login of that user delays other "
                     "clients; use a cost of %d or less, or tokens",
                     highest_cost, COST_QUIET_MAX);
+    return RT_OK;
+}
+
+rt_err broker_passwords_open(struct broker_passwords *passwords, struct rt_machine *machine,
+                             const char *given, struct rt_why *why) {
+    struct rt_buf lines = {0};
+    rt_err err = broker_key_read(machine, given, &lines, why);
+    if (!err) err = broker_passwords_parse(passwords, rt_buf_bytes(&lines), why);
+    rt_buf_fini(&lines);
     return err ? rt_why_prefix(why, err, "basicAuthConf") : RT_OK;
 }
 
 void broker_passwords_close(struct broker_passwords *passwords) {
-    rt_buf_fini(&passwords->lines);
+    HASH_CLEAR(hh, passwords->users);
+    rt_arena_fini(&passwords->arena);
 }
 
 rt_err broker_password_check(const struct broker_passwords *passwords, struct rt_bytes credentials,
                              struct rt_arena *arena, struct broker_identity *identity,
                              struct rt_why *why) {
     struct rt_bytes password = credentials, name = field_next(&password, ':');
-    struct rt_bytes rest = rt_buf_bytes(&passwords->lines);
-    while (rest.size && password.size <= PASSWORD_MAX) {
-        struct entry entry;
-        if (!entry_read(line_next(&rest), &entry) || !rt_bytes_equal(entry.name, name)) continue;
-        if (!hash_matches(password, &entry)) break;
-        identity->role = rt_arena_text(arena, name);
-        return RT_OK;
-    }
-    return rt_why_set(why, RT_EACCESS, "unknown user or invalid password");
+    const struct broker_password_user *user = user_find(passwords, name);
+    struct entry entry;
+    if (!user || password.size > PASSWORD_MAX || !entry_read(user->line, &entry) ||
+        !hash_matches(password, &entry))
+        return rt_why_set(why, RT_EACCESS, "unknown user or invalid password");
+    identity->role = rt_arena_text(arena, name);
+    return RT_OK;
 }

@@ -9,7 +9,8 @@
 #include "broker/auth/tokens.h"
 
 struct broker_passwords {
-    struct rt_buf lines;
+    struct broker_password_user *users;  // a hash table by name
+    struct rt_arena arena;
 };
 
 // `given` has the same forms as a key (broker_key_read). RT_EINVAL: a line is invalid, or its
@@ -17,6 +18,10 @@ struct broker_passwords {
 RT_CHECK
 rt_err broker_passwords_open(struct broker_passwords *passwords, struct rt_machine *machine,
                              const char *given, struct rt_why *why);
+// The same for the content of a file. The users in front of an invalid line are known afterwards.
+RT_CHECK
+rt_err broker_passwords_parse(struct broker_passwords *passwords, struct rt_bytes lines,
+                              struct rt_why *why);
 void broker_passwords_close(struct broker_passwords *passwords);
 
 // credentials: NAME:PASSWORD; the name is the role. RT_EACCESS: name or password is wrong.

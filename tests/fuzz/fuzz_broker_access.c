@@ -11,12 +11,14 @@
 #include "tests/fuzz/fuzz.h"
 
 static void passwords_check(struct rt_bytes bytes) {
-    const struct broker_passwords passwords = {{.data = (uint8_t *)bytes.data, .size = bytes.size}};
+    struct broker_passwords passwords = {0};
     struct broker_identity identity = {0};
     struct rt_arena arena = {0};
     struct rt_why why;
+    RT_IGNORE(broker_passwords_parse(&passwords, bytes, &why));
     if (!broker_password_check(&passwords, RT_BYTES_LITERAL("a:"), &arena, &identity, &why))
         assert(strcmp(identity.role, "a") == 0);
+    broker_passwords_close(&passwords);
     rt_arena_fini(&arena);
 }
 

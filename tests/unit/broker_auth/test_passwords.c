@@ -17,13 +17,14 @@
     "other:$apr1$xy$Mas5JNOomSJZe0wjlPk3a."
 
 static rt_err check(const char *text) {
-    const struct broker_passwords passwords = {
-        {.data = (uint8_t *)LINES, .size = sizeof(LINES) - 1}};
+    struct broker_passwords passwords = {0};
     struct broker_identity identity = {0};
     struct rt_arena arena = {0};
     struct rt_why why;
+    cr_assert_eq(broker_passwords_parse(&passwords, rt_bytes_of(LINES), &why), RT_OK);
     rt_err err = broker_password_check(&passwords, rt_bytes_of(text), &arena, &identity, &why);
     if (!err) cr_expect_eq(strncmp(identity.role, text, strlen(identity.role)), 0);
+    broker_passwords_close(&passwords);
     rt_arena_fini(&arena);
     return err;
 }
