@@ -239,7 +239,8 @@ static bool rate_admits(struct mqtt_front *front) {
 }
 
 static void terms_take(struct mqtt_conn *conn, const struct proto_mqtt_packet *packet) {
-    uint16_t longest_s = (uint16_t)conn->front->settings->keep_alive_max_s;
+    const struct mqtt_settings *settings = conn->front->settings;
+    uint16_t longest_s = (uint16_t)settings->keep_alive_max_s;
     uint16_t asked_s = packet->connect.keep_alive_s;
     bool is_v5 = conn->version == PROTO_MQTT_V5;
     uint32_t size_max =
@@ -250,6 +251,10 @@ static void terms_take(struct mqtt_conn *conn, const struct proto_mqtt_packet *p
     conn->session_expiry_s =
         proto_mqtt_property_number(packet->properties, PROTO_MQTT_SESSION_EXPIRY,
                                    is_v5 || packet->connect.clean ? 0 : PROTO_MQTT_NEVER_EXPIRES);
+    int64_t aliases =
+        proto_mqtt_property_number(packet->properties, PROTO_MQTT_TOPIC_ALIAS_MAXIMUM, 0);
+    conn->aliases_out_max =
+        (uint16_t)(aliases < settings->aliases_max ? aliases : settings->aliases_max);
     conn->auth_method = auth_method_of(packet);
 }
 

@@ -5,6 +5,8 @@
 #include "broker/listeners/mqtt/front/websocket.h"
 
 enum { IN_PLACE_MAX = 4 << 10 };  // larger packets are encoded into a buffer first
+enum { ALIASES_MAX = 32, ALIASED_NAME_MAX = 256 };
+enum { ALIAS_GROWTH_MAX = 5 };  // the property, and one more byte in each of two lengths
 
 static void answer_send(struct mqtt_conn *conn, struct rt_bytes packet) {
     if (!packet.size) return;
@@ -53,6 +55,18 @@ static void publish_send(struct mqtt_conn *conn, const struct proto_mqtt_deliver
     assert(w.written == size);
 }
 
+// The first names that a device gets keep their aliases.
+static void alias_use(struct mqtt_conn *conn, struct proto_mqtt_delivery *publish) {
+    if (publish->topic.size > ALIASED_NAME_MAX) return;
+    uint16_t alias = mqtt_aliases_find(conn->aliases_out, publish->topic);
+    if (alias > conn->aliases_out_max || alias > ALIASES_MAX) return;
+    publish->alias = alias;
+    if (mqtt_aliases_name(conn->aliases_out, alias).size)
+        publish->topic.size = 0;
+    else
+        mqtt_aliases_define(&conn->aliases_out, alias, publish->topic);
+}
+
 // The shard stops sending to a full socket by itself. This is for very many of them at once.
 static bool must_shed(const struct mqtt_conn *conn) {
     const struct rt_budget *budget = &conn->front->stream_budget;
@@ -75,6 +89,10 @@ bool mqtt_output_delivery(struct mqtt_conn *conn, const struct mqtt_delivery *de
     if (!delivery->qos && !delivery->retain && must_shed(conn)) {
         mqtt_front_count(front, &front->dropped);
         return false;
+    }
+    if (conn->aliases_out_max && size + ALIAS_GROWTH_MAX <= conn->packet_size_max) {
+        alias_use(conn, &publish);
+        size = proto_mqtt_delivery_size(&publish, conn->version);
     }
     publish_send(conn, &publish, size);
     mqtt_front_count(front, &front->sent);

@@ -26,41 +26,15 @@ static uint8_t permission_refusal(const struct mqtt_conn *conn, bool is_permitte
     return PROTO_MQTT_NOT_AUTHORIZED;
 }
 
-// ALIASES
-
-struct mqtt_alias {
-    uint32_t size;
-    uint8_t name[];
-};
-
-static void alias_define(struct mqtt_conn *conn, struct mqtt_alias **slot, struct rt_bytes name) {
-    if (*slot) conn->alias_bytes -= (*slot)->size;
-    *slot = rt_realloc(*slot, sizeof(**slot) + name.size);
-    (*slot)->size = (uint32_t)name.size;
-    memcpy((*slot)->name, name.data, name.size);
-    conn->alias_bytes += (*slot)->size;
-    if (conn->alias_bytes > ALIAS_BYTES_MAX)
-        mqtt_conn_reject(conn, PROTO_MQTT_QUOTA_EXCEEDED, "the names of aliases exceed 128 KiB");
-}
-
 // Defines the alias, or replaces an empty name. It may end the connection.
-static void alias_apply(struct mqtt_conn *conn, uint32_t alias, struct rt_bytes *name) {
-    size_t most = (size_t)conn->front->settings->aliases_max;
-    if (alias > most)
+static void alias_apply(struct mqtt_conn *conn, uint16_t alias, struct rt_bytes *name) {
+    if (alias > conn->front->settings->aliases_max)
         return mqtt_conn_reject(conn, PROTO_MQTT_ALIAS_INVALID, "the alias is above the maximum");
-    if (!conn->aliases)
-        conn->aliases = (struct mqtt_alias **)rt_alloc_zero(most, sizeof(struct mqtt_alias *));
-    struct mqtt_alias **slot = &conn->aliases[alias - 1];
-    if (name->size) return alias_define(conn, slot, *name);
-    if (!*slot) return mqtt_conn_reject(conn, PROTO_MQTT_PROTOCOL_ERROR, "the alias is unknown");
-    *name = RT_BYTES((*slot)->name, (*slot)->size);
-}
-
-void mqtt_requests_fini(struct mqtt_conn *conn) {
-    for (int64_t i = 0; conn->aliases && i < conn->front->settings->aliases_max; i++)
-        rt_free(conn->aliases[i]);
-    rt_free((void *)conn->aliases);
-    rt_free(conn->unreleased);
+    if (name->size && mqtt_aliases_define(&conn->aliases_in, alias, *name) > ALIAS_BYTES_MAX)
+        return mqtt_conn_reject(conn, PROTO_MQTT_QUOTA_EXCEEDED,
+                                "the names of aliases exceed 128 KiB");
+    *name = mqtt_aliases_name(conn->aliases_in, alias);
+    if (!name->size) mqtt_conn_reject(conn, PROTO_MQTT_PROTOCOL_ERROR, "the alias is unknown");
 }
 
 // RECEIVE MAXIMUM. Only publishes that wait for the device's PUBREL count against it. Several
@@ -114,7 +88,7 @@ void mqtt_requests_publish(struct mqtt_conn *conn, const struct proto_mqtt_packe
     struct proto_mqtt_content content = packet->publish;
     uint32_t alias = proto_mqtt_property_number(packet->properties, PROTO_MQTT_TOPIC_ALIAS, 0);
     mqtt_front_count(front, &front->received);
-    if (alias) alias_apply(conn, alias, &content.topic);
+    if (alias) alias_apply(conn, (uint16_t)alias, &content.topic);
     if (conn->state != MQTT_CONN_OPEN) return;
     if (!window_admits(conn, content.qos, packet->id))
         return mqtt_conn_reject(conn, PROTO_MQTT_RECEIVE_MAXIMUM_EXCEEDED,

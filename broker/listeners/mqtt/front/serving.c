@@ -66,7 +66,9 @@ static void on_closed(struct rt_conn *stream, rt_err why) {
     if (why == RT_ETIMEDOUT && conn->state == MQTT_CONN_OPEN)
         mqtt_conn_log(conn, "closed a connection", "the client has stopped reading");
     mqtt_input_end(conn);
-    mqtt_requests_fini(conn);
+    mqtt_aliases_free(conn->aliases_in);
+    mqtt_aliases_free(conn->aliases_out);
+    rt_free(conn->unreleased);
     mqtt_websocket_free(conn->websocket);
     broker_connection_end(&conn->admission);
     rt_timer_cancel(&conn->timer);

@@ -4,6 +4,7 @@
 
 #include "broker/listeners/mqtt/core/endpoints.h"
 #include "broker/listeners/mqtt/core/server.h"
+#include "broker/listeners/mqtt/front/aliases.h"
 #include "broker/listeners/mqtt/link/front_end.h"
 #include "broker/listeners/mqtt/rules/permissions.h"
 #include "broker/service/identity/logins.h"
@@ -57,19 +58,19 @@ struct mqtt_conn {
     struct mqtt_websocket *websocket;
     struct rt_buf input;    // received, and not handled yet
     struct rt_buf connect;  // the CONNECT, until the channel has it
-    struct mqtt_alias **aliases;
+    struct mqtt_aliases *aliases_in, *aliases_out;
     uint16_t *unreleased;  // MQTT 5: the ids of QoS 2 publishes without PUBREL
 
     struct rt_timer timer;
     uint64_t since_ns;       // of the state; while OPEN, of the last packet
     uint64_t expires_ns;     // of the credentials; 0: never
     const char *end_reason;  // static; with `end_code` while FINISHING
-    uint32_t hoarded_bytes, alias_bytes;
+    uint32_t hoarded_bytes;
     uint32_t unanswered;        // requests
     uint32_t unread_bytes;      // of answers that were queued since the stream became full
     uint32_t packet_size_max;   // that the device accepts
     uint32_t session_expiry_s;  // as the device has asked for it
-    uint16_t keep_alive_s, unreleased_count;
+    uint16_t keep_alive_s, unreleased_count, aliases_out_max;
     uint8_t state, version, end_code;
     uint8_t endpoint;     // an index
     uint8_t auth_method;  // an index into the table of connect.c; 0: none
