@@ -409,6 +409,43 @@ Test(coordinator, clients_that_gave_up_waiting_get_no_transaction) {
     stage_close(1);
 }
 
+static void former_ask(void) {
+    ending = (struct plain){.request = {.kind = TXN_JOIN, .done = on_plain}};
+    txn_coordinator_ask(&world.brokers[0]->coordinator, &ending.request);
+}
+
+Test(coordinator, a_former_owner_does_not_deny_a_transaction_of_its_successor) {
+    stage_open(1);
+    turn(broker_open);
+    pass_ms(100);
+    turn(begin_all);
+    pass_ms(100);
+    cr_assert(plain[0].is_done && plain[0].result == TXN_DONE && plain[0].request.sequence == 0);
+    cr_assert_eq(world.brokers[0]->coordinator.state, TXN_COORDINATOR_READY);
+    turn(former_ask);
+    pass_ms(1000);
+    cr_expect(ending.is_done && ending.result == TXN_NO_COORDINATOR);
+    stage_close(1);
+}
+
+static void end_unknown_and_begin(void) {
+    end_first();
+    plain_ask(&plain[0], TXN_BEGIN);
+}
+
+Test(coordinator, a_question_before_the_first_transaction_takes_no_number) {
+    stage_open(1);
+    turn(end_unknown_and_begin);
+    pass_ms(1000);
+    cr_expect(ending.is_done && ending.result == TXN_UNKNOWN);
+    turn(broker_open);
+    pass_ms(1000);
+    turn(begin_one_more);
+    pass_ms(1000);
+    cr_expect_eq(plain[ACTIVE_MAX].request.sequence, 1);
+    stage_close(1);
+}
+
 // Pulsar's brokers read only the last ledger, and take the number from the property if it is empty.
 Test(coordinator, the_highest_number_is_known_while_the_last_ledger_is_empty) {
     stage_open(1);

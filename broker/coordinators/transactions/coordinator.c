@@ -85,9 +85,9 @@ static bool change_store(struct txn_coordinator *self, struct txn_record *record
     return true;
 }
 
-static void change_answer(const struct change *change) {
+static void change_answer(const struct change *change, enum txn_result result) {
     rt_list_remove(&change->request->link);
-    request_end(change->owner, change->request, TXN_DONE);
+    request_end(change->owner, change->request, result);
 }
 
 // ENDING
@@ -332,7 +332,7 @@ static void on_begun(struct txn_append *append) {
     const struct change *change = rt_container_of(append, const struct change, append);
     change->owner->creating--;
     change->owner->counts.created++;
-    change_answer(change);
+    change_answer(change, TXN_DONE);
 }
 
 static void begin(struct txn_coordinator *self, struct txn_request *request) {
@@ -396,7 +396,7 @@ static bool may_use(const struct txn_request *request, const char *owner) {
 }
 
 static void on_joined(struct txn_append *append) {
-    change_answer(rt_container_of(append, const struct change, append));
+    change_answer(rt_container_of(append, const struct change, append), TXN_DONE);
 }
 
 static void join(struct txn_coordinator *self, struct txn_run *run, struct txn_request *request) {
@@ -438,6 +438,18 @@ static enum txn_result repeated_end(const struct txn_coordinator *self,
     return is_same && !is_known && may_use(request, outcome->owner) ? TXN_DONE : TXN_UNKNOWN;
 }
 
+static void on_absence_proven(struct txn_append *append) {
+    change_answer(rt_container_of(append, const struct change, append), TXN_UNKNOWN);
+}
+
+// A topic aborts a transaction that is unknown here. But another broker may have taken the log over
+// and begun it. So the answer waits for a record without effect, which a fenced log refuses.
+static void absence_prove(struct txn_coordinator *self, struct txn_request *request) {
+    struct txn_record record = {.kind = TXN_RECORD_ADD_PARTITION, .sequence = request->sequence};
+    if (!change_store(self, &record, request, on_absence_proven))
+        request_end(self, request, TXN_NO_COORDINATOR);
+}
+
 void txn_coordinator_ask(struct txn_coordinator *self, struct txn_request *request) {
     rt_list_init(&request->link);
     if (self->state != TXN_COORDINATOR_READY) return request_end(self, request, TXN_NO_COORDINATOR);
@@ -446,6 +458,8 @@ void txn_coordinator_ask(struct txn_coordinator *self, struct txn_request *reque
         return hold(self, request);
     }
     const struct txn *txn = txn_table_find(&self->table, request->sequence);
+    if (!txn && !txn_table_outcome(&self->table, request->sequence))
+        return absence_prove(self, request);
     if (!txn) return request_end(self, request, repeated_end(self, request));
     if (!may_use(request, txn->owner)) return request_end(self, request, TXN_UNKNOWN);
     if (request->kind == TXN_JOIN)

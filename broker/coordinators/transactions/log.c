@@ -77,7 +77,7 @@ static rt_err entry_take(struct txn_log *log, const struct managed_entry *entry)
                                         is_batch ? (uint32_t)count : 0};
         uint64_t last =
             records[i].has_last_sequence ? records[i].last_sequence : records[i].sequence;
-        if (last >= log->next_sequence) log->next_sequence = last + 1;
+        if (last + 1 > log->next_sequence) log->next_sequence = last + 1;
         if (is_needed(log, place)) log->events->stored(log, &records[i], place);
     }
     return err;
@@ -145,7 +145,7 @@ static void op_end(struct txn_log *log);
 static void highest_store(struct txn_log *log, uint64_t next, managed_op_done_fn *done) {
     log->is_busy = true;
     log->has_rolled = false;
-    snprintf(log->highest, sizeof(log->highest), "%" PRIu64, next - 1);
+    snprintf(log->highest, sizeof(log->highest), "%" PRId64, (int64_t)(next - 1));
     managed_ledger_set_property(log->ledger, &log->op, rt_bytes_of(highest_property),
                                 rt_bytes_of(log->highest), done);
 }
@@ -243,7 +243,7 @@ bool txn_log_append(struct txn_log *log, struct txn_append *append, const struct
     rt_err err = log->is_open && !log->is_lost && !log->closed ? RT_OK : RT_ECLOSED;
     append->log = log;
     append->done = done;
-    if (record->has_last_sequence && record->last_sequence >= log->next_sequence)
+    if (record->has_last_sequence && record->last_sequence + 1 > log->next_sequence)
         log->next_sequence = record->last_sequence + 1;
     txn_record_encode(record, &bytes);
     if (bytes.size > RECORD_BYTES_MAX) err = RT_ETOOBIG;

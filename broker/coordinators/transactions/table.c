@@ -119,7 +119,7 @@ struct txn *txn_table_apply(struct txn_table *table, const struct txn_record *re
                             struct txn_place place) {
     struct txn *txn = txn_table_find(table, record->sequence);
     uint64_t last = record->has_last_sequence ? record->last_sequence : record->sequence;
-    if (last >= table->next) table->next = last + 1;
+    if (last + 1 > table->next) table->next = last + 1;  // `last` is -1 before the first one
     if (!txn && record->kind == TXN_RECORD_NEW) txn = txn_new(table, record);
     if (!txn || is_refused(txn, record)) return NULL;
     place_add(txn, place);
