@@ -11,7 +11,7 @@
 #include "broker/service/offsets/polled.h"
 
 enum {
-    BROKER_POLL_BYTES_MAX = 16 << 20,
+    BROKER_POLL_BYTES_MAX = 8 << 20,
     BROKER_POLL_WAIT_MAX_MS = 300000,
     // A round waits this long for a topic that is being loaded or read, whatever its own time is.
     // After that the work goes on for a later round.

@@ -8,7 +8,7 @@ enum {
     LENGTH_BYTES = 4,
     LOGIN_FRAME_BYTES_MAX = 512 << 10,
     LOGIN_MS = 30000,
-    RUNNING_BYTES_MAX = 16 << 20,  // a connection with more in its requests is not read
+    RUNNING_BYTES_MAX = 8 << 20,  // a connection with more in its requests is not read
     OUTPUT_BYTES_MAX = 256 << 20,
     TEXTS_BYTES = 128,
     COMMON_NAME_SIZE = 256
@@ -71,7 +71,9 @@ static rt_err frame_measure(struct rt_conn *stream, struct rt_bytes have, size_t
     const struct kafka_conn *conn = conn_of(stream);
     struct rt_reader reader = rt_reader_over(have);
     size_t length = rt_read_be32(&reader);
-    bool is_stranger = conn->endpoint->has_sasl && !conn->principal.is_known;
+    bool is_stranger =
+        !conn->principal.is_known &&
+        (conn->endpoint->has_sasl || broker_service_authenticates(conn->principal.service));
     *size = rt_reader_failed(&reader) ? 0 : LENGTH_BYTES + length;
     return is_stranger && length > LOGIN_FRAME_BYTES_MAX ? RT_ETOOBIG : RT_OK;
 }
