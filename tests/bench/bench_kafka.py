@@ -5,15 +5,15 @@
 Servers: geminga, which syncs before it confirms; kafka, which never syncs; synced, a Kafka with
 log.flush.interval.messages=1. Each keeps one copy, and starts empty for each row.
 
-Rows: default, tuned, many-default, many-tuned, small. The tuned client has batches of 256 KiB and requests of 8 MiB.
-Java's producer looks at every partition for each request, which limits many-default with any server.
-Without --all, which takes about three times as long, the rows many-... run only on Geminga and are not read back,
-and small is left out.
+Rows: default, tuned, many-default, many-tuned, small. The tuned client has batches of 256 KiB, requests of 8 MiB
+and a send buffer of 4 MiB. Java's producer looks at every partition each time that it has filled its send buffer, which
+limits many-default with any server. Without --all, which takes about three times as long, the rows many-... run only
+on Geminga and are not read back, and small is left out.
 
 One idempotent producer with acks=all sends random bytes as fast as it can, after a warm-up. Its rate counts the time
 until all is on the disk. Then a consumer reads the topic, with an empty page cache. A missing or surplus record ends
 the benchmark. CPU time and memory are those of the server's process, without the kernel's write-back and page cache,
-and without Java's compiler.
+and without Java's compiler. A further line adds the kernel's threads, which write Kafka's pages to the disk.
 
 The exit status is 1 if a goal is not met. Run it on an idle machine with twice --mib of free disk space.
 """
@@ -33,9 +33,9 @@ from tests.bench.kafka_loads import (  # noqa: E402
 ROWS = ("default", "tuned", "many-default", "many-tuned", "small")
 FULL, QUICK = {"mib": 4000, "partitions": 10000}, {"mib": 500, "partitions": 1000}
 WARM_UP_SHARE = 0.1
-SYNCED_SHARE = 0.25  # a Kafka that syncs is slow, and the page cache hides nothing of it
+SYNCED_SHARE = 0.1  # a Kafka that syncs is slow, and the page cache hides nothing of it
 QUIET_S = 5
-TUNED = ("batch.size=262144", "max.request.size=8388608")
+TUNED = ("batch.size=262144", "max.request.size=8388608", "send.buffer.bytes=4194304")
 
 
 def loads(options):
@@ -94,6 +94,7 @@ def print_row(report, row, results):
     line("messages/s, until confirmed", "confirmed", theirs)
     line("p99 at that rate, ms", "p99", theirs)
     line("CPU s per million", "cpu", theirs, "{:.2f}", most=0.5)
+    line("  with the kernel's threads", "whole_cpu", theirs, "{:.2f}")
     line("read back: messages/s", "read_rate", theirs)
     line("read back: CPU s per million", "read_cpu", theirs, "{:.2f}")
     line("most memory, MiB", "memory", theirs, most=0.2)

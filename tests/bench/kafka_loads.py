@@ -18,6 +18,7 @@ SERVER_JAVA = ("-Xmx1G", "-Xms1G", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20", "-
                "-XX:+ExplicitGCInvokesConcurrent", "-XX:MaxInlineLevel=15", "-XX:-UseDynamicNumberOfCompilerThreads")
 CLIENT_JAVA = ("-Xmx1G", "-Xms1G", "-XX:+UseSerialGC")
 SERVERS = ("geminga", "kafka", "synced")
+KERNEL_THREAD_FLAG = 0x200000
 
 
 @dataclass(frozen=True)
@@ -58,6 +59,17 @@ def work_s(server):
     return cpu_s(server.process) - ticks / os.sysconf("SC_CLK_TCK")
 
 
+def kernel_threads_s():
+    """The CPU time of each of the kernel's threads. A container shows none."""
+    times = {}
+    for path in Path("/proc").glob("[0-9]*/stat"):
+        with contextlib.suppress(FileNotFoundError, ProcessLookupError):
+            fields = path.read_text().rpartition(")")[2].split()
+            if int(fields[6]) & KERNEL_THREAD_FLAG:
+                times[path] = sum(map(int, fields[11:13])) / os.sysconf("SC_CLK_TCK")
+    return times
+
+
 def stored_count(server, topic):
     lines = tool("GetOffsetShell", "--bootstrap-server", server.bootstrap, "--topic", topic).splitlines()
     return sum(int(line.rpartition(":")[2]) for line in lines)
@@ -76,16 +88,18 @@ def produce(server, topic, load, count, flags=()):
         "RandomLoad", "--bootstrap-server", server.bootstrap, "--topic", topic, "--num-records", count,
         "--throughput", -1, "--payload-file", payload, *flags, "--command-property", "acks=all",
         "interceptor.classes=RandomLoad", *load.properties, java=CLIENT_JAVA)
-    before_s = work_s(server)
+    before_s, kernel_before = work_s(server), kernel_threads_s()
     summary = run(command, timeout=WAIT_S).splitlines()[-1]
     ended = time.monotonic()
     os.sync()
     sync_s = time.monotonic() - ended
+    own_s = work_s(server) - before_s
+    kernel_s = sum(time_s - kernel_before.get(path, 0) for path, time_s in kernel_threads_s().items())
     found = re.match(r"(\d+) records sent, ([\d.]+) records/sec.* (\d+) ms 99th", summary)
     if not found or int(found[1]) != count:
         raise RuntimeError(f"not all of {count} records were confirmed: {summary}")
     return {"rate": count / (count / float(found[2]) + sync_s), "confirmed": float(found[2]), "p99": int(found[3]),
-            "cpu": (work_s(server) - before_s) * 1e6 / count}
+            "cpu": own_s * 1e6 / count, "whole_cpu": (own_s + kernel_s) * 1e6 / count}
 
 
 def touch(server, topic, partitions):
