@@ -1,6 +1,7 @@
 #include "broker/config/log_configs.h"
 
 #include <ctype.h>
+#include <jansson.h>
 #include <stdlib.h>
 
 enum { DAY_MS = 24 * 3600 * 1000, NUMBER_SIZE = 64 };
@@ -65,6 +66,7 @@ static const struct integer_config {
     {INTEGER("message.timestamp.after.max.ms", timestamp_after_max_ms), 0, INT64_MAX, INT64_MAX},
     {INTEGER("retention.ms", retention_ms), -1, BROKER_LOG_UNSET, -1},
     {INTEGER("retention.bytes", retention_bytes), -1, BROKER_LOG_UNSET, -1},
+    {INTEGER("source.retention.ms", source_retention_ms), -1, 0, -1},
     {INTEGER("segment.ms", segment_ms), 1, BROKER_LOG_UNSET, BROKER_LOG_UNSET},
     {INTEGER("segment.bytes", segment_bytes), 1, BROKER_LOG_UNSET, BROKER_LOG_UNSET},
     {INTEGER("delete.retention.ms", tombstone_ms), 0, DAY_MS, INT64_MAX},
@@ -103,7 +105,27 @@ struct broker_log_configs broker_log_configs_read(broker_log_property_fn *proper
     return configs;
 }
 
-struct broker_retention broker_log_retention_default(struct broker_retention inherited) {
+bool broker_log_is_marked(broker_log_property_fn *property, const void *source) {
+    static const char *const marks[] = {BROKER_OFFSETS_MARK,
+                                        BROKER_LOG_NONCE,
+                                        (BROKER_LOG_SOURCE_RETENTION),
+                                        (BROKER_LOG_CONFIG_PREFIX "cleanup.policy"),
+                                        (BROKER_LOG_CONFIG_PREFIX "retention.ms"),
+                                        (BROKER_LOG_CONFIG_PREFIX "retention.bytes")};
+    for (size_t i = 0; i < sizeof(marks) / sizeof(marks[0]); i++) {
+        if (property(source, marks[i]).data) return true;
+    }
+    return false;
+}
+
+struct rt_bytes broker_log_json_property(const void *properties, const char *key) {
+    const json_t *value = json_object_get(properties, key);
+    return RT_BYTES(json_string_value(value), json_string_length(value));
+}
+
+struct broker_retention broker_log_retention_default(struct broker_retention inherited,
+                                                     int64_t source_retention_ms) {
     if (inherited.ms && inherited.bytes) return inherited;
-    return (struct broker_retention){BROKER_LOG_RETENTION_MS, -1};
+    bool is_longer = source_retention_ms < 0 || source_retention_ms > BROKER_LOG_RETENTION_MS;
+    return (struct broker_retention){is_longer ? source_retention_ms : BROKER_LOG_RETENTION_MS, -1};
 }

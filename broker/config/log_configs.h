@@ -8,6 +8,10 @@
 #define BROKER_LOG_CONFIG_PREFIX "kafka."
 // Random text, on topics that were created through Kafka's protocol.
 #define BROKER_LOG_NONCE "geminga.kafkaNonce"
+// On a managed ledger that a client has used by offset, and on its partitioned topic.
+#define BROKER_OFFSETS_MARK "geminga.offsets"
+// On a topic that gets its messages from another cluster: how long they are kept there.
+#define BROKER_LOG_SOURCE_RETENTION BROKER_LOG_CONFIG_PREFIX "source.retention.ms"
 
 enum { BROKER_LOG_UNSET = -2, BROKER_LOG_RETENTION_MS = 7 * 24 * 3600 * 1000 };
 
@@ -19,7 +23,8 @@ struct broker_log_configs {
     int64_t timestamp_before_max_ms, timestamp_after_max_ms;
     // BROKER_LOG_UNSET: the namespace or the broker decides. A retention of -1 has no limit.
     int64_t retention_ms, retention_bytes, segment_ms, segment_bytes;
-    int64_t tombstone_ms;  // delete.retention.ms
+    int64_t source_retention_ms;  // BROKER_LOG_SOURCE_RETENTION; 0: not set
+    int64_t tombstone_ms;         // delete.retention.ms
     int64_t compaction_lag_min_ms, compaction_lag_max_ms;
     double dirty_ratio_min;
 };
@@ -30,13 +35,20 @@ typedef struct rt_bytes broker_log_property_fn(const void *source, const char *k
 // one that deletes the least.
 struct broker_log_configs broker_log_configs_read(broker_log_property_fn *property,
                                                   const void *source);
+// Whether the properties are those of a topic that was created, configured or used through Kafka's
+// protocol, here or in a cluster that replicates it.
+bool broker_log_is_marked(broker_log_property_fn *property, const void *source);
+// A broker_log_property_fn for a JSON object, which may be NULL.
+struct rt_bytes broker_log_json_property(const void *properties, const char *key);
 
 // -1: no limit. If one is 0, nothing is kept.
 struct broker_retention {
     int64_t ms, bytes;
 };
-// Returns that of a topic without configs: the namespace's, or Kafka's if that keeps nothing.
-struct broker_retention broker_log_retention_default(struct broker_retention inherited);
+// Returns that of a topic without configs: the namespace's. If that keeps nothing, it is Kafka's
+// default, or source_retention_ms if that is longer.
+struct broker_retention broker_log_retention_default(struct broker_retention inherited,
+                                                     int64_t source_retention_ms);
 
 // VALUES. White space around them does not count.
 

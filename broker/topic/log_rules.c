@@ -11,10 +11,7 @@ static struct rt_bytes property_of(const void *topic, const char *key) {
 
 bool broker_topic_is_read_by_offset(const struct broker_topic *topic) {
     bool is_marked = managed_ledger_property(topic->log, BROKER_OFFSETS_MARK).size ||
-                     property_of(topic, BROKER_LOG_NONCE).data ||
-                     property_of(topic, BROKER_LOG_CONFIG_PREFIX "cleanup.policy").data ||
-                     property_of(topic, BROKER_LOG_CONFIG_PREFIX "retention.ms").data ||
-                     property_of(topic, BROKER_LOG_CONFIG_PREFIX "retention.bytes").data;
+                     broker_log_is_marked(property_of, topic);
     return is_marked && topic->name.is_persistent && !broker_topic_is_internal(&topic->name);
 }
 
@@ -29,7 +26,7 @@ struct broker_retention broker_topic_retention(const struct broker_topic *topic)
     const struct broker_log_configs configs = broker_topic_log_configs(topic);
     if (!configs.deletes) return (struct broker_retention){-1, -1};
     if (settings->has_own_retention) return retention;
-    retention = broker_log_retention_default(retention);
+    retention = broker_log_retention_default(retention, configs.source_retention_ms);
     if (configs.retention_ms != BROKER_LOG_UNSET) retention.ms = configs.retention_ms;
     if (configs.retention_bytes != BROKER_LOG_UNSET) retention.bytes = configs.retention_bytes;
     return retention;

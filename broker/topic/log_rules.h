@@ -10,9 +10,6 @@
 
 struct broker_topic;
 
-// The property of a managed ledger that a client has used by offset.
-#define BROKER_OFFSETS_MARK "geminga.offsets"
-
 // Whether the topic was created, configured or used through Kafka's protocol. Its readers have no
 // cursors, so a missing subscription does not show that its messages are not needed.
 bool broker_topic_is_read_by_offset(const struct broker_topic *topic);

@@ -1,5 +1,6 @@
 #include "broker/topic/properties.h"
 
+#include "broker/config/log_configs.h"
 #include "broker/json.h"
 #include "broker/partitions.h"
 #include "broker/topic/topic.h"
@@ -18,14 +19,10 @@ struct broker_whole {
     struct rt_arena arena;
     struct rt_timer retry;
     bool is_reading, reads_again;
+    bool needs_mark;  // BROKER_OFFSETS_MARK is to be written
 };
 
 // LOOKING UP
-
-static struct rt_bytes member_of(const json_t *properties, const char *key) {
-    const json_t *value = json_object_get(properties, key);
-    return RT_BYTES(json_string_value(value), json_string_length(value));
-}
 
 struct rt_bytes broker_subscription_property(const struct broker_subscription *subscription,
                                              const char *key) {
@@ -44,14 +41,31 @@ struct rt_bytes broker_topic_property(const struct broker_topic *topic,
     struct rt_bytes value = {0};
     if (subscription) value = broker_subscription_property(subscription, key);
     if (!value.size && topic->log) value = managed_ledger_property(topic->log, key);
-    if (!value.size && topic->whole) value = member_of(topic->whole->properties, key);
+    if (!value.size && topic->whole)
+        value = broker_log_json_property(topic->whole->properties, key);
     if (value.size) return value;
-    return member_of(broker_namespace_properties(&topic->topics->spaces, &topic->name), key);
+    return broker_log_json_property(
+        broker_namespace_properties(&topic->topics->spaces, &topic->name), key);
 }
 
 struct rt_bytes broker_topic_own_property(const struct broker_topic *topic, const char *key) {
-    if (topic->whole) return member_of(topic->whole->properties, key);
+    if (topic->whole) return broker_log_json_property(topic->whole->properties, key);
     return managed_ledger_property(topic->log, key);
+}
+
+json_t *broker_topic_own_properties(const struct broker_topic *topic) {
+    json_t *all = json_object();
+    if (topic->whole) {
+        json_object_update(all, topic->whole->properties);
+        return all;
+    }
+    const struct proto_ml_info *info = managed_ledger_info(topic->log);
+    for (size_t i = 0; i < info->property_count; i++) {
+        const struct proto_ml_property *pair = &info->properties[i];
+        json_object_setn_new(all, (const char *)pair->key.data, pair->key.size,
+                             broker_json_text(pair->value));
+    }
+    return all;
 }
 
 void broker_topic_properties_changed(struct broker_topic *topic) {
@@ -89,10 +103,10 @@ static void whole_free(struct broker_whole *whole) {
 
 static void whole_read(struct broker_whole *whole);
 
-static void on_read(struct meta_record_op *op, rt_err err) {
+// Ends a read, or the write behind it, which fires the watch.
+static void on_ended(struct meta_record_op *op, rt_err err) {
     struct broker_whole *whole = rt_container_of(op, struct broker_whole, op);
     struct broker_topics *topics = whole->topics;
-    if (!err && whole->partitions) whole_apply(whole, op->data);
     rt_arena_fini(&whole->arena);
     whole->is_reading = false;
     if (!whole->partitions)
@@ -102,6 +116,34 @@ static void on_read(struct meta_record_op *op, rt_err err) {
     else if (err && err != RT_ENOTFOUND)
         rt_timer_after(&whole->retry, RETRY_MS * RT_NS_PER_MS);
     broker_topics_drop(topics);
+}
+
+// Returns false if the record that was read needs no mark.
+static bool mark_write(struct broker_whole *whole) {
+    const struct broker_partitions stored = broker_partitions_read(whole->op.data);
+    json_t *record = NULL;
+    struct rt_buf text = {0};
+    if (json_object_get(whole->properties, BROKER_OFFSETS_MARK) || stored.is_deleted ||
+        stored.is_broken || broker_json_parse(whole->op.data, &record, NULL))
+        return false;
+    if (!whole->properties) json_object_set_new(record, "properties", json_object());
+    json_object_set_new(json_object_get(record, "properties"), BROKER_OFFSETS_MARK,
+                        json_string("true"));
+    broker_json_print(record, &text);
+    meta_record_write(whole->topics->storage->context.records, &whole->op,
+                      rt_buf_bytes(&whole->path), rt_arena_copy(&whole->arena, rt_buf_bytes(&text)),
+                      whole->op.version, on_ended);
+    rt_buf_fini(&text);
+    json_decref(record);
+    return true;
+}
+
+static void on_read(struct meta_record_op *op, rt_err err) {
+    struct broker_whole *whole = rt_container_of(op, struct broker_whole, op);
+    if (err || !whole->partitions) return on_ended(op, err);
+    whole_apply(whole, op->data);
+    whole->needs_mark = whole->needs_mark && whole->partitions && mark_write(whole);
+    if (!whole->needs_mark) on_ended(op, RT_OK);
 }
 
 static void whole_read(struct broker_whole *whole) {
@@ -145,6 +187,15 @@ struct meta_client_watch *broker_whole_join(struct broker_topic *topic) {
 
 void broker_whole_take(struct broker_topic *topic, struct rt_bytes record) {
     whole_apply(topic->whole, record);
+}
+
+void broker_topic_mark_partitions(struct broker_topic *topic) {
+    struct broker_whole *whole = topic->whole;
+    if (!whole || whole->needs_mark || json_object_get(whole->properties, BROKER_OFFSETS_MARK) ||
+        json_object_get(whole->properties, BROKER_LOG_NONCE))
+        return;
+    whole->needs_mark = true;
+    whole_read(whole);
 }
 
 void broker_whole_leave(struct broker_topic *topic) {

@@ -8,6 +8,8 @@
 #ifndef GEMINGA_BROKER_TOPIC_PROPERTIES_H
 #define GEMINGA_BROKER_TOPIC_PROPERTIES_H
 
+#include <jansson.h>
+
 #include "meta/client/records.h"
 
 struct broker_subscription;
@@ -19,11 +21,15 @@ struct rt_bytes broker_topic_property(const struct broker_topic *topic,
                                       const char *key);
 // Returns a property of the partitioned topic, or of a topic that has none. `data` NULL: not set.
 struct rt_bytes broker_topic_own_property(const struct broker_topic *topic, const char *key);
+json_t *broker_topic_own_properties(const struct broker_topic *topic);  // all, as a new object
 // Returns the subscription's own value, or empty bytes.
 struct rt_bytes broker_subscription_property(const struct broker_subscription *subscription,
                                              const char *key);
 // Tells the features that properties of the topic or of a subscription have changed.
 void broker_topic_properties_changed(struct broker_topic *topic);
+// Notes in the record of the partitioned topic, if there is one, that it is read by offset. Its
+// other partitions, also later ones, then keep their messages (log_rules.h).
+void broker_topic_mark_partitions(struct broker_topic *topic);
 
 // INTERNAL
 // Returns the watch for the read of the partitioned topic's record that loads a partition.

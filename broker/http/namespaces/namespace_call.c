@@ -94,8 +94,9 @@ static void each_clear(struct topic_call *self) {
     struct broker_subscription *item = self->topic->subscriptions;
     if (is_ours(self) || !self->topic->name.is_persistent) return topic_next(self);
     for (; item; item = item->hh.next) {
-        if (name.size ? rt_bytes_equal(rt_bytes_of(item->name), name) : !item->is_system)
-            broker_subscription_skip(item, UINT64_MAX);
+        if (name.size ? !rt_bytes_equal(rt_bytes_of(item->name), name) : item->is_system) continue;
+        if (!topic_may_move(self, item)) return;
+        broker_subscription_skip(item, UINT64_MAX);
     }
     topic_next_when_stored(self, NULL);
 }

@@ -146,7 +146,7 @@ static void reset(struct topic_call *self, uint64_t done) {
 // Disconnects the consumers and lets none reconnect. Returns false after refusing the call.
 static bool fence(struct topic_call *self) {
     struct broker_subscription *subscription = topic_cursor(self);
-    if (!subscription) return false;
+    if (!subscription || !topic_may_move(self, subscription)) return false;
     if (subscription->is_fenced) {
         topic_refuse(
             self, 412,
@@ -242,14 +242,14 @@ static void post_reset(struct admin_call *call) {
 
 static void each_skip_all(struct topic_call *self) {
     struct broker_subscription *subscription = topic_cursor(self);
-    if (!subscription) return;
+    if (!subscription || !topic_may_move(self, subscription)) return;
     broker_subscription_skip(subscription, UINT64_MAX);
     topic_next_when_stored(self, subscription);
 }
 
 static void each_skip(struct topic_call *self) {
     struct broker_subscription *subscription = topic_cursor(self);
-    if (!subscription) return;
+    if (!subscription || !topic_may_move(self, subscription)) return;
     uint64_t last = broker_ledger_list_last(managed_ledger_spans(self->topic->log));
     const struct broker_acks *acks = broker_subscription_acks(subscription);
     uint64_t ordinal = broker_search_open(acks, last, own_of(self)->number);
@@ -271,7 +271,7 @@ static void on_expiry(struct broker_search *search) {
     struct topic_call *self = &rt_container_of(search, struct position_call, search)->topic;
     if (search->err) return refuse_unread(self, search->err);
     struct broker_subscription *subscription = topic_cursor(self);
-    if (!subscription) return;
+    if (!subscription || !topic_may_move(self, subscription)) return;
     broker_subscription_expire(subscription, search->from, search->ordinal);
     topic_next_when_stored(self, subscription);
 }
@@ -332,7 +332,7 @@ static void each_expire_all(struct topic_call *self) {
 
 static void each_expire_upto(struct topic_call *self) {
     struct broker_subscription *subscription = topic_cursor(self);
-    if (!subscription) return;
+    if (!subscription || !topic_may_move(self, subscription)) return;
     broker_subscription_expire(subscription, 0, ordinal_of(self, !own_of(self)->is_after));
     topic_next_when_stored(self, subscription);
 }

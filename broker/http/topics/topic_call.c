@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "broker/http/topics/manage_call.h"
+#include "broker/parts/compaction/compaction.h"
 #include "broker/shards.h"
 
 enum { REASON_SIZE = 512 };
@@ -49,6 +50,12 @@ struct broker_subscription *topic_cursor(struct topic_call *self) {
     struct broker_subscription *found = NULL;
     HASH_FIND(hh, self->topic->cursors, name.data, name.size, found);
     return found ? found : topic_subscription(self);
+}
+
+bool topic_may_move(struct topic_call *self, const struct broker_subscription *subscription) {
+    const char *why = broker_compaction_protects(subscription);
+    if (why) topic_refuse(self, 412, "%s", why);
+    return !why;
 }
 
 // RUNNING ON ONE TOPIC AFTER THE OTHER
@@ -284,6 +291,10 @@ static void on_unsubscribed(struct broker_ending *ending, rt_err err) {
 }
 
 void topic_unsubscribe(struct topic_call *self, struct broker_subscription *subscription) {
+    // With force an operator gives up a compacted ledger that is lost.
+    bool gives_up = broker_compaction_lacks_ledger(self->topic) &&
+                    admin_query_is_true(&self->call, "force", false);
+    if (!gives_up && !topic_may_move(self, subscription)) return;
     self->ending.done = on_unsubscribed;
     broker_topic_unsubscribe(subscription, &self->ending);
 }

@@ -113,6 +113,8 @@ bool topic_partitions_take(struct admin_call *call, rt_err err, uint32_t *partit
 struct broker_subscription *topic_subscription(struct topic_call *self);
 // The same, but the path may also name the cursor of a replicator, pulsar.repl.<cluster>.
 struct broker_subscription *topic_cursor(struct topic_call *self);
+// Returns false after refusing the call, if moving or deleting the cursor would lose messages.
+bool topic_may_move(struct topic_call *self, const struct broker_subscription *subscription);
 
 // {"ledgerId":1,"entryId":2,"partitionIndex":-1,"batchIndex":-1,"batchSize":0}
 json_t *topic_id_json(const struct topic_call *self, struct proto_ml_position position);

@@ -435,6 +435,23 @@ static void compaction_closes(struct broker_subscription *subscription, bool del
     self->named = -1;
 }
 
+const char *broker_compaction_protects(const struct broker_subscription *subscription) {
+    if (!subscription->is_system || !broker_compaction_replaces_log(subscription->topic))
+        return NULL;
+    return "The subscription __compaction has the only copy of compacted messages. Truncate the "
+           "topic to delete them";
+}
+
+static bool compaction_bars(const struct broker_subscription *subscription,
+                            const struct broker_consumer *consumer,
+                            enum broker_subscription_type type, struct broker_refusal *refusal) {
+    const char *why = broker_compaction_protects(subscription);
+    (void)consumer;
+    (void)type;
+    if (why) *refusal = (struct broker_refusal){BROKER_REASON_NOT_ALLOWED, why};
+    return why != NULL;
+}
+
 // With a threshold the cursor exists from the beginning, so that nothing is trimmed from the log
 // that no compaction has seen.
 static void compaction_configure(struct broker_topic *topic) {
@@ -495,6 +512,7 @@ const struct broker_part_kind broker_part_compaction = {.name = "compaction",
                                                         .stop = broker_compaction_monitor_stop,
                                                         .opened = compaction_opened,
                                                         .closes = compaction_closes,
+                                                        .bars = compaction_bars,
                                                         .configure = compaction_configure,
                                                         .close = compaction_close,
                                                         .end = compaction_end,

@@ -90,7 +90,12 @@ bool broker_compaction_last(const struct broker_topic *topic, uint64_t last,
 // ledger in place of the log up to the cursor, and that part of the log is deleted.
 bool broker_compaction_replaces_log(const struct broker_topic *topic);
 
-// Whether the last message is in a compacted ledger that could not be opened yet.
+// Returns why clients and operators may neither move nor delete the subscription, or NULL.
+const char *broker_compaction_protects(const struct broker_subscription *subscription);
+
+// Whether the compacted ledger could not be opened yet.
+bool broker_compaction_lacks_ledger(const struct broker_topic *topic);
+// The same, and it has the last message.
 bool broker_compaction_is_away(const struct broker_topic *topic);
 
 // Whether the backlog of the last compaction exceeds the threshold.

@@ -51,9 +51,14 @@ bool broker_compaction_replaces_log(const struct broker_topic *topic) {
     return self && self->cursor && self->replaces_log;
 }
 
+bool broker_compaction_lacks_ledger(const struct broker_topic *topic) {
+    const struct broker_compaction *self = broker_compaction_of(topic);
+    return self && self->cursor && self->named >= 0 && !self->compacted;
+}
+
 bool broker_compaction_is_away(const struct broker_topic *topic) {
     const struct broker_compaction *self = broker_compaction_of(topic);
-    if (!self || !self->cursor || self->named < 0 || self->compacted) return false;
+    if (!broker_compaction_lacks_ledger(topic)) return false;
     uint64_t last = broker_ledger_list_last(managed_ledger_spans(topic->log));
     return last <= broker_subscription_acks(self->cursor)->done;
 }

@@ -9,6 +9,7 @@
 #include "broker/parts/offsets/survey.h"
 #include "broker/storage/log/managed_stats.h"
 #include "broker/topic/log_rules.h"
+#include "broker/topic/properties.h"
 #include "runtime/log.h"
 
 enum {
@@ -224,6 +225,8 @@ static struct broker_offsets *offsets_add(struct broker_topic *topic) {
         broker_offsets_record_read(self);
     else if (!is_shadow(self))
         origin_choose(self);
+    if (!is_shadow(self) && !broker_topic_is_internal(&topic->name))
+        broker_topic_mark_partitions(topic);
     step_soon(self);
     return self;
 }
@@ -399,6 +402,10 @@ static bool offsets_save(struct broker_part *part, struct managed_op *op,
     struct truncation_save *truncation = RT_NEW(struct truncation_save);
     *truncation = (struct truncation_save){
         .save = {.releases_all = true, .done = on_truncation_saved}, .op = op, .done = done};
+    // The compacted ledger stays, and would bring values back that the log had replaced.
+    if (broker_compaction_replaces_log(part->topic) ||
+        broker_topic_log_configs(part->topic).compacts)
+        truncation->save.deleted_below = self->segments.end.offset;
     broker_offsets_save_start(self, &truncation->save);
     return true;
 }

@@ -1,10 +1,15 @@
 #include "broker/parts/replication/remote_topic.h"
 
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 
 #include "broker/json.h"
 #include "broker/partitions.h"
+#include "broker/parts/parts.h"
+#include "broker/topic/log_rules.h"
+#include "broker/topic/properties.h"
+#include "runtime/log.h"
 
 static void end(struct replication_remote_topic *self, const char *why) {
     rt_buf_fini(&self->request.answer);
@@ -23,31 +28,65 @@ static void path_print(const struct replication_remote_topic *self, struct rt_bu
 
 static void on_answer(struct replication_web_request *request);
 
+static json_t *configs_of(const struct replication_remote_topic *self) {
+    const struct broker_log_configs configs = broker_topic_log_configs(self->topic);
+    json_t *all = self->has_created ? broker_topic_own_properties(self->topic) : json_object(),
+           *value;
+    const char *key;
+    void *next;
+    json_object_foreach_safe(all, next, key, value) {
+        if (!rt_bytes_starts_with(rt_bytes_of(key), RT_BYTES_LITERAL(BROKER_LOG_CONFIG_PREFIX)))
+            json_object_del(all, key);
+    }
+    int64_t retention_ms = configs.deletes ? configs.retention_ms : -1;
+    if (retention_ms == BROKER_LOG_UNSET) retention_ms = BROKER_LOG_RETENTION_MS;
+    json_object_set_new(all, BROKER_LOG_SOURCE_RETENTION, json_sprintf("%" PRId64, retention_ms));
+    return all;
+}
+
+static void body_print(const struct replication_remote_topic *self, struct rt_buf *body) {
+    if (self->step == TOPIC_CONFIGURING) {
+        json_t *configs = configs_of(self);
+        broker_json_print(configs, body);
+        json_decref(configs);
+    } else if (self->partitions && (self->step == TOPIC_CREATING || self->step == TOPIC_GROWING)) {
+        rt_buf_print(body, "%u", self->partitions);
+    }
+    rt_buf_append(body, RT_BYTES("", 1));
+}
+
 static void ask(struct replication_remote_topic *self, enum replication_topic_step step) {
-    static const char *const methods[] = {
-        [TOPIC_COMPARING] = "GET", [TOPIC_CREATING] = "PUT", [TOPIC_GROWING] = "POST"};
-    struct rt_buf path = {0};
-    char body[16] = "";
+    static const char *const methods[] = {[TOPIC_COMPARING] = "GET",
+                                          [TOPIC_CREATING] = "PUT",
+                                          [TOPIC_GROWING] = "POST",
+                                          [TOPIC_READING_CONFIGS] = "GET",
+                                          [TOPIC_CONFIGURING] = "PUT"};
+    struct rt_buf path = {0}, body = {0};
+    self->step = step;
     path_print(self, &path);
-    if (step == TOPIC_COMPARING || self->partitions) rt_buf_print(&path, "/partitions");
+    if (step >= TOPIC_READING_CONFIGS)
+        rt_buf_print(&path, "/properties");
+    else if (step == TOPIC_COMPARING || self->partitions)
+        rt_buf_print(&path, "/partitions");
     // Otherwise the other cluster would pass the call on to this one in turn.
     if (step == TOPIC_CREATING) rt_buf_print(&path, "?createLocalTopicOnly=true");
     if (step == TOPIC_GROWING) rt_buf_print(&path, "?updateLocalTopicOnly=true");
-    if (step != TOPIC_COMPARING && self->partitions)
-        snprintf(body, sizeof(body), "%u", self->partitions);
     rt_buf_append(&path, RT_BYTES("", 1));
+    body_print(self, &body);
     rt_buf_fini(&self->request.answer);
-    self->step = step;
     self->request.done = on_answer;
     replication_web_request(&self->request, self->topic->loop, self->cluster, methods[step],
-                            (const char *)path.data, body);
+                            (const char *)path.data, (const char *)body.data);
     rt_buf_fini(&path);
+    rt_buf_fini(&body);
 }
 
 static void refused(struct replication_remote_topic *self) {
     static const char *const wishes[] = {[TOPIC_COMPARING] = "read partitions",
                                          [TOPIC_CREATING] = "create the topic",
-                                         [TOPIC_GROWING] = "add partitions"};
+                                         [TOPIC_GROWING] = "add partitions",
+                                         [TOPIC_READING_CONFIGS] = "read properties",
+                                         [TOPIC_CONFIGURING] = "set properties"};
     int status = self->request.status;
     json_t *answer = NULL;
     RT_IGNORE(broker_json_parse(rt_buf_bytes(&self->request.answer), &answer,
@@ -66,14 +105,36 @@ static void refused(struct replication_remote_topic *self) {
         snprintf(self->why, sizeof(self->why), "its admin API answered %d when asked to %s%s%s",
                  status, wishes[self->step], reason ? ": " : "", reason ? reason : "");
     json_decref(answer);
-    end(self, self->why);
+    // Replication needs no further permission because one client has read the topic by offset.
+    if (self->step < TOPIC_READING_CONFIGS || (status != 401 && status != 403))
+        return end(self, self->why);
+    rt_log_warn("broker",
+                "the other cluster may keep no message for Kafka's clients topic=%s why=%s",
+                self->topic->full, self->why);
+    end(self, NULL);
+}
+
+static void configs_check(struct replication_remote_topic *self) {
+    if (!self->has_offsets) return end(self, NULL);
+    ask(self, self->has_created ? TOPIC_CONFIGURING : TOPIC_READING_CONFIGS);
+}
+
+// The retention is passed on once, so that two clusters may differ afterwards.
+static void configs_compare(struct replication_remote_topic *self) {
+    json_t *theirs = NULL;
+    RT_IGNORE(broker_json_parse(rt_buf_bytes(&self->request.answer), &theirs,
+                                NULL));  // Apache's brokers send no body for no properties
+    bool is_marked = broker_log_is_marked(broker_log_json_property, theirs);
+    json_decref(theirs);
+    if (is_marked) return end(self, NULL);
+    ask(self, TOPIC_CONFIGURING);
 }
 
 // With more partitions there, each of those here still has its counterpart.
 static void partitions_compare(struct replication_remote_topic *self) {
     uint32_t count = broker_partitions_read(rt_buf_bytes(&self->request.answer)).count;
     bool are_alike = (count > 0) == (self->partitions > 0);
-    if (are_alike && count >= self->partitions) return end(self, NULL);
+    if (are_alike && count >= self->partitions) return configs_check(self);
     if (are_alike && self->creates) return ask(self, TOPIC_GROWING);
     snprintf(self->why, sizeof(self->why), "the topic has %u partitions there and %u here; %s",
              count, self->partitions,
@@ -100,7 +161,10 @@ static void on_answer(struct replication_web_request *request) {
     }
     if (!is_ok) return refused(self);
     if (self->step == TOPIC_COMPARING) return partitions_compare(self);
-    end(self, NULL);
+    if (self->step == TOPIC_READING_CONFIGS) return configs_compare(self);
+    if (self->step == TOPIC_CONFIGURING) return end(self, NULL);
+    self->has_created = self->step == TOPIC_CREATING;
+    configs_check(self);
 }
 
 static void on_partitions(struct meta_record_op *op, rt_err err) {
@@ -113,6 +177,14 @@ static void on_partitions(struct meta_record_op *op, rt_err err) {
     ask(self, TOPIC_COMPARING);
 }
 
+static bool has_offsets(const struct broker_topic *topic) {
+    return broker_part_of(topic, &broker_part_offsets) && !broker_topic_is_internal(&topic->name);
+}
+
+bool replication_remote_topic_is_outdated(const struct replication_remote_topic *self) {
+    return self->topic && !self->has_offsets && has_offsets(self->topic);
+}
+
 void replication_remote_topic_check(struct replication_remote_topic *self,
                                     struct broker_topic *topic,
                                     const struct replication_cluster_data *cluster, bool creates) {
@@ -120,7 +192,8 @@ void replication_remote_topic_check(struct replication_remote_topic *self,
     self->topic = topic;
     self->cluster = cluster;
     self->creates = creates;
-    self->is_cancelled = self->has_collided = false;
+    self->is_cancelled = self->has_collided = self->has_created = false;
+    self->has_offsets = has_offsets(topic);
     self->is_asking = true;
     self->partitions = 0;
     broker_partitions_path(&topic->name, &path);

@@ -1,6 +1,9 @@
 // Makes sure that a topic exists in another cluster as it exists here: with at least as many
 // partitions, or without any. See docs/protocols/pulsar-geo-replication.md, 3.3.
 //
+// The readers of a topic with offsets have no cursors, so the other cluster is told to keep its
+// messages. A topic that is created there also gets the configs.
+//
 // Loop: the topic's.
 #ifndef GEMINGA_BROKER_PARTS_REPLICATION_REMOTE_TOPIC_H
 #define GEMINGA_BROKER_PARTS_REPLICATION_REMOTE_TOPIC_H
@@ -13,9 +16,17 @@ struct replication_remote_topic {
     void (*done)(struct replication_remote_topic *self, const char *why);
     struct broker_topic *topic;  // private from here
     const struct replication_cluster_data *cluster;
-    enum replication_topic_step { TOPIC_COMPARING, TOPIC_CREATING, TOPIC_GROWING } step;
+    enum replication_topic_step {
+        TOPIC_COMPARING,
+        TOPIC_CREATING,
+        TOPIC_GROWING,
+        TOPIC_READING_CONFIGS,
+        TOPIC_CONFIGURING
+    } step;
     bool creates, is_cancelled, is_asking;
-    bool has_collided;    // another client created the topic first
+    bool has_collided;  // another client created the topic first
+    bool has_created;
+    bool has_offsets;     // when the check began
     uint32_t partitions;  // here
     struct meta_record_op record;
     struct rt_arena arena;
@@ -28,6 +39,8 @@ struct replication_remote_topic {
 void replication_remote_topic_check(struct replication_remote_topic *self,
                                     struct broker_topic *topic,
                                     const struct replication_cluster_data *cluster, bool creates);
+// Whether the topic has got offsets since the last check began. False if there was none.
+bool replication_remote_topic_is_outdated(const struct replication_remote_topic *self);
 void replication_remote_topic_cancel(struct replication_remote_topic *self);
 
 #endif

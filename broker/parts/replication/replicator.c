@@ -471,6 +471,9 @@ static void flush_run(struct rt_flush *flush) {
 
 void broker_replicator_wake(struct broker_replicator *self) {
     if (self->is_idle) return start(self);
+    if (self->state == REPLICATOR_STARTED && self->peer->data.web_url &&
+        replication_remote_topic_is_outdated(&self->preparing))
+        return stop(self);
     if (self->state == REPLICATOR_STARTED && !self->has_entries && !self->is_reading)
         rt_flush_later(self->topic->loop, &self->flush);
 }
@@ -556,8 +559,11 @@ static void producer_open(struct broker_replicator *self) {
 static void on_prepared(struct replication_remote_topic *preparing, const char *why) {
     struct broker_replicator *self =
         rt_container_of(preparing, struct broker_replicator, preparing);
-    if (self->state == REPLICATOR_PREPARING && !why) return producer_open(self);
-    if (self->state == REPLICATOR_PREPARING) replication_standstill_fail(&self->standstill, why);
+    if (self->state == REPLICATOR_PREPARING && !why &&
+        !replication_remote_topic_is_outdated(preparing))
+        return producer_open(self);
+    if (self->state == REPLICATOR_PREPARING && why)
+        replication_standstill_fail(&self->standstill, why);
     self->state = REPLICATOR_STOPPING;
     rt_task_init(&self->stopped, on_stopped, "broker.replicator_stopped");
     rt_defer(self->loop, &self->stopped);

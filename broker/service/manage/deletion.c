@@ -1,6 +1,7 @@
 // Deletes topics. For a partitioned topic the owners of all partitions are asked first whether a
 // client uses one, so that nothing has changed if the request is refused for this. Its record is
 // marked as deleted before the partitions are, so that clients cannot create them again meanwhile.
+#include "broker/config/log_configs.h"
 #include "broker/parts/replication/shadows.h"
 #include "broker/service/manage/bulk_end.h"
 #include "broker/service/manage/operations.h"
@@ -11,6 +12,7 @@
 struct deletion {
     struct manage_job job;
     bool is_used, is_replicated;  // a partition is, and the deletion is not forced
+    bool is_whole_current;
     struct broker_name partition;
     struct bulk_end bulk;
 };
@@ -66,6 +68,38 @@ static void plain_hand_over(struct manage_job *job) {
 
 static const struct topic_walk_plan plain_plan = {
     .each = plain_delete, .elsewhere = plain_hand_over, .last = topic_cleanup_run, .deletes = true};
+
+// Whether the record that was read is that of a topic with offsets, which still has the partition.
+static bool whole_needs_partition(const struct manage_job *job) {
+    const struct broker_partitions whole = broker_partitions_read(job->steps.record.data);
+    json_t *record = NULL;
+    if (whole.is_deleted || (uint32_t)job->name.partition >= whole.count ||
+        broker_json_parse(job->steps.record.data, &record, NULL))
+        return false;
+    bool is_marked =
+        broker_log_is_marked(broker_log_json_property, json_object_get(record, "properties"));
+    json_decref(record);
+    return is_marked;
+}
+
+// The partition would come back with offset 0, and groups would skip its new messages.
+static void on_whole(struct broker_steps *steps, rt_err err) {
+    struct manage_job *job = manage_job_of(steps);
+    if (err && err != RT_ENOTFOUND) return broker_steps_refuse_err(steps, err, NULL);
+    if (err || !whole_needs_partition(job)) return topic_walk_start(job, &plain_plan);
+    if (deletion_of(job)->is_whole_current)
+        return manage_refuse(job, BROKER_MANAGE_WRONG_KIND,
+                             "Kafka's clients know the offsets of %s. Truncate the partition, or "
+                             "delete the whole topic.",
+                             job->full);
+    deletion_of(job)->is_whole_current = true;  // another broker may just have marked it as deleted
+    broker_steps_read_current(steps, on_whole);
+}
+
+static void single_delete(struct manage_job *job) {
+    if (job->name.partition < 0) return topic_walk_start(job, &plain_plan);
+    if (manage_whole_path(job)) broker_steps_read(&job->steps, on_whole);
+}
 
 // THE PARTITIONS: those of this broker in parallel, then the others, then the record
 
@@ -243,8 +277,7 @@ static void on_record(struct broker_steps *steps, rt_err err) {
     if (err && err != RT_ENOTFOUND) return broker_steps_refuse_err(steps, err, NULL);
     if (!err) whole = broker_partitions_read(steps->record.data);
     if (whole.is_broken) return broker_steps_refuse_err(steps, RT_ECORRUPT, NULL);
-    if (action != BROKER_MANAGE_DELETE_PARTITIONED && !whole.count)
-        return topic_walk_start(job, &plain_plan);
+    if (action != BROKER_MANAGE_DELETE_PARTITIONED && !whole.count) return single_delete(job);
     if (action == BROKER_MANAGE_DELETE_PLAIN)
         return manage_refuse(job, BROKER_MANAGE_WRONG_KIND,
                              "%s is a partitioned topic. Instead of calling delete topic, please "

@@ -132,6 +132,10 @@ bool manage_partitions_path(struct manage_job *job) {
     return topic_path(job, "/admin/partitioned-topics", job->name.local, -1);
 }
 
+bool manage_whole_path(struct manage_job *job) {
+    return topic_path(job, "/admin/partitioned-topics", broker_partitions_local(&job->name), -1);
+}
+
 bool manage_log_path(struct manage_job *job, int64_t partition) {
     return topic_path(job, "/managed-ledgers", job->name.local, partition);
 }

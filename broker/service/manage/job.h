@@ -101,6 +101,7 @@ void manage_release_topic(struct manage_job *job);
 
 bool manage_tenant_path(struct manage_job *job);
 bool manage_namespace_path(struct manage_job *job);
+bool manage_whole_path(struct manage_job *job);  // of the topic that a partition belongs to
 bool manage_partitions_path(
     struct manage_job *job);  // of the job's name, also if it is a partition
 bool manage_log_path(struct manage_job *job, int64_t partition);    // -1: of the topic itself

@@ -135,6 +135,13 @@ void broker_steps_read(struct broker_steps *steps, broker_step_fn *next) {
                      on_record);
 }
 
+void broker_steps_read_current(struct broker_steps *steps, broker_step_fn *next) {
+    struct meta_records *records = step_begin(steps, next);
+    if (!records) return;
+    meta_record_follow(records, &steps->record, rt_bytes_of(steps->path), steps->arena, NULL,
+                       on_record);
+}
+
 void broker_steps_list(struct broker_steps *steps, broker_step_fn *next) {
     struct meta_records *records = step_begin(steps, next);
     if (!records) return;

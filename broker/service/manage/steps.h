@@ -54,6 +54,8 @@ bool broker_steps_path_v(struct broker_steps *steps, const char *format, va_list
     RT_PRINTF(2, 0);
 
 void broker_steps_read(struct broker_steps *steps, broker_step_fn *next);
+// The same, but the result includes every change that another broker has made so far.
+void broker_steps_read_current(struct broker_steps *steps, broker_step_fn *next);
 void broker_steps_list(struct broker_steps *steps, broker_step_fn *next);
 void broker_steps_create(struct broker_steps *steps, struct rt_bytes record, broker_step_fn *next);
 // A value of NULL makes an empty record.

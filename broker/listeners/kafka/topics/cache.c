@@ -35,14 +35,9 @@ void kafka_topic_name_hash(struct rt_bytes full, uint8_t hash[KAFKA_ID_NAME_SIZE
     memcpy(hash, digest, KAFKA_ID_NAME_SIZE);
 }
 
-static struct rt_bytes property_of(const void *properties, const char *key) {
-    const json_t *value = json_object_get(properties, key);
-    return RT_BYTES(json_string_value(value), json_string_length(value));
-}
-
 // Unlike the time of creation, the nonce survives a copy of the record to other metadata servers.
 static void id_derive(struct kafka_topic *topic, const struct broker_topic_record *record) {
-    struct rt_bytes nonce = property_of(record->properties, BROKER_LOG_NONCE);
+    struct rt_bytes nonce = broker_log_json_property(record->properties, BROKER_LOG_NONCE);
     uint64_t made_ms = RT_BIG_ENDIAN(64, (uint64_t)record->made_ms);
     uint8_t digest[RT_SHA256_SIZE];
     rt_sha256_of(nonce.size ? nonce : RT_BYTES(&made_ms, sizeof(made_ms)), digest);
@@ -54,7 +49,7 @@ void kafka_topic_describe(struct kafka_topic *topic, const struct broker_topic_r
     topic->presence = KAFKA_TOPIC_EXISTS;
     topic->is_partitioned = record->partitions > 0;
     topic->partitions = record->partitions ? record->partitions : 1;
-    topic->configs = broker_log_configs_read(property_of, record->properties);
+    topic->configs = broker_log_configs_read(broker_log_json_property, record->properties);
     id_derive(topic, record);
 }
 

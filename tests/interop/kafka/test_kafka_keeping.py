@@ -1,0 +1,136 @@
+"""Neither Pulsar's defaults nor its tools take records away from Kafka's clients unasked."""
+
+import urllib.error
+
+import pulsar
+
+from tests.interop.kafka import test_kafka_topics as topics
+from tests.interop.kafka.test_kafka_topics import PATH, TopicCase
+from tests.interop.support.kafka_servers import KafkaStandalone
+from tests.interop.support.regions import introduce, replicate
+from tests.interop.support.servers import wait_until
+
+QUICK_TRIMS = ["retentionCheckIntervalInSeconds=1", "managedLedgerMaxEntriesPerLedger=2",
+               "managedLedgerMinLedgerRolloverTimeMinutes=0"]
+SOURCE_RETENTION = "kafka.source.retention.ms"
+WEEK_MS = str(7 * 24 * 3600 * 1000)
+COUNT = 7
+
+
+class KeepingCase(TopicCase):
+    def send(self, topic, server=None):
+        client = pulsar.Client((server or self.server).url, logger=pulsar.ConsoleLogger(pulsar.LoggerLevel.Error))
+        try:
+            producer = client.create_producer(topic)
+            for number in range(COUNT):
+                producer.send(b"v", partition_key=str(number))
+        finally:
+            client.close()
+
+    def assert_keeps(self, server, topic, count=COUNT):
+        """A topic that no Kafka client knows shows when the trimming has run."""
+        def figure(name, key):
+            return server.ask("GET", f"persistent/{name}/internalStats")[key]
+
+        name, plain = f"public/default/{topic}", f"public/{self.topic}/plain"
+        wait_until("all have arrived", lambda: figure(name, "entriesAddedCounter") >= count)
+        server.ask("POST", f"persistent/{name}/trim")
+        server.ask("PUT", f"namespaces/public/{self.topic}")
+        self.send(plain, server)
+        wait_until("the plain topic is trimmed", lambda: figure(plain, "numberOfEntries") < COUNT)
+        self.assertGreaterEqual(figure(name, "numberOfEntries"), count)
+
+    def assert_refused(self, status, method, path, body=None):
+        with self.assertRaises(urllib.error.HTTPError) as caught:
+            self.server.ask(method, path, body)
+        self.assertEqual(caught.exception.code, status, path)
+
+
+class PulsarsTools(KeepingCase):
+    compact = topics.Compaction.compact
+
+    @classmethod
+    def setUpClass(cls):
+        cls.server = cls.enterClassContext(KafkaStandalone(QUICK_TRIMS))
+
+    def create_compacted(self):
+        self.create(config={"cleanup.policy": "compact"})
+        self.produce([(b"a", b"old"), (b"b", b"old")])
+        self.compact("-partition-0")
+        self.produce([(b"a", b"new")])
+
+    def test_a_new_partition_of_pulsars_topic_keeps_its_records(self):
+        self.server.ask("PUT", f"{PATH}/{self.topic}/partitions", 1)
+        self.produce([(b"k", b"v")])
+        self.server.ask("POST", f"{PATH}/{self.topic}/partitions", 2)
+        self.send(f"{self.topic}-partition-1")
+        self.assert_keeps(self.server, f"{self.topic}-partition-1")
+
+    def test_a_single_partition_is_not_deleted(self):
+        self.create(2)
+        self.produce([(b"k", b"v")])
+        self.assert_refused(409, "DELETE", f"{PATH}/{self.topic}-partition-0?force=true")
+        self.assertEqual(self.read(), [(0, b"k", b"v")])
+        self.server.ask("DELETE", f"{PATH}/{self.topic}/partitions?force=true")
+
+    def test_a_truncation_brings_no_older_value_back(self):
+        self.create_compacted()
+        self.server.ask("DELETE", f"{PATH}/{self.topic}/truncate")
+        self.produce([(b"c", b"later")])
+        self.assertEqual(self.read(), [(3, b"c", b"later")])
+        self.compact("-partition-0")
+        self.server.ask("PUT", f"{PATH}/{self.topic}/unload")
+        self.assertEqual(self.read(), [(3, b"c", b"later")])
+
+    def test_the_cursor_of_the_compaction_stays_where_it_is(self):
+        self.create_compacted()
+        cursor = f"{PATH}/{self.topic}-partition-0/subscription/__compaction"
+        self.assert_refused(412, "DELETE", f"{cursor}?force=true")
+        for action in ("skip_all", "skip/1", f"resetcursor/{2**50}"):
+            self.assert_refused(412, "POST", f"{cursor}/{action}")
+        for action in ("resetcursor", "expireMessages"):
+            self.assert_refused(412, "POST", f"{cursor}/{action}", {"ledgerId": 2**40, "entryId": 0})
+        for action in ("clearBacklog", "unsubscribe"):
+            self.assert_refused(412, "POST", f"namespaces/public/default/{action}/__compaction")
+        self.assertEqual(self.read()[-2:], [(1, b"b", b"old"), (2, b"a", b"new")])
+
+
+class LaterReplication(KeepingCase):
+    def setUp(self):
+        self.server, self.far = (self.enterContext(KafkaStandalone(QUICK_TRIMS, name)) for name in "ab")
+        introduce([self.server, self.far])
+        super().setUp()
+
+    def await_properties(self, wanted):
+        def far_properties():
+            try:
+                return self.far.ask("GET", f"{PATH}/{self.topic}/properties")
+            except urllib.error.HTTPError:  # the topic is not there yet
+                return None
+
+        wait_until(f"the other cluster has {wanted}", lambda: far_properties() == wanted)
+
+    def test_a_topic_that_is_new_there_gets_the_configs(self):
+        self.create(config={"retention.ms": "-1"})
+        self.produce([(b"k", b"v")])
+        replicate([self.server, self.far])
+        self.await_properties({"kafka.retention.ms": "-1", SOURCE_RETENTION: "-1"})
+        self.send(self.topic)
+        self.assert_keeps(self.far, f"{self.topic}-partition-0")
+
+    def test_a_topic_that_exists_there_gets_no_config_that_deletes(self):
+        self.create(config={"cleanup.policy": "compact"})
+        self.far.ask("PUT", f"{PATH}/{self.topic}/partitions", 1)
+        self.produce([(b"k", b"v")])
+        replicate([self.server, self.far])
+        self.await_properties({SOURCE_RETENTION: "-1"})
+        self.server = self.far
+        self.admin = topics.admin.AdminClient(self.settings())
+        self.assertEqual(self.configs()["retention.ms"].value, "-1")
+
+    def test_a_running_replicator_reports_the_first_kafka_client(self):
+        replicate([self.server, self.far])
+        self.send(self.topic)
+        self.await_properties({})
+        self.produce([(b"k", b"v")])
+        self.await_properties({SOURCE_RETENTION: WEEK_MS})
