@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "broker/machine_names.h"
 #include "runtime/text/form.h"
 #include "runtime/text/hex.h"
 #include "runtime/utf8.h"
@@ -145,7 +146,7 @@ bool broker_name_is_system(const struct broker_name *topic) {
         if (rt_bytes_equal(local, locals[i])) return true;
     }
     return broker_name_is_of_leader(topic) || broker_name_is_of_transactions(topic) ||
-           is_of_machines(topic);
+           is_of_machines(topic) || broker_name_is_own_log(topic);
 }
 
 void broker_name_encode(struct rt_bytes text, struct rt_buf *out) {

@@ -32,6 +32,7 @@
     X(migration)        \
     X(groups)           \
     X(watchers)         \
+    X(own_logs)         \
     X(side_logs)        \
     X(holders)          \
     X(upkeep)           \

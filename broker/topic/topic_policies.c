@@ -5,6 +5,7 @@
 #include "broker/catalog/topic_policies/event.h"
 #include "broker/catalog/topic_policies/migration.h"
 #include "broker/half_names.h"
+#include "broker/machine_names.h"
 #include "broker/partitions.h"
 #include "broker/topic/topic.h"
 #include "runtime/log.h"
@@ -41,6 +42,7 @@ static void overrides_apply(const struct broker_topic *topic, struct broker_sett
     json_t *record = NULL;
     // Brokers themselves write to these topics, and do not encrypt.
     if (broker_topic_is_internal(&topic->name)) settings->requires_encryption = false;
+    if (broker_name_is_own_log(&topic->name)) settings->compaction_bytes = INT64_MAX;
     if (!topic->overrides) return;
     if (broker_json_parse(rt_buf_bytes(topic->overrides), &record, NULL))
         rt_log_warn("broker", "the policies of a topic make no sense topic=%s", topic->full);

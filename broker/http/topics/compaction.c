@@ -1,10 +1,12 @@
 // Starts the compaction of a topic and tells how it went.
 #include "broker/parts/compaction/compaction.h"
+#include "broker/machine_names.h"
 
 #include "broker/http/call/fields.h"
 #include "broker/http/topics/topic_call.h"
 
 static void each_compact(struct topic_call *self) {
+    if (broker_name_is_own_log(&self->name)) return topic_refuse(self, 405, BROKER_OWN_LOG_REFUSAL);
     rt_err err = broker_compaction_start(self->topic);
     if (err == RT_EBUSY) return topic_refuse(self, 409, "Compaction already in progress");
     if (err) return topic_refuse(self, 503, "The topic is being closed");

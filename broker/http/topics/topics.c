@@ -4,6 +4,7 @@
 #include "broker/half_names.h"
 #include "broker/http/topics/coordinator_unload.h"
 #include "broker/http/topics/manage_call.h"
+#include "broker/machine_names.h"
 
 // LISTING, CREATING AND DELETING
 
@@ -149,6 +150,7 @@ static void on_truncated(struct broker_ending *ending, rt_err err) {
 }
 
 static void each_truncate(struct topic_call *self) {
+    if (broker_name_is_own_log(&self->name)) return topic_refuse(self, 405, BROKER_OWN_LOG_REFUSAL);
     self->ending.done = on_truncated;
     broker_topic_truncate(self->topic, &self->ending);
 }

@@ -2,6 +2,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "broker/machine_names.h"
 #include "broker/parts/offsets/offsets.h"
 #include "broker/parts/transactions/buffer.h"
 #include "broker/parts/transactions/ends.h"
@@ -123,6 +124,7 @@ static bool needs_marker(const struct broker_txn_buffer *self, const struct brok
                          bool commits) {
     const struct managed_ledger *log = self->part.topic->log;
     if (txn->first || txn->sends) return true;
+    if (broker_name_is_own_log(&self->part.topic->name)) return false;
     return commits && !managed_ledger_is_shadow(log) && !managed_ledger_is_terminated(log);
 }
 

@@ -1,5 +1,5 @@
 // Shared by the files of this folder: machines.c routes calls, machine.c loads and stops one
-// machine, and appends.c stores its records.
+// machine, and appends.c or own_log.c stores what it appends.
 #ifndef GEMINGA_BROKER_SERVICE_MACHINES_INTERNAL_H
 #define GEMINGA_BROKER_SERVICE_MACHINES_INTERNAL_H
 
@@ -9,7 +9,7 @@
 
 struct broker_machines {
     struct broker_service *service;
-    const struct broker_machine_kind *kind;
+    struct broker_machine_kind kind;
     void *context;
     struct broker_name name;  // of the partitioned topic
     struct broker_partition_count count;
@@ -64,8 +64,18 @@ enum broker_machine_phase {
     BROKER_MACHINE_STOPPING
 };
 
+// What a machine with its own log has.
+struct broker_own_log {
+    struct broker_watcher watcher;
+    uint64_t base;          // the number of an entry less its ordinal
+    struct rt_list unsent;  // entries for which the managed ledger has no room yet
+    struct managed_read last_read;
+    struct managed_op trimming;
+    bool is_trimming;
+};
+
 struct broker_machine {
-    uint32_t partition;
+    uint32_t partition, partitions;
     UT_hash_handle hh;
     struct broker_machines *machines;
     enum broker_machine_phase phase;
@@ -95,17 +105,25 @@ struct broker_machine {
     uint64_t sequence;
     uint64_t uncompacted_bytes;
     bool has_failed;  // an append has an unknown outcome, so later ones are not applied
+
+    struct broker_own_log own;
 };
 
 // machine.c
 // Returns the machine of a partition of this loop, and begins to load it if there is none.
 struct broker_machine *broker_machine_get(struct broker_machines *machines,
-                                          const struct broker_name *partition);
+                                          const struct broker_name *partition, uint32_t partitions);
 void broker_machine_enqueue(struct broker_machine *machine, struct broker_machine_route *route);
 void broker_machine_step_later(struct broker_machine *machine);
 // The machine refuses its calls with this reason from now on, unless it stops already.
 void broker_machine_stop(struct broker_machine *machine, enum broker_reason reason,
                          const char *why);
+// Stops the machine because of a fault that an operator has to know of.
+void broker_machine_fail(struct broker_machine *machine, const char *why);
+void broker_machine_serve(struct broker_machine *machine);  // the replay has ended
+// A property of the topic tells a log that has lost all its entries from a new one.
+void broker_machine_mark_used(struct broker_machine *machine);
+bool broker_machine_is_marked_used(const struct broker_machine *machine);
 // Posts the route back to its caller. `refusal` may be NULL, and is copied.
 void broker_machine_route_return(struct broker_machine_route *route,
                                  const struct broker_refusal *refusal);
@@ -114,5 +132,9 @@ bool broker_machine_apply(struct broker_machine *machine, struct rt_bytes entry)
 // Counts bytes that the log has gained, and starts a compaction if it is due. Marks the topic as
 // having records.
 void broker_machine_grown(struct broker_machine *machine, uint64_t bytes);
+
+// own_log.c
+void broker_own_log_open(struct broker_machine *machine);   // the topic is ready
+void broker_own_log_close(struct broker_machine *machine);  // also if it was not opened
 
 #endif

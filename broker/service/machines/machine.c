@@ -17,6 +17,10 @@ uint32_t broker_machine_partition(const struct broker_machine *machine) {
     return machine->partition;
 }
 
+uint32_t broker_machine_partitions(const struct broker_machine *machine) {
+    return machine->partitions;
+}
+
 struct rt_loop *broker_machine_loop(const struct broker_machine *machine) {
     return machine->machines->service->loop;
 }
@@ -75,13 +79,12 @@ void broker_machine_stop(struct broker_machine *machine, enum broker_reason reas
     broker_machine_step_later(machine);
 }
 
-// Stops the machine because of a fault that an operator has to know of.
-static void machine_fail(struct broker_machine *self, const char *why) {
-    if (self->phase == BROKER_MACHINE_STOPPING) return;
-    if (rt_log_allows(&self->machines->service->log_limit, "broker"))
-        rt_log_error("broker", "a state machine cannot run topic=%s reason=%s", self->topic->full,
-                     why);
-    broker_machine_stop(self, BROKER_REASON_STORAGE, why);
+void broker_machine_fail(struct broker_machine *machine, const char *why) {
+    if (machine->phase == BROKER_MACHINE_STOPPING) return;
+    if (rt_log_allows(&machine->machines->service->log_limit, "broker"))
+        rt_log_error("broker", "a state machine cannot run topic=%s reason=%s",
+                     machine->topic->full, why);
+    broker_machine_stop(machine, BROKER_REASON_STORAGE, why);
 }
 
 static void stop_continue(struct broker_machine *self) {
@@ -91,10 +94,13 @@ static void stop_continue(struct broker_machine *self) {
     broker_topic_produced(&self->producer);
     // The next machine begins with the topic as it is stored, after all appends of this one.
     if (self->sequence) broker_topic_close(self->topic);
-    if (self->operations) return;
+    if (self->operations && !machines->kind.own_log) return;
     assert(!self->busy_keys);
-    if (self->state) machines->kind->close(self->state);
+    if (self->state) machines->kind.close(self->state);
+    self->state = NULL;
     while ((route = route_pop(&self->running))) broker_machine_route_return(route, &self->stop);
+    if (self->operations) return;
+    broker_own_log_close(self);
     rt_timer_cancel(&self->step);
     rt_free(self->producer.in);
     if (self->topic) broker_topic_drop(self->topic);
@@ -134,16 +140,16 @@ bool broker_machine_apply(struct broker_machine *machine, struct rt_bytes entry)
             rt_bytes_starts_with(record.key, RT_BYTES_LITERAL(BROKER_MACHINE_RESERVED)))
             continue;
         is_applied = message->has_key && broker_entry_value(&messages, message, &record.value) &&
-                     !machine->machines->kind->apply(machine->state, &record);
+                     !machine->machines->kind.apply(machine->state, &record);
     }
     broker_entry_messages_fini(&messages);
     machine->has_entries = true;
-    if (!is_applied) machine_fail(machine, "A record of the log is not understood");
+    if (!is_applied) broker_machine_fail(machine, "A record of the log is not understood");
     return is_applied;
 }
 
-static bool is_marked_used(const struct broker_machine *self) {
-    return managed_ledger_property(self->topic->log, USED_PROPERTY).size > 0;
+bool broker_machine_is_marked_used(const struct broker_machine *machine) {
+    return managed_ledger_property(machine->topic->log, USED_PROPERTY).size > 0;
 }
 
 static void on_marked(struct managed_op *op, rt_err err) {
@@ -153,18 +159,19 @@ static void on_marked(struct managed_op *op, rt_err err) {
     (void)operation_end(self);
 }
 
-// The property tells a log that has lost all its entries from a new one.
-static void used_mark(struct broker_machine *self) {
-    if (!self->has_origin || self->is_marking || is_marked_used(self)) return;
-    self->is_marking = true;
-    self->operations++;
-    managed_ledger_set_property(self->topic->log, &self->marking, RT_BYTES_LITERAL(USED_PROPERTY),
-                                RT_BYTES_LITERAL("true"), on_marked);
+void broker_machine_mark_used(struct broker_machine *machine) {
+    if (!machine->has_origin || machine->is_marking || broker_machine_is_marked_used(machine))
+        return;
+    machine->is_marking = true;
+    machine->operations++;
+    managed_ledger_set_property(machine->topic->log, &machine->marking,
+                                RT_BYTES_LITERAL(USED_PROPERTY), RT_BYTES_LITERAL("true"),
+                                on_marked);
 }
 
 void broker_machine_grown(struct broker_machine *machine, uint64_t bytes) {
-    uint64_t least = machine->machines->kind->compaction_bytes_min;
-    used_mark(machine);
+    uint64_t least = machine->machines->kind.compaction_bytes_min;
+    broker_machine_mark_used(machine);
     machine->uncompacted_bytes += bytes;
     if (machine->uncompacted_bytes < (least ? least : COMPACTION_BYTES_MIN) ||
         machine->uncompacted_bytes < broker_compaction_figures(machine->topic).ledger_bytes)
@@ -207,24 +214,28 @@ static void replay_read(struct broker_machine *self, struct proto_ml_position af
 
 static void replay_begin(struct broker_machine *self) {
     const struct broker_machines *machines = self->machines;
-    if (self->state) machines->kind->close(self->state);
-    self->state = machines->kind->open(self, machines->context);
+    if (self->state) machines->kind.close(self->state);
+    self->state = machines->kind.open(self, machines->context);
     assert(self->state);
     self->has_entries = self->has_origin = false;
     self->replayed_ledger = broker_compaction_figures(self->topic).ledger;
     replay_read(self, (struct proto_ml_position){-1, -1});
 }
 
+void broker_machine_serve(struct broker_machine *machine) {
+    machine->phase = BROKER_MACHINE_SERVING;
+    broker_deadline_stop(&machine->deadline);
+    broker_machine_step_later(machine);
+    if (machine->machines->kind.start) machine->machines->kind.start(machine->state);
+}
+
 static void serving_begin(struct broker_machine *self) {
     if (is_compacted_ledger_lost(self->topic))
-        return machine_fail(self, "The compacted ledger of the topic is missing");
-    if (!self->has_origin && (self->has_entries || is_marked_used(self)))
-        return machine_fail(self, "The topic has lost its first record, and perhaps others");
-    self->phase = BROKER_MACHINE_SERVING;
-    broker_deadline_stop(&self->deadline);
+        return broker_machine_fail(self, "The compacted ledger of the topic is missing");
+    if (!self->has_origin && (self->has_entries || broker_machine_is_marked_used(self)))
+        return broker_machine_fail(self, "The topic has lost its first record, and perhaps others");
     broker_machine_grown(self, broker_stats_backlog_bytes(compaction_cursor(self->topic)));
-    broker_machine_step_later(self);
-    if (self->machines->kind->start) self->machines->kind->start(self->state);
+    broker_machine_serve(self);
 }
 
 static void on_replayed(struct broker_topic_read *read) {
@@ -232,7 +243,7 @@ static void on_replayed(struct broker_topic_read *read) {
     struct broker_fetched fetched = read->fetched;
     bool goes_on = operation_end(self) && !read->refusal.why;
     if (read->refusal.why && read->refusal.reason == BROKER_REASON_STORAGE)
-        machine_fail(self, read->refusal.why);
+        broker_machine_fail(self, read->refusal.why);
     if (read->refusal.why) broker_machine_stop(self, read->refusal.reason, read->refusal.why);
     for (size_t i = 0; goes_on && i < fetched.count; i++)
         goes_on = broker_machine_apply(self, rt_slice_bytes(fetched.entries[i].bytes));
@@ -293,11 +304,16 @@ static void producer_attach(struct broker_machine *self) {
     broker_topic_produce(self->topic, &self->producer);
 }
 
+static void log_open(struct broker_machine *self) {
+    if (self->machines->kind.own_log) return broker_own_log_open(self);
+    producer_attach(self);
+}
+
 static void on_cursor(struct broker_wait *wait, rt_err err) {
     struct broker_machine *self = rt_container_of(wait, struct broker_machine, wait);
     if (!operation_end(self)) return;
     if (err) return broker_machine_stop(self, broker_reason_of(err), wait->why);
-    producer_attach(self);
+    log_open(self);
 }
 
 static void on_topic(struct broker_wait *wait, rt_err err) {
@@ -306,10 +322,10 @@ static void on_topic(struct broker_wait *wait, rt_err err) {
     if (err) return broker_machine_stop(self, broker_reason_of(err), wait->why);
     struct broker_topic *topic = self->topic = wait->topic;
     broker_topic_hold(topic);
-    if (compaction_cursor(topic)) return producer_attach(self);
+    if (compaction_cursor(topic)) return log_open(self);
     // The cursor is older than the first epoch. Without it, records may have been trimmed.
     if (topic->admission.has_epoch)
-        return machine_fail(self, "The subscription __compaction of the topic was deleted");
+        return broker_machine_fail(self, "The subscription __compaction of the topic was deleted");
     self->operations++;
     self->wait = (struct broker_wait){.done = on_cursor};
     broker_topic_subscribe(topic, RT_BYTES_LITERAL(BROKER_COMPACTION_CURSOR),
@@ -323,7 +339,8 @@ static void on_deadline(struct broker_deadline *deadline, rt_err err) {
 }
 
 struct broker_machine *broker_machine_get(struct broker_machines *machines,
-                                          const struct broker_name *partition) {
+                                          const struct broker_name *partition,
+                                          uint32_t partitions) {
     struct broker_service *service = machines->service;
     struct broker_machine *self = NULL;
     uint32_t number = (uint32_t)partition->partition;
@@ -331,6 +348,7 @@ struct broker_machine *broker_machine_get(struct broker_machines *machines,
     if (self) return self;
     self = RT_NEW(struct broker_machine);
     self->partition = number;
+    self->partitions = partitions;
     self->machines = machines;
     machines->refs++;
     HASH_ADD(hh, machines->items, partition, sizeof(self->partition), self);

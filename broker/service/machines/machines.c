@@ -23,7 +23,7 @@ static struct broker_machines *machines_find(const struct broker_service *servic
         if (observer->configured != observer_notify) continue;
         struct broker_machines *machines =
             rt_container_of(observer, struct broker_machines, observer);
-        if (strcmp(machines->kind->topic, kind->topic) == 0) return machines;
+        if (strcmp(machines->kind.topic, kind->topic) == 0) return machines;
     }
     return NULL;
 }
@@ -32,9 +32,10 @@ static void route_arrive(struct rt_task *task) {
     static const struct broker_refusal absent = {BROKER_REASON_NOT_READY,
                                                  "The broker is starting or stopping"};
     struct broker_machine_route *route = rt_container_of(task, struct broker_machine_route, task);
-    struct broker_machines *machines = machines_find(route->destination, route->origin->kind);
+    struct broker_machines *machines = machines_find(route->destination, &route->origin->kind);
     if (!machines) return broker_machine_route_return(route, &absent);
-    broker_machine_enqueue(broker_machine_get(machines, &route->name), route);
+    broker_machine_enqueue(broker_machine_get(machines, &route->name, route->call->partitions),
+                           route);
 }
 
 // A broker loads the topics of a bundle that it has gained, and their machines start with them.
@@ -44,7 +45,7 @@ static void observer_notify(struct broker_load_observer *observer, struct broker
     if (name->partition < 0 || (uint32_t)name->partition >= self->count.partitions) return;
     if (rt_bytes_starts_with(name->full, self->name.full) &&
         rt_bytes_equal(broker_partitions_local(name), self->name.local))
-        (void)broker_machine_get(self, name);
+        (void)broker_machine_get(self, name, self->count.partitions);
 }
 
 // ON THE CALLER'S LOOP
@@ -100,10 +101,16 @@ static void route_start(struct broker_machine_route *route, uint32_t partition) 
     broker_resolve_owner(origin->service, &route->name, &route->owner);
 }
 
+static uint32_t key_number(const struct broker_machine_kind *kind, struct rt_bytes key) {
+    struct rt_reader r = rt_reader_over(key);
+    return kind->own_log ? rt_read_be32(&r) : client_hash_murmur3(key);
+}
+
 static void route_start_by_key(struct broker_machine_route *route) {
     struct broker_machine_call *call = route->call;
     call->partitions = route->origin->count.partitions;
-    uint32_t number = call->names_partition ? call->partition : client_hash_murmur3(call->key);
+    uint32_t number =
+        call->names_partition ? call->partition : key_number(&route->origin->kind, call->key);
     route_start(route, number % call->partitions);
 }
 
@@ -193,6 +200,7 @@ static void patrol_run(struct broker_machines *self) {
         if (!needs_patrol(self, partition)) continue;
         struct patrol_call *patrol = RT_NEW(struct patrol_call);
         patrol->call.done = on_patrolled;
+        patrol->call.partitions = self->count.partitions;
         patrol->machines = self;
         self->patrols++;
         route_start(route_new(self, &patrol->call), partition);
@@ -209,6 +217,10 @@ static void patrol_fire(struct rt_timer *timer) {
 }
 
 // OPENING AND CLOSING
+
+uint32_t broker_machines_count(const struct broker_machines *machines) {
+    return machines->count.partitions;
+}
 
 static void machines_close(struct broker_service_hook *hook) {
     struct broker_machines *self = rt_container_of(hook, struct broker_machines, hook);
@@ -227,7 +239,7 @@ struct broker_machines *broker_machines_open(struct broker_service *service,
     assert(!err && self->name.is_persistent && self->name.partition < 0 && kind->partitions);
     assert(observers && !machines_find(service, kind));
     self->service = service;
-    self->kind = kind;
+    self->kind = *kind;
     self->context = context;
     self->refs = 1;
     self->count = (struct broker_partition_count){

@@ -32,6 +32,8 @@ struct broker_machine_kind {
     // Of a topic that does not exist yet. Keys keep this number for ever, also if the topic grows.
     uint32_t partitions;
     uint64_t compaction_bytes_min;  // [1 MiB] a log that has grown by less is not compacted
+    // The kind keeps a log of opaque entries itself (own_log.h), and has no records and no `apply`.
+    const struct broker_own_log_kind *own_log;
 
     // Returns an empty state. `context` is that of broker_machines_open() on this loop.
     void *(*open)(struct broker_machine *machine, void *context);
@@ -45,10 +47,13 @@ struct broker_machine_kind {
     void (*close)(void *state);
 };
 
-// Called on every loop of the broker, such as in a listener's `open_loop`. `kind` and `context` are
-// borrowed. The machines stop with their topics, and the result is freed when the service closes.
+// Called on every loop of the broker, such as in a listener's `open_loop`. `kind` is copied, and
+// `context` is borrowed. The machines stop with their topics, and the result is freed when the
+// service closes.
 struct broker_machines *broker_machines_open(struct broker_service *service,
                                              const struct broker_machine_kind *kind, void *context);
+// The number of partitions for keys, as it was last read. 0: it is not known.
+uint32_t broker_machines_count(const struct broker_machines *machines);
 
 // CALLS, from any loop
 
@@ -102,6 +107,7 @@ rt_err broker_machine_append(struct broker_machine *machine, struct rt_bytes key
                              struct broker_machine_write *write);
 
 uint32_t broker_machine_partition(const struct broker_machine *machine);
+uint32_t broker_machine_partitions(const struct broker_machine *machine);
 struct rt_loop *broker_machine_loop(const struct broker_machine *machine);
 
 #endif

@@ -30,6 +30,7 @@ bool managed_is_full(const struct managed_ledger *ledger) {
         broker_ledger_list_at(&ledger->ledger_list, ledger->ledger_list.count - 1);
     uint64_t entries = span->entries + ledger->sent_count;
     uint64_t age_ms = managed_now_ms(ledger) - ledger->current_since_ms;
+    if (entries && ledger->is_roll_wanted) return true;
     if (age_ms < options->age_min_ms || !entries) return false;
     return entries >= options->entries_max || age_ms >= options->age_max_ms ||
            (uint64_t)ledger_length(ledger->current->writer) >= options->bytes_max;

@@ -134,6 +134,7 @@ struct managed_ledger {
     struct managed_mirror *mirror;  // NULL: appends go to the current ledger only
     bool
         exceeds_limits;  // the next ledger was not created in time, so the current one accepts more
+    bool is_roll_wanted;  // managed_rollover.h
     void (*appends_ended)(
         struct managed_ledger *ledger);  // called once all sent appends have completed
 

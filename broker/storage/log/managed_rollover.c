@@ -15,6 +15,8 @@
 //
 // A ledger that has failed accepts no more entries. It is closed before step 3, and its appends
 // wait for the next one.
+#include "broker/storage/log/managed_rollover.h"
+
 #include "broker/storage/log/ledger_dates.h"
 #include "broker/storage/log/managed_internal.h"
 #include "runtime/log.h"
@@ -125,6 +127,7 @@ static void next_ledger_use(struct managed_ledger *ledger) {
     ledger->current->source = managed_bookies_source(next);
     ledger->current->writer = next;
     ledger->current_since_ms = managed_now_ms(ledger);
+    ledger->is_roll_wanted = false;
     managed_wait_limit_end(ledger);
     managed_job_end(ledger);
     struct managed_events *events = ledger->options.events;
@@ -191,6 +194,11 @@ static void on_created(struct ledger_open *open, rt_err err) {
     if (err) return rollover_failed(ledger, err, open->why.text);
     ledger->is_paused = true;
     ledger->appends_ended = appends_ended;
+    managed_run_later(ledger);
+}
+
+void managed_ledger_roll(struct managed_ledger *ledger) {
+    ledger->is_roll_wanted = true;
     managed_run_later(ledger);
 }
 

@@ -1,0 +1,15 @@
+// The topics whose state machines keep their own logs (broker/service/machines/own_log.h). Every
+// broker knows them by name, so that it protects them also if it does not run their machines. Pure.
+#ifndef GEMINGA_BROKER_MACHINE_NAMES_H
+#define GEMINGA_BROKER_MACHINE_NAMES_H
+
+#include "broker/names.h"
+
+#define BROKER_OWN_LOG_REFUSAL "The topic is the log of a state machine, and only that may use it"
+
+static inline bool broker_name_is_own_log(const struct broker_name *topic) {
+    return rt_bytes_starts_with(topic->full,
+                                RT_BYTES_LITERAL("persistent://pulsar/system/__mqtt_sessions"));
+}
+
+#endif

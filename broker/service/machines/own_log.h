@@ -1,0 +1,54 @@
+// The log of a machine whose kind has `own_log`: opaque entries with lasting numbers from 1 on,
+// which the kind appends, reads and trims itself. Nothing else deletes or adds an entry, if
+// broker/machine_names.h has the topic.
+//
+// The key of a call to such a machine is a number in 4 bytes, big-endian, and selects the partition
+// modulo their count.
+//
+// Loop: the machine's. Once the machine stops, these functions do nothing, and no callback runs but
+// the kind's `close`, which does not wait for appends or reads.
+#ifndef GEMINGA_BROKER_SERVICE_MACHINES_OWN_LOG_H
+#define GEMINGA_BROKER_SERVICE_MACHINES_OWN_LOG_H
+
+#include "broker/service/machines/machines.h"
+
+struct broker_own_log_kind {
+    // Follows `open`. The kind reads what it needs, may append, and calls broker_own_log_serve().
+    void (*replay)(void *state);
+    // A quorum of bookies has stored the entries up to this one.
+    void (*stored)(void *state, uint64_t number);
+};
+
+void broker_own_log_serve(struct broker_machine *machine);  // calls the kind's `start`
+// Stops the machine and logs `why`. It is loaded again while this broker owns the partition.
+void broker_own_log_fail(struct broker_machine *machine, const char *why);
+
+// The oldest and the newest entry that is stored. An empty log has 1 and 0.
+uint64_t broker_own_log_first(const struct broker_machine *machine);
+uint64_t broker_own_log_last(const struct broker_machine *machine);
+
+// Copies the entry, which gets the next number. After a failure the machine stops, and its
+// successor finds some of the last entries, without a gap. The kind limits how much is pending.
+void broker_own_log_append(struct broker_machine *machine, struct rt_bytes entry);
+
+// `entries` is valid during the call. An error never means that the entries are not needed.
+typedef void broker_own_log_read_fn(void *context, const struct rt_bytes *entries, size_t count,
+                                    rt_err err);
+// Reads exactly `count` stored entries, or none. `done` runs in a later turn.
+void broker_own_log_read(struct broker_machine *machine, uint64_t first, size_t count,
+                         broker_own_log_read_fn *done, void *context);
+
+// TRIMMING deletes whole ledgers.
+
+struct broker_own_log_extent {
+    uint64_t bytes, ledgers;
+};
+// The ledgers that have to stay as long as the entry with this number does.
+struct broker_own_log_extent broker_own_log_extent(const struct broker_machine *machine,
+                                                   uint64_t number);
+// Begins a new ledger, so that the entries so far can be deleted without the later ones.
+void broker_own_log_roll(struct broker_machine *machine);
+// Entries before this stored one may be deleted. After a failure the next call tries again.
+void broker_own_log_trim(struct broker_machine *machine, uint64_t number);
+
+#endif

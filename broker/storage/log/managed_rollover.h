@@ -1,0 +1,11 @@
+// A new ledger on request, for a writer that wants to delete the entries so far.
+#ifndef GEMINGA_BROKER_STORAGE_LOG_MANAGED_ROLLOVER_H
+#define GEMINGA_BROKER_STORAGE_LOG_MANAGED_ROLLOVER_H
+
+#include "broker/storage/log/managed.h"
+
+// The current ledger counts as full. Later appends go to the next one, unless the metadata service
+// is slow.
+void managed_ledger_roll(struct managed_ledger *ledger);
+
+#endif
