@@ -20,6 +20,15 @@ const struct broker_statistic mqtt_statistics[MQTT_STATISTICS] = {
     // LINKS
 
     // LOGS AND RETAINED MESSAGES
+    GAUGE(SHARDS, "shards", "Shards that this broker serves."),
+    GAUGE(LOG_BYTES, "log_bytes", "Size of the logs of these shards."),
+    COUNTER(CHECKPOINTS, "checkpoints", "Checkpoints that shards have written."),
+    COUNTER(LOG_COPIED_BYTES, "log_copied_bytes",
+            "Bytes of waiting and retained messages that were copied to free old ledgers."),
+    COUNTER(LOG_READS, "log_reads", "Reads of stored messages that were not cached."),
+    COUNTER(LOG_FAILED_READS, "log_failed_reads",
+            "Reads of stored messages that failed and are repeated."),
+    GAUGE(RETAINED, "retained_messages", "Retained messages in the shards of this broker."),
 
     // PUBLISHING, FEEDS AND GROUPS
 

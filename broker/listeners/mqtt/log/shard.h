@@ -49,7 +49,8 @@ struct mqtt_shard;
 struct mqtt_part_kind {
     void *(*open)(struct mqtt_shard *shard);  // returns an empty state
     // Changes the state by a record or an image, and adds no record. `type` is the part's own, and
-    // `body` is borrowed. After an error, for bytes that are not understood, the shard never serves.
+    // `body` is borrowed. After an error, for bytes that are not understood, the shard never
+    // serves.
     rt_err (*apply)(void *state, uint8_t type, struct rt_bytes body);
     // The replay of all parts has ended. From now on the part may add records and start timers.
     void (*start)(void *state);
@@ -72,6 +73,7 @@ struct mqtt_part_kind {
 
 // The listener embeds one for each service, and sets the members before `machines`.
 struct mqtt_shards {
+    struct mqtt_server *server;  // for the parts
     struct broker_service *service;
     const struct broker_listener *listener;     // for settings and statistics
     const struct mqtt_part_kind *const *kinds;  // MQTT_PART_COUNT of them; NULL: no such part
@@ -106,6 +108,7 @@ struct mqtt_shard {
     uint32_t index, count;  // among the shards of the cluster
     // Is stored, at least 1, and higher than that of each earlier life of this shard.
     uint64_t epoch;
+    uint64_t created_ms;           // of the log; if an operator deletes it, epochs begin again
     bool is_serving;               // false during the replay and in `close`
     void *parts[MQTT_PART_COUNT];  // their states
     struct rt_list link;           // in `serving`
