@@ -65,6 +65,14 @@ static const struct rt_option keys[] = {
             "An MQTT session with more waiting messages drops the oldest.")},
     {BYTES("geminga.mqttMaxInboxBytes", inbox_bytes_max, "256M", 1024, INT64_MAX,
            "An MQTT session with more waiting bytes drops the oldest message.")},
+    {NUMBER("geminga.mqttMaxShardSessions", shard_sessions_max, "1000000", 1, 16000000,
+            "A shard with this many MQTT sessions refuses new ones.")},
+    {NUMBER("geminga.mqttMaxShardMessages", shard_messages_max, "2000000", 1, INT64_MAX,
+            "When the MQTT sessions of a shard have more waiting messages, each session with more "
+            "than an equal share drops its oldest.")},
+    {NUMBER("geminga.mqttMaxTakeoversPerSecond", takeovers_per_s, "20", 0, 1000000,
+            "How often connections with one client id may replace each other, on average over 10 "
+            "seconds. 0: no limit.")},
     {NUMBER("geminga.mqttMaxSessionExpirySeconds", session_expiry_max_s, "4294967295", 0,
             UINT32_MAX,
             "How long an MQTT session may outlive its connection. The default is for ever.")},

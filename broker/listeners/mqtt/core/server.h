@@ -21,6 +21,7 @@ struct mqtt_server {
     struct mqtt_server *all;                 // the servers of the process, by index
     unsigned index, count;                   // `index` is also that of the loop
 
+    struct mqtt_shards *shards;
     struct mqtt_front *front;
     struct mqtt_endpoint_watch *endpoint_watches;
 };

@@ -33,4 +33,22 @@ const struct broker_statistic mqtt_statistics[MQTT_STATISTICS] = {
     // PUBLISHING, FEEDS AND GROUPS
 
     // SESSIONS
+    GAUGE(SESSIONS, "sessions", "Sessions in the shards of this broker."),
+    GAUGE(SUBSCRIPTIONS, "subscriptions", "Filters of the sessions in the shards of this broker."),
+    GAUGE(INBOX_MESSAGES, "inbox_messages",
+          "Messages of QoS 1 and 2 that sessions have not acknowledged."),
+    COUNTER(DROPPED_FULL, "dropped_full", "Messages of QoS 1 and 2 that a full inbox dropped."),
+    COUNTER(DROPPED_EXPIRED, "dropped_expired",
+            "Messages that expired before they were sent to a session."),
+    COUNTER(DROPPED_TOO_LARGE, "dropped_too_large",
+            "Messages of QoS 1 and 2 that were larger than a device accepts."),
+    COUNTER(DROPPED_DENIED, "dropped_denied",
+            "Messages that a subscribed session had no permission to receive."),
+    COUNTER(TAKEOVERS, "takeovers",
+            "Connections that were replaced by one with the same client id."),
+    COUNTER(UNCLAIMED, "unclaimed",
+            "Connections that counted as lost because their server did not reach the shard."),
+    COUNTER(WILLS, "wills", "Wills that were published."),
+    COUNTER(EXPIRED_SESSIONS, "expired_sessions",
+            "Sessions that ended because their device did not return in time."),
 };

@@ -23,7 +23,7 @@ enum mqtt_hindrance {
 };
 
 struct mqtt_session_view {
-    struct rt_bytes client, role;
+    struct rt_bytes client, role, role_list;
     struct rt_bytes address;     // of the device; empty: not connected
     struct rt_bytes will_topic;  // empty: no will
     bool is_connected;
@@ -35,7 +35,7 @@ struct mqtt_session_view {
     uint64_t inbox_bytes;
     uint32_t unreleased;  // QoS 2 messages of the device that wait for its PUBREL
     // Messages that it did not get, since this broker has the shard.
-    uint32_t dropped_full, dropped_expired, dropped_too_large, dropped_denied;
+    uint32_t dropped_full, dropped_slow, dropped_expired, dropped_too_large, dropped_denied;
     enum mqtt_hindrance hindrance;
 };
 
@@ -75,6 +75,7 @@ bool mqtt_shard_end_session(struct mqtt_shard *shard, struct rt_bytes space,
 struct mqtt_session_totals {
     uint64_t sessions, connected, subscriptions, inbox_messages;
 };
+// An empty `space` stands for all namespaces.
 struct mqtt_session_totals mqtt_shard_session_totals(struct mqtt_shard *shard,
                                                      struct rt_bytes space);
 
