@@ -53,6 +53,10 @@ static const struct rt_option keys[] = {
     // SHARDS AND THEIR LOGS
     {NUMBER("geminga.mqttShards", shard_count, "16", 1, 1024,
             "Number of logs of MQTT sessions. Counts only when their topic is created.")},
+    {BYTES("geminga.mqttCacheBytes", cache_bytes, "64M", 1024, INT64_MAX,
+           "Memory for waiting and retained MQTT messages. Others are read from the bookies.")},
+    {BYTES("geminga.mqttCheckpointBytes", checkpoint_bytes, "1M", 1024, 64 << 20,
+           "A log of MQTT sessions that has grown by less gets no checkpoint.")},
 
     // SESSIONS
     {NUMBER("geminga.mqttMaxSubscriptions", filters_max, "1000", 1, UINT16_MAX,

@@ -21,6 +21,8 @@ struct mqtt_settings {
 
     // SHARDS AND THEIR LOGS
     int64_t shard_count;  // counts only when the topic of the shards is created
+    int64_t cache_bytes;  // of all loops together
+    int64_t checkpoint_bytes;
 
     // SESSIONS
     int64_t filters_max;

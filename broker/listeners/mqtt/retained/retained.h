@@ -8,21 +8,14 @@
 #include "broker/listeners/mqtt/core/message.h"
 #include "broker/listeners/mqtt/log/shard.h"
 
-struct mqtt_origin;  // where a message lies in its data topic (feed/feed.h)
-
 extern const struct mqtt_part_kind mqtt_retained_part;
-
-// Called on every shard for every message with RETAIN that its feed passes, also for one of QoS 0
-// while it catches up, in the callback that routes the message.
-void mqtt_retained_offer(struct mqtt_shard *shard, struct rt_bytes space,
-                         const struct mqtt_message *message, const struct mqtt_origin *origin);
 
 // SCANS. A scan is a cursor: opaque bytes that a session stores, and that outlast a replay.
 
 // Appends the first cursor of a scan. Called in the callback that stores the subscription: the scan
 // leaves out messages that the feed passes later, since the subscription gets them anyway.
 void mqtt_retained_scan_begin(struct mqtt_shard *shard, struct rt_bytes space,
-                              struct rt_buf *cursor);
+                              struct rt_bytes filter, struct rt_buf *cursor);
 
 struct mqtt_retained_page {
     const struct mqtt_message *messages;  // none has expired; a page may be empty
@@ -52,8 +45,8 @@ struct mqtt_retained_view {
     uint32_t size;  // of the stored message
     uint8_t qos;
 };
-// Fills `views` with messages that match a valid filter, and returns their number. `cursor` is empty
-// at first, and again after the last message. A call may find none before the end.
+// Fills `views` with messages that match a valid filter, and returns their number. `cursor` is
+// empty at first, and again after the last message. A call may find none before the end.
 size_t mqtt_retained_list(struct mqtt_shard *shard, struct rt_bytes space, struct rt_bytes filter,
                           struct rt_buf *cursor, struct mqtt_retained_view *views,
                           size_t count_max);

@@ -1,0 +1,198 @@
+// Answers the questions of a shard: waits for the feed, selects messages, loads them, and replies.
+// The answer does not wait for the log, since the feed offers a message again if its record is
+// lost.
+#include <assert.h>
+
+#include "broker/listeners/mqtt/retained/internal.h"
+#include "broker/listeners/mqtt/retained/questions.h"
+#include "broker/service/machines/remote_wire.h"
+
+enum { ANSWER_BYTES = 1 << 20, TAG_EPOCH_SHIFT = 44 };
+
+struct item {
+    struct mqtt_retained_question question;
+    struct mqtt_retained_reply reply;
+    size_t count;  // of its payloads
+};
+
+struct answering {
+    struct rt_list link;
+    struct mqtt_retained_space *space;
+    struct broker_remote_request *request;
+    struct mqtt_feed_wait wait;
+    struct mqtt_payload_load load;
+    struct rt_timer deadline;
+    struct rt_buf payloads;  // pointers to the selected ones, which the load holds
+    struct rt_arena arena;
+    size_t bytes;  // of the answer
+    size_t count, awaited, selected;
+    struct item items[];
+};
+
+static void answering_free(struct answering *self) {
+    rt_list_remove(&self->link);
+    mqtt_feed_wait_abandon(&self->wait);
+    mqtt_payload_load_cancel(&self->load);
+    rt_timer_cancel(&self->deadline);
+    rt_buf_fini(&self->payloads);
+    rt_arena_fini(&self->arena);
+    rt_free(self);
+}
+
+static struct mqtt_payload **payloads_of(const struct answering *self) {
+    return (struct mqtt_payload **)(void *)self->payloads.data;
+}
+
+// REPLYING
+
+// The part of some bytes that a reply has.
+struct window {
+    uint64_t skipped, left;
+};
+
+static void window_write(struct rt_writer *w, struct window *window, struct rt_bytes bytes) {
+    struct rt_bytes part = rt_bytes_skip(bytes, window->skipped);
+    window->skipped -= bytes.size - part.size;
+    if (part.size > window->left) part.size = window->left;
+    window->left -= part.size;
+    rt_write_bytes(w, part);
+}
+
+static void payload_write(struct rt_writer *w, struct window *window,
+                          struct mqtt_retained *retained, struct mqtt_payload *payload) {
+    struct rt_writer head = rt_writer_into(&retained->scratch);
+    struct mqtt_message message;
+    bool is_loaded = mqtt_payload_peek(retained->shard, payload, &message);
+    assert(is_loaded);
+    rt_buf_clear(&retained->scratch);
+    mqtt_message_write_head(&head, &message);
+    window_write(w, window, rt_buf_bytes(&retained->scratch));
+    window_write(w, window, message.payload);
+}
+
+static void answer_send(struct mqtt_payload_load *load) {
+    struct answering *self = rt_container_of(load, struct answering, load);
+    struct rt_buf answer = {0};
+    struct rt_writer w = rt_writer_into(&answer);
+    size_t next = 0;
+    for (const struct item *item = self->items; item < self->items + self->selected; item++) {
+        struct window window = {item->reply.continues ? item->question.cut.size : 0,
+                                item->reply.size};
+        mqtt_retained_reply_write(&w, &item->reply);
+        for (size_t i = 0; i < item->count; i++)
+            payload_write(&w, &window, self->space->retained, payloads_of(self)[next++]);
+    }
+    broker_remote_answer(self->request, NULL, rt_buf_bytes(&answer));
+    rt_buf_fini(&answer);
+    answering_free(self);
+}
+
+// SELECTING
+
+static void payload_select(struct answering *self, struct item *item,
+                           struct mqtt_payload *payload) {
+    const struct mqtt_retained_cut *cut = &item->question.cut;
+    // The next life of the shard may give the number of a lost payload to another one.
+    uint64_t tag = (self->space->retained->shard->epoch << TAG_EPOCH_SHIFT) + payload->number;
+    bool continues = !item->count && cut->tag == tag && cut->size < payload->size;
+    uint64_t sent = continues ? cut->size : 0, size = payload->size - sent;
+    if (size > ANSWER_BYTES - self->bytes) {
+        size = ANSWER_BYTES - self->bytes;
+        item->reply.cut = (struct mqtt_retained_cut){tag, sent + size};
+    }
+    item->reply.continues |= continues;
+    item->reply.size += size;
+    item->count++;
+    self->bytes += size;
+    rt_buf_append(&self->payloads, RT_BYTES(&payload, sizeof(struct mqtt_payload *)));
+}
+
+static void item_select(struct answering *self, struct item *item,
+                        struct mqtt_retained_search *search, uint64_t now_ms) {
+    const struct mqtt_retained_question *question = &item->question;
+    search->filter = question->filter;
+    search->next = mqtt_retained_from(search->index, question->from);
+    while (item->count < question->count_max && item->reply.size < MQTT_RETAINED_PAGE_BYTES &&
+           self->bytes < ANSWER_BYTES) {
+        struct mqtt_retained_topic *topic = mqtt_retained_search_next(search);
+        if (!topic) break;
+        if (!mqtt_retained_is_live(topic, now_ms) ||
+            mqtt_positions_precede(question->subscribed, topic->value.source,
+                                   topic->value.position))
+            continue;
+        payload_select(self, item, topic->value.payload);
+        if (item->reply.cut.tag) search->next = topic;
+    }
+    if (!search->next) return;
+    item->reply.next = rt_arena_copy(&self->arena, mqtt_retained_name(search->next));
+    self->bytes += item->reply.next.size;
+}
+
+static void items_select(struct answering *self) {
+    struct mqtt_retained *retained = self->space->retained;
+    struct mqtt_retained_search search = {.index = &self->space->index,
+                                          .visits_left = MQTT_RETAINED_VISITS_MAX,
+                                          .scratch = &retained->scratch};
+    uint64_t now_ms = mqtt_retained_now_ms(retained);
+    while (self->selected < self->count && search.visits_left && self->bytes < ANSWER_BYTES)
+        item_select(self, &self->items[self->selected++], &search, now_ms);
+    if (!self->payloads.size) return answer_send(&self->load);
+    mqtt_payloads_load(retained->shard, &self->load, payloads_of(self),
+                       self->payloads.size / sizeof(struct mqtt_payload *), answer_send);
+}
+
+// WAITING
+
+static void positions_await(struct mqtt_feed_wait *wait) {
+    struct answering *self = rt_container_of(wait, struct answering, wait);
+    if (self->awaited == self->count) return items_select(self);
+    const struct rt_bytes positions = self->items[self->awaited].question.awaited;
+    while (self->awaited < self->count &&
+           rt_bytes_equal(self->items[self->awaited].question.awaited, positions))
+        self->awaited++;
+    mqtt_feed_await_positions(mqtt_feed_of(self->space->retained->shard, self->space->name),
+                              positions, wait, positions_await);
+}
+
+// The caller has given up by now.
+static void deadline_fire(struct rt_timer *timer) {
+    static const struct broker_refusal late = {BROKER_REASON_NOT_READY,
+                                               "The shard waits for its feed or its log"};
+    struct answering *self = rt_container_of(timer, struct answering, deadline);
+    broker_remote_answer(self->request, &late, RT_BYTES(NULL, 0));
+    answering_free(self);
+}
+
+// Returns NULL if the call is invalid.
+static struct answering *call_decode(struct mqtt_retained *retained, struct rt_bytes bytes) {
+    struct rt_reader r = rt_reader_over(bytes);
+    if (rt_read_u8(&r) != MQTT_QUESTIONS_VERSION) return NULL;
+    const struct rt_bytes space = broker_sized_read(&r);
+    uint64_t count = rt_read_varint(&r);
+    if (!count || count > MQTT_QUESTIONS_MAX) return NULL;
+    struct answering *self = rt_alloc_zero(1, sizeof(*self) + count * sizeof(self->items[0]));
+    while (self->count < count)
+        self->items[self->count++].question = mqtt_retained_question_read(&r);
+    if (rt_reader_done(&r)) self->space = mqtt_retained_space_get(retained, space);
+    if (self->space) return self;
+    rt_free(self);
+    return NULL;
+}
+
+void mqtt_retained_serve(void *state, struct broker_remote_request *request) {
+    static const struct broker_refusal invalid = {
+        BROKER_REASON_NOT_ALLOWED, "The call for retained messages is not understood"};
+    struct mqtt_retained *retained = state;
+    struct answering *self = call_decode(retained, request->bytes);
+    if (!self) return broker_remote_answer(request, &invalid, RT_BYTES(NULL, 0));
+    self->request = request;
+    rt_list_push_back(&retained->answerings, &self->link);
+    rt_timer_init(&self->deadline, retained->shard->loop, deadline_fire, "mqtt.retained_deadline");
+    rt_timer_after(&self->deadline, MQTT_QUESTIONS_PATIENCE_MS * RT_NS_PER_MS);
+    positions_await(&self->wait);
+}
+
+void mqtt_retained_answerings_fini(struct mqtt_retained *retained) {
+    rt_list_each_safe (node, &retained->answerings)
+        answering_free(rt_container_of(node, struct answering, link));
+}

@@ -1,0 +1,321 @@
+// Fetches a page of a scan from one shard after the other. The fetches that have a question for the
+// same shard share a channel, which sends them in one call.
+#include <assert.h>
+
+#include "broker/listeners/mqtt/retained/internal.h"
+#include "broker/listeners/mqtt/retained/questions.h"
+#include "broker/service/machines/remote_wire.h"
+#include "proto/mqtt/names.h"
+#include "runtime/digest/siphash.h"
+
+enum { CALL_BYTES = 256 << 10, RETRY_MS = 200 };
+
+struct mqtt_fetching {
+    struct mqtt_retained_space *space;
+    struct mqtt_retained_fetch *fetch;  // NULL: it was cancelled while its question was asked
+    struct rt_list link, channel_link;
+    uint64_t stamp;  // of the last arrival before `awaited`
+    uint32_t shard, shard_end;
+    bool is_asked;
+    struct rt_buf filter, subscribed, awaited, from;
+    struct rt_buf messages;  // `count` whole ones, and then the beginning of a cut one
+    size_t count;
+    struct mqtt_retained_cut cut;
+};
+
+struct mqtt_retained_channel {
+    uint32_t shard;
+    UT_hash_handle hh;
+    struct mqtt_retained_space *space;
+    struct rt_list waiting, asked;
+    struct broker_remote_call call;
+    struct rt_timer timer;  // starts the next call, or gives up the running one
+};
+
+// ARRIVALS are remembered as long as a fetch runs that is older.
+
+struct mqtt_retained_arrival {
+    uint64_t topic;  // its hash
+    uint64_t stamp;
+    UT_hash_handle hh;
+};
+
+void mqtt_retained_arrived(struct mqtt_retained_space *space, struct rt_bytes topic) {
+    if (rt_list_is_empty(&space->fetchings)) return;
+    struct mqtt_retained_arrival *arrival = RT_NEW(struct mqtt_retained_arrival), *former;
+    arrival->topic = rt_siphash(space->retained->secret, 0, topic);
+    arrival->stamp = ++space->stamp;
+    HASH_REPLACE(hh, space->arrivals, topic, sizeof(arrival->topic), arrival, former);
+    rt_free(former);
+}
+
+static bool has_arrived(const struct mqtt_fetching *self, struct rt_bytes topic) {
+    const struct mqtt_retained_space *space = self->space;
+    struct mqtt_retained_arrival *arrival;
+    if (space->stamp == self->stamp) return false;
+    uint64_t hash = rt_siphash(space->retained->secret, 0, topic);
+    HASH_FIND(hh, space->arrivals, &hash, sizeof(hash), arrival);
+    return arrival && arrival->stamp > self->stamp;
+}
+
+static void arrivals_prune(struct mqtt_retained_space *space) {
+    struct mqtt_retained_arrival *arrival, *next;
+    uint64_t oldest = space->stamp;
+    if (!rt_list_is_empty(&space->fetchings))
+        oldest = rt_container_of(space->fetchings.next, struct mqtt_fetching, link)->stamp;
+    HASH_ITER (hh, space->arrivals, arrival, next) {
+        if (arrival->stamp > oldest) return;
+        HASH_DEL(space->arrivals, arrival);
+        rt_free(arrival);
+    }
+}
+
+// ONE FETCH
+
+static struct mqtt_fetching *fetching_pop(struct rt_list *list) {
+    struct rt_list *node = rt_list_pop_front(list);
+    return node ? rt_container_of(node, struct mqtt_fetching, channel_link) : NULL;
+}
+
+static void fetching_free(struct mqtt_fetching *self) {
+    rt_list_remove(&self->link);
+    rt_list_remove(&self->channel_link);
+    arrivals_prune(self->space);
+    rt_buf_fini(&self->filter);
+    rt_buf_fini(&self->subscribed);
+    rt_buf_fini(&self->awaited);
+    rt_buf_fini(&self->from);
+    rt_buf_fini(&self->messages);
+    rt_free(self);
+}
+
+// The answering shards will know each value that this one has passed so far.
+static void fetching_stamp(struct mqtt_fetching *self) {
+    struct mqtt_retained_space *space = self->space;
+    rt_buf_clear(&self->awaited);
+    mqtt_feed_positions_encode(mqtt_feed_of(space->retained->shard, space->name),
+                               rt_buf_bytes(&self->filter), &self->awaited);
+    self->stamp = space->stamp;
+    rt_list_remove(&self->link);
+    rt_list_push_back(&space->fetchings, &self->link);
+    arrivals_prune(space);
+}
+
+static void cursor_write(struct rt_buf *cursor, uint32_t shard, struct rt_bytes from) {
+    struct rt_writer w = rt_writer_into(cursor);
+    rt_write_varint(&w, shard);
+    broker_sized_write(&w, from);
+}
+
+static void fetching_finish(struct mqtt_fetching *self) {
+    struct mqtt_message *messages = rt_alloc_zero(self->count + 1, sizeof(*messages));
+    struct mqtt_retained_page page = {.messages = messages};
+    struct rt_reader r = rt_reader_over(rt_buf_bytes(&self->messages));
+    uint64_t now_ms = mqtt_retained_now_ms(self->space->retained);
+    struct rt_buf cursor = {0};
+    for (size_t i = 0; i < self->count; i++) {
+        struct mqtt_message *message = &messages[page.count];
+        mqtt_message_read(&r, message);
+        if (!mqtt_message_has_expired(message, now_ms) && !has_arrived(self, message->topic))
+            page.count++;
+    }
+    if (self->shard < self->shard_end) {
+        cursor_write(&cursor, self->shard, rt_buf_bytes(&self->from));
+        rt_buf_append(&cursor, rt_buf_bytes(&self->subscribed));
+    }
+    page.cursor = rt_buf_bytes(&cursor);
+    self->fetch->fetching = NULL;
+    self->fetch->done(self->fetch, &page);
+    rt_buf_fini(&cursor);
+    rt_free(messages);
+    fetching_free(self);
+}
+
+// Returns false, with the whole messages as they were before, if the reply is invalid.
+static bool reply_take(struct mqtt_fetching *self, struct rt_reader *answer) {
+    const struct mqtt_retained_reply reply = mqtt_retained_reply_read(answer);
+    size_t whole_size = self->messages.size - self->cut.size, count = self->count;
+    if (!reply.continues) self->messages.size = whole_size;
+    rt_buf_append(&self->messages, rt_read_bytes(answer, reply.size));
+    struct rt_reader r = rt_reader_over(rt_bytes_skip(rt_buf_bytes(&self->messages), whole_size));
+    for (struct mqtt_message message; rt_reader_left(&r) > reply.cut.size; count++)
+        mqtt_message_read(&r, &message);
+    if (rt_reader_failed(answer) || rt_reader_failed(&r) || rt_reader_left(&r) != reply.cut.size) {
+        self->messages.size = whole_size;
+        self->cut = (struct mqtt_retained_cut){0};
+        return false;
+    }
+    self->count = count;
+    self->cut = reply.cut;
+    rt_buf_clear(&self->from);
+    rt_buf_append(&self->from, reply.next);
+    if (!reply.next.size) self->shard++;
+    return true;
+}
+
+static bool is_page_complete(const struct mqtt_fetching *self) {
+    return self->shard == self->shard_end || self->count >= self->fetch->count_max ||
+           self->messages.size - self->cut.size >= MQTT_RETAINED_PAGE_BYTES;
+}
+
+// CHANNELS
+
+static void channel_fire(struct rt_timer *timer);
+
+static void fetching_enqueue(struct mqtt_fetching *self) {
+    struct mqtt_retained_space *space = self->space;
+    struct mqtt_retained_channel *channel;
+    HASH_FIND(hh, space->channels, &self->shard, sizeof(self->shard), channel);
+    if (!channel) {
+        channel = RT_NEW(struct mqtt_retained_channel);
+        channel->shard = self->shard;
+        channel->space = space;
+        rt_list_init(&channel->waiting);
+        rt_list_init(&channel->asked);
+        rt_timer_init(&channel->timer, space->retained->shard->loop, channel_fire, "mqtt.retained");
+        rt_timer_after(&channel->timer, 0);
+        HASH_ADD(hh, space->channels, shard, sizeof(channel->shard), channel);
+    }
+    rt_list_push_back(&channel->waiting, &self->channel_link);
+}
+
+static void channel_free(struct mqtt_retained_channel *self) {
+    broker_remote_call_abandon(&self->call);
+    rt_timer_cancel(&self->timer);
+    HASH_DEL(self->space->channels, self);
+    rt_free(self);
+}
+
+// Questions without a reply are the first of the next call.
+static void channel_requeue(struct mqtt_retained_channel *self) {
+    rt_list_each_safe (node, &self->asked) {
+        struct mqtt_fetching *fetching = rt_container_of(node, struct mqtt_fetching, channel_link);
+        fetching->is_asked = false;
+        if (!fetching->fetch) fetching_free(fetching);
+    }
+    rt_list_splice(&self->asked, &self->waiting);
+    rt_list_splice(&self->waiting, &self->asked);
+}
+
+// Each fetch ends its page or begins it again, so that arrivals do not pile up during an outage.
+static void channel_fail(struct mqtt_retained_channel *self) {
+    struct rt_list failed;
+    broker_remote_call_abandon(&self->call);
+    rt_timer_after(&self->timer, RETRY_MS * RT_NS_PER_MS);
+    channel_requeue(self);
+    rt_list_init(&failed);
+    rt_list_splice(&failed, &self->waiting);
+    for (struct mqtt_fetching *fetching; (fetching = fetching_pop(&failed));) {
+        if (fetching->count) {
+            fetching_finish(fetching);
+        } else {
+            if (fetching->stamp != self->space->stamp) fetching_stamp(fetching);
+            fetching_enqueue(fetching);
+        }
+    }
+}
+
+static void on_answer(struct broker_remote_call *call, const struct broker_refusal *refusal,
+                      struct rt_bytes answer) {
+    struct mqtt_retained_channel *self = rt_container_of(call, struct mqtt_retained_channel, call);
+    struct rt_reader r = rt_reader_over(answer);
+    if (refusal || !answer.size) return channel_fail(self);
+    while (rt_reader_left(&r) && !rt_list_is_empty(&self->asked)) {
+        if (!reply_take(rt_container_of(self->asked.next, struct mqtt_fetching, channel_link), &r))
+            return channel_fail(self);
+        struct mqtt_fetching *fetching = fetching_pop(&self->asked);
+        fetching->is_asked = false;
+        if (!fetching->fetch)
+            fetching_free(fetching);
+        else if (is_page_complete(fetching))
+            fetching_finish(fetching);
+        else
+            fetching_enqueue(fetching);
+    }
+    channel_requeue(self);
+    rt_timer_after(&self->timer, 0);
+}
+
+// Returns their number.
+static size_t questions_write(struct mqtt_retained_channel *self, struct rt_buf *questions) {
+    struct rt_writer w = rt_writer_into(questions);
+    size_t count = 0;
+    for (; count < MQTT_QUESTIONS_MAX && w.written < CALL_BYTES; count++) {
+        struct mqtt_fetching *fetching = fetching_pop(&self->waiting);
+        if (!fetching) break;
+        const struct mqtt_retained_question question = {
+            .filter = rt_buf_bytes(&fetching->filter),
+            .from = rt_buf_bytes(&fetching->from),
+            .subscribed = rt_buf_bytes(&fetching->subscribed),
+            .awaited = rt_buf_bytes(&fetching->awaited),
+            .count_max = fetching->fetch->count_max - fetching->count,
+            .cut = fetching->cut};
+        mqtt_retained_question_write(&w, &question);
+        fetching->is_asked = true;
+        rt_list_push_back(&self->asked, &fetching->channel_link);
+    }
+    return count;
+}
+
+static void channel_fire(struct rt_timer *timer) {
+    struct mqtt_retained_channel *self =
+        rt_container_of(timer, struct mqtt_retained_channel, timer);
+    struct mqtt_retained *retained = self->space->retained;
+    struct rt_buf bytes = {0};
+    struct rt_writer w = rt_writer_into(&bytes);
+    if (!rt_list_is_empty(&self->asked)) return channel_fail(self);
+    if (rt_list_is_empty(&self->waiting)) return channel_free(self);
+    rt_buf_clear(&retained->scratch);
+    rt_write_u8(&w, MQTT_QUESTIONS_VERSION);
+    broker_sized_write(&w, self->space->name);
+    rt_write_varint(&w, questions_write(self, &retained->scratch));
+    rt_write_bytes(&w, rt_buf_bytes(&retained->scratch));
+    self->call = (struct broker_remote_call){.bytes = rt_buf_bytes(&bytes), .done = on_answer};
+    mqtt_shard_call(retained->shard->shards, self->shard, MQTT_PART_RETAINED, &self->call);
+    rt_timer_after(timer, MQTT_QUESTIONS_PATIENCE_MS * RT_NS_PER_MS);
+    rt_buf_fini(&bytes);
+}
+
+// SCANS
+
+void mqtt_retained_scan_begin(struct mqtt_shard *shard, struct rt_bytes space,
+                              struct rt_bytes filter, struct rt_buf *cursor) {
+    cursor_write(cursor, 0, RT_BYTES(NULL, 0));
+    mqtt_feed_positions_encode(mqtt_feed_of(shard, space), filter, cursor);
+}
+
+void mqtt_retained_fetch_start(struct mqtt_shard *shard, struct mqtt_retained_fetch *fetch) {
+    struct mqtt_fetching *self = RT_NEW(struct mqtt_fetching);
+    struct rt_reader cursor = rt_reader_over(fetch->cursor);
+    self->space = mqtt_retained_space_get(shard->parts[MQTT_PART_RETAINED], fetch->space);
+    assert(self->space && fetch->count_max && !fetch->fetching);
+    fetch->fetching = self;
+    self->fetch = fetch;
+    self->shard = (uint32_t)(rt_read_varint(&cursor) % shard->count);
+    self->shard_end = shard->count;
+    rt_buf_append(&self->from, broker_sized_read(&cursor));
+    rt_buf_append(&self->subscribed, rt_read_rest(&cursor));
+    rt_buf_append(&self->filter, fetch->filter);
+    if (!proto_mqtt_has_wildcard(fetch->filter)) {
+        self->shard = mqtt_placement(fetch->space, fetch->filter) % shard->count;
+        self->shard_end = self->shard + 1;
+    }
+    rt_list_init(&self->link);
+    fetching_stamp(self);
+    fetching_enqueue(self);
+}
+
+void mqtt_retained_fetch_cancel(struct mqtt_retained_fetch *fetch) {
+    struct mqtt_fetching *self = fetch->fetching;
+    if (!self) return;
+    fetch->fetching = NULL;
+    self->fetch = NULL;
+    if (!self->is_asked) fetching_free(self);
+}
+
+void mqtt_retained_fetchings_fini(struct mqtt_retained_space *space) {
+    struct mqtt_retained_channel *channel, *next;
+    rt_list_each_safe (node, &space->fetchings)
+        fetching_free(rt_container_of(node, struct mqtt_fetching, link));
+    HASH_ITER (hh, space->channels, channel, next) channel_free(channel);
+}

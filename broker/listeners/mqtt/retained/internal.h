@@ -1,0 +1,82 @@
+// What the files of this folder share.
+#ifndef GEMINGA_BROKER_LISTENERS_MQTT_RETAINED_INTERNAL_H
+#define GEMINGA_BROKER_LISTENERS_MQTT_RETAINED_INTERNAL_H
+
+#include "broker/listeners/mqtt/log/payloads.h"
+#include "broker/listeners/mqtt/retained/index.h"
+#include "broker/listeners/mqtt/retained/retained.h"
+#include "broker/listeners/mqtt/rules/watch.h"
+#include "runtime/hash.h"
+#include "runtime/machine.h"
+
+enum { MQTT_RETAINED_VISITS_MAX = 4096 };  // topics that one callback looks at
+
+// A namespace. It lives as long as the shard.
+struct mqtt_retained_space {
+    UT_hash_handle hh;
+    struct mqtt_retained *retained;
+    struct rt_bytes name;
+    struct mqtt_retained_index index;
+    uint64_t count;  // without deletions
+    struct mqtt_rules_watch watch;
+
+    // The fetches of this shard's sessions.
+    struct mqtt_retained_channel *channels;  // uthash by shard, while they have fetches
+    struct rt_list fetchings;                // by stamp
+    struct mqtt_retained_arrival *arrivals;  // uthash, in the order of their stamps
+    uint64_t stamp;                          // counts arrivals
+    uint8_t name_bytes[];
+};
+
+// A walk over all topics in several callbacks.
+struct mqtt_retained_walk {
+    struct mqtt_retained_space *space;  // NULL: it has ended
+    struct rt_buf after;
+};
+
+struct mqtt_retained {
+    struct mqtt_shard *shard;
+    struct mqtt_retained_space *spaces;  // uthash by name
+    struct mqtt_retained_walk images, sweep;
+    struct rt_timer sweep_timer;
+    uint64_t sweep_due_ms;      // the earliest deadline that the running sweep does not get to
+    struct rt_list answerings;  // calls of other shards
+    uint64_t secret;            // of hashes
+    struct rt_buf scratch;
+    uint8_t pass;  // counts checkpoints
+    bool has_started;
+};
+
+static inline uint64_t mqtt_retained_now_ms(const struct mqtt_retained *retained) {
+    return rt_machine_wall_ns(rt_loop_machine(retained->shard->loop)) / RT_NS_PER_MS;
+}
+
+static inline bool mqtt_retained_is_live(const struct mqtt_retained_topic *topic, uint64_t now_ms) {
+    return topic->value.payload && now_ms < topic->value.deadline_ms;
+}
+
+// state.c
+void mqtt_retained_state_init(struct mqtt_retained *retained);
+void mqtt_retained_state_start(struct mqtt_retained *retained);
+void mqtt_retained_state_fini(struct mqtt_retained *retained);
+struct mqtt_retained_space *mqtt_retained_space_find(const struct mqtt_retained *retained,
+                                                     struct rt_bytes name);
+// Adds the namespace if it is new. Returns NULL if its name is invalid.
+struct mqtt_retained_space *mqtt_retained_space_get(struct mqtt_retained *retained,
+                                                    struct rt_bytes name);
+// Adds a record.
+void mqtt_retained_set(struct mqtt_retained_space *space, struct rt_bytes name,
+                       const struct mqtt_retained_value *value);
+rt_err mqtt_retained_apply(void *state, uint8_t type, struct rt_bytes body);
+bool mqtt_retained_write_images(void *state, bool is_first_step);
+
+// answering.c
+void mqtt_retained_serve(void *state, struct broker_remote_request *request);
+void mqtt_retained_answerings_fini(struct mqtt_retained *retained);
+
+// fetching.c
+// The shard's subscribers get a new value of this topic, so running fetches leave it out.
+void mqtt_retained_arrived(struct mqtt_retained_space *space, struct rt_bytes topic);
+void mqtt_retained_fetchings_fini(struct mqtt_retained_space *space);
+
+#endif

@@ -1,0 +1,52 @@
+#include "broker/listeners/mqtt/retained/questions.h"
+
+#include "broker/service/machines/remote_wire.h"
+#include "proto/mqtt/names.h"
+
+static void cut_write(struct rt_writer *w, struct mqtt_retained_cut cut) {
+    rt_write_varint(w, cut.tag);
+    if (cut.tag) rt_write_varint(w, cut.size);
+}
+
+static struct mqtt_retained_cut cut_read(struct rt_reader *r) {
+    struct mqtt_retained_cut cut = {.tag = rt_read_varint(r)};
+    if (cut.tag) cut.size = rt_read_varint(r);
+    return cut;
+}
+
+void mqtt_retained_question_write(struct rt_writer *w,
+                                  const struct mqtt_retained_question *question) {
+    broker_sized_write(w, question->filter);
+    broker_sized_write(w, question->from);
+    broker_sized_write(w, question->subscribed);
+    broker_sized_write(w, question->awaited);
+    rt_write_varint(w, question->count_max);
+    cut_write(w, question->cut);
+}
+
+struct mqtt_retained_question mqtt_retained_question_read(struct rt_reader *r) {
+    struct mqtt_retained_question question = {.filter = broker_sized_read(r)};
+    question.from = broker_sized_read(r);
+    question.subscribed = broker_sized_read(r);
+    question.awaited = broker_sized_read(r);
+    question.count_max = rt_read_varint(r);
+    question.cut = cut_read(r);
+    if (!question.count_max || !proto_mqtt_filter_is_valid(question.filter)) rt_reader_fail(r);
+    return question;
+}
+
+void mqtt_retained_reply_write(struct rt_writer *w, const struct mqtt_retained_reply *reply) {
+    broker_sized_write(w, reply->next);
+    rt_write_u8(w, reply->continues);
+    cut_write(w, reply->cut);
+    rt_write_varint(w, reply->size);
+}
+
+struct mqtt_retained_reply mqtt_retained_reply_read(struct rt_reader *r) {
+    struct mqtt_retained_reply reply = {.next = broker_sized_read(r)};
+    reply.continues = rt_read_u8(r);
+    reply.cut = cut_read(r);
+    reply.size = rt_read_varint(r);
+    if (reply.size > rt_reader_left(r) || (reply.cut.tag && !reply.next.size)) rt_reader_fail(r);
+    return reply;
+}

@@ -1,0 +1,42 @@
+// What shards ask each other about retained messages. A call has a version, a namespace and
+// questions. Its answer has replies to the first of these, and at least to one. Pure.
+#ifndef GEMINGA_BROKER_LISTENERS_MQTT_RETAINED_QUESTIONS_H
+#define GEMINGA_BROKER_LISTENERS_MQTT_RETAINED_QUESTIONS_H
+
+#include "runtime/bytes.h"
+
+enum {
+    MQTT_QUESTIONS_VERSION = 1,
+    MQTT_QUESTIONS_MAX = 256,  // in a call
+    MQTT_QUESTIONS_PATIENCE_MS = 10000,
+    MQTT_RETAINED_PAGE_BYTES = 256 << 10
+};
+
+// A message that does not fit into an answer comes in several.
+struct mqtt_retained_cut {
+    uint64_t tag;   // names the message on its shard; 0: none is cut
+    uint64_t size;  // of the part that was sent
+};
+
+struct mqtt_retained_question {
+    struct rt_bytes filter, from;
+    struct rt_bytes subscribed;  // positions behind which messages are left out
+    struct rt_bytes awaited;     // positions that the feed has to reach first
+    uint64_t count_max;
+    struct mqtt_retained_cut cut;
+};
+void mqtt_retained_question_write(struct rt_writer *w,
+                                  const struct mqtt_retained_question *question);
+struct mqtt_retained_question mqtt_retained_question_read(struct rt_reader *r);
+
+// It is followed by `size` bytes of encoded messages.
+struct mqtt_retained_reply {
+    struct rt_bytes next;  // the `from` of the next question; empty: the shard has no more
+    bool continues;        // the bytes begin with the rest of the question's cut message
+    struct mqtt_retained_cut cut;
+    uint64_t size;
+};
+void mqtt_retained_reply_write(struct rt_writer *w, const struct mqtt_retained_reply *reply);
+struct mqtt_retained_reply mqtt_retained_reply_read(struct rt_reader *r);
+
+#endif

@@ -1,0 +1,122 @@
+// The part of a shard for retained messages: what it takes from the feed, and what operators do.
+#include "broker/listeners/mqtt/retained/internal.h"
+
+// For this long a deletion wins against older messages that come from another partition.
+enum { DELETION_KEPT_MS = 5 * 60 * 1000 };
+
+// OFFERS
+
+// A partition offers its messages in order. Between partitions only their times can be compared.
+static bool is_outdated(const struct mqtt_retained_space *space, const struct mqtt_offer *offer) {
+    const struct mqtt_retained_topic *topic =
+        mqtt_retained_find(&space->index, offer->message->topic);
+    return topic && topic->value.source != offer->source &&
+           topic->value.published_ms > offer->message->published_ms;
+}
+
+static void on_offer(struct mqtt_shard *shard, const struct mqtt_offer *offer) {
+    const struct mqtt_message *message = offer->message;
+    struct mqtt_retained *self = shard->parts[MQTT_PART_RETAINED];
+    if (!*offer->cache) *offer->cache = mqtt_retained_space_get(self, offer->space);
+    struct mqtt_retained_space *space = *offer->cache;
+    mqtt_retained_arrived(space, message->topic);
+    if (!mqtt_shard_has(shard, offer->space, message->topic) || is_outdated(space, offer)) return;
+    uint64_t now_ms = mqtt_retained_now_ms(self);
+    // A producer whose clock is ahead must not keep others from replacing its message.
+    struct mqtt_retained_value value = {
+        .source = offer->source,
+        .position = offer->position,
+        .published_ms = message->published_ms < now_ms ? message->published_ms : now_ms,
+        .deadline_ms = now_ms + DELETION_KEPT_MS,
+        .qos = message->qos};
+    if (message->payload.size && !mqtt_message_has_expired(message, now_ms)) {
+        value.payload = mqtt_payload_add(shard, message);
+        value.deadline_ms = mqtt_message_deadline_ms(message);
+    }
+    mqtt_retained_set(space, message->topic, &value);
+    if (value.payload) mqtt_payload_drop(shard, value.payload);
+}
+
+// OPERATORS
+
+size_t mqtt_retained_list(struct mqtt_shard *shard, struct rt_bytes space, struct rt_bytes filter,
+                          struct rt_buf *cursor, struct mqtt_retained_view *views,
+                          size_t count_max) {
+    struct mqtt_retained *self = shard->parts[MQTT_PART_RETAINED];
+    const struct mqtt_retained_space *found = mqtt_retained_space_find(self, space);
+    struct mqtt_retained_search search = {
+        .filter = filter, .visits_left = MQTT_RETAINED_VISITS_MAX, .scratch = &self->scratch};
+    uint64_t now_ms = mqtt_retained_now_ms(self);
+    size_t count = 0;
+    if (found) {
+        search.index = &found->index;
+        search.next = mqtt_retained_from(search.index, rt_buf_bytes(cursor));
+    }
+    while (count < count_max) {
+        const struct mqtt_retained_topic *topic = mqtt_retained_search_next(&search);
+        if (!topic) break;
+        if (!mqtt_retained_is_live(topic, now_ms)) continue;
+        views[count++] = (struct mqtt_retained_view){.topic = mqtt_retained_name(topic),
+                                                     .published_ms = topic->value.published_ms,
+                                                     .size = topic->value.payload->size,
+                                                     .qos = topic->value.qos};
+    }
+    rt_buf_clear(cursor);
+    if (search.next) rt_buf_append(cursor, mqtt_retained_name(search.next));
+    return count;
+}
+
+bool mqtt_retained_delete(struct mqtt_shard *shard, struct rt_bytes space, struct rt_bytes topic) {
+    struct mqtt_retained *self = shard->parts[MQTT_PART_RETAINED];
+    struct mqtt_retained_space *found = mqtt_retained_space_find(self, space);
+    const struct mqtt_retained_topic *old = found ? mqtt_retained_find(&found->index, topic) : NULL;
+    uint64_t now_ms = mqtt_retained_now_ms(self);
+    if (!old || !mqtt_retained_is_live(old, now_ms)) return false;
+    struct mqtt_retained_value value = old->value;
+    value.payload = NULL;
+    value.deadline_ms = now_ms + DELETION_KEPT_MS;
+    mqtt_retained_set(found, topic, &value);
+    return true;
+}
+
+uint64_t mqtt_retained_count(const struct mqtt_shard *shard, struct rt_bytes space) {
+    const struct mqtt_retained_space *found =
+        mqtt_retained_space_find(shard->parts[MQTT_PART_RETAINED], space);
+    return found ? found->count : 0;
+}
+
+// THE PART
+
+static void *retained_open(struct mqtt_shard *shard) {
+    struct mqtt_retained *self = RT_NEW(struct mqtt_retained);
+    self->shard = shard;
+    self->secret = rt_random_u64(rt_loop_random(shard->loop));
+    rt_list_init(&self->answerings);
+    mqtt_retained_state_init(self);
+    return self;
+}
+
+static void retained_start(void *state) {
+    struct mqtt_retained *self = state;
+    mqtt_retained_state_start(self);
+    mqtt_feed_set_receiver(self->shard, MQTT_FEED_RETAINED, on_offer);
+}
+
+static void retained_close(void *state) {
+    struct mqtt_retained *self = state;
+    mqtt_retained_answerings_fini(self);
+    for (struct mqtt_retained_space *space = self->spaces; space; space = space->hh.next)
+        mqtt_retained_fetchings_fini(space);
+    mqtt_retained_state_fini(self);
+    rt_buf_fini(&self->scratch);
+    rt_free(self);
+}
+
+const struct mqtt_part_kind mqtt_retained_part = {
+    .open = retained_open,
+    .apply = mqtt_retained_apply,
+    .start = retained_start,
+    .write_images = mqtt_retained_write_images,
+    .serve = mqtt_retained_serve,
+    .close = retained_close,
+};

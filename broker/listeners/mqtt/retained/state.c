@@ -1,0 +1,225 @@
+// The retained topics of a shard: their records, their images, and the removal of expired ones.
+#include "broker/listeners/mqtt/core/server.h"
+#include "broker/listeners/mqtt/retained/internal.h"
+#include "broker/service/machines/remote_wire.h"
+#include "proto/mqtt/names.h"
+#include "runtime/log.h"
+
+enum { RECORD_SET = 1, RECORD_CLEAR = 2 };
+enum { SWEEP_PAUSE_MS = 5000, SWEEP_STEP_MS = 100 };
+
+// TOPICS
+
+static void value_replace(struct mqtt_retained_space *space, struct mqtt_retained_topic *topic,
+                          const struct mqtt_retained_value *value) {
+    struct mqtt_shard *shard = space->retained->shard;
+    int more = (value->payload != NULL) - (topic->value.payload != NULL);
+    if (value->payload) mqtt_payload_hold(value->payload);
+    if (topic->value.payload) mqtt_payload_drop(shard, topic->value.payload);
+    topic->value = *value;
+    space->count += (uint64_t)more;
+    if (more) mqtt_count(shard->shards->server, MQTT_STATISTIC_RETAINED, more);
+}
+
+static void topic_remove(struct mqtt_retained_space *space, struct mqtt_retained_topic *topic) {
+    value_replace(space, topic, &(struct mqtt_retained_value){0});
+    mqtt_retained_remove(&space->index, topic);
+}
+
+static void walk_begin(struct mqtt_retained_walk *walk, struct mqtt_retained_space *space) {
+    walk->space = space;
+    rt_buf_clear(&walk->after);
+}
+
+static struct mqtt_retained_topic *walk_next(struct mqtt_retained_walk *walk) {
+    for (; walk->space; walk_begin(walk, walk->space->hh.next)) {
+        struct mqtt_retained_topic *topic =
+            mqtt_retained_after(&walk->space->index, rt_buf_bytes(&walk->after));
+        if (!topic) continue;
+        rt_buf_clear(&walk->after);
+        rt_buf_append(&walk->after, mqtt_retained_name(topic));
+        return topic;
+    }
+    return NULL;
+}
+
+// EXPIRY needs no record: a replay finds the same deadline, and searches check it themselves.
+
+static void deadline_note(struct mqtt_retained *self, uint64_t deadline_ms) {
+    if (deadline_ms < self->sweep_due_ms) self->sweep_due_ms = deadline_ms;
+}
+
+static void sweep_fire(struct rt_timer *timer) {
+    struct mqtt_retained *self = rt_container_of(timer, struct mqtt_retained, sweep_timer);
+    uint64_t now_ms = mqtt_retained_now_ms(self);
+    if (!self->sweep.space && self->sweep_due_ms <= now_ms) {
+        self->sweep_due_ms = UINT64_MAX;
+        walk_begin(&self->sweep, self->spaces);
+    }
+    for (size_t visits = 0; visits < MQTT_RETAINED_VISITS_MAX; visits++) {
+        struct mqtt_retained_topic *topic = walk_next(&self->sweep);
+        if (!topic) return rt_timer_after(timer, SWEEP_PAUSE_MS * RT_NS_PER_MS);
+        if (topic->value.deadline_ms <= now_ms)
+            topic_remove(self->sweep.space, topic);
+        else
+            deadline_note(self, topic->value.deadline_ms);
+    }
+    rt_timer_after(timer, SWEEP_STEP_MS * RT_NS_PER_MS);
+}
+
+// NAMESPACES
+
+static void space_clear(struct mqtt_retained_space *space) {
+    while (space->index.root) topic_remove(space, space->index.root);
+}
+
+static void on_rules(struct mqtt_rules_watch *watch) {
+    struct mqtt_retained_space *space = rt_container_of(watch, struct mqtt_retained_space, watch);
+    struct mqtt_shard *shard = space->retained->shard;
+    if (mqtt_rules_space_exists(watch->rules) || !space->index.root) return;
+    rt_log_info("mqtt", "retained messages are deleted with their namespace=%.*s shard=%u",
+                (int)space->name.size, (const char *)space->name.data, shard->index);
+    broker_sized_write(mqtt_record_begin(shard, MQTT_PART_RETAINED, RECORD_CLEAR), space->name);
+    mqtt_record_end(shard);
+}
+
+static void space_watch(struct mqtt_retained_space *space) {
+    mqtt_rules_watch_start(&space->watch, space->retained->shard->shards->service, space->name,
+                           on_rules);
+}
+
+static bool space_is_valid(struct rt_bytes name) {
+    struct broker_name parsed;
+    struct rt_buf topic = {0};
+    rt_buf_append(&topic, RT_BYTES_LITERAL("persistent://"));
+    rt_buf_append(&topic, name);
+    rt_buf_append(&topic, RT_BYTES_LITERAL("/topic"));
+    bool is_valid =
+        !broker_name_parse(rt_buf_bytes(&topic), &parsed) && proto_mqtt_level_count(name) == 2;
+    rt_buf_fini(&topic);
+    return is_valid;
+}
+
+struct mqtt_retained_space *mqtt_retained_space_find(const struct mqtt_retained *retained,
+                                                     struct rt_bytes name) {
+    struct mqtt_retained_space *space = NULL;
+    if (name.size) HASH_FIND(hh, retained->spaces, name.data, name.size, space);
+    return space;
+}
+
+struct mqtt_retained_space *mqtt_retained_space_get(struct mqtt_retained *retained,
+                                                    struct rt_bytes name) {
+    struct mqtt_retained_space *space = mqtt_retained_space_find(retained, name);
+    if (space || !space_is_valid(name)) return space;
+    space = rt_alloc_zero(1, sizeof(*space) + name.size);
+    memcpy(space->name_bytes, name.data, name.size);
+    space->name = RT_BYTES(space->name_bytes, name.size);
+    space->retained = retained;
+    rt_list_init(&space->fetchings);
+    HASH_ADD_KEYPTR(hh, retained->spaces, space->name_bytes, name.size, space);
+    if (retained->has_started) space_watch(space);
+    return space;
+}
+
+// RECORDS
+
+static void set_write(struct rt_writer *w, const struct mqtt_retained_space *space,
+                      struct rt_bytes name, const struct mqtt_retained_value *value) {
+    broker_sized_write(w, space->name);
+    broker_sized_write(w, name);
+    rt_write_varint(w, value->payload ? value->payload->number : 0);
+    rt_write_be64(w, value->source);
+    rt_write_signed_varint(w, value->position.ledger);
+    rt_write_signed_varint(w, value->position.entry);
+    rt_write_varint(w, value->position.index);
+    rt_write_varint(w, value->published_ms);
+    rt_write_varint(w, value->deadline_ms + 1);  // "never" takes one byte
+    rt_write_u8(w, value->qos);
+}
+
+static rt_err set_apply(struct mqtt_retained_space *space, struct rt_reader *r) {
+    struct mqtt_shard *shard = space->retained->shard;
+    const struct rt_bytes name = broker_sized_read(r);
+    uint64_t number = rt_read_varint(r);
+    struct mqtt_retained_value value = {.payload = mqtt_payload_find(shard, number)};
+    value.source = rt_read_be64(r);
+    value.position.ledger = rt_read_signed_varint(r);
+    value.position.entry = rt_read_signed_varint(r);
+    value.position.index = (uint32_t)rt_read_varint(r);
+    value.published_ms = rt_read_varint(r);
+    value.deadline_ms = rt_read_varint(r) - 1;
+    value.qos = rt_read_u8(r);
+    if (!rt_reader_done(r) || (number && !value.payload) || !proto_mqtt_name_is_valid(name))
+        return RT_ECORRUPT;
+    struct mqtt_retained_topic *topic = mqtt_retained_find(&space->index, name);
+    if (!topic)
+        topic = mqtt_retained_insert(&space->index, name,
+                                     (uint32_t)rt_random_u64(rt_loop_random(shard->loop)));
+    value_replace(space, topic, &value);
+    deadline_note(space->retained, value.deadline_ms);
+    return RT_OK;
+}
+
+rt_err mqtt_retained_apply(void *state, uint8_t type, struct rt_bytes body) {
+    struct rt_reader r = rt_reader_over(body);
+    struct mqtt_retained_space *space = mqtt_retained_space_get(state, broker_sized_read(&r));
+    if (!space) return RT_ECORRUPT;
+    if (type == RECORD_SET) return set_apply(space, &r);
+    if (type != RECORD_CLEAR || !rt_reader_done(&r)) return RT_ECORRUPT;
+    space_clear(space);
+    return RT_OK;
+}
+
+void mqtt_retained_set(struct mqtt_retained_space *space, struct rt_bytes name,
+                       const struct mqtt_retained_value *value) {
+    struct mqtt_shard *shard = space->retained->shard;
+    set_write(mqtt_record_begin(shard, MQTT_PART_RETAINED, RECORD_SET), space, name, value);
+    mqtt_record_end(shard);
+    // The running pass would never end if it had to keep up with new topics.
+    mqtt_retained_find(&space->index, name)->pass = space->retained->pass;
+}
+
+bool mqtt_retained_write_images(void *state, bool is_first_step) {
+    struct mqtt_retained *self = state;
+    if (is_first_step) {
+        self->pass++;
+        walk_begin(&self->images, self->spaces);
+    }
+    while (!mqtt_shard_step_is_full(self->shard)) {
+        struct mqtt_retained_topic *topic = walk_next(&self->images);
+        if (!topic) return true;
+        if (topic->pass == self->pass) continue;
+        topic->pass = self->pass;
+        set_write(mqtt_image_begin(self->shard, MQTT_PART_RETAINED, RECORD_SET), self->images.space,
+                  mqtt_retained_name(topic), &topic->value);
+        mqtt_record_end(self->shard);
+    }
+    return false;
+}
+
+// OPENING AND CLOSING
+
+void mqtt_retained_state_init(struct mqtt_retained *retained) {
+    retained->sweep_due_ms = UINT64_MAX;
+    rt_timer_init(&retained->sweep_timer, retained->shard->loop, sweep_fire, "mqtt.retained_sweep");
+}
+
+void mqtt_retained_state_start(struct mqtt_retained *retained) {
+    retained->has_started = true;
+    rt_timer_after(&retained->sweep_timer, 0);
+    for (struct mqtt_retained_space *space = retained->spaces; space; space = space->hh.next)
+        space_watch(space);
+}
+
+void mqtt_retained_state_fini(struct mqtt_retained *retained) {
+    struct mqtt_retained_space *space, *next;
+    HASH_ITER (hh, retained->spaces, space, next) {
+        mqtt_rules_watch_end(&space->watch);
+        space_clear(space);
+        HASH_DEL(retained->spaces, space);
+        rt_free(space);
+    }
+    rt_timer_cancel(&retained->sweep_timer);
+    rt_buf_fini(&retained->images.after);
+    rt_buf_fini(&retained->sweep.after);
+}
