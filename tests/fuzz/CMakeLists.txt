@@ -92,3 +92,6 @@ foreach(source IN LISTS mqtt_targets)
     string(REGEX REPLACE ".*/fuzz_(.*)\\.c" "\\1" name "${source}")
     gem_fuzz_target(${name} SOURCES "${source}" DEPENDS gem_broker_mqtt gem::jansson gem_proto gem_runtime)
 endforeach()
+gem_fuzz_target(mqtt_connection
+    SOURCES fuzz_mqtt_connection.c ../unit/mqtt_front/echo_session.c ../unit/mqtt_front/rig.c
+    DEPENDS gem_broker_mqtt gem_sim gem::jansson gem_proto gem_runtime RUNS 5000)
