@@ -1,6 +1,7 @@
 # The seeded simulator tests.
 add_subdirectory(system)
 add_subdirectory(kafka)
+add_subdirectory(mqtt)
 
 gem_sim_test(sim
     SOURCES
