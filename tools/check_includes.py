@@ -113,6 +113,7 @@ DOORS = {
     "criterion/*": ("tests/*",),
     "zookeeper/*": ("tests/interop/c_client/*",),
     "pulsar/*": ("tests/interop/pulsar_cpp/*",),
+    "MQTTAsync.h": ("tests/interop/mqtt_devices/*",),
 }
 
 SYSTEM_PREFIXES = ("sys/", "linux/", "netinet/", "arpa/", "net/", "bits/", "asm/")
