@@ -25,7 +25,9 @@ gem_program(geminga ""
     perf/canary_brokers.c perf/canary_checks.c perf/canary_count.c perf/canary_lane.c perf/perf_canary.c
     servers/broker_stores.c
     servers/cmd_autorecovery.c servers/cmd_bookie.c servers/cmd_broker.c servers/cmd_meta.c
+    servers/cmd_mqtt_front.c
     servers/cmd_proxy.c
+    servers/stateless.c
     servers/cmd_standalone.c servers/loops.c servers/meta_commands.c servers/meta_members.c servers/serving.c
     servers/meta_move.c servers/meta_waits.c
     servers/sizing.c servers/standalone.c servers/standalone_bookie.c servers/standalone_options.c
@@ -36,7 +38,7 @@ gem_program(geminga ""
     zk/cmd_zk.c zk/zk_commands.c zk/zk_print.c zk/zk_session.c zk/zk_words.c)
 gem_ban_calls(geminga)
 gem_version_header(geminga)
-gem_link(geminga gem_keeper gem_broker_proxy gem_broker_node gem_autorecovery gem_bookie_repairer gem_bookie_node gem_meta_node gem_meta_client gem_client
+gem_link(geminga gem_keeper gem_broker_proxy gem_broker_mqtt_front gem_broker_node gem_autorecovery gem_bookie_repairer gem_bookie_node gem_meta_node gem_meta_client gem_client
     gem_runtime)
 target_link_options(geminga PRIVATE ${GEMINGA_LTO_LINK})
 if(TARGET gem::jemalloc)

@@ -8,6 +8,7 @@
 #include "broker/config/config.h"
 #include "broker/http/call/admin.h"
 #include "broker/listeners/pulsar/server.h"
+#include "broker/mqtt_front/config.h"
 #include "broker/proxy/config.h"
 #include "cli/servers/serving.h"
 #include "cli/servers/standalone_options.h"
@@ -104,6 +105,7 @@ static void settings_print(const struct rt_option_table *options,
     union config {
         struct broker_config broker;
         struct proxy_config proxy;
+        struct mqtt_host_config mqtt_front;
         struct bookie_values bookie;
         struct meta_zoo_values meta;
         struct standalone_config standalone;
@@ -154,9 +156,9 @@ static bool server_rehearse(const struct cli_command *server, const struct cli_c
 }
 
 static const struct cli_command *server_find(const char *name) {
-    static const struct cli_command *const servers[] = {&cli_command_standalone,
-                                                        &cli_command_broker, &cli_command_proxy,
-                                                        &cli_command_bookie, &cli_command_meta};
+    static const struct cli_command *const servers[] = {
+        &cli_command_standalone, &cli_command_broker, &cli_command_proxy,
+        &cli_command_mqtt_front, &cli_command_bookie, &cli_command_meta};
     for (size_t i = 0; i < sizeof(servers) / sizeof(servers[0]); i++) {
         if (strcmp(servers[i]->name, name) == 0) return servers[i];
     }
@@ -166,14 +168,15 @@ static const struct cli_command *server_find(const char *name) {
 // The verdict is a comment, so that the output is a configuration file.
 static int run_check(const struct cli_call *call) {
     const struct cli_command *server = call->argc >= 2 ? server_find(call->argv[0]) : NULL;
-    static const char *const names[] = {"standalone", "broker", "proxy", "bookie", "meta"};
+    static const char *const names[] = {"standalone", "broker", "proxy",
+                                        "mqtt-front", "bookie", "meta"};
     if (!server && call->argc >= 2)
         return cli_refuse_word("config check", "server", call->argv[0], names,
                                sizeof(names) / sizeof(names[0]));
     if (!server) {
         fprintf(stderr,
-                "geminga config check: expected standalone, broker, proxy, bookie or meta, and a "
-                "FILE\n");
+                "geminga config check: expected standalone, broker, proxy, mqtt-front, bookie or "
+                "meta, and a FILE\n");
         return CLI_USAGE;
     }
     bool is_good = server_rehearse(server, call);
@@ -187,7 +190,7 @@ static int run_check(const struct cli_call *call) {
 static const struct cli_command check_command = {
     .name = "check",
     .summary = "Check a configuration file and print the values that a server would use.",
-    .usage = "standalone|broker|proxy|bookie|meta FILE [FLAGS]",
+    .usage = "standalone|broker|proxy|mqtt-front|bookie|meta FILE [FLAGS]",
     .about =
         "Makes the checks of the server's start that need no port, no data and no other server.\n"
         "Run it as the server's user, with the server's flags and environment: it reads keys and\n"

@@ -3,6 +3,7 @@
 #include <assert.h>
 #include <string.h>
 
+#include "client/service_url.h"
 #include "runtime/address.h"
 
 enum { HOSTS_MAX = 64, PORT_PLAIN = 6650, PORT_TLS = 6651 };
@@ -152,6 +153,13 @@ static void client_free(struct client *client) {
 
 struct client_credentials *client_credentials_of(const struct client *client) {
     return client->credentials;
+}
+
+rt_err client_service_url_check(const char *url, struct rt_why *why) {
+    struct client *unopened = RT_NEW(struct client);
+    rt_err err = url_parse(unopened, url, why);
+    client_free(unopened);
+    return err;
 }
 
 rt_err client_open(struct rt_loop *loop, const struct client_options *options,

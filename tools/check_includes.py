@@ -48,7 +48,7 @@ ORDER = {
     "broker/http": ("call", "topics", "trace", "namespaces", "stats", "transactions", "cluster", "metrics",
                     "console", "functions", "."),
     "broker": (".", "forms", "storage", "config", "auth", "cluster", "catalog", "topic", "balancer", "parts",
-               "coordinators", "service", "listeners", "http", "node", "proxy"),
+               "coordinators", "service", "listeners", "http", "node", "proxy", "mqtt_front"),
 }
 # Folder: its subfolders do not know each other, but all may include the files that are named here.
 APART = {

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "broker/mqtt_front/config.h"
 #include "broker/node/listener_table.h"
 #include "broker/proxy/config.h"
 #include "cli/shared/log_options.h"
@@ -149,6 +150,8 @@ const struct rt_option_table *cli_keys_open(const struct rt_option_table *table,
         broker_node_keys_open(storage);
     else if (table == &proxy_options)
         proxy_keys_open(storage);
+    else if (table == &mqtt_host_options)
+        mqtt_host_keys_open(storage);
     else
         return table;
     return storage;

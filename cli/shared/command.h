@@ -43,6 +43,7 @@ extern const struct cli_command cli_command_meta;
 extern const struct cli_command cli_command_bookie;
 extern const struct cli_command cli_command_broker;
 extern const struct cli_command cli_command_proxy;
+extern const struct cli_command cli_command_mqtt_front;
 extern const struct cli_command cli_command_autorecovery;
 extern const struct cli_command cli_command_keeper;
 extern const struct cli_command cli_command_init;

@@ -3,6 +3,7 @@
 #include "broker/listeners/mqtt/core/endpoints.h"
 #include "broker/listeners/mqtt/front/front.h"
 #include "broker/listeners/mqtt/front/in_broker.h"
+#include "broker/listeners/mqtt/link/rules_source.h"
 
 // The state that a folder has on each loop. Any function may be NULL.
 struct module {
@@ -18,6 +19,7 @@ static const struct module modules[] = {
     // RULES
 
     // LINKS
+    {.open = mqtt_rules_source_open, .close = mqtt_rules_source_close},
 
     // FEEDS
 

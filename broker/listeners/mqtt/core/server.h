@@ -22,6 +22,7 @@ struct mqtt_server {
     unsigned index, count;                   // `index` is also that of the loop
 
     struct mqtt_shards *shards;
+    struct mqtt_offered_rules *offered_rules;  // uthash by namespace
     struct mqtt_front *front;
     struct mqtt_endpoint_watch *endpoint_watches;
 };

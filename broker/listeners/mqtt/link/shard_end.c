@@ -111,13 +111,11 @@ static struct downlink *link_new(struct mqtt_shard_end *end, const struct mqtt_l
     return link;
 }
 
-// A piece has to fit into a frame of Pulsar's protocol, which maxMessageSize limits.
 static void open_serve(struct mqtt_shard_end *end, struct broker_remote_request *request,
                        const struct mqtt_link_call *call) {
     if (HASH_COUNT(end->links) >= LINKS_MAX) return refuse(request, "The shard has too many links");
     struct downlink *link = link_new(end, call, broker_machine_partition(request->machine));
-    size_t size_max = broker_service_message_size_max(request->service);
-    link->piece_max = size_max < MQTT_LINK_PIECE_MAX ? (uint32_t)size_max : MQTT_LINK_PIECE_MAX;
+    link->piece_max = mqtt_link_piece_max(broker_service_message_size_max(request->service));
     uint8_t terms[TERMS_SIZE_MAX];
     struct rt_writer w = rt_writer_over(terms, sizeof(terms));
     mqtt_link_terms_write(&w, &(struct mqtt_link_terms){end->shard_count, link->piece_max});

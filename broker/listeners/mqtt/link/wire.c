@@ -29,6 +29,11 @@ static bool flag_read(struct rt_reader *r) {
 
 // CALLS
 
+uint32_t mqtt_link_piece_max(size_t message_size_max) {
+    return message_size_max < MQTT_LINK_PIECE_MAX ? (uint32_t)message_size_max
+                                                  : MQTT_LINK_PIECE_MAX;
+}
+
 void mqtt_link_call_write(struct rt_writer *w, const struct mqtt_link_call *call) {
     rt_write_u8(w, MQTT_LINK_VERSION);
     rt_write_varint(w, call->verb);
@@ -84,7 +89,7 @@ static struct rt_bytes text_read(struct rt_reader *r) {
     return rt_read_bytes(r, number_read(r, 0, UINT16_MAX));
 }
 
-static bool space_is_valid(struct rt_bytes space) {
+bool mqtt_link_space_is_valid(struct rt_bytes space) {
     struct broker_name name;
     struct rt_buf full = {0};
     rt_buf_append(&full, RT_BYTES_LITERAL("persistent://"));
@@ -106,7 +111,7 @@ void mqtt_link_device_read(struct rt_reader *r, struct mqtt_device_facts *device
     device->receive_max = (uint16_t)number_read(r, 1, UINT16_MAX);
     device->keep_alive_s = (uint16_t)number_read(r, 0, UINT16_MAX);
     device->version = (uint8_t)number_read(r, PROTO_MQTT_V31, PROTO_MQTT_V5);
-    require(r, space_is_valid(device->space));
+    require(r, mqtt_link_space_is_valid(device->space));
     require(r, device->client.size && proto_mqtt_string_is_valid(device->client));
 }
 

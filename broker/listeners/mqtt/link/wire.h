@@ -12,7 +12,12 @@ enum {
     MQTT_LINK_CREDIT = 256 << 10,   // for the deliveries to one connection
 };
 
+bool mqtt_link_space_is_valid(struct rt_bytes space);
+
 // CALLS
+
+// A piece has to fit into a frame of Pulsar's protocol, which maxMessageSize limits.
+uint32_t mqtt_link_piece_max(size_t message_size_max);
 
 enum mqtt_link_verb { MQTT_LINK_OPEN, MQTT_LINK_SEND, MQTT_LINK_POLL, MQTT_LINK_VERB_COUNT };
 

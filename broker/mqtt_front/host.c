@@ -1,0 +1,186 @@
+#include "broker/mqtt_front/host.h"
+
+#include "broker/auth/auth.h"
+#include "broker/listeners/mqtt/listener.h"
+#include "broker/mqtt_front/brokers.h"
+#include "broker/mqtt_front/rules_mirror.h"
+#include "broker/mqtt_front/web.h"
+#include "broker/service/listener_internal.h"
+
+struct host_loop {
+    struct mqtt_host *host;
+    struct mqtt_server *server;
+    struct mqtt_brokers brokers;
+    struct mqtt_rules_mirror mirrors[MQTT_ENDPOINTS_MAX];  // one for each namespace
+    size_t mirror_count;
+    struct rt_task start, step;
+};
+
+struct mqtt_host {
+    struct rt_machine *machine;
+    const struct mqtt_host_config *config;
+    struct broker_auth *auth;
+    struct broker_connection_gate gate;
+    struct broker_listener listener;
+    struct mqtt_server *servers;
+    struct host_loop *loops;
+    unsigned open_loops;
+    struct mqtt_ports *ports;
+    struct mqtt_host_web web;
+    struct rt_http_closing web_closing;
+    struct rt_task step, *closed;
+};
+
+// CLOSING. The steps stand in the opposite order.
+
+static struct rt_task *next_step(struct rt_task *task, void (*run)(struct rt_task *)) {
+    rt_task_init(task, run, "mqtt.host_close");
+    return task;
+}
+
+static void host_free(struct rt_task *task) {
+    struct mqtt_host *host = rt_container_of(task, struct mqtt_host, step);
+    rt_defer(host->gate.loop, host->closed);
+    broker_listener_meters_close(&host->listener);
+    broker_auth_close(host->auth);
+    mqtt_ports_free(host->ports);
+    rt_free(host->servers);
+    rt_free(host->loops);
+    rt_free(host);
+}
+
+static void auth_stop(struct rt_http_closing *closing) {
+    struct mqtt_host *host = rt_container_of(closing, struct mqtt_host, web_closing);
+    broker_auth_stop(host->auth, next_step(&host->step, host_free));
+}
+
+static void web_close(struct rt_task *task) {
+    struct mqtt_host *host = rt_container_of(task, struct mqtt_host, step);
+    if (!host->web.http) return auth_stop(&host->web_closing);
+    host->web_closing.closed = auth_stop;
+    rt_http_server_close(host->web.http, &host->web_closing);
+}
+
+static void on_loop_closed(struct rt_task *task) {
+    struct mqtt_host *host = rt_container_of(task, struct host_loop, step)->host;
+    if (--host->open_loops) return;
+    broker_connection_gate_close(&host->gate, next_step(&host->step, web_close));
+}
+
+static void loop_report(struct rt_task *task) {
+    struct host_loop *loop = rt_container_of(task, struct host_loop, step);
+    rt_post(loop->host->gate.loop, next_step(task, on_loop_closed));
+}
+
+static void loop_close_brokers(struct rt_task *task) {
+    struct host_loop *loop = rt_container_of(task, struct host_loop, step);
+    mqtt_brokers_close(&loop->brokers, next_step(task, loop_report));
+}
+
+static void loop_close_front(struct rt_task *task) {
+    struct host_loop *loop = rt_container_of(task, struct host_loop, step);
+    for (size_t i = 0; i < loop->mirror_count; i++) mqtt_rules_mirror_stop(&loop->mirrors[i]);
+    mqtt_front_close(loop->server, next_step(task, loop_close_brokers));
+}
+
+static void loops_close(struct rt_task *task) {
+    struct mqtt_host *host = rt_container_of(task, struct mqtt_host, step);
+    for (unsigned i = 0; i < host->machine->loop_count; i++)
+        rt_post(host->servers[i].loop, next_step(&host->loops[i].step, loop_close_front));
+}
+
+void mqtt_host_close(struct mqtt_host *host, struct rt_task *closed) {
+    host->closed = closed;
+    mqtt_ports_stop(host->ports, true, next_step(&host->step, loops_close));
+}
+
+// STARTING
+
+static bool is_first_of_namespace(const struct mqtt_endpoints *endpoints, size_t index) {
+    for (size_t i = 0; i < index; i++) {
+        if (strcmp(endpoints->items[i].space, endpoints->items[index].space) == 0) return false;
+    }
+    return true;
+}
+
+static void loop_start(struct rt_task *task) {
+    struct host_loop *loop = rt_container_of(task, struct host_loop, start);
+    const struct mqtt_endpoints *endpoints = loop->server->endpoints;
+    mqtt_brokers_open(&loop->brokers, loop->server->loop, loop->host->config);
+    mqtt_front_open(loop->server, &loop->brokers.caller);
+    for (size_t i = 0; i < endpoints->count; i++) {
+        if (!is_first_of_namespace(endpoints, i)) continue;
+        mqtt_rules_mirror_start(&loop->mirrors[loop->mirror_count++], loop->server,
+                                &loop->brokers.caller, endpoints->items[i].space);
+    }
+}
+
+// A connection is posted to its loop after `start`, and the first loop starts at once.
+static void loops_start(struct mqtt_host *host) {
+    const unsigned count = host->open_loops = host->machine->loop_count;
+    host->servers = rt_alloc_zero(count, sizeof(*host->servers));
+    host->loops = rt_alloc_zero(count, sizeof(*host->loops));
+    for (unsigned i = 0; i < count; i++) {
+        host->servers[i] = (struct mqtt_server){.loop = host->machine->loops[i],
+                                                .listener = &host->listener,
+                                                .settings = host->config->settings,
+                                                .config = &host->config->shared,
+                                                .auth = host->auth,
+                                                .endpoints = &host->config->endpoints,
+                                                .all = host->servers,
+                                                .index = i,
+                                                .count = count};
+        host->loops[i].host = host;
+        host->loops[i].server = &host->servers[i];
+        rt_task_init(&host->loops[i].start, loop_start, "mqtt.host_start");
+        if (i) rt_post(host->servers[i].loop, &host->loops[i].start);
+    }
+    loop_start(&host->loops[0].start);
+}
+
+// A later outage of the brokers does not count, or load balancers would cut all devices off.
+static const char *unreadiness(struct mqtt_host_web *web) {
+    const struct mqtt_host *host = rt_container_of(web, struct mqtt_host, web);
+    if (host->closed) return "The front is stopping";
+    for (size_t i = 0; i < host->loops[0].mirror_count; i++) {
+        if (!host->loops[0].mirrors[i].has_rules)
+            return "The front has not got its rules from the brokers yet; its log says why";
+    }
+    return NULL;
+}
+
+rt_err mqtt_host_listen(struct mqtt_host *host, const char *name, struct broker_address *address,
+                        struct rt_why *why) {
+    broker_listener_meters_open(&host->listener);
+    broker_auth_start(host->auth);
+    loops_start(host);
+    host->ports = mqtt_ports_new(host->servers);
+    host->web = (struct mqtt_host_web){.server = host->servers, .unreadiness = unreadiness};
+    rt_err err = mqtt_ports_listen(host->ports, name, address, why);
+    return err ? err : mqtt_host_web_listen(&host->web, why);
+}
+
+uint16_t mqtt_host_web_port(const struct mqtt_host *host) {
+    return host->web.http ? rt_http_server_port(host->web.http) : 0;
+}
+
+rt_err mqtt_host_open(struct rt_machine *machine, const struct mqtt_host_config *config,
+                      struct mqtt_host **opened, struct rt_why *why) {
+    const struct broker_config *shared = &config->shared;
+    struct broker_auth *auth = NULL;
+    rt_err err = broker_auth_open(machine, shared, &auth, why);
+    if (err) return err;
+    struct mqtt_host *host = *opened = RT_NEW(struct mqtt_host);
+    host->machine = machine;
+    host->config = config;
+    host->auth = auth;
+    host->gate = (struct broker_connection_gate){
+        .loop = machine->loops[0],
+        .limits = {.max = shared->connections_max, .per_ip_max = shared->connections_per_ip_max}};
+    host->listener = (struct broker_listener){.kind = &broker_mqtt_listener,
+                                              .settings = config->settings,
+                                              .bind_address = shared->bind_address,
+                                              .tls = &config->tls,
+                                              .gate = &host->gate};
+    return RT_OK;
+}
