@@ -41,6 +41,8 @@ components:
   broker: true
   # One address for clients that cannot reach the brokers
   proxy: true
+  # Hold the connections of MQTT devices, also while brokers restart. They need broker.mqtt.enabled.
+  mqtt_front: false
   # Apache's worker for functions and connectors. Functions run code of their users.
   function_worker: false
   # A pod for commands: kubectl exec pulsar-toolset-0 -- geminga admin topics list public/default
@@ -262,6 +264,10 @@ broker:
   ports: {http: 8080, pulsar: 6650, https: 8443, pulsarssl: 6651}
   # Programs that use nng: the port for REQ sockets, and for PUSH and SUB unless 0. With TLS if the brokers have it
   nng: {enabled: false, port: 5555, pushPort: 0, subPort: 0}
+  # MQTT devices. Add the ports ws and wss for WebSocket. mqtts and wss replace the other two if the brokers have TLS
+  mqtt:
+    enabled: false
+    ports: {mqtt: 1883, mqtts: 8883}
   # Kafka's clients. With TLS and SASL if the brokers have TLS and authentication
   kafka:
     enabled: false
@@ -322,7 +328,7 @@ broker:
         metadata: {name: pulsar-broker-package-storage}
         spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 10Gi}}}
 
-# Proxies and function workers also take the keys of the brokers for their pods: nodeSelector, extraVolumes, extraEnvs and so on.
+# Proxies, MQTT fronts and function workers also take the keys of the brokers for their pods: nodeSelector, extraVolumes, extraEnvs and so on.
 proxy:
   component: proxy
   # Not used with autoscaling
@@ -346,6 +352,35 @@ proxy:
     tls: {enabled: false, secretName: ""}
   resources:
     requests: {memory: 64Mi, cpu: 0.1}
+  probe:
+    liveness: {enabled: true, initialDelaySeconds: 5, periodSeconds: 10, timeoutSeconds: 5, failureThreshold: 6}
+    readiness: {enabled: true, periodSeconds: 2, timeoutSeconds: 2, failureThreshold: 3}
+    startup: {enabled: false, periodSeconds: 5, timeoutSeconds: 5, failureThreshold: 60}
+  podMonitor: {enabled: true, interval: 60s, scrapeTimeout: 30s, metricRelabelings: []}
+  affinity:
+    anti_affinity: true
+    anti_affinity_topology_key: kubernetes.io/hostname
+    type: preferredDuringSchedulingIgnoredDuringExecution
+  gracePeriod: 30
+  pdb: {usePolicy: true, maxUnavailable: 1}
+
+mqtt_front:
+  component: mqtt-front
+  # Not used with autoscaling
+  replicaCount: 2
+  # Without metrics it follows the CPU, and the memory, which grows with the connections.
+  autoscaling: {enabled: false, minReplicas: 2, maxReplicas: 20, metrics: [], behavior: {}}
+  # Keys of broker.conf. Those for MQTT and authentication in broker.configData hold here, too.
+  configData: {}
+  additionalCommand: ""
+  restartPodsOnConfigMapChange: true
+  updateStrategy: {type: RollingUpdate}
+  # As broker.mqtt.ports, with tls.mqtt_front. http is for probes and metrics.
+  ports: {mqtt: 1883, mqtts: 8883, http: 8080}
+  # As proxy.service
+  service: {type: ClusterIP, annotations: {}, nodePorts: {}}
+  resources:
+    requests: {memory: 512Mi, cpu: 0.5}
   probe:
     liveness: {enabled: true, initialDelaySeconds: 5, periodSeconds: 10, timeoutSeconds: 5, failureThreshold: 6}
     readiness: {enabled: true, periodSeconds: 2, timeoutSeconds: 2, failureThreshold: 3}
@@ -421,6 +456,7 @@ tls:
   common: {duration: 2160h, renewBefore: 360h, organization: [pulsar], keySize: 4096, keyAlgorithm: RSA, keyEncoding: PKCS8}
   broker: {enabled: false, cert_name: tls-broker}
   proxy: {enabled: false, cert_name: tls-proxy}
+  mqtt_front: {enabled: false, cert_name: tls-mqtt-front}
   bookie: {enabled: false, cert_name: tls-bookie}
   zookeeper: {enabled: false, cert_name: tls-zookeeper}
   function_worker: {enabled: false, cert_name: tls-function-worker}

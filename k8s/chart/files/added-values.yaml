@@ -30,6 +30,29 @@ proxy:
     type: preferredDuringSchedulingIgnoredDuringExecution
   gracePeriod: 30
   pdb: {usePolicy: true, maxUnavailable: 1}
+mqtt_front:
+  component: mqtt-front
+  replicaCount: 2
+  autoscaling: {enabled: false, minReplicas: 2, maxReplicas: 20, metrics: [], behavior: {}}
+  configData: {}
+  additionalCommand: ""
+  restartPodsOnConfigMapChange: true
+  updateStrategy: {type: RollingUpdate}
+  ports: {mqtt: 1883, mqtts: 8883, http: 8080}
+  service: {type: ClusterIP, annotations: {}, nodePorts: {}}
+  resources:
+    requests: {memory: 512Mi, cpu: 0.5}
+  probe:
+    liveness: {enabled: true, initialDelaySeconds: 5, periodSeconds: 10, timeoutSeconds: 5, failureThreshold: 6}
+    readiness: {enabled: true, periodSeconds: 2, timeoutSeconds: 2, failureThreshold: 3}
+    startup: {enabled: false, periodSeconds: 5, timeoutSeconds: 5, failureThreshold: 60}
+  podMonitor: {enabled: true, interval: 60s, scrapeTimeout: 30s, metricRelabelings: []}
+  affinity:
+    anti_affinity: true
+    anti_affinity_topology_key: kubernetes.io/hostname
+    type: preferredDuringSchedulingIgnoredDuringExecution
+  gracePeriod: 30
+  pdb: {usePolicy: true, maxUnavailable: 1}
 function_worker:
   component: function-worker
   replicaCount: 1
@@ -52,6 +75,9 @@ function_worker:
   gracePeriod: 30
   pdb: {usePolicy: true, maxUnavailable: 1}
 broker:
+  mqtt:
+    enabled: false
+    ports: {mqtt: 1883, mqtts: 8883}
   packageManagement:
     enabled: false
     fileSystemStorage:
@@ -67,6 +93,7 @@ zookeeper:
   ports: {clientTls: 2281}
 tls:
   proxy: {enabled: false, cert_name: tls-proxy}
+  mqtt_front: {enabled: false, cert_name: tls-mqtt-front}
   bookie: {enabled: false, cert_name: tls-bookie}
   zookeeper: {enabled: false, cert_name: tls-zookeeper}
   function_worker: {enabled: false, cert_name: tls-function-worker}

@@ -11,7 +11,7 @@ same wherever they are made, so nothing is found for them.
 
 {{/* The StatefulSet of a tier, likewise */}}
 {{- define "geminga.running" -}}
-{{ include "geminga.found" (list .root "apps/v1" "StatefulSet" (include "geminga.tierName" .)) }}
+{{ include "geminga.found" (list .root "apps/v1" (.kind | default "StatefulSet") (include "geminga.tierName" .)) }}
 {{- end }}
 
 {{/*

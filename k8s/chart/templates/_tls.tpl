@@ -20,7 +20,7 @@ below tls. tls.stage says how far TLS is turned on, see values.yaml.
 
 {{/* The tier serves its clients without TLS, too. */}}
 {{- define "geminga.offersPlain" -}}
-{{- $closing := ternary (list "standard" "require") (list "require") (has (last .) (list "broker" "proxy")) -}}
+{{- $closing := ternary (list "standard" "require") (list "require") (has (last .) (list "broker" "proxy" "mqtt_front")) -}}
 {{- if not (and (include "geminga.offersTls" .) (has (include "geminga.tlsStage" (first .)) $closing)) }}yes{{ end -}}
 {{- end }}
 

@@ -1,4 +1,4 @@
-{{- range $key := list "broker" "proxy" }}
+{{- range $key := list "broker" "proxy" "mqtt_front" }}
 {{- $call := dict "root" $ "tier" (index $.Values $key) }}
 {{- $scaling := $call.tier.autoscaling }}
 {{- if and $.Values.components.broker (index $.Values.components $key) $scaling.enabled }}
@@ -8,7 +8,7 @@ kind: HorizontalPodAutoscaler
 metadata:
   {{- include "geminga.metadata" $call | nindent 2 }}
 spec:
-  scaleTargetRef: {apiVersion: apps/v1, kind: StatefulSet, name: {{ include "geminga.tierName" $call }}}
+  scaleTargetRef: {apiVersion: apps/v1, kind: {{ ternary "Deployment" "StatefulSet" (eq $key "mqtt_front") }}, name: {{ include "geminga.tierName" $call }}}
   minReplicas: {{ $scaling.minReplicas }}
   maxReplicas: {{ $scaling.maxReplicas }}
   metrics:
@@ -17,6 +17,10 @@ spec:
     {{- else }}
     - type: Resource
       resource: {name: cpu, target: {type: Utilization, averageUtilization: 70}}
+    {{- if eq $key "mqtt_front" }}
+    - type: Resource
+      resource: {name: memory, target: {type: Utilization, averageUtilization: 70}}
+    {{- end }}
     {{- end }}
   behavior:
     {{- if $scaling.behavior }}

@@ -7,6 +7,9 @@
 - {name: https, port: {{ .Values.broker.ports.https }}}
 - {name: pulsarssl, port: {{ .Values.broker.ports.pulsarssl }}}
 {{- end }}
+{{- if (.Values.broker.mqtt).enabled }}
+{{- include "geminga.mqttPorts" (list . "broker" .Values.broker.mqtt.ports) }}
+{{- end }}
 {{- if (.Values.broker.kafka).enabled }}
 - {name: kafka, port: {{ .Values.broker.kafka.port }}}
 {{- end }}
@@ -20,7 +23,7 @@
 {{- range $key, $value := .Values.pulsar_metadata }}
 {{- if hasPrefix "metadataStore" $key }}{{ $_ := set $own $key $value }}{{ end }}
 {{- end }}
-{{- range list "brokerTls" "authenticationSettings" "authorizationSettings" "offloadSettings" "workerAddress" "packageSettings" "kafkaSettings" }}
+{{- range list "brokerTls" "authenticationSettings" "authorizationSettings" "offloadSettings" "workerAddress" "packageSettings" "kafkaSettings" "mqttSettings" }}
 {{- $_ := mergeOverwrite $own (include (printf "geminga.%s" .) $ | fromYaml) }}
 {{- end }}
 {{- if not (include "geminga.offersPlain" (list . "broker")) }}{{ $_ := set $own "brokerServicePort" "" }}{{ end }}

@@ -3,7 +3,7 @@
 {{- $ca := .Values.certs.issuers.ca }}
 {{- $v := .Values }}
 {{- /* The keeper and the Job use the certificate of the toolset. */}}
-{{- $runs := dict "zookeeper" $v.components.zookeeper "bookie" $v.components.bookkeeper "autorecovery" $v.components.autorecovery "broker" $v.components.broker "proxy" (and $v.components.proxy $v.components.broker) "toolset" true "function_worker" (include "geminga.hasWorker" .) }}
+{{- $runs := dict "zookeeper" $v.components.zookeeper "bookie" $v.components.bookkeeper "autorecovery" $v.components.autorecovery "broker" $v.components.broker "proxy" (and $v.components.proxy $v.components.broker) "mqtt_front" $v.components.mqtt_front "toolset" true "function_worker" (include "geminga.hasWorker" .) }}
 {{- $holders := list }}
 {{- range $key, $does := $runs }}
 {{- if and $does (include "geminga.hasCertificate" (list $ $key)) (dig $key "createCert" true $v.tls) }}{{ $holders = append $holders $key }}{{ end }}

@@ -6,7 +6,7 @@
 {{- $kind = "operator.victoriametrics.com/v1beta1 VMPodScrape" }}
 {{- end }}
 {{- $has := mergeOverwrite (deepCopy .Values.components) (dict "function_worker" (include "geminga.hasWorker" .) "proxy" (and .Values.components.proxy .Values.components.broker)) }}
-{{- range $component := list "zookeeper" "bookkeeper" "autorecovery" "broker" "proxy" "function_worker" }}
+{{- range $component := list "zookeeper" "bookkeeper" "autorecovery" "broker" "proxy" "mqtt_front" "function_worker" }}
 {{- $tier := index $.Values $component }}
 {{- if and $kind (index $has $component) $tier.podMonitor.enabled }}
 {{- $call := dict "root" $ "tier" $tier }}
