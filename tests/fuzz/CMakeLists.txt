@@ -90,7 +90,7 @@ gem_fuzz_target(nng_request SOURCES fuzz_nng_request.c
 file(GLOB mqtt_targets CONFIGURE_DEPENDS mqtt/*.c)
 foreach(source IN LISTS mqtt_targets)
     string(REGEX REPLACE ".*/fuzz_(.*)\\.c" "\\1" name "${source}")
-    gem_fuzz_target(${name} SOURCES "${source}" DEPENDS gem_broker_mqtt gem::jansson gem_proto gem_runtime)
+    gem_fuzz_target(${name} SOURCES "${source}" DEPENDS gem_broker_mqtt gem_sim gem::jansson gem_proto gem_runtime)
 endforeach()
 gem_fuzz_target(mqtt_connection
     SOURCES fuzz_mqtt_connection.c ../unit/mqtt_front/echo_session.c ../unit/mqtt_front/rig.c

@@ -1,5 +1,6 @@
 # The seeded simulator tests.
 add_subdirectory(system)
+add_subdirectory(mqtt_link)
 add_subdirectory(kafka)
 add_subdirectory(mqtt)
 
