@@ -414,3 +414,19 @@ Test(mqtt_link, an_idle_link_stays_and_a_silent_one_is_lost) {
     cr_assert(!world.sessions[0].peer && !world.sessions[0].has_ended);
     world_close();
 }
+
+static void first_publish_without_topic(void) {
+    if (!world.devices[0].channel) return;
+    mqtt_channel_request(world.devices[0].channel, &(struct mqtt_request){0});
+    device_publish(&world.devices[1], 1, 1);
+}
+
+Test(mqtt_link, an_invalid_request_ends_only_its_own_connection) {
+    world_open(1);
+    run(shard_start, 100);
+    run(first_publish_without_topic, 100);
+    run(settle, 1000);
+    cr_assert_eq(world.devices[0].end_code, PROTO_MQTT_IMPLEMENTATION_ERROR);
+    cr_assert(!world.sessions[0].peer && world.devices[1].answered == world.devices[1].published);
+    world_close();
+}

@@ -16,9 +16,9 @@ struct held_delivery {
 static void credit_return(struct mqtt_channel *channel) {
     if (channel->used_credit < CREDIT_STEP || channel->is_blocked) return;
     if (!channel->is_attached || !channel->owner || !rt_list_is_empty(&channel->held)) return;
-    struct rt_writer w =
-        mqtt_uplink_event(&channel->trunk->uplink, MQTT_EVENT_CREDIT, channel->number);
-    rt_write_varint(&w, channel->used_credit);
+    const uint64_t credit = RT_BIG_ENDIAN(64, (uint64_t)channel->used_credit);
+    mqtt_uplink_send(&channel->trunk->uplink, MQTT_EVENT_CREDIT, channel->number,
+                     RT_BYTES(&credit, sizeof(credit)));
     channel->used_credit = 0;
 }
 

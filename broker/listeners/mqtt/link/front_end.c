@@ -11,6 +11,7 @@
 enum {
     CONNECT_PATIENCE_MS = 10000,
     DRAIN_MS = 2000,
+    LOG_BURST = 32,
     // These are asked in turn for the number of shards, so that one broken shard stops no front.
     SHARDS_ASKED = 4,
 };
@@ -190,20 +191,23 @@ static bool on_batch(void *uplink, struct rt_bytes bytes) {
 
 static void connect_send(struct mqtt_channel *channel) {
     struct mqtt_kept_connect *kept = channel->connect;
-    struct rt_writer w =
-        mqtt_uplink_event(&channel->trunk->uplink, MQTT_EVENT_CONNECT, channel->number);
-    rt_write_bytes(&w, rt_buf_bytes(&kept->bytes));
-    rt_write_be32(&w, (uint32_t)((now_ns(channel->end) - kept->asked_ns) / RT_NS_PER_MS));
+    struct rt_writer age = rt_writer_over(kept->bytes.data, sizeof(uint32_t));
+    rt_write_be32(&age, (uint32_t)((now_ns(channel->end) - kept->asked_ns) / RT_NS_PER_MS));
+    mqtt_uplink_send(&channel->trunk->uplink, MQTT_EVENT_CONNECT, channel->number,
+                     rt_buf_bytes(&kept->bytes));
     kept->was_sent = true;
 }
 
 static void claim_send(struct mqtt_channel *channel) {
-    struct rt_writer w =
-        mqtt_uplink_event(&channel->trunk->uplink, MQTT_EVENT_CLAIM, channel->number);
+    struct rt_buf body = {0};
+    struct rt_writer w = rt_writer_into(&body);
     channel->was_claimed = true;
     channel->used_credit = channel->is_blocked || !channel->owner ? MQTT_LINK_CREDIT : 0;
     mqtt_link_device_write(&w, &channel->device);
     rt_write_be32(&w, (uint32_t)channel->used_credit);
+    mqtt_uplink_send(&channel->trunk->uplink, MQTT_EVENT_CLAIM, channel->number,
+                     rt_buf_bytes(&body));
+    rt_buf_fini(&body);
     mqtt_requests_send(channel);
 }
 
@@ -305,6 +309,7 @@ static void connect_keep(struct mqtt_channel *channel, const struct mqtt_connect
     struct mqtt_front_end *end = channel->end;
     struct mqtt_kept_connect *kept = channel->connect = RT_NEW(struct mqtt_kept_connect);
     struct rt_writer w = rt_writer_into(&kept->bytes);
+    rt_write_be32(&w, 0);  // the place of the age
     mqtt_link_connect_write(&w, connect);
     kept->channel = channel;
     kept->asked_ns = now_ns(end);
@@ -353,7 +358,8 @@ struct mqtt_front_end *mqtt_front_end_open(const struct mqtt_caller *caller,
                                          .front = front,
                                          .opened = on_opened,
                                          .received = on_batch,
-                                         .failed = on_failed};
+                                         .failed = on_failed,
+                                         .log_limit.burst = LOG_BURST};
     end->events = events;
     rt_list_init(&end->connects);
     rt_timer_init(&end->connect_timer, caller->loop, connect_timer_fire, "mqtt.link_connects");

@@ -125,14 +125,9 @@ void mqtt_peers_wake(struct mqtt_peers *peers) {
         peers->events->has_room(rt_container_of(node, struct mqtt_peer, waiting)->owner);
 }
 
-// FROM THE FRONT. Each handler returns false if the event is invalid. Events for a peer that the
-// shard has closed were on their way, and are skipped.
+// FROM THE FRONT. Each handler returns false if the event is invalid.
 
-// Returns NULL if the session belongs to another shard.
-static struct mqtt_peer *peer_new(struct mqtt_peers *peers, uint64_t number,
-                                  const struct mqtt_device_facts *device) {
-    if (mqtt_placement(device->space, device->client) % peers->shard_count != peers->shard)
-        return NULL;
+static struct mqtt_peer *peer_new(struct mqtt_peers *peers, uint64_t number) {
     struct mqtt_peer *peer = RT_NEW(struct mqtt_peer);
     peer->number = number;
     peer->peers = peers;
@@ -141,28 +136,31 @@ static struct mqtt_peer *peer_new(struct mqtt_peers *peers, uint64_t number,
     return peer;
 }
 
-static bool on_connect(struct mqtt_peers *peers, struct mqtt_connection_id id,
-                       struct rt_reader *r) {
+static struct mqtt_connection_id id_of(const struct mqtt_peer *peer) {
+    return (struct mqtt_connection_id){peer->peers->front, peer->number};
+}
+
+static bool belongs_here(const struct mqtt_peers *peers, const struct mqtt_device_facts *device) {
+    return mqtt_placement(device->space, device->client) % peers->shard_count == peers->shard;
+}
+
+static bool on_connect(struct mqtt_peer *peer, struct rt_reader *r) {
     struct mqtt_connect connect;
+    uint32_t age_ms = rt_read_be32(r);
     mqtt_link_connect_read(r, &connect);
-    connect.age_ms = rt_read_be32(r);
-    if (rt_reader_failed(r)) return false;
-    struct mqtt_peer *peer = peer_new(peers, id.number, &connect.device);
-    if (!peer) return false;
-    peers->events->connect(peers->context, peer, id, &connect);
+    if (rt_reader_failed(r) || !belongs_here(peer->peers, &connect.device)) return false;
+    connect.age_ms = age_ms;
+    peer->peers->events->connect(peer->peers->context, peer, id_of(peer), &connect);
     return true;
 }
 
-static bool on_claim(struct mqtt_peers *peers, struct mqtt_connection_id id, struct rt_reader *r) {
+static bool on_claim(struct mqtt_peer *peer, struct rt_reader *r) {
     struct mqtt_device_facts device;
     mqtt_link_device_read(r, &device);
-    uint32_t used_credit = rt_read_be32(r);
-    if (rt_reader_failed(r)) return false;
-    struct mqtt_peer *peer = peer_new(peers, id.number, &device);
-    if (!peer) return false;
-    peer->used_credit = used_credit;
+    peer->used_credit = rt_read_be32(r);
+    if (rt_reader_failed(r) || !belongs_here(peer->peers, &device)) return false;
     peer->takes_requests = true;
-    peers->events->claim(peers->context, peer, id, &device);
+    peer->peers->events->claim(peer->peers->context, peer, id_of(peer), &device);
     return true;
 }
 
@@ -171,7 +169,6 @@ static bool on_request(struct mqtt_peer *peer, struct rt_reader *r, struct rt_bu
     struct mqtt_request request;
     mqtt_link_request_read(r, scratch, &request);
     if (rt_reader_failed(r)) return false;
-    if (!peer) return true;
     if (!peer->takes_requests || request.number <= peer->last_request) return false;
     request.is_repeated = is_repeated;
     peer->last_request = request.number;
@@ -181,10 +178,8 @@ static bool on_request(struct mqtt_peer *peer, struct rt_reader *r, struct rt_bu
 }
 
 static bool on_credit(struct mqtt_peer *peer, struct rt_reader *r) {
-    uint64_t credit = rt_read_varint(r);
-    if (rt_reader_failed(r)) return false;
-    if (!peer) return true;
-    if (credit > peer->used_credit) return false;
+    uint64_t credit = rt_read_be64(r);
+    if (rt_reader_failed(r) || credit > peer->used_credit) return false;
     peer->used_credit -= credit;
     if (!peer->awaits_credit) return true;
     peer->awaits_credit = false;
@@ -192,20 +187,35 @@ static bool on_credit(struct mqtt_peer *peer, struct rt_reader *r) {
     return true;
 }
 
-static bool event_handle(struct mqtt_peers *peers, struct rt_reader *r, struct rt_buf *scratch) {
-    struct mqtt_peer *peer = NULL;
-    uint8_t type = rt_read_u8(r);
-    const struct mqtt_connection_id id = {peers->front, rt_read_varint(r)};
-    if (!id.number) return false;
-    HASH_FIND(hh, peers->items, &id.number, sizeof(id.number), peer);
+static bool body_handle(struct mqtt_peer *peer, uint8_t type, struct rt_reader *r,
+                        struct rt_buf *scratch) {
     switch (type) {
-    case MQTT_EVENT_CONNECT: return !peer && on_connect(peers, id, r);
-    case MQTT_EVENT_CLAIM: return !peer && on_claim(peers, id, r);
+    case MQTT_EVENT_CONNECT: return on_connect(peer, r);
+    case MQTT_EVENT_CLAIM: return on_claim(peer, r);
     case MQTT_EVENT_REQUEST: return on_request(peer, r, scratch, false);
     case MQTT_EVENT_REPEATED_REQUEST: return on_request(peer, r, scratch, true);
     case MQTT_EVENT_CREDIT: return on_credit(peer, r);
     default: return false;
     }
+}
+
+// An invalid body ends only its own connection. If it broke the link, the front would repeat it on
+// the next one, and no device of that link would be served again.
+static bool event_handle(struct mqtt_peers *peers, struct rt_reader *r, struct rt_buf *scratch) {
+    struct mqtt_peer *peer = NULL;
+    uint8_t type = rt_read_u8(r);
+    uint64_t number = rt_read_varint(r);
+    struct rt_reader body = rt_reader_over(broker_sized_read(r));
+    bool is_first = type == MQTT_EVENT_CONNECT || type == MQTT_EVENT_CLAIM;
+    HASH_FIND(hh, peers->items, &number, sizeof(number), peer);
+    if (rt_reader_failed(r) || !number || (peer && is_first)) return false;
+    if (is_first) peer = peer_new(peers, number);
+    // Without a peer, the event was on its way when the shard closed the connection.
+    if (!peer || body_handle(peer, type, &body, scratch)) return true;
+    void *owner = peer->owner;
+    mqtt_peer_close(peer, PROTO_MQTT_IMPLEMENTATION_ERROR);
+    if (!is_first) peers->events->lost(owner);
+    return true;
 }
 
 bool mqtt_peers_receive(void *context, struct rt_bytes batch) {

@@ -123,10 +123,9 @@ static void kept_send(struct mqtt_channel *channel, struct kept_request *kept) {
     if (kept->is_local) return;
     kept->was_repeated = kept->was_sent;
     kept->was_sent = true;
-    struct rt_writer w = mqtt_uplink_event(
-        &channel->trunk->uplink,
-        kept->was_repeated ? MQTT_EVENT_REPEATED_REQUEST : MQTT_EVENT_REQUEST, channel->number);
-    rt_write_bytes(&w, RT_BYTES(kept->bytes, kept->size));
+    mqtt_uplink_send(&channel->trunk->uplink,
+                     kept->was_repeated ? MQTT_EVENT_REPEATED_REQUEST : MQTT_EVENT_REQUEST,
+                     channel->number, RT_BYTES(kept->bytes, kept->size));
 }
 
 void mqtt_requests_send(struct mqtt_channel *channel) {

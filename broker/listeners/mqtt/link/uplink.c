@@ -3,6 +3,7 @@
 #include <assert.h>
 
 #include "broker/listeners/mqtt/link/shard_end.h"
+#include "broker/service/machines/remote_wire.h"
 
 enum {
     PAUSE_STEP_MS = 20,
@@ -88,14 +89,14 @@ void mqtt_uplink_start(struct mqtt_uplink *uplink, uint32_t shard) {
 
 // SENDING AND RECEIVING
 
-struct rt_writer mqtt_uplink_event(struct mqtt_uplink *uplink, enum mqtt_front_event type,
-                                   uint64_t connection) {
+void mqtt_uplink_send(struct mqtt_uplink *uplink, enum mqtt_front_event type, uint64_t connection,
+                      struct rt_bytes body) {
     assert(uplink->state == MQTT_UPLINK_OPEN);
     if (mqtt_batch_size(&uplink->out) >= BATCH_SIZE) mqtt_batch_seal(&uplink->out);
     struct rt_writer w = mqtt_batch_writer(&uplink->out);
     mqtt_link_event_write(&w, type, connection);
+    broker_sized_write(&w, body);
     if (!uplink->is_sending) rt_flush_later(uplink->all->caller.loop, &uplink->flush);
-    return w;
 }
 
 static void flush_run(struct rt_flush *flush) {

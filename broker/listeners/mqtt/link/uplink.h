@@ -19,9 +19,9 @@ struct mqtt_uplinks {
     mqtt_batch_fn *received;  // its context is the link
     // The link has broken or could not be opened, and is stopped.
     void (*failed)(struct mqtt_uplink *uplink);
-
-    uint64_t generation;  // private from here
     struct rt_log_limit log_limit;
+
+    uint64_t generation;  // private
 };
 
 enum mqtt_uplink_state {
@@ -51,8 +51,8 @@ void mqtt_uplink_init(struct mqtt_uplink *uplink, struct mqtt_uplinks *all);
 void mqtt_uplink_start(struct mqtt_uplink *uplink, uint32_t shard);
 // No callback follows, and the struct may be freed. Not to be called from `received`.
 void mqtt_uplink_stop(struct mqtt_uplink *uplink);
-// Begins an event on the open link, and returns the writer for its body.
-struct rt_writer mqtt_uplink_event(struct mqtt_uplink *uplink, enum mqtt_front_event type,
-                                   uint64_t connection);
+// Adds an event to the open link.
+void mqtt_uplink_send(struct mqtt_uplink *uplink, enum mqtt_front_event type, uint64_t connection,
+                      struct rt_bytes body);
 
 #endif
