@@ -491,6 +491,11 @@ bool client_consumer_is_at_end(const struct client_consumer *consumer) {
     return consumer->part_count != 0;
 }
 
+void client_consumer_set_paused(struct client_consumer *consumer, bool is_paused) {
+    for (uint32_t i = 0; i < consumer->part_count; i++)
+        client_receiver_set_paused(&consumer->parts[i]->receiver, is_paused);
+}
+
 void client_consumer_redeliver(struct client_consumer *consumer) {
     for (uint32_t i = 0; i < consumer->part_count; i++)
         client_receiver_redeliver(&consumer->parts[i]->receiver);

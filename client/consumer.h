@@ -112,6 +112,8 @@ void client_consumer_ack_stored(struct client_consumer *consumer, const struct c
                                 bool is_up_to, struct client_call *call);
 void client_consumer_negative_ack(struct client_consumer *consumer, const struct client_id *id);
 void client_consumer_redeliver(struct client_consumer *consumer);  // all unacknowledged messages
+// Shared only. A paused consumer sends no permits, and returns the entries that it has not begun.
+void client_consumer_set_paused(struct client_consumer *consumer, bool is_paused);
 // Requests the redelivery of one message now. Exclusive and Failover: of all messages of its topic.
 void client_consumer_redeliver_one(struct client_consumer *consumer, const struct client_id *id);
 // The same for a message with which a gateway's client has died, while it had others, too.

@@ -58,6 +58,7 @@ void client_permits_begin(struct client_receiver *receiver) {
 
 void client_permits_free(struct client_receiver *receiver, uint32_t count) {
     receiver->freed += count;
+    if (receiver->is_paused) return;
     if (receiver->freed * 2 < receiver->window || !client_link_is_ready(&receiver->link)) return;
     if (receiver->options->holding) window_adapt(receiver);
     client_permits_send(receiver, receiver->freed);

@@ -84,6 +84,7 @@ struct client_payload {
     uint64_t sequence_id;    // used if has_sequence_id; must not decrease
     bool has_sequence_id, has_key, has_ordering_key, is_null;
     bool key_is_base64;  // the key is base64 of bytes
+    bool is_single;      // the message is not batched
 };
 
 struct client_send;

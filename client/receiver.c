@@ -207,6 +207,26 @@ const struct client_message *client_receiver_take(struct client_receiver *receiv
     }
 }
 
+// PAUSING
+
+// The remaining chunks of a message that is begun would be useless to another consumer.
+static void arrivals_return(struct client_receiver *receiver) {
+    while (!rt_list_is_empty(&receiver->arrivals) && !receiver->assembly.incomplete_count) {
+        struct arrival *arrival = rt_container_of(receiver->arrivals.next, struct arrival, link);
+        client_receiver_redeliver_one(receiver, &arrival->id, false);
+        client_permits_free(receiver, arrival->permits);
+        client_prefetch_free(receiver, arrival);
+    }
+}
+
+void client_receiver_set_paused(struct client_receiver *receiver, bool is_paused) {
+    receiver->is_paused = is_paused;
+    if (is_paused)
+        arrivals_return(receiver);
+    else
+        client_permits_free(receiver, 0);
+}
+
 // LINK EVENTS
 
 static struct client_receiver *receiver_of(struct client_link *link) {
@@ -326,6 +346,7 @@ static void on_message(struct client_receiver *receiver, const struct proto_puls
         return client_permits_free(receiver,
                                    client_prefetch_permits(rt_slice_bytes(entry), message));
     client_prefetch_add(receiver, message, entry);
+    if (receiver->is_paused) arrivals_return(receiver);
     receiver->events->arrived(receiver);
 }
 

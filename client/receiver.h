@@ -38,6 +38,7 @@ struct client_receiver {
     struct client_message message;
     int64_t *ack_set;  // messages of `current` to deliver (bit 1); NULL: all
     size_t ack_set_count;
+    bool is_paused;
     bool is_stale;  // the broker redelivers the rest of `current`
     bool is_reader, was_opened, is_active;
     bool is_gone;                  // refused for good
@@ -73,6 +74,7 @@ void client_receiver_ack_in(struct client_receiver *receiver, const struct clien
                             struct client_txn *txn);
 void client_transaction_acks_end(struct client_receiver *receiver);
 void client_receiver_negative_ack(struct client_receiver *receiver, const struct client_id *id);
+void client_receiver_set_paused(struct client_receiver *receiver, bool is_paused);
 void client_receiver_redeliver(struct client_receiver *receiver);
 void client_receiver_redeliver_one(struct client_receiver *receiver, const struct client_id *id,
                                    bool is_lost);

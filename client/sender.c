@@ -208,7 +208,7 @@ client_result client_sender_send(struct client_sender *sender, const struct clie
     client_result result = CLIENT_OK;
     sender->has_given_ids |= payload->has_sequence_id;
     if (payload->has_sequence_id) sender->next_sequence = payload->sequence_id;
-    bool is_single = payload->deliver_at_ms || payload->replicate_to_count;
+    bool is_single = payload->is_single || payload->deliver_at_ms || payload->replicate_to_count;
     if (!options->no_batching && !is_single && cost <= batch_bytes_max(sender))
         batch_take(sender, payload, cost, send);
     else if (options->chunking)

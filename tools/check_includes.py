@@ -42,7 +42,7 @@ ORDER = {
     "broker/catalog": ("avro", "policies", "schemas", "topic_policies"),
     "broker/listeners/kafka": ("core", "topics", "security", "fetch", "groups", "assigned", "shares",
                                "transactions", "produce", "."),
-    "broker/listeners/mqtt": ("core", "rules", "link", "front", "log", "publishing", "feed", "retained", "groups",
+    "broker/listeners/mqtt": ("core", "rules", "link", "front", "log", "feed", "publishing", "retained", "groups",
                               "sessions", "shard", "operating", "."),
     "broker/listeners/pulsar": (".", "front"),
     "broker/http": ("call", "topics", "trace", "namespaces", "stats", "transactions", "cluster", "metrics",

@@ -18,6 +18,7 @@
     X(transactions)     \
     X(pending_acks)     \
     X(sent_back)        \
+    X(holds)            \
     X(filters)          \
     X(expiry)           \
     X(delayed)          \

@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "broker/own_names.h"
 #include "broker/topic/topic.h"
 
 static const char epoch_key[] = "pulsar.topic.epoch";
@@ -246,7 +247,7 @@ static const struct broker_refusal terminated = {BROKER_REASON_TERMINATED,
 static bool is_full(const struct broker_topic *topic, const struct broker_producer *producer) {
     uint32_t max = topic->settings.producers_max;
     return max && topic->admission.count >= max && !producer->is_replicator &&
-           !broker_topic_is_internal(&topic->name);
+           !broker_label_is_own(producer->name) && !broker_topic_is_internal(&topic->name);
 }
 
 static struct broker_refusal refusal_of(const struct broker_topic *topic,

@@ -1,4 +1,5 @@
 #include "broker/topic/limits.h"
+#include "broker/own_names.h"
 
 #include <inttypes.h>
 #include <string.h>
@@ -53,7 +54,8 @@ bool broker_limits_subscriptions(const struct broker_topic *topic, struct broker
     if (!topic->settings.subscriptions_max) return true;
     uint64_t count = broker_topic_subscribing(topic);
     HASH_ITER (hh, topic->subscriptions, subscription, next)
-        count += subscription->cursor && !subscription->is_mirror;
+        count += subscription->cursor && !subscription->is_mirror &&
+                 !broker_label_is_own(rt_bytes_of(subscription->name));
     return count < topic->settings.subscriptions_max ||
            refuse(refusal, BROKER_REASON_NOT_ALLOWED,
                   "Exceed the maximum number of subscriptions of the topic");

@@ -1,6 +1,7 @@
 #include <assert.h>
 #include <string.h>
 
+#include "broker/own_names.h"
 #include "broker/topic/events.h"
 #include "broker/topic/pieces.h"
 #include "broker/topic/topic.h"
@@ -47,7 +48,8 @@ static void over_later(struct broker_publish *publish, rt_err err) {
 
 static void refuse(struct broker_publish *publish, enum broker_reason reason, const char *why) {
     publish->refusal = (struct broker_refusal){reason, why};
-    publish->producer->is_stopped = publish->producer->is_replicator;
+    publish->producer->is_stopped =
+        publish->producer->is_replicator || broker_label_is_own(publish->producer->name);
     over_later(publish, RT_EREFUSED);
 }
 

@@ -1,6 +1,7 @@
 // Opens, closes and deletes the cursors of subscriptions.
 #include "broker/topic/subscribing.h"
 
+#include "broker/own_names.h"
 #include "broker/topic/mirror.h"
 #include "broker/topic/topic.h"
 #include "runtime/log.h"
@@ -166,7 +167,7 @@ static void on_reserved(struct rt_task *task) {
 
 void broker_topic_subscribe(struct broker_topic *topic, struct rt_bytes name, uint64_t start,
                             struct broker_wait *wait) {
-    if (!broker_subscription_is_reserved(topic->topics, name))
+    if (!broker_subscription_is_reserved(topic->topics, name) && !broker_label_is_own(name))
         return broker_topic_cursor_open(topic, name, start, wait);
     wait->topic = topic;
     wait->why = "Subscription with reserved subscription name attempted";

@@ -1,5 +1,6 @@
 #include "broker/topic/trimming.h"
 
+#include "broker/own_names.h"
 #include "broker/topic/events.h"
 #include "broker/topic/log_rules.h"
 #include "broker/topic/mirror.h"
@@ -138,11 +139,16 @@ uint64_t broker_topic_slowest(const struct broker_topic *topic) {
 void broker_subscription_expire(struct broker_subscription *subscription, uint64_t from,
                                 uint64_t ordinal) {
     uint64_t done = broker_subscription_acks(subscription)->done;
-    if (done < from || broker_subscription_only_shows(subscription)) return;
+    const struct rt_bytes name = rt_bytes_of(subscription->name);
+    if (done < from || broker_subscription_only_shows(subscription) || broker_label_is_hold(name))
+        return;
     BROKER_HAPPENED(subscription->topic, BROKER_EVENT_EXPIRED, done + 1, ordinal,
                     .subscription = subscription);
     uint64_t skipped = broker_subscription_pass(subscription, ordinal);
     if (skipped) broker_stats_expired(subscription, skipped);
+    if (skipped && broker_label_is_own(name))
+        rt_log_warn("broker", "a backlog has expired topic=%s entries=%llu subscription=%s",
+                    subscription->topic->full, (unsigned long long)skipped, subscription->name);
 }
 
 void broker_topic_expire(struct broker_topic *topic, uint64_t from, uint64_t ordinal) {

@@ -2,6 +2,7 @@
 
 #include <assert.h>
 
+#include "broker/own_names.h"
 #include "broker/parts/replication/replication.h"
 #include "broker/topic/topic.h"
 #include "runtime/log.h"
@@ -70,9 +71,14 @@ static void work_end(struct broker_dedup *self) {
 static void configure(struct broker_dedup *self);
 
 // Entries of replicators are always deduplicated, or a restart in either cluster would make copies.
+// So are those of the broker's own producers.
+static bool is_lasting(const struct broker_producer *producer) {
+    return producer->is_replicator || broker_label_is_own(producer->name);
+}
+
 static bool is_wanted(const struct broker_dedup *self) {
     if (managed_ledger_is_shadow(self->part.topic->log)) return false;  // it stores no entries
-    return self->part.topic->settings.deduplicates || self->has_replicators;
+    return self->part.topic->settings.deduplicates || self->has_lasting;
 }
 
 static void again_fire(struct rt_timer *timer) {
@@ -205,13 +211,14 @@ static void replay_failed(struct broker_dedup *self, rt_err err) {
 
 static void replayed(struct broker_dedup *self, struct broker_sequence_ids *sequence_ids) {
     struct rt_buf name = {0};
-    if (!sequence_ids->is_replicated && !self->part.topic->settings.deduplicates) return;
+    bool lasts = sequence_ids->is_replicated || broker_label_is_own(sequence_ids->producer);
+    if (!lasts && !self->part.topic->settings.deduplicates) return;
+    self->has_lasting |= lasts;
     if (sequence_ids->is_replicated) {
         rt_buf_print(&name, "pulsar.repl.%.*s-->%s", (int)sequence_ids->producer.size,
                      (const char *)sequence_ids->producer.data,
                      self->part.topic->topics->spaces.cluster);
         sequence_ids->producer = rt_buf_bytes(&name);
-        self->has_replicators = true;
     }
     broker_dedup_table_note(&self->sequences, sequence_ids, now_ms(self));
     rt_buf_fini(&name);
@@ -239,7 +246,7 @@ static void on_read(struct managed_read *read, rt_err err) {
 
 static void sender_hold(struct broker_dedup *self, struct broker_producer *producer) {
     if (!producer->is_unnumbered &&
-        (producer->is_replicator || self->part.topic->settings.deduplicates))
+        (is_lasting(producer) || self->part.topic->settings.deduplicates))
         producer_note(self, producer)->sender =
             broker_dedup_producer_hold(&self->sequences, producer->name);
 }
@@ -259,14 +266,14 @@ static void sender_drop(struct broker_dedup *self, struct broker_producer *produ
     note->sender = NULL;
 }
 
-// Ends deduplication for all producers but replicators. Their sequence ids are forgotten, because
+// Ends deduplication for all but lasting producers. Their sequence ids are forgotten, because
 // they may begin again with lower ones before it is switched on again.
 static void senders_drop(struct broker_dedup *self) {
     rt_list_each (node, &self->part.topic->producers) {
         struct broker_producer *producer = rt_container_of(node, struct broker_producer, link);
-        if (!producer->is_replicator) sender_drop(self, producer);
+        if (!is_lasting(producer)) sender_drop(self, producer);
     }
-    broker_dedup_table_keep_replicators(&self->sequences);
+    broker_dedup_table_keep_lasting(&self->sequences);
 }
 
 static void replay(struct broker_dedup *self) {
@@ -309,10 +316,9 @@ static void on_cursor(struct managed_cursor_open *open, rt_err err) {
         managed_cursor_position_properties(self->cursor, &count);
     broker_dedup_table_load(&self->sequences, numbers, count, now_ms(self));
     broker_dedup_table_date(&self->sequences, broker_stats_now_ms(self->part.topic->topics));
-    if (!self->part.topic->settings.deduplicates)
-        broker_dedup_table_keep_replicators(&self->sequences);
+    if (!self->part.topic->settings.deduplicates) broker_dedup_table_keep_lasting(&self->sequences);
     for (size_t i = 0; i < count; i++)
-        self->has_replicators |= broker_dedup_is_replicator(numbers[i].name);
+        self->has_lasting |= broker_dedup_is_lasting(numbers[i].name);
     replay(self);
 }
 
@@ -336,10 +342,10 @@ static struct broker_dedup *dedup_new(struct broker_topic *topic) {
 
 static void dedup_arrives(struct broker_topic *topic, const struct broker_producer *producer) {
     struct broker_part *part = broker_part_of(topic, &broker_part_dedup);
-    if (!producer->is_replicator || !topic->name.is_persistent) return;
+    if (!is_lasting(producer) || !topic->name.is_persistent) return;
     if (managed_ledger_is_shadow(topic->log)) return;  // it stores no entries, so none is doubled
     struct broker_dedup *self = part ? dedup_of(part) : dedup_new(topic);
-    self->has_replicators = true;
+    self->has_lasting = true;
     configure(self);
 }
 
@@ -405,7 +411,7 @@ static bool dedup_admits(struct broker_part *part, const struct broker_producer 
     // If it closes after a failure, it begins again.
     bool is_off = self->state == BROKER_DEDUP_OFF ||
                   (self->state == BROKER_DEDUP_CLOSING && !is_wanted(self));
-    if (is_off || (!producer->is_replicator && !part->topic->settings.deduplicates)) return true;
+    if (is_off || (!is_lasting(producer) && !part->topic->settings.deduplicates)) return true;
     const struct broker_dedup_producer *sender =
         broker_dedup_producer_find(&self->sequences, producer->name);
     if (self->state != BROKER_DEDUP_ON || (sender && sender->pending)) return false;
@@ -476,7 +482,7 @@ static enum broker_turn dedup_publish(struct broker_part *part, struct broker_pu
     if (self->state == BROKER_DEDUP_OFF || self->state == BROKER_DEDUP_CLOSING ||
         self->state == BROKER_DEDUP_FAILED)
         return BROKER_TURN_GOES_ON;
-    // Only replicators are deduplicated. Reading sequence ids may mean to decompress a batch.
+    // This producer is not deduplicated. Reading sequence ids may mean to decompress a batch.
     if (self->state == BROKER_DEDUP_ON && !sender) return BROKER_TURN_GOES_ON;
     struct broker_sequence_ids ids;
     if (broker_sequence_ids_of(entry, &ids)) return BROKER_TURN_GOES_ON;

@@ -1,4 +1,5 @@
 #include "broker/parts/dedup/dedup_table.h"
+#include "broker/own_names.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -32,10 +33,10 @@ void broker_dedup_table_clear(struct broker_dedup_table *sequences) {
     }
 }
 
-void broker_dedup_table_keep_replicators(struct broker_dedup_table *sequences) {
+void broker_dedup_table_keep_lasting(struct broker_dedup_table *sequences) {
     struct broker_dedup_producer *sender, *next;
     HASH_ITER (hh, sequences->senders, sender, next) {
-        if (broker_dedup_is_replicator(RT_BYTES(sender->name, sender->name_size))) continue;
+        if (broker_dedup_is_lasting(RT_BYTES(sender->name, sender->name_size))) continue;
         sender->sent = sender->stored = -1;
         sender->split_stored = 0;
         if (!sender->users && !sender->pending) sender_free(sequences, sender);
@@ -327,8 +328,9 @@ void broker_dedup_table_limit(struct broker_dedup_table *sequences, size_t count
         bool is_over =
             HASH_COUNT(sequences->senders) > count_max || sequences->name_bytes > NAME_BYTES_MAX;
         // A cluster may be away for long, and then sends again what it has no receipt for.
-        bool is_kept = keeps_replicators &&
-                       broker_dedup_is_replicator(RT_BYTES(sender->name, sender->name_size));
+        const struct rt_bytes name = RT_BYTES(sender->name, sender->name_size);
+        bool is_kept =
+            broker_label_is_own(name) || (keeps_replicators && broker_dedup_is_replicator(name));
         bool is_used = sender->users || sender->pending || is_kept;
         if (!is_used && (is_over || sender->used_ms < since_ms)) sender_free(sequences, sender);
     }
@@ -339,6 +341,10 @@ static const char ledger_suffix[] = "_LID", entry_suffix[] = "_EID";
 
 bool broker_dedup_is_replicator(struct rt_bytes name) {
     return rt_bytes_starts_with(name, RT_BYTES_LITERAL("pulsar.repl"));
+}
+
+bool broker_dedup_is_lasting(struct rt_bytes name) {
+    return broker_dedup_is_replicator(name) || broker_label_is_own(name);
 }
 
 static bool ends_with(struct rt_bytes name, const char *suffix) {

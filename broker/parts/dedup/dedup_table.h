@@ -97,7 +97,7 @@ rt_err broker_sequence_ids_of(struct rt_bytes entry, struct broker_sequence_ids 
 void broker_dedup_table_fini(struct broker_dedup_table *sequences);  // no name may be in use
 // Forgets all sequence ids, and all names that are not in use.
 void broker_dedup_table_clear(struct broker_dedup_table *sequences);
-void broker_dedup_table_keep_replicators(struct broker_dedup_table *sequences);  // forgets others
+void broker_dedup_table_keep_lasting(struct broker_dedup_table *sequences);  // forgets others
 
 struct broker_dedup_producer *broker_dedup_producer_find(const struct broker_dedup_table *sequences,
                                                          struct rt_bytes name);
@@ -136,6 +136,8 @@ void broker_dedup_table_limit(struct broker_dedup_table *sequences, size_t count
                               uint64_t since_ms);
 // Whether the name is that of a replicator of another cluster.
 bool broker_dedup_is_replicator(struct rt_bytes name);
+// Whether the name is deduplicated whatever the policies say.
+bool broker_dedup_is_lasting(struct rt_bytes name);
 // Conversion to and from the properties of the dedup cursor. The result is allocated in `arena` and
 // borrows the names.
 const struct proto_ml_number *broker_dedup_table_save(const struct broker_dedup_table *sequences,

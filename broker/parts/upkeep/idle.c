@@ -1,5 +1,6 @@
 // Deletion of topics and subscriptions that were not used for a configured time.
 #include "broker/catalog/schemas/schemas.h"
+#include "broker/own_names.h"
 #include "broker/parts/queues/shared/holders.h"
 #include "broker/parts/upkeep/upkeep.h"
 #include "broker/topic/log_rules.h"
@@ -117,6 +118,7 @@ enum { READER_AWAY_MAX_S = 120 };
 static uint64_t unused_max_s(const struct broker_subscription *subscription) {
     if (!subscription->cursor) return READER_AWAY_MAX_S;
     if (subscription->is_system || subscription->is_mirror ||
+        broker_label_is_own(rt_bytes_of(subscription->name)) ||
         broker_subscription_is_replicated(subscription))
         return 0;
     return (uint64_t)subscription->topic->settings.subscription_expiry_min * MINUTE_S;

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "broker/config/config.h"
+#include "broker/own_names.h"
 #include "broker/parts/offsets/offsets.h"
 #include "broker/parts/queues/shared/mover.h"
 #include "broker/parts/replication/migration.h"
@@ -77,7 +78,7 @@ static void on_refused(struct broker_producer *core, const struct broker_refusal
     struct service_producer *self = producer_of_core(core);
     struct attachment *attachment = &self->attachment;
     struct broker_migration target;
-    if (refusal->reason != BROKER_REASON_TERMINATED ||
+    if (refusal->reason != BROKER_REASON_TERMINATED || broker_label_is_own(core->name) ||
         !broker_migration_of(attachment->topic, &target))
         return attachment_refuse(attachment, refusal->reason, refusal->why);
     if (!target.is_replicated)
@@ -190,6 +191,10 @@ static struct broker_refusal check_request(struct attachment *attachment,
         return (struct broker_refusal){
             BROKER_REASON_NOT_AUTHORIZED,
             "This role may not replicate topics to this cluster (geminga.replicatorRoles)"};
+    if (broker_label_is_own(common->name) && common->principal &&
+        !broker_principal_is_superuser(common->principal))
+        return (struct broker_refusal){BROKER_REASON_NOT_AUTHORIZED,
+                                       "Only superusers may use names with " BROKER_OWN_PREFIX};
     size_t size = attachment_properties_size(common);
     if (size > PROPERTIES_SIZE_MAX && size > (size_t)service->config->consumer_metadata_max)
         return (struct broker_refusal){
@@ -244,7 +249,9 @@ static void copy_options(struct service_producer *self,
     setup->wait.is_of_replicator = self->core.is_replicator;
     // The replicator of a shadow topic must not bring that topic back after its deletion.
     setup->creates &= !rt_bytes_starts_with(common->name, RT_BYTES_LITERAL("pulsar.repl-"));
-    if (options->completes_partitions)
+    bool is_own = broker_label_is_own(common->name);
+    setup->creates &= !is_own;
+    if (options->completes_partitions || (is_own && self->partition >= 0))
         setup->creates = setup->wait.is_explicit = setup->wait.is_of_replicator = true;
 }
 

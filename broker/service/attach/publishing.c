@@ -4,6 +4,7 @@
 #include <stdalign.h>
 
 #include "broker/forms/produced.h"
+#include "broker/own_names.h"
 #include "broker/parts/queues/shared/mover.h"
 #include "broker/service/attach/producer_state.h"
 #include "proto/pulsar/metadata_fields.h"
@@ -96,12 +97,18 @@ static const struct broker_refusal *refusal_of(const struct broker_producer *pro
     static const struct broker_refusal foreign = {
         BROKER_REASON_NOT_ALLOWED,
         "Only replicators may publish markers and messages of other clusters"};
+    // After a crash, deduplication would take its sequence id for one of the broker's producer.
+    static const struct broker_refusal forged = {BROKER_REASON_NOT_ALLOWED,
+                                                 "The entry names a producer of the broker itself"};
     const struct broker_topic *topic = producer->topic;
     bool has_transactions = topic->settings.transacts && topic->name.is_persistent;
     if (is_shadowed != managed_ledger_is_shadow(topic->log))
         return is_shadowed ? &no_shadow : &shadow;
     if (is_txn && !is_shadowed && !has_transactions) return &no_txn;
     if (!producer->is_kafka && !proto_pulsar_entry_is_intact(&facts->parts)) return &broken;
+    if (broker_label_is_own(facts->producer) && !producer->is_replicator &&
+        !broker_label_is_own(producer->name))
+        return &forged;
     bool is_foreign = is_shadowed || facts->is_replicated || facts->is_marker;
     return is_foreign && !producer->is_replicator ? &foreign : NULL;
 }

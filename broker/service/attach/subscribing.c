@@ -6,6 +6,7 @@
 
 #include "broker/config/config.h"
 #include "broker/half_names.h"
+#include "broker/own_names.h"
 #include "broker/parts/compaction/compaction.h"
 #include "broker/parts/queues/filters/filters.h"
 #include "broker/service/attach/consumer_state.h"
@@ -145,6 +146,9 @@ static void subscribe(struct attachment *attachment) {
     struct broker_topic *topic = attachment->topic;
     struct broker_subscription *subscription = find_subscription(attachment);
     struct broker_refusal refusal;
+    if (!subscription && broker_label_is_own(rt_buf_bytes(&attachment->setup->subscription)))
+        return attachment_refuse(attachment, BROKER_REASON_NO_SUBSCRIPTION,
+                                 "Subscription does not exist");
     if (!is_within_topic_limits(self, !subscription, &refusal))
         return attachment_refuse(attachment, refusal.reason, refusal.why);
     if (joining->rollback_s && !joining->begin) return search_begin(attachment);
@@ -197,9 +201,10 @@ static const struct broker_refusal *check_subscription(
     if (!name.size) return &empty;
     if (is_persistent && broker_subscription_is_reserved(attachment->service->topics, name))
         return &reserved;
+    bool is_user = attachment->principal && !broker_principal_is_superuser(attachment->principal);
+    if (broker_label_is_hold(name) || (is_user && broker_label_is_own(name))) return &reserved;
     if (rt_bytes_equal(name, RT_BYTES_LITERAL(BROKER_COMPACTION_CURSOR))) {
-        if (attachment->principal && !broker_principal_is_superuser(attachment->principal))
-            return &compactor;
+        if (is_user) return &compactor;
         if (is_persistent && !options->is_durable) return &reserved;
     }
     bool is_valid =
@@ -329,6 +334,7 @@ static void copy_options(struct service_consumer *self,
         .is_loose = options->allows_out_of_order,
         .window = options->window ? &options->window->reads : NULL,
         .allowance = common->principal ? broker_principal_allowance(common->principal) : NULL};
+    setup->creates &= !broker_label_is_own(options->subscription);
     attachment_describe_client(common, &self->core.party);
     copy_ranges(self, options);
     setup->schema = schema_check_new(self->attachment.service, common->principal, common->schema,

@@ -46,6 +46,7 @@ struct client_payload broker_message_to_client(const struct broker_message *mess
                                    .has_key = message->has_key,
                                    .has_ordering_key = message->has_ordering_key,
                                    .is_null = message->is_null,
+                                   .is_single = message->is_single,
                                    .key_is_base64 = message->key_is_base64};
 }
 

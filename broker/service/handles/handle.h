@@ -26,6 +26,9 @@ struct broker_handle_user {
     const char *auth_method, *auth_data;
     // The caller has checked the permission, and the handle does not. Topics of this broker only.
     bool is_permitted;
+    // The broker itself acts, with is_permitted and without a role, on the topics of any broker.
+    // Other brokers are shown the credentials of the brokerClient... keys.
+    bool is_broker;
     const char *client;  // the name of the protocol in statistics, such as "nng"
 };
 

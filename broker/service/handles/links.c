@@ -6,6 +6,7 @@
 
 #include "broker/auth/client_params.h"
 #include "broker/config/config.h"
+#include "broker/parts/replication/cluster_data.h"
 #include "broker/service/handles/local_broker.h"
 #include "broker/service/service.h"
 #include "runtime/hash.h"
@@ -13,7 +14,7 @@
 
 // A topic that is away is tried at least this often. The wall clock may jump, so the expiry is
 // checked every minute.
-enum { BACKOFF_MAX_MS = 5000, EXPIRY_CHECK_S = 60 };
+enum { BACKOFF_MAX_MS = 5000, OWN_BACKOFF_MAX_MS = 1000, EXPIRY_CHECK_S = 60 };
 
 struct broker_link {
     UT_hash_handle hh;
@@ -24,6 +25,10 @@ struct broker_link {
     uint64_t expires_s;
     struct rt_timer expiry;
     unsigned refs;
+    // A link of the broker itself keeps its connections until the service closes.
+    bool is_kept;
+    struct replication_cluster_data access;
+    struct rt_arena arena;
     struct rt_task step;  // of closing
 };
 
@@ -43,7 +48,10 @@ struct broker_links {
 static void on_service_close(struct broker_service_hook *hook) {
     struct broker_links *links = rt_container_of(hook, struct broker_links, hook);
     struct broker_link *link, *next;
-    HASH_ITER (hh, links->by_user, link, next) client_disconnect(link->client);
+    HASH_ITER (hh, links->by_user, link, next) {
+        client_disconnect(link->client);
+        if (link->is_kept) broker_link_unref(link);
+    }
 }
 
 static struct broker_links *links_ref(struct broker_service *service) {
@@ -77,7 +85,8 @@ static void key_append(struct rt_buf *key, const char *text) {
 }
 
 static void key_print(const struct broker_handle_user *user, bool is_remote, struct rt_buf *key) {
-    rt_buf_print(key, "%d %d %" PRIu64 " ", is_remote, user->is_permitted, user->expires_s);
+    rt_buf_print(key, "%d %d %d %" PRIu64 " ", is_remote, user->is_broker, user->is_permitted,
+                 user->expires_s);
     key_append(key, user->role);
     key_append(key, user->proxy);
     key_append(key, user->lists.client);
@@ -102,6 +111,7 @@ static void link_free(struct rt_task *task) {
     struct broker_link *link = rt_container_of(task, struct broker_link, step);
     struct broker_links *links = link->links;
     rt_buf_fini(&link->key);
+    rt_arena_fini(&link->arena);
     rt_free(link);
     links_unref(links);
 }
@@ -111,6 +121,22 @@ static void on_client_closed(struct rt_task *task) {
     if (!link->local) return link_free(task);
     rt_task_init(task, link_free, "service.link");
     broker_local_close(link->local, task);
+}
+
+static rt_err own_credentials_set(struct broker_link *link, struct client_options *options,
+                                  struct rt_why *why) {
+    const struct broker_service *service = link->links->service;
+    const struct broker_address *own = broker_service_address(service, "pulsar");
+    const char *record =
+        rt_arena_print(&link->arena, "{\"brokerServiceUrl\":\"%s\",\"brokerServiceUrlTls\":\"%s\"}",
+                       own->url ? own->url : "", own->url_tls ? own->url_tls : "");
+    rt_err err = replication_cluster_data_read(rt_bytes_of(record), service->config, &link->arena,
+                                               &link->access, why);
+    options->auth_plugin = link->access.auth_plugin;
+    options->auth_params = link->access.auth_params;
+    options->tls = &link->access.tls;
+    options->backoff_max_ms = OWN_BACKOFF_MAX_MS;
+    return err;
 }
 
 // Takes over the memory of `key`.
@@ -123,21 +149,24 @@ static struct broker_link *link_new(struct broker_service *service,
     link->key = key;
     link->local = is_remote ? NULL : broker_local_new(service, user);
     rt_task_init(&link->step, on_client_closed, "service.link");
-    const struct client_options options = {
-        .service_url = url,
-        .token = user->auth_data,
-        .auth_method = user->auth_method,
-        .tls = &link->links->tls,
-        .backoff_max_ms = BACKOFF_MAX_MS,
-        .ends_when_denied = true,
-        .local = link->local ? broker_local_interface(link->local) : NULL};
-    if (client_open(service->loop, &options, &link->client, &why)) {
+    struct client_options options = {.service_url = url,
+                                     .token = user->auth_data,
+                                     .auth_method = user->auth_method,
+                                     .tls = &link->links->tls,
+                                     .backoff_max_ms = BACKOFF_MAX_MS,
+                                     .ends_when_denied = true,
+                                     .local =
+                                         link->local ? broker_local_interface(link->local) : NULL};
+    if ((user->is_broker && own_credentials_set(link, &options, &why)) ||
+        client_open(service->loop, &options, &link->client, &why)) {
         if (rt_log_allows(&service->log_limit, "broker"))
             rt_log_error("broker", "this broker cannot use its own address: %s", why.text);
         rt_defer(service->loop, &link->step);
         return NULL;
     }
     if (link->local) broker_local_connect(link->local, link->client, url);
+    link->is_kept = user->is_broker;
+    link->refs = link->is_kept;
     link->expires_s = user->expires_s;
     rt_timer_init(&link->expiry, service->loop, expiry_check, "service.link_expiry");
     if (link->expires_s) expiry_check(&link->expiry);

@@ -1,5 +1,5 @@
-// A link is a client of the brokers (client/) that the handles of one user share on a loop. It
-// never has the broker's own credentials or certificate. Private to broker/service.
+// A link is a client of the brokers (client/) that the handles of one user share on a loop. Only
+// that of the broker itself has the broker's credentials. Private to broker/service.
 #ifndef GEMINGA_BROKER_SERVICE_HANDLES_LINKS_H
 #define GEMINGA_BROKER_SERVICE_HANDLES_LINKS_H
 

@@ -114,7 +114,7 @@ static void on_disconnected(struct client_local *interface) {
 static bool reaches_others(const struct broker_service *service,
                            const struct broker_handle_user *user) {
     const char *anonymous = service->config->anonymous_role;
-    if (!broker_service_authenticates(service)) return true;
+    if (user->is_broker || !broker_service_authenticates(service)) return true;
     if (user->proxy) return false;
     return user->auth_data || (user->role && anonymous && strcmp(user->role, anonymous) == 0);
 }

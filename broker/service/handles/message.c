@@ -65,6 +65,7 @@ struct broker_entry_decoder {
     struct client_chunk_assembly assembly;
     struct client_message unpacked;
     struct broker_message message;
+    bool refuses_chunks;
 };
 
 struct broker_entry_decoder *broker_entry_decoder_new(struct rt_slab_pool *pool,
@@ -83,6 +84,27 @@ void broker_entry_decoder_free(struct broker_entry_decoder *decoder) {
     rt_free(decoder);
 }
 
+void broker_entry_decoder_refuse_chunks(struct broker_entry_decoder *decoder) {
+    decoder->refuses_chunks = true;
+}
+
+static struct client_chunked_message *oldest_of(const struct broker_entry_decoder *decoder) {
+    assert(decoder->assembly.incomplete_count);
+    return rt_container_of(decoder->assembly.incomplete.next, struct client_chunked_message, link);
+}
+
+bool broker_entry_decoder_oldest_chunk(const struct broker_entry_decoder *decoder,
+                                       struct broker_message_id *id) {
+    if (!decoder->assembly.incomplete_count) return false;
+    *id = broker_message_id_of_client(&oldest_of(decoder)->chunks[0]);
+    return true;
+}
+
+void broker_entry_decoder_drop_oldest(struct broker_entry_decoder *decoder) {
+    client_chunk_assembly_forget(oldest_of(decoder));
+    decoder->assembly.incomplete_count--;
+}
+
 // The unpacking stays open only if this chunk completes a message.
 static rt_err chunk_join(struct broker_entry_decoder *decoder) {
     struct client_unpacking *unpacking = &decoder->unpacking;
@@ -90,6 +112,7 @@ static rt_err chunk_join(struct broker_entry_decoder *decoder) {
     struct client_id *id = &decoder->unpacked.id;
     enum proto_pulsar_validation_error fault;
     bool is_spare;
+    if (decoder->refuses_chunks) return RT_EAGAIN;
     // The assembly ignores later chunks without the first one.
     if (metadata->chunk_id == 0 && metadata->total_chunk_msg_size > 0 &&
         (size_t)metadata->total_chunk_msg_size > unpacking->plain_max)

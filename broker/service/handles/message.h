@@ -35,6 +35,7 @@ struct broker_message {
     bool has_key, has_ordering_key, has_sequence_id;
     bool key_is_base64;  // the key is Base64 of bytes
     bool is_null;        // the message has no value, which deletes its key in a compacted topic
+    bool is_single;      // a writer that batches gives it an entry of its own
 
     // The members from here on are set in received messages only.
     struct broker_message_id id;
@@ -78,6 +79,12 @@ struct broker_entry_decoder;
 struct broker_entry_decoder *broker_entry_decoder_new(struct rt_slab_pool *pool,
                                                       size_t message_bytes_max);
 void broker_entry_decoder_free(struct broker_entry_decoder *decoder);
+// From now on broker_entry_decode() returns RT_EAGAIN for a chunk, and does not keep it.
+void broker_entry_decoder_refuse_chunks(struct broker_entry_decoder *decoder);
+// Finds the first chunk of the oldest message that is not complete. Returns false without one.
+bool broker_entry_decoder_oldest_chunk(const struct broker_entry_decoder *decoder,
+                                       struct broker_message_id *id);
+void broker_entry_decoder_drop_oldest(struct broker_entry_decoder *decoder);  // there must be one
 // Begins the next entry of a topic, and keeps a reference to it. `id` has its position and
 // partition. RT_ECORRUPT, RT_EPROTO: it is damaged. RT_ETOOBIG: it is above the limit.
 // RT_EUNSUPPORTED: it is encrypted. After an error the entry has no messages.

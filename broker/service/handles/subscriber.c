@@ -205,6 +205,11 @@ void broker_subscriber_give_back_all(struct broker_subscriber *subscriber) {
     if (!subscriber->lifetime.is_closing) client_consumer_redeliver(subscriber->consumer);
 }
 
+void broker_subscriber_set_paused(struct broker_subscriber *subscriber, bool is_paused) {
+    assert(subscriber->is_open && !subscriber->lifetime.is_closing);
+    client_consumer_set_paused(subscriber->consumer, is_paused);
+}
+
 void broker_subscriber_unsubscribe(struct broker_subscriber *subscriber,
                                    struct broker_handle_call *call) {
     assert(subscriber->is_open && !subscriber->lifetime.is_closing);

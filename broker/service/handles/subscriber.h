@@ -73,7 +73,7 @@ struct broker_subscriber *broker_subscriber_open(struct broker_service *service,
                                                  const struct broker_subscriber_options *options,
                                                  struct broker_subscriber_owner *owner);
 // Sends gathered acknowledgements and leaves. Calls without a result complete with
-// BROKER_HANDLE_CLOSED, during this call. `closed` is posted when the subscriber is freed.
+// BROKER_HANDLE_CLOSED, during this call. `closed`, or NULL, is posted when it is freed.
 void broker_subscriber_close(struct broker_subscriber *subscriber, struct rt_task *closed);
 // The same if the listener's client is gone without a goodbye, as after a crash. Subscriptions with
 // retries then look for a message that kills its consumers.
@@ -101,6 +101,9 @@ void broker_subscriber_give_back_all(struct broker_subscriber *subscriber);
 // For a subscriber that serves several clients: one has died with this message and others.
 void broker_subscriber_give_back_lost(struct broker_subscriber *subscriber,
                                       const struct broker_message_id *id);
+// Shared only, once it is open. While it is paused, the topics get no credits, and entries that
+// were sent ahead go back to the subscription. A batch or chunked message that is begun stays.
+void broker_subscriber_set_paused(struct broker_subscriber *subscriber, bool is_paused);
 // Deletes the subscription. The subscriber must still be closed.
 void broker_subscriber_unsubscribe(struct broker_subscriber *subscriber,
                                    struct broker_handle_call *call);

@@ -6,6 +6,7 @@
 #include "broker/service/handles/conversions.h"
 #include "broker/service/handles/direct_writer.h"
 #include "broker/service/handles/lifetime.h"
+#include "client/routing.h"
 
 struct broker_writer {
     struct broker_handle_lifetime lifetime;
@@ -168,6 +169,10 @@ enum broker_handle_status broker_writer_publish_entry(struct broker_writer *writ
 void broker_writer_flush(struct broker_writer *writer, struct broker_handle_call *call) {
     assert(writer->is_open && !writer->lifetime.is_closing);
     client_producer_flush(writer->producer, broker_handle_call_wrap(call));
+}
+
+uint32_t broker_key_hash_java(struct rt_bytes key) {
+    return client_hash_java(key);
 }
 
 uint32_t broker_writer_partitions(const struct broker_writer *writer) {

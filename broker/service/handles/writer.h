@@ -65,7 +65,7 @@ struct broker_writer *broker_writer_open(struct broker_service *service,
                                          const struct broker_writer_options *options,
                                          struct broker_writer_owner *owner);
 // Messages without a result complete with BROKER_HANDLE_CLOSED, during this call; flush first to
-// avoid that. `closed` is posted when the writer is freed.
+// avoid that. `closed` is posted when the writer is freed; it may be NULL unless that is direct.
 void broker_writer_close(struct broker_writer *writer, struct rt_task *closed);
 
 // Valid during the callback.
@@ -102,6 +102,9 @@ enum broker_handle_status broker_writer_publish_entry(struct broker_writer *writ
                                                       broker_write_done_fn *done);
 // Sends open batches, and completes when all messages accepted before have their results.
 void broker_writer_flush(struct broker_writer *writer, struct broker_handle_call *call);
+
+// The partition that a writer with BROKER_KEY_HASH_JAVA chooses is this number modulo their count.
+uint32_t broker_key_hash_java(struct rt_bytes key);
 
 // These are known once the writer is open.
 uint32_t broker_writer_partitions(const struct broker_writer *writer);  // 0: not partitioned

@@ -5,6 +5,7 @@
 #include "broker/topic/properties.h"
 #include <string.h>
 
+#include "broker/own_names.h"
 #include "broker/parts/replication/replicated_subscriptions.h"
 #include "broker/service/manage/new_topics.h"
 #include "broker/service/manage/operations.h"
@@ -102,7 +103,7 @@ static void local_partition_visit(struct manage_job *job) {
     growth_of(job)->subscribed = 0;
     if (job->at > 0) return local_subscribe_next(job);
     for (const struct broker_subscription *at = job->topic->subscriptions; at; at = at->hh.next) {
-        if (at->cursor && !at->is_mirror)
+        if (at->cursor && !at->is_mirror && !broker_label_is_own(rt_bytes_of(at->name)))
             json_array_append_new(job->scratch, subscription_json(at));
     }
     first_partition_done(job);
@@ -121,7 +122,7 @@ static void on_remote_stats(struct manage_job *job) {
         bool is_replicated = json_is_true(json_object_get(item, "isReplicated")) ||
                              json_is_true(json_object_get(item, "replicated"));
         if (json_is_true(json_object_get(item, "isDurable")) &&
-            !json_object_get(item, "kafkaOffset"))
+            !json_object_get(item, "kafkaOffset") && !broker_label_is_own(rt_bytes_of(name)))
             json_array_append_new(job->scratch,
                                   json_pack("{s:s, s:O*, s:b}", "name", name, "properties",
                                             properties, "replicated", is_replicated));

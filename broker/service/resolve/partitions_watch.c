@@ -5,6 +5,7 @@
 
 #include <assert.h>
 
+#include "broker/own_names.h"
 #include "broker/partitions.h"
 #include "meta/client/records.h"
 
@@ -57,10 +58,10 @@ static void change_report(struct partitions_follower *self) {
 
 // SUBSCRIPTIONS
 
-// Replicators, deduplication and compaction create their cursors themselves.
+// Replicators, deduplication, compaction and holders create their cursors themselves.
 static bool is_subscription(struct rt_bytes cursor) {
     return !rt_bytes_starts_with(cursor, RT_BYTES_LITERAL("pulsar.")) &&
-           !rt_bytes_starts_with(cursor, RT_BYTES_LITERAL("__"));
+           !rt_bytes_starts_with(cursor, RT_BYTES_LITERAL("__")) && !broker_label_is_own(cursor);
 }
 
 static size_t subscription_count(const struct rt_bytes *cursors, size_t count) {

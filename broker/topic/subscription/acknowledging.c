@@ -1,4 +1,5 @@
 // Acknowledgements of consumers, features and operators.
+#include "broker/own_names.h"
 #include "broker/topic/events.h"
 #include "broker/topic/subscription/internal.h"
 
@@ -122,6 +123,7 @@ uint64_t broker_subscription_pass(struct broker_subscription *subscription, uint
 }
 
 uint64_t broker_subscription_skip(struct broker_subscription *subscription, uint64_t ordinal) {
+    if (broker_label_is_hold(rt_bytes_of(subscription->name))) return 0;
     uint64_t first = broker_subscription_acks(subscription)->done + 1;
     uint64_t count = broker_subscription_pass(subscription, ordinal);
     uint64_t last = broker_ledger_list_last(spans_of(subscription));

@@ -27,7 +27,7 @@ static void begin(struct stage *stage) {
     stage->topic.name.is_persistent = true;
     broker_part_add(&stage->topic, &dedup->part, &broker_part_dedup);
     dedup->state = BROKER_DEDUP_ON;
-    dedup->has_replicators = true;
+    dedup->has_lasting = true;
     producer = (struct broker_producer){
         .name = RT_BYTES_LITERAL("p"), .topic = &stage->topic, .state = BROKER_PRODUCER_IN};
     rt_list_push_back(&stage->topic.producers, &producer.link);

@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "broker/own_names.h"
 #include "broker/parts/parts.h"
 #include "broker/parts/queues/expiry/deadline.h"
 #include "broker/parts/queues/expiry/expiring.h"
@@ -50,7 +51,7 @@ static void subscription_configure(const struct expiry *self,
                                    struct broker_subscription *subscription) {
     struct expiring *expiring = expiring_of(subscription);
     if (!subscription->cursor || subscription->is_system || subscription->is_mirror ||
-        (!expiring && !self->is_on) ||
+        broker_label_is_own(rt_bytes_of(subscription->name)) || (!expiring && !self->is_on) ||
         broker_subscription_is_reserved(self->part.topic->topics, rt_bytes_of(subscription->name)))
         return;
     if (!expiring) expiring = expiring_new(subscription);

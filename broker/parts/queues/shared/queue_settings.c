@@ -1,6 +1,7 @@
 #include "broker/parts/queues/shared/queue_settings.h"
 
 #include "broker/half_names.h"
+#include "broker/own_names.h"
 #include "broker/parts/queues/expiry/deadline.h"
 #include "broker/parts/queues/filters/expression.h"
 #include "broker/parts/queues/priorities/priority_values.h"
@@ -53,7 +54,8 @@ struct rt_bytes broker_queue_text(const struct broker_topic *topic,
     if (!value.size) return value;
     struct rt_why why = {{0}};
     if (broker_topic_is_internal(&topic->name) ||
-        (subscription && (subscription->is_system || subscription->is_mirror)))
+        (subscription && (subscription->is_system || subscription->is_mirror ||
+                          broker_label_is_own(rt_bytes_of(subscription->name)))))
         return RT_BYTES(NULL, 0);
     if (!setting->check(value, &why)) return value;
     rt_log_warn("broker", "a wrong setting is ignored topic=%s property=%s why=%s", topic->full,

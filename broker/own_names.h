@@ -1,0 +1,25 @@
+// Names of the producers and subscriptions that the broker itself has on users' topics. Pure.
+//
+// Only superusers may attach with such a name, and that creates neither topic nor subscription.
+// These producers are deduplicated whatever the policies say, and are never forgotten. The
+// subscriptions are holds and their dependents (broker/service/holds), which never expire.
+#ifndef GEMINGA_BROKER_OWN_NAMES_H
+#define GEMINGA_BROKER_OWN_NAMES_H
+
+#include "runtime/bytes.h"
+
+#define BROKER_OWN_PREFIX "geminga.own."
+
+// A dependent is named HOLD@NUMBER/LABEL/PATTERN. Its pattern of keys is an MQTT topic filter.
+enum { BROKER_DEPENDENT_SIGN = '@' };
+
+static inline bool broker_label_is_own(struct rt_bytes name) {
+    const size_t size = sizeof(BROKER_OWN_PREFIX) - 1;
+    return name.size >= size && memcmp(name.data, BROKER_OWN_PREFIX, size) == 0;
+}
+
+static inline bool broker_label_is_hold(struct rt_bytes name) {
+    return broker_label_is_own(name) && !memchr(name.data, BROKER_DEPENDENT_SIGN, name.size);
+}
+
+#endif

@@ -1,0 +1,75 @@
+#include "broker/parts/holds/holds.h"
+
+#include "broker/own_names.h"
+#include "broker/topic/topic.h"
+#include "proto/mqtt/names.h"
+
+// REPORTS
+
+static void holds_free(struct broker_part *part, struct broker_subscription *subscription) {
+    struct broker_note *note = broker_note_of(subscription->notes, part->kind);
+    if (!note) return;
+    broker_note_remove(&subscription->notes, note);
+    rt_free(rt_container_of(note, struct broker_hold, note));
+}
+
+static void holds_end(struct broker_part *part) {
+    rt_free(part);
+}
+
+struct broker_hold *broker_hold_of(struct broker_subscription *subscription, uint32_t holders) {
+    struct broker_part *part = broker_part_of(subscription->topic, &broker_part_holds);
+    struct broker_note *note = broker_note_of(subscription->notes, &broker_part_holds);
+    struct broker_hold *hold = note ? rt_container_of(note, struct broker_hold, note) : NULL;
+    if (hold && hold->count == holders) return hold;
+    if (!part) {
+        part = RT_NEW(struct broker_part);
+        broker_part_add(subscription->topic, part, &broker_part_holds);
+    }
+    holds_free(part, subscription);
+    hold = rt_alloc_zero(1, sizeof(*hold) + holders * sizeof(hold->holders[0]));
+    hold->count = holders;
+    broker_note_add(&subscription->notes, &hold->note, &broker_part_holds);
+    return hold;
+}
+
+// PATTERNS. A dependent skips single messages of the broker's own producers whose keys do not match
+// its pattern. Its consumers judge all other entries themselves.
+
+// Returns NULL if the subscription is no dependent.
+static const char *pattern_of(const char *subscription) {
+    if (!broker_label_is_own(rt_bytes_of(subscription))) return NULL;
+    const char *number = strchr(subscription, BROKER_DEPENDENT_SIGN);
+    const char *label = number ? strchr(number, '/') : NULL;
+    const char *pattern = label ? strchr(label + 1, '/') : NULL;
+    return pattern ? pattern + 1 : NULL;
+}
+
+// The dispatch of this subscription does not ask the feature again.
+static void subscription_ignore(struct broker_subscription *subscription) {
+    const struct broker_part_kind *const *kinds = subscription->topic->topics->parts;
+    unsigned row = 0;
+    while (kinds[row] != &broker_part_holds) row++;
+    subscription->seeing_parts &= ~(UINT64_C(1) << row);
+}
+
+static enum broker_sight holds_see(struct broker_subscription *subscription,
+                                   const struct managed_entry *entry,
+                                   const struct broker_entry_facts *facts) {
+    (void)entry;
+    if (!subscription->seeing_parts) return BROKER_SIGHT_SENT;  // a fetch
+    const char *pattern = pattern_of(subscription->name);
+    if (!pattern) subscription_ignore(subscription);
+    if (!pattern || facts->is_batch || facts->is_base64 || !facts->partition_key.size ||
+        !broker_label_is_own(facts->producer))
+        return BROKER_SIGHT_SENT;
+    bool matches = proto_mqtt_filter_matches(rt_bytes_of(pattern), facts->partition_key);
+    return matches ? BROKER_SIGHT_SENT : BROKER_SIGHT_SKIPPED;
+}
+
+const struct broker_part_kind broker_part_holds = {
+    .name = "holds",
+    .sees = holds_see,
+    .frees = holds_free,
+    .end = holds_end,
+};
