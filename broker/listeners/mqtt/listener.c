@@ -1,6 +1,7 @@
 #include "broker/listeners/mqtt/listener.h"
 
 #include "broker/listeners/mqtt/core/endpoints.h"
+#include "broker/listeners/mqtt/feed/feed.h"
 #include "broker/listeners/mqtt/front/front.h"
 #include "broker/listeners/mqtt/front/in_broker.h"
 #include "broker/listeners/mqtt/link/rules_source.h"
@@ -22,6 +23,7 @@ static const struct module modules[] = {
     {.open = mqtt_rules_source_open, .close = mqtt_rules_source_close},
 
     // FEEDS
+    {.open = mqtt_feeds_open_loop},
 
     // SHARDS
 

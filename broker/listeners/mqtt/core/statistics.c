@@ -31,6 +31,10 @@ const struct broker_statistic mqtt_statistics[MQTT_STATISTICS] = {
     GAUGE(RETAINED, "retained_messages", "Retained messages in the shards of this broker."),
 
     // PUBLISHING, FEEDS AND GROUPS
+    COUNTER(UNSTORED, "messages_unstored", "Messages of devices that no data topic would take."),
+    COUNTER(
+        SKIPPED, "messages_skipped",
+        "Messages of data topics that are encrypted, damaged, too large or have no MQTT topic."),
 
     // SESSIONS
     GAUGE(SESSIONS, "sessions", "Sessions in the shards of this broker."),

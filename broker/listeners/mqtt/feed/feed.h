@@ -10,9 +10,14 @@
 #include "broker/listeners/mqtt/core/message.h"
 #include "runtime/list.h"
 
+extern const struct mqtt_part_kind mqtt_part_feed;
+
+struct mqtt_server;
 struct mqtt_shard;
 struct mqtt_feed;  // the feed of one namespace for one shard; it lives as long as the shard
 
+// Called on every loop of a broker, which so can own data topics.
+void mqtt_feeds_open_loop(struct mqtt_server *server);
 // `space` is a valid "tenant/namespace". The shard follows it from now on. Also during a replay.
 struct mqtt_feed *mqtt_feed_of(struct mqtt_shard *shard, struct rt_bytes space);
 
@@ -23,7 +28,12 @@ struct mqtt_position {
     int64_t ledger, entry;
     uint32_t index;  // within a batch; UINT32_MAX: behind all messages of the entry
 };
-int mqtt_position_compare(struct mqtt_position a, struct mqtt_position b);
+
+static inline int mqtt_position_compare(struct mqtt_position a, struct mqtt_position b) {
+    if (a.ledger != b.ledger) return a.ledger < b.ledger ? -1 : 1;
+    if (a.entry != b.entry) return a.entry < b.entry ? -1 : 1;
+    return (a.index > b.index) - (a.index < b.index);
+}
 
 // Valid during the callback.
 struct mqtt_offer {
@@ -74,6 +84,8 @@ void mqtt_feed_positions_encode(const struct mqtt_feed *feed, struct rt_bytes fi
 // Completes when this shard was offered all that the other one was. The bytes may be invalid.
 void mqtt_feed_await_positions(struct mqtt_feed *feed, struct rt_bytes positions,
                                struct mqtt_feed_wait *wait, mqtt_feed_wait_fn *done);
+bool mqtt_feed_has_reached(const struct mqtt_feed *feed,
+                           struct rt_bytes positions);  // the same, now
 // Whether the message lies behind the positions, so that their shard is offered it later. False if
 // they do not name its partition.
 bool mqtt_positions_precede(struct rt_bytes positions, uint64_t source,
@@ -89,6 +101,7 @@ struct mqtt_feed_state {  // valid during the call
     const char *failure;  // of the last attempt; NULL: none
     bool is_retired;      // no rule names it any more, and it is read to its end
 };
+// With an empty `space` it visits all namespaces.
 void mqtt_feed_inspect(struct mqtt_shard *shard, struct rt_bytes space,
                        void (*visit)(void *context, const struct mqtt_feed_state *state),
                        void *context);

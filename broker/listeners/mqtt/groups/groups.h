@@ -1,5 +1,5 @@
-// Shared subscriptions. A group is a Shared subscription on each data partition that can match its
-// filter, and a connected member is a consumer of it. The group ends, with its backlog, when no
+// Shared subscriptions. A group is a Shared subscription on each data partition of its
+// namespace, and a connected member is a consumer of it. The group ends, with its backlog, when no
 // shard holds it any more.
 //
 // Loop: the shard's. No callback runs before the call that caused it has returned, nor after the
@@ -9,6 +9,8 @@
 
 #include "broker/listeners/mqtt/core/message.h"
 #include "runtime/list.h"
+
+extern const struct mqtt_part_kind mqtt_part_groups;
 
 struct mqtt_shard;
 struct mqtt_group;  // a group as one shard sees it

@@ -13,6 +13,8 @@
 #include "broker/listeners/mqtt/core/message.h"
 #include "runtime/list.h"
 
+extern const struct mqtt_part_kind mqtt_part_publishing;
+
 struct mqtt_shard;
 struct mqtt_publisher;  // of one namespace for one shard; it lives as long as the shard
 
@@ -27,6 +29,7 @@ struct mqtt_publish {  // private; zeroed or used before
     mqtt_published_fn *done;
     struct mqtt_outgoing *outgoing;
     struct rt_list link;
+    uint8_t code;
 };
 
 // For QoS 0 and 1. The message is copied. Returns 0, or the code of a refusal that is known at
@@ -36,7 +39,13 @@ uint8_t mqtt_publish_start(struct mqtt_publisher *publisher, const struct mqtt_m
 // The same for QoS 2 and wills. It adds an intent to the shard's log within the call. Once that
 // record is stored, this or a later owner of the shard stores the message, exactly once.
 uint8_t mqtt_publish_once(struct mqtt_publisher *publisher, const struct mqtt_message *message,
-                          struct mqtt_publish *publish, mqtt_published_fn *done);
+                          uint16_t packet_id, struct mqtt_publish *publish,
+                          mqtt_published_fn *done);
+// `refused` is called for each intent that is refused later, also for a replayed one, before any
+// `done`. Records that it adds are stored together with the end of the intent.
+typedef void mqtt_intent_refused_fn(void *context, struct rt_bytes client, uint16_t packet_id);
+void mqtt_publisher_on_refusal(struct mqtt_publisher *publisher, mqtt_intent_refused_fn *refused,
+                               void *context);
 // Waits until the intents whose message has this `client` have ended, also replayed ones. Later
 // intents do not count. `done` gets the code of a refused one, or 0. Returns false if there are
 // none; `done` is not called then.

@@ -1,0 +1,42 @@
+// How shards reach data topics.
+#ifndef GEMINGA_BROKER_LISTENERS_MQTT_FEED_ACCESS_H
+#define GEMINGA_BROKER_LISTENERS_MQTT_FEED_ACCESS_H
+
+#include "broker/listeners/mqtt/core/server.h"
+#include "broker/listeners/mqtt/log/shard.h"
+#include "broker/service/handles/handle.h"
+#include "runtime/machine.h"
+
+static inline const struct broker_handle_user *mqtt_broker_user(void) {
+    static const struct broker_handle_user user = {
+        .is_permitted = true, .is_broker = true, .client = "mqtt"};
+    return &user;
+}
+
+// The limit of a batch or chunked message once it is expanded. A larger one is skipped.
+static inline size_t mqtt_expanded_bytes_max(const struct mqtt_shards *shards) {
+    const size_t usual = 16 << 20, entry = broker_service_message_size_max(shards->service);
+    return entry > usual ? entry : usual;
+}
+
+static inline uint64_t mqtt_shard_wall_ms(const struct mqtt_shard *shard) {
+    return rt_machine_wall_ns(rt_loop_machine(shard->loop)) / RT_NS_PER_MS;
+}
+
+// The pause before the next attempt, which doubles from 20 ms to 640 ms.
+static inline uint64_t mqtt_retry_ns(unsigned failures) {
+    const unsigned doublings_max = 5;
+    return 20 * RT_NS_PER_MS << (failures < doublings_max ? failures : doublings_max);
+}
+
+// A text in a record or call, with its length in front.
+static inline void mqtt_text_write(struct rt_writer *w, struct rt_bytes text) {
+    rt_write_varint(w, text.size);
+    rt_write_bytes(w, text);
+}
+
+static inline struct rt_bytes mqtt_text_read(struct rt_reader *r) {
+    return rt_read_bytes(r, rt_read_varint(r));
+}
+
+#endif

@@ -1,0 +1,251 @@
+#include "broker/listeners/mqtt/feed/pages.h"
+
+#include <assert.h>
+
+#include "broker/listeners/mqtt/feed/access.h"
+#include "broker/listeners/mqtt/rules/conversion.h"
+#include "runtime/hash.h"
+
+enum {
+    FETCH_BYTES = 512 << 10,
+    FETCH_WAIT_MS = 20000,
+    PAGE_BYTES_MAX = 2 << 20,    // a page ends with the entry that expands it beyond this
+    CACHED_BYTES_MAX = 4 << 20,  // of the pages of a partition that wait for slower readers
+    ITEMS_FIRST = 4
+};
+
+// A partition as one namespace sees it. The loop's table of sources is `shared` of the feed.
+struct mqtt_source {
+    UT_hash_handle hh;
+    struct mqtt_shards *shards;
+    struct rt_buf key;          // the namespace, a blank, the partition
+    struct rt_bytes partition;  // in `key`
+    struct rt_list readers;
+    struct rt_list pages;  // oldest first
+    size_t page_bytes;
+    uint64_t next_serial;
+    struct mqtt_conversion conversion;
+};
+
+// DECODING
+
+static struct mqtt_item *item_add(struct mqtt_page *page, struct mqtt_position position,
+                                  enum mqtt_item_kind kind) {
+    if (page->count == page->capacity) {
+        page->capacity = 2 * page->capacity + page->fetch.fetched.count + ITEMS_FIRST;
+        page->items = rt_realloc(page->items, page->capacity * sizeof(*page->items));
+    }
+    struct mqtt_item *item = &page->items[page->count++];
+    item->position = position;
+    item->kind = kind;
+    page->bytes += sizeof(*item);
+    return item;
+}
+
+static void message_add(struct mqtt_page *page, struct mqtt_position position,
+                        const struct mqtt_message *message) {
+    size_t size = mqtt_message_size(message);
+    void *copy = rt_arena_alloc(&page->arena, size);
+    struct rt_writer w = rt_writer_over(copy, size);
+    mqtt_message_write(&w, message);
+    struct rt_reader r = rt_reader_over(RT_BYTES(copy, size));
+    struct mqtt_item *item = item_add(page, position, MQTT_ITEM_MESSAGE);
+    mqtt_message_read(&r, &item->message);
+    if (rt_reader_failed(&r)) item->kind = MQTT_ITEM_SKIPPED;
+    page->bytes += size;
+}
+
+static void entry_decode(struct mqtt_page *page, struct broker_entry_decoder *decoder,
+                         const struct broker_fetched_entry *entry, const struct mqtt_rules *rules,
+                         struct rt_bytes topic) {
+    const struct mqtt_position whole = mqtt_position_behind(entry->position);
+    const struct broker_message_id id = {
+        .ledger = whole.ledger, .entry = whole.entry, .batch_index = -1};
+    const struct broker_message *stored;
+    rt_err err = broker_entry_decode(decoder, entry->bytes, &id);
+    if (err == RT_EAGAIN) {
+        item_add(page, whole, MQTT_ITEM_CHUNK)->chunk = rt_slice_hold(entry->bytes);
+        page->bytes += entry->bytes.size;
+        return;
+    }
+    while (!err && (stored = broker_entry_next_message(decoder, &err)) != NULL) {
+        struct mqtt_position position = whole;
+        struct mqtt_message message;
+        if (stored->id.batch_index >= 0) position.index = (uint32_t)stored->id.batch_index;
+        if (mqtt_message_from_broker(&page->source->conversion, rules, topic, stored, &message))
+            message_add(page, position, &message);
+        else
+            item_add(page, position, MQTT_ITEM_SKIPPED);
+    }
+    if (err) item_add(page, whole, MQTT_ITEM_SKIPPED);
+}
+
+// The first reader decodes a page, since the rules may have changed while its fetch waited.
+static void page_decode(struct mqtt_page *page, const struct mqtt_rules *rules,
+                        struct rt_bytes topic) {
+    struct mqtt_shards *shards = page->source->shards;
+    struct broker_fetched *fetched = &page->fetch.fetched;
+    if (!page->is_fetched || page->is_decoded) return;
+    struct broker_entry_decoder *decoder = broker_entry_decoder_new(
+        rt_loop_slabs(shards->service->loop), mqtt_expanded_bytes_max(shards));
+    size_t done = 0;
+    broker_entry_decoder_refuse_chunks(decoder);
+    while (done < fetched->count && page->bytes < PAGE_BYTES_MAX)
+        entry_decode(page, decoder, &fetched->entries[done++], rules, topic);
+    if (done < fetched->count) {
+        page->last = mqtt_position_behind(fetched->entries[done - 1].position);
+        page->is_at_end = false;
+    }
+    page->is_decoded = true;
+    page->bytes += sizeof(*page);
+    page->source->page_bytes += page->bytes;
+    broker_entry_decoder_free(decoder);
+    broker_fetched_fini(fetched);
+}
+
+// PAGES
+
+static void page_free(struct mqtt_page *page) {
+    assert(!page->readers);
+    page->source->page_bytes -= page->bytes;
+    rt_list_remove(&page->link);
+    broker_fetch_abandon(&page->fetch);
+    if (!page->is_decoded) broker_fetched_fini(&page->fetch.fetched);
+    for (size_t i = 0; i < page->count; i++) {
+        if (page->items[i].kind == MQTT_ITEM_CHUNK) rt_slice_drop(&page->items[i].chunk);
+    }
+    rt_arena_fini(&page->arena);
+    rt_free(page->items);
+    rt_free(page);
+}
+
+static void on_fetched(struct broker_fetch *fetch, const struct broker_refusal *refusal) {
+    struct mqtt_page *page = rt_container_of(fetch, struct mqtt_page, fetch);
+    page->is_fetched = true;
+    if (refusal) {
+        page->failure = rt_arena_text(&page->arena, rt_bytes_of(refusal->why));
+        page->is_out_of_range = fetch->is_out_of_range;
+    } else {
+        page->last = mqtt_position_behind(fetch->fetched.last);
+        page->is_at_end = fetch->fetched.is_at_end;
+    }
+    rt_list_each (node, &page->source->readers) {
+        struct mqtt_page_reader *reader = rt_container_of(node, struct mqtt_page_reader, link);
+        if (reader->page == page) rt_flush_later(page->source->shards->service->loop, reader->wake);
+    }
+}
+
+static struct mqtt_page *page_fetch(struct mqtt_source *source, struct mqtt_position after) {
+    struct mqtt_page *page = RT_NEW(struct mqtt_page);
+    page->source = source;
+    page->after = page->last = after;
+    page->serial = source->next_serial++;
+    page->fetch = (struct broker_fetch){.topic = source->partition,
+                                        .range = {.start = BROKER_FETCH_AFTER,
+                                                  .after = {after.ledger, after.entry},
+                                                  .bytes_max = FETCH_BYTES,
+                                                  .wait_ms = FETCH_WAIT_MS},
+                                        .user = mqtt_broker_user(),
+                                        .done = on_fetched};
+    rt_list_push_back(&source->pages, &page->link);
+    broker_fetch_start(source->shards->service, &page->fetch);
+    return page;
+}
+
+// Searches from the newest page on, which most readers want.
+static struct mqtt_page *page_find(const struct mqtt_page_reader *reader,
+                                   const struct mqtt_rules *rules, struct rt_bytes topic) {
+    struct rt_list *pages = &reader->source->pages;
+    for (struct rt_list *node = pages->prev; node != pages; node = node->prev) {
+        struct mqtt_page *page = rt_container_of(node, struct mqtt_page, link);
+        int order = mqtt_position_compare(page->after, reader->after);
+        page_decode(page, rules, topic);
+        if (page->is_fetched ? order <= 0 && mqtt_position_compare(reader->after, page->last) < 0
+                             : order == 0)
+            return page;
+    }
+    return NULL;
+}
+
+const struct mqtt_page *mqtt_page_get(struct mqtt_page_reader *reader,
+                                      const struct mqtt_rules *rules, struct rt_bytes topic,
+                                      bool hurries) {
+    if (!reader->page) {
+        reader->page = page_find(reader, rules, topic);
+        if (!reader->page) reader->page = page_fetch(reader->source, reader->after);
+        reader->page->readers++;
+    }
+    page_decode(reader->page, rules, topic);
+    if (hurries) broker_fetch_hurry(&reader->page->fetch);
+    return reader->page->is_fetched ? reader->page : NULL;
+}
+
+static void pages_trim(struct mqtt_source *source) {
+    enum { CACHED_PAGES_MAX = 64 };
+    struct mqtt_position slowest = {INT64_MAX, 0, 0};
+    size_t count = 0;
+    rt_list_each (node, &source->readers) {
+        struct mqtt_position after = rt_container_of(node, struct mqtt_page_reader, link)->after;
+        if (mqtt_position_compare(after, slowest) < 0) slowest = after;
+    }
+    rt_list_each (node, &source->pages) count++;
+    rt_list_each_safe (node, &source->pages) {
+        struct mqtt_page *page = rt_container_of(node, struct mqtt_page, link);
+        bool fits = count-- <= CACHED_PAGES_MAX && source->page_bytes <= CACHED_BYTES_MAX;
+        bool is_wanted = page->count && mqtt_position_compare(slowest, page->last) < 0;
+        if (!page->readers && !(fits && is_wanted)) page_free(page);
+    }
+}
+
+void mqtt_page_release(struct mqtt_page_reader *reader) {
+    struct mqtt_page *page = reader->page;
+    reader->page = NULL;
+    if (page && --page->readers == 0) pages_trim(reader->source);
+}
+
+uint64_t mqtt_page_next_serial(const struct mqtt_page_reader *reader) {
+    return reader->source->next_serial;
+}
+
+// READERS
+
+void mqtt_page_reader_open(struct mqtt_page_reader *reader, struct mqtt_shards *shards,
+                           struct rt_bytes space, struct rt_bytes partition) {
+    struct mqtt_source *table = shards->shared[MQTT_PART_FEED], *source = NULL;
+    struct rt_buf key = {0};
+    rt_buf_append(&key, space);
+    rt_buf_append(&key, RT_BYTES_LITERAL(" "));
+    rt_buf_append(&key, partition);
+    HASH_FIND(hh, table, key.data, key.size, source);
+    if (source) {
+        rt_buf_fini(&key);
+    } else {
+        source = RT_NEW(struct mqtt_source);
+        source->shards = shards;
+        source->key = key;
+        source->partition = rt_bytes_skip(rt_buf_bytes(&key), space.size + 1);
+        rt_list_init(&source->readers);
+        rt_list_init(&source->pages);
+        HASH_ADD_KEYPTR(hh, table, key.data, key.size, source);
+        shards->shared[MQTT_PART_FEED] = table;
+    }
+    reader->source = source;
+    rt_list_push_back(&source->readers, &reader->link);
+}
+
+void mqtt_page_reader_close(struct mqtt_page_reader *reader) {
+    struct mqtt_source *source = reader->source;
+    if (!source) return;
+    rt_list_remove(&reader->link);
+    mqtt_page_release(reader);
+    pages_trim(source);
+    reader->source = NULL;
+    if (!rt_list_is_empty(&source->readers)) return;
+    assert(rt_list_is_empty(&source->pages));
+    struct mqtt_source *table = source->shards->shared[MQTT_PART_FEED];
+    HASH_DEL(table, source);
+    source->shards->shared[MQTT_PART_FEED] = table;
+    mqtt_conversion_fini(&source->conversion);
+    rt_buf_fini(&source->key);
+    rt_free(source);
+}

@@ -1,0 +1,121 @@
+#include "broker/listeners/mqtt/feed/partitions.h"
+
+#include "broker/service/manage/manage.h"
+
+// A topic without partitions has no record to watch, so a missing topic is looked for regularly.
+enum { ATTEMPT_GAP_MS = 100, RETRY_MS = 500, MISSING_RETRY_MS = 2000 };
+
+static void attempt_fail(struct mqtt_partitions *self, const char *why) {
+    RT_IGNORE(rt_why_set(&self->failure, RT_EIO, "%s", why));
+    if (rt_log_allows(&self->service->log_limit, "mqtt"))
+        rt_log_warn("mqtt", "a data topic is not available topic=%.*s why=%s", (int)self->full.size,
+                    (const char *)self->full.data, why);
+    rt_timer_after(&self->timer, RETRY_MS * RT_NS_PER_MS);
+}
+
+// CREATING. The request cannot be cancelled, so it may outlive its owner.
+
+struct mqtt_creation {
+    struct broker_manage_request request;
+    struct mqtt_partitions *owner;  // NULL: it has ended
+};
+
+static void on_created(struct broker_manage_request *request) {
+    struct mqtt_creation *creation = rt_container_of(request, struct mqtt_creation, request);
+    struct mqtt_partitions *self = creation->owner;
+    enum broker_manage_error error = request->result.error;
+    if (self) self->creation = NULL;
+    if (self && error && error != BROKER_MANAGE_EXISTS) {
+        attempt_fail(self, request->result.why);
+        self->state = MQTT_TOPIC_MISSING;
+        self->changed(self);
+    } else if (self) {
+        rt_timer_at(&self->timer, self->next_ns);
+    }
+    broker_manage_fini(request);
+    rt_free(creation);
+}
+
+// One partition keeps the order of all messages, and can grow.
+static void topic_create(struct mqtt_partitions *self) {
+    struct broker_principal principal;
+    self->creation = RT_NEW(struct mqtt_creation);
+    *self->creation = (struct mqtt_creation){.request = {.action = BROKER_MANAGE_CREATE_PARTITIONED,
+                                                         .topic = self->name.full,
+                                                         .partitions = 1,
+                                                         .is_permitted = true,
+                                                         .done = on_created},
+                                             .owner = self};
+    broker_principal_init(&principal, self->service, NULL);
+    broker_principal_assume_broker(&principal);
+    broker_manage_start(&self->creation->request, &principal);
+    broker_principal_fini(&principal);
+}
+
+// READING
+
+static void on_grown(struct broker_partitions_watch *watch) {
+    mqtt_partitions_refresh(rt_container_of(watch, struct mqtt_partitions, watch));
+}
+
+static void on_resolved(struct broker_partitions_query *query, rt_err err) {
+    struct mqtt_partitions *self = rt_container_of(query, struct mqtt_partitions, query);
+    if (self->is_outdated) return rt_timer_at(&self->timer, self->next_ns);
+    if (err && err != RT_ENOTFOUND) return attempt_fail(self, query->why);
+    self->was_missing |= err == RT_ENOTFOUND;
+    if (err && self->creates) return topic_create(self);
+    self->creates = false;
+    self->state = err ? MQTT_TOPIC_MISSING : MQTT_TOPIC_FOUND;
+    self->count = self->watch.partitions = err ? 0 : query->partitions;
+    RT_IGNORE(rt_why_set(&self->failure, err, "%s", err ? "The topic does not exist" : ""));
+    if (err) rt_timer_after(&self->timer, MISSING_RETRY_MS * RT_NS_PER_MS);
+    if (self->count && !self->watch.changed) {
+        self->watch.changed = on_grown;
+        broker_partitions_watch_start(&self->watch, self->service, &self->name);
+    }
+    self->changed(self);
+}
+
+static void attempt_begin(struct rt_timer *timer) {
+    struct mqtt_partitions *self = rt_container_of(timer, struct mqtt_partitions, timer);
+    if (broker_service_is_stopping(self->service)) return;
+    self->is_outdated = false;
+    self->next_ns = rt_loop_now(timer->loop) + ATTEMPT_GAP_MS * RT_NS_PER_MS;
+    self->query = (struct broker_partitions_query){.done = on_resolved};
+    broker_resolve_partitions(self->service, &self->name, &self->query);
+}
+
+void mqtt_partitions_refresh(struct mqtt_partitions *partitions) {
+    partitions->state = MQTT_TOPIC_UNKNOWN;
+    partitions->is_outdated = true;
+    if (!partitions->query.search && !partitions->creation)
+        rt_timer_at(&partitions->timer, partitions->next_ns);
+}
+
+bool mqtt_partitions_init(struct mqtt_partitions *partitions, struct broker_service *service,
+                          struct rt_bytes topic, void (*changed)(struct mqtt_partitions *)) {
+    const char *why;
+    partitions->service = service;
+    partitions->changed = changed;
+    rt_timer_init(&partitions->timer, service->loop, attempt_begin, "mqtt.partitions");
+    bool is_valid = !broker_resolve_name(topic, &partitions->full, &partitions->name, &why) &&
+                    rt_bytes_equal(topic, partitions->name.full) &&
+                    partitions->name.is_persistent && partitions->name.partition < 0;
+    if (!is_valid) rt_buf_fini(&partitions->full);
+    return is_valid;
+}
+
+void mqtt_partitions_fini(struct mqtt_partitions *partitions) {
+    if (partitions->creation) partitions->creation->owner = NULL;
+    rt_timer_cancel(&partitions->timer);
+    broker_resolve_partitions_abandon(&partitions->query);
+    broker_partitions_watch_end(&partitions->watch);
+    rt_buf_fini(&partitions->full);
+}
+
+void mqtt_partition_name(const struct mqtt_partitions *partitions, int32_t partition,
+                         struct rt_buf *name) {
+    broker_partition_name(&partitions->name, partition, name);
+    rt_buf_reserve(name, 1);
+    name->data[name->size] = '\0';
+}

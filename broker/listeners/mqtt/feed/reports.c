@@ -1,0 +1,170 @@
+// A tap reports its stored position to the hold of its partition: at first, after a failure, and a
+// second after it has moved. If the next shard has not reported, the tap reminds it. So each shard
+// comes to follow every partition that any shard follows.
+#include "broker/listeners/mqtt/feed/state.h"
+
+enum { REPORT_GAP_MS = 1000, QUIET_FAILURES = 8 };
+
+static void report_soon(struct mqtt_tap *tap) {
+    if (!rt_timer_is_armed(&tap->report.timer))
+        rt_timer_after(&tap->report.timer, REPORT_GAP_MS * RT_NS_PER_MS);
+}
+
+void mqtt_tap_report_now(struct mqtt_tap *tap) {
+    tap->is_dormant = false;
+    if (tap->report.failures && rt_timer_is_armed(&tap->report.timer)) return;
+    rt_timer_after(&tap->report.timer,
+                   tap->report.failures ? mqtt_retry_ns(tap->report.failures - 1) : 0);
+}
+
+void mqtt_tap_note_move(struct mqtt_tap *tap) {
+    if (!rt_list_is_linked(&tap->moved_link))
+        rt_list_push_back(&tap->feed->feeds->moved, &tap->moved_link);
+    report_soon(tap);
+}
+
+// A topic that moves fails a few attempts, which is not worth a line.
+void mqtt_tap_note_failure(struct mqtt_tap *tap, const char *why, unsigned failures) {
+    rt_buf_clear(&tap->failure);
+    rt_buf_append(&tap->failure, RT_BYTES(why, strlen(why) + 1));
+    if (failures == QUIET_FAILURES &&
+        rt_log_allows(&tap->feed->shard->shards->service->log_limit, "mqtt"))
+        rt_log_warn("mqtt", "a data topic cannot be read shard=%u topic=%s why=%s",
+                    tap->feed->shard->index, (const char *)tap->name.data, why);
+}
+
+// REMINDERS. The next report shows whether one has had an effect.
+
+static void on_reminded(struct broker_remote_call *call, const struct broker_refusal *refusal,
+                        struct rt_bytes answer) {
+    (void)call;
+    (void)refusal;
+    (void)answer;
+}
+
+static void next_shard_remind(struct mqtt_tap *tap) {
+    const struct mqtt_shard *shard = tap->feed->shard;
+    struct rt_buf bytes = {0};
+    struct rt_writer w = rt_writer_into(&bytes);
+    if (tap->report.reminder.route) return;
+    mqtt_text_write(&w, tap->feed->space);
+    mqtt_text_write(&w, tap->topic->partitions.name.full);
+    rt_write_signed_varint(&w, tap->partition);
+    rt_write_u8(&w, tap->topic->is_leaving);
+    tap->report.reminder =
+        (struct broker_remote_call){.bytes = rt_buf_bytes(&bytes), .done = on_reminded};
+    mqtt_shard_call(shard->shards, (shard->index + 1) % shard->count, MQTT_PART_FEED,
+                    &tap->report.reminder);
+    rt_buf_fini(&bytes);
+}
+
+// ANSWERS
+
+static void hold_found(struct mqtt_tap *tap, const struct broker_hold_answer *answer) {
+    struct mqtt_tap_report *report = &tap->report;
+    if (!report->version || tap->is_held == report->is_leaving) mqtt_feed_notify(tap->feed);
+    tap->is_held = !report->is_leaving;
+    report->version = report->sent_version;
+    report->failures = 0;
+    report->starts_at_oldest = true;
+    if (!tap->failures) rt_buf_fini(&tap->failure);
+    mqtt_topic_record_add(tap->topic);
+    if (!tap->has_position) {
+        tap->position = tap->floor = mqtt_position_behind(answer->position);
+        tap->has_position = true;
+        mqtt_tap_note_move(tap);
+    }
+    if (answer->is_next_silent) next_shard_remind(tap);
+    if (answer->is_next_silent || report->is_leaving) report_soon(tap);
+}
+
+static void hold_missed(struct mqtt_tap *tap) {
+    struct mqtt_tap_report *report = &tap->report;
+    tap->is_held = false;
+    report->version = 0;
+    report->failures++;
+    // A rule may have named the topic again while the report was under way.
+    report->is_urgent |= report->is_leaving && !tap->topic->is_leaving;
+    tap->is_dormant = true;
+    if (tap->topic->is_read) mqtt_partitions_refresh(&tap->topic->partitions);
+    rt_timer_cancel(&report->timer);
+    mqtt_topic_step_later(tap->topic);
+    mqtt_feed_notify(tap->feed);
+}
+
+static void on_answered(struct broker_remote_call *call, const struct broker_refusal *refusal,
+                        struct rt_bytes bytes) {
+    struct mqtt_tap *tap = rt_container_of(call, struct mqtt_tap, report.call);
+    struct mqtt_tap_report *report = &tap->report;
+    struct broker_hold_answer answer;
+    report->is_busy = false;
+    if (refusal || !broker_hold_answer_decode(bytes, &answer)) {
+        rt_timer_after(&report->timer, mqtt_retry_ns(report->failures++));
+        return mqtt_tap_note_failure(tap, refusal ? refusal->why : "The answer is not understood",
+                                     report->failures);
+    }
+    if (answer.exists)
+        hold_found(tap, &answer);
+    else
+        hold_missed(tap);
+    if (report->is_urgent) mqtt_tap_report_now(tap);
+    mqtt_tap_step_later(tap);
+}
+
+// SENDING
+
+static void on_stored(struct mqtt_waiter *waiter) {
+    struct mqtt_tap *tap = rt_container_of(waiter, struct mqtt_tap, report.waiter);
+    tap->report.call = (struct broker_remote_call){.handler = BROKER_HOLDS_HANDLER,
+                                                   .topic = rt_buf_bytes(&tap->name),
+                                                   .bytes = rt_buf_bytes(&tap->report.bytes),
+                                                   .done = on_answered};
+    broker_remote_call_start(tap->feed->shard->shards->service, &tap->report.call);
+    rt_buf_fini(&tap->report.bytes);
+}
+
+static void report_encode(struct mqtt_tap *tap) {
+    const struct mqtt_feed *feed = tap->feed;
+    struct rt_arena arena = {0};
+    struct broker_hold_report report = {.name = rt_buf_bytes(&feed->hold_name),
+                                        .holder = feed->shard->index,
+                                        .holders = feed->shard->count,
+                                        .position = {-1, -1},
+                                        .starts_at_oldest = tap->report.starts_at_oldest,
+                                        .is_leaving = tap->report.is_leaving};
+    if (tap->has_position)
+        report.position = (struct proto_ml_position){tap->floor.ledger, tap->floor.entry};
+    if (feed->list_dependents) feed->list_dependents(feed->dependents_context, &arena, &report);
+    broker_hold_report_encode(&report, &tap->report.bytes);
+    rt_arena_fini(&arena);
+}
+
+static void report_begin(struct rt_timer *timer) {
+    struct mqtt_tap *tap = rt_container_of(timer, struct mqtt_tap, report.timer);
+    struct mqtt_tap_report *report = &tap->report;
+    report->is_urgent = report->is_busy;
+    if (report->is_busy || tap->is_dormant) return;
+    if (!tap->feed->watch.rules) return report_soon(tap);
+    report->is_busy = true;
+    report->is_leaving = !tap->topic->is_read && !tap->topic->uses;
+    report->sent_version = tap->feed->dependents_version;
+    tap->is_held &= !report->is_leaving;
+    report_encode(tap);
+    mqtt_feeds_record_positions(tap->feed->feeds);
+    mqtt_shard_wait(tap->feed->shard, &report->waiter, on_stored);
+}
+
+// The history of a topic that a new rule names is not sent to devices. All messages of a partition
+// that appears later are.
+void mqtt_tap_report_init(struct mqtt_tap *tap) {
+    tap->report.starts_at_oldest = tap->topic->number || tap->topic->partitions.was_missing;
+    rt_timer_init(&tap->report.timer, tap->feed->shard->loop, report_begin, "mqtt.feed_report");
+}
+
+void mqtt_tap_report_fini(struct mqtt_tap *tap) {
+    rt_timer_cancel(&tap->report.timer);
+    mqtt_waiter_cancel(&tap->report.waiter);
+    broker_remote_call_abandon(&tap->report.call);
+    broker_remote_call_abandon(&tap->report.reminder);
+    rt_buf_fini(&tap->report.bytes);
+}

@@ -1,0 +1,294 @@
+// A tap offers its shard the messages of one partition.
+#include "broker/listeners/mqtt/feed/state.h"
+#include "broker/listeners/mqtt/rules/conversion.h"
+#include "runtime/digest/siphash.h"
+
+enum {
+    ITEMS_PER_STEP = 4096,
+    BEHIND_MS = 3000,
+    CHUNKS_PATIENCE_S = 300  // for the rest of a message whose producer may have died
+};
+
+static bool is_after(struct mqtt_position a, struct mqtt_position b) {
+    return mqtt_position_compare(a, b) > 0;
+}
+
+static uint64_t now_ns(const struct mqtt_tap *tap) {
+    return rt_loop_now(tap->feed->shard->loop);
+}
+
+// OFFERING
+
+// Every shard sees each message, so only the first one counts.
+static void skipped_count(const struct mqtt_tap *tap) {
+    const struct mqtt_shard *shard = tap->feed->shard;
+    if (shard->index == 0) mqtt_count(shard->shards->server, MQTT_STATISTIC_SKIPPED, 1);
+}
+
+static void message_offer(struct mqtt_tap *tap, const struct mqtt_message *message) {
+    struct mqtt_feed *feed = tap->feed;
+    struct mqtt_offer offer = {.message = message,
+                               .space = feed->space,
+                               .source = tap->source,
+                               .position = tap->position,
+                               .is_catching_up = !is_after(tap->position, tap->inherited)};
+    size_t first = message->retain ? MQTT_FEED_RETAINED : MQTT_FEED_SESSIONS;
+    for (size_t i = first; i < MQTT_FEED_RECEIVERS; i++) {
+        offer.cache = &feed->caches[i];
+        if (feed->feeds->receivers[i]) feed->feeds->receivers[i](feed->shard, &offer);
+    }
+}
+
+// A chunk that is not new is read again after a replay, for a message that ends later.
+static void chunk_join(struct mqtt_tap *tap, const struct mqtt_item *item, bool is_new) {
+    const struct mqtt_shard *shard = tap->feed->shard;
+    const struct broker_message_id id = {
+        .ledger = item->position.ledger, .entry = item->position.entry, .batch_index = -1};
+    if (!tap->chunks) {
+        tap->chunks = broker_entry_decoder_new(rt_loop_slabs(shard->loop),
+                                               mqtt_expanded_bytes_max(shard->shards));
+        tap->chunks_since_ns = now_ns(tap);
+    }
+    rt_err err = broker_entry_decode(tap->chunks, item->chunk, &id);
+    const struct broker_message *whole = err ? NULL : broker_entry_next_message(tap->chunks, &err);
+    struct mqtt_conversion conversion = {0};
+    struct mqtt_message message;
+    if (!is_new || (!whole && !err)) return;
+    if (whole && mqtt_message_from_broker(&conversion, tap->feed->watch.rules,
+                                          tap->topic->partitions.name.full, whole, &message))
+        message_offer(tap, &message);
+    else
+        skipped_count(tap);
+    mqtt_conversion_fini(&conversion);
+}
+
+static void item_take(struct mqtt_tap *tap, const struct mqtt_item *item) {
+    bool is_new = is_after(item->position, tap->position);
+    if (is_new) tap->position = item->position;
+    if (item->kind == MQTT_ITEM_MESSAGE && is_new) return message_offer(tap, &item->message);
+    if (item->kind == MQTT_ITEM_SKIPPED && is_new) return skipped_count(tap);
+    if (item->kind == MQTT_ITEM_CHUNK && is_after(item->position, tap->reader.after))
+        chunk_join(tap, item, is_new);
+}
+
+static bool is_stalled(const struct mqtt_feeds *feeds) {
+    return feeds->is_paused || mqtt_shard_is_pressed(feeds->shard);
+}
+
+void mqtt_feeds_wake_stalled(struct mqtt_feeds *feeds) {
+    if (is_stalled(feeds)) return;
+    for (struct rt_list *node; (node = rt_list_pop_front(&feeds->stalled));)
+        mqtt_tap_step_later(rt_container_of(node, struct mqtt_tap, stalled_link));
+}
+
+// Returns whether the page is finished. Otherwise the tap goes on later.
+static bool items_take(struct mqtt_tap *tap, const struct mqtt_page *page) {
+    struct mqtt_feeds *feeds = tap->feed->feeds;
+    size_t end = tap->next_item + ITEMS_PER_STEP;
+    if (end > page->count) end = page->count;
+    while (tap->next_item < end && !is_stalled(feeds))
+        item_take(tap, &page->items[tap->next_item++]);
+    if (tap->next_item == page->count) return true;
+    if (!rt_list_is_linked(&tap->stalled_link))
+        rt_list_push_back(&feeds->stalled, &tap->stalled_link);
+    mqtt_feeds_wake_stalled(feeds);
+    return false;
+}
+
+// THE END OF A PAGE
+
+static void chunks_drop(struct mqtt_tap *tap) {
+    broker_entry_decoder_free(tap->chunks);
+    tap->chunks = NULL;
+}
+
+// Only a tap at the end of its partition knows that the rest of a message has not come.
+static void floor_raise(struct mqtt_tap *tap, bool is_at_end) {
+    struct broker_message_id first;
+    if (!tap->chunks || !broker_entry_decoder_oldest_chunk(tap->chunks, &first)) {
+        tap->floor = tap->reader.after;
+        return chunks_drop(tap);
+    }
+    const struct mqtt_position floor = {first.ledger, first.entry - 1, UINT32_MAX};
+    if (is_after(floor, tap->floor)) tap->chunks_since_ns = now_ns(tap);
+    tap->floor = floor;
+    if (!is_at_end || now_ns(tap) - tap->chunks_since_ns < CHUNKS_PATIENCE_S * RT_NS_PER_S) return;
+    broker_entry_decoder_drop_oldest(tap->chunks);
+    skipped_count(tap);
+}
+
+// A partition that cannot be read does not count as behind: it would not help to slow devices down.
+static void lag_note(struct mqtt_tap *tap, bool is_at_end) {
+    if (is_at_end || !tap->behind_since_ns) tap->behind_since_ns = is_at_end ? 0 : now_ns(tap);
+    bool is_behind = !is_at_end && !tap->failures && tap->topic->is_written &&
+                     now_ns(tap) - tap->behind_since_ns > BEHIND_MS * RT_NS_PER_MS;
+    if (is_behind == tap->is_behind) return;
+    tap->is_behind = is_behind;
+    tap->feed->behind_count += is_behind ? 1 : -1U;
+    mqtt_feed_notify(tap->feed);
+}
+
+static void reading_stop(struct mqtt_tap *tap) {
+    mqtt_page_reader_close(&tap->reader);
+    broker_fetch_abandon(&tap->goal.probe);
+    tap->goal = (struct mqtt_tap_goal){.reached_end = {-1, -1, 0}};
+    tap->next_item = 0;
+    chunks_drop(tap);
+    lag_note(tap, true);
+}
+
+// The report finds out whether the partition still exists, and tells a new owner the position.
+static void reading_fail(struct mqtt_tap *tap, const char *why) {
+    rt_timer_after(&tap->pause, mqtt_retry_ns(tap->failures++));
+    mqtt_tap_note_failure(tap, why, tap->failures);
+    if (!tap->is_dormant) mqtt_tap_report_now(tap);
+    lag_note(tap, false);
+}
+
+static void page_fail(struct mqtt_tap *tap, const struct mqtt_page *page) {
+    reading_fail(tap, page->failure);
+    if (!page->is_out_of_range) return mqtt_page_release(&tap->reader);
+    rt_log_warn("mqtt",
+                "a data topic ends before the stored position, as after a restore; it is read from "
+                "its hold on shard=%u topic=%s",
+                tap->feed->shard->index, (const char *)tap->name.data);
+    tap->has_position = false;
+    tap->inherited = (struct mqtt_position){-1, -1, 0};
+    reading_stop(tap);
+}
+
+// GOALS: the end of the partition at a moment after the topic's round has begun
+
+static void goal_reach(struct mqtt_tap *tap) {
+    tap->goal.is_set = false;
+    tap->goal.reached_end = tap->goal.end;
+    tap->round = tap->goal.round;
+    mqtt_topic_step_later(tap->topic);
+}
+
+static void goal_check(struct mqtt_tap *tap) {
+    const struct mqtt_tap_goal *goal = &tap->goal;
+    if (goal->is_set &&
+        (!is_after(goal->end, tap->position) || !is_after(goal->end, goal->reached_end)))
+        goal_reach(tap);
+}
+
+static void on_probed(struct broker_fetch *probe, const struct broker_refusal *refusal) {
+    struct mqtt_tap *tap = rt_container_of(probe, struct mqtt_tap, goal.probe);
+    tap->goal.is_probing = false;
+    if (refusal) return reading_fail(tap, refusal->why);
+    tap->goal.end = mqtt_position_behind(probe->fetched.last);
+    tap->goal.serial = mqtt_page_next_serial(&tap->reader);
+    tap->goal.is_set = true;
+    if (tap->lacks_inherited) tap->inherited = tap->goal.end;
+    tap->lacks_inherited = false;
+    broker_fetched_fini(&probe->fetched);
+    goal_check(tap);
+    mqtt_tap_step_later(tap);
+}
+
+static void goal_find(struct mqtt_tap *tap) {
+    const struct mqtt_feed_topic *topic = tap->topic;
+    struct mqtt_tap_goal *goal = &tap->goal;
+    bool is_wanted = tap->round < topic->round || tap->lacks_inherited;
+    if (!is_wanted || goal->is_probing || goal->is_set ||
+        tap->report.version < topic->round_version)
+        return;
+    goal->is_probing = true;
+    goal->round = topic->round;
+    goal->probe = (struct broker_fetch){.topic = rt_buf_bytes(&tap->name),
+                                        .range = {.start = BROKER_FETCH_LATEST, .bytes_max = 1},
+                                        .user = mqtt_broker_user(),
+                                        .done = on_probed};
+    broker_fetch_start(tap->feed->shard->shards->service, &goal->probe);
+}
+
+// STEPS
+
+// The goal may be a position that no reader gets to, such as the beginning of an empty ledger.
+static void page_finish(struct mqtt_tap *tap, const struct mqtt_page *page) {
+    bool is_throttled = !page->is_at_end && !is_after(page->last, tap->reader.after);
+    if (is_after(page->last, tap->position)) tap->position = page->last;
+    tap->reader.after = page->last;
+    tap->next_item = tap->failures = 0;
+    if (!tap->report.failures) rt_buf_fini(&tap->failure);
+    floor_raise(tap, page->is_at_end);
+    lag_note(tap, page->is_at_end);
+    if (tap->goal.is_set && page->is_at_end && page->serial >= tap->goal.serial) goal_reach(tap);
+    mqtt_page_release(&tap->reader);
+    if (is_throttled) rt_timer_after(&tap->pause, mqtt_retry_ns(0));
+}
+
+// After a failure the fetch does not wait, so that its success is known at once.
+static const struct mqtt_page *page_of(struct mqtt_tap *tap) {
+    if (rt_timer_is_armed(&tap->pause) || tap->lacks_inherited) return NULL;
+    return mqtt_page_get(&tap->reader, tap->feed->watch.rules, tap->topic->partitions.name.full,
+                         tap->goal.is_set || tap->behind_since_ns);
+}
+
+static void page_take(struct mqtt_tap *tap, const struct mqtt_page *page) {
+    const struct mqtt_position position = tap->position, floor = tap->floor;
+    bool is_finished = items_take(tap, page);
+    if (is_finished) page_finish(tap, page);
+    if (is_after(tap->position, position) || is_after(tap->floor, floor)) mqtt_tap_note_move(tap);
+    goal_check(tap);
+    if (is_finished && (page_of(tap) || tap->round < tap->topic->round)) mqtt_tap_step_later(tap);
+}
+
+static void tap_step(struct rt_flush *flush) {
+    struct mqtt_tap *tap = rt_container_of(flush, struct mqtt_tap, step);
+    struct mqtt_feed *feed = tap->feed;
+    if (!tap->report.version || !tap->has_position) return reading_stop(tap);
+    if (rt_timer_is_armed(&tap->pause)) return;
+    if (!tap->reader.source) {
+        tap->reader = (struct mqtt_page_reader){.after = tap->floor, .wake = &tap->step};
+        mqtt_page_reader_open(&tap->reader, feed->shard->shards, feed->space,
+                              rt_buf_bytes(&tap->name));
+    }
+    goal_find(tap);
+    const struct mqtt_page *page = page_of(tap);
+    if (page && page->failure) return page_fail(tap, page);
+    if (page) page_take(tap, page);
+}
+
+static void on_pause_end(struct rt_timer *timer) {
+    mqtt_tap_step_later(rt_container_of(timer, struct mqtt_tap, pause));
+}
+
+struct mqtt_tap *mqtt_tap_of(struct mqtt_feed_topic *topic, int32_t partition) {
+    struct mqtt_feed *feed = topic->feed;
+    struct mqtt_tap *tap = NULL;
+    HASH_FIND(hh, topic->taps, &partition, sizeof(partition), tap);
+    if (tap) return tap;
+    tap = RT_NEW(struct mqtt_tap);
+    tap->feed = feed;
+    tap->topic = topic;
+    tap->partition = partition;
+    tap->is_dormant = true;
+    tap->position = tap->inherited = tap->goal.reached_end = (struct mqtt_position){-1, -1, 0};
+    tap->lacks_inherited = !feed->shard->is_serving;
+    mqtt_partition_name(&topic->partitions, partition, &tap->name);
+    tap->source = rt_siphash(0, 0, rt_buf_bytes(&tap->name));
+    rt_list_init(&tap->moved_link);
+    rt_list_init(&tap->stalled_link);
+    rt_flush_init(&tap->step, tap_step, "mqtt.feed");
+    rt_timer_init(&tap->pause, feed->shard->loop, on_pause_end, "mqtt.feed_pause");
+    mqtt_tap_report_init(tap);
+    HASH_ADD(hh, topic->taps, partition, sizeof(partition), tap);
+    HASH_ADD(sourced, feed->by_source, source, sizeof(tap->source), tap);
+    return tap;
+}
+
+void mqtt_tap_free(struct mqtt_tap *tap) {
+    reading_stop(tap);
+    mqtt_tap_report_fini(tap);
+    rt_flush_forget(tap->feed->shard->loop, &tap->step);
+    rt_timer_cancel(&tap->pause);
+    rt_list_remove(&tap->moved_link);
+    rt_list_remove(&tap->stalled_link);
+    HASH_DELETE(hh, tap->topic->taps, tap);
+    HASH_DELETE(sourced, tap->feed->by_source, tap);
+    rt_buf_fini(&tap->failure);
+    rt_buf_fini(&tap->name);
+    rt_free(tap);
+}

@@ -1,0 +1,175 @@
+// Messages without a result, their intents, and the callers that wait for them.
+#include <assert.h>
+
+#include "broker/listeners/mqtt/publishing/state.h"
+#include "runtime/digest/siphash.h"
+
+// A publisher is full above the first size, until it is below the second.
+enum { FULL_BYTES = 4 << 20, ROOM_BYTES = 3 << 20 };
+
+// The open intents of one client, oldest first.
+struct mqtt_sender {
+    UT_hash_handle hh;
+    struct rt_list intents;
+    uint8_t client[];
+};
+
+// INTENTS
+
+static struct mqtt_sender *sender_of(struct mqtt_publisher *publisher, struct rt_bytes client,
+                                     bool creates) {
+    unsigned hash = (unsigned)rt_siphash(publisher->publishing->secret, 0, client);
+    const void *key = client.size ? (const void *)client.data : "";
+    struct mqtt_sender *sender = NULL;
+    HASH_FIND_BYHASHVALUE(hh, publisher->senders, key, client.size, hash, sender);
+    if (sender || !creates) return sender;
+    sender = rt_alloc_zero(1, sizeof(*sender) + client.size);
+    memcpy(sender->client, key, client.size);
+    rt_list_init(&sender->intents);
+    HASH_ADD_KEYPTR_BYHASHVALUE(hh, publisher->senders, sender->client, client.size, hash, sender);
+    return sender;
+}
+
+void mqtt_intent_attach(struct mqtt_outgoing *outgoing, uint64_t number) {
+    struct mqtt_publishing *publishing = outgoing->publisher->publishing;
+    struct mqtt_intent *intent = outgoing->intent = RT_NEW(struct mqtt_intent);
+    intent->number = number;
+    intent->outgoing = outgoing;
+    intent->sender = sender_of(outgoing->publisher, mqtt_outgoing_message(outgoing).client, true);
+    rt_list_init(&intent->waiters);
+    rt_list_push_back(&intent->sender->intents, &intent->link);
+    HASH_ADD(hh, publishing->intents, number, sizeof(number), intent);
+    if (number > publishing->last_intent) publishing->last_intent = number;
+}
+
+struct mqtt_intent *mqtt_intent_find(const struct mqtt_publishing *publishing, uint64_t number) {
+    struct mqtt_intent *intent = NULL;
+    HASH_FIND(hh, publishing->intents, &number, sizeof(number), intent);
+    return intent;
+}
+
+static void intent_free(struct mqtt_intent *intent) {
+    struct mqtt_publisher *publisher = intent->outgoing->publisher;
+    assert(rt_list_is_empty(&intent->waiters));
+    rt_list_remove(&intent->link);
+    if (rt_list_is_empty(&intent->sender->intents)) {
+        HASH_DEL(publisher->senders, intent->sender);
+        rt_free(intent->sender);
+    }
+    HASH_DEL(publisher->publishing->intents, intent);
+    rt_buf_fini(&intent->topic);
+    rt_free(intent);
+}
+
+void mqtt_binding_write(struct rt_writer *w, const struct mqtt_outgoing *outgoing,
+                        struct rt_bytes topic, int32_t partition) {
+    rt_write_varint(w, outgoing->intent->number);
+    rt_write_varint(w, outgoing->sequence);
+    mqtt_text_write(w, topic);
+    rt_write_signed_varint(w, partition);
+}
+
+// Gives the refusal to all callers that wait for the intent. Moves its own waiters to the client's
+// intent before it, or without one to `due`. The record frees the intent and its message.
+static void intent_end(struct mqtt_intent *intent, uint8_t code, struct rt_list *due) {
+    struct mqtt_shard *shard = intent->outgoing->publisher->shard;
+    const struct rt_list *all = &intent->sender->intents;
+    for (struct rt_list *at = &intent->link; code && at != all; at = at->next) {
+        rt_list_each (node, &rt_container_of(at, struct mqtt_intent, link)->waiters)
+            rt_container_of(node, struct mqtt_publish, link)->code = code;
+    }
+    if (intent->link.prev != all)
+        due = &rt_container_of(intent->link.prev, struct mqtt_intent, link)->waiters;
+    rt_list_splice(due, &intent->waiters);
+    rt_write_varint(mqtt_record_begin(shard, MQTT_PART_PUBLISHING, MQTT_PUBLISHING_END),
+                    intent->number);
+    mqtt_record_end(shard);
+}
+
+bool mqtt_publish_await_intents(struct mqtt_publisher *publisher, struct rt_bytes client,
+                                struct mqtt_publish *publish, mqtt_published_fn *done) {
+    struct mqtt_sender *sender = publisher->senders ? sender_of(publisher, client, false) : NULL;
+    if (!sender) return false;
+    *publish = (struct mqtt_publish){.done = done};
+    rt_list_push_back(&rt_container_of(sender->intents.prev, struct mqtt_intent, link)->waiters,
+                      &publish->link);
+    return true;
+}
+
+void mqtt_publish_abandon(struct mqtt_publish *publish) {
+    if (publish->outgoing) publish->outgoing->publish = NULL;
+    if (publish->link.next) rt_list_remove(&publish->link);
+    *publish = (struct mqtt_publish){0};
+}
+
+// MESSAGES
+
+struct mqtt_outgoing *mqtt_outgoing_new(struct mqtt_publisher *publisher, size_t size) {
+    struct mqtt_outgoing *outgoing = rt_alloc(sizeof(*outgoing) + size);
+    *outgoing = (struct mqtt_outgoing){.publisher = publisher, .size = size};
+    rt_list_init(&outgoing->link);
+    publisher->bytes += sizeof(*outgoing) + size;
+    return outgoing;
+}
+
+struct mqtt_message mqtt_outgoing_message(const struct mqtt_outgoing *outgoing) {
+    struct rt_reader r = rt_reader_over(RT_BYTES(outgoing->message, outgoing->size));
+    struct mqtt_message message;
+    mqtt_message_read(&r, &message);
+    assert(rt_reader_done(&r));
+    return message;
+}
+
+// Leaves the feed alone, which may have closed.
+void mqtt_outgoing_free(struct mqtt_outgoing *outgoing) {
+    outgoing->publisher->bytes -= sizeof(*outgoing) + outgoing->size;
+    if (outgoing->intent) intent_free(outgoing->intent);
+    rt_list_remove(&outgoing->link);
+    rt_free(outgoing);
+}
+
+void mqtt_outgoings_free(struct rt_list *list) {
+    for (struct rt_list *node; (node = rt_list_pop_front(list));)
+        mqtt_outgoing_free(rt_container_of(node, struct mqtt_outgoing, link));
+}
+
+void mqtt_outgoing_finish(struct mqtt_outgoing *outgoing, uint8_t code) {
+    struct mqtt_publisher *publisher = outgoing->publisher;
+    if (code && outgoing->intent && publisher->refused)
+        publisher->refused(publisher->refused_context, mqtt_outgoing_message(outgoing).client,
+                           outgoing->intent->packet_id);
+    struct mqtt_publish *publish = outgoing->publish;
+    struct rt_list due;
+    rt_list_init(&due);
+    if (code) mqtt_count(publisher->shard->shards->server, MQTT_STATISTIC_UNSTORED, 1);
+    if (outgoing->topic) mqtt_feed_topic_unuse(outgoing->topic);
+    if (outgoing->intent)
+        intent_end(outgoing->intent, code, &due);
+    else
+        mqtt_outgoing_free(outgoing);
+    if (publisher->was_full && publisher->bytes < ROOM_BYTES)
+        rt_flush_later(publisher->shard->loop, &publisher->step);
+    if (publish) {
+        publish->outgoing = NULL;
+        publish->done(publish, code);
+    }
+    for (struct rt_list *node; (node = rt_list_pop_front(&due));) {
+        publish = rt_container_of(node, struct mqtt_publish, link);
+        publish->done(publish, publish->code);
+    }
+}
+
+// Messages that the callbacks add to the list stay there.
+void mqtt_outgoings_finish(struct rt_list *list, uint8_t code) {
+    struct rt_list ending;
+    rt_list_init(&ending);
+    rt_list_splice(&ending, list);
+    for (struct rt_list *node; (node = rt_list_pop_front(&ending));)
+        mqtt_outgoing_finish(rt_container_of(node, struct mqtt_outgoing, link), code);
+}
+
+bool mqtt_publisher_is_full(struct mqtt_publisher *publisher) {
+    bool is_full = publisher->bytes > FULL_BYTES || mqtt_feed_is_behind(publisher->feed);
+    publisher->was_full |= is_full;
+    return is_full;
+}

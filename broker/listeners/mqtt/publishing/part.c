@@ -1,0 +1,142 @@
+// Publishing as a part of its shard: records, images, and the intents that a replay has found.
+#include "broker/listeners/mqtt/publishing/state.h"
+
+// RECORDS
+
+static rt_err intent_apply(struct mqtt_publishing *self, uint64_t number, struct rt_reader *r) {
+    uint16_t packet_id = rt_read_be16(r);
+    const struct rt_bytes space = mqtt_text_read(r), encoded = rt_read_rest(r);
+    struct rt_reader check = rt_reader_over(encoded);
+    struct mqtt_message message;
+    mqtt_message_read(&check, &message);
+    if (!rt_reader_done(&check) || !(self->shard->is_serving || broker_namespace_is_valid(space)))
+        return RT_ECORRUPT;
+    struct mqtt_outgoing *outgoing =
+        mqtt_outgoing_new(mqtt_publisher_of(self->shard, space), encoded.size);
+    memcpy(outgoing->message, encoded.data, encoded.size);
+    mqtt_intent_attach(outgoing, number);
+    outgoing->intent->packet_id = packet_id;
+    return RT_OK;
+}
+
+// The intent moves to the end of the table, which so keeps the order of the sequence ids.
+static rt_err binding_apply(struct mqtt_publishing *self, struct mqtt_intent *intent,
+                            struct rt_reader *r) {
+    uint64_t sequence = rt_read_varint(r);
+    const struct rt_bytes topic = mqtt_text_read(r);
+    int64_t partition = rt_read_signed_varint(r);
+    if (!rt_reader_done(r) || partition < -1 || partition > INT32_MAX) return RT_ECORRUPT;
+    intent->outgoing->sequence = sequence;
+    intent->partition = (int32_t)partition;
+    rt_buf_clear(&intent->topic);
+    rt_buf_append(&intent->topic, topic);
+    if (!intent->hh.next) return RT_OK;
+    HASH_DEL(self->intents, intent);
+    HASH_ADD(hh, self->intents, number, sizeof(intent->number), intent);
+    return RT_OK;
+}
+
+static rt_err publishing_apply(void *state, uint8_t type, struct rt_bytes body) {
+    struct mqtt_publishing *self = state;
+    struct rt_reader r = rt_reader_over(body);
+    uint64_t number = rt_read_varint(&r);
+    if (type == MQTT_PUBLISHING_EPOCH) {
+        self->epoch = number;
+        return rt_reader_done(&r) ? RT_OK : RT_ECORRUPT;
+    }
+    struct mqtt_intent *intent = mqtt_intent_find(self, number);
+    if (!intent)
+        return type == MQTT_PUBLISHING_INTENT ? intent_apply(self, number, &r) : RT_ECORRUPT;
+    if (type == MQTT_PUBLISHING_BINDING) return binding_apply(self, intent, &r);
+    if (type != MQTT_PUBLISHING_END || !rt_reader_done(&r)) return RT_ECORRUPT;
+    mqtt_outgoing_free(intent->outgoing);
+    return RT_OK;
+}
+
+static void intent_images_add(struct mqtt_shard *shard, const struct mqtt_intent *intent) {
+    const struct mqtt_outgoing *outgoing = intent->outgoing;
+    struct rt_writer *w = mqtt_image_begin(shard, MQTT_PART_PUBLISHING, MQTT_PUBLISHING_INTENT);
+    rt_write_varint(w, intent->number);
+    rt_write_be16(w, intent->packet_id);
+    mqtt_text_write(w, rt_buf_bytes(&outgoing->publisher->space));
+    rt_write_bytes(w, RT_BYTES(outgoing->message, outgoing->size));
+    mqtt_record_end(shard);
+    if (!intent->topic.size) return;
+    mqtt_binding_write(mqtt_image_begin(shard, MQTT_PART_PUBLISHING, MQTT_PUBLISHING_BINDING),
+                       outgoing, rt_buf_bytes(&intent->topic), intent->partition);
+    mqtt_record_end(shard);
+}
+
+// One step is enough, since the pressure of publishers limits the intents.
+static bool publishing_write_images(void *state, bool is_first_step) {
+    const struct mqtt_publishing *self = state;
+    (void)is_first_step;
+    rt_write_varint(mqtt_image_begin(self->shard, MQTT_PART_PUBLISHING, MQTT_PUBLISHING_EPOCH),
+                    self->epoch);
+    mqtt_record_end(self->shard);
+    for (const struct mqtt_intent *intent = self->intents; intent; intent = intent->hh.next)
+        intent_images_add(self->shard, intent);
+    return true;
+}
+
+// THE SHARD
+
+static void *publishing_open(struct mqtt_shard *shard) {
+    struct mqtt_publishing *self = RT_NEW(struct mqtt_publishing);
+    self->shard = shard;
+    rt_machine_entropy(rt_loop_machine(shard->loop), &self->secret, sizeof(self->secret));
+    rt_list_init(&self->gated);
+    rt_list_init(&self->duplicates);
+    return self;
+}
+
+// A bound intent may be stored already. It goes to the same partition with the same sequence id,
+// before any new message. The lines begin when the rules have come.
+static void intent_resume(const struct mqtt_intent *intent) {
+    struct mqtt_outgoing *outgoing = intent->outgoing;
+    struct mqtt_publisher *publisher = outgoing->publisher;
+    const struct rt_bytes topic = rt_buf_bytes(&intent->topic);
+    struct mqtt_outlet *outlet = topic.size ? mqtt_outlet_of(publisher, topic) : NULL;
+    if (!outlet) return rt_list_push_back(&publisher->unrouted, &outgoing->link);
+    outgoing->is_resent = true;
+    outgoing->hash = (uint32_t)intent->partition;
+    outgoing->topic = mqtt_feed_topic_use(publisher->feed, topic);
+    rt_list_push_back(&mqtt_line_of(outlet, intent->partition)->numbered, &outgoing->link);
+}
+
+static void publishing_start(void *state) {
+    const struct mqtt_publishing *self = state;
+    for (const struct mqtt_intent *intent = self->intents; intent; intent = intent->hh.next)
+        intent_resume(intent);
+}
+
+static void publishing_stored(void *state) {
+    struct mqtt_publishing *self = state;
+    uint64_t stored = mqtt_shard_stored(self->shard);
+    struct mqtt_outgoing *next;
+    while ((next = mqtt_outgoing_first(&self->duplicates)) != NULL && next->mark <= stored)
+        mqtt_outgoing_finish(next, 0);
+    for (struct rt_list *node; (node = rt_list_pop_front(&self->gated));)
+        mqtt_line_step_later(rt_container_of(node, struct mqtt_line, gated_link));
+}
+
+static void publishing_close(void *state) {
+    struct mqtt_publishing *self = state;
+    struct mqtt_intent *intent, *next;
+    mqtt_outgoings_free(&self->duplicates);
+    HASH_ITER (hh, self->intents, intent, next) {
+        // The intents of a replay that has not ended are in no list.
+        if (!rt_list_is_linked(&intent->outgoing->link)) mqtt_outgoing_free(intent->outgoing);
+    }
+    while (self->by_space) mqtt_publisher_free(self->by_space);
+    mqtt_route_fini(&self->route);
+    mqtt_conversion_fini(&self->conversion);
+    rt_free(self);
+}
+
+const struct mqtt_part_kind mqtt_part_publishing = {.open = publishing_open,
+                                                    .apply = publishing_apply,
+                                                    .start = publishing_start,
+                                                    .write_images = publishing_write_images,
+                                                    .stored = publishing_stored,
+                                                    .close = publishing_close};

@@ -1,0 +1,141 @@
+// The state of publishing. A message waits at its publisher for the rules, at the outlet of its
+// data topic for the number of partitions, and at the line of its partition for the writer. Private
+// to this folder.
+#ifndef GEMINGA_BROKER_LISTENERS_MQTT_PUBLISHING_STATE_H
+#define GEMINGA_BROKER_LISTENERS_MQTT_PUBLISHING_STATE_H
+
+#include "broker/listeners/mqtt/feed/access.h"
+#include "broker/listeners/mqtt/feed/partitions.h"
+#include "broker/listeners/mqtt/feed/topics.h"
+#include "broker/listeners/mqtt/publishing/publishing.h"
+#include "broker/listeners/mqtt/rules/conversion.h"
+#include "broker/service/handles/writer.h"
+#include "runtime/hash.h"
+
+// These numbers are stored. README.md has the bodies.
+enum mqtt_publishing_record {
+    MQTT_PUBLISHING_EPOCH = 1,
+    MQTT_PUBLISHING_INTENT = 2,
+    MQTT_PUBLISHING_BINDING = 3,
+    MQTT_PUBLISHING_END = 4
+};
+
+enum { MQTT_EPOCH_SHIFT = 40 };  // a sequence id is the epoch and a counter of this many bits
+
+struct mqtt_publishing {
+    struct mqtt_shard *shard;
+    struct mqtt_publisher *by_space;
+    uint64_t epoch, epoch_mark;
+    uint64_t next_sequence;       // 0: this life of the shard has no epoch yet
+    struct mqtt_intent *intents;  // by number; bound ones are in the order of their sequence ids
+    uint64_t last_intent;
+    uint64_t secret;            // of the tables whose keys devices choose
+    struct rt_list gated;       // lines whose next message waits for the log
+    struct rt_list duplicates;  // messages whose receipt counts when their mark is stored
+    struct mqtt_route route;
+    struct mqtt_conversion conversion;
+};
+
+struct mqtt_publisher {
+    UT_hash_handle hh;
+    struct mqtt_publishing *publishing;
+    struct mqtt_shard *shard;
+    struct mqtt_feed *feed;
+    struct rt_buf space, producer_name;
+    struct rt_list unrouted;
+    struct mqtt_outlet *outlets;  // by topic
+    struct mqtt_sender *senders;  // by client id
+    struct rt_flush step;
+    struct rt_timer sweep;
+    size_t bytes;  // of its messages without a result
+    bool was_full;
+    void (*has_room)(void *context);
+    void *context;
+    mqtt_intent_refused_fn *refused;
+    void *refused_context;
+};
+
+struct mqtt_outlet {
+    UT_hash_handle hh;
+    struct mqtt_publisher *publisher;
+    struct mqtt_partitions partitions;
+    struct rt_list waiting;
+    struct mqtt_line *lines;  // by partition
+    struct rt_flush step;
+    bool was_used;  // since the last sweep
+};
+
+struct mqtt_line {
+    UT_hash_handle hh;
+    struct mqtt_outlet *outlet;
+    struct mqtt_publishing *publishing;
+    int32_t partition;  // -1: the topic has none
+    // Its messages, from the oldest on: given to the writer, with a sequence id, without one.
+    struct rt_list sent, numbered, waiting;
+    struct rt_list gated_link;
+    struct broker_writer *writer;
+    struct broker_writer_owner owner;
+    bool is_open;
+    enum broker_handle_status failure;  // of the writer, which the next step closes
+    unsigned failures;
+    struct rt_flush step;
+    struct rt_timer pause;
+};
+
+struct mqtt_outgoing {
+    struct rt_list link;
+    struct mqtt_publisher *publisher;
+    struct mqtt_publish *publish;   // NULL: no result is needed
+    struct mqtt_intent *intent;     // NULL: it is plain
+    struct mqtt_feed_topic *topic;  // in use; NULL: no feed has to read the message
+    struct mqtt_line *line;
+    struct broker_write write;
+    uint64_t sequence;
+    uint64_t mark;  // of the log, which has to be stored before the next step
+    uint32_t hash;  // of the ordering key
+    bool is_resent;
+    size_t size;
+    uint8_t message[];  // encoded
+};
+
+struct mqtt_intent {
+    UT_hash_handle hh;
+    uint64_t number;
+    struct mqtt_outgoing *outgoing;
+    struct mqtt_sender *sender;
+    struct rt_list link;     // among the sender's intents
+    struct rt_list waiters;  // struct mqtt_publish: they wait for this intent and all before it
+    struct rt_buf topic;     // where `outgoing` has its sequence id; empty: it is not bound
+    int32_t partition;
+    uint16_t packet_id;  // of the PUBLISH; 0: it is a will
+};
+
+static inline struct mqtt_outgoing *mqtt_outgoing_first(const struct rt_list *list) {
+    return rt_list_is_empty(list) ? NULL : rt_container_of(list->next, struct mqtt_outgoing, link);
+}
+
+// outgoing.c
+// The caller writes the encoded message of this size.
+struct mqtt_outgoing *mqtt_outgoing_new(struct mqtt_publisher *publisher, size_t size);
+struct mqtt_message mqtt_outgoing_message(const struct mqtt_outgoing *outgoing);
+void mqtt_outgoing_finish(struct mqtt_outgoing *outgoing, uint8_t code);
+void mqtt_outgoing_free(struct mqtt_outgoing *outgoing);
+void mqtt_outgoings_finish(struct rt_list *list, uint8_t code);
+void mqtt_outgoings_free(struct rt_list *list);
+void mqtt_intent_attach(struct mqtt_outgoing *outgoing, uint64_t number);
+struct mqtt_intent *mqtt_intent_find(const struct mqtt_publishing *publishing, uint64_t number);
+void mqtt_binding_write(struct rt_writer *w, const struct mqtt_outgoing *outgoing,
+                        struct rt_bytes topic, int32_t partition);
+
+// line.c
+struct mqtt_line *mqtt_line_of(struct mqtt_outlet *outlet, int32_t partition);
+void mqtt_line_free(struct mqtt_line *line);
+bool mqtt_line_is_idle(const struct mqtt_line *line);
+void mqtt_line_step_later(struct mqtt_line *line);
+
+// publisher.c
+// Returns NULL for an invalid name.
+struct mqtt_outlet *mqtt_outlet_of(struct mqtt_publisher *publisher, struct rt_bytes topic);
+void mqtt_publisher_free(struct mqtt_publisher *publisher);
+
+#endif
