@@ -1,0 +1,200 @@
+// Gives a connection its session: at CONNECT, which may take it over, and at a claim.
+#include <assert.h>
+
+#include "broker/config/config.h"
+#include "broker/listeners/mqtt/shard/internal.h"
+
+enum {
+    // The front of an unclaimed connection may still have its DISCONNECT, which cancels the will.
+    // So a successor waits until the connection has been unclaimed for this time.
+    CLAIM_PATIENCE_MS = 2000,
+    CLAIM_CHECK_MS = 50,
+    TAKEOVER_BURST_S = 10  // a client id may use up the take-overs of so many seconds at once
+};
+
+struct mqtt_admission {
+    struct mqtt_attachment *conn;
+    struct mqtt_session_connect connect;
+    struct rt_bytes client;
+    bool clean_start;
+    struct rt_timer check;
+    uint8_t memory[];  // of the texts and the will
+};
+
+static void check_fire(struct rt_timer *timer) {
+    mqtt_attachment_wake(rt_container_of(timer, struct mqtt_admission, check)->conn);
+}
+
+static struct rt_bytes copy_into(struct rt_writer *w, struct rt_bytes bytes) {
+    rt_write_bytes(w, bytes);
+    return RT_BYTES(w->at - bytes.size, bytes.size);
+}
+
+void mqtt_admission_open(struct mqtt_attachment *conn, struct mqtt_connection_id id,
+                         const struct mqtt_connect *connect) {
+    const struct mqtt_device_facts *device = &connect->device;
+    struct mqtt_engine *engine = conn->engine;
+    struct mqtt_message will = connect->will;
+    will.client = will.role = RT_BYTES(NULL, 0);  // the session has them
+    size_t will_size = connect->has_will ? mqtt_message_size(&will) : 0;
+    size_t size = device->client.size + device->role.size + device->role_list.size + will_size;
+    struct mqtt_admission *admission = conn->admission = rt_alloc(sizeof(*admission) + size);
+    admission->conn = conn;
+    admission->clean_start = connect->clean_start;
+    admission->connect = (struct mqtt_session_connect){
+        .id = id,
+        .time_ms = mqtt_engine_wall_ms(engine) - connect->age_ms,
+        .expiry_s = (uint32_t)mqtt_lesser(connect->session_expiry_s,
+                                          (uint64_t)engine->settings->session_expiry_max_s),
+        .will_delay_s = connect->will_delay_s};
+    struct rt_writer w = rt_writer_over(admission->memory, size);
+    admission->client = copy_into(&w, device->client);
+    admission->connect.role = copy_into(&w, device->role);
+    admission->connect.role_list = copy_into(&w, device->role_list);
+    admission->connect.will = RT_BYTES(w.at, will_size);
+    if (will_size) mqtt_message_write(&w, &will);
+    rt_timer_init(&admission->check, engine->shard->loop, check_fire, "mqtt.admit");
+}
+
+void mqtt_admission_close(struct mqtt_attachment *conn) {
+    if (!conn->admission) return;
+    rt_timer_cancel(&conn->admission->check);
+    rt_free(conn->admission);
+    conn->admission = NULL;
+}
+
+static bool awaits_connection(const struct mqtt_session *session, struct mqtt_connection_id id) {
+    return session && session->is_connected && !session->attachment && !session->is_orphan &&
+           session->connection.front == id.front && session->connection.number == id.number;
+}
+
+static void attach(struct mqtt_attachment *conn, struct mqtt_session *session,
+                   enum mqtt_phase phase) {
+    assert(session->is_connected && !session->attachment);
+    rt_timer_cancel(&session->timer);
+    session->attachment = conn;
+    conn->session = session;
+    conn->phase = phase;
+    conn->answer = (struct mqtt_connected){.session_present = session->was_present,
+                                           .session_expiry_s = session->expiry_s};
+    mqtt_pipeline_open(conn);
+    for (const struct mqtt_subscription *at = session->subscriptions; at; at = at->next) {
+        if (at->group) mqtt_sharing_join(conn, at);
+    }
+    mqtt_delivering_begin(conn);
+    conn->mark = mqtt_shard_mark(conn->engine->shard);
+}
+
+void mqtt_admission_claim(struct mqtt_attachment *conn, struct mqtt_connection_id id,
+                          struct rt_bytes client) {
+    struct mqtt_session *session =
+        mqtt_sessions_find(&conn->engine->sessions, conn->served->space, client);
+    if (awaits_connection(session, id))
+        attach(conn, session, MQTT_PHASE_OPEN);
+    else if (session && session->is_connected)
+        mqtt_attachment_close(conn, PROTO_MQTT_SESSION_TAKEN_OVER);
+    else
+        mqtt_attachment_close(conn, PROTO_MQTT_UNSPECIFIED_ERROR);
+}
+
+// CHECKS. A refused CONNECT changes nothing.
+
+// Devices keep their sessions when authentication is switched on or off.
+static bool role_may_take(const struct mqtt_attachment *conn, const struct mqtt_session *session) {
+    struct rt_bytes owner = mqtt_session_actor(session).role, role = conn->admission->connect.role;
+    return !owner.size || rt_bytes_equal(owner, role) ||
+           (!role.size && !conn->engine->server->config->authenticates);
+}
+
+// The device has given this CONNECT up while it waited, and has connected again.
+static bool is_overtaken(const struct mqtt_attachment *conn, const struct mqtt_session *session) {
+    return conn->admission->connect.time_ms < session->connected_ms &&
+           session->connected_ms <= mqtt_engine_wall_ms(conn->engine);
+}
+
+static bool is_in_use(const struct mqtt_session *session) {
+    return session->attachment && !session->attachment->has_disconnect;
+}
+
+// Two devices with one client id would replace each other for ever, as fast as they can.
+static bool takeover_is_too_soon(struct mqtt_attachment *conn, const struct mqtt_session *session) {
+    uint64_t rate = (uint64_t)conn->engine->settings->takeovers_per_s;
+    uint64_t now_ns = rt_loop_now(conn->engine->shard->loop);
+    if (!rate || !is_in_use(session)) return false;
+    conn->takeover_debt_ns =
+        mqtt_greater(session->attachment->takeover_debt_ns, now_ns) + RT_NS_PER_S / rate;
+    return conn->takeover_debt_ns > now_ns + TAKEOVER_BURST_S * RT_NS_PER_S;
+}
+
+static uint8_t refusal_of(struct mqtt_attachment *conn, const struct mqtt_session *session) {
+    const struct mqtt_engine *engine = conn->engine;
+    if (!mqtt_rules_space_exists(conn->served->watch.rules)) return PROTO_MQTT_SERVER_UNAVAILABLE;
+    if (!session) {
+        bool is_full = engine->sessions.count >= engine->settings->shard_sessions_max;
+        return is_full ? PROTO_MQTT_QUOTA_EXCEEDED : PROTO_MQTT_SUCCESS;
+    }
+    if (!role_may_take(conn, session)) {
+        mqtt_session_warn(session, "device was refused: the session belongs to another role");
+        return PROTO_MQTT_NOT_AUTHORIZED;
+    }
+    if (is_overtaken(conn, session)) return PROTO_MQTT_SERVER_UNAVAILABLE;
+    if (takeover_is_too_soon(conn, session)) {
+        mqtt_session_warn(session, "device was refused: several devices seem to use its client id");
+        return PROTO_MQTT_CONNECTION_RATE_EXCEEDED;
+    }
+    return PROTO_MQTT_SUCCESS;
+}
+
+static bool will_may_be_cancelled(const struct mqtt_session *session) {
+    return session && session->is_connected && !session->attachment && session->will &&
+           rt_loop_now(session->timer.loop) <
+               session->unclaimed_ns + CLAIM_PATIENCE_MS * RT_NS_PER_MS;
+}
+
+// ACCEPTING
+
+// Ends the session's older connection with all consequences. Returns whether the session goes on.
+static bool take_over(struct mqtt_attachment *conn, struct mqtt_session *session) {
+    if (is_in_use(session)) mqtt_count(conn->engine->server, MQTT_STATISTIC_TAKEOVERS, 1);
+    if (!conn->admission->clean_start)
+        return mqtt_session_disconnect(conn->engine, session, PROTO_MQTT_SESSION_TAKEN_OVER);
+    mqtt_session_end(conn->engine, session, PROTO_MQTT_SESSION_TAKEN_OVER);
+    return false;
+}
+
+static void admit(struct mqtt_attachment *conn, struct mqtt_session *session) {
+    struct mqtt_admission *admission = conn->admission;
+    struct mqtt_sessions *sessions = &conn->engine->sessions;
+    admission->connect.was_present = session && take_over(conn, session);
+    if (!admission->connect.was_present) {
+        session = mqtt_record_create(sessions, conn->served->space, admission->client);
+        mqtt_session_init_timer(conn->engine, session);
+    }
+    mqtt_record_connect(sessions, session, &admission->connect);
+    attach(conn, session, MQTT_PHASE_ACCEPTING);
+}
+
+// Returns NULL also for a session whose end is due and whose timer is late.
+static struct mqtt_session *find_session(const struct mqtt_attachment *conn) {
+    struct mqtt_session *session =
+        mqtt_sessions_find(&conn->engine->sessions, conn->served->space, conn->admission->client);
+    if (!session || (session->is_connected && !session->is_orphan)) return session;
+    bool lasts = mqtt_session_disconnect(conn->engine, session, PROTO_MQTT_ADMINISTRATIVE_ACTION);
+    return lasts ? session : NULL;
+}
+
+void mqtt_admission_decide(struct mqtt_attachment *conn) {
+    if (mqtt_attachment_awaits_room(conn)) return;
+    struct mqtt_session *session = find_session(conn);
+    if (awaits_connection(session, conn->admission->connect.id)) {
+        attach(conn, session, MQTT_PHASE_ACCEPTING);  // the first answer was lost with its link
+        return;
+    }
+    conn->answer.code = refusal_of(conn, session);
+    if (conn->answer.code)
+        mqtt_attachment_close(conn, conn->answer.code);
+    else if (will_may_be_cancelled(session))
+        rt_timer_after(&conn->admission->check, CLAIM_CHECK_MS * RT_NS_PER_MS);
+    else
+        admit(conn, session);
+}

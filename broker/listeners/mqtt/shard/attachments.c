@@ -1,0 +1,143 @@
+// The life of an attachment: the events of its link, and the steps that follow when it is woken.
+#include "broker/listeners/mqtt/shard/internal.h"
+
+enum { TURN_ATTACHMENTS_MAX = 512 };
+
+static struct mqtt_attachment *attachment_new(struct mqtt_engine *engine, struct mqtt_peer *peer,
+                                              const struct mqtt_device_facts *device) {
+    const struct mqtt_settings *settings = engine->settings;
+    int64_t window = device->version == PROTO_MQTT_V5 ? settings->window_max : settings->window_v3;
+    size_t address_size = mqtt_lesser(device->address.size, UINT8_MAX);
+    struct mqtt_attachment *conn = rt_alloc_zero(1, sizeof(*conn) + address_size);
+    conn->engine = engine;
+    conn->peer = peer;
+    conn->served = mqtt_space_serve(engine, mqtt_sessions_space(&engine->sessions, device->space));
+    conn->version = device->version;
+    conn->window = (uint32_t)mqtt_lesser(device->receive_max, (uint64_t)window);
+    conn->address_size = (uint8_t)address_size;
+    if (address_size) memcpy(conn->address, device->address.data, address_size);
+    rt_list_init(&conn->transients);
+    rt_list_init(&conn->started);
+    rt_list_init(&conn->held);
+    rt_list_init(&conn->queue_link);
+    rt_list_init(&conn->space_link);
+    rt_list_push_back(&engine->attachments, &conn->link);
+    mqtt_peer_set_owner(peer, conn);
+    mqtt_attachment_wake(conn);
+    return conn;
+}
+
+static void attachment_free(struct mqtt_attachment *conn) {
+    mqtt_attachment_detach(conn);
+    mqtt_admission_close(conn);
+    rt_list_remove(&conn->link);
+    rt_list_remove(&conn->queue_link);
+    rt_list_remove(&conn->space_link);
+    rt_free(conn);
+}
+
+// ADVANCING
+
+static void advance_accepting(struct mqtt_attachment *conn) {
+    if (mqtt_attachment_awaits_mark(conn, conn->mark)) return;
+    mqtt_peer_connected(conn->peer, &conn->answer);
+    mqtt_admission_close(conn);
+    conn->phase = MQTT_PHASE_OPEN;
+}
+
+static void advance_open(struct mqtt_attachment *conn) {
+    mqtt_pipeline_start(conn);
+    mqtt_pipeline_answer(conn);
+    if (!conn->has_disconnect) {
+        mqtt_delivering_send(conn);
+        mqtt_sharing_send(conn);
+        mqtt_scanning_advance(conn);
+    } else if (rt_list_is_empty(&conn->held)) {
+        mqtt_session_disconnect(conn->engine, conn->session, PROTO_MQTT_SUCCESS);
+    }
+}
+
+// A connection that was taken over before its CONNACK gets that first.
+static void advance_closing(struct mqtt_attachment *conn) {
+    if (mqtt_attachment_awaits_mark(conn, conn->mark)) return;
+    if (conn->admission) mqtt_peer_connected(conn->peer, &conn->answer);
+    if (!conn->answer.code) mqtt_peer_close(conn->peer, conn->close_code);
+    attachment_free(conn);
+}
+
+static void advance(struct mqtt_attachment *conn) {
+    if (!conn->served->watch.rules) {
+        mqtt_attachment_await_space(conn);
+        return;
+    }
+    if (conn->phase == MQTT_PHASE_ADMITTING) mqtt_admission_decide(conn);
+    if (conn->phase == MQTT_PHASE_ACCEPTING) advance_accepting(conn);
+    if (conn->phase == MQTT_PHASE_OPEN) advance_open(conn);
+    if (conn->phase == MQTT_PHASE_CLOSING) advance_closing(conn);
+}
+
+static void advance_ready(struct rt_flush *flush) {
+    struct mqtt_engine *engine = rt_container_of(flush, struct mqtt_engine, run);
+    for (unsigned i = 0; i < TURN_ATTACHMENTS_MAX; i++) {
+        struct rt_list *node = rt_list_pop_front(&engine->ready);
+        if (!node) return;
+        struct mqtt_attachment *conn = rt_container_of(node, struct mqtt_attachment, queue_link);
+        conn->is_woken = false;
+        advance(conn);
+    }
+    rt_flush_later(engine->shard->loop, flush);
+}
+
+// EVENTS OF THE LINKS
+
+static void peer_connects(void *engine, struct mqtt_peer *peer, struct mqtt_connection_id id,
+                          const struct mqtt_connect *connect) {
+    mqtt_admission_open(attachment_new(engine, peer, &connect->device), id, connect);
+}
+
+static void peer_claims(void *engine, struct mqtt_peer *peer, struct mqtt_connection_id id,
+                        const struct mqtt_device_facts *device) {
+    mqtt_admission_claim(attachment_new(engine, peer, device), id, device->client);
+}
+
+static void peer_requests(void *owner, const struct mqtt_request *request) {
+    struct mqtt_attachment *conn = owner;
+    if (conn->phase == MQTT_PHASE_OPEN && !conn->has_disconnect) mqtt_pipeline_add(conn, request);
+}
+
+static void peer_has_room(void *conn) {
+    mqtt_attachment_wake(conn);
+}
+
+static void peer_lost(void *owner) {
+    struct mqtt_attachment *conn = owner;
+    struct mqtt_engine *engine = conn->engine;
+    struct mqtt_session *session = conn->session;
+    if (session && conn->has_disconnect) {
+        mqtt_session_disconnect(engine, session, PROTO_MQTT_SUCCESS);
+    } else if (session) {
+        mqtt_attachment_detach(conn);
+        mqtt_session_schedule(engine, session);
+    }
+    attachment_free(conn);
+}
+
+static const struct mqtt_peer_events peer_events = {.connect = peer_connects,
+                                                    .claim = peer_claims,
+                                                    .request = peer_requests,
+                                                    .has_room = peer_has_room,
+                                                    .lost = peer_lost};
+
+void mqtt_attachments_start(struct mqtt_engine *engine) {
+    rt_flush_init(&engine->run, advance_ready, "mqtt.advance");
+    engine->links =
+        mqtt_shard_end_open(engine->shard->loop, engine->shard->count, &peer_events, engine);
+}
+
+void mqtt_attachments_close(struct mqtt_engine *engine) {
+    mqtt_shard_end_close(engine->links);
+    rt_list_each_safe (node, &engine->attachments) {
+        attachment_free(rt_container_of(node, struct mqtt_attachment, link));
+    }
+    rt_flush_forget(engine->shard->loop, &engine->run);
+}

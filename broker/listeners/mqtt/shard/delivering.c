@@ -1,0 +1,214 @@
+// Sends the inbox of a session to its device, and applies the device's acknowledgements.
+//
+//   0 ........ sent ........... begun ........... count
+//     in flight     has an id         waits
+#include <assert.h>
+
+#include "broker/listeners/mqtt/shard/internal.h"
+
+enum {
+    // A connection that has finished this many deliveries gets as many ids ahead of its window, so
+    // that a free place in the window does not wait for the log. After a crash these items count as
+    // sent, which is why a quiet device gets none.
+    AHEAD_MIN = 64,
+    AHEAD_MAX = 1024,
+    LOAD_COUNT_MAX = 256,
+    LOAD_BYTES_MAX = 512 << 10,
+    DROPS_MAX = 1024  // for one new message; a lowered limit takes effect gradually
+};
+
+static void item_remove(struct mqtt_engine *engine, struct mqtt_session *session, uint32_t index) {
+    struct mqtt_attachment *conn = session->attachment;
+    mqtt_record_remove(&engine->sessions, session, index);
+    if (!conn) return;
+    if (index < conn->sent)
+        conn->sent--;
+    else
+        conn->passed++;
+}
+
+static void item_finish(struct mqtt_attachment *conn, uint32_t index) {
+    item_remove(conn->engine, conn->session, index);
+    if (conn->finished < AHEAD_MAX) conn->finished++;
+}
+
+static void item_release(struct mqtt_attachment *conn, uint32_t index) {
+    mqtt_record_release(&conn->engine->sessions, conn->session, index);
+    mqtt_inbox_at(&conn->session->inbox, index)->mark =
+        (uint32_t)mqtt_shard_mark(conn->engine->shard);
+}
+
+// The number of items that some connection may have got. They are the first ones.
+static uint32_t count_possibly_sent(const struct mqtt_inbox *inbox) {
+    uint32_t low = 0, high = inbox->begun;
+    while (low < high) {
+        uint32_t middle = (low + high) / 2;
+        if (mqtt_inbox_at(inbox, middle)->is_unsent)
+            high = middle;
+        else
+            low = middle + 1;
+    }
+    return low;
+}
+
+// LIMITS
+
+// When the shard's budget is used up, an inbox that has more than an equal share stops growing.
+static bool exceeds_share(const struct mqtt_engine *engine, uint32_t waiting) {
+    uint64_t budget = (uint64_t)engine->settings->shard_messages_max;
+    return engine->sessions.item_count > budget &&
+           waiting > budget / engine->sessions.filled_inboxes;
+}
+
+void mqtt_delivering_trim(struct mqtt_engine *engine, struct mqtt_session *session) {
+    const struct mqtt_settings *settings = engine->settings;
+    const struct mqtt_inbox *inbox = &session->inbox;
+    uint32_t window = session->attachment ? session->attachment->window : 0;
+    if (inbox->count <= window + 1) return;
+    uint32_t oldest = (uint32_t)mqtt_greater(window, count_possibly_sent(inbox));
+    for (unsigned drops = 0; drops < DROPS_MAX && inbox->count > oldest + 1; drops++) {
+        uint32_t waiting = inbox->count - oldest;
+        bool is_full = waiting > settings->inbox_messages_max ||
+                       inbox->bytes > (uint64_t)settings->inbox_bytes_max;
+        if (!is_full && (drops || !exceeds_share(engine, waiting))) return;
+        item_remove(engine, session, oldest);
+        mqtt_session_count_drop(session, MQTT_DROP_FULL);
+    }
+}
+
+// PACKET IDS
+
+void mqtt_delivering_begin(struct mqtt_attachment *conn) {
+    struct mqtt_inbox *inbox = &conn->session->inbox;
+    uint32_t ahead = conn->finished >= AHEAD_MIN ? conn->finished : 0;
+    uint32_t first = inbox->begun, end = (uint32_t)mqtt_lesser(inbox->count, conn->window + ahead);
+    if (first >= end) return;
+    mqtt_record_begun(&conn->engine->sessions, conn->session, end);
+    uint64_t mark = mqtt_shard_mark(conn->engine->shard);
+    for (uint32_t i = first; i < end; i++) {
+        mqtt_inbox_at(inbox, i)->mark = (uint32_t)mark;
+        mqtt_inbox_at(inbox, i)->is_unsent = true;
+    }
+    mqtt_attachment_awaits_mark(conn, mark);
+}
+
+void mqtt_delivering_take_back(struct mqtt_engine *engine, struct mqtt_session *session) {
+    uint32_t count = count_possibly_sent(&session->inbox);
+    if (count < session->inbox.begun) mqtt_record_begun(&engine->sessions, session, count);
+}
+
+// SENDING
+
+// The latest mark with the item's low bits. For a very old item it is too high, which is harmless.
+static uint64_t item_mark(const struct mqtt_attachment *conn, const struct mqtt_inbox_item *item) {
+    uint64_t present = mqtt_shard_mark(conn->engine->shard);
+    return present - (uint32_t)((uint32_t)present - item->mark);
+}
+
+static void payloads_loaded(struct mqtt_payload_load *load) {
+    struct mqtt_attachment *conn = rt_container_of(load, struct mqtt_attachment, load);
+    mqtt_delivering_send(conn);  // the cache may drop the payloads after this callback
+    mqtt_attachment_wake(conn);
+}
+
+static void payloads_load(struct mqtt_attachment *conn) {
+    const struct mqtt_inbox *inbox = &conn->session->inbox;
+    struct mqtt_payload *payloads[LOAD_COUNT_MAX];
+    size_t count = 0, bytes = 0;
+    if (conn->load.loading) return;
+    for (uint32_t i = conn->sent; i < inbox->count && count < LOAD_COUNT_MAX; i++) {
+        struct mqtt_payload *payload = mqtt_inbox_at(inbox, i)->payload;
+        bytes += payload->size;
+        if (count && bytes > LOAD_BYTES_MAX) break;
+        payloads[count++] = payload;
+    }
+    mqtt_payloads_load(conn->engine->shard, &conn->load, payloads, count, payloads_loaded);
+}
+
+static void item_publish(struct mqtt_attachment *conn, struct mqtt_inbox_item *item,
+                         const struct mqtt_message *message) {
+    struct mqtt_identifiers identifiers = mqtt_inbox_identifiers(item);
+    struct mqtt_delivery delivery = {.message = message,
+                                     .qos = item->qos,
+                                     .retain = item->retain,
+                                     .dup = !item->is_unsent,
+                                     .packet_id = item->packet_id,
+                                     .tag = item->payload->number,
+                                     .identifiers = identifiers.values,
+                                     .identifier_count = identifiers.count};
+    mqtt_peer_deliver(conn->peer, item->payload->number, &delivery);
+    item->is_unsent = false;
+}
+
+// Returns false if the device may have the message. `item` is the next one.
+static bool item_drop_if_unfit(struct mqtt_attachment *conn, const struct mqtt_inbox_item *item,
+                               const struct mqtt_message *message) {
+    if (item->is_unsent && mqtt_message_has_expired(message, mqtt_engine_wall_ms(conn->engine)))
+        mqtt_session_count_drop(conn->session, MQTT_DROP_EXPIRED);
+    else if (!mqtt_session_may_receive(conn->session, message->topic))
+        mqtt_session_count_drop(conn->session, MQTT_DROP_DENIED);
+    else
+        return false;
+    // Without PUBREL the device might keep the id, and ignore a later message that has it.
+    if (item->qos == 2 && !item->is_unsent)
+        item_release(conn, conn->sent);
+    else
+        item_finish(conn, conn->sent);
+    return true;
+}
+
+// Returns false if the next item has to wait.
+static bool item_send_next(struct mqtt_attachment *conn) {
+    struct mqtt_inbox_item *item = mqtt_inbox_at(&conn->session->inbox, conn->sent);
+    struct mqtt_message message;
+    if (!item->is_released && conn->sent + conn->loans >= conn->window) return false;
+    if (mqtt_attachment_awaits_mark(conn, item_mark(conn, item))) return false;
+    if (item->is_released) {
+        mqtt_peer_release(conn->peer, item->packet_id, item->payload->number, PROTO_MQTT_SUCCESS);
+    } else {
+        if (!mqtt_peer_can_take(conn->peer)) return false;
+        if (!mqtt_payload_peek(conn->engine->shard, item->payload, &message)) {
+            payloads_load(conn);
+            return false;
+        }
+        if (item_drop_if_unfit(conn, item, &message)) return true;
+        item_publish(conn, item, &message);
+    }
+    conn->sent++;
+    conn->passed++;
+    return true;
+}
+
+void mqtt_delivering_send(struct mqtt_attachment *conn) {
+    const struct mqtt_inbox *inbox = &conn->session->inbox;
+    assert(conn->sent <= inbox->begun);
+    bool goes_on = mqtt_attachment_may_send(conn);
+    while (goes_on)
+        goes_on = mqtt_transients_send(conn) && conn->sent < inbox->begun && item_send_next(conn);
+    mqtt_delivering_begin(conn);
+}
+
+// ACKNOWLEDGEMENTS
+
+static bool request_fits(const struct mqtt_request *request, const struct mqtt_inbox_item *item) {
+    if (item->is_unsent || (request->tag && request->tag != item->payload->number)) return false;
+    if (request->type == MQTT_REQUEST_ACKNOWLEDGE) return item->qos == 1;
+    if (request->type == MQTT_REQUEST_RECEIVED) return item->qos == 2;
+    return request->type == MQTT_REQUEST_DISCARD || item->is_released;
+}
+
+uint64_t mqtt_delivering_acknowledge(struct mqtt_attachment *conn,
+                                     const struct mqtt_request *request) {
+    uint32_t index;
+    if (!mqtt_inbox_find(&conn->session->inbox, request->packet_id, &index)) return 0;
+    const struct mqtt_inbox_item *item = mqtt_inbox_at(&conn->session->inbox, index);
+    uint64_t tag = item->payload->number;
+    if (!request_fits(request, item)) return 0;
+    if (request->type == MQTT_REQUEST_DISCARD)
+        mqtt_session_count_drop(conn->session, MQTT_DROP_TOO_LARGE);
+    if (request->type != MQTT_REQUEST_RECEIVED || proto_mqtt_code_is_failure(request->code))
+        item_finish(conn, index);
+    else if (!item->is_released)
+        item_release(conn, index);
+    return tag;
+}

@@ -1,0 +1,130 @@
+// What all files of the folder need: waking attachments, the namespaces, and counting drops.
+#include "broker/listeners/mqtt/shard/internal.h"
+#include "runtime/machine.h"
+
+enum { LOGGED_CLIENT_MAX = 200 };
+
+uint64_t mqtt_engine_wall_ms(struct mqtt_engine *engine) {
+    const struct rt_loop *loop = engine->shard->loop;
+    if (engine->wall_turn_ns != rt_loop_now(loop)) {
+        engine->wall_turn_ns = rt_loop_now(loop);
+        engine->wall_ms = rt_machine_wall_ns(rt_loop_machine(loop)) / RT_NS_PER_MS;
+    }
+    return engine->wall_ms;
+}
+
+// WAKING. An event only notes its result and wakes the attachment, so no callback frees one or
+// enters the code that has caused it.
+
+void mqtt_attachment_wake(struct mqtt_attachment *conn) {
+    struct mqtt_engine *engine = conn->engine;
+    if (conn->is_woken) return;
+    conn->is_woken = true;
+    rt_list_remove(&conn->queue_link);
+    rt_list_push_back(&engine->ready, &conn->queue_link);
+    rt_flush_later(engine->shard->loop, &engine->run);
+}
+
+static bool await_log_if(struct mqtt_attachment *conn, bool must_wait) {
+    if (must_wait && !rt_list_is_linked(&conn->queue_link))
+        rt_list_push_back(&conn->engine->storing, &conn->queue_link);
+    return must_wait;
+}
+
+bool mqtt_attachment_awaits_mark(struct mqtt_attachment *conn, uint64_t mark) {
+    return await_log_if(conn, mark > mqtt_shard_stored(conn->engine->shard));
+}
+
+bool mqtt_attachment_awaits_room(struct mqtt_attachment *conn) {
+    return await_log_if(conn, mqtt_shard_is_pressed(conn->engine->shard));
+}
+
+void mqtt_attachment_await_space(struct mqtt_attachment *conn) {
+    if (!rt_list_is_linked(&conn->space_link))
+        rt_list_push_back(&conn->served->waiting, &conn->space_link);
+}
+
+void mqtt_space_wake(struct mqtt_served_space *served) {
+    for (struct rt_list *node; (node = rt_list_pop_front(&served->waiting));)
+        mqtt_attachment_wake(rt_container_of(node, struct mqtt_attachment, space_link));
+}
+
+// NAMESPACES
+
+// A namespace that is created again must not inherit sessions. Their timers end them.
+static void orphan_sessions(const struct mqtt_served_space *served) {
+    const struct mqtt_sessions *sessions = &served->engine->sessions;
+    if (!served->space->counts.sessions) return;
+    for (uint32_t slot = 0; slot < sessions->slot_count; slot++) {
+        struct mqtt_session *session = sessions->slots[slot];
+        if (!session || session->space != served->space) continue;
+        session->is_orphan = true;
+        rt_timer_after(&session->timer, 0);
+    }
+}
+
+static void rules_changed(struct mqtt_rules_watch *watch) {
+    struct mqtt_served_space *served = rt_container_of(watch, struct mqtt_served_space, watch);
+    served->allows_all = mqtt_rules_allow_all(watch->rules);
+    if (!mqtt_rules_space_exists(watch->rules)) orphan_sessions(served);
+    mqtt_space_wake(served);
+}
+
+static void publisher_has_room(void *served) {
+    mqtt_space_wake(served);
+}
+
+// With the id kept, a repeated PUBLISH would be told that its message is stored.
+static void intent_refused(void *context, struct rt_bytes client, uint16_t packet_id) {
+    const struct mqtt_served_space *served = context;
+    struct mqtt_sessions *sessions = &served->engine->sessions;
+    struct mqtt_session *session = mqtt_sessions_find(sessions, served->space, client);
+    if (session && mqtt_session_has_received(session, packet_id))
+        mqtt_record_remove_id(sessions, session, packet_id);
+}
+
+struct mqtt_served_space *mqtt_space_serve(struct mqtt_engine *engine, struct mqtt_space *space) {
+    if (space->served) return space->served;
+    struct mqtt_served_space *served = space->served = RT_NEW(struct mqtt_served_space);
+    served->engine = engine;
+    served->space = space;
+    served->feed = mqtt_feed_of(engine->shard, space->name);
+    served->publisher = mqtt_publisher_of(engine->shard, space->name);
+    rt_list_init(&served->waiting);
+    mqtt_publisher_on_room(served->publisher, publisher_has_room, served);
+    mqtt_publisher_on_refusal(served->publisher, intent_refused, served);
+    mqtt_rules_watch_start(&served->watch, engine->server->service, space->name, rules_changed);
+    return served;
+}
+
+bool mqtt_session_may_receive(const struct mqtt_session *session, struct rt_bytes topic) {
+    const struct mqtt_served_space *served = session->space->served;
+    if (served->allows_all || !served->watch.rules) return true;
+    struct mqtt_actor actor = mqtt_session_actor(session);
+    return mqtt_may_receive(served->watch.rules, &actor, topic);
+}
+
+// REPORTING
+
+void mqtt_session_warn(const struct mqtt_session *session, const char *event) {
+    const struct mqtt_space *space = session->space;
+    if (!rt_log_allows(&space->served->engine->log_limit, MQTT_LISTENER)) return;
+    rt_log_warn(MQTT_LISTENER, "%s namespace=%.*s client=%.*s", event, (int)space->name.size,
+                space->name.data, (int)mqtt_lesser(session->client_size, LOGGED_CLIENT_MAX),
+                session->client);
+}
+
+void mqtt_session_count_drop(struct mqtt_session *session, enum mqtt_drop reason) {
+    static const enum mqtt_statistic statistics[MQTT_DROP_REASONS] = {
+        [MQTT_DROP_FULL] = MQTT_STATISTIC_DROPPED_FULL,
+        [MQTT_DROP_SLOW] = MQTT_STATISTIC_DROPPED_SLOW,
+        [MQTT_DROP_EXPIRED] = MQTT_STATISTIC_DROPPED_EXPIRED,
+        [MQTT_DROP_TOO_LARGE] = MQTT_STATISTIC_DROPPED_TOO_LARGE,
+        [MQTT_DROP_DENIED] = MQTT_STATISTIC_DROPPED_DENIED,
+    };
+    if (!session->dropped) session->dropped = rt_alloc_zero(MQTT_DROP_REASONS, sizeof(uint32_t));
+    if (reason == MQTT_DROP_FULL && !session->dropped[reason])
+        mqtt_session_warn(session, "full inbox began to drop its oldest messages");
+    if (session->dropped[reason] < UINT32_MAX) session->dropped[reason]++;
+    mqtt_count(session->space->served->engine->server, statistics[reason], 1);
+}

@@ -1,0 +1,215 @@
+// Shared by the files of this folder. Each file calls only the files that are listed before it.
+#ifndef GEMINGA_BROKER_LISTENERS_MQTT_SHARD_INTERNAL_H
+#define GEMINGA_BROKER_LISTENERS_MQTT_SHARD_INTERNAL_H
+
+#include "broker/listeners/mqtt/core/server.h"
+#include "broker/listeners/mqtt/feed/feed.h"
+#include "broker/listeners/mqtt/link/shard_end.h"
+#include "broker/listeners/mqtt/publishing/publishing.h"
+#include "broker/listeners/mqtt/rules/watch.h"
+#include "broker/listeners/mqtt/sessions/records.h"
+
+// The state of the part MQTT_PART_SESSIONS: the stored sessions, and everything that serves them.
+struct mqtt_engine {
+    struct mqtt_sessions sessions;
+    struct mqtt_shard *shard;
+    const struct mqtt_server *server;
+    const struct mqtt_settings *settings;
+    struct mqtt_shard_end *links;  // NULL until the replay has ended
+    struct mqtt_routing *routing;
+
+    struct rt_list attachments;
+    struct rt_list ready;    // attachments that `run` advances at the end of the turn
+    struct rt_list storing;  // attachments that wait for the log
+    struct rt_flush run;
+
+    uint64_t last_key;       // of a message that is not in the log
+    uint64_t loan_count;     // makes the tags of shared subscriptions
+    size_t transient_bytes;  // of all queued messages of QoS 0
+
+    uint64_t wall_turn_ns, wall_ms;
+    uint64_t timer_turn_ns, postponed_until_ns;
+    uint32_t timers_in_turn;
+    uint32_t image_slot, image_end;       // of the running pass
+    struct mqtt_session_counts reported;  // to the gauges
+    struct rt_buf text;                   // for a filter, within one function
+    struct rt_log_limit log_limit;
+};
+
+struct mqtt_served_space {
+    struct mqtt_engine *engine;
+    struct mqtt_space *space;
+    struct mqtt_publisher *publisher;
+    struct mqtt_feed *feed;
+    struct mqtt_rules_watch watch;
+    bool allows_all;
+    // Attachments that wait for the first rules, for room in the publisher, or for the end of a
+    // broadcast.
+    struct rt_list waiting;
+};
+
+// ADMITTING --> ACCEPTING --> OPEN --> CLOSING. A claim begins in OPEN, and each phase may lead to
+// CLOSING. An attachment has its session in ACCEPTING and OPEN.
+enum mqtt_phase {
+    MQTT_PHASE_ADMITTING,
+    MQTT_PHASE_ACCEPTING,  // CONNACK waits for `mark`
+    MQTT_PHASE_OPEN,
+    MQTT_PHASE_CLOSING  // the close, or a refusing CONNACK, waits for `mark`
+};
+
+// A device's connection, for as long as one link joins it to this shard. Nothing of it is stored.
+struct mqtt_attachment {
+    struct mqtt_peer *peer;
+    struct mqtt_session *session;
+    struct mqtt_engine *engine;
+    enum mqtt_phase phase;
+
+    uint32_t subacks;  // deliveries wait until these have been sent
+    uint32_t window;
+    uint32_t sent;      // the first items of the inbox, which this attachment has sent
+    uint32_t loans;     // unacknowledged messages of shared subscriptions
+    uint32_t passed;    // counts the items that were sent or dropped, and may wrap
+    uint32_t finished;  // counts the finished deliveries, up to a limit
+    struct rt_list transients;
+    size_t transient_bytes;
+    struct mqtt_payload_load load;
+    struct mqtt_scanning *scanning;  // NULL: no page is being fetched
+    struct mqtt_sharing *sharing;    // NULL: it never had a shared subscription
+
+    struct rt_list started, held;  // requests, in their order
+    uint32_t publishes;            // that wait for their data topic
+    struct mqtt_publish intents;   // of the session's earlier connections
+    bool awaits_intents;
+    bool is_subscribing;
+    bool has_disconnect;
+    struct mqtt_disconnect disconnect;
+
+    struct mqtt_served_space *served;
+    struct mqtt_admission *admission;  // the CONNECT, until it is answered
+    struct mqtt_connected answer;
+    uint64_t mark;
+    uint64_t takeover_debt_ns;  // a time, which each take-over of this client id moves ahead
+    struct rt_list link, queue_link, space_link;
+    bool is_woken;  // `queue_link` is in `ready`
+    uint8_t close_code, version, address_size;
+    uint8_t address[];
+};
+
+static inline struct mqtt_engine *mqtt_engine_of(const struct mqtt_shard *shard) {
+    return shard->parts[MQTT_PART_SESSIONS];
+}
+
+static inline uint64_t mqtt_lesser(uint64_t a, uint64_t b) {
+    return a < b ? a : b;
+}
+
+static inline uint64_t mqtt_greater(uint64_t a, uint64_t b) {
+    return a > b ? a : b;
+}
+
+// engine.c
+uint64_t mqtt_engine_wall_ms(struct mqtt_engine *engine);  // the same throughout a turn
+struct mqtt_served_space *mqtt_space_serve(struct mqtt_engine *engine, struct mqtt_space *space);
+void mqtt_space_wake(struct mqtt_served_space *served);
+// True also while the rules are not known. Nothing is sent then.
+bool mqtt_session_may_receive(const struct mqtt_session *session, struct rt_bytes topic);
+void mqtt_session_count_drop(struct mqtt_session *session, enum mqtt_drop reason);
+void mqtt_session_warn(const struct mqtt_session *session, const char *event);
+void mqtt_attachment_wake(struct mqtt_attachment *conn);
+void mqtt_attachment_await_space(struct mqtt_attachment *conn);
+// If one of these returns true, the attachment is woken when the log has stored more.
+bool mqtt_attachment_awaits_mark(struct mqtt_attachment *conn, uint64_t mark);
+bool mqtt_attachment_awaits_room(struct mqtt_attachment *conn);
+
+// transients.c: messages of QoS 0
+// One message on its way to its recipients. It is copied once, if one of them cannot take it.
+struct mqtt_fanout {
+    const struct mqtt_message *message;
+    uint64_t key;
+    struct mqtt_message_copy *copy;
+    bool is_paced;  // the sender waits for the device, so no limit drops the message
+};
+uint64_t mqtt_engine_next_key(struct mqtt_engine *engine);
+void mqtt_transient_offer(struct mqtt_fanout *fanout, const struct mqtt_recipient *recipient);
+// Sends what is due before the next item of the inbox. Returns false if the peer is full.
+bool mqtt_transients_send(struct mqtt_attachment *conn);
+void mqtt_transients_clear(struct mqtt_attachment *conn);
+
+static inline bool mqtt_attachment_may_send(const struct mqtt_attachment *conn) {
+    return conn->phase == MQTT_PHASE_OPEN && !conn->subacks && conn->served->watch.rules;
+}
+
+// delivering.c: the inbox
+void mqtt_delivering_trim(struct mqtt_engine *engine, struct mqtt_session *session);
+// Gives packet ids to the items that are sent next.
+void mqtt_delivering_begin(struct mqtt_attachment *conn);
+void mqtt_delivering_send(struct mqtt_attachment *conn);
+// Applies PUBACK, PUBREC, PUBCOMP or a discard. Returns the tag of the delivery, or 0 if the
+// request fits none.
+uint64_t mqtt_delivering_acknowledge(struct mqtt_attachment *conn,
+                                     const struct mqtt_request *request);
+// The connection has ended: items that were not sent lose their packet ids.
+void mqtt_delivering_take_back(struct mqtt_engine *engine, struct mqtt_session *session);
+
+// sharing.c: shared subscriptions
+void mqtt_sharing_join(struct mqtt_attachment *conn, const struct mqtt_subscription *subscription);
+void mqtt_sharing_leave(struct mqtt_attachment *conn, const struct mqtt_subscription *subscription);
+void mqtt_sharing_send(struct mqtt_attachment *conn);
+void mqtt_sharing_acknowledge(struct mqtt_attachment *conn, const struct mqtt_request *request);
+void mqtt_sharing_close(struct mqtt_attachment *conn);
+
+// scanning.c: retained messages
+// Fetches the next page, if there is one and the device has taken enough of the last one.
+void mqtt_scanning_advance(struct mqtt_attachment *conn);
+void mqtt_scanning_cancel(struct mqtt_attachment *conn);
+
+// routing.c
+void mqtt_routing_start(struct mqtt_engine *engine);
+void mqtt_routing_close(struct mqtt_engine *engine);
+
+// subscribing.c: one SUBSCRIBE or UNSUBSCRIBE
+struct mqtt_subscribing *mqtt_subscribing_new(struct mqtt_attachment *conn,
+                                              const struct mqtt_request *request);
+// Returns true when only the answer is left. Otherwise the attachment will be woken.
+bool mqtt_subscribing_advance(struct mqtt_subscribing *op);
+struct rt_bytes mqtt_subscribing_codes(const struct mqtt_subscribing *op);
+void mqtt_subscribing_free(struct mqtt_subscribing *op);
+
+// pipeline.c
+// Holds requests back until the will and the messages of QoS 2 of earlier connections are stored.
+void mqtt_pipeline_open(struct mqtt_attachment *conn);
+void mqtt_pipeline_add(struct mqtt_attachment *conn, const struct mqtt_request *request);
+void mqtt_pipeline_start(struct mqtt_attachment *conn);
+void mqtt_pipeline_answer(struct mqtt_attachment *conn);
+// The connection ends: its messages that wait behind a SUBSCRIBE are published nevertheless.
+void mqtt_pipeline_flush(struct mqtt_attachment *conn);
+void mqtt_pipeline_close(struct mqtt_attachment *conn);
+
+// endings.c: the ends of connections and sessions, and wills
+void mqtt_attachment_detach(struct mqtt_attachment *conn);  // adds no record
+void mqtt_attachment_close(struct mqtt_attachment *conn, uint8_t code);
+void mqtt_session_init_timer(struct mqtt_engine *engine, struct mqtt_session *session);
+// Arms the timer of a session without an attachment.
+void mqtt_session_schedule(struct mqtt_engine *engine, struct mqtt_session *session);
+// Ends the connection, if there is one, with this code for the device. Then it publishes the will
+// and ends the session, if these are due. Returns false if the session is gone.
+bool mqtt_session_disconnect(struct mqtt_engine *engine, struct mqtt_session *session,
+                             uint8_t code);
+void mqtt_session_end(struct mqtt_engine *engine, struct mqtt_session *session, uint8_t code);
+
+// admission.c: CONNECT and claims
+void mqtt_admission_open(struct mqtt_attachment *conn, struct mqtt_connection_id id,
+                         const struct mqtt_connect *connect);
+void mqtt_admission_decide(struct mqtt_attachment *conn);
+void mqtt_admission_close(struct mqtt_attachment *conn);
+void mqtt_admission_claim(struct mqtt_attachment *conn, struct mqtt_connection_id id,
+                          struct rt_bytes client);
+
+// attachments.c
+void mqtt_attachments_start(struct mqtt_engine *engine);
+void mqtt_attachments_close(struct mqtt_engine *engine);
+
+// part.c
+extern const struct mqtt_part_kind mqtt_sessions_part;
+
+#endif

@@ -1,0 +1,125 @@
+// The sessions as a part of their shard: replay, start, checkpoints and close.
+#include "broker/listeners/mqtt/groups/groups.h"
+#include "broker/listeners/mqtt/shard/internal.h"
+#include "runtime/machine.h"
+
+enum { LOG_LINES_PER_S = 2 };
+
+static const struct mqtt_sessions_host host = {.begin_record = mqtt_record_begin,
+                                               .begin_image = mqtt_image_begin,
+                                               .end_record = mqtt_record_end,
+                                               .find_payload = mqtt_payload_find,
+                                               .drop_payload = mqtt_payload_drop,
+                                               .hold_group = mqtt_group_hold,
+                                               .drop_group = mqtt_group_drop};
+
+static void gauge_move(const struct mqtt_engine *engine, enum mqtt_statistic statistic,
+                       uint64_t from, uint64_t to) {
+    if (from != to) mqtt_count(engine->server, statistic, (int64_t)(to - from));
+}
+
+static void gauges_set(struct mqtt_engine *engine, struct mqtt_session_counts counts) {
+    struct mqtt_session_counts last = engine->reported;
+    gauge_move(engine, MQTT_STATISTIC_SESSIONS, last.sessions, counts.sessions);
+    gauge_move(engine, MQTT_STATISTIC_SUBSCRIPTIONS, last.subscriptions, counts.subscriptions);
+    gauge_move(engine, MQTT_STATISTIC_INBOX_MESSAGES, last.items, counts.items);
+    engine->reported = counts;
+}
+
+static void gauges_update(struct mqtt_engine *engine) {
+    const struct mqtt_sessions *sessions = &engine->sessions;
+    struct mqtt_session_counts counts = {.sessions = sessions->count,
+                                         .items = sessions->item_count};
+    for (const struct mqtt_space *space = sessions->spaces; space; space = space->hh.next)
+        counts.subscriptions += space->counts.subscriptions;
+    gauges_set(engine, counts);
+}
+
+static void *part_open(struct mqtt_shard *shard) {
+    struct mqtt_engine *engine = RT_NEW(struct mqtt_engine);
+    engine->shard = shard;
+    engine->server = shard->shards->server;
+    engine->settings = engine->server->settings;
+    engine->log_limit.burst = LOG_LINES_PER_S;
+    engine->sessions =
+        (struct mqtt_sessions){.host = &host, .shard = shard, .slots_max = MQTT_SESSION_SLOTS_MAX};
+    rt_machine_entropy(rt_loop_machine(shard->loop), &engine->sessions.seed,
+                       sizeof(engine->sessions.seed));
+    rt_list_init(&engine->attachments);
+    rt_list_init(&engine->ready);
+    rt_list_init(&engine->storing);
+    return engine;
+}
+
+static rt_err part_apply(void *state, uint8_t type, struct rt_bytes body) {
+    struct mqtt_engine *engine = state;
+    return mqtt_sessions_apply(&engine->sessions, type, body);
+}
+
+static void part_start(void *state) {
+    struct mqtt_engine *engine = state;
+    struct mqtt_sessions *sessions = &engine->sessions;
+    for (uint32_t slot = 0; slot < sessions->slot_count; slot++) {
+        struct mqtt_session *session = sessions->slots[slot];
+        if (!session) continue;
+        mqtt_space_serve(engine, session->space);
+        mqtt_session_init_timer(engine, session);
+        mqtt_session_schedule(engine, session);
+    }
+    if (sessions->broadcast.space) mqtt_space_serve(engine, sessions->broadcast.space);
+    mqtt_attachments_start(engine);
+    mqtt_routing_start(engine);
+    gauges_update(engine);
+}
+
+static bool part_write_images(void *state, bool is_first_step) {
+    struct mqtt_engine *engine = state;
+    struct mqtt_sessions *sessions = &engine->sessions;
+    if (is_first_step) {
+        engine->image_slot = 0;
+        engine->image_end = sessions->slot_count;
+        mqtt_image_of_broadcast(sessions);
+    }
+    while (engine->image_slot < engine->image_end && !mqtt_shard_step_is_full(engine->shard)) {
+        const struct mqtt_session *session = sessions->slots[engine->image_slot++];
+        if (session) mqtt_image_of_session(sessions, session);
+    }
+    return engine->image_slot == engine->image_end;
+}
+
+static void part_stored(void *state) {
+    struct mqtt_engine *engine = state;
+    rt_list_each_safe (node, &engine->storing) {
+        mqtt_attachment_wake(rt_container_of(node, struct mqtt_attachment, queue_link));
+    }
+    gauges_update(engine);
+}
+
+static void engine_stop(struct mqtt_engine *engine) {
+    const struct mqtt_sessions *sessions = &engine->sessions;
+    mqtt_routing_close(engine);
+    mqtt_attachments_close(engine);
+    for (uint32_t slot = 0; slot < sessions->slot_count; slot++) {
+        if (sessions->slots[slot]) rt_timer_cancel(&sessions->slots[slot]->timer);
+    }
+    for (struct mqtt_space *space = sessions->spaces; space; space = space->hh.next) {
+        if (space->served) mqtt_rules_watch_end(&space->served->watch);
+        rt_free(space->served);
+    }
+}
+
+static void part_close(void *state) {
+    struct mqtt_engine *engine = state;
+    if (engine->links) engine_stop(engine);
+    gauges_set(engine, (struct mqtt_session_counts){0});
+    mqtt_sessions_fini(&engine->sessions);
+    rt_buf_fini(&engine->text);
+    rt_free(engine);
+}
+
+const struct mqtt_part_kind mqtt_sessions_part = {.open = part_open,
+                                                  .apply = part_apply,
+                                                  .start = part_start,
+                                                  .write_images = part_write_images,
+                                                  .stored = part_stored,
+                                                  .close = part_close};

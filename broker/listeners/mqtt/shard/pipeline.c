@@ -1,0 +1,252 @@
+// The requests of a connection. They start in order, run side by side, and are answered in order.
+// Behind a SUBSCRIBE, and while storage is full, they are held; the link's credit limits how many.
+// Acknowledgements are never held, since deliveries must go on meanwhile.
+#include "broker/listeners/mqtt/shard/internal.h"
+
+struct request {
+    struct rt_list link;
+    struct mqtt_attachment *conn;
+    struct mqtt_publish publish;
+    struct mqtt_subscribing *subscribing;
+    uint64_t number;
+    uint64_t mark;  // the answer waits for it
+    uint64_t tag;   // of the delivery that a PUBREC releases; 0: there is none
+    enum mqtt_request_type type;
+    uint32_t message_size;
+    uint16_t packet_id;
+    uint8_t code;
+    bool is_publishing, needs_release;
+    uint8_t message[];  // of a PUBLISH that is held
+};
+
+static struct request *request_new(struct mqtt_attachment *conn, const struct mqtt_request *event,
+                                   size_t message_size) {
+    struct request *request = rt_alloc(sizeof(*request) + message_size);
+    *request = (struct request){.conn = conn,
+                                .number = event->number,
+                                .type = event->type,
+                                .packet_id = event->packet_id,
+                                .message_size = (uint32_t)message_size};
+    return request;
+}
+
+static void request_free(struct request *request) {
+    if (request->is_publishing) mqtt_publish_abandon(&request->publish);
+    if (request->subscribing) mqtt_subscribing_free(request->subscribing);
+    rt_list_remove(&request->link);
+    rt_free(request);
+}
+
+// PUBLISH AND PUBREL
+
+static void published(struct mqtt_publish *publish, uint8_t code) {
+    struct request *request = rt_container_of(publish, struct request, publish);
+    struct mqtt_attachment *conn = request->conn;
+    request->is_publishing = false;
+    request->code = code;
+    // The device may use the id of a refused message again, so its removal is stored first.
+    if (code) request->mark = mqtt_shard_mark(conn->engine->shard);
+    conn->publishes--;
+    mqtt_attachment_wake(conn);
+}
+
+// `code` may be that of another message. This one was refused only if its id is gone.
+static void first_copy_published(struct mqtt_publish *publish, uint8_t code) {
+    const struct request *request = rt_container_of(publish, struct request, publish);
+    bool is_stored = mqtt_session_has_received(request->conn->session, request->packet_id);
+    published(publish, is_stored ? PROTO_MQTT_SUCCESS : code);
+}
+
+static void publish_exactly_once(struct request *request, const struct mqtt_message *message) {
+    struct mqtt_attachment *conn = request->conn;
+    struct mqtt_publisher *publisher = conn->served->publisher;
+    if (mqtt_session_has_received(conn->session, request->packet_id)) {
+        request->is_publishing = mqtt_publish_await_intents(
+            publisher, mqtt_session_client(conn->session), &request->publish, first_copy_published);
+    } else {
+        request->code =
+            mqtt_publish_once(publisher, message, request->packet_id, &request->publish, published);
+        request->is_publishing = !request->code;
+        if (request->is_publishing)
+            mqtt_record_add_id(&conn->engine->sessions, conn->session, request->packet_id);
+    }
+    request->mark = mqtt_shard_mark(conn->engine->shard);
+}
+
+static void publish_start(struct request *request, const struct mqtt_message *message) {
+    struct mqtt_attachment *conn = request->conn;
+    if (message->qos == 2) {
+        publish_exactly_once(request, message);
+    } else {
+        request->code =
+            mqtt_publish_start(conn->served->publisher, message, &request->publish, published);
+        request->is_publishing = !request->code;
+    }
+    conn->publishes += request->is_publishing;
+}
+
+static bool publisher_has_room(struct mqtt_attachment *conn) {
+    if (!mqtt_publisher_is_full(conn->served->publisher)) return true;
+    mqtt_attachment_await_space(conn);
+    return false;
+}
+
+static bool publish_start_held(struct request *request) {
+    if (!publisher_has_room(request->conn)) return false;
+    struct rt_reader r = rt_reader_over(RT_BYTES(request->message, request->message_size));
+    struct mqtt_message message;
+    mqtt_message_read(&r, &message);
+    publish_start(request, &message);
+    return true;
+}
+
+static void release_start(struct request *request) {
+    struct mqtt_attachment *conn = request->conn;
+    if (mqtt_session_has_received(conn->session, request->packet_id))
+        mqtt_record_remove_id(&conn->engine->sessions, conn->session, request->packet_id);
+    else
+        request->code = PROTO_MQTT_ID_NOT_FOUND;
+    request->mark = mqtt_shard_mark(conn->engine->shard);
+}
+
+// STARTING
+
+static bool may_start(struct mqtt_attachment *conn) {
+    return !conn->awaits_intents && !mqtt_attachment_awaits_room(conn);
+}
+
+// Returns false if the request is still held.
+static bool request_start(struct request *request) {
+    if (request->type == MQTT_REQUEST_PUBLISH && !publish_start_held(request)) return false;
+    if (request->type == MQTT_REQUEST_RELEASE) release_start(request);
+    if (request->subscribing) {
+        if (!mqtt_subscribing_advance(request->subscribing)) return false;
+        request->mark = mqtt_shard_mark(request->conn->engine->shard);
+    }
+    rt_list_remove(&request->link);
+    rt_list_push_back(&request->conn->started, &request->link);
+    return true;
+}
+
+void mqtt_pipeline_start(struct mqtt_attachment *conn) {
+    rt_list_each_safe (node, &conn->held) {
+        if (!may_start(conn) || !request_start(rt_container_of(node, struct request, link))) return;
+    }
+}
+
+void mqtt_pipeline_flush(struct mqtt_attachment *conn) {
+    rt_list_each_safe (node, &conn->held) {
+        struct request *request = rt_container_of(node, struct request, link);
+        if (!request->subscribing && !request_start(request)) return;
+    }
+}
+
+// ARRIVING
+
+static void add_publish(struct mqtt_attachment *conn, const struct mqtt_request *event) {
+    if (rt_list_is_empty(&conn->held) && may_start(conn) && publisher_has_room(conn)) {
+        struct request *request = request_new(conn, event, 0);
+        rt_list_push_back(&conn->started, &request->link);
+        publish_start(request, &event->message);
+        if (!request->is_publishing) mqtt_attachment_wake(conn);
+        return;
+    }
+    struct request *request = request_new(conn, event, mqtt_message_size(&event->message));
+    struct rt_writer w = rt_writer_over(request->message, request->message_size);
+    mqtt_message_write(&w, &event->message);
+    rt_list_push_back(&conn->held, &request->link);
+}
+
+static void add_acknowledgement(struct mqtt_attachment *conn, const struct mqtt_request *event) {
+    struct request *request = request_new(conn, event, 0);
+    if (event->packet_id > MQTT_INBOX_ID_MAX)
+        mqtt_sharing_acknowledge(conn, event);
+    else
+        request->tag = mqtt_delivering_acknowledge(conn, event);
+    request->needs_release =
+        event->type == MQTT_REQUEST_RECEIVED && !proto_mqtt_code_is_failure(event->code);
+    request->mark = mqtt_shard_mark(conn->engine->shard);
+    mqtt_delivering_begin(conn);
+    rt_list_push_back(rt_list_is_empty(&conn->held) ? &conn->started : &conn->held, &request->link);
+}
+
+static void add_change(struct mqtt_attachment *conn, const struct mqtt_request *event) {
+    struct request *request = request_new(conn, event, 0);
+    if (event->type != MQTT_REQUEST_RELEASE)
+        request->subscribing = mqtt_subscribing_new(conn, event);
+    rt_list_push_back(&conn->held, &request->link);
+    mqtt_pipeline_start(conn);
+}
+
+void mqtt_pipeline_add(struct mqtt_attachment *conn, const struct mqtt_request *request) {
+    switch (request->type) {
+    case MQTT_REQUEST_PUBLISH: add_publish(conn, request); return;
+    case MQTT_REQUEST_RELEASE:
+    case MQTT_REQUEST_SUBSCRIBE:
+    case MQTT_REQUEST_UNSUBSCRIBE: add_change(conn, request); break;
+    case MQTT_REQUEST_ACKNOWLEDGE:
+    case MQTT_REQUEST_RECEIVED:
+    case MQTT_REQUEST_COMPLETE:
+    case MQTT_REQUEST_DISCARD: add_acknowledgement(conn, request); break;
+    case MQTT_REQUEST_DISCONNECT:
+        conn->has_disconnect = true;
+        conn->disconnect = request->disconnect;
+        break;
+    case MQTT_REQUEST_TYPE_COUNT: break;
+    }
+    mqtt_attachment_wake(conn);
+}
+
+// ANSWERING
+
+// Returns false if the request only needs a confirmation, which a later one can include.
+static bool request_answer(const struct request *request) {
+    struct mqtt_peer *peer = request->conn->peer;
+    if (request->subscribing) {
+        mqtt_peer_answer(peer, request->number, mqtt_subscribing_codes(request->subscribing));
+    } else if (request->code) {
+        mqtt_peer_answer(peer, request->number, RT_BYTES(&request->code, 1));
+    } else if (request->needs_release) {
+        mqtt_peer_confirm(peer, request->number);
+        mqtt_peer_release(peer, request->packet_id, request->tag,
+                          request->tag ? PROTO_MQTT_SUCCESS : PROTO_MQTT_ID_NOT_FOUND);
+    } else {
+        return false;
+    }
+    return true;
+}
+
+void mqtt_pipeline_answer(struct mqtt_attachment *conn) {
+    uint64_t unconfirmed = 0;
+    rt_list_each_safe (node, &conn->started) {
+        struct request *request = rt_container_of(node, struct request, link);
+        if (request->is_publishing || mqtt_attachment_awaits_mark(conn, request->mark)) break;
+        // What was routed before an UNSUBSCRIBE precedes its answer, as far as the window allows.
+        if (request->type == MQTT_REQUEST_UNSUBSCRIBE) mqtt_delivering_send(conn);
+        unconfirmed = request_answer(request) ? 0 : request->number;
+        request_free(request);
+    }
+    if (unconfirmed) mqtt_peer_confirm(conn->peer, unconfirmed);
+}
+
+// OPENING AND CLOSING
+
+static void intents_ended(struct mqtt_publish *publish, uint8_t code) {
+    struct mqtt_attachment *conn = rt_container_of(publish, struct mqtt_attachment, intents);
+    (void)code;  // a refused message is refused again when the device repeats it
+    conn->awaits_intents = false;
+    mqtt_attachment_wake(conn);
+}
+
+void mqtt_pipeline_open(struct mqtt_attachment *conn) {
+    conn->awaits_intents = mqtt_publish_await_intents(
+        conn->served->publisher, mqtt_session_client(conn->session), &conn->intents, intents_ended);
+}
+
+void mqtt_pipeline_close(struct mqtt_attachment *conn) {
+    mqtt_publish_abandon(&conn->intents);
+    rt_list_splice(&conn->started, &conn->held);
+    rt_list_each_safe (node, &conn->started) {
+        request_free(rt_container_of(node, struct request, link));
+    }
+}
