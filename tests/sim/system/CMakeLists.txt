@@ -1,12 +1,14 @@
 # The model of the whole system: two regions and an object store.
 gem_sim_test(system
     SOURCES
-        acts.c audiences.c clients.c disks.c ending.c exclusions.c faults.c features.c fetchers.c halves.c library.c
+        acts.c audiences.c clients.c disks.c disturbances.c ending.c exclusions.c faults.c features.c fetchers.c halves.c library.c
         listener.c machines.c nng_clients.c nng_one_way.c nng_wire.c oracle.c plan.c proxies.c
         queue_changes.c queue_rules.c queue_setup.c queue_trace.c rest.c run.c servers.c
         shrink.c store.c test_system.c tools.c ../ledger/nodes.c
         kafka/acts.c kafka/consumers.c kafka/offsets.c kafka/process.c kafka/producers.c
         kafka/sharers.c ../kafka/link.c ../kafka/requests.c
+        mqtt/acts.c mqtt/delivery_rules.c mqtt/ending.c mqtt/fleet.c mqtt/history.c mqtt/pulsar_clients.c
+        mqtt/setup.c mqtt/stored_rules.c mqtt/test_mqtt.c ../mqtt/device.c ../mqtt/device_session.c
     DEPENDS gem_broker_node gem_broker_fetch gem_broker_machines gem_broker_proxy
         gem_broker_config gem_client gem_autorecovery gem_bookie_repairer gem_ledger
         gem_bookie_node gem_meta_node gem_meta_client gem_sim gem_proto gem_runtime

@@ -1,6 +1,7 @@
 // Faults. Each begins up to 20 ms after its step, so that it can hit the next one half-way, and is
 // repaired after its duration. None of them excuses the loss of a message.
 #include "tests/sim/system/clients.h"
+#include "tests/sim/system/mqtt/fleet.h"
 #include "tests/sim/system/nng_clients.h"
 
 enum {
@@ -83,6 +84,7 @@ static void metadata_heal(const struct step *step) {
 
 static void connections_reset(const struct step *step) {
     clients_disconnect(step->region);
+    fleet_disconnect(step->region);
 }
 
 static void nothing_repair(const struct step *step) {
@@ -160,6 +162,13 @@ const struct act fault_rows[] = {
     {"objects are missing", store_hide, WITH(OFFLOAD), .weight = 2, .repair = store_repair},
 };
 const unsigned fault_row_count = COUNT_OF(fault_rows);
+
+const struct act *fault_draw_local(struct rt_random *random) {
+    for (;;) {
+        const struct act *fault = &fault_rows[rt_random_below(random, fault_row_count)];
+        if (fault->is_local && !fault->needs) return fault;
+    }
+}
 
 // THEIR TIMES
 

@@ -466,6 +466,7 @@ bool oracle_txn_shows(const struct transaction *txn) {
 void oracle_disturb(unsigned region, uint64_t unstored_ns, uint64_t until_ns) {
     pushes_settle();
     if (until_ns > facts[region].calm_ns) facts[region].calm_ns = until_ns;
+    disturbance_note(region, until_ns, false);
     EACH_MESSAGE(m) {
         for (unsigned a = 0; a < AUDIENCES; a++) {
             struct fate *fate = &m->in[region].fates[a];
@@ -478,6 +479,7 @@ void oracle_disturb(unsigned region, uint64_t unstored_ns, uint64_t until_ns) {
 void oracle_fault(unsigned region, uint64_t unstored_ns, uint64_t until_ns) {
     oracle_disturb(region, unstored_ns, until_ns);
     if (until_ns > facts[region].faultless_ns) facts[region].faultless_ns = until_ns;
+    disturbance_note(region, until_ns, true);
     memset(facts[region].is_broadcast, 0, sizeof(facts[region].is_broadcast));
 }
 

@@ -45,9 +45,7 @@ static struct step step_draw(const struct choice *choice, struct rt_random *rand
     return step;
 }
 
-void plan_draw(struct plan *plan, uint64_t seed, uint64_t given_features) {
-    struct choice choice = {.count = 0};
-    struct rt_random random;
+void plan_draw_features(struct plan *plan, uint64_t seed, uint64_t given_features) {
     *plan = (struct plan){.seed = seed, .features = given_features};
     for (unsigned f = 0; f < FEATURES; f++) {
         const struct feature_row *row = &feature_rows[f];
@@ -55,11 +53,24 @@ void plan_draw(struct plan *plan, uint64_t seed, uint64_t given_features) {
         if (!(row->needs & ~plan->features) && is_chosen(seed, row->name, row->percent))
             plan->features |= WITH(f);
     }
-    acts_choose(&choice, plan, act_rows, act_row_count, ACT_PERCENT);
+}
+
+void plan_draw_steps(struct plan *plan, const struct act *own, unsigned own_count) {
+    struct choice choice = {.count = 0};
+    struct rt_random random;
+    if (own) acts_choose(&choice, plan, own, own_count, ACT_PERCENT);
+    for (const struct act *act = act_rows; act < act_rows + act_row_count; act++) {
+        if (!own || act->is_general) acts_choose(&choice, plan, act, 1, ACT_PERCENT);
+    }
     acts_choose(&choice, plan, fault_rows, fault_row_count, FAULT_PERCENT);
-    rt_random_split(&random, seed, "steps");
+    rt_random_split(&random, plan->seed, "steps");
     plan->step_count = STEPS_MIN + below(&random, STEPS_MAX - STEPS_MIN + 1);
     for (unsigned i = 0; i < plan->step_count; i++) plan->steps[i] = step_draw(&choice, &random);
+}
+
+void plan_draw(struct plan *plan, uint64_t seed, uint64_t given_features) {
+    plan_draw_features(plan, seed, given_features);
+    plan_draw_steps(plan, NULL, 0);
 }
 
 void plan_remove_feature(struct plan *plan, enum feature feature) {
@@ -85,7 +96,7 @@ void plan_print(const struct plan *plan, FILE *out) {
         if (step->act->repair)
             fprintf(out, "for %u ms", step->duration_ms);
         else
-            fprintf(out, "%s", topic_names[step->topic]);
+            fprintf(out, "%s", plan->features & WITH(MQTT) ? "mqtt" : topic_names[step->topic]);
         fprintf(out, ", number %u)", step->number);
         if (step->pause_ms) fprintf(out, ", wait %u ms", step->pause_ms);
         fputc('\n', out);

@@ -50,6 +50,12 @@ enum feature {
     KAFKA_COMPACTS,
     KAFKA_PURGES,
     KAFKA_SHARES,
+    MQTT,  // never drawn: one test gives it to all its seeds
+    MQTT_SHARDS,
+    MQTT_WILLS,
+    MQTT_GROUPS,
+    MQTT_CHECKPOINTS,
+    MQTT_SMALL_CACHE,
     QUEUES,  // never drawn: one test gives it to all its seeds
     QUEUES_BY_NAMESPACE,
     SPLIT,
@@ -78,6 +84,7 @@ struct act {
     uint64_t needs;   // features
     unsigned weight;  // how often it is drawn, if the seed uses it
     bool is_usual;    // every seed uses it
+    bool is_general;  // it concerns no client and no topic
     // Faults only: the repair, after the step's duration. A local fault excuses delays of producers
     // and the loss of recent acknowledgements in its region; the others excuse nothing.
     void (*repair)(const struct step *step);
@@ -136,6 +143,26 @@ enum kafka_reached {
     KAFKA_REACHED_KINDS
 };
 
+// The same for the rules of MQTT.
+enum mqtt_reached {
+    MQTT_RECEIPT,
+    MQTT_RESENT,
+    MQTT_EXACTLY_ONCE,
+    MQTT_REPEATED,
+    MQTT_QUEUED,
+    MQTT_FROM_PULSAR,
+    MQTT_EXPIRING,
+    MQTT_RETAINED,
+    MQTT_SHARED,
+    MQTT_TAKE_OVER,
+    MQTT_SESSION_EXPIRED,
+    MQTT_WILL,
+    MQTT_WILL_DELAYED,
+    MQTT_WILL_CANCELLED,
+    MQTT_RECORDS_COUNTED,
+    MQTT_REACHED_KINDS
+};
+
 // The outcome of a run. Two failures are the same if they have broken the same rule.
 struct verdict {
     char rule[48];  // empty: all rules hold
@@ -144,10 +171,14 @@ struct verdict {
     unsigned deliveries;
     unsigned direct_entries;  // that the bookies have written directly since their last start
     unsigned reached[REACHED_KINDS], kafka_reached[KAFKA_REACHED_KINDS];
+    unsigned mqtt_reached[MQTT_REACHED_KINDS];
 };
 
 // plan.c
 void plan_draw(struct plan *plan, uint64_t seed, uint64_t given_features);
+// The two halves of plan_draw. Unless `own` is NULL, its acts replace all but the general ones.
+void plan_draw_features(struct plan *plan, uint64_t seed, uint64_t given_features);
+void plan_draw_steps(struct plan *plan, const struct act *own, unsigned own_count);
 void plan_remove_feature(struct plan *plan, enum feature feature);  // with all that need it
 void plan_print(const struct plan *plan, FILE *out);
 
@@ -155,5 +186,9 @@ void plan_print(const struct plan *plan, FILE *out);
 struct verdict plan_judge(const struct plan *plan, unsigned planted_bugs, bool is_silent);
 // Removes steps, features and pauses for as long as the same rule breaks.
 void plan_shrink(struct plan *plan, unsigned planted_bugs, struct verdict *verdict);
+
+// test_system.c
+void plan_narrow(struct plan *plan);  // removes the features that GEMINGA_WITHOUT names
+bool plan_report_failure(struct plan *plan, struct verdict *verdict);  // returns whether to go on
 
 #endif

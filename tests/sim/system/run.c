@@ -3,6 +3,7 @@
 #include <unistd.h>
 
 #include "tests/sim/system/clients.h"
+#include "tests/sim/system/mqtt/acts.h"
 
 struct run run;
 const char *const region_names[REGIONS] = {"east", "west"};
@@ -92,6 +93,7 @@ static void system_build(void) {
     for (unsigned r = 0; r < run.regions; r++) region_create(r);
     for (unsigned r = 0; r < run.regions; r++) region_found(r);
     for (unsigned r = 0; r < run.regions; r++) space_prepare(r);
+    if (uses(MQTT)) return mqtt_prepare();
     for (unsigned t = 0; t < TOPICS; t++) {
         run.partitions[t] =
             uses(PARTITIONS) && t == run.plan->seed % TOPICS ? PARTITIONS_AT_FIRST : 0;
@@ -121,7 +123,7 @@ void run_plan(const struct run *options) {
         .seed = run.plan->seed, .log_to_stderr = run.is_tracing, .skips_file_hashes = true});
     system_build();
     for (unsigned i = 0; i < run.plan->step_count; i++) step_run(&run.plan->steps[i]);
-    ending_run();
+    (uses(MQTT) ? mqtt_ending_run : ending_run)();
     trace("END after %llu events", (unsigned long long)rt_sim_events(run.sim));
     _exit(0);
 }

@@ -8,6 +8,7 @@
 #include "tests/sim/ledger/world.h"
 #include "tests/sim/system/kafka/acts.h"
 #include "tests/sim/system/listener.h"
+#include "tests/sim/system/mqtt/acts.h"
 
 enum { FLAGS_MAX = 64 };
 
@@ -115,6 +116,7 @@ static void config_load(struct broker *self) {
     for (unsigned i = 0; uses(OFFLOAD) && !uses(OFFLOAD_BY_POLICY) && i < COUNT_OF(store); i++)
         flags[count++] = store[i];
     for (unsigned i = 0; kafka_is_on() && i < COUNT_OF(kafka); i++) flags[count++] = kafka[i];
+    count += mqtt_flags_add(self->region, flags + count);
     for (unsigned f = 0; f < FEATURES; f++) {
         if (uses((enum feature)f) && feature_rows[f].flag) flags[count++] = feature_rows[f].flag;
     }

@@ -80,11 +80,19 @@ void limits_lift(unsigned region);  // time to live and quotas
 void backup_forget(unsigned region);
 // Clients of the region may be disconnected, but the broker has the time to store what it knows.
 void clients_disturb(unsigned region);
+const struct act *fault_draw_local(struct rt_random *random);  // one that needs no feature
 void fault_begin(const struct step *step);
 void faults_await_repair(unsigned region);  // local ones
 void faults_repair_all(void);
 void regions_separate(bool are_separate);  // besides the fault that does this
 uint64_t regions_outage_end(void);         // of the faults that separate them now; 0: none
+
+// disturbances.c
+
+void disturbance_note(unsigned region, uint64_t until_ns, bool is_fault);  // it begins now
+// Whether no disturbance, or no fault, overlaps the time. Both include the recovery.
+bool region_was_calm(unsigned region, uint64_t from_ns, uint64_t until_ns);
+bool region_was_faultless(unsigned region, uint64_t from_ns, uint64_t until_ns);
 
 // servers.c
 
@@ -121,6 +129,7 @@ void tool_found(unsigned region);
 bool tool_drain(unsigned region, const char *bookie);  // whether it is drained
 // Returns a record of SPACE, or a ledger if `with_ledgers`; NULL: there is none.
 const char *tool_find_leftover(unsigned region, bool with_ledgers);
+unsigned tool_count_records(unsigned region);  // except those of ledgers, which come and go
 
 // rest.c
 

@@ -19,13 +19,14 @@ static bool is_set_to(const char *name, const char *value) {
     return text && strcmp(text, value) == 0;
 }
 
-static void failure_report(struct plan *plan, struct verdict *verdict) {
+bool plan_report_failure(struct plan *plan, struct verdict *verdict) {
     if (!is_set_to("GEMINGA_SHRINK", "0")) plan_shrink(plan, 0, verdict);
     if (getenv("GEMINGA_TEST_LOG") || strcmp(verdict->rule, "nothing crashes") == 0)
         plan_judge(plan, 0, false);
     fprintf(stderr, "seed %llu: %s: %s\n", (unsigned long long)plan->seed, verdict->rule,
             verdict->text);
     plan_print(plan, stderr);
+    return is_set_to("GEMINGA_GO_ON", "1");
 }
 
 #define SIX_FEATURES \
@@ -83,8 +84,7 @@ static uint64_t queue_features_of(uint64_t seed) {
            (seed % 40 == 0 ? FOUR_NEIGHBOURS : 0);
 }
 
-// Removes the features that GEMINGA_WITHOUT names.
-static void features_narrow(struct plan *plan) {
+void plan_narrow(struct plan *plan) {
     char list[400], name[80];
     snprintf(list, sizeof(list), ",%s,",
              getenv("GEMINGA_WITHOUT") ? getenv("GEMINGA_WITHOUT") : "");
@@ -100,7 +100,7 @@ static struct totals seeds_judge(struct test_seeds seeds, uint64_t given_feature
         struct plan plan;
         plan_draw(&plan, seed,
                   given_features == WITH(QUEUES) ? queue_features_of(seed) : given_features);
-        features_narrow(&plan);
+        plan_narrow(&plan);
         struct verdict verdict = plan_judge(&plan, 0, true);
         totals.deliveries += verdict.deliveries;
         totals.direct_entries += verdict.direct_entries;
@@ -109,9 +109,8 @@ static struct totals seeds_judge(struct test_seeds seeds, uint64_t given_feature
         for (unsigned r = 0; r < KAFKA_REACHED_KINDS; r++)
             totals.kafka_reached[r] += verdict.kafka_reached[r];
         if (!verdict.rule[0]) continue;
-        failure_report(&plan, &verdict);
         totals.failures++;
-        if (!is_set_to("GEMINGA_GO_ON", "1")) break;
+        if (!plan_report_failure(&plan, &verdict)) break;
     }
     fprintf(stderr, "%llu deliveries, %llu entries written directly\n", totals.deliveries,
             totals.direct_entries);

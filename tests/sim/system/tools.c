@@ -14,7 +14,7 @@ static struct tool {
     unsigned region;
     void (*begin)(struct rt_machine *machine);
     const char *bookie;
-    bool with_ledgers, is_done;
+    bool with_ledgers, only_counts, is_done;
     char found[400];
 } tool;
 
@@ -26,7 +26,7 @@ static struct {
     struct meta_record_op op;
     struct rt_arena arena;
     const char *path, *paths[PATHS_MAX];
-    unsigned path_count;
+    unsigned path_count, record_count;
 } process;
 
 static void tool_boot(struct rt_sim_program *program, struct rt_machine *machine) {
@@ -132,7 +132,8 @@ static void walk_next(void) {
     if (tool.is_done) return;
     process.path = process.paths[--process.path_count];
     struct rt_bytes path = rt_bytes_of(process.path);
-    if (contains(path, SPACE) || contains(path, "shop%2Fmain"))
+    process.record_count += !contains(path, "/ledgers/");
+    if (!tool.only_counts && (contains(path, SPACE) || contains(path, "shop%2Fmain")))
         return leftover_report(RT_BYTES("", 0));
     if (tool.with_ledgers && contains(path, "/ledgers/0") && contains(path, "/L"))
         meta_record_read(process.access.records, &process.op, path, &process.arena, NULL,
@@ -153,4 +154,11 @@ const char *tool_find_leftover(unsigned region, bool with_ledgers) {
     tool.found[0] = '\0';
     tool_run(region, walk_begin, "the walk through the metadata");
     return tool.found[0] ? tool.found : NULL;
+}
+
+unsigned tool_count_records(unsigned region) {
+    tool.only_counts = true;
+    tool_find_leftover(region, false);
+    tool.only_counts = false;
+    return process.record_count;
 }

@@ -63,9 +63,7 @@ void kafka_requests_interrupt(const struct step *step) {
     struct step fault = *step;
     if (!listener_prepare(step)) return;
     rt_random_seed(&random, run.plan->seed + step->number);
-    do {
-        fault.act = &fault_rows[rt_random_below(&random, fault_row_count)];
-    } while (!fault.act->is_local || fault.act->needs);
+    fault.act = fault_draw_local(&random);
     bool transacts = uses(KAFKA_TRANSACTIONS) && rt_random_below(&random, 2);
     (transacts ? transact_by_kafka : publish_by_kafka)(step);
     time_pass(rt_random_below(&random, MILLISECONDS(transacts ? TXN_MS : PUBLISH_MS)));

@@ -1,0 +1,20 @@
+// MQTT in the model. Its plans have the faults and the general acts of all others, but their own
+// clients, topic and ending.
+#ifndef GEMINGA_TESTS_SIM_SYSTEM_MQTT_ACTS_H
+#define GEMINGA_TESTS_SIM_SYSTEM_MQTT_ACTS_H
+
+#include "tests/sim/system/system.h"
+
+// acts.c
+extern const struct act mqtt_act_rows[];
+extern const unsigned mqtt_act_row_count;
+
+// setup.c
+void mqtt_plan_draw(struct plan *plan, uint64_t seed);
+int mqtt_flags_add(unsigned region, const char **flags);  // of the brokers; returns their number
+void mqtt_prepare(void);
+
+// ending.c
+void mqtt_ending_run(void);
+
+#endif

@@ -1,0 +1,40 @@
+// The features, configuration and data topic of a run with MQTT.
+#include "tests/sim/system/mqtt/acts.h"
+#include "tests/sim/system/mqtt/fleet.h"
+#include "tests/sim/system/mqtt/pulsar_clients.h"
+
+enum { REPLICATION_ONE_IN = 5 };
+
+// Half of the seeds get a second broker, so that shards move. Few get a second region, which has no
+// devices and doubles the cost of a run.
+void mqtt_plan_draw(struct plan *plan, uint64_t seed) {
+    static const enum feature of_other_clients[] = {
+        DELAYS,          SCHEMAS,    REPLICATED_SUBSCRIPTIONS,
+        GLOBAL_POLICIES, SHADOWS,    TIME_TO_LIVE,
+        QUOTAS,          KEY_SHARED, NNG,
+        FETCHES,         MACHINES};
+    plan_draw_features(plan, seed, WITH(MQTT) | (seed % 2 ? WITH(TWO_BROKERS) : 0));
+    for (unsigned i = 0; i < COUNT_OF(of_other_clients); i++)
+        plan_remove_feature(plan, of_other_clients[i]);
+    if (seed % REPLICATION_ONE_IN) plan_remove_feature(plan, REPLICATION);
+    plan_draw_steps(plan, mqtt_act_rows, mqtt_act_row_count);
+}
+
+int mqtt_flags_add(unsigned region, const char **flags) {
+    int count = 0;
+    if (!uses(MQTT) || region != EAST) return 0;
+    flags[count++] = "--mqttListeners=mqtt://0.0.0.0:1883/" SPACE;
+    flags[count++] = "--geminga.mqttStopMs=100";
+    flags[count++] = uses(MQTT_SHARDS) ? "--geminga.mqttShards=3" : "--geminga.mqttShards=1";
+    return count;
+}
+
+// If retention keeps the messages for the auditor, the first client may create the topic.
+void mqtt_prepare(void) {
+    fleet_open();
+    if (uses(RETENTION) && !uses(PARTITIONS) && !uses(REPLICATION)) return;
+    for (unsigned r = 0; r < run.regions; r++)
+        rest_insist(r, "PUT", uses(PARTITIONS) ? "2" : "1", TOPIC_PATH "/partitions", DATA_TOPIC);
+    rest_insist(EAST, "PUT", "{\"ledgerId\":-1,\"entryId\":-1}",
+                TOPIC_PATH "/subscription/" AUDITOR, DATA_TOPIC);
+}

@@ -1,0 +1,44 @@
+// The model of the whole system with MQTT's devices. test_system.c names the environment variables.
+#include <criterion/criterion.h>
+
+#include "tests/lib/seeds.h"
+#include "tests/sim/system/mqtt/acts.h"
+
+enum { SEEDS = 100 };
+
+Test(sim_system, mqtt_keeps_its_rules_where_features_meet, .timeout = 100000,
+     .description = TEST_SEEDED) {
+    static const char *const situations[MQTT_REACHED_KINDS] = {
+        [MQTT_RECEIPT] = "publishes that were acknowledged on their connection",
+        [MQTT_RESENT] = "publishes that were acknowledged on a later one",
+        [MQTT_EXACTLY_ONCE] = "deliveries with QoS 2",
+        [MQTT_REPEATED] = "deliveries with DUP",
+        [MQTT_QUEUED] = "deliveries that had waited for their device",
+        [MQTT_FROM_PULSAR] = "deliveries from Pulsar",
+        [MQTT_EXPIRING] = "deliveries with an expiry",
+        [MQTT_RETAINED] = "deliveries of retained messages",
+        [MQTT_SHARED] = "deliveries to a shared group",
+        [MQTT_TAKE_OVER] = "successors of abandoned connections",
+        [MQTT_SESSION_EXPIRED] = "sessions that had to expire",
+        [MQTT_WILL] = "wills",
+        [MQTT_WILL_DELAYED] = "wills with a delay",
+        [MQTT_WILL_CANCELLED] = "wills that had to be cancelled",
+        [MQTT_RECORDS_COUNTED] = "counts of the metadata"};
+    unsigned long long reached[MQTT_REACHED_KINDS] = {0}, failures = 0;
+    struct test_seeds seeds = test_seeds_begin(SEEDS, NULL, 0);
+    for (uint64_t seed = 0; test_seeds_next(&seeds, &seed);) {
+        struct plan plan;
+        mqtt_plan_draw(&plan, seed);
+        plan_narrow(&plan);
+        struct verdict verdict = plan_judge(&plan, 0, true);
+        for (unsigned r = 0; r < MQTT_REACHED_KINDS; r++) reached[r] += verdict.mqtt_reached[r];
+        if (!verdict.rule[0]) continue;
+        failures++;
+        if (!plan_report_failure(&plan, &verdict)) break;
+    }
+    for (unsigned r = 0; r < MQTT_REACHED_KINDS; r++) {
+        fprintf(stderr, "%8llu %s\n", reached[r], situations[r]);
+        cr_expect(failures || seeds.count < SEEDS || reached[r], "there were no %s", situations[r]);
+    }
+    cr_assert_eq(failures, 0, "%llu seeds have broken a rule", failures);
+}
