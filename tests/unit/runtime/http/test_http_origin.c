@@ -3,7 +3,7 @@
 #include "runtime/http/http_origin.h"
 
 static bool is_served(struct rt_http_page page, bool is_loopback, const char *allowed) {
-    const struct rt_http_sites sites = {is_loopback, "broker.example", allowed};
+    const struct rt_http_sites sites = {is_loopback, "broker.example", allowed, false};
     return !rt_http_page_refusal(&page, &sites);
 }
 
