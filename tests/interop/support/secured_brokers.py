@@ -23,7 +23,7 @@ class SecuredBrokers:
         self.authority = self.files.path("ca.pem")
         self.cluster = test.enterContext(Cluster(1))
 
-    def add(self):
+    def add(self, *config):
         """Starts a broker. Its `url` and `web` are the addresses with TLS, and `name` is its id."""
         port, web_port = free_ports(2)
         broker = Broker(self.cluster, Address(), (
@@ -36,7 +36,7 @@ class SecuredBrokers:
             f"tlsKeyFilePath={self.files.path('server.key')}",
             "brokerClientTlsEnabled=true", f"brokerClientTrustCertsFilePath={self.authority}",
             "brokerClientAuthenticationPlugin=org.apache.pulsar.client.impl.auth.AuthenticationToken",
-            f"brokerClientAuthenticationParameters=token:{ADMIN}"))
+            f"brokerClientAuthenticationParameters=token:{ADMIN}", *config))
         broker.url, broker.web = f"pulsar+ssl://127.0.0.1:{port}", f"https://127.0.0.1:{web_port}"
         broker.name = f"127.0.0.1:{broker.address.http_port}"
         self.test.addCleanup(broker.close)
