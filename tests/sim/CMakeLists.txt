@@ -275,6 +275,12 @@ gem_sim_test(service
     DEPENDS gem_broker_machines gem_broker_fetch gem_broker_node gem_broker_config gem_client gem_bookie_repairer gem_ledger
         gem_bookie_node gem_meta_node gem_meta_client gem_sim gem_proto gem_runtime)
 
+# The log of an MQTT shard on two whole brokers.
+gem_sim_test(shard_log
+    SOURCES service/cluster.c service/shard_model.c service/test_shard_log.c ledger/founder.c ledger/nodes.c ledger/stack.c
+    DEPENDS gem_broker_mqtt gem_broker_machines gem_broker_node gem_broker_config gem_client gem_bookie_repairer gem_ledger
+        gem_bookie_node gem_meta_node gem_meta_client gem_sim gem_proto gem_runtime)
+
 # Time to live of messages, and the mover, on two whole brokers.
 gem_sim_test(expiry
     SOURCES queues/expiry/test_expiry.c queues/expiry/test_mover.c queues/expiry/users.c service/cluster.c

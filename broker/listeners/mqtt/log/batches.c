@@ -156,6 +156,8 @@ static void entries_append(struct mqtt_log *log) {
     struct rt_bytes messages = rt_buf_bytes(&self->messages);
     struct rt_bytes records = rt_buf_bytes(&self->records);
     uint8_t encoded[ENTRY_HEAD_BYTES_MAX + MQTT_PIECE_BYTES];
+    // The entries of a pass must not make the next one due.
+    size_t entry_cost = log->passes.phase == MQTT_PASS_NONE ? MQTT_ENTRY_COST_BYTES : 0;
     for (struct mqtt_entry entry = {.is_first = true}; !entry.is_last; entry.is_first = false) {
         struct rt_writer w = rt_writer_over(encoded, sizeof(encoded));
         entry.messages = bytes_take(&messages, MQTT_PIECE_BYTES);
@@ -166,7 +168,7 @@ static void entries_append(struct mqtt_log *log) {
         mqtt_entry_write(&w, &entry);
         assert(!rt_writer_failed(&w));
         broker_own_log_append(log->machine, RT_BYTES(encoded, w.written));
-        self->grown_bytes += w.written + MQTT_ENTRY_COST_BYTES;
+        self->grown_bytes += w.written + entry_cost;
         self->next_entry++;
     }
 }
