@@ -5,6 +5,7 @@
 
 #include "broker/names.h"
 
+#define BROKER_OWN_LOG_LISTENER "mqtt"  // runs their machines
 #define BROKER_OWN_LOG_REFUSAL "The topic is the log of a state machine, and only that may use it"
 
 static inline bool broker_name_is_own_log(const struct broker_name *topic) {

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "broker/cluster/owners/owners_internal.h"
+#include "runtime/log.h"
 
 enum { REPORT_MS = 1000 };
 
@@ -221,6 +222,27 @@ void broker_owners_release(struct broker_owners *owners, struct rt_bytes space,
     owners_released(owners, release);
 }
 
+static void hand_over_later(struct broker_owners *owners) {
+    enum { HAND_OVER_MS = 3000 };  // the leader has this long to learn of a new broker
+    if (!rt_timer_is_armed(&owners->hand_over) && owners_may_hand_over(owners))
+        rt_timer_after(&owners->hand_over, HAND_OVER_MS * RT_NS_PER_MS);
+}
+
+static void hand_over_fire(struct rt_timer *timer) {
+    struct broker_owners *owners = rt_container_of(timer, struct broker_owners, hand_over);
+    struct owned *owned, *next;
+    hand_over_later(owners);
+    HASH_ITER (hh, owners->items, owned, next) {
+        if (owned->state != OWNED_HELD || !owned_has_better_place(owned)) continue;
+        rt_log_info("broker", "a bundle is left to brokers with the MQTT listener bundle=%s",
+                    owned->name);
+        if (owners->ways)
+            owners->ways->release(owned, NULL);
+        else
+            owned_leave(owned);
+    }
+}
+
 // STARTING AND CLOSING
 
 static void on_rebound(struct broker_bundle_ranges *bounds,
@@ -234,6 +256,7 @@ static void on_peers(struct broker_peers *peers) {
     size_t brokers = HASH_COUNT(peers->cluster.members);
     if (brokers < owners->brokers) broker_adoption_soon(&owners->adoption);
     owners->brokers = brokers;
+    hand_over_later(owners);
     HASH_ITER (hh, owners->items, owned, next) owned_decide(owned);
     if (owners->ways) owners->ways->peers_changed(owners);
 }
@@ -261,6 +284,7 @@ struct broker_owners *broker_owners_new(struct rt_loop *loop,
     owners->peers.settings = options->settings ? options->settings : &broker_load_defaults;
     rt_list_init(&owners->open);
     rt_timer_init(&owners->report, loop, report_fire, "broker.report");
+    rt_timer_init(&owners->hand_over, loop, hand_over_fire, "broker.hand_over");
     return owners;
 }
 
@@ -300,6 +324,7 @@ void broker_owners_stop(struct broker_owners *owners) {
     if (owners->is_stopping) return;
     owners->is_stopping = true;
     rt_timer_cancel(&owners->report);
+    rt_timer_cancel(&owners->hand_over);
     broker_adoption_stop(&owners->adoption);
     if (owners->is_started) broker_peers_leave(&owners->peers);
     if (owners->ways) owners->ways->stop(owners);

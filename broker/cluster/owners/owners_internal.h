@@ -52,7 +52,7 @@ struct broker_owners {
     struct broker_peers peers;
     struct owned *items;
     struct rt_list open;  // struct broker_ask without an answer
-    struct rt_timer report;
+    struct rt_timer report, hand_over;
     struct broker_load_usage usage[BROKER_LOAD_RESOURCES];
     struct broker_load_totals reported;  // in the last load report
     uint64_t began_ms;
@@ -87,6 +87,11 @@ void owners_ask_end(struct broker_ask *ask, rt_err err);
 void owners_report_later(struct broker_owners *owners);
 void owners_part_closed(struct broker_owners *owners);
 void owners_released(struct broker_owners *owners, struct broker_release *release);
+
+// hand_over.c
+// Whether another broker has the MQTT listener, and this one has not.
+bool owners_may_hand_over(const struct broker_owners *owners);
+bool owned_has_better_place(const struct owned *owned);
 
 // groups.c
 // Whether the anti-affinity groups are known that matter for this bundle. If not, they are read,

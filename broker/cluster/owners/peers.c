@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "broker/config/config.h"
+#include "broker/machine_names.h"
 #include "runtime/log.h"
 
 #define BROKERS "/loadbalance/brokers"
@@ -288,6 +289,19 @@ static bool is_registered(const struct broker_load_rules *rules,
     return broker_peers_find(peers, member->id) != NULL;
 }
 
+bool broker_peer_runs_own_logs(const struct broker_peer *peer) {
+    return peer &&
+           json_object_get(json_object_get(peer->record, "protocols"), BROKER_OWN_LOG_LISTENER);
+}
+
+static bool is_suited(const struct broker_load_rules *rules,
+                      const struct broker_load_bundle *bundle,
+                      const struct broker_load_member *member) {
+    const struct broker_peers *peers = rt_container_of(rules, struct broker_peers, rules);
+    return strcmp(bundle->space->name, BROKER_LEADER_SPACE) != 0 ||
+           broker_peer_runs_own_logs(broker_peers_find(peers, member->id));
+}
+
 bool broker_peers_can_choose(const struct broker_peers *peers) {
     return peers->is_known && peers->records.is_current;
 }
@@ -344,6 +358,7 @@ void broker_peers_open(struct broker_peers *peers, struct rt_loop *loop,
     peers->lead.changed = lead_changed;
     peers->lead.is_former = is_former_lead;
     peers->rules.permits = is_registered;
+    peers->rules.suits = is_suited;
     peers->liveness.died = on_died;
     peers->records.changed = on_rules;
     broker_liveness_open(&peers->liveness, loop, access);

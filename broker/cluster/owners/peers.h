@@ -85,6 +85,8 @@ bool broker_peer_is_self(const struct broker_peer *peer);
 // Whether it can take a bundle that is offered to it by `unload?destinationBroker=`. Pulsar's
 // brokers cannot: their leader remembers the destination until the next lookup. NULL: no.
 bool broker_peer_takes_bundles(const struct broker_peer *peer);
+// Whether it has the listener for the topics of broker/machine_names.h. NULL: no.
+bool broker_peer_runs_own_logs(const struct broker_peer *peer);
 // Remembers the broker that the next lookup of a bundle without an owner has to choose. Only the
 // leader is asked.
 void broker_peers_promise(struct broker_peers *peers, const char *name,

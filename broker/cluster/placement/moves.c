@@ -81,7 +81,9 @@ bool broker_load_may_get(const struct broker_load_plan *plan,
     bool has_room =
         usage <= plan->settings->overloaded ||
         usage <= broker_load_usage(bundle->at, plan->settings) + plan->settings->threshold;
-    return to != bundle->at && to->reported_ms && has_room &&
+    bool suits = broker_load_suits(plan->rules, bundle, to) ||
+                 !broker_load_suits(plan->rules, bundle, bundle->at);
+    return to != bundle->at && to->reported_ms && has_room && suits &&
            to->topics + bundle->stats.topics <= plan->settings->topics_max &&
            broker_load_permits(plan->rules, plan->cluster, bundle, to) &&
            keeps_apart(plan, bundle, to);

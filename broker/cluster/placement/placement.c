@@ -19,6 +19,8 @@ void broker_load_members_count(struct broker_load_cluster *cluster,
 
 struct order {
     const struct broker_load_settings *settings;
+    const struct broker_load_rules *rules;
+    const struct broker_load_bundle *bundle;
     double least_usage;  // of the brokers that may have the bundle
     bool spreads;        // counts bundles of the namespace before the rate
     uint32_t seed;
@@ -43,7 +45,9 @@ static int member_compare(const struct order *order, const struct broker_load_me
     bool is_full_a = is_overloaded(order, a), is_full_b = is_overloaded(order, b);
     bool is_crowded_a = a->topics > settings->topics_max;
     bool is_crowded_b = b->topics > settings->topics_max;
-    int result = is_crowded_a - is_crowded_b;
+    int result = broker_load_suits(order->rules, order->bundle, b) -
+                 broker_load_suits(order->rules, order->bundle, a);
+    if (!result) result = is_crowded_a - is_crowded_b;
     if (!result) result = is_full_a - is_full_b;
     if (!result) result = broker_load_apart_compare(a, b);
     if (!result && order->spreads) result = compare(a->has.siblings, b->has.siblings);
@@ -61,6 +65,8 @@ struct broker_load_member *broker_load_place(struct broker_load_cluster *cluster
                                              struct broker_load_bundle *bundle) {
     static const char system[] = "pulsar/system/";
     struct order order = {.settings = settings,
+                          .rules = rules,
+                          .bundle = bundle,
                           .least_usage = HUGE_VAL,
                           .spreads = settings->spreads_namespaces ||
                                      strncmp(bundle->name, system, strlen(system)) == 0,

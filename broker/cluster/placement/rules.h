@@ -11,6 +11,10 @@ struct broker_load_rules {
     // Whether a broker may have a bundle, before policies are considered. NULL: all may.
     bool (*permits)(const struct broker_load_rules *rules, const struct broker_load_bundle *bundle,
                     const struct broker_load_member *member);
+    // Whether a broker can serve all that the bundle has. One that cannot gets it only if no other
+    // broker may. NULL: all can.
+    bool (*suits)(const struct broker_load_rules *rules, const struct broker_load_bundle *bundle,
+                  const struct broker_load_member *member);
     struct broker_isolation *isolation;  // NULL: no policies
     json_t *domains;                     // maps ids of brokers to failure domains; NULL: disabled
     unsigned version;                    // of `isolation`
@@ -26,6 +30,12 @@ bool broker_load_permits(const struct broker_load_rules *rules,
                          const struct broker_load_cluster *cluster,
                          const struct broker_load_bundle *bundle,
                          struct broker_load_member *member);
+
+static inline bool broker_load_suits(const struct broker_load_rules *rules,
+                                     const struct broker_load_bundle *bundle,
+                                     const struct broker_load_member *member) {
+    return !rules->suits || rules->suits(rules, bundle, member);
+}
 
 // Sets `apart` of each broker: how many namespaces of the bundle's anti-affinity group it has
 // without this bundle. All are 0 if the namespace is in no group.
