@@ -132,7 +132,8 @@ static rt_err topic_parse(struct rt_bytes given, struct rt_bytes space, struct r
                      (int)given.size, (const char *)given.data);
     const char *text = rt_arena_text(arena, rt_buf_bytes(&full));
     rt_buf_fini(&full);
-    if (broker_name_parse(rt_bytes_of(text), topic) || broker_namespace_cluster(topic->space).size)
+    if (broker_name_parse(rt_bytes_of(text), topic) ||
+        broker_namespace_cluster(topic->space).size || strstr(text, "/./") || strstr(text, "/../"))
         return rt_why_set(why, RT_EINVAL,
                           "'topic' must be NAME or persistent://TENANT/NAMESPACE/NAME");
     if (!mqtt_topic_can_hold_data(topic))

@@ -1,0 +1,272 @@
+// Rules, permissions and the conversion of messages. JSON is written with ' in place of ".
+#include <criterion/criterion.h>
+
+#include "broker/listeners/mqtt/rules/conversion.h"
+#include "broker/listeners/mqtt/rules/permissions.h"
+
+#define HERE "persistent://t/n/"
+#define B(text) rt_bytes_of(text)
+#define ACTOR(role_name, id) (&(struct mqtt_actor){.client = B(id), .role = B(role_name)})
+
+static struct mqtt_rules *rules;
+static struct mqtt_route route;
+static struct mqtt_conversion conversion;
+static struct mqtt_message converted;
+static struct rt_why why;
+
+static const char records[] =
+    "'t':{'adminRoles':['boss']},"
+    "'t/n':{'auth_policies':{'namespace_auth':{'writer':['produce']},'destination_auth':{"
+    "'" HERE "mqtt':{'plain':['produce','consume']},'" HERE
+    "cmd':{'reader':['consume']},"
+    "'" HERE
+    "site-a':{'site':['produce']}}}},"
+    "'o/p':{'auth_policies':{'namespace_auth':{'boss':['consume'],'stranger':['consume']}}}";
+
+static const char fleet[] =
+    "'rulesSetBy':{'role':'boss'},'rules':["
+    "{'filter':'f/+/cmd/#','topic':'cmd','orderBy':[2]},"
+    "{'filter':'f/#','topic':'tele','orderBy':[3,2],'direction':'to-pulsar','batches':true},"
+    "{'filter':'s/+/#','topic':'site-{2}','direction':'to-pulsar'},"
+    "{'filter':'any/+','topic':'{2}','direction':'to-pulsar'},"
+    "{'filter':'alerts/#','topic':'o/p/alerts','direction':'from-pulsar','name':'alerts/all'},"
+    "{'filter':'out/#','topic':'o/p/out'}]";
+
+static rt_err load_with(const char *document, const char *grants, bool authorizes) {
+    struct rt_buf text = {0};
+    rt_buf_print(
+        &text,
+        "{'space':'t/n','superusers':'x, root','authorizes':%s,'records':{%s},'document':{%s}}",
+        authorizes ? "true" : "false", grants, document);
+    for (size_t i = 0; i < text.size; i++) text.data[i] = text.data[i] == '\'' ? '"' : text.data[i];
+    mqtt_rules_drop(rules);
+    rules = NULL;
+    rt_err err = mqtt_rules_decode(rt_buf_bytes(&text), &rules, &why);
+    rt_buf_fini(&text);
+    return err;
+}
+
+static void load(const char *document) {
+    cr_assert_eq(load_with(document, records, true), RT_OK, "%s", why.text);
+}
+
+static bool routes(const char *name, const char *topic, const char *key) {
+    return !mqtt_rules_route(rules, B(name), &route) && rt_bytes_equal(route.topic, B(topic)) &&
+           rt_bytes_equal(route.ordering_key, B(key));
+}
+
+// MAPPING
+
+Test(mqtt_rules, the_first_matching_rule_gives_topic_and_ordering_key) {
+    load(fleet);
+    cr_assert(routes("f/7/cmd/go", HERE "cmd", "7") && route.listed->is_read &&
+              !route.allows_batches);
+    cr_assert(routes("f/7/speed", HERE "tele", "speed/7") && !route.listed->is_read &&
+              route.allows_batches);
+    cr_assert(routes("f", HERE "tele", "/"));
+    cr_assert(routes("s/a/b", HERE "site-a", "s/a/b") && !route.listed);
+    cr_assert(routes("$own/x", HERE "mqtt", "$own/x") && !route.has_ordering_key);
+    cr_assert(routes("$SYSTEM", HERE "mqtt", "$SYSTEM"));
+    const struct mqtt_data_topic *commands = mqtt_rules_find_topic(rules, B(HERE "cmd"));
+    cr_assert(mqtt_rules_topic_can_match(rules, commands, B("+/7/#")));
+    cr_assert_not(mqtt_rules_topic_can_match(rules, commands, B("f/+/speed")));
+}
+
+Test(mqtt_rules, levels_reach_no_system_topic_partition_or_topic_of_another_rule) {
+    static const char *const names[] = {"any/__change_events",
+                                        "any/x-partition-0",
+                                        "any/mqtt",
+                                        "any/cmd",
+                                        "any/..",
+                                        "any/",
+                                        "any/a b",
+                                        "s//x"};
+    load(fleet);
+    cr_assert(routes("any/X.1", HERE "X.1", "any/X.1"));
+    for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
+        cr_expect_eq(mqtt_rules_route(rules, B(names[i]), &route), RT_EINVAL, "%s", names[i]);
+}
+
+Test(mqtt_rules, some_names_are_closed_even_without_authorization) {
+    static const char *const names[] = {"$SYS", "$SYS/x", "$share/g/x", "alerts/all"};
+    cr_assert_eq(load_with(fleet, "'t/n':{}", false), RT_OK);
+    cr_assert(mqtt_rules_allow_all(rules) && mqtt_may_publish(rules, ACTOR("", "c"), B("out/x")));
+    for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
+        cr_expect_eq(mqtt_rules_route(rules, B(names[i]), &route), RT_EACCESS);
+        cr_expect_not(mqtt_may_publish(rules, ACTOR("", "c"), B(names[i])));
+    }
+}
+
+Test(mqtt_rules, a_rule_for_another_tenant_needs_the_permission_of_its_setter) {
+    load(fleet);
+    cr_assert_not(mqtt_rules_find_topic(rules, B("persistent://o/p/alerts"))->may_create);
+    cr_assert_null(mqtt_rules_find_topic(rules, B("persistent://o/p/out")));
+    cr_assert_eq(mqtt_rules_route(rules, B("out/x"), &route), RT_EACCESS);
+    cr_assert_eq(load_with(fleet, "'t/n':{},'o/p':{}", true), RT_OK);
+    cr_assert_not(mqtt_may_receive(rules, ACTOR("root", "c"), B("alerts/all")));
+    cr_assert(routes("f/7/cmd", HERE "cmd", "7"));
+}
+
+Test(mqtt_rules, a_missing_namespace_has_no_topic_and_admits_nobody) {
+    size_t count;
+    cr_assert_eq(load_with(fleet, "", false), RT_OK);
+    mqtt_rules_topics(rules, &count);
+    cr_assert_eq(count, 0);
+    cr_assert_not(mqtt_rules_allow_all(rules) || mqtt_may_connect(rules, ACTOR("root", "c")));
+}
+
+Test(mqtt_rules, a_faulty_document_is_refused_with_its_place) {
+    static const char *const cases[][2] = {
+        {"'rules':{}", "'rules' must be a JSON array"},
+        {"'rules':[{'filter':'a'}]", "rule 1: 'topic' needs a text"},
+        {"'rules':[{'filter':'a+','topic':'x'}]", "not a topic filter"},
+        {"'rules':[{'filter':'a','topic':'x','direction':'up'}]", "'direction'"},
+        {"'rules':[{'filter':'a/+','topic':'x','orderBy':[3]}]", "'orderBy'"},
+        {"'rules':[{'filter':'a/+','topic':'x{2}'}]", "only the topic of a to-pulsar rule"},
+        {"'rules':[{'filter':'+','topic':'t/{1}/x','direction':'to-pulsar'}]", "'topic'"},
+        {"'rules':[{'filter':'+','topic':'x{','direction':'to-pulsar'}]", "such as {2}"},
+        {"'rules':[{'filter':'a','topic':'../n/x'}]", "'topic'"},
+        {"'rules':[{'filter':'a','topic':'pulsar/system/__mqtt_sessions'}]", "system topic"},
+        {"'rules':[{'filter':'a','topic':'non-persistent://t/n/x'}]", "must be persistent"},
+        {"'rules':[{'filter':'a','topic':'mqtt','direction':'to-pulsar'}]", "cannot use"},
+        {"'rules':[{'filter':'#','topic':'x'},{'filter':'a','topic':'y'}]", "rule 2: it never"},
+        {"'rules':[{'filter':'a','topic':'x','direction':'from-pulsar','name':'b'}]", "must match"},
+        {"'permissions':[{'role':'a','denny':[]}]", "pattern 1: the member 'denny'"},
+        {"'permissions':[{'publish':['#']}]", "'role' needs a text"},
+        {"'permissions':[{'role':'*a*'}]", "one * at most"},
+        {"'permissions':[{'role':'a','clientId':'${clientid}'}]", "but ${role}"},
+        {"'permissions':[{'role':'a','deny':['${clientId}']}]", "takes no variables but"},
+        {"'permissions':[{'role':'a','deny':['$share/g/a']}]", "without $share"},
+    };
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+        cr_expect_eq(load_with(cases[i][0], records, true), RT_EINVAL, "%s", cases[i][0]);
+        cr_expect(strstr(why.text, cases[i][1]), "%s: %s", cases[i][0], why.text);
+    }
+}
+
+// PERMISSIONS
+
+Test(mqtt_permissions, without_patterns_the_grants_on_the_data_topic_decide) {
+    load(fleet);
+    cr_assert(mqtt_may_connect(rules, ACTOR("reader", "c")) &&
+              mqtt_may_connect(rules, ACTOR("site", "c")));
+    cr_assert_not(mqtt_may_connect(rules, ACTOR("stranger", "c")) ||
+                  mqtt_may_connect(rules, ACTOR("", "c")));
+    cr_assert(mqtt_may_publish(rules, ACTOR("plain", "c"), B("x")));
+    cr_assert_not(mqtt_may_publish(rules, ACTOR("plain", "c"), B("f/1/cmd")));
+    cr_assert(mqtt_may_publish(rules, ACTOR("site", "c"), B("s/a")));
+    cr_assert_not(mqtt_may_publish(rules, ACTOR("site", "c"), B("s/b")));
+    cr_assert_not(mqtt_may_subscribe(rules, ACTOR("writer", "c"), B("#")));
+    cr_assert_not(mqtt_may_subscribe(rules, ACTOR("plain", "c"), B("$share/g/f/1/cmd")));
+    cr_assert(mqtt_may_subscribe(rules, ACTOR("reader", "c"), B("#")));
+    cr_assert(mqtt_may_receive(rules, ACTOR("reader", "c"), B("f/1/cmd")));
+    cr_assert_not(mqtt_may_receive(rules, ACTOR("reader", "c"), B("x")));
+    cr_assert(mqtt_may_receive(rules, ACTOR("boss", "c"), B("x")));
+}
+
+static const char patterns[] =
+    "'permissions':["
+    "{'role':'dev-*','clientId':'${role}','publish':['f/${clientid}/#'],'subscribe':['a/+','b/"
+    "#'],'deny':['b/secret/#']},"
+    "{'role':'free','publish':['${clientid}/x'],'subscribe':['${clientid}/#']},"
+    "{'role':'*-app','clientId':'${role}:*','publish':['#'],'deny':['own/${clientid}']},"
+    "{'role':'dev-1','clientId':'dev-1','publish':['#']}]";
+
+Test(mqtt_permissions, the_first_pattern_for_role_and_client_id_decides) {
+    load(patterns);
+    cr_assert(mqtt_may_publish(rules, ACTOR("dev-1", "dev-1"), B("f/dev-1/speed")));
+    cr_assert_not(mqtt_may_publish(rules, ACTOR("dev-1", "dev-1"), B("f/dev-2/speed")));
+    cr_assert_not(mqtt_may_connect(rules, ACTOR("dev-1", "dev-2")));
+    cr_assert_not(mqtt_may_connect(rules, ACTOR("dev-*", "dev-2")));
+    cr_assert_not(mqtt_may_connect(rules, ACTOR("plain", "c")));
+    cr_assert(mqtt_may_connect(rules, ACTOR("my-app", "my-app:2")));
+    cr_assert(mqtt_may_receive(rules, ACTOR("root", "c"), B("b/secret")));
+    load("'permissions':[]");
+    cr_assert_not(mqtt_may_connect(rules, ACTOR("plain", "c")));
+}
+
+Test(mqtt_permissions, a_filter_has_to_be_covered_and_denials_hold_at_delivery) {
+    const struct mqtt_actor *device = ACTOR("dev-1", "dev-1");
+    load(patterns);
+    cr_assert(mqtt_may_subscribe(rules, device, B("a/+")) &&
+              mqtt_may_subscribe(rules, device, B("$share/g/a/1")));
+    cr_assert_not(mqtt_may_subscribe(rules, device, B("a/#")) ||
+                  mqtt_may_subscribe(rules, device, B("$share/g/#")));
+    cr_assert_not(mqtt_may_subscribe(rules, device, B("b/secret/+")));
+    cr_assert(mqtt_may_subscribe(rules, device, B("b/#")) &&
+              mqtt_may_receive(rules, device, B("b/open")));
+    cr_assert_not(mqtt_may_receive(rules, device, B("b/secret")));
+}
+
+Test(mqtt_permissions, no_client_id_widens_a_pattern_or_escapes_a_denial) {
+    static const char *const cases[][2] = {
+        {"+", "v/x"}, {"#", "v/x"}, {"v/w", "v/w/x"}, {"", "/x"}, {"$v", "$v/x"}};
+    load(patterns);
+    cr_assert(mqtt_may_receive(rules, ACTOR("free", "v"), B("v/x")));
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+        cr_expect_not(mqtt_may_receive(rules, ACTOR("free", cases[i][0]), B(cases[i][1])));
+        cr_expect_not(mqtt_may_publish(rules, ACTOR("free", cases[i][0]), B(cases[i][1])));
+    }
+    cr_assert(mqtt_may_publish(rules, ACTOR("a-app", "a-app:1"), B("x")));
+    cr_assert_not(mqtt_may_publish(rules, ACTOR("a-app", "a-app:/"), B("own/a-app:/")));
+}
+
+Test(mqtt_permissions, the_roles_that_a_token_lists_count_in_place_of_its_subject) {
+    load("");
+    cr_assert(mqtt_may_connect(rules, &(struct mqtt_actor){B("c"), B("r"), B("r\nplain\n")}));
+    cr_assert_not(mqtt_may_connect(rules, &(struct mqtt_actor){B("c"), B("plain"), B("\n")}));
+    load(patterns);
+    cr_assert(mqtt_may_connect(rules, &(struct mqtt_actor){B("dev-1"), B("r"), B("r\ndev-1\n")}));
+    cr_assert(mqtt_may_connect(rules, &(struct mqtt_actor){B("c"), B("r"), B("r\nroot\n")}));
+}
+
+// CONVERSION
+
+static bool is_named(const char *topic, const char *producer, const char *key, const char *name) {
+    const struct broker_message message = {
+        .key = B(key), .has_key = *key, .producer_name = B(producer)};
+    if (!mqtt_message_from_broker(&conversion, rules, B(topic), &message, &converted)) return !name;
+    return name && rt_bytes_equal(converted.topic, B(name));
+}
+
+Test(mqtt_conversion, a_topic_carries_only_its_own_names_unless_a_device_has_published) {
+    load(fleet);
+    cr_assert(is_named(HERE "cmd", "p", "f/1/cmd", "f/1/cmd") && converted.qos == 1 &&
+              !converted.retain);
+    cr_assert(is_named(HERE "cmd", "p", "x", NULL) && is_named(HERE "mqtt", "p", "f/1/cmd", NULL));
+    cr_assert(is_named(HERE "mqtt", "p", "", NULL) && is_named(HERE "mqtt", "p", "a/+", NULL));
+    cr_assert(is_named(HERE "mqtt", "p", "$SYS/x", NULL));
+    cr_assert(is_named("persistent://o/p/alerts", "p", "alerts/fire", "alerts/fire"));
+    cr_assert(is_named("persistent://o/p/alerts", "p", "f/1/cmd", "alerts/all"));
+    cr_assert(is_named(HERE "former", MQTT_PRODUCER_PREFIX "t/n/c/0", "f/1/cmd", "f/1/cmd"));
+    cr_assert(is_named(HERE "former", MQTT_PRODUCER_PREFIX "t/n2/c/0", "f/1/cmd", NULL));
+}
+
+Test(mqtt_conversion, invalid_and_repeated_values_of_a_producer_are_left_out) {
+    static const char *const pairs[][2] = {{"mqtt.qos", "3"},
+                                           {"mqtt.expiry", "4294967296"},
+                                           {"mqtt.format", "1"},
+                                           {"mqtt.format", "0"},
+                                           {"mqtt.responseTopic", "a/#"},
+                                           {"mqtt.correlation", "?"},
+                                           {"mqtt.contentType", "\xff"},
+                                           {"mqtt.client", "c"},
+                                           {"mqtt.later", "x"},
+                                           {"k", "\xff"},
+                                           {"k", "v"}};
+    enum { COUNT = sizeof(pairs) / sizeof(pairs[0]) };
+    struct proto_pulsar_property properties[COUNT];
+    for (size_t i = 0; i < COUNT; i++)
+        properties[i] =
+            (struct proto_pulsar_property){.key = B(pairs[i][0]), .value = B(pairs[i][1])};
+    const struct broker_message message = {.key = B("YS9i"),
+                                           .has_key = true,
+                                           .key_is_base64 = true,
+                                           .properties = properties,
+                                           .properties_count = COUNT};
+    load("");
+    cr_assert(mqtt_message_from_broker(&conversion, rules, B(HERE "mqtt"), &message, &converted));
+    cr_assert(rt_bytes_equal(converted.topic, B("a/b")));
+    cr_assert(converted.qos == 1 && !converted.expires && !converted.client.size);
+    cr_assert(rt_bytes_equal(converted.properties, RT_BYTES_LITERAL("\1\1\x26\0\1k\0\1v")));
+}
