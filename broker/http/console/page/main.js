@@ -2,6 +2,7 @@
 import { ApiError, get, getIfAllowed, whenSignedOut } from "./api.js";
 import { clusterPage } from "./cluster.js";
 import { h, render } from "./dom.js";
+import { devicePage, mqttPage } from "./mqtt.js";
 import { namespacePage, namespacesPage } from "./namespaces.js";
 import * as notice from "./notice.js";
 import * as session from "./session.js";
@@ -17,6 +18,8 @@ const pages = {
     namespaces: { title: "Namespaces", open: namespacesPage, isInMenu: true },
     namespace: { title: "Namespace", open: namespacePage, menu: "namespaces" },
     transactions: { title: "Transactions", open: transactionsPage, isInMenu: true },
+    mqtt: { title: "MQTT", open: mqttPage, isInMenu: true },
+    device: { title: "Device", open: devicePage, menu: "mqtt" },
     cluster: { title: "Cluster", open: clusterPage, isInMenu: true },
 };
 const FIRST = "topics";

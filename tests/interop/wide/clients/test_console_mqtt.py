@@ -1,0 +1,63 @@
+"""The console's pages for MQTT in headless Chromium. GEMINGA_PICTURES=FOLDER keeps a picture of each."""
+
+import os
+import unittest
+
+from tests.interop.support.browser import Browser
+from tests.interop.support.mqtt_admin import GUARDED, Operator, login
+from tests.interop.support.mqtt_servers import MqttStandalone
+from tests.interop.support.mqtt_wire import Will
+
+HARD = "<img src=x> &amp; 50%/a?b=заказы" + "x" * 40
+RULES = [{"filter": "fleet/+/telemetry/#", "topic": "telemetry", "orderBy": [2], "direction": "to-pulsar"}]
+PATTERNS = [{"role": "truck-*", "clientId": "${role}", "publish": ["fleet/${clientid}/telemetry/#"],
+             "subscribe": ["fleet/${clientid}/cmd/#", "alerts/all"]}]
+
+
+class ConsoleMqtt(unittest.TestCase):
+    def check_page(self, name, text):
+        """The page has the text, no element that a device has made, and fits a wide and a narrow screen."""
+        self.browser.wait_text(text)
+        self.assertEqual(self.browser.run("() => document.querySelectorAll('img').length"), 0)
+        for width in (400, 1400):
+            self.browser.screen(width)
+            if folder := os.environ.get("GEMINGA_PICTURES"):
+                self.browser.picture(f"{folder}/mqtt-{name}-{width}.png")
+            self.assertLessEqual(self.browser.run("() => document.documentElement.scrollWidth"), width, name)
+
+    def test_an_operator_finds_a_device_and_cleans_up(self):
+        server = self.enterContext(MqttStandalone(GUARDED))
+        operator = Operator(server.http_port)
+        operator.mqtt("PUT", "rules", RULES)
+        operator.mqtt("PUT", "permissions", PATTERNS)
+        for number in range(5):
+            server.connect(f"truck-{number}", session_expiry=3600, **login("admin")).disconnect()
+        device = self.enterContext(server.connect(HARD, receive_maximum=1, will=Will(HARD), **login("admin")))
+        device.subscribe(HARD, 1)
+        for _ in range(3):
+            device.publish(HARD, b"x", 1, retain=True)
+
+        browser = self.browser = self.enterContext(Browser())
+        browser.open(f"{server.http}/console/#/mqtt")
+        browser.type("#token", operator.token)
+        browser.click("button", "Sign in")
+        self.check_page("sessions", HARD)
+        for tab, text in (("Rules", "fleet/${clientid}/cmd/#"), ("Shards", "pulsar://"), ("Retained", HARD)):
+            browser.click(".tabs a", tab)
+            self.check_page(tab.lower(), text)
+        browser.click("button", "Delete…")
+        browser.click("dialog button.danger")
+        browser.wait_text("No retained message was found.")
+
+        browser.click(".tabs a", "Sessions")
+        browser.click("td a", HARD)
+        self.check_page("device", "has not acknowledged")
+        browser.type("input[type=search]", "fleet/7/telemetry")
+        browser.press("Enter", 13)
+        browser.wait_text("Rule 1 has the direction to-pulsar")
+        browser.click("button", "End session…")
+        self.check_page("dialog", "This cannot be undone.")
+        browser.click("dialog button.danger")
+        self.assertEqual(device.wait_closed(), 0x98)
+        browser.wait_text("no session with this client id")
+        self.assertEqual(browser.faults, [])
