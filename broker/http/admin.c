@@ -24,7 +24,8 @@ static const struct admin_table *const tables[] = {
     &admin_compaction,    &admin_tracing,          &admin_halves,        &admin_offload,
     &admin_offload_scan,  &admin_console,          &admin_console_files, &admin_topic_summaries,
     &admin_bookie_status, &admin_metadata_servers, &admin_websocket,     &admin_topic_transactions,
-    &admin_transactions,  &admin_workers,          &admin_packages,      &admin_package_uploads};
+    &admin_transactions,  &admin_workers,          &admin_packages,      &admin_package_uploads,
+    &admin_mqtt};
 enum { TABLES = sizeof(tables) / sizeof(tables[0]) };
 
 const struct admin_table *const *admin_tables(size_t *count) {

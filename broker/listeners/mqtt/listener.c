@@ -5,6 +5,7 @@
 #include "broker/listeners/mqtt/front/front.h"
 #include "broker/listeners/mqtt/front/in_broker.h"
 #include "broker/listeners/mqtt/link/rules_source.h"
+#include "broker/listeners/mqtt/operating/operating.h"
 #include "broker/listeners/mqtt/shard/module.h"
 
 // The state that a folder has on each loop. Any function may be NULL.
@@ -30,6 +31,9 @@ static const struct module modules[] = {
     {.open = mqtt_shard_module_open,
      .close = mqtt_shard_module_close,
      .destroy = mqtt_shard_module_destroy},
+
+    // OPERATORS
+    {.open = mqtt_operating_open, .close = mqtt_operating_close},
 
     // FRONT
     {.open = mqtt_front_open_in_broker, .close = mqtt_front_close_in_broker},

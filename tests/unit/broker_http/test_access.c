@@ -13,6 +13,7 @@
 #define C "/admin/v2/clusters/:cluster"
 
 static const char *const superuser_routes[] = {
+    "GET /admin/v3/mqtt/shards",
     "POST /admin/v3/transactions/abortTransaction/:most/:least",
     "POST /admin/v3/transactions/abortTransactionOnTopic/:tenant/:namespace/:topic/:most/:least",
     "POST /admin/v3/transactions/transactionCoordinator/replicas",
@@ -92,6 +93,19 @@ static const char *const superuser_routes[] = {
     NULL};
 
 static const char *const manage_routes[] = {
+    "GET /admin/v3/mqtt/:tenant/:namespace/stats",
+    "GET /admin/v3/mqtt/:tenant/:namespace/why",
+    "GET /admin/v3/mqtt/:tenant/:namespace/rules",
+    "PUT /admin/v3/mqtt/:tenant/:namespace/rules",
+    "DELETE /admin/v3/mqtt/:tenant/:namespace/rules",
+    "GET /admin/v3/mqtt/:tenant/:namespace/permissions",
+    "PUT /admin/v3/mqtt/:tenant/:namespace/permissions",
+    "DELETE /admin/v3/mqtt/:tenant/:namespace/permissions",
+    "GET /admin/v3/mqtt/:tenant/:namespace/sessions",
+    "GET /admin/v3/mqtt/:tenant/:namespace/session",
+    "DELETE /admin/v3/mqtt/:tenant/:namespace/session",
+    "GET /admin/v3/mqtt/:tenant/:namespace/retained",
+    "DELETE /admin/v3/mqtt/:tenant/:namespace/retained",
     "GET " N "/:bundle/topicHashPositions",
     "GET /admin/namespaces/:tenant/:cluster",
     "PUT /admin/namespaces/:tenant/:cluster/:namespace",

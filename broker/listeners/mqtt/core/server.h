@@ -23,6 +23,7 @@ struct mqtt_server {
 
     struct mqtt_shards *shards;
     struct mqtt_offered_rules *offered_rules;  // uthash by namespace
+    struct mqtt_operating *operating;
     struct mqtt_front *front;
     struct mqtt_endpoint_watch *endpoint_watches;
 };

@@ -1,0 +1,127 @@
+// Lists, shows and deletes the sessions and retained messages of a namespace.
+#include <stdlib.h>
+
+#include "broker/listeners/mqtt/log/shard.h"
+#include "broker/listeners/mqtt/operating/job.h"
+#include "proto/mqtt/names.h"
+#include "runtime/text/base64.h"
+
+// LISTS. A page goes through the shards in their order. Its cursor is "SHARD.CURSOR_OF_THE_SHARD".
+
+enum { LIMIT_DEFAULT = 100, LIMIT_MAX = 1000, PAGE_BYTES_MAX = 1 << 20, PAGE_CALLS_MAX = 2000 };
+
+struct listing {
+    const char *ask;  // also the member of the answer
+    uint32_t shard;
+    size_t limit, bytes, calls;
+};
+
+static void listing_continue(struct mqtt_job *job, const char *cursor);
+
+static void on_items(struct mqtt_job *job) {
+    struct listing *listing = job->state;
+    const json_t *answer = json_array_get(job->answers, 0);
+    const char *cursor = (const char *)mqtt_json_text(answer, "cursor").data;
+    json_array_extend(job->result, json_object_get(answer, "items"));
+    listing->bytes += json_dumpb(answer, NULL, 0, JSON_COMPACT);
+    if (!*cursor) listing->shard++;
+    bool has_ended = listing->shard >= mqtt_shards_count(job->server->shards);
+    bool is_full = json_array_size(job->result) >= listing->limit ||
+                   listing->bytes > PAGE_BYTES_MAX || ++listing->calls == PAGE_CALLS_MAX;
+    if (!has_ended && !is_full) return listing_continue(job, cursor);
+    json_t *next = has_ended ? NULL : json_sprintf("%u.%s", listing->shard, cursor);
+    mqtt_job_answer(job, json_pack("{s:O,s:o*}", listing->ask, job->result, "next", next));
+}
+
+static void listing_continue(struct mqtt_job *job, const char *cursor) {
+    const struct listing *listing = job->state;
+    size_t room = listing->limit - json_array_size(job->result);
+    json_object_set_new(job->question, "cursor", json_string(cursor));
+    json_object_set_new(job->question, "limit", json_integer((json_int_t)room));
+    mqtt_job_ask_shard(job, listing->ask, listing->shard, on_items);
+}
+
+static bool is_base64(const char *text) {
+    struct rt_buf bytes = {0};
+    rt_err err = rt_base64_decode(rt_bytes_of(text), &bytes);
+    rt_buf_fini(&bytes);
+    return !err;
+}
+
+static void listing_start(struct mqtt_job *job, const char *ask) {
+    const char *limit = json_string_value(json_object_get(job->call->arguments, "limit"));
+    const char *after = json_string_value(json_object_get(job->call->arguments, "after"));
+    struct listing *listing = job->state = rt_arena_zero(&job->arena, 1, sizeof(*listing));
+    uint32_t shards = mqtt_shards_count(job->server->shards);
+    char *end = NULL;
+    if (!shards)
+        return mqtt_job_refuse(job, BROKER_MANAGE_UNAVAILABLE, "The MQTT shards are starting");
+    listing->limit = limit ? strtoul(limit, &end, 10) : LIMIT_DEFAULT;
+    if ((end && *end) || !listing->limit || listing->limit > LIMIT_MAX)
+        return mqtt_job_refuse(job, BROKER_MANAGE_MALFORMED, "limit must be from 1 to %d",
+                               LIMIT_MAX);
+    unsigned long shard = strtoul(after ? after : "0.", &end, 10);
+    if (shard >= shards || *end != '.' || !is_base64(end + 1))
+        return mqtt_job_refuse(job, BROKER_MANAGE_MALFORMED,
+                               "after must be the member 'next' of an earlier page");
+    listing->ask = ask;
+    listing->shard = (uint32_t)shard;
+    job->result = json_array();
+    listing_continue(job, end + 1);
+}
+
+void mqtt_job_list_sessions(struct mqtt_job *job) {
+    listing_start(job, "sessions");
+}
+
+void mqtt_job_list_retained(struct mqtt_job *job) {
+    if (!json_object_get(job->question, "filter"))
+        json_object_set_new(job->question, "filter", json_string("#"));
+    if (!proto_mqtt_filter_is_valid(mqtt_json_text(job->question, "filter")))
+        return mqtt_job_refuse(
+            job, BROKER_MANAGE_MALFORMED,
+            "filter must be an MQTT topic filter, such as fleet/+/state or fleet/#");
+    listing_start(job, "retained");
+}
+
+// ONE SESSION OR MESSAGE
+
+static const char no_session[] = "The namespace has no session with this client id";
+
+static void on_session(struct mqtt_job *job) {
+    json_t *session = json_object_get(json_array_get(job->answers, 0), "session");
+    if (!session) return mqtt_job_refuse(job, BROKER_MANAGE_NOT_FOUND, "%s", no_session);
+    mqtt_job_answer(job, json_incref(session));
+}
+
+void mqtt_job_get_session(struct mqtt_job *job) {
+    json_object_del(job->question, "topic");
+    mqtt_job_ask_session(job, "session", on_session);
+}
+
+static void deletion_finish(struct mqtt_job *job, const char *not_found) {
+    if (json_is_true(json_object_get(json_array_get(job->answers, 0), "found")))
+        return mqtt_job_answer(job, NULL);
+    mqtt_job_refuse(job, BROKER_MANAGE_NOT_FOUND, "%s", not_found);
+}
+
+static void on_session_ended(struct mqtt_job *job) {
+    deletion_finish(job, no_session);
+}
+
+void mqtt_job_end_session(struct mqtt_job *job) {
+    mqtt_job_ask_session(job, "endSession", on_session_ended);
+}
+
+static void on_retained_deleted(struct mqtt_job *job) {
+    deletion_finish(job, "The topic has no retained message");
+}
+
+void mqtt_job_delete_retained(struct mqtt_job *job) {
+    const struct rt_bytes name = mqtt_json_text(job->question, "topic");
+    if (!proto_mqtt_name_is_valid(name))
+        return mqtt_job_refuse(job, BROKER_MANAGE_MALFORMED,
+                               "topic must be an MQTT topic without wildcards");
+    mqtt_job_ask_shard(job, "deleteRetained", mqtt_placement(job->space, name),
+                       on_retained_deleted);
+}

@@ -1,0 +1,270 @@
+// What is wrong with the shards, with a namespace, or with one device. A finding has a `kind` for
+// programs and a `text` for people.
+#include <stdarg.h>
+
+#include "broker/listeners/mqtt/core/endpoints.h"
+#include "broker/listeners/mqtt/operating/job.h"
+#include "broker/listeners/mqtt/rules/permissions.h"
+#include "broker/listeners/mqtt/rules/value.h"
+#include "proto/mqtt/names.h"
+
+enum { BEHIND_MS_MAX = 10000, FINDINGS_MAX = 50 };
+
+RT_PRINTF(3, 4)
+static void finding_add(json_t *findings, const char *kind, const char *format, ...) {
+    va_list args;
+    if (json_array_size(findings) == FINDINGS_MAX) return;
+    va_start(args, format);
+    json_array_append_new(
+        findings, json_pack("{s:s,s:o}", "kind", kind, "text", json_vsprintf(format, args)));
+    va_end(args);
+}
+
+static const char *text_of(const json_t *object, const char *key) {
+    return (const char *)mqtt_json_text(object, key).data;
+}
+
+// SHARDS AND DATA TOPICS
+
+static void shards_check(json_t *findings, const json_t *answers) {
+    size_t failed = 0, first = 0;
+    for (size_t i = 0; i < json_array_size(answers); i++) {
+        if (json_object_get(json_array_get(answers, i), "failure") && !failed++) first = i;
+    }
+    if (!failed) return;
+    finding_add(findings, "shardUnavailable",
+                "%zu of %zu MQTT shards do not serve, so their devices wait and are not counted. "
+                "Shard %zu: %s",
+                failed, json_array_size(answers), first,
+                text_of(json_array_get(answers, first), "failure"));
+}
+
+// Returns an object that has the worst state of each partition among the shards.
+static json_t *sources_merge(const json_t *answers) {
+    json_t *worst = json_object();
+    for (size_t i = 0; i < json_array_size(answers); i++) {
+        const json_t *sources = json_object_get(json_array_get(answers, i), "sources");
+        for (size_t j = 0; j < json_array_size(sources); j++) {
+            json_t *source = json_array_get(sources, j);
+            const json_t *known = json_object_get(worst, text_of(source, "topic"));
+            if (json_object_get(known, "failure")) continue;
+            if (json_object_get(source, "failure") ||
+                mqtt_json_number(source, "behindMs") >= mqtt_json_number(known, "behindMs"))
+                json_object_set(worst, text_of(source, "topic"), source);
+        }
+    }
+    return worst;
+}
+
+// Appends the merged states to `list`, unless that is NULL.
+static void sources_check(json_t *findings, const json_t *answers, json_t *list) {
+    json_t *worst = sources_merge(answers), *source;
+    const char *topic;
+    json_object_foreach(worst, topic, source) {
+        json_int_t behind_ms = mqtt_json_number(source, "behindMs");
+        if (list) json_array_append(list, source);
+        if (json_object_get(source, "failure"))
+            finding_add(findings, "topicUnreadable", "MQTT's data topic %s cannot be read: %s",
+                        topic, text_of(source, "failure"));
+        else if (behind_ms > BEHIND_MS_MAX)
+            finding_add(findings, "topicBehind",
+                        "An MQTT shard has not reached the end of %s for %" JSON_INTEGER_FORMAT
+                        " seconds.",
+                        topic, behind_ms / 1000);
+    }
+    json_decref(worst);
+}
+
+static void total_set(json_t *result, const char *key, const json_t *answers) {
+    json_int_t sum = 0;
+    for (size_t i = 0; i < json_array_size(answers); i++)
+        sum += mqtt_json_number(json_array_get(answers, i), key);
+    json_object_set_new(result, key, json_integer(sum));
+}
+
+static json_t *totals_of(const json_t *answers) {
+    json_t *result = json_object();
+    total_set(result, "sessions", answers);
+    total_set(result, "connected", answers);
+    total_set(result, "subscriptions", answers);
+    total_set(result, "inboxMessages", answers);
+    return result;
+}
+
+static json_t *spaces_of(const struct mqtt_endpoints *endpoints) {
+    json_t *spaces = json_array();
+    for (size_t i = 0; i < endpoints->count; i++) {
+        const char *space = endpoints->items[i].space;
+        if (!broker_json_has_text(spaces, space)) json_array_append_new(spaces, json_string(space));
+    }
+    return spaces;
+}
+
+static void shards_report(struct mqtt_job *job) {
+    json_t *result = totals_of(job->answers), *findings = json_array(), *shard;
+    size_t i;
+    shards_check(findings, job->answers);
+    sources_check(findings, job->answers, NULL);
+    json_array_foreach(job->answers, i, shard) {
+        json_object_del(shard, "sources");
+        json_object_set_new(shard, "shard", json_integer((json_int_t)i));
+    }
+    json_object_set_new(result, "namespaces", spaces_of(job->server->endpoints));
+    json_object_set_new(result, "findings", findings);
+    json_object_set(result, "shards", job->answers);
+    mqtt_job_answer(job, result);
+}
+
+void mqtt_job_list_shards(struct mqtt_job *job) {
+    mqtt_job_ask_all_shards(job, "shard", shards_report);
+}
+
+// A NAMESPACE
+
+static void suspension_check(json_t *findings, const struct mqtt_rules *rules,
+                             const struct mqtt_rule *rule) {
+    if (!rule->is_suspended || !rule->is_foreign) return;
+    finding_add(findings, "ruleSuspended",
+                "Rule %td is suspended: the role that set the rules has no permission on %s any "
+                "more. Grant it, or set the rules again.",
+                rule - rules->document.rules + 1, (const char *)rule->topic.full.data);
+}
+
+static void stats_report(struct mqtt_job *job) {
+    const struct mqtt_rules *rules = job->watch.rules;
+    json_t *result = totals_of(job->answers), *findings = json_array(), *sources = json_array();
+    total_set(result, "retained", job->answers);
+    shards_check(findings, job->answers);
+    if (rules->document.has_patterns && !rules->snapshot.authorizes)
+        finding_add(
+            findings, "permissionsIgnored",
+            "The permission patterns have no effect, because authorizationEnabled is false.");
+    for (size_t i = 0; i < rules->document.rule_count; i++)
+        suspension_check(findings, rules, &rules->document.rules[i]);
+    sources_check(findings, job->answers, sources);
+    json_object_set_new(result, "dataTopics", sources);
+    json_object_set_new(result, "findings", findings);
+    mqtt_job_answer(job, result);
+}
+
+static void stats_gather(struct mqtt_job *job) {
+    mqtt_job_ask_all_shards(job, "totals", stats_report);
+}
+
+void mqtt_job_get_stats(struct mqtt_job *job) {
+    mqtt_job_read_rules(job, stats_gather);
+}
+
+// A DEVICE
+
+static const struct advice {
+    const char *kind, *text;
+} state_advice[] =
+    {
+        {"offline",
+         "The device is not connected. Messages with QoS 1 and 2 wait for it; messages with QoS 0 "
+         "do not."},
+        {"unclaimed", "The server that has the device's connection has not reached its shard yet."},
+        {"notAcknowledging",
+         "The device has not acknowledged the messages in its window, so it is sent no more."},
+        {"notReading", "The device does not read from its connection."},
+        {"subscribing", "A SUBSCRIBE of the device waits for the data topics."},
+        {"waitingForStorage",
+         "The next message is being stored or read. If this lasts, look at the bookies."},
+        {0},
+},
+  drop_advice[] = {
+      {"inboxFull", "its inbox was full"},
+      {"expired", "they had expired"},
+      {"tooLarge", "they were above its maximum packet size"},
+      {"denied", "it was not permitted to receive them"},
+      {0},
+};
+
+static void session_check(json_t *findings, const json_t *session) {
+    for (const struct advice *advice = state_advice; advice->kind; advice++) {
+        if (strcmp(text_of(session, "state"), advice->kind) == 0)
+            finding_add(findings, advice->kind, "%s", advice->text);
+    }
+    if (!mqtt_json_number(session, "subscriptionCount"))
+        finding_add(findings, "noSubscription", "The session has no subscription.");
+    else if (!json_array_size(json_object_get(session, "subscriptions")))
+        finding_add(findings, "noMatch", "No subscription of the session matches the topic.");
+    for (const struct advice *advice = drop_advice; advice->kind; advice++) {
+        json_int_t count = mqtt_json_number(json_object_get(session, "dropped"), advice->kind);
+        if (count)
+            finding_add(findings, advice->kind,
+                        "Messages that the device did not get because %s: %" JSON_INTEGER_FORMAT
+                        ".",
+                        advice->text, count);
+    }
+}
+
+// Looks at the rule that takes all names of a filter or name, if there is one.
+static void mapping_check(json_t *findings, const struct mqtt_rules *rules, const char *filter) {
+    const struct mqtt_rule *rule = rules->document.rules;
+    struct rt_bytes group, inner;
+    if (!proto_mqtt_filter_split(rt_bytes_of(filter), &group, &inner)) return;
+    while (rule->filter.size && !proto_mqtt_filters_overlap(rule->filter, inner)) rule++;
+    if (!rule->filter.size || !proto_mqtt_filter_covers(rule->filter, inner)) return;
+    suspension_check(findings, rules, rule);
+    if (!rule->is_read)
+        finding_add(findings, "toPulsarOnly",
+                    "Rule %td has the direction to-pulsar, so no device gets the messages of '%s'.",
+                    rule - rules->document.rules + 1, filter);
+}
+
+// `actor` is NULL if the device's role is not known.
+static void filter_check(json_t *findings, const struct mqtt_rules *rules,
+                         const struct mqtt_actor *actor, const char *filter) {
+    mapping_check(findings, rules, filter);
+    if (actor && !mqtt_may_subscribe(rules, actor, rt_bytes_of(filter)))
+        finding_add(findings, "notPermitted", "The device is not permitted to receive '%s'.",
+                    filter);
+}
+
+static void explanation_report(struct mqtt_job *job) {
+    const struct mqtt_rules *rules = job->watch.rules;
+    const json_t *answer = json_array_get(job->answers, 0);
+    json_t *session = json_object_get(answer, "session"), *findings = json_array();
+    const json_t *subscriptions = json_object_get(session, "subscriptions");
+    const char *topic = text_of(job->question, "topic");
+    const struct rt_bytes given_role = mqtt_json_text(job->question, "role");
+    const struct mqtt_actor device = {.client = mqtt_json_text(job->question, "clientId"),
+                                      .role =
+                                          session ? mqtt_json_text(session, "role") : given_role,
+                                      .role_list = mqtt_json_text(answer, "roleList")};
+    const struct mqtt_actor *actor = session || given_role.size ? &device : NULL;
+    if (session)
+        session_check(findings, session);
+    else
+        finding_add(findings, "noSession",
+                    "The namespace has no session with this client id: the device has not "
+                    "connected, was refused, or its session has ended.");
+    if (given_role.size && !rt_bytes_equal(given_role, device.role))
+        finding_add(findings, "otherRole",
+                    "The session belongs to another role. End it, or the device is refused.");
+    if (actor && !mqtt_may_connect(rules, actor))
+        finding_add(findings, "mayNotConnect",
+                    "The role is not permitted to connect with this client id.");
+    if (*topic) filter_check(findings, rules, actor, topic);
+    for (size_t i = 0; !*topic && i < json_array_size(subscriptions); i++)
+        filter_check(findings, rules, actor, text_of(json_array_get(subscriptions, i), "filter"));
+    sources_check(findings, job->answers, NULL);
+    const uint8_t *data_topic =
+        *topic ? mqtt_document_rule(&rules->document, rt_bytes_of(topic))->topic.full.data : NULL;
+    mqtt_job_answer(job, json_pack("{s:o,s:s*,s:O*}", "findings", findings, "dataTopic",
+                                   (const char *)data_topic, "session", session));
+}
+
+static void explanation_gather(struct mqtt_job *job) {
+    mqtt_job_ask_session(job, "session", explanation_report);
+}
+
+void mqtt_job_explain(struct mqtt_job *job) {
+    const struct rt_bytes topic = mqtt_json_text(job->question, "topic");
+    if (topic.size && !proto_mqtt_name_is_valid(topic))
+        return mqtt_job_refuse(job, BROKER_MANAGE_MALFORMED,
+                               "topic must be an MQTT topic without wildcards");
+    mqtt_job_read_rules(job, explanation_gather);
+}

@@ -1,0 +1,128 @@
+// Shows, sets and removes the rules and the permission patterns of a namespace.
+#include "broker/listeners/mqtt/operating/job.h"
+#include "broker/listeners/mqtt/rules/value.h"
+
+// SHOWING
+
+static void rules_show(struct mqtt_job *job) {
+    json_t *rules = json_object_get(job->watch.rules->snapshot.document, "rules");
+    mqtt_job_answer(job, rules ? json_incref(rules) : json_array());
+}
+
+void mqtt_job_get_rules(struct mqtt_job *job) {
+    mqtt_job_read_rules(job, rules_show);
+}
+
+static void permissions_show(struct mqtt_job *job) {
+    const json_t *document = job->watch.rules->snapshot.document;
+    mqtt_job_answer(job, json_incref(json_object_get(document, "permissions")));
+}
+
+void mqtt_job_get_permissions(struct mqtt_job *job) {
+    mqtt_job_read_rules(job, permissions_show);
+}
+
+// STORING. `result` has the members that change; null removes one.
+
+static rt_err members_change(struct broker_document_edit *edit, json_t *document,
+                             struct rt_why *why) {
+    const struct mqtt_job *job = rt_container_of(edit, struct mqtt_job, edit);
+    const char *key;
+    json_t *value;
+    (void)why;
+    json_object_foreach(job->result, key, value) {
+        if (json_is_null(value))
+            json_object_del(document, key);
+        else
+            json_object_set(document, key, value);
+    }
+    return RT_OK;
+}
+
+static void on_stored(struct broker_document_edit *edit, enum broker_manage_error error,
+                      const char *why) {
+    struct mqtt_job *job = rt_container_of(edit, struct mqtt_job, edit);
+    if (error) return mqtt_job_refuse(job, error, "%s", why);
+    rt_log_info("mqtt", "changed a namespace namespace=%s operation=%s", job->call->space,
+                job->call->operation);
+    mqtt_job_answer(job, NULL);
+}
+
+static void members_store(struct mqtt_job *job) {
+    job->edit = (struct broker_document_edit){.change = members_change, .done = on_stored};
+    broker_document_edit_start(&job->edit, job->server->service, MQTT_DOCUMENT_NAME,
+                               job->call->space);
+}
+
+// Makes the body the new value of a member. Returns false after refusing the job.
+static bool body_take(struct mqtt_job *job, const char *key, struct mqtt_document *document) {
+    struct rt_why why = {{0}};
+    job->result = json_pack("{s:O?}", key, job->call->body);
+    if (!mqtt_document_parse(job->result, job->space, &job->arena, document, &why)) return true;
+    mqtt_job_refuse(job, BROKER_MANAGE_MALFORMED, "%s", why.text);
+    return false;
+}
+
+void mqtt_job_set_permissions(struct mqtt_job *job) {
+    struct mqtt_document document;
+    if (body_take(job, "permissions", &document)) members_store(job);
+}
+
+void mqtt_job_remove_permissions(struct mqtt_job *job) {
+    job->result = json_pack("{s:n}", "permissions");
+    members_store(job);
+}
+
+void mqtt_job_remove_rules(struct mqtt_job *job) {
+    job->result = json_pack("{s:n,s:n}", "rules", "rulesSetBy");
+    members_store(job);
+}
+
+// SETTING RULES. Shards use the topics with the broker's rights, so the caller's rights on topics
+// of other tenants are checked first.
+
+struct rules_check {
+    struct mqtt_document document;
+    size_t index;  // of the rule that is being checked
+};
+
+static void rules_check_on(struct mqtt_job *job);
+
+static void on_permission(struct broker_permission *permission, rt_err err) {
+    struct mqtt_job *job = rt_container_of(permission, struct mqtt_job, permission);
+    struct rules_check *check = job->state;
+    const struct mqtt_rule *rule = &check->document.rules[check->index++];
+    const struct broker_access consuming = mqtt_rule_access(rule, BROKER_CONSUME);
+    if (err && err != RT_EACCESS && err != RT_ENOTFOUND)
+        return mqtt_job_refuse(job, BROKER_MANAGE_UNAVAILABLE, "%s", broker_no_metadata);
+    if (!err && (!rule->is_read ||
+                 broker_permission_also_allows(permission, job->call->principal, &consuming)))
+        return rules_check_on(job);
+    mqtt_job_refuse(job, BROKER_MANAGE_FORBIDDEN,
+                    "rule %zu: your role needs the permission to %s on %s", check->index,
+                    err && rule->is_written ? "produce" : "consume",
+                    (const char *)rule->topic.full.data);
+}
+
+static void rules_check_on(struct mqtt_job *job) {
+    struct rules_check *check = job->state;
+    for (; check->index < check->document.rule_count; check->index++) {
+        const struct mqtt_rule *rule = &check->document.rules[check->index];
+        const struct broker_access access =
+            mqtt_rule_access(rule, rule->is_written ? BROKER_PRODUCE : BROKER_CONSUME);
+        if (rule->is_foreign)
+            return broker_permission_check(&job->permission, job->call->principal, &access,
+                                           on_permission);
+    }
+    members_store(job);
+}
+
+void mqtt_job_set_rules(struct mqtt_job *job) {
+    const struct broker_principal *principal = job->call->principal;
+    struct rules_check *check = job->state = rt_arena_zero(&job->arena, 1, sizeof(*check));
+    if (!body_take(job, "rules", &check->document)) return;
+    json_t *setter = json_pack("{s:o*,s:o}", "role", json_string(principal->role), "roleList",
+                               broker_json_text(broker_role_list_bytes(principal->lists.client)));
+    json_object_set_new(job->result, "rulesSetBy", setter);
+    rules_check_on(job);
+}

@@ -1,0 +1,177 @@
+#include "broker/listeners/mqtt/operating/job.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+
+#include "broker/listeners/mqtt/log/shard.h"
+
+enum { PATIENCE_MS = 10000, RETRY_MS = 200 };
+
+struct shard_call {
+    struct broker_remote_call remote;
+    struct mqtt_job *job;
+    uint32_t placement;
+    bool needs_start;
+};
+
+// LIFE
+
+static void shard_calls_end(struct mqtt_job *job) {
+    for (uint32_t i = 0; i < job->shard_call_count; i++)
+        broker_remote_call_abandon(&job->shard_calls[i].remote);
+    job->shard_call_count = 0;
+    rt_timer_cancel(&job->deadline);
+    rt_timer_cancel(&job->retry);
+}
+
+static void job_free(struct broker_operator_call *call) {
+    struct mqtt_job *job = call->state;
+    shard_calls_end(job);
+    mqtt_rules_watch_end(&job->watch);
+    broker_document_edit_abandon(&job->edit);
+    broker_permission_abandon(&job->permission);
+    json_decref(job->question);
+    json_decref(job->answers);
+    json_decref(job->result);
+    rt_arena_fini(&job->arena);
+    rt_free(job);
+}
+
+void mqtt_job_answer(struct mqtt_job *job, json_t *answer) {
+    struct broker_operator_call *call = job->call;
+    job_free(call);
+    call->done(call, BROKER_MANAGE_OK, "", answer);
+}
+
+void mqtt_job_refuse(struct mqtt_job *job, enum broker_manage_error error, const char *format,
+                     ...) {
+    struct broker_operator_call *call = job->call;
+    char why[BROKER_MANAGE_WHY_SIZE];
+    va_list args;
+    va_start(args, format);
+    vsnprintf(why, sizeof(why), format, args);
+    va_end(args);
+    job_free(call);
+    json_t *text = broker_json_text(rt_bytes_of(why));  // It may have been cut within a character.
+    call->done(call, error, json_string_value(text), NULL);
+    json_decref(text);
+}
+
+// RULES
+
+static void on_rules(struct mqtt_rules_watch *watch) {
+    struct mqtt_job *job = rt_container_of(watch, struct mqtt_job, watch);
+    if (job->shard_call_count) return;  // The rules have changed during a later step.
+    rt_timer_cancel(&job->deadline);
+    job->next(job);
+}
+
+void mqtt_job_read_rules(struct mqtt_job *job, mqtt_job_fn *next) {
+    job->next = next;
+    job->watch.is_fresh = true;
+    rt_timer_after(&job->deadline, PATIENCE_MS * RT_NS_PER_MS);
+    mqtt_rules_watch_start(&job->watch, job->server->service, job->space, on_rules);
+}
+
+// SHARDS. A shard that moves or replays is asked again until the deadline.
+
+static void asking_finish(struct mqtt_job *job) {
+    const char *failure =
+        json_string_value(json_object_get(json_array_get(job->answers, 0), "failure"));
+    shard_calls_end(job);
+    if (failure && job->needs_answer)
+        return mqtt_job_refuse(job, BROKER_MANAGE_UNAVAILABLE, "An MQTT shard is not available: %s",
+                               failure);
+    job->next(job);
+}
+
+static json_t *failure_of(const char *why) {
+    return json_pack("{s:o}", "failure", broker_json_text(rt_bytes_of(why)));
+}
+
+static void on_answer(struct broker_remote_call *remote, const struct broker_refusal *refusal,
+                      struct rt_bytes bytes) {
+    struct shard_call *call = rt_container_of(remote, struct shard_call, remote);
+    struct mqtt_job *job = call->job;
+    json_t *answer = NULL;
+    if (refusal || broker_json_parse(bytes, &answer, NULL) || !answer)
+        answer = failure_of(refusal ? refusal->why : "Its answer cannot be read");
+    json_array_set_new(job->answers, (size_t)(call - job->shard_calls), answer);
+    call->needs_start = refusal && broker_reason_is_temporary(refusal->reason);
+    if (call->needs_start) return rt_timer_after(&job->retry, RETRY_MS * RT_NS_PER_MS);
+    if (--job->unanswered == 0) asking_finish(job);
+}
+
+static void shard_calls_start(struct rt_timer *retry) {
+    struct mqtt_job *job = rt_container_of(retry, struct mqtt_job, retry);
+    struct rt_buf question = {0};
+    broker_json_print(job->question, &question);
+    for (uint32_t i = 0; i < job->shard_call_count; i++) {
+        struct shard_call *call = &job->shard_calls[i];
+        const uint32_t key = RT_BIG_ENDIAN(32, call->placement);
+        if (!call->needs_start) continue;
+        call->needs_start = false;
+        call->remote = (struct broker_remote_call){.handler = MQTT_QUESTIONS_HANDLER,
+                                                   .key = RT_BYTES(&key, sizeof(key)),
+                                                   .bytes = rt_buf_bytes(&question),
+                                                   .done = on_answer};
+        broker_remote_call_start(job->server->service, &call->remote);
+    }
+    rt_buf_fini(&question);
+}
+
+static void shards_ask(struct mqtt_job *job, const char *ask, uint32_t first, uint32_t count) {
+    json_object_set_new(job->question, "ask", json_string(ask));
+    json_array_clear(job->answers);
+    job->shard_calls = rt_arena_zero(&job->arena, count, sizeof(*job->shard_calls));
+    job->shard_call_count = job->unanswered = count;
+    for (uint32_t i = 0; i < count; i++) {
+        job->shard_calls[i] =
+            (struct shard_call){.job = job, .placement = first + i, .needs_start = true};
+        json_array_append_new(job->answers, failure_of("It did not answer in time"));
+    }
+    rt_timer_after(&job->deadline, PATIENCE_MS * RT_NS_PER_MS);
+    shard_calls_start(&job->retry);
+}
+
+void mqtt_job_ask_shard(struct mqtt_job *job, const char *ask, uint32_t placement,
+                        mqtt_job_fn *next) {
+    job->next = next;
+    job->needs_answer = true;
+    shards_ask(job, ask, placement, 1);
+}
+
+void mqtt_job_ask_all_shards(struct mqtt_job *job, const char *ask, mqtt_job_fn *next) {
+    uint32_t count = mqtt_shards_count(job->server->shards);
+    if (!count)
+        return mqtt_job_refuse(job, BROKER_MANAGE_UNAVAILABLE, "The MQTT shards are starting");
+    job->next = next;
+    job->needs_answer = false;
+    shards_ask(job, ask, 0, count);
+}
+
+void mqtt_job_ask_session(struct mqtt_job *job, const char *ask, mqtt_job_fn *next) {
+    const struct rt_bytes client = mqtt_json_text(job->question, "clientId");
+    if (!client.size) return mqtt_job_refuse(job, BROKER_MANAGE_MALFORMED, "clientId is missing");
+    mqtt_job_ask_shard(job, ask, mqtt_placement(job->space, client), next);
+}
+
+static void on_deadline(struct rt_timer *deadline) {
+    struct mqtt_job *job = rt_container_of(deadline, struct mqtt_job, deadline);
+    if (job->shard_call_count) return asking_finish(job);
+    mqtt_job_refuse(job, BROKER_MANAGE_UNAVAILABLE, "The namespace's MQTT rules cannot be read");
+}
+
+struct mqtt_job *mqtt_job_new(struct mqtt_server *server, struct broker_operator_call *call) {
+    struct mqtt_job *job = call->state = RT_NEW(struct mqtt_job);
+    call->abandon = job_free;
+    job->server = server;
+    job->call = call;
+    job->space = rt_bytes_of(call->space ? call->space : "");
+    job->question = json_deep_copy(call->arguments);
+    job->answers = json_array();
+    json_object_set_new(job->question, "namespace", broker_json_text(job->space));
+    rt_timer_init(&job->deadline, server->loop, on_deadline, "mqtt.operator_deadline");
+    rt_timer_init(&job->retry, server->loop, shard_calls_start, "mqtt.operator_retry");
+    return job;
+}

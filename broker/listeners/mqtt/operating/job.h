@@ -1,0 +1,74 @@
+// One request of an operator, from its arrival to its answer. A job takes one step at a time.
+//
+// Loop: the broker's first.
+#ifndef GEMINGA_BROKER_LISTENERS_MQTT_OPERATING_JOB_H
+#define GEMINGA_BROKER_LISTENERS_MQTT_OPERATING_JOB_H
+
+#include "broker/listeners/mqtt/core/server.h"
+#include "broker/listeners/mqtt/operating/questions.h"
+#include "broker/listeners/mqtt/rules/watch.h"
+#include "broker/service/documents/edit.h"
+#include "broker/service/operator_call.h"
+
+struct mqtt_job;
+typedef void mqtt_job_fn(struct mqtt_job *job);
+
+// The end of a job frees or abandons each of its members.
+struct mqtt_job {
+    struct mqtt_server *server;
+    struct broker_operator_call *call;
+    struct rt_bytes space;  // empty: the whole cluster
+    struct rt_arena arena;
+    json_t *question;  // for shards: the call's arguments, and what the operation adds
+    json_t *answers;   // of the shards that were asked last; one that gave none has {"failure"}
+    json_t *result;    // the operation's own, like `state`
+    void *state;
+    struct mqtt_rules_watch watch;
+    struct broker_document_edit edit;
+    struct broker_permission permission;
+
+    mqtt_job_fn *next;  // private from here
+    struct rt_timer deadline, retry;
+    struct shard_call *shard_calls;
+    uint32_t shard_call_count, unanswered;
+    bool needs_answer;
+};
+
+struct mqtt_job *mqtt_job_new(struct mqtt_server *server, struct broker_operator_call *call);
+// These two end the job. The first takes `answer`, which may be NULL.
+void mqtt_job_answer(struct mqtt_job *job, json_t *answer);
+void mqtt_job_refuse(struct mqtt_job *job, enum broker_manage_error error, const char *format, ...)
+    RT_PRINTF(3, 4);
+
+// STEPS. Each either calls `next` in a later turn, or refuses the job.
+
+// Sets `watch.rules`, which has every change that was made before.
+void mqtt_job_read_rules(struct mqtt_job *job, mqtt_job_fn *next);
+// `placement` may be the index of a shard. The job is refused if the shard gives no answer.
+void mqtt_job_ask_shard(struct mqtt_job *job, const char *ask, uint32_t placement,
+                        mqtt_job_fn *next);
+void mqtt_job_ask_all_shards(struct mqtt_job *job, const char *ask, mqtt_job_fn *next);
+// Asks the shard of the session that the argument `clientId` names.
+void mqtt_job_ask_session(struct mqtt_job *job, const char *ask, mqtt_job_fn *next);
+
+// OPERATIONS
+
+// documents.c
+void mqtt_job_get_rules(struct mqtt_job *job);
+void mqtt_job_set_rules(struct mqtt_job *job);
+void mqtt_job_remove_rules(struct mqtt_job *job);
+void mqtt_job_get_permissions(struct mqtt_job *job);
+void mqtt_job_set_permissions(struct mqtt_job *job);
+void mqtt_job_remove_permissions(struct mqtt_job *job);
+// contents.c
+void mqtt_job_list_sessions(struct mqtt_job *job);
+void mqtt_job_get_session(struct mqtt_job *job);
+void mqtt_job_end_session(struct mqtt_job *job);
+void mqtt_job_list_retained(struct mqtt_job *job);
+void mqtt_job_delete_retained(struct mqtt_job *job);
+// diagnosis.c
+void mqtt_job_explain(struct mqtt_job *job);
+void mqtt_job_get_stats(struct mqtt_job *job);
+void mqtt_job_list_shards(struct mqtt_job *job);
+
+#endif

@@ -1,0 +1,57 @@
+#include "broker/listeners/mqtt/operating/operating.h"
+
+#include "broker/listeners/mqtt/log/shard.h"
+#include "broker/listeners/mqtt/operating/job.h"
+
+struct mqtt_operating {
+    struct broker_operator_door door;
+    struct mqtt_server *server;
+};
+
+// The method and the last part of the path, as broker/http/cluster/mqtt.c has them.
+static const struct {
+    const char *name;
+    mqtt_job_fn *run;
+} operations[] = {
+    {"GET/shards", mqtt_job_list_shards},
+    {"GET/stats", mqtt_job_get_stats},
+    {"GET/why", mqtt_job_explain},
+    {"GET/rules", mqtt_job_get_rules},
+    {"PUT/rules", mqtt_job_set_rules},
+    {"DELETE/rules", mqtt_job_remove_rules},
+    {"GET/permissions", mqtt_job_get_permissions},
+    {"PUT/permissions", mqtt_job_set_permissions},
+    {"DELETE/permissions", mqtt_job_remove_permissions},
+    {"GET/sessions", mqtt_job_list_sessions},
+    {"GET/session", mqtt_job_get_session},
+    {"DELETE/session", mqtt_job_end_session},
+    {"GET/retained", mqtt_job_list_retained},
+    {"DELETE/retained", mqtt_job_delete_retained},
+};
+
+static void call_run(struct broker_operator_door *door, struct broker_operator_call *call) {
+    struct mqtt_server *server = rt_container_of(door, struct mqtt_operating, door)->server;
+    for (size_t i = 0; i < sizeof(operations) / sizeof(operations[0]); i++) {
+        if (strcmp(operations[i].name, call->operation) == 0)
+            return operations[i].run(mqtt_job_new(server, call));
+    }
+    call->done(call, BROKER_MANAGE_UNSUPPORTED, "The MQTT listener has no such operation", NULL);
+}
+
+void mqtt_operating_open(struct mqtt_server *server) {
+    const struct broker_remote_handler handler = {.name = MQTT_QUESTIONS_HANDLER,
+                                                  .machines = server->shards->machines,
+                                                  .run = mqtt_question_answer};
+    struct mqtt_operating *self = server->operating = RT_NEW(struct mqtt_operating);
+    *self = (struct mqtt_operating){{.listener = MQTT_LISTENER, .run = call_run}, server};
+    broker_remote_handler_add(server->service, &handler);
+    broker_operator_door_open(&self->door, server->service);
+}
+
+// The admin API has ended its calls before the listeners close.
+void mqtt_operating_close(struct mqtt_server *server, struct rt_task *closed) {
+    broker_operator_door_close(&server->operating->door);
+    rt_free(server->operating);
+    server->operating = NULL;
+    rt_defer(server->loop, closed);
+}

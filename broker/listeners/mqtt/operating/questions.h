@@ -1,0 +1,23 @@
+// What a shard answers to operators. Questions and answers are JSON objects; README.md lists them.
+//
+// Loop: the shard's.
+#ifndef GEMINGA_BROKER_LISTENERS_MQTT_OPERATING_QUESTIONS_H
+#define GEMINGA_BROKER_LISTENERS_MQTT_OPERATING_QUESTIONS_H
+
+#include "broker/json.h"
+#include "broker/service/machines/remote.h"
+
+#define MQTT_QUESTIONS_HANDLER "mqtt.operating"
+
+void mqtt_question_answer(struct broker_remote_request *request);
+
+// Empty or 0 if the object lacks the member.
+static inline struct rt_bytes mqtt_json_text(const json_t *object, const char *key) {
+    const char *text = json_string_value(json_object_get(object, key));
+    return rt_bytes_of(text ? text : "");
+}
+static inline json_int_t mqtt_json_number(const json_t *object, const char *key) {
+    return json_integer_value(json_object_get(object, key));
+}
+
+#endif
