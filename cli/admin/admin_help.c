@@ -20,6 +20,7 @@ static const struct {
     {"topics", "Topics and their subscriptions: create, inspect, move cursors, delete."},
     {"topicPolicies", "Retention, quotas, rates and other policies of one topic."},
     {"queues", "Filters, retries, times to live, priorities, half messages and trace."},
+    {"mqtt", "Sessions of devices, retained messages, mapping rules and permissions."},
     {"namespaces", "Namespaces, their permissions, and the policies of all their topics."},
     {"tenants", "Tenants, their administrators and their clusters."},
     {"schemas", "Schemas of topics."},

@@ -25,6 +25,22 @@ static const struct admin_parameter_text texts[] = {
      "Name of a topic: NAME for one of public/default, TENANT/NAMESPACE/NAME, or either domain in "
      "front, as in non-persistent://TENANT/NAMESPACE/NAME."},
 
+    // MQTT
+    {"--client-id", "mqtt", "ID", "my-device", "Client id of the device."},
+    {"--connected", "mqtt", 0, 0, "Only sessions whose device is connected."},
+    {"--filename", "mqtt set-rules", "FILE", "rules.json",
+     "File with a JSON array of rules, such as {\"filter\": \"fleet/#\", \"topic\": \"fleet\"}."},
+    {"--filename", "mqtt set-permissions", "FILE", "permissions.json",
+     "File with a JSON array of patterns, such as {\"role\": \"device-*\", \"publish\": "
+     "[\"fleet/${role}/#\"]}."},
+    {"--filter", "mqtt", "FILTER", 0, "MQTT topic filter, such as 'fleet/+/state'."},
+    {"--json", "mqtt list-", 0, 0, "Print one JSON object on each line."},
+    {"--json", "mqtt", 0, 0, "Print the answer as JSON."},
+    {"--limit", "mqtt", "N", 0, "Most items to list. 0 lists all."},
+    {"--prefix", "mqtt", "TEXT", 0, "Only client ids that begin with this text."},
+    {"--role", "mqtt", "ROLE", 0, "Role of a device that cannot connect."},
+    {"--topic", "mqtt", "NAME", "fleet/7/state", "MQTT topic, without wildcards."},
+
     // QUEUES
     {"--ack-timeout", "queues set-retries", "TIME", 0,
      "Time after which a message without an acknowledgement has failed, such as 5m. It also runs "

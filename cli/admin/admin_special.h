@@ -34,6 +34,13 @@ int admin_trace(struct admin_session *session, struct admin_words *words);
 int admin_dead_letters_list(struct admin_session *session, struct admin_words *words);
 int admin_dead_letters_send_back(struct admin_session *session, struct admin_words *words);
 
+// admin_mqtt.c
+int admin_mqtt_sessions(struct admin_session *session, struct admin_words *words);
+int admin_mqtt_retained(struct admin_session *session, struct admin_words *words);
+int admin_mqtt_shards(struct admin_session *session, struct admin_words *words);
+int admin_mqtt_why(struct admin_session *session, struct admin_words *words);
+int admin_mqtt_list(struct admin_session *session, struct admin_words *words);
+
 // admin_complete.c
 void admin_complete(struct admin_session *session, const char *group, const char *name,
                     const char *word);

@@ -448,6 +448,10 @@ static rt_err fill_path(const struct value *value, struct rt_buf *out) {
     return RT_OK;
 }
 
+static rt_err fill_query(const struct value *value, struct rt_buf *out) {
+    return value->text.size ? fill_path(value, out) : RT_OK;
+}
+
 // Subscription names in topic paths are encoded twice, as pulsar-admin does; brokers decode them
 // twice.
 static rt_err fill_subscription(const struct value *value, struct rt_buf *out) {
@@ -476,6 +480,7 @@ static const struct form {
     {"auto-update", fill_auto_update},
     {"raw", fill_raw},
     {"path", fill_path},
+    {"query", fill_query},
     {"milliseconds", fill_milliseconds},
     {"id", fill_id},
     {"id-members", fill_id_members},

@@ -20,7 +20,7 @@
 //     map               a JSON object of texts, from NAME=VALUE with commas
 //     numbers           a JSON list of whole numbers, also 0x...
 //     flag, raw         true or false; the text as it is
-//     path              the text, percent-encoded
+//     path, query       the text, percent-encoded; the same, and it may be empty
 //     number, decimal   a whole number; a number
 //     optional          a whole number, or null without the flag
 //     auto-update       a strategy for schema updates by producers

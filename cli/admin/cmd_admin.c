@@ -165,6 +165,11 @@ static const struct {
     {"queue-set", admin_queue_set},
     {"queue-remove", admin_queue_remove},
     {"trace", admin_trace},
+    {"mqtt-sessions", admin_mqtt_sessions},
+    {"mqtt-retained", admin_mqtt_retained},
+    {"mqtt-shards", admin_mqtt_shards},
+    {"mqtt-why", admin_mqtt_why},
+    {"mqtt-list", admin_mqtt_list},
 };
 
 static int special_run(struct admin_session *session, const char *name, struct admin_words *words) {

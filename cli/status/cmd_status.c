@@ -99,7 +99,9 @@ static void facts_gather(struct admin_session *session, struct status_facts *fac
     facts->leader = admin_get(session, "brokers/leaderBroker", false);
     facts->bookies = admin_get(session, "bookies/status", false);
     facts->has_asked_for_bookies = true;
-    if (!status_is_metadata_lost(facts)) topics_gather(session, facts);
+    if (status_is_metadata_lost(facts)) return;
+    topics_gather(session, facts);
+    facts->mqtt = admin_get(session, "/admin/v3/mqtt/shards", false);
 }
 
 static void screen_print(const struct status_facts *facts, const struct status_findings *findings,

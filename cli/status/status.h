@@ -14,6 +14,7 @@ struct status_facts {
     json_t *load;     // brokers/load-report: all brokers
     json_t *servers;  // brokers/metadata-servers
     json_t *bookies;  // bookies/status
+    json_t *mqtt;     // mqtt/shards
     json_t *busiest;  // topics with the most traffic, of all brokers
     json_t *lagging;  // topics with the largest backlogs
     json_t *blocked;  // topics with a subscription that does not advance

@@ -313,6 +313,7 @@ void status_findings_make(const struct status_facts *facts, struct status_findin
     addresses_check(findings, facts);
     brokers_check(findings, facts);
     topics_check(findings, facts);
+    json_array_extend(findings->problems, json_object_get(facts->mqtt, "findings"));
 }
 
 void status_findings_fini(struct status_findings *findings) {
@@ -323,6 +324,6 @@ void status_findings_fini(struct status_findings *findings) {
 void status_facts_fini(struct status_facts *facts) {
     json_t *const all[] = {facts->config,  facts->leader,  facts->load,    facts->servers,
                            facts->bookies, facts->busiest, facts->lagging, facts->blocked,
-                           facts->unasked, facts->silent};
+                           facts->unasked, facts->silent,  facts->mqtt};
     for (size_t i = 0; i < sizeof(all) / sizeof(all[0]); i++) json_decref(all[i]);
 }

@@ -109,11 +109,23 @@ static void bookies_print(const struct status_facts *facts, struct rt_buf *out) 
         rt_buf_print(out, "  ledgers that lack copies: not known\n");
 }
 
+static void mqtt_print(const json_t *mqtt, struct rt_buf *out) {
+    rt_buf_print(out, "\nMQTT\n  shards %zu  sessions ",
+                 json_array_size(json_object_get(mqtt, "shards")));
+    status_number_print(number_of(mqtt, "sessions"), out);
+    rt_buf_print(out, "  connected ");
+    status_number_print(number_of(mqtt, "connected"), out);
+    rt_buf_print(out, "  messages in inboxes ");
+    status_number_print(number_of(mqtt, "inboxMessages"), out);
+    rt_buf_print(out, "\n");
+}
+
 void status_servers_print(const struct status_facts *facts, struct rt_buf *out) {
     metadata_print(facts, out);
     if (status_is_metadata_lost(facts)) return;  // the rest is out of date
     brokers_print(facts, out);
     bookies_print(facts, out);
+    if (facts->mqtt) mqtt_print(facts->mqtt, out);
 }
 
 // TOPICS
