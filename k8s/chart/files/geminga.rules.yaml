@@ -117,6 +117,14 @@ groups:
         for: 5m
         labels: {severity: critical}
         annotations: {summary: "{{ $value }} committed half messages on {{ $labels.topic }} do not reach their topic"}
+      - alert: GemingaMqttMessagesDropped
+        expr: increase(geminga_mqtt_dropped_full_total[10m]) + increase(geminga_mqtt_dropped_too_large_total[10m]) > 0
+        labels: {severity: warning}
+        annotations: {summary: "MQTT sessions on {{ $labels.instance }} did not get messages of QoS 1 or 2"}
+      - alert: GemingaMqttMessagesUnstored
+        expr: increase(geminga_mqtt_messages_unstored_total[10m]) > 0
+        labels: {severity: warning}
+        annotations: {summary: "Data topics refuse messages of MQTT devices on {{ $labels.instance }}"}
       - alert: GemingaCanaryGaps
         expr: increase(geminga_canary_gaps_total[1h]) > 0
         labels: {severity: critical}

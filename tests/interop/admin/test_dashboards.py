@@ -34,8 +34,10 @@ class Dashboards(AdminCase):
         client.create_producer("__half.shop.orders").send(b"x", properties={"half.id": "a"})
         url = f"http://127.0.0.1:{self.server.http_port}/metrics"
         without = {query.metric for query in check_dashboards.missing([url])}
-        # tests/interop/cli/test_canary.py looks for the metrics of the canary.
-        self.assertEqual({name for name in without - OF_AUDITORS if not name.startswith("geminga_canary_")}, set())
+        # tests/interop/cli/test_canary.py looks for the metrics of the canary, and
+        # tests/interop/mqtt/test_mqtt_operating.py for those of MQTT.
+        elsewhere = ("geminga_canary_", "geminga_mqtt_")
+        self.assertEqual({name for name in without - OF_AUDITORS if not name.startswith(elsewhere)}, set())
 
     def test_names_are_escaped(self):
         self.check(204, "PUT", "persistent/public/default/a%22b%5C%C3%BC/subscription/s%22%0A")
