@@ -109,7 +109,7 @@ static void read_version(struct decoder *d) {
     if (rt_reader_failed(&d->r)) return;
     if (has_old_name)
         d->packet->version = PROTO_MQTT_V31;
-    else if (plain == PROTO_MQTT_V31 || plain == PROTO_MQTT_V311)
+    else if (plain < PROTO_MQTT_V5)
         d->packet->version = PROTO_MQTT_V311;
     else
         d->packet->version = PROTO_MQTT_V5;

@@ -177,7 +177,7 @@ Test(mqtt_packets, each_fault_has_its_reason_code) {
 Test(mqtt_packets, a_connect_is_refused_in_a_layout_that_its_client_reads) {
     static const char *const pairs[][2] = {
         {"10 07 0004'HTTP' 04", ""},
-        {"10 07 0004'MQTT' 03", "20 02 00 01"},
+        {"10 07 0004'MQTT' 02", "20 02 00 01"},
         {"10 07 0004'MQTT' 84", "20 02 00 01"},
         {"10 09 0006'MQIsdp' 04", "20 02 00 01"},
         {"10 07 0004'MQTT' 06", "20 03 00 84 00"},
