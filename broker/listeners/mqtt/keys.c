@@ -69,8 +69,9 @@ static const struct rt_option keys[] = {
             "An MQTT session with more waiting messages drops the oldest.")},
     {BYTES("geminga.mqttMaxInboxBytes", inbox_bytes_max, "256M", 1024, INT64_MAX,
            "An MQTT session with more waiting bytes drops the oldest message.")},
-    {NUMBER("geminga.mqttMaxShardSessions", shard_sessions_max, "1000000", 1, 16000000,
-            "A shard with this many MQTT sessions refuses new ones.")},
+    {BYTES(
+        "geminga.mqttMaxShardSessionBytes", shard_bytes_max, "256M", 1024, INT64_MAX,
+        "A shard whose MQTT sessions, filters and wills take this much memory refuses new ones.")},
     {NUMBER("geminga.mqttMaxShardMessages", shard_messages_max, "2000000", 1, INT64_MAX,
             "When the MQTT sessions of a shard have more waiting messages, each session with more "
             "than an equal share drops its oldest.")},

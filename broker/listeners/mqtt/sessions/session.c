@@ -35,6 +35,8 @@ struct mqtt_actor mqtt_session_actor(const struct mqtt_session *session) {
 
 void mqtt_session_set_will(struct mqtt_session *session, struct rt_bytes message,
                            uint32_t delay_s) {
+    if (session->will) session->space->memory_bytes -= session->will->size;
+    session->space->memory_bytes += message.size;
     rt_free(session->will);
     session->will = NULL;
     if (!message.size) return;
@@ -97,6 +99,7 @@ struct mqtt_subscription *mqtt_subscription_add(struct mqtt_sessions *sessions,
     session->subscription_count++;
     session->filter_bytes += subscription->filter_size;
     session->space->counts.subscriptions++;
+    session->space->memory_bytes += sizeof(*subscription);
     return subscription;
 }
 
@@ -110,6 +113,7 @@ void mqtt_subscription_remove(struct mqtt_sessions *sessions,
     session->subscription_count--;
     session->filter_bytes -= subscription->filter_size;
     session->space->counts.subscriptions--;
+    session->space->memory_bytes -= sizeof(*subscription);
     mqtt_filters_remove(trie_of(session, subscription->group), &subscription->member);
     if (subscription->group) sessions->host->drop_group(subscription->group);
     rt_free(subscription);
@@ -205,7 +209,8 @@ void mqtt_session_free(struct mqtt_sessions *sessions, struct mqtt_session *sess
         mqtt_subscription_set_scan(session->scans->subscription, RT_BYTES(NULL, 0));
     while (session->subscriptions) mqtt_subscription_remove(sessions, session->subscriptions);
     while (session->inbox.count) mqtt_session_remove_item(sessions, session, 0);
-    rt_free(session->will);
+    mqtt_session_set_will(session, RT_BYTES(NULL, 0), 0);
+    session->space->memory_bytes -= sizeof(*session) + session->client_size;
     rt_free(session->received);
     rt_free(session->roles);
     rt_free(session->dropped);

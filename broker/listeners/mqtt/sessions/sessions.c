@@ -94,6 +94,7 @@ struct mqtt_session *mqtt_sessions_add(struct mqtt_sessions *sessions, uint32_t 
     bucket_insert(sessions, session);
     sessions->count++;
     space->counts.sessions++;
+    space->memory_bytes += sizeof(*session) + client.size;
     return session;
 }
 
@@ -107,6 +108,13 @@ void mqtt_sessions_remove(struct mqtt_sessions *sessions, struct mqtt_session *s
     mqtt_session_free(sessions, session);
 }
 
+size_t mqtt_sessions_memory_bytes(const struct mqtt_sessions *sessions) {
+    size_t bytes = 0;
+    for (const struct mqtt_space *space = sessions->spaces; space; space = space->hh.next)
+        bytes += space->memory_bytes + space->filters.memory_bytes + space->shared.memory_bytes;
+    return bytes;
+}
+
 void mqtt_sessions_fini(struct mqtt_sessions *sessions) {
     for (uint32_t slot = 0; slot < sessions->slot_count; slot++) {
         if (sessions->slots[slot]) mqtt_session_free(sessions, sessions->slots[slot]);
@@ -117,6 +125,7 @@ void mqtt_sessions_fini(struct mqtt_sessions *sessions) {
     HASH_CLEAR(hh, sessions->spaces);
     for (struct mqtt_space *next; space; space = next) {
         next = space->hh.next;
+        assert(!space->memory_bytes);
         mqtt_filters_fini(&space->filters);
         mqtt_filters_fini(&space->shared);
         rt_free(space);

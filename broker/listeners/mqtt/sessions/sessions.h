@@ -22,6 +22,7 @@ struct mqtt_space {
     struct mqtt_filters filters;
     struct mqtt_filters shared;  // with "$share/NAME/"; only looked up, never matched
     struct mqtt_session_counts counts;
+    size_t memory_bytes;  // of its sessions with their wills and subscriptions, without the tries
     struct mqtt_served_space *served;  // not stored
     UT_hash_handle hh;
 };
@@ -140,6 +141,8 @@ struct mqtt_sessions {
 
 // No timer of a session may be armed.
 void mqtt_sessions_fini(struct mqtt_sessions *sessions);
+// Without the inboxes, which have limits of their own.
+size_t mqtt_sessions_memory_bytes(const struct mqtt_sessions *sessions);
 
 struct mqtt_space *mqtt_sessions_find_space(const struct mqtt_sessions *sessions,
                                             struct rt_bytes name);

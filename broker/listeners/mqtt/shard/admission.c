@@ -9,7 +9,8 @@ enum {
     // So a successor waits until the connection has been unclaimed for this time.
     CLAIM_PATIENCE_MS = 2000,
     CLAIM_CHECK_MS = 50,
-    TAKEOVER_BURST_S = 10  // a client id may use up the take-overs of so many seconds at once
+    SMALL_WILL_BYTES = 1024,  // a full shard still accepts this from a returning device
+    TAKEOVER_BURST_S = 10     // a client id may use up the take-overs of so many seconds at once
 };
 
 struct mqtt_admission {
@@ -127,12 +128,17 @@ static bool takeover_is_too_soon(struct mqtt_attachment *conn, const struct mqtt
 }
 
 static uint8_t refusal_of(struct mqtt_attachment *conn, const struct mqtt_session *session) {
-    const struct mqtt_engine *engine = conn->engine;
+    bool needs_memory = !session || conn->admission->connect.will.size > SMALL_WILL_BYTES;
     if (!mqtt_rules_space_exists(conn->served->watch.rules)) return PROTO_MQTT_SERVER_UNAVAILABLE;
-    if (!session) {
-        bool is_full = engine->sessions.count >= engine->settings->shard_sessions_max;
-        return is_full ? PROTO_MQTT_QUOTA_EXCEEDED : PROTO_MQTT_SUCCESS;
+    if (needs_memory && mqtt_engine_is_full(conn->engine)) {
+        if (rt_log_allows(&conn->engine->log_limit, MQTT_LISTENER))
+            rt_log_warn(MQTT_LISTENER,
+                        "device was refused: sessions have used up "
+                        "geminga.mqttMaxShardSessionBytes shard=%u",
+                        conn->engine->shard->index);
+        return PROTO_MQTT_QUOTA_EXCEEDED;
     }
+    if (!session) return PROTO_MQTT_SUCCESS;
     if (!role_may_take(conn, session)) {
         mqtt_session_warn(session, "device was refused: the session belongs to another role");
         return PROTO_MQTT_NOT_AUTHORIZED;

@@ -1,7 +1,11 @@
 // The life of an attachment: the events of its link, and the steps that follow when it is woken.
 #include "broker/listeners/mqtt/shard/internal.h"
 
-enum { TURN_ATTACHMENTS_MAX = 512 };
+enum {
+    TURN_ATTACHMENTS_MAX = 512,
+    // The held requests of a closed connection delay its end and its will no longer than this.
+    LAST_REQUESTS_PATIENCE_S = 10
+};
 
 static struct mqtt_attachment *attachment_new(struct mqtt_engine *engine, struct mqtt_peer *peer,
                                               const struct mqtt_device_facts *device) {
@@ -54,6 +58,8 @@ static void advance_open(struct mqtt_attachment *conn) {
         mqtt_scanning_advance(conn);
     } else if (rt_list_is_empty(&conn->held)) {
         mqtt_session_disconnect(conn->engine, conn->session, PROTO_MQTT_SUCCESS);
+    } else if (!rt_timer_is_armed(&conn->session->timer)) {
+        rt_timer_after(&conn->session->timer, LAST_REQUESTS_PATIENCE_S * RT_NS_PER_S);
     }
 }
 

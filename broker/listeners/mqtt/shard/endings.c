@@ -1,7 +1,7 @@
 // How connections and sessions end, and when wills are published.
 //
-// A session without an attachment has one timer. While its connection counts as open, the timer
-// waits for a claim; afterwards for the will, and then for the end of the session.
+// A session has one timer. While its connection counts as open, the timer limits the wait for a
+// claim or for the last requests. Afterwards it waits for the will, and then for the session's end.
 #include <assert.h>
 
 #include "broker/listeners/mqtt/shard/internal.h"
@@ -143,8 +143,8 @@ static void timer_fire(struct rt_timer *timer) {
         rt_timer_at(timer, engine->postponed_until_ns);
         return;
     }
-    assert(session->is_orphan || !session->attachment);
-    if (session->is_connected && !session->is_orphan)
+    assert(session->is_orphan || !session->attachment || session->attachment->has_disconnect);
+    if (session->is_connected && !session->attachment && !session->is_orphan)
         mqtt_count(engine->server, MQTT_STATISTIC_UNCLAIMED, 1);
     mqtt_session_disconnect(engine, session, PROTO_MQTT_ADMINISTRATIVE_ACTION);
 }

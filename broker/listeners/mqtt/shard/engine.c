@@ -13,6 +13,12 @@ uint64_t mqtt_engine_wall_ms(struct mqtt_engine *engine) {
     return engine->wall_ms;
 }
 
+bool mqtt_engine_is_full(const struct mqtt_engine *engine) {
+    const struct mqtt_sessions *sessions = &engine->sessions;
+    return sessions->count == sessions->slots_max ||
+           mqtt_sessions_memory_bytes(sessions) >= (size_t)engine->settings->shard_bytes_max;
+}
+
 // WAKING. An event only notes its result and wakes the attachment, so no callback frees one or
 // enters the code that has caused it.
 

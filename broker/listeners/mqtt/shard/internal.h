@@ -108,7 +108,8 @@ static inline uint64_t mqtt_greater(uint64_t a, uint64_t b) {
 }
 
 // engine.c
-uint64_t mqtt_engine_wall_ms(struct mqtt_engine *engine);  // the same throughout a turn
+uint64_t mqtt_engine_wall_ms(struct mqtt_engine *engine);    // the same throughout a turn
+bool mqtt_engine_is_full(const struct mqtt_engine *engine);  // of sessions and subscriptions
 struct mqtt_served_space *mqtt_space_serve(struct mqtt_engine *engine, struct mqtt_space *space);
 void mqtt_space_wake(struct mqtt_served_space *served);
 // True also while the rules are not known. Nothing is sent then.

@@ -40,7 +40,8 @@ static bool has_room_for(const struct mqtt_attachment *conn, struct rt_bytes fil
                          size_t promised) {
     const struct mqtt_session *session = conn->session;
     return session->subscription_count + promised < (size_t)conn->engine->settings->filters_max &&
-           session->filter_bytes + filter.size <= FILTER_BYTES_MAX;
+           session->filter_bytes + filter.size <= FILTER_BYTES_MAX &&
+           !mqtt_engine_is_full(conn->engine);
 }
 
 // STEPS. Each returns false if it has to be called again.
