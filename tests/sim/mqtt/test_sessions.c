@@ -1,0 +1,176 @@
+// Sessions over time: wills, expiry and deliveries, while shards move and brokers die.
+#include <stdio.h>
+
+#include "broker/listeners/mqtt/core/placement.h"
+#include "tests/lib/seeds.h"
+#include "tests/sim/mqtt/scene.h"
+
+#define SHARD MQTT_SHARDS_TOPIC "-partition-0"
+#define check(condition) cr_assert(condition, "seed %llu: %s", (unsigned long long)seed, #condition)
+
+static uint64_t seed;
+
+static void tell(uint64_t seed_count, void (*story)(void)) {
+    static const char *const flags[] = {"--geminga.mqttShards=1",
+                                        "--geminga.mqttCheckpointBytes=1K", NULL};
+    struct test_seeds seeds = test_seeds_begin(seed_count, NULL, 0);
+    while (test_seeds_next(&seeds, &seed)) {
+        scene_open(seed, flags);
+        story();
+        scene_close();
+    }
+}
+
+static struct device *subscriber(const char *client, unsigned broker) {
+    struct device *device = scene_device(client, broker);
+    scene_connect(device);
+    check(scene_subscribe(device, "t/#", 2) == 2);
+    return device;
+}
+
+// The text of the will is the client id.
+static struct device *testator(const char *client, unsigned broker, uint32_t delay_s,
+                               uint32_t expiry_s) {
+    struct device *device = scene_device(client, broker);
+    device->will = (struct device_message){.topic = "t/will", .qos = 2};
+    snprintf(device->will.text, sizeof(device->will.text), "%s", client);
+    device->will_delay_s = delay_s;
+    device->session_expiry_s = expiry_s;
+    scene_connect(device);
+    device->reconnects = false;
+    return device;
+}
+
+static void pass_s(uint64_t seconds) {
+    cluster_pass_ms(seconds * 1000);
+}
+
+static void move_shard(void) {
+    check(cluster_admin(cluster_owner(SHARD), "PUT",
+                        "/admin/v2/persistent/pulsar/system/__mqtt_sessions-partition-0/unload",
+                        NULL) == 204);
+}
+
+static void kill_one_front(void) {
+    struct device *watcher = subscriber("watcher", 0);
+    unsigned victim = (cluster_owner(SHARD) + seed) % 2;
+    struct device *lost = testator("lost", victim, 0, 0), *kept = testator("kept", !victim, 0, 0);
+    cluster_kill(victim);
+    scene_expect(watcher, lost->client);
+    move_shard();
+    pass_s(30);
+    check(!scene_unread(watcher) && kept->is_connected && kept->connections == 1);
+}
+
+Test(mqtt_sessions, only_devices_of_a_dead_front_have_their_wills_published,
+     .description = TEST_SEEDED) {
+    tell(4, kill_one_front);
+}
+
+static void disconnect_without_shard(void) {
+    struct device *watcher = subscriber("watcher", 0);
+    unsigned owner = cluster_owner(SHARD);
+    struct device *polite = testator("polite", !owner, 0, 0),
+                  *rude = testator("rude", !owner, 0, 0);
+    cluster_kill(owner);
+    scene_leave(polite, DEVICE_DISCONNECTS);
+    scene_leave(rude, DEVICE_CLOSES);
+    scene_expect(watcher, "rude");
+    pass_s(30);
+    check(!scene_unread(watcher));
+}
+
+Test(mqtt_sessions, a_disconnect_cancels_the_will_while_the_shard_has_no_owner,
+     .description = TEST_SEEDED) {
+    tell(2, disconnect_without_shard);
+}
+
+static void stay_down(void) {
+    struct device *watcher = subscriber("watcher", 0);
+    struct device *brief = testator("brief", 0, 1000, 60),
+                  *lasting = testator("lasting", 1, 150, 999);
+    uint64_t due_ms = cluster_now_ms() + 150000;
+    scene_leave(brief, DEVICE_CLOSES);
+    scene_leave(lasting, DEVICE_CLOSES);
+    pass_s(5);
+    check(!scene_unread(watcher));
+    for (unsigned i = 0; i < CLUSTER_BROKERS; i++) cluster_kill(i);
+    pass_s(70);
+    for (unsigned i = 0; i < CLUSTER_BROKERS; i++) cluster_start(i);
+    brief->reconnects = true;
+    check(!scene_connect(brief));
+    scene_expect(watcher, "brief");
+    scene_expect(watcher, "lasting");
+    check(cluster_now_ms() + 2000 > due_ms && cluster_now_ms() < due_ms + 2000);
+    check(scene_connect(lasting));
+}
+
+Test(mqtt_sessions, expiry_and_will_delay_pass_while_no_broker_runs, .description = TEST_SEEDED) {
+    tell(2, stay_down);
+}
+
+static void expire_behind_window(void) {
+    struct device *device = scene_device("slow", 0);
+    device->receive_max = 1;
+    scene_connect(device);
+    scene_subscribe(device, "t", 2);
+    device_hold_acks(device, true);
+    for (unsigned i = 0; i < 200; i++)
+        scene_await(device_publish(
+            device, &(struct device_message){"t", "brief", .expiry_s = 60, .qos = 2}));
+    scene_publish(device, "t", "lasting", 1);
+    scene_expect(device, "brief");
+    move_shard();
+    pass_s(65);
+    device_hold_acks(device, false);
+    scene_expect(device, "lasting");
+}
+
+Test(mqtt_sessions, messages_expire_behind_a_full_window, .description = TEST_SEEDED) {
+    tell(1, expire_behind_window);
+}
+
+static struct device_message numbered(unsigned number) {
+    struct device_message message = {.topic = "t/n", .padding = 200, .qos = 2};
+    snprintf(message.text, sizeof(message.text), "%u", number);
+    return message;
+}
+
+// In some lives of the shard each message is a broadcast, which the fault interrupts.
+static void interrupt_fan_out(void) {
+    enum { DEVICES = 8, ROUNDS = 4, MESSAGES = 30 };
+    struct device *sender = scene_device("sender", 0), *devices[DEVICES];
+    struct rt_random dice;
+    rt_random_seed(&dice, seed);
+    scene_connect(sender);
+    for (unsigned i = 0; i < DEVICES; i++) {
+        devices[i] = subscriber(numbered(i).text, i % 2);
+        devices[i]->receive_max = (uint16_t)(i * i);  // of its later connections
+    }
+    for (unsigned first = 0; first < ROUNDS * MESSAGES; first += MESSAGES) {
+        for (unsigned n = first; n < first + MESSAGES; n++) {
+            struct device_message message = numbered(n);
+            device_publish(sender, &message);
+        }
+        cluster_pass_ms(rt_random_below(&dice, 40));
+        unsigned victim = (unsigned)rt_random_below(&dice, CLUSTER_BROKERS + 1);
+        if (victim < CLUSTER_BROKERS) {
+            cluster_kill(victim);
+            cluster_start(victim);
+        } else {
+            move_shard();
+        }
+        for (unsigned n = first; n < first + MESSAGES; n++) {
+            for (unsigned i = 0; i < DEVICES; i++) scene_expect(devices[i], numbered(n).text);
+        }
+        check(scene_publish(sender, "served", "again", 1) == 0);
+    }
+    pass_s(30);
+    for (unsigned i = 0; i < DEVICES; i++)
+        check(device_is_idle(devices[i]) && !scene_unread(devices[i]));
+}
+
+Test(mqtt_sessions, an_interrupted_fan_out_reaches_each_session_once_and_in_order,
+     .description = TEST_SEEDED) {
+    tell(6, interrupt_fan_out);
+}
