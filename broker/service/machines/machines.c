@@ -28,12 +28,24 @@ static struct broker_machines *machines_find(const struct broker_service *servic
     return NULL;
 }
 
+static struct broker_machine *machine_find(const struct broker_machines *machines,
+                                           uint32_t partition) {
+    struct broker_machine *machine = NULL;
+    HASH_FIND(hh, machines->items, &partition, sizeof(partition), machine);
+    return machine;
+}
+
 static void route_arrive(struct rt_task *task) {
     static const struct broker_refusal absent = {BROKER_REASON_NOT_READY,
                                                  "The broker is starting or stopping"};
+    static const struct broker_refusal unloaded = {BROKER_REASON_NOT_READY,
+                                                   "The partition was unloaded"};
     struct broker_machine_route *route = rt_container_of(task, struct broker_machine_route, task);
     struct broker_machines *machines = machines_find(route->destination, &route->origin->kind);
     if (!machines) return broker_machine_route_return(route, &absent);
+    if (route->call->place == BROKER_MACHINE_HERE &&
+        !machine_find(machines, route->call->partition))
+        return broker_machine_route_return(route, &unloaded);
     broker_machine_enqueue(broker_machine_get(machines, &route->name, route->call->partitions),
                            route);
 }
@@ -77,9 +89,15 @@ static void route_post(struct broker_machine_route *route) {
     rt_post(route->destination->loop, &route->task);
 }
 
+static const struct broker_refusal elsewhere = {BROKER_REASON_NOT_READY,
+                                                "Another broker owns the partition"};
+
+static void on_known_elsewhere(struct rt_task *task) {
+    route_complete(rt_container_of(task, struct broker_machine_route, task), &elsewhere,
+                   &(struct broker_location){.kind = BROKER_LOCATION_THERE});
+}
+
 static void on_owner(struct broker_owner_query *query, rt_err err) {
-    static const struct broker_refusal elsewhere = {BROKER_REASON_NOT_READY,
-                                                    "Another broker owns the partition"};
     struct broker_machine_route *route = rt_container_of(query, struct broker_machine_route, owner);
     if (err)
         return route_refuse(
@@ -89,13 +107,26 @@ static void on_owner(struct broker_owner_query *query, rt_err err) {
     route_complete(route, &elsewhere, &query->location);
 }
 
+// Only the first loop knows the bundles of this broker. Machines with their own log get so many
+// calls that their loop does not ask it: they stop when their topic is unloaded.
+static bool route_stays_here(const struct broker_machine_route *route) {
+    const struct broker_machines *origin = route->origin;
+    if (route->call->place == BROKER_MACHINE_HERE) return true;
+    if (origin->kind.own_log && machine_find(origin, route->call->partition)) return true;
+    return broker_resolve_is_here(origin->service, &route->name);
+}
+
 static void route_start(struct broker_machine_route *route, uint32_t partition) {
     struct broker_machines *origin = route->origin;
     route->call->partition = partition;
     broker_partition_name(&origin->name, partition, &route->full);
     rt_err err = broker_name_parse(rt_buf_bytes(&route->full), &route->name);
     assert(!err);
-    if (broker_resolve_is_here(origin->service, &route->name)) return route_post(route);
+    if (route->call->place == BROKER_MACHINE_ELSEWHERE) {
+        rt_task_init(&route->task, on_known_elsewhere, "broker.machine_call");
+        return rt_defer(origin->service->loop, &route->task);
+    }
+    if (route_stays_here(route)) return route_post(route);
     route->owner = (struct broker_owner_query){
         .listener = route->call->listener, .follows = true, .done = on_owner};
     broker_resolve_owner(origin->service, &route->name, &route->owner);
@@ -182,10 +213,9 @@ static void on_patrolled(struct broker_machine_call *call, const struct broker_r
 }
 
 static bool needs_patrol(const struct broker_machines *self, uint32_t partition) {
-    struct broker_machine *machine = NULL;
+    const struct broker_machine *machine = machine_find(self, partition);
     struct broker_name name;
     struct rt_buf full = {0};
-    HASH_FIND(hh, self->items, &partition, sizeof(partition), machine);
     broker_partition_name(&self->name, partition, &full);
     bool needs = !machine && !broker_name_parse(rt_buf_bytes(&full), &name) &&
                  broker_service_of_topic(self->service, &name) == self->service;

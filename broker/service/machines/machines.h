@@ -60,6 +60,12 @@ uint32_t broker_machines_count(const struct broker_machines *machines);
 // Further calls of a loop are refused while this many are under way.
 enum { BROKER_MACHINE_CALLS_MAX = 100000 };
 
+enum broker_machine_place {
+    BROKER_MACHINE_ANYWHERE,
+    BROKER_MACHINE_HERE,
+    BROKER_MACHINE_ELSEWHERE
+};
+
 // Owned by the caller, and borrowed with its key until `done`.
 struct broker_machine_call {
     struct rt_bytes key;
@@ -77,6 +83,10 @@ struct broker_machine_call {
     // sets `partition`, and the key does not select the machine.
     uint32_t partition, partitions;
     bool names_partition;
+    // Any other value than ANYWHERE saves the search for the owner. HERE: the call is refused
+    // unless this broker has the machine loaded. ELSEWHERE: it only gets its results and an empty
+    // `owner`.
+    enum broker_machine_place place;
 
     struct broker_machine_route *route;  // private
 };

@@ -65,6 +65,7 @@ static void route_complete(struct broker_remote_route *route,
     struct broker_service *origin = route->origin;
     if (route->caller) {
         route->caller->route = NULL;
+        route->caller->found = route->encoded.size ? BROKER_MACHINE_ELSEWHERE : BROKER_MACHINE_HERE;
         route->caller->done(route->caller, refusal, route->answer);
     }
     rt_buf_fini(&route->encoded);
@@ -245,8 +246,10 @@ static void route_start(struct broker_service *service, struct broker_remote_cal
     route->request.key = rt_arena_copy(&route->arena, call->key);
     route->request.bytes = rt_arena_copy(&route->arena, call->bytes);
     if (!handler->machines) return route_to_topic(route, call->topic);
-    route->machine_call = (struct broker_machine_call){
-        .key = route->request.key, .run = on_machine, .done = on_machine_done};
+    route->machine_call = (struct broker_machine_call){.key = route->request.key,
+                                                       .run = on_machine,
+                                                       .done = on_machine_done,
+                                                       .place = call->place};
     broker_machine_call_start(handler->machines, &route->machine_call);
 }
 

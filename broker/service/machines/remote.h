@@ -53,6 +53,9 @@ struct broker_remote_call {
     // temporary reasons, but for BROKER_REASON_TOO_LARGE and BROKER_REASON_TOPIC_NAME.
     void (*done)(struct broker_remote_call *call, const struct broker_refusal *refusal,
                  struct rt_bytes answer);
+    // A caller with many calls to one machine passes on the `found` of an answered call as `place`,
+    // until a call is refused. These calls need neither the first loop nor the metadata service.
+    enum broker_machine_place place, found;
 
     struct broker_remote_route *route;  // private; NULL: the call is not under way
 };

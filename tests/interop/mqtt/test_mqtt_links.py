@@ -8,7 +8,7 @@ from urllib.error import HTTPError
 
 from tests.interop.listeners.test_pulsar_access import SECRET, token
 from tests.interop.support.mqtt_fronts import MqttFront
-from tests.interop.support.mqtt_servers import MqttStandalone, connect_patiently
+from tests.interop.support.mqtt_servers import MqttBrokers, MqttStandalone, connect_patiently
 from tests.interop.support.mqtt_wire import DISCONNECT, PUBREC, Refused, Will, reason_packet
 from tests.interop.support.secured_brokers import ADMIN, SecuredBrokers
 from tests.interop.support.servers import free_ports, program, wait_until
@@ -82,6 +82,18 @@ class Front(Case):
                                   capture_output=True, text=True)
             self.assertIn(text, done.stdout + done.stderr)
             self.assertEqual(done.returncode == 0, text == "can start")
+
+
+class Brokers(Case):
+    def test_open_links_need_no_metadata_service(self):
+        servers = self.enterContext(MqttBrokers(2, ("geminga.mqttShards=1", "numIOThreads=2")))
+        clients = [self.connect(broker) for broker in servers.brokers * 2]
+        for client in clients:
+            client.subscribe("t", 1)
+        clients[0].publish("t", b"first", 1)
+        self.assertEqual([client.receive().payload for client in clients], [b"first"] * len(clients))
+        servers.cluster.meta.servers[0].end(signal.SIGKILL)
+        self.assertEqual([client.publish("t", b"m", 1) for client in clients], [0] * len(clients))
 
 
 class Secured(Case):

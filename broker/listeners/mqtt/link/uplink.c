@@ -61,6 +61,7 @@ static void open_finish(struct mqtt_uplink *self, struct rt_bytes answer) {
     if (!mqtt_link_terms_read(answer, &terms))
         return uplink_fail(self, "The shard's answer is not understood");
     rt_timer_cancel(&self->timer);
+    self->send.remote.place = self->poll.remote.place = self->send.remote.found;
     self->piece_max = terms.piece_max;
     self->state = MQTT_UPLINK_OPEN;
     call_start(self, MQTT_LINK_POLL, RT_BYTES(NULL, 0));
@@ -72,6 +73,7 @@ static void timer_fire(struct rt_timer *timer) {
     if (self->state == MQTT_UPLINK_OPENING) return uplink_fail(self, "The shard does not answer");
     assert(self->state == MQTT_UPLINK_WAITING);
     self->state = MQTT_UPLINK_OPENING;
+    self->send.remote.place = BROKER_MACHINE_ANYWHERE;
     self->generation = ++self->all->generation;
     memset(self->sequences, 0, sizeof(self->sequences));
     rt_timer_after(timer, OPEN_PATIENCE_MS * RT_NS_PER_MS);
