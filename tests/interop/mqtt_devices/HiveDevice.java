@@ -15,14 +15,14 @@ public class HiveDevice {
     public static void main(String[] arguments) throws Exception {
         String name = arguments[2];
         var connections = new Semaphore(0);
-        var client = Mqtt5Client.builder().identifier(name)
+        var client = Mqtt5Client.builder().identifier(name).willPublish(state(name, "offline"))
                 .serverHost("127.0.0.1").serverPort(Integer.parseInt(arguments[0]))
                 .automaticReconnectWithDefaultConfig()
                 .addDisconnectedListener(context -> context.getReconnector().resubscribeIfSessionExpired(false))
                 .addConnectedListener(context -> connections.release()).buildAsync();
         client.publishes(MqttGlobalPublishFilter.ALL, message -> client.publish(message.extend()
                 .topic(message.getResponseTopic().orElseThrow()).responseTopic((MqttTopic) null).build()));
-        client.connectWith().cleanStart(false).sessionExpiryInterval(3600).willPublish(state(name, "offline"))
+        client.connectWith().cleanStart(false).sessionExpiryInterval(3600)
                 .restrictions().topicAliasMaximum(4).receiveMaximum(3).applyRestrictions().send().get();
         client.subscribeWith().topicFilter(name + "/in").qos(MqttQos.EXACTLY_ONCE).send().get();
         while (true) {

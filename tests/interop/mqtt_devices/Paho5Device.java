@@ -1,3 +1,4 @@
+import java.util.logging.*;
 import org.eclipse.paho.mqttv5.client.*;
 import org.eclipse.paho.mqttv5.client.persist.MemoryPersistence;
 import org.eclipse.paho.mqttv5.common.*;
@@ -6,6 +7,7 @@ import org.eclipse.paho.mqttv5.common.packet.MqttProperties;
 /** The device of README.md with Paho's client for MQTT 5. */
 public record Paho5Device(MqttAsyncClient client, String name) implements MqttCallback {
     public static void main(String[] arguments) throws Exception {
+        Logger.getLogger("").setLevel(Level.WARNING);
         String name = arguments[2];
         var client = new MqttAsyncClient("tcp://127.0.0.1:" + arguments[0], name, new MemoryPersistence());
         var options = new MqttConnectionOptions();

@@ -31,6 +31,8 @@ static void on_connected(void *context, char *cause) {
 static int on_message(void *context, char *topic, int topic_size, MQTTAsync_message *message) {
     struct device *device = context;
     MQTTAsync_message echo = MQTTAsync_message_initializer;
+    // Without these options the library leaves the properties out.
+    MQTTAsync_responseOptions call = MQTTAsync_responseOptions_initializer;
     (void)topic_size;
     echo.payload = message->payload;
     echo.payloadlen = message->payloadlen;
@@ -43,7 +45,7 @@ static int on_message(void *context, char *topic, int topic_size, MQTTAsync_mess
         else
             check(MQTTProperties_add(&echo.properties, property));
     }
-    check(MQTTAsync_sendMessage(device->client, device->out, &echo, NULL));
+    check(MQTTAsync_sendMessage(device->client, device->out, &echo, &call));
     MQTTProperties_free(&echo.properties);
     MQTTAsync_freeMessage(&message);
     MQTTAsync_free(topic);

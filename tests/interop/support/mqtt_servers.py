@@ -3,9 +3,11 @@
     with MqttStandalone(["key=value"]) as server:    # lines of broker.conf
         server.connect("device-1", version=4); server.mqtt_port; pulsar.Client(server.url); server.restart()
 
-Tests that derive from MqttCase ask Mosquitto instead of Geminga if $MQTT_SERVER is mosquitto.
+Tests that derive from MqttCase ask Mosquitto instead of Geminga if $MQTT_SERVER is mosquitto. If it is
+cluster, those without a `config` ask three brokers in turn.
 """
 
+import itertools
 import os
 import unittest
 
@@ -38,13 +40,19 @@ class MqttBroker(MqttServer, Broker):
         super().__init__(cluster, Address(), [f"mqttListeners=mqtt://127.0.0.1:{self.mqtt_port}", *config], balances)
 
 
-class MqttBrokers(ListenerBrokers):
+class MqttBrokers(MqttServer, ListenerBrokers):
     """Brokers on one bookie and one metadata server. Each of `brokers` is an MqttBroker."""
 
     def __init__(self, count, config=(), balances=False):
         cluster = Cluster(1)
         super().__init__(cluster, [MqttBroker(cluster, [*ONE_COPY, *config], balances) for _ in range(count)])
         self.mqtt_ports = [broker.mqtt_port for broker in self.brokers]
+        self.turns = itertools.cycle(self.mqtt_ports)
+
+    @property
+    def mqtt_port(self):
+        """That of each broker in turn."""
+        return next(self.turns)
 
 
 def mosquitto_differs(how):
@@ -59,7 +67,10 @@ class MqttCase(unittest.TestCase):
 
     @classmethod
     def setUpClass(cls):
-        cls.server = cls.enterClassContext(Mosquitto() if ASKS_MOSQUITTO else MqttStandalone(cls.config))
+        if os.environ.get("MQTT_SERVER") == "cluster" and not cls.config:
+            cls.server = cls.enterClassContext(MqttBrokers(3))
+        else:
+            cls.server = cls.enterClassContext(Mosquitto() if ASKS_MOSQUITTO else MqttStandalone(cls.config))
 
     def setUp(self):
         self.topic = unique()

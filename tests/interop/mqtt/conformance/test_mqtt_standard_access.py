@@ -1,12 +1,13 @@
 """MQTT over WebSocket, logins, and the answers to what a client may not do."""
 
-import base64
+import signal
 import unittest
 
 import websocket
 
-from tests.interop.listeners.test_pulsar_access import SECRET, token
+from tests.interop.listeners.test_pulsar_access import token
 from tests.interop.support import mqtt_wire as wire
+from tests.interop.support.mqtt_admin import GUARDED, Operator
 from tests.interop.support.mqtt_servers import MqttCase, MqttStandalone, mosquitto_differs
 from tests.interop.support.mqtt_wire import AUTH, Will, unique
 from tests.interop.support.servers import free_ports
@@ -66,9 +67,14 @@ class WebSockets(unittest.TestCase):
 
 @mosquitto_differs("it has no tokens")
 class Logins(MqttCase):
-    config = ("authenticationEnabled=true", "authorizationEnabled=true", "superUserRoles=admin",
-              "authenticationProviders=AuthenticationProviderToken",
-              f"tokenSecretKey=data:;base64,{base64.b64encode(SECRET).decode()}")
+    config = GUARDED
+
+    @classmethod
+    def setUpClass(cls):
+        """The role `stranger` may connect, and use one topic that no test has."""
+        super().setUpClass()
+        Operator(cls.server.http_port).mqtt("PUT", "permissions", [{"role": "stranger", "publish": ["other"]}])
+        cls.server.restart(signal.SIGTERM)  # now every loop knows the pattern
 
     def connect(self, client_id=None, **options):
         login = {} if "auth_method" in options else {"username": "any", "password": ADMIN}
