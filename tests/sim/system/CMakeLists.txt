@@ -7,9 +7,14 @@ gem_sim_test(system
         shrink.c store.c test_system.c tools.c ../ledger/nodes.c
         kafka/acts.c kafka/consumers.c kafka/offsets.c kafka/process.c kafka/producers.c
         kafka/sharers.c ../kafka/link.c ../kafka/requests.c
-        mqtt/acts.c mqtt/delivery_rules.c mqtt/ending.c mqtt/fleet.c mqtt/history.c mqtt/pulsar_clients.c
+        mqtt/acts.c mqtt/bugs.c mqtt/delivery_rules.c mqtt/ending.c mqtt/fleet.c mqtt/history.c mqtt/pulsar_clients.c
         mqtt/setup.c mqtt/stored_rules.c mqtt/test_mqtt.c ../mqtt/device.c ../mqtt/device_session.c
-    DEPENDS gem_broker_node gem_broker_fetch gem_broker_machines gem_broker_proxy
+    DEPENDS gem_broker_node gem_broker_mqtt gem_broker_fetch gem_broker_machines gem_broker_proxy
         gem_broker_config gem_client gem_autorecovery gem_bookie_repairer gem_ledger
         gem_bookie_node gem_meta_node gem_meta_client gem_sim gem_proto gem_runtime
     TIMEOUT 900)
+if(TARGET sim_system)
+    foreach(name shard_stored record_add_id record_remove_id record_deliver record_clear_will record_connect record_scan)
+        target_link_options(sim_system PRIVATE -Wl,--wrap=mqtt_${name})
+    endforeach()
+endif()

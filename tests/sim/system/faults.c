@@ -82,6 +82,31 @@ static void metadata_heal(const struct step *step) {
     link_set(region_broker(step->region, step->number), region_metadata(step->region), false);
 }
 
+// The peer is the other broker, a bookie or MQTT's devices.
+static void peer_link_set(const struct step *step, bool is_cut) {
+    struct rt_sim_node *broker = region_broker(step->region, step->number);
+    unsigned kind = step->number / BROKERS_MAX % 4;
+    if (kind >= 2 && uses(TWO_BROKERS))
+        return link_set(broker, region_broker(step->region, step->number + 1), is_cut);
+    if (kind % 2) return link_set(broker, fleet_node(), is_cut);
+    for (unsigned i = 0; i < region_bookie_count(step->region); i++)
+        link_set(broker, region_bookie(step->region, i), is_cut);
+}
+
+static void peer_cut(const struct step *step) {
+    peer_link_set(step, true);
+}
+
+static void peer_heal(const struct step *step) {
+    peer_link_set(step, false);
+}
+
+static void brokers_reset(const struct step *step) {
+    (step->number / BROKERS_MAX % 2 ? rt_sim_half_open : rt_sim_reset_connections)(
+        run.sim, region_broker(step->region, step->number),
+        region_broker(step->region, step->number + 1));
+}
+
 static void connections_reset(const struct step *step) {
     clients_disconnect(step->region);
     fleet_disconnect(step->region);
@@ -160,13 +185,20 @@ const struct act fault_rows[] = {
      .repair = store_repair},
     {"the store hangs", store_hang, WITH(OFFLOAD), .weight = 2, .repair = store_repair},
     {"objects are missing", store_hide, WITH(OFFLOAD), .weight = 2, .repair = store_repair},
+    {"cut a broker from a peer", peer_cut, WITH(MQTT), .weight = 3, .repair = peer_heal,
+     .is_local = true},
+    {"reset the connections between brokers", brokers_reset, WITH(MQTT) | WITH(TWO_BROKERS),
+     .weight = 2, .repair = nothing_repair, .is_local = true},
 };
 const unsigned fault_row_count = COUNT_OF(fault_rows);
 
-const struct act *fault_draw_local(struct rt_random *random) {
+const struct act *fault_draw_local(struct rt_random *random, uint64_t features) {
+    // The faults of MQTT are the last rows, and do not change what other plans draw.
+    unsigned count = fault_row_count;
+    while (fault_rows[count - 1].needs & ~features & WITH(MQTT)) count--;
     for (;;) {
-        const struct act *fault = &fault_rows[rt_random_below(random, fault_row_count)];
-        if (fault->is_local && !fault->needs) return fault;
+        const struct act *fault = &fault_rows[rt_random_below(random, count)];
+        if (fault->is_local && !(fault->needs & ~features)) return fault;
     }
 }
 

@@ -80,7 +80,7 @@ void limits_lift(unsigned region);  // time to live and quotas
 void backup_forget(unsigned region);
 // Clients of the region may be disconnected, but the broker has the time to store what it knows.
 void clients_disturb(unsigned region);
-const struct act *fault_draw_local(struct rt_random *random);  // one that needs no feature
+const struct act *fault_draw_local(struct rt_random *random, uint64_t features);
 void fault_begin(const struct step *step);
 void faults_await_repair(unsigned region);  // local ones
 void faults_repair_all(void);

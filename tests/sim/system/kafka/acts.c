@@ -63,7 +63,7 @@ void kafka_requests_interrupt(const struct step *step) {
     struct step fault = *step;
     if (!listener_prepare(step)) return;
     rt_random_seed(&random, run.plan->seed + step->number);
-    fault.act = fault_draw_local(&random);
+    fault.act = fault_draw_local(&random, 0);
     bool transacts = uses(KAFKA_TRANSACTIONS) && rt_random_below(&random, 2);
     (transacts ? transact_by_kafka : publish_by_kafka)(step);
     time_pass(rt_random_below(&random, MILLISECONDS(transacts ? TXN_MS : PUBLISH_MS)));

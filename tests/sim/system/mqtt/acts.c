@@ -8,7 +8,9 @@
 
 enum {
     BURST_MAX = 12,
-    LARGE_BYTES = 700,
+    LARGE_BYTES = 700,   // several chunks of a Pulsar producer
+    HUGE_BYTES = 17000,  // several entries of a shard's log
+
     SHORT_EXPIRY_S = 2,
     LONG_EXPIRY_S = 7200,
     EXCHANGE_MS = 12
@@ -37,6 +39,7 @@ static struct device_message message_draw(struct rt_random *random, bool is_of_p
              is_of_pulsar && is_state_topic(topic) ? "-pulsar" : "");
     message.expiry_s = expiries_s[rt_random_below(random, COUNT_OF(expiries_s))];
     message.padding = rt_random_below(random, 6) ? 0 : LARGE_BYTES;
+    if (!is_of_pulsar && !rt_random_below(random, 40)) message.padding = HUGE_BYTES;
     return message;
 }
 
@@ -94,6 +97,20 @@ static void leave(const struct step *step) {
                                                  DEVICE_ABANDONS};
     device_leave(fleet_device(role_choose(step)),
                  endings[step->number / ROLES % COUNT_OF(endings)]);
+}
+
+// The times lie before and behind those of wills, messages and sessions.
+static void sleep_and_return(const struct step *step) {
+    static const unsigned sleeps_ms[] = {600, 600, 2700, 4700};
+    struct device *device = fleet_device(role_choose(step));
+    struct step other = *step;
+    other.number++;
+    device_connect(device);
+    flag_await(&device->is_connected, SECONDS(1));
+    leave(step);
+    publish(&other);
+    time_pass(MILLISECONDS(sleeps_ms[step->number / ROLES % COUNT_OF(sleeps_ms)]));
+    device_connect(device);
 }
 
 static void return_all(const struct step *step) {
@@ -158,7 +175,7 @@ static void interrupt_by_fault(const struct step *step) {
     struct step fault = *step;
     exchange_begin(step, &random);
     fault.region = EAST;
-    fault.act = fault_draw_local(&random);
+    fault.act = fault_draw_local(&random, run.plan->features);
     fault_begin(&fault);
     if (step->number % 4) faults_await_repair(EAST);
 }
@@ -167,6 +184,7 @@ const struct act mqtt_act_rows[] = {
     {"publish by MQTT", publish, .weight = 12, .is_usual = true},
     {"subscribe by MQTT", subscribe, .weight = 9, .is_usual = true},
     {"a device leaves", leave, .weight = 4, .is_usual = true},
+    {"a device sleeps and returns", sleep_and_return, .weight = 4},
     {"all devices return", return_all, .weight = 2},
     {"unsubscribe by MQTT", unsubscribe, .weight = 3},
     {"withhold or send acknowledgements", acks_switch, .weight = 4},

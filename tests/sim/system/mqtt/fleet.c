@@ -280,6 +280,10 @@ void fleet_open(void) {
     }
 }
 
+struct rt_sim_node *fleet_node(void) {
+    return host.node;
+}
+
 struct device *fleet_device(enum role role) {
     return &things[role].device;
 }

@@ -20,6 +20,7 @@ enum role {
 };
 
 void fleet_open(void);
+struct rt_sim_node *fleet_node(void);
 struct device *fleet_device(enum role role);
 // These connect the device unless it is connected, and return at once.
 void fleet_publish(enum role role, struct device_message message, bool deletes);

@@ -1,10 +1,12 @@
 // The model of the whole system with MQTT's devices. test_system.c names the environment variables.
 #include <criterion/criterion.h>
+#include <string.h>
 
 #include "tests/lib/seeds.h"
 #include "tests/sim/system/mqtt/acts.h"
+#include "tests/sim/system/mqtt/bugs.h"
 
-enum { SEEDS = 100 };
+enum { SEEDS = 100, SEEDS_FOR_A_BUG = 500 };
 
 Test(sim_system, mqtt_keeps_its_rules_where_features_meet, .timeout = 100000,
      .description = TEST_SEEDED) {
@@ -41,4 +43,27 @@ Test(sim_system, mqtt_keeps_its_rules_where_features_meet, .timeout = 100000,
         cr_expect(failures || seeds.count < SEEDS || reached[r], "there were no %s", situations[r]);
     }
     cr_assert_eq(failures, 0, "%llu seeds have broken a rule", failures);
+}
+
+// Tries seeds until the bug breaks a rule whose name contains the text.
+static void expect_found(unsigned bug, const char *rule) {
+    for (uint64_t seed = 1; seed <= SEEDS_FOR_A_BUG; seed++) {
+        struct plan plan;
+        mqtt_plan_draw(&plan, seed);
+        struct verdict verdict = plan_judge(&plan, bug, true);
+        if (!verdict.rule[0]) continue;
+        fprintf(stderr, "bug %#x in run %u: %s\n", bug, (unsigned)seed, verdict.rule);
+        if (strstr(verdict.rule, rule)) return;
+    }
+    cr_expect_fail("bug %#x breaks no rule with \"%s\"", bug, rule);
+}
+
+Test(sim_system, planted_bugs_of_mqtt_are_found, .timeout = 900) {
+    expect_found(MQTT_BUG_UNSTORED_STATE, "once");
+    expect_found(MQTT_BUG_FORGOTTEN_IDS, "stored once");
+    expect_found(MQTT_BUG_UNRELEASED_IDS, "an acknowledged publish is stored");
+    expect_found(MQTT_BUG_NO_QUEUE, "messages reach each session");
+    expect_found(MQTT_BUG_LASTING_WILLS, "only a will that is due");
+    expect_found(MQTT_BUG_NO_WILLS, "a will that is due");
+    expect_found(MQTT_BUG_NO_SCANS, "the retained one");
 }
