@@ -33,9 +33,9 @@ static const struct record {
     {"/side-logs", "", DELETED},  // of topics that other software has deleted
     {"/schemas", "", SCHEMAS},
     {"/loadbalance/bundle-data", "", DELETED},
-    {"/admin/listener-documents", "", DELETED},
     {"/admin/local-policies", "", END_DELETION},
     {"/namespace", "", END_DELETION},
+    {"/admin/listener-documents", "", DELETED},
     {"/admin/policies", "", END_DELETION},
     {"/managed-ledgers", "", KEPT},
     {"/side-logs", "", KEPT},

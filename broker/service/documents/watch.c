@@ -7,7 +7,7 @@
 #include "broker/auth/auth.h"
 #include "broker/service/documents/snapshot.h"
 
-enum { RETRY_MS = 1000, SESSION_END_MS = 100 };
+enum { RETRY_MS = 1000, SESSION_END_MS = 100, DISCARDS_MAX = 10 };
 
 struct document_follower {
     struct broker_service *service;
@@ -21,6 +21,7 @@ struct document_follower {
     struct rt_timer retry;
     struct meta_client_watch change;
     bool is_stale;
+    unsigned discards;  // of drafts, in a row
 
     json_t *draft;   // NULL: no read is under way
     json_t *unread;  // its keys are the tenants and namespaces that the draft still lacks
@@ -41,9 +42,13 @@ static bool is_unwanted(const struct document_follower *self) {
 
 // READING
 
+// If a record has changed during the read, the draft may show a state that never existed. A limit
+// keeps constant changes from holding back a revocation.
 static void draft_adopt(struct document_follower *self) {
     struct rt_why why = {{0}};
     void *value = NULL;
+    if (self->is_stale && ++self->discards < DISCARDS_MAX) return;
+    self->discards = 0;
     if (json_equal(self->snapshot, self->draft)) return;
     json_decref(self->snapshot);
     self->snapshot = json_incref(self->draft);
