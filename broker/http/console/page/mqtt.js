@@ -100,7 +100,7 @@ function rulesDraw({ rules, patterns, stats }) {
 
 const shardColumns = [
     { title: "Shard", cell: (one) => one.shard },
-    { title: "Broker", name: "name", cell: (one) => one.broker ?? h("span", { class: "fault" }, one.failure) },
+    { title: "Broker", cell: (one) => one.broker ?? h("span", { class: "fault" }, one.failure) },
     countColumn("Sessions", "sessions"), countColumn("Connected", "connected", true), countColumn("Messages in inboxes", "inboxMessages", true),
     { title: "Log", isNumber: true, minor: true, cell: (one) => format.bytes(one.logBytes) },
 ];
