@@ -11,7 +11,7 @@ from paho.mqtt.properties import Properties
 
 from tests.interop.support.mqtt_admin import Operator
 from tests.interop.support.mqtt_servers import MqttStandalone
-from tests.interop.support.mqtt_wire import PATIENCE_S, RETAIN_AS_PUBLISHED, unique
+from tests.interop.support.mqtt_wire import PATIENCE_S, RETAIN_AS_PUBLISHED, publish_packet, unique
 from tests.interop.support.servers import free_ports, wait_until
 
 NOT_AUTHORIZED, BAD_NAME = 0x87, 0x90
@@ -117,6 +117,16 @@ class Mapping(unittest.TestCase):
         for topic, key in ((self.name, self.name), ("mqtt", names[0]), (self.name, None), (self.name, names[1])):
             self.pulsar.create_producer(topic).send(b"", partition_key=key)
         self.assertEqual((self.device.receive().topic, self.device.drain()), (names[1], []))
+
+    def test_batches_keep_the_name_and_properties_of_each_message(self):
+        self.set_rules({"filter": f"{self.name}/+", "topic": self.name, "batches": True})
+        self.device.subscribe(f"{self.name}/+", 1)
+        sent = [(f"{self.name}/{number}", {"content_type": str(number)}) for number in range(50)]
+        self.device.send(*(publish_packet(5, name, qos=1, packet_id=self.device.next_id(), **properties)
+                           for name, properties in sent))
+        got = [self.device.receive() for _ in sent]
+        self.assertEqual([(message.topic, message.properties) for message in got], sent)
+        self.assertLess(self.read(self.name, sent[-1][0]).message_id().entry_id(), len(sent) - 1)
 
     def test_to_pulsar_reaches_existing_topics_and_no_device(self):
         self.operator.pulsar("PUT", f"persistent/public/default/{self.name}-north")

@@ -6,7 +6,7 @@ import pulsar
 
 from tests.interop.support.mqtt_admin import GUARDED, Operator, login
 from tests.interop.support.mqtt_servers import MqttStandalone, connect_patiently
-from tests.interop.support.mqtt_wire import Client, Refused, Will, unique
+from tests.interop.support.mqtt_wire import PATIENCE_S, Client, Refused, Will, unique
 from tests.interop.support.servers import free_ports, wait_until
 
 NOT_AUTHORIZED = 0x87
@@ -19,11 +19,12 @@ class Permissions(unittest.TestCase):
 
     @classmethod
     def setUpClass(cls):
-        cls.ports = free_ports(12)
+        cls.ports = free_ports(len(unittest.defaultTestLoader.getTestCaseNames(cls)) + 1)
         listeners = ",".join(f"mqtt://127.0.0.1:{port}/t{port}/devices" for port in cls.ports)
-        config = [*GUARDED, f"mqttListeners={listeners}", "geminga.mqttShards=2", "numIOThreads=1",
-                  "forceDeleteNamespaceAllowed=true"]
-        cls.server = cls.enterClassContext(MqttStandalone(config, listens=False))
+        config = [*GUARDED, f"mqttListeners={listeners}", "geminga.mqttShards=2",
+                  "forceDeleteNamespaceAllowed=true",
+                  "authorizationProvider=org.apache.pulsar.broker.authorization.MultiRolesTokenAuthorizationProvider"]
+        cls.server = cls.enterClassContext(MqttStandalone(config, listens=False, flags=("--loops", "1")))
         cls.root = Operator(cls.server.http_port)
 
     def setUp(self):
@@ -80,6 +81,26 @@ class Permissions(unittest.TestCase):
         self.assertEqual((old.wait_closed(), old.passed), (None, []))
         self.assertEqual(device.publish("f/d1/up", qos=1), 0)
         self.assertEqual([message.topic for message in admin.drain()], ["f/d1/up"])
+
+    def test_any_role_of_a_token_counts_also_at_delivery(self):
+        self.set_patterns(EVERYTHING | {"role": "second"})
+        device = self.connect(["first", "second"])
+        self.assertEqual((device.subscribe("a", 1), device.publish("a", b"x", 1)), (1, 0))
+        self.assertEqual((device.receive().payload, self.code_of(["first", "third"])), (b"x", NOT_AUTHORIZED))
+
+    def test_a_producer_cannot_pass_for_a_device(self):
+        client = pulsar.Client(self.server.url, pulsar.AuthenticationToken(self.owner.token),
+                               logger=pulsar.ConsoleLogger(pulsar.LoggerLevel.Error))
+        self.addCleanup(client.close)
+        topic = f"{self.owner.space}/mqtt"
+        device = self.connect("admin")
+        device.drain()  # creates the topic
+        consumer = client.subscribe(topic, "s")
+        device.publish("a", qos=1)
+        self.assertEqual(consumer.receive(PATIENCE_S * 1000).properties()["mqtt.role"], "admin")
+        client.create_producer(topic, "any")
+        with self.assertRaises(pulsar.PulsarException):
+            client.create_producer(topic, f"geminga.own.mqtt/{self.owner.space}/other/0")
 
     def test_another_role_can_neither_resume_nor_end_a_session(self):
         self.set_patterns(EVERYTHING)
