@@ -7,6 +7,8 @@
 #include "runtime/codec.h"
 
 enum { SIZE_SIZE = sizeof(uint32_t), NUM_MESSAGES_FIELD = 11 };
+enum { ENTRY_HEAD_SIZE = 10 };  // magic, checksum, and the size of the metadata
+enum { USUAL_METADATA_MAX = 1024 };
 
 // With plain_max: the metadata of an entry once they are decoded, and of a message in a batch as
 // they are stored. Both are enough for about 50,000 properties.
@@ -133,15 +135,24 @@ struct rt_bytes client_compress(enum proto_pulsar_compression compression, struc
 struct rt_slice client_entry_make(struct rt_slab_pool *pool,
                                   const struct proto_pulsar_metadata *metadata,
                                   struct rt_bytes payload) {
-    struct rt_buf head = {0};
-    struct rt_writer w = rt_writer_into(&head);
-    proto_pulsar_entry_encode(metadata, payload, &w);
-    struct rt_slab *slab = rt_slab_get(pool, head.size + payload.size, NULL);
-    memcpy(slab->data, head.data, head.size);
-    if (payload.size) memcpy(slab->data + head.size, payload.data, payload.size);
-    struct rt_slice entry = rt_slice_of_slab(slab, 0, head.size + payload.size);
+    uint8_t small[USUAL_METADATA_MAX];
+    struct rt_buf large = {0};
+    struct rt_writer w = rt_writer_over(small, sizeof(small));
+    proto_pb_encode(&proto_pulsar_metadata_message, metadata, &w);
+    if (rt_writer_failed(&w)) {
+        w = rt_writer_into(&large);
+        proto_pb_encode(&proto_pulsar_metadata_message, metadata, &w);
+    }
+    struct rt_bytes encoded = RT_BYTES(large.size ? large.data : small, w.written);
+    size_t size = ENTRY_HEAD_SIZE + encoded.size + payload.size;
+    struct rt_slab *slab = rt_slab_get(pool, size, NULL);
+    w = rt_writer_over(slab->data, size);
+    proto_pulsar_entry_head_encode(encoded, payload, &w);
+    rt_write_bytes(&w, payload);
+    assert(w.written == size);
+    struct rt_slice entry = rt_slice_of_slab(slab, 0, size);
     rt_slab_drop(slab);
-    rt_buf_fini(&head);
+    rt_buf_fini(&large);
     return entry;
 }
 

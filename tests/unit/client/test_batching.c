@@ -146,3 +146,20 @@ Test(client_batching, entries_with_impossible_sizes_or_message_counts_are_refuse
     rt_slice_drop(&entry);
     fixture_close(&f);
 }
+
+Test(client_batching, an_entry_has_the_bytes_of_the_codec_at_every_size_of_its_metadata) {
+    static const uint8_t name[1100] = {'p'};
+    struct fixture f = fixture_open();
+    for (size_t size = 0; size <= sizeof(name); size++) {
+        struct proto_pulsar_metadata metadata = {.producer_name = RT_BYTES(name, size)};
+        struct rt_bytes payload = RT_BYTES("xy", size % 3);
+        struct rt_writer w = rt_writer_into(&f.scratch);
+        rt_buf_clear(&f.scratch);
+        proto_pulsar_entry_encode(&metadata, payload, &w);
+        rt_write_bytes(&w, payload);
+        struct rt_slice entry = client_entry_make(f.slabs, &metadata, payload);
+        cr_assert(rt_bytes_equal(rt_slice_bytes(entry), rt_buf_bytes(&f.scratch)), "%zu", size);
+        rt_slice_drop(&entry);
+    }
+    fixture_close(&f);
+}
