@@ -241,7 +241,7 @@ static void publisher_open(struct perf_mqtt_device *device) {
     if (config->shared && publisher->copies) publisher->copies = 1;
     publisher->seen = rt_alloc_zero(publisher->copies + 1, sizeof(struct rt_buf));
     publisher->flights = rt_alloc_zero(device->window + 1, sizeof(struct flight));
-    for (uint16_t id = 1; id < device->window; id++)
+    for (uint32_t id = 1; id < device->window; id++)
         publisher->flights[id].next_free = (uint16_t)(id + 1);
     publisher->free_id = 1;
 }
