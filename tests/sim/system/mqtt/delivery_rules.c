@@ -191,13 +191,25 @@ static bool may_have_missed(const struct arrival *last) {
     return false;
 }
 
+// A device gets a repeated QoS 1 again, while it drops the repeated QoS 2 behind it.
+static bool is_repetition(const struct arrival *arrival) {
+    for (const struct arrival *first = history.arrivals; arrival->delivery.dup && first < arrival;
+         first++) {
+        if (first->visit->session == arrival->visit->session &&
+            first->publication == arrival->publication &&
+            first->delivery.id == arrival->delivery.id)
+            return true;
+    }
+    return false;
+}
+
 static void value_find_lack(const struct interest *interest, const struct stored *stored,
                             struct lack *lack) {
     const struct publication *value = stored->publication;
     const struct arrival *last = NULL;
     EACH_OF (arrivals, arrival) {
         if (arrival->visit->session == interest->session &&
-            strcmp(arrival->delivery.message.topic, stored->topic) == 0)
+            strcmp(arrival->delivery.message.topic, stored->topic) == 0 && !is_repetition(arrival))
             last = arrival;
     }
     if ((last ? last->publication : NULL) == value) return;

@@ -3,7 +3,7 @@
 #include "tests/sim/system/mqtt/fleet.h"
 #include "tests/sim/system/mqtt/pulsar_clients.h"
 
-enum { REPLICATION_ONE_IN = 5 };
+enum { REPLICATION_ONE_IN = 5, GROWTH_MS = 300 };
 
 // Half of the seeds get a second broker, so that shards move. Few get a second region, which has no
 // devices and doubles the cost of a run.
@@ -29,12 +29,21 @@ int mqtt_flags_add(unsigned region, const char **flags) {
     return count;
 }
 
+// The listener may have been first, and created one partition. Keys move when the second is added.
+static void partitions_complete(void) {
+    rest_insist(EAST, "GET", NULL, TOPIC_PATH "/partitions", DATA_TOPIC);
+    if (json_integer_value(rest_json("partitions", NULL)) == 1)
+        rest_insist(EAST, "POST", "2", TOPIC_PATH "/partitions", DATA_TOPIC);
+    time_pass(MILLISECONDS(GROWTH_MS));
+}
+
 // If retention keeps the messages for the auditor, the first client may create the topic.
 void mqtt_prepare(void) {
     fleet_open();
     if (uses(RETENTION) && !uses(PARTITIONS) && !uses(REPLICATION)) return;
     for (unsigned r = 0; r < run.regions; r++)
         rest_insist(r, "PUT", uses(PARTITIONS) ? "2" : "1", TOPIC_PATH "/partitions", DATA_TOPIC);
+    if (uses(PARTITIONS)) partitions_complete();
     rest_insist(EAST, "PUT", "{\"ledgerId\":-1,\"entryId\":-1}",
                 TOPIC_PATH "/subscription/" AUDITOR, DATA_TOPIC);
 }
