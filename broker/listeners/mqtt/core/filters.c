@@ -22,6 +22,7 @@ struct mqtt_filter_node {
     struct mqtt_filter_node *parent, *plus;
     struct mqtt_filter_node *next;  // in the bucket
     struct mqtt_filter_member *members[ENDING_COUNT];
+    uintptr_t literal_sum;  // of the addresses of the literal children: that of an only child
     uint32_t hash, literal_count;
     uint16_t size;
     struct mqtt_filter filters[ENDING_COUNT];
@@ -71,15 +72,21 @@ static void resize_table(struct mqtt_filters *filters, size_t count) {
     rt_free(old);
 }
 
+static bool has_text(const struct mqtt_filter_node *node, struct rt_bytes level) {
+    return rt_bytes_equal(RT_BYTES(node->text, node->size), level);
+}
+
 static struct mqtt_filter_node *find_literal(const struct mqtt_filters *filters,
                                              const struct mqtt_filter_node *parent,
                                              struct rt_bytes level) {
     if (!parent->literal_count) return NULL;
+    if (parent->literal_count == 1) {
+        struct mqtt_filter_node *only = (struct mqtt_filter_node *)parent->literal_sum;
+        return has_text(only, level) ? only : NULL;
+    }
     uint32_t hash = hash_level(filters, parent, level);
     for (struct mqtt_filter_node *node = *bucket_of(filters, hash); node; node = node->next)
-        if (node->hash == hash && node->parent == parent &&
-            rt_bytes_equal(RT_BYTES(node->text, node->size), level))
-            return node;
+        if (node->hash == hash && node->parent == parent && has_text(node, level)) return node;
     return NULL;
 }
 
@@ -89,6 +96,7 @@ static void link_literal(struct mqtt_filters *filters, struct mqtt_filter_node *
     node->hash = hash_level(filters, node->parent, RT_BYTES(node->text, node->size));
     push_to_bucket(filters, node);
     node->parent->literal_count++;
+    node->parent->literal_sum += (uintptr_t)node;
     filters->literal_count++;
 }
 
@@ -97,6 +105,7 @@ static void unlink_literal(struct mqtt_filters *filters, struct mqtt_filter_node
     while (*link != node) link = &(*link)->next;
     *link = node->next;
     node->parent->literal_count--;
+    node->parent->literal_sum -= (uintptr_t)node;
     filters->literal_count--;
     if (filters->bucket_count > BUCKETS_MIN &&
         filters->literal_count < filters->bucket_count / SHRINK_RATIO)

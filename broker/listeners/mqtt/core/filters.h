@@ -1,7 +1,7 @@
 // A trie of topic filters, which finds the subscriptions that match a name. No I/O, no recursion.
 //
 // Members are embedded in the caller's subscriptions. A level that no other filter shares costs
-// about 70 bytes and its text; a final `#` costs nothing.
+// about 80 bytes and its text; a final `#` costs nothing.
 #ifndef GEMINGA_BROKER_LISTENERS_MQTT_CORE_FILTERS_H
 #define GEMINGA_BROKER_LISTENERS_MQTT_CORE_FILTERS_H
 
