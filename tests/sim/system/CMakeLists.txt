@@ -14,7 +14,7 @@ gem_sim_test(system
         gem_bookie_node gem_meta_node gem_meta_client gem_sim gem_proto gem_runtime
     TIMEOUT 900)
 if(TARGET sim_system)
-    foreach(name shard_stored record_add_id record_remove_id record_deliver record_clear_will record_connect record_scan)
+    foreach(name image_of_session record_add_id record_remove_id record_deliver record_clear_will record_connect record_scan)
         target_link_options(sim_system PRIVATE -Wl,--wrap=mqtt_${name})
     endforeach()
 endif()

@@ -7,7 +7,7 @@
 #define WRAPPED(name) \
     __typeof__(name) real_##name __asm__("__real_" #name), wrap_##name __asm__("__wrap_" #name)
 
-WRAPPED(mqtt_shard_stored);
+WRAPPED(mqtt_image_of_session);
 WRAPPED(mqtt_record_add_id);
 WRAPPED(mqtt_record_remove_id);
 WRAPPED(mqtt_record_deliver);
@@ -19,9 +19,10 @@ static bool is_planted(unsigned bug) {
     return run.planted_bugs & bug;
 }
 
-uint64_t wrap_mqtt_shard_stored(const struct mqtt_shard *shard) {
-    return is_planted(MQTT_BUG_UNSTORED_STATE) ? mqtt_shard_mark(shard)
-                                               : real_mqtt_shard_stored(shard);
+void wrap_mqtt_image_of_session(struct mqtt_sessions *sessions,
+                                const struct mqtt_session *session) {
+    if (!is_planted(MQTT_BUG_NO_IMAGES) || session->attachment)
+        real_mqtt_image_of_session(sessions, session);
 }
 
 void wrap_mqtt_record_add_id(struct mqtt_sessions *sessions, struct mqtt_session *session,

@@ -4,7 +4,7 @@
 
 // Bits of run.planted_bugs, above the broker's own.
 enum {
-    MQTT_BUG_UNSTORED_STATE = 1 << 16,  // answers do not wait for the shard's log
+    MQTT_BUG_NO_IMAGES = 1 << 16,       // checkpoints leave out the sessions of absent devices
     MQTT_BUG_FORGOTTEN_IDS = 1 << 17,   // a repeated PUBLISH of QoS 2 counts as new
     MQTT_BUG_UNRELEASED_IDS = 1 << 18,  // PUBREL does not free the id
     MQTT_BUG_NO_QUEUE = 1 << 19,        // absent devices get nothing

@@ -45,7 +45,8 @@ Test(sim_system, mqtt_keeps_its_rules_where_features_meet, .timeout = 100000,
     cr_assert_eq(failures, 0, "%llu seeds have broken a rule", failures);
 }
 
-// Tries seeds until the bug breaks a rule whose name contains the text.
+// Tries seeds until the bug breaks a rule whose name contains the text, in a run that passes
+// without it.
 static void expect_found(unsigned bug, const char *rule) {
     for (uint64_t seed = 1; seed <= SEEDS_FOR_A_BUG; seed++) {
         struct plan plan;
@@ -53,13 +54,13 @@ static void expect_found(unsigned bug, const char *rule) {
         struct verdict verdict = plan_judge(&plan, bug, true);
         if (!verdict.rule[0]) continue;
         fprintf(stderr, "bug %#x in run %u: %s\n", bug, (unsigned)seed, verdict.rule);
-        if (strstr(verdict.rule, rule)) return;
+        if (strstr(verdict.rule, rule) && !plan_judge(&plan, 0, true).rule[0]) return;
     }
     cr_expect_fail("bug %#x breaks no rule with \"%s\"", bug, rule);
 }
 
 Test(sim_system, planted_bugs_of_mqtt_are_found, .timeout = 900) {
-    expect_found(MQTT_BUG_UNSTORED_STATE, "once");
+    expect_found(MQTT_BUG_NO_IMAGES, "a session lasts");
     expect_found(MQTT_BUG_FORGOTTEN_IDS, "stored once");
     expect_found(MQTT_BUG_UNRELEASED_IDS, "an acknowledged publish is stored");
     expect_found(MQTT_BUG_NO_QUEUE, "messages reach each session");
