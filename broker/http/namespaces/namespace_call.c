@@ -1,6 +1,7 @@
 #include "broker/http/namespaces/namespace_call.h"
 
 #include "broker/http/topics/positions.h"
+#include "broker/own_names.h"
 
 #include <string.h>
 
@@ -95,6 +96,7 @@ static void each_clear(struct topic_call *self) {
     if (is_ours(self) || !self->topic->name.is_persistent) return topic_next(self);
     for (; item; item = item->hh.next) {
         if (name.size ? !rt_bytes_equal(rt_bytes_of(item->name), name) : item->is_system) continue;
+        if (!name.size && broker_label_is_own(rt_bytes_of(item->name))) continue;
         if (!topic_may_move(self, item)) return;
         broker_subscription_skip(item, UINT64_MAX);
     }

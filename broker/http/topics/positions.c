@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "broker/own_names.h"
 #include "broker/parts/queues/split/piece_search.h"
 #include "broker/parts/transactions/pending_acks.h"
 #include "broker/topic/entry.h"
@@ -293,7 +294,8 @@ static const struct broker_subscription *caught_up(const struct broker_topic *to
 // Leaves out replicators: the permission to consume does not cover what other clusters wait for.
 static void subscriptions_expire(struct broker_topic *topic, const struct broker_search *found) {
     for (struct broker_subscription *item = topic->subscriptions; item; item = item->hh.next) {
-        if (!item->is_system) broker_subscription_expire(item, found->from, found->ordinal);
+        if (!item->is_system && !broker_label_is_own(rt_bytes_of(item->name)))
+            broker_subscription_expire(item, found->from, found->ordinal);
     }
 }
 

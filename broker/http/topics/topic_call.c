@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "broker/http/topics/manage_call.h"
+#include "broker/own_names.h"
 #include "broker/parts/compaction/compaction.h"
 #include "broker/shards.h"
 
@@ -53,7 +54,12 @@ struct broker_subscription *topic_cursor(struct topic_call *self) {
 }
 
 bool topic_may_move(struct topic_call *self, const struct broker_subscription *subscription) {
+    const struct rt_bytes name = rt_bytes_of(subscription->name);
     const char *why = broker_compaction_protects(subscription);
+    if (broker_label_is_hold(name))
+        why = "The broker moves this subscription itself; only a superuser may delete it";
+    else if (broker_label_is_own(name) && !admin_is_superuser(&self->call))
+        why = "Only a superuser may change a subscription of the broker itself";
     if (why) topic_refuse(self, 412, "%s", why);
     return !why;
 }
@@ -294,6 +300,9 @@ void topic_unsubscribe(struct topic_call *self, struct broker_subscription *subs
     // With force an operator gives up a compacted ledger that is lost.
     bool gives_up = broker_compaction_lacks_ledger(self->topic) &&
                     admin_query_is_true(&self->call, "force", false);
+    // A listener that was switched off leaves its subscriptions behind.
+    if (broker_label_is_own(rt_bytes_of(subscription->name)))
+        gives_up = admin_is_superuser(&self->call);
     if (!gives_up && !topic_may_move(self, subscription)) return;
     self->ending.done = on_unsubscribed;
     broker_topic_unsubscribe(subscription, &self->ending);

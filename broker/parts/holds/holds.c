@@ -3,6 +3,7 @@
 #include "broker/own_names.h"
 #include "broker/topic/topic.h"
 #include "proto/mqtt/names.h"
+#include "proto/pulsar/metadata_fields.h"
 
 // REPORTS
 
@@ -53,16 +54,28 @@ static void subscription_ignore(struct broker_subscription *subscription) {
     subscription->seeing_parts &= ~(UINT64_C(1) << row);
 }
 
+// The broker has no keys, and its consumers would leave the entry in the backlog for ever.
+static bool is_encrypted(const struct broker_entry_facts *facts) {
+    struct rt_reader r = rt_reader_over(facts->parts.metadata);
+    for (struct proto_pb_item item; proto_pb_next(&r, &item);) {
+        if (item.number == PROTO_METADATA_ENCRYPTION_KEYS) return true;
+    }
+    return false;
+}
+
 static enum broker_sight holds_see(struct broker_subscription *subscription,
                                    const struct managed_entry *entry,
                                    const struct broker_entry_facts *facts) {
     (void)entry;
     if (!subscription->seeing_parts) return BROKER_SIGHT_SENT;  // a fetch
     const char *pattern = pattern_of(subscription->name);
-    if (!pattern) subscription_ignore(subscription);
-    if (!pattern || facts->is_batch || facts->is_base64 || !facts->partition_key.size ||
-        !broker_label_is_own(facts->producer))
+    if (!pattern) {
+        subscription_ignore(subscription);
         return BROKER_SIGHT_SENT;
+    }
+    if (!broker_label_is_own(facts->producer))
+        return is_encrypted(facts) ? BROKER_SIGHT_SKIPPED : BROKER_SIGHT_SENT;
+    if (facts->is_batch || facts->is_base64 || !facts->partition_key.size) return BROKER_SIGHT_SENT;
     bool matches = proto_mqtt_filter_matches(rt_bytes_of(pattern), facts->partition_key);
     return matches ? BROKER_SIGHT_SENT : BROKER_SIGHT_SKIPPED;
 }

@@ -1,6 +1,7 @@
 // The row `filters`: the state of subscriptions with filters, and the moments of their life.
 #include "broker/parts/queues/filters/filters.h"
 
+#include "broker/own_names.h"
 #include "broker/parts/queues/filters/changes.h"
 #include "broker/parts/queues/filters/deliveries.h"
 #include "broker/parts/queues/filters/groups.h"
@@ -129,7 +130,9 @@ static void filter_change(struct broker_subscription *subscription,
 static void subscription_configure(struct broker_subscription *subscription) {
     struct rt_buf identity = {0};
     size_t count = 0;
-    if (!subscription->cursor || subscription->is_system || subscription->is_mirror) return;
+    if (!subscription->cursor || subscription->is_system || subscription->is_mirror ||
+        broker_label_is_own(rt_bytes_of(subscription->name)))
+        return;
     const struct proto_ml_property *pairs = managed_cursor_properties(subscription->cursor, &count);
     const struct filter_request request = request_of(pairs, count, &identity);
     if (!has_filter(subscription, rt_buf_bytes(&identity)) ||

@@ -1,6 +1,7 @@
 #include "broker/parts/queues/shared/mover_entry.h"
 
 #include "broker/forms/form.h"
+#include "broker/own_names.h"
 #include "broker/topic/messages.h"
 #include "broker/topic/pieces.h"
 #include "runtime/mem.h"
@@ -122,6 +123,16 @@ static void stamp_set(struct new_fields *fields, const struct queue_move_stamp *
     fields->replaced |= BROKER_METADATA_BIT(PROTO_METADATA_HIGHEST_SEQUENCE_ID);
 }
 
+// A topic takes the name of one of the broker's own producers only from that producer.
+static void own_producer_replace(struct new_fields *fields, struct rt_bytes producer) {
+    struct rt_buf name = {0};
+    if (!broker_label_is_own(producer)) return;
+    rt_buf_append(&name, RT_BYTES_LITERAL("copy-of-"));
+    rt_buf_append(&name, producer);
+    bytes_set(fields, PROTO_METADATA_PRODUCER_NAME, rt_buf_bytes(&name));
+    rt_buf_fini(&name);
+}
+
 // The other pieces of a split batch are not beside the copy, so it is no piece. Nor has a Kafka
 // producer sent it, and the headers of that would hide the new properties.
 static rt_err unmarked_write(struct rt_bytes metadata, struct rt_buf *out) {
@@ -162,6 +173,8 @@ rt_err queue_move_copy(const struct broker_entry_facts *facts, const struct queu
     if (edit->removes_delay) fields.replaced |= BROKER_METADATA_BIT(PROTO_METADATA_DELIVER_AT_TIME);
     if (edit->producer.size && !stamp->producer.size)
         bytes_set(&fields, PROTO_METADATA_PRODUCER_NAME, edit->producer);
+    else if (!stamp->producer.size || facts->is_batch)
+        own_producer_replace(&fields, facts->producer);
     if (facts->is_chunk && edit->uuid_suffix) uuid_extend(&fields, facts, edit->uuid_suffix);
     stamp_set(&fields, stamp, facts);
     struct broker_entry_edit changes = {.added = edit->added,
