@@ -33,6 +33,11 @@ struct broker_service {
     // which is before the first topic is loaded. Only `loop` reads this member.
     const struct broker_address *addresses;
 
+    // A listener creates topics with this local name, with one partition. Automatic creation then
+    // makes them partitioned too, or both kinds could come to exist. Only `loop` uses it; may be
+    // NULL.
+    const char *partitioned_name;
+
     struct broker_topics *topics;  // private to broker/service from here
     const struct broker_auth *auth;
     struct broker_grant_watch *grant_watches;  // uthash by namespace

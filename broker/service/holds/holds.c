@@ -15,6 +15,8 @@ struct visit {
     size_t found_dependents;     // the first ones of the report exist
     struct broker_wait wait;
     struct broker_ending ending;
+    struct managed_op flush;
+    bool has_flushed;
 };
 
 static const struct broker_ledger_list *spans_of(const struct visit *visit) {
@@ -151,12 +153,20 @@ static void hold_move(const struct visit *visit, struct broker_subscription *sub
         hold->has_end && lowest >= hold->end && dependents_have_passed(visit, hold->end);
 }
 
+static void on_flushed(struct managed_op *op, rt_err err) {
+    struct visit *visit = rt_container_of(op, struct visit, flush);
+    if (err) return visit_refuse(visit, BROKER_REASON_STORAGE, "The hold was not stored");
+    visit->has_flushed = true;
+    visit_step(visit);
+}
+
 static void hold_create(struct visit *visit) {
     const struct broker_ledger_list *spans = spans_of(visit);
     if (visit->report.is_leaving) return visit_answer(visit, (struct broker_hold_answer){0});
     subscription_create(visit, visit->report.name,
-                        visit->report.starts_at_oldest ? broker_ledger_list_first(spans)
-                                                       : broker_ledger_list_last(spans));
+                        visit->report.starts_at_position
+                            ? broker_ordinal_upto(spans, visit->report.position)
+                            : broker_ledger_list_last(spans));
 }
 
 // Dependents are created before the report counts, so the hold cannot pass entries that they need.
@@ -170,6 +180,9 @@ static void visit_step(struct visit *visit) {
     hold->is_over &= report->is_leaving;
     if (!hold->is_over && missing_create(visit, broker_subscription_acks(own)->done)) return;
     hold_move(visit, own, hold);
+    // Holders forget their positions once the deletion has begun, and a crash may undo that.
+    if (hold->is_over && !visit->has_flushed)
+        return managed_cursor_flush(own->cursor, &visit->flush, on_flushed);
     struct broker_subscription *spare =
         hold->is_over ? dependent_next(visit, visit->topic->subscriptions) : unlisted_find(visit);
     if (spare || hold->is_over) return subscription_delete(visit, spare ? spare : own);

@@ -23,7 +23,7 @@ struct broker_hold_report {
     struct rt_bytes name;  // broker_label_is_hold() is true for it
     uint32_t holder, holders;
     struct proto_ml_position position;  // the holder needs no entry up to this one; -1:-1: all
-    bool starts_at_oldest;              // if the hold is missing; otherwise it starts at the end
+    bool starts_at_position;            // if the hold is missing; otherwise it starts at the end
     // The holder wants the hold to end. When all do, it is deleted as soon as they and the
     // dependents have passed the entries of that moment. Such a report creates no hold.
     bool is_leaving;

@@ -5,7 +5,7 @@
 #include "broker/service/holds/holds.h"
 #include "proto/mqtt/names.h"
 
-enum { STARTS_AT_OLDEST = 1, IS_LEAVING = 2 };
+enum { STARTS_AT_POSITION = 1, IS_LEAVING = 2 };
 enum { EXISTS = 1, IS_NEXT_SILENT = 2 };
 enum { NAME_PART_MAX = 2000 };  // bytes; two parts fit into the name of a subscription
 
@@ -40,7 +40,7 @@ static struct rt_bytes name_part_read(struct rt_reader *r) {
 
 void broker_hold_report_encode(const struct broker_hold_report *report, struct rt_buf *out) {
     struct rt_writer w = rt_writer_into(out);
-    rt_write_u8(&w, (uint8_t)((report->starts_at_oldest ? STARTS_AT_OLDEST : 0) |
+    rt_write_u8(&w, (uint8_t)((report->starts_at_position ? STARTS_AT_POSITION : 0) |
                               (report->is_leaving ? IS_LEAVING : 0)));
     name_part_write(&w, report->name);
     rt_write_varint(&w, report->holder);
@@ -75,7 +75,7 @@ bool broker_hold_report_decode(struct rt_bytes bytes, struct rt_arena *arena,
                                struct broker_hold_report *report) {
     struct rt_reader r = rt_reader_over(bytes);
     uint8_t flags = rt_read_u8(&r);
-    *report = (struct broker_hold_report){.starts_at_oldest = flags & STARTS_AT_OLDEST,
+    *report = (struct broker_hold_report){.starts_at_position = flags & STARTS_AT_POSITION,
                                           .is_leaving = flags & IS_LEAVING,
                                           .name = name_part_read(&r)};
     uint64_t holder = rt_read_varint(&r), holders = rt_read_varint(&r);

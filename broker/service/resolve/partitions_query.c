@@ -157,6 +157,14 @@ static bool may_be_partitioned(const struct broker_name *name) {
            !ends_with(name->local, RT_BYTES_LITERAL("-DLQ"));
 }
 
+static uint32_t new_topic_partitions(const struct broker_partitions_search *search,
+                                     uint32_t by_policy) {
+    const char *partitioned = search->service->partitioned_name;
+    if (!may_be_partitioned(&search->name)) return 0;
+    if (by_policy || !partitioned) return by_policy;
+    return rt_bytes_equal(search->name.local, rt_bytes_of(partitioned)) ? 1 : 0;
+}
+
 // A namespace without a record has the broker's defaults. A topic in it is refused later.
 static void on_space(struct broker_namespace_wait *wait, const struct broker_namespace *space,
                      rt_err err) {
@@ -167,7 +175,7 @@ static void on_space(struct broker_namespace_wait *wait, const struct broker_nam
     if (!err && space->is_elsewhere && search->creates) return succeed(search, 0);
     if (!err) {
         search->creates &= space->creation.is_allowed || broker_name_is_system(&search->name);
-        search->partitions = may_be_partitioned(&search->name) ? space->creation.partitions : 0;
+        search->partitions = new_topic_partitions(search, space->creation.partitions);
     }
     if (search->creates && !search->partitions) return succeed(search, 0);
     log_find(search);

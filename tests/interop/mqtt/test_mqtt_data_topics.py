@@ -60,6 +60,11 @@ class OtherProducers(MqttCase):
             producer.flush()
             self.assertEqual(device.payloads(10), [b"%d" % number for number in range(0, 30, 3)])
 
+    def test_automatic_creation_gives_the_default_topic_a_partition(self):
+        self.server.ask("PUT", "namespaces/public/early")
+        pulsar_client(self, self.server.url).subscribe("public/early/mqtt", "s")
+        self.assertEqual(self.server.ask("GET", "persistent/public/early/mqtt/partitions")["partitions"], 1)
+
     def test_chunks_are_joined(self):
         devices = [self.subscriber(self.topic), self.subscriber(f"$share/g/{self.topic}")]
         payload = os.urandom(3_000_000)
@@ -106,6 +111,8 @@ class OtherProducers(MqttCase):
 
     def test_a_message_of_a_device_becomes_a_dead_letter(self):
         device, client = self.subscriber("x"), pulsar_client(self, self.server.url)
+        self.server.ask("PUT", f"{TOPIC}/properties", {"queue.mode": "true"})
+        self.addCleanup(self.server.ask, "DELETE", f"{TOPIC}/properties?key=queue.mode")
         letters = client.subscribe("letters", "s")
         worker = client.subscribe("mqtt", "worker", pulsar.ConsumerType.Shared, negative_ack_redelivery_delay_ms=1)
         self.addCleanup(worker.unsubscribe)

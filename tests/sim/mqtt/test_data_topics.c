@@ -37,6 +37,7 @@ static void story_open(uint64_t seed) {
                                         "--allowAutoTopicCreation=false",
                                         "--allowAutoSubscriptionCreation=false",
                                         "--maxProducersPerTopic=1",
+                                        "--loadBalancerSheddingEnabled=false",
                                         "--managedLedgerMaxEntriesPerLedger=50",
                                         "--managedLedgerMinLedgerRolloverTimeMinutes=0",
                                         "--retentionCheckIntervalInSeconds=2",

@@ -1,6 +1,7 @@
 // The feed as a part of its shard: replay, images, reminders, and the view for operators.
 #include "broker/listeners/mqtt/core/endpoints.h"
 #include "broker/listeners/mqtt/feed/state.h"
+#include "broker/listeners/mqtt/rules/document.h"
 
 static struct mqtt_feeds *feeds_of(const struct mqtt_shard *shard) {
     return shard->parts[MQTT_PART_FEED];
@@ -20,6 +21,7 @@ static rt_err topic_apply(struct mqtt_feeds *feeds, uint64_t number, struct rt_r
     struct mqtt_feed_topic *topic = mqtt_feed_topic_of(mqtt_feed_of(feeds->shard, space), name);
     if (!topic || topic->number) return RT_ECORRUPT;
     topic->number = number;
+    topic->was_resolved |= !feeds->shard->is_serving;
     if (number > feeds->last_number) feeds->last_number = number;
     HASH_ADD(numbered, feeds->by_number, number, sizeof(number), topic);
     return RT_OK;
@@ -92,7 +94,9 @@ static void feeds_serve(void *state, struct broker_remote_request *request) {
 // THE SHARD
 
 void mqtt_feeds_open_loop(struct mqtt_server *server) {
-    if (server->service) broker_holds_serve(server->service);
+    if (!server->service) return;
+    server->service->partitioned_name = MQTT_DEFAULT_TOPIC;
+    broker_holds_serve(server->service);
 }
 
 void mqtt_feed_set_receiver(struct mqtt_shard *shard, enum mqtt_feed_receiver receiver,

@@ -66,7 +66,7 @@ static void hold_found(struct mqtt_tap *tap, const struct broker_hold_answer *an
     tap->is_held = !report->is_leaving;
     report->version = report->sent_version;
     report->failures = 0;
-    report->starts_at_oldest = true;
+    report->starts_at_position = true;
     if (!tap->failures) rt_buf_fini(&tap->failure);
     mqtt_topic_record_add(tap->topic);
     if (!tap->has_position) {
@@ -130,7 +130,7 @@ static void report_encode(struct mqtt_tap *tap) {
                                         .holder = feed->shard->index,
                                         .holders = feed->shard->count,
                                         .position = {-1, -1},
-                                        .starts_at_oldest = tap->report.starts_at_oldest,
+                                        .starts_at_position = tap->report.starts_at_position,
                                         .is_leaving = tap->report.is_leaving};
     if (tap->has_position)
         report.position = (struct proto_ml_position){tap->floor.ledger, tap->floor.entry};
@@ -157,7 +157,7 @@ static void report_begin(struct rt_timer *timer) {
 // The history of a topic that a new rule names is not sent to devices. All messages of a partition
 // that appears later are.
 void mqtt_tap_report_init(struct mqtt_tap *tap) {
-    tap->report.starts_at_oldest = tap->topic->number || tap->topic->partitions.was_missing;
+    tap->report.starts_at_position = tap->topic->was_resolved || tap->topic->partitions.was_missing;
     rt_timer_init(&tap->report.timer, tap->feed->shard->loop, report_begin, "mqtt.feed_report");
 }
 

@@ -57,6 +57,7 @@ struct mqtt_feed_topic {
     struct mqtt_tap *taps;  // by partition
     struct rt_flush step;
     size_t uses;
+    bool was_resolved;         // it has had taps for all its partitions, so further ones are new
     bool is_read, is_written;  // by the present rules
     bool is_leaving;           // it is neither read nor used, so its holds are to end
 
@@ -74,7 +75,7 @@ struct mqtt_tap_report {
     unsigned failures;
     bool is_busy, is_leaving;  // of the report under way
     bool is_urgent;            // another one follows it at once
-    bool starts_at_oldest;
+    bool starts_at_position;
 };
 
 struct mqtt_tap_goal {

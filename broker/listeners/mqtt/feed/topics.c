@@ -25,6 +25,7 @@ static void on_partitions(struct mqtt_partitions *partitions) {
     if (partitions->state == MQTT_TOPIC_MISSING) return mqtt_topic_record_add(topic);
     if (!partitions->count) tap_wake(topic, -1);
     for (uint32_t i = 0; i < partitions->count; i++) tap_wake(topic, (int32_t)i);
+    topic->was_resolved = true;
 }
 
 static void topic_step(struct rt_flush *flush) {
