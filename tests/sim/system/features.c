@@ -217,6 +217,7 @@ const struct feature_row feature_rows[FEATURES] = {
     [MQTT_SHARDS] = {"three shards", .percent = 50, .needs = WITH(MQTT)},
     [MQTT_WILLS] = {"wills", .percent = 60, .needs = WITH(MQTT)},
     [MQTT_GROUPS] = {"shared groups", .percent = 35, .needs = WITH(MQTT)},
+    [MQTT_RULES] = {"changes of rules", .percent = 20, .needs = WITH(MQTT)},
     [MQTT_CHECKPOINTS] = {"frequent checkpoints", .percent = 65, .needs = WITH(MQTT),
                           .flag = "--geminga.mqttCheckpointBytes=1024"},
     [MQTT_SMALL_CACHE] = {"a small cache of payloads", .percent = 40, .needs = WITH(MQTT),

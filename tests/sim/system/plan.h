@@ -54,6 +54,7 @@ enum feature {
     MQTT_SHARDS,
     MQTT_WILLS,
     MQTT_GROUPS,
+    MQTT_RULES,
     MQTT_CHECKPOINTS,
     MQTT_SMALL_CACHE,
     QUEUES,  // never drawn: one test gives it to all its seeds

@@ -28,8 +28,8 @@ static enum role role_choose(const struct step *step) {
 // Pulsar's producers may choose other partitions for a key, so they retain topics of their own.
 // Retained messages have QoS 1 or 2, since the rule of the last value holds only for these.
 static struct device_message message_draw(struct rt_random *random, bool is_of_pulsar) {
-    static const char *const topics[] = {"data/a",   "data/a",         "data/b",
-                                         "data/c/d", STATE_PREFIX "a", STATE_PREFIX "b"};
+    static const char *const topics[] = {"data/a",    "data/a",         "data/b",
+                                         MAPPED_NAME, STATE_PREFIX "a", STATE_PREFIX "b"};
     static const uint32_t expiries_s[] = {0, 0, 0, 0, SHORT_EXPIRY_S, LONG_EXPIRY_S};
     static const uint8_t levels[] = {0, 1, 1, 2, 2};
     struct device_message message = {.qos = levels[rt_random_below(random, COUNT_OF(levels))]};
@@ -67,6 +67,7 @@ static void publish_by_pulsar(const struct step *step) {
     rt_random_seed(&random, step->number);
     for (uint64_t left = rt_random_between(&random, 1, BURST_MAX); left; left--) {
         struct device_message message = message_draw(&random, true);
+        if (uses(MQTT_RULES) && strcmp(message.topic, MAPPED_NAME) == 0) continue;
         if (!is_state_topic(message.topic) || is_data_topic_followed())
             backend_publish(step->region, message);
     }
@@ -163,6 +164,17 @@ static void compact(const struct step *step) {
         rest(EAST, "PUT", NULL, TOPIC_PATH "/compaction", DATA_TOPIC);
 }
 
+// Messages are under way on both sides of the change.
+static void rules_change(const struct step *step) {
+    static const char rules[] = "[{\"filter\":\"" MAPPED_NAME "\",\"topic\":\"" MAPPED_TOPIC "\"}]";
+    static bool is_set;
+    is_set = !is_set;
+    publish(step);
+    int status = rest(EAST, "PUT", is_set ? rules : "[]", "/admin/v3/mqtt/" SPACE "/rules");
+    if (status / 100 == 4) rule_broken("operators get answers", "%d %s", status, rest_text());
+    publish(step);
+}
+
 // INTERRUPTIONS. An exchange takes a few milliseconds, so another step seldom hits one.
 
 static void exchange_begin(const struct step *step, struct rt_random *random) {
@@ -205,6 +217,7 @@ const struct act mqtt_act_rows[] = {
     {"publish to the data topic", publish_by_pulsar, .weight = 5},
     {"start or kill the consumer of the data topic", audit, .weight = 2, .is_usual = true},
     {"unload the data topic", data_unload, .weight = 2},
+    {"set or remove a rule", rules_change, WITH(MQTT_RULES), .weight = 4, .is_usual = true},
     {"unload the shards", shards_unload, .weight = 3},
     {"compact the data topic or the shards", compact, WITH(COMPACTION), .weight = 2},
     {"interrupt devices by an act", interrupt_by_act, .weight = 3, .is_usual = true},

@@ -8,6 +8,8 @@
 
 #define NEVER (UINT64_MAX / 2)
 #define DATA_TOPIC "mqtt"
+#define MAPPED_NAME "data/c/d"  // while the rule is set, it goes to MAPPED_TOPIC
+#define MAPPED_TOPIC "mapped"
 #define STATE_PREFIX "state/"  // all messages below it are retained, and no others
 
 enum {
@@ -44,7 +46,7 @@ struct publication {
     uint64_t sent_ns, confirmed_ns;
     // In the data topic.
     unsigned copies, ordinal;  // the ordinal is that of the first copy
-    int partition;
+    int partition;             // negative and unique if the copies are in several
 };
 
 // One SUBSCRIBE, and the first UNSUBSCRIBE of its filter behind it.

@@ -154,6 +154,7 @@ static struct {
 static void message_audit(const struct client_message *read) {
     struct device_message message = {.qos = 0};
     int partition = read->id.partition < 0 ? 0 : read->id.partition;
+    if (strstr(read->topic, MAPPED_TOPIC)) partition = PARTITIONS_MAX - 1;
     if (auditor.has_read[partition] && client_id_compare(&read->id, &auditor.last[partition]) <= 0)
         return;
     auditor.has_read[partition] = true;
@@ -170,6 +171,8 @@ static void message_audit(const struct client_message *read) {
     if (p && !p->copies++) {
         p->partition = partition;
         p->ordinal = history.log_count;
+    } else if (p && p->partition != partition) {
+        p->partition = -1 - (int)p->ordinal;
     }
     struct stored *stored = HISTORY_ADD(log);
     memcpy(stored->topic, message.topic, sizeof(stored->topic));
@@ -194,9 +197,9 @@ static void on_consumer(struct client_consumer_owner *owner, client_result resul
 }
 
 static void auditor_boot(struct rt_sim_program *program, struct rt_machine *machine) {
-    const char *topics[] = {FULL_NAME};
+    const char *topics[] = {FULL_NAME, "persistent://" SPACE "/" MAPPED_TOPIC};
     const struct client_consumer_options options = {.topics = topics,
-                                                    .topic_count = 1,
+                                                    .topic_count = uses(MQTT_RULES) ? 2 : 1,
                                                     .subscription = AUDITOR,
                                                     .type = PROTO_PULSAR_SUB_FAILOVER,
                                                     .start = CLIENT_EARLIEST,

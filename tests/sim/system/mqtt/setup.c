@@ -39,11 +39,15 @@ static void partitions_complete(void) {
 
 // If retention keeps the messages for the auditor, the first client may create the topic.
 void mqtt_prepare(void) {
+    static const char earliest[] = "{\"ledgerId\":-1,\"entryId\":-1}";
     fleet_open();
+    if (uses(MQTT_RULES)) {
+        rest_insist(EAST, "PUT", NULL, TOPIC_PATH, MAPPED_TOPIC);
+        rest_insist(EAST, "PUT", earliest, TOPIC_PATH "/subscription/" AUDITOR, MAPPED_TOPIC);
+    }
     if (uses(RETENTION) && !uses(PARTITIONS) && !uses(REPLICATION)) return;
     for (unsigned r = 0; r < run.regions; r++)
         rest_insist(r, "PUT", uses(PARTITIONS) ? "2" : "1", TOPIC_PATH "/partitions", DATA_TOPIC);
     if (uses(PARTITIONS)) partitions_complete();
-    rest_insist(EAST, "PUT", "{\"ledgerId\":-1,\"entryId\":-1}",
-                TOPIC_PATH "/subscription/" AUDITOR, DATA_TOPIC);
+    rest_insist(EAST, "PUT", earliest, TOPIC_PATH "/subscription/" AUDITOR, DATA_TOPIC);
 }
