@@ -88,10 +88,11 @@ gem_fuzz_target(nng_request SOURCES fuzz_nng_request.c
     DEPENDS gem_broker_nng gem_broker_base gem_proto gem_runtime)
 
 file(GLOB mqtt_targets CONFIGURE_DEPENDS mqtt/*.c)
+list(FILTER mqtt_targets EXCLUDE REGEX "fuzz_mqtt_connection")
 foreach(source IN LISTS mqtt_targets)
     string(REGEX REPLACE ".*/fuzz_(.*)\\.c" "\\1" name "${source}")
     gem_fuzz_target(${name} SOURCES "${source}" DEPENDS gem_broker_mqtt gem_sim gem::jansson gem_proto gem_runtime)
 endforeach()
 gem_fuzz_target(mqtt_connection
-    SOURCES fuzz_mqtt_connection.c ../unit/mqtt_front/echo_session.c ../unit/mqtt_front/rig.c
+    SOURCES mqtt/fuzz_mqtt_connection.c ../unit/mqtt_front/echo_session.c ../unit/mqtt_front/rig.c
     DEPENDS gem_broker_mqtt gem_sim gem::jansson gem_proto gem_runtime RUNS 5000)

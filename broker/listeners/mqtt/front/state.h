@@ -47,7 +47,8 @@ enum mqtt_conn_state {
     MQTT_CONN_CLOSING     // its last output is being sent
 };
 
-// There may be a million of them, so what few devices use is allocated apart.
+// There may be a million of them, so what few devices use is allocated apart. The struct just
+// fits the allocator's size class of 896 bytes.
 struct mqtt_conn {
     struct rt_conn stream;
     struct mqtt_front *front;
@@ -74,10 +75,10 @@ struct mqtt_conn {
     uint8_t state, version, end_code;
     uint8_t endpoint;     // an index
     uint8_t auth_method;  // an index into the table of connect.c; 0: none
-    bool has_assigned_id, has_server_keep_alive;
-    bool is_throttled;  // the channel is full
-    bool has_backlog;   // `input` may have whole packets
-    bool has_left;      // nothing follows `input`
+    bool has_assigned_id : 1, has_server_keep_alive : 1;
+    bool is_throttled : 1;  // the channel is full
+    bool has_backlog : 1;   // `input` may have whole packets
+    bool has_left : 1;      // nothing follows `input`
 };
 
 static inline const struct mqtt_rules *mqtt_conn_rules(const struct mqtt_conn *conn) {
