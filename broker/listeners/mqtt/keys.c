@@ -63,8 +63,9 @@ static const struct rt_option keys[] = {
             "Most filters of an MQTT session.")},
     {NUMBER("geminga.mqttMaxInflight", window_max, "1000", 1, 16384,
             "Most unacknowledged deliveries to a client of MQTT 5.")},
-    {NUMBER("geminga.mqttMaxInflightV3", window_v3, "32", 1, 16384,
-            "Most unacknowledged deliveries to a client of MQTT 3.")},
+    {NUMBER("geminga.mqttMaxInflightV3", window_v3, "1000", 1, 16384,
+            "Most unacknowledged deliveries to a client of MQTT 3. It gets more than 32 only while "
+            "it works through a backlog.")},
     {NUMBER("geminga.mqttMaxInboxMessages", inbox_messages_max, "100000", 1, INT32_MAX,
             "An MQTT session with more waiting messages drops the oldest.")},
     {BYTES("geminga.mqttMaxInboxBytes", inbox_bytes_max, "256M", 1024, INT64_MAX,

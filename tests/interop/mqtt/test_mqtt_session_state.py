@@ -1,10 +1,12 @@
-"""Each kind of a session's state survives kill -9 and a move of its shard; and the limits of sessions."""
+"""Each kind of a session's state survives kill -9 and a move of its shard. Heavy traffic and limits."""
 
+import itertools
 import re
 import unittest
 import urllib.request
 
 from tests.interop.support import mqtt_wire as wire
+from tests.interop.support.mqtt_admin import Operator
 from tests.interop.support.mqtt_servers import MqttCase
 from tests.interop.support.mqtt_wire import NO_LOCAL, RETAIN_AS_PUBLISHED, Refused, Will, unique
 from tests.interop.support.servers import wait_until
@@ -175,6 +177,43 @@ class Survival(MqttCase):
             self.force_checkpoints()
             self.server.ask("PUT", f"{SHARDS}/unload")
         self.tell(move, self.open_connection)
+
+
+class Traffic(MqttCase):
+    config = ("geminga.mqttShards=1",)
+
+    def test_the_window_of_mqtt_3_grows_while_a_backlog_is_acknowledged(self):
+        device = self.connect(version=4)
+        device.subscribe(self.topic, 1)
+        publish_all(self.connect(), [(self.topic, number) for number in numbers(600)])
+        for window in (32, 64, 128):
+            messages = [device.receive(acknowledge=False) for _ in range(window)]
+            device.unsubscribe(unique())
+            self.assertEqual(device.passed, [])
+            for message in messages:
+                device.acknowledge(message)
+
+    def test_a_broadcast_gives_each_session_one_copy_in_order(self):
+        """More than 4,096 filters match, so the shard routes these messages in steps."""
+        filters = ["/".join(levels) for levels in itertools.product("b+", repeat=9)]
+        devices, bystander = [self.connect() for _ in range(18)], self.connect()
+        for index, device in enumerate(devices):
+            device.subscribe_all([(name, index % 3) for name in filters], identifier=9)
+            device.subscribe(self.topic, 1)
+        publish_all(bystander, [(filters[0], "0"), (self.topic, "1"), (filters[0], "2")])
+        for device in devices:
+            self.assertEqual([(m.payload, len(m.properties.get("identifier", ()))) for m in device.drain()],
+                             [(b"0", 512), (b"1", 0), (b"2", 512)])
+        self.assertEqual(bystander.drain(), [])
+
+    def test_a_refused_message_of_qos_2_is_refused_again_when_it_is_repeated(self):
+        rule = {"filter": "site/+", "topic": "missing-{2}", "direction": "to-pulsar"}
+        Operator(self.server.http_port).mqtt("PUT", "rules", [rule])
+        device = self.resume()
+        wait_until("the rule applies", lambda: device.publish("site/a", qos=1) == 0x90)
+        device.send(wire.publish_packet(5, "site/b", qos=2, packet_id=7), wire.reason_packet(wire.DISCONNECT))
+        device.wait_closed()
+        self.assertEqual(self.resume(device.client_id).publish("site/b", qos=2, packet_id=7, dup=True), 0x90)
 
 
 class Limits(MqttCase):

@@ -9,15 +9,12 @@ enum {
 
 static struct mqtt_attachment *attachment_new(struct mqtt_engine *engine, struct mqtt_peer *peer,
                                               const struct mqtt_device_facts *device) {
-    const struct mqtt_settings *settings = engine->settings;
-    int64_t window = device->version == PROTO_MQTT_V5 ? settings->window_max : settings->window_v3;
     size_t address_size = mqtt_lesser(device->address.size, UINT8_MAX);
     struct mqtt_attachment *conn = rt_alloc_zero(1, sizeof(*conn) + address_size);
     conn->engine = engine;
     conn->peer = peer;
     conn->served = mqtt_space_serve(engine, mqtt_sessions_space(&engine->sessions, device->space));
     conn->version = device->version;
-    conn->window = (uint32_t)mqtt_lesser(device->receive_max, (uint64_t)window);
     conn->address_size = (uint8_t)address_size;
     if (address_size) memcpy(conn->address, device->address.data, address_size);
     rt_list_init(&conn->transients);
@@ -26,6 +23,7 @@ static struct mqtt_attachment *attachment_new(struct mqtt_engine *engine, struct
     rt_list_init(&conn->queue_link);
     rt_list_init(&conn->space_link);
     rt_list_push_back(&engine->attachments, &conn->link);
+    mqtt_delivering_open(conn, device);
     mqtt_peer_set_owner(peer, conn);
     mqtt_attachment_wake(conn);
     return conn;

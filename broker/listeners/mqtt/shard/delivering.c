@@ -7,15 +7,28 @@
 #include "broker/listeners/mqtt/shard/internal.h"
 
 enum {
-    // A connection that has finished this many deliveries gets as many ids ahead of its window, so
-    // that a free place in the window does not wait for the log. After a crash these items count as
-    // sent, which is why a quiet device gets none.
     AHEAD_MIN = 64,
-    AHEAD_MAX = 1024,
+    FINISHED_MAX = 256,
+    // MQTT 3 cannot name a window. It is small at first, and grows while a device that acknowledges
+    // has this backlog.
+    FIRST_WINDOW_V3 = 32,
+    GROWTH_BACKLOG = 256,
     LOAD_COUNT_MAX = 256,
     LOAD_BYTES_MAX = 512 << 10,
     DROPS_MAX = 1024  // for one new message; a lowered limit takes effect gradually
 };
+
+void mqtt_delivering_open(struct mqtt_attachment *conn, const struct mqtt_device_facts *device) {
+    const struct mqtt_settings *settings = conn->engine->settings;
+    if (device->version == PROTO_MQTT_V5) {
+        conn->window_max =
+            (uint32_t)mqtt_lesser(device->receive_max, (uint64_t)settings->window_max);
+        conn->window = conn->window_max;
+    } else {
+        conn->window_max = (uint32_t)settings->window_v3;
+        conn->window = (uint32_t)mqtt_lesser(conn->window_max, FIRST_WINDOW_V3);
+    }
+}
 
 static void item_remove(struct mqtt_engine *engine, struct mqtt_session *session, uint32_t index) {
     struct mqtt_attachment *conn = session->attachment;
@@ -29,7 +42,10 @@ static void item_remove(struct mqtt_engine *engine, struct mqtt_session *session
 
 static void item_finish(struct mqtt_attachment *conn, uint32_t index) {
     item_remove(conn->engine, conn->session, index);
-    if (conn->finished < AHEAD_MAX) conn->finished++;
+    if (conn->finished < FINISHED_MAX) conn->finished++;
+    if (conn->window < conn->window_max &&
+        conn->session->inbox.count > conn->window + GROWTH_BACKLOG)
+        conn->window++;
 }
 
 static void item_release(struct mqtt_attachment *conn, uint32_t index) {
@@ -78,10 +94,18 @@ void mqtt_delivering_trim(struct mqtt_engine *engine, struct mqtt_session *sessi
 
 // PACKET IDS
 
+// A busy connection gets ids ahead of its window, enough for two round trips of the log, so that a
+// free place in the window does not wait for storage. After a crash these items count as sent,
+// which is why a quiet connection gets none.
+static uint64_t ids_wanted(const struct mqtt_attachment *conn) {
+    if (conn->finished < AHEAD_MIN) return conn->window;
+    uint64_t ahead = mqtt_greater(conn->finished, 2 * (uint64_t)conn->acknowledgements);
+    return mqtt_lesser(conn->window + ahead, MQTT_INBOX_BEGUN_MAX);
+}
+
 void mqtt_delivering_begin(struct mqtt_attachment *conn) {
     struct mqtt_inbox *inbox = &conn->session->inbox;
-    uint32_t ahead = conn->finished >= AHEAD_MIN ? conn->finished : 0;
-    uint32_t first = inbox->begun, end = (uint32_t)mqtt_lesser(inbox->count, conn->window + ahead);
+    uint32_t first = inbox->begun, end = (uint32_t)mqtt_lesser(inbox->count, ids_wanted(conn));
     if (first >= end) return;
     mqtt_record_begun(&conn->engine->sessions, conn->session, end);
     uint64_t mark = mqtt_shard_mark(conn->engine->shard);

@@ -65,7 +65,7 @@ struct mqtt_attachment {
     enum mqtt_phase phase;
 
     uint32_t subacks;  // deliveries wait until these have been sent
-    uint32_t window;
+    uint32_t window, window_max;
     uint32_t sent;      // the first items of the inbox, which this attachment has sent
     uint32_t loans;     // unacknowledged messages of shared subscriptions
     uint32_t passed;    // counts the items that were sent or dropped, and may wrap
@@ -78,6 +78,7 @@ struct mqtt_attachment {
 
     struct rt_list started, held;  // requests, in their order
     uint32_t publishes;            // that wait for their data topic
+    uint32_t acknowledgements;     // that are not confirmed yet
     struct mqtt_publish intents;   // of the session's earlier connections
     bool awaits_intents;
     bool is_subscribing;
@@ -141,6 +142,8 @@ static inline bool mqtt_attachment_may_send(const struct mqtt_attachment *conn) 
 }
 
 // delivering.c: the inbox
+void mqtt_delivering_open(struct mqtt_attachment *conn, const struct mqtt_device_facts *device);
+// Drops the oldest unsent items of an inbox that has grown beyond a limit.
 void mqtt_delivering_trim(struct mqtt_engine *engine, struct mqtt_session *session);
 // Gives packet ids to the items that are sent next.
 void mqtt_delivering_begin(struct mqtt_attachment *conn);

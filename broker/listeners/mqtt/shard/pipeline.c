@@ -10,7 +10,7 @@ struct request {
     struct mqtt_subscribing *subscribing;
     uint64_t number;
     uint64_t mark;  // the answer waits for it
-    uint64_t tag;   // of the delivery that a PUBREC releases; 0: there is none
+    uint64_t tag;   // of the delivery from the inbox that it acknowledges; 0: none
     enum mqtt_request_type type;
     uint32_t message_size;
     uint16_t packet_id;
@@ -31,6 +31,7 @@ static struct request *request_new(struct mqtt_attachment *conn, const struct mq
 }
 
 static void request_free(struct request *request) {
+    if (request->tag) request->conn->acknowledgements--;
     if (request->is_publishing) mqtt_publish_abandon(&request->publish);
     if (request->subscribing) mqtt_subscribing_free(request->subscribing);
     rt_list_remove(&request->link);
@@ -163,6 +164,7 @@ static void add_acknowledgement(struct mqtt_attachment *conn, const struct mqtt_
         mqtt_sharing_acknowledge(conn, event);
     else
         request->tag = mqtt_delivering_acknowledge(conn, event);
+    if (request->tag) conn->acknowledgements++;
     request->needs_release =
         event->type == MQTT_REQUEST_RECEIVED && !proto_mqtt_code_is_failure(event->code);
     request->mark = mqtt_shard_mark(conn->engine->shard);
