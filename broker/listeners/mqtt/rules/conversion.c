@@ -10,6 +10,9 @@
 #define OWN_PREFIX RT_BYTES_LITERAL("mqtt.")
 #define USER_PREFIX RT_BYTES_LITERAL("mqtt.user.")
 
+// Readers give up on a batch at a message with large metadata. Texts grow less than tenfold.
+enum { BATCHED_TEXT_BYTES_MAX = 32 << 10 };
+
 enum field {
     QOS,
     RETAIN,
@@ -100,6 +103,21 @@ static void forwarded_add(struct mqtt_conversion *conversion,
     }
 }
 
+bool mqtt_message_has_too_many_properties(const struct mqtt_message *message) {
+    struct rt_reader r = rt_reader_over(message->properties);
+    struct proto_mqtt_property property;
+    size_t count = 0;
+    if (message->properties.size <= MQTT_PROPERTIES_MAX) return false;
+    while (count <= MQTT_PROPERTIES_MAX && proto_mqtt_next_property(&r, &property)) count++;
+    return count > MQTT_PROPERTIES_MAX;
+}
+
+static bool fits_batch(const struct mqtt_message *message) {
+    return message->topic.size + message->properties.size + message->client.size +
+               message->role.size <=
+           BATCHED_TEXT_BYTES_MAX;
+}
+
 void mqtt_message_to_broker(struct mqtt_conversion *conversion, const struct mqtt_route *route,
                             const struct mqtt_message *message, struct broker_message *out) {
     struct rt_reader r = rt_reader_over(message->properties);
@@ -117,6 +135,7 @@ void mqtt_message_to_broker(struct mqtt_conversion *conversion, const struct mqt
         .payload = rt_slice_static(message->payload),
         .key = message->topic,
         .has_key = true,
+        .is_single = !route->allows_batches || !fits_batch(message),
         .ordering_key = route->has_ordering_key ? route->ordering_key : RT_BYTES(NULL, 0),
         .has_ordering_key = route->has_ordering_key,
         .properties = (const void *)conversion->properties.data,

@@ -18,7 +18,11 @@ struct mqtt_conversion {  // private
 };
 void mqtt_conversion_fini(struct mqtt_conversion *conversion);
 
-// `route` is that of the message's name. The caller adds the sequence id.
+// Feeds cannot read a message with very many properties, so a front refuses it.
+enum { MQTT_PROPERTIES_MAX = 10000 };
+bool mqtt_message_has_too_many_properties(const struct mqtt_message *message);
+
+// `route` is that of the message's name. Sets `is_single`. The caller adds the sequence id.
 void mqtt_message_to_broker(struct mqtt_conversion *conversion, const struct mqtt_route *route,
                             const struct mqtt_message *message, struct broker_message *out);
 
