@@ -165,6 +165,10 @@ void rig_set_rules(bool has_namespace) {
     act_perform(rules_run);
 }
 
+size_t rig_peak_bytes(void) {
+    return atomic_load(&rig.server.front->stream_budget.peak_bytes);
+}
+
 static void stop_run(struct rt_task *task) {
     rt_task_init(task, act_end, "rig");
     mqtt_ports_stop(rig.ports, rig.is_gradual, task);

@@ -16,6 +16,7 @@ void rig_wait_ms(uint64_t duration_ms);
 // step.
 struct rt_bytes rig_take(void);
 bool rig_is_connected(void);
+size_t rig_peak_bytes(void);  // of the front's stream buffers
 void rig_stop(bool is_gradual);
 // Stops the front, and asserts that it has released everything.
 void rig_close(void);

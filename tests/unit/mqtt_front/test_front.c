@@ -124,3 +124,18 @@ Test(mqtt_front, the_deletion_of_the_namespace_ends_its_connections) {
     expect_within(10, "DISCONNECT:98");
     rig_close();
 }
+
+Test(mqtt_front, deliveries_of_one_large_payload_share_its_memory) {
+    enum { SIZE = 8003, COUNT = 90 };
+    static const uint8_t publish[SIZE] = {0x30, 0xc0, 0x3e, 0, 1, 't'};
+    device_connect();
+    echo_session.delay_ns = RT_NS_PER_S;
+    for (unsigned i = 0; i < COUNT; i++) {
+        rig_send(RT_BYTES(publish, SIZE));
+        rig_wait_ms(1);
+    }
+    rig_wait_ms(2000);
+    cr_expect_eq(rig_take().size, (size_t)SIZE * COUNT);
+    cr_expect_lt(rig_peak_bytes(), (size_t)SIZE * COUNT / 4);
+    rig_close();
+}

@@ -7,12 +7,15 @@
 
 enum { LOG_LINES_A_SECOND = 5 };
 
-static void counts_publish(struct rt_flush *flush) {
+static void on_turn_end(struct rt_flush *flush) {
     struct mqtt_front *front = rt_container_of(flush, struct mqtt_front, turn_end);
     mqtt_count(front->server, MQTT_STATISTIC_RECEIVED, front->received);
     mqtt_count(front->server, MQTT_STATISTIC_SENT, front->sent);
     mqtt_count(front->server, MQTT_STATISTIC_DROPPED_SLOW, front->dropped);
     front->received = front->sent = front->dropped = 0;
+    for (size_t i = 0; i < front->payload_count && i < MQTT_FRONT_PAYLOADS; i++)
+        rt_slice_drop(&front->payloads[i]);
+    front->payload_count = 0;
 }
 
 void mqtt_front_open(struct mqtt_server *server, const struct mqtt_caller *caller) {
@@ -27,7 +30,7 @@ void mqtt_front_open(struct mqtt_server *server, const struct mqtt_caller *calle
     rt_list_init(&front->hoarders);
     rt_budget_init(&front->stream_budget, MQTT_LISTENER,
                    (size_t)server->settings->buffer_bytes / server->count);
-    rt_flush_init(&front->turn_end, counts_publish, "mqtt.statistics");
+    rt_flush_init(&front->turn_end, on_turn_end, "mqtt.turn_end");
 }
 
 void mqtt_front_set_rules(struct mqtt_server *server, struct mqtt_rules *rules) {
@@ -49,7 +52,7 @@ void mqtt_front_set_rules(struct mqtt_server *server, struct mqtt_rules *rules) 
 
 void mqtt_front_close(struct mqtt_server *server, struct rt_task *closed) {
     struct mqtt_front *front = server->front;
-    assert(!front->conn_count);
+    assert(!front->conn_count && !front->payload_count);
     mqtt_front_end_close(front->links);
     broker_logins_close(front->logins, closed);
     for (size_t i = 0; i < server->endpoints->count; i++) mqtt_rules_drop(front->rules[i]);

@@ -4,7 +4,7 @@
 
 #include "broker/listeners/mqtt/front/websocket.h"
 
-enum { IN_PLACE_MAX = 4 << 10 };  // larger packets are encoded into a buffer first
+enum { IN_PLACE_MAX = 4 << 10 };  // larger packets refer to their payload
 enum { ALIASES_MAX = 32, ALIASED_NAME_MAX = 256 };
 enum { ALIAS_GROWTH_MAX = 5 };  // the property, and one more byte in each of two lengths
 
@@ -36,12 +36,23 @@ void mqtt_output_ack(struct mqtt_conn *conn, enum proto_mqtt_type type, uint16_t
     answer_send(conn, RT_BYTES(encoded, w.written));
 }
 
+// A large message for many devices, such as a firmware, must not be copied for each of them.
+static struct rt_slice payload_share(struct mqtt_front *front, struct rt_bytes payload) {
+    for (size_t i = 0; i < MQTT_FRONT_PAYLOADS; i++) {
+        if (rt_bytes_equal(rt_slice_bytes(front->payloads[i]), payload)) return front->payloads[i];
+    }
+    struct rt_slice *oldest = &front->payloads[front->payload_count++ % MQTT_FRONT_PAYLOADS];
+    rt_slice_drop(oldest);
+    *oldest = rt_slice_copy(rt_loop_slabs(front->loop), &front->stream_budget, payload);
+    return *oldest;
+}
+
 static void large_publish_send(struct mqtt_conn *conn, const struct proto_mqtt_delivery *publish) {
     struct rt_buf head = {0};
     struct rt_writer w = rt_writer_into(&head);
     proto_mqtt_encode_delivery_head(&w, publish, conn->version);
     rt_conn_send(&conn->stream, rt_buf_bytes(&head));
-    rt_conn_send(&conn->stream, publish->payload);
+    rt_conn_send_slice(&conn->stream, payload_share(conn->front, publish->payload));
     rt_buf_fini(&head);
 }
 

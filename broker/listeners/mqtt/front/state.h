@@ -11,6 +11,8 @@
 #include "proto/mqtt/packets.h"
 #include "runtime/stream.h"
 
+enum { MQTT_FRONT_PAYLOADS = 16 };
+
 struct mqtt_front {
     struct mqtt_server *server;
     struct rt_loop *loop;
@@ -28,9 +30,11 @@ struct mqtt_front {
     struct rt_list hoarders;  // connections with a large incomplete packet, the oldest first
     size_t hoarded_bytes;
 
-    struct rt_flush turn_end;  // adds the next three to the statistics
+    struct rt_flush turn_end;  // publishes the next three, and drops `payloads`
     int64_t received, sent, dropped;
-    uint64_t wall_ms, wall_read_ns;  // the wall clock, and the turn that has read it
+    uint64_t wall_ms, wall_read_ns;                 // the wall clock, and the turn that has read it
+    struct rt_slice payloads[MQTT_FRONT_PAYLOADS];  // the large ones of this turn, as a ring
+    size_t payload_count;
     struct rt_buf scratch;
     struct rt_log_limit log_limit;
 };
