@@ -16,12 +16,12 @@ static uint64_t mib(uint64_t bytes) {
 }
 
 static void warn_about_host(struct doctor *doctor, const struct rt_host *host) {
-    if (host->files_soft < FILES_ADVISED) {
+    if (host->files_hard < FILES_ADVISED) {
         doctor_warn(doctor,
                     "only %" PRIu64
                     " open files allowed; each connection is one. Raise it to %d "
-                    "or more: ulimit -n, LimitNOFILE= of systemd, or the container's limit",
-                    host->files_soft, FILES_ADVISED);
+                    "or more: ulimit -Hn, LimitNOFILE= of systemd, or the container's limit",
+                    host->files_hard, FILES_ADVISED);
     }
     uint64_t memory = rt_host_memory_usable(host);
     if (memory > 0 && memory < UINT64_C(256) << 20) {
