@@ -9,6 +9,8 @@
 #include "runtime/machine.h"
 
 enum { READ_COUNT_MAX = 100, READ_BYTES_MAX = 1 << 20, SCARCE_WAIT_MS = 20 };
+// A read takes a turn of the loop, in which producers can add thousands of small entries.
+enum { TAIL_COUNT_MAX = 4096 };
 
 static const struct broker_ledger_list *spans_of(const struct broker_topic_read *self) {
     return managed_ledger_spans(self->topic->log);
@@ -272,7 +274,9 @@ static bool entries_read(struct broker_topic_read *self) {
         if (self->is_from_part) return true;
     }
     if (storage->first > last) return false;
-    if (last - storage->first < READ_COUNT_MAX)
+    if (managed_ledger_is_at_hand(self->topic->log, storage->first))
+        storage->count_max = TAIL_COUNT_MAX;
+    if (last - storage->first < storage->count_max)
         storage->count_max = (unsigned)(last - storage->first + 1);
     managed_ledger_read(self->topic->log, storage, on_entries);
     return true;

@@ -65,6 +65,23 @@ Test(sim_fetch, stays_within_its_bytes_and_misses_nothing) {
     cluster_close();
 }
 
+Test(sim_fetch, takes_many_small_entries_from_memory_in_few_turns) {
+    BEGIN(KEEPS_ALL, "--managedLedgerMaxEntriesPerLedger=10000");
+    struct fetching waiting;  // a reader makes the topic keep its newest entries in memory
+    uint64_t turns[2];
+    waiting_start(&waiting, cluster_owner(TOPIC), 1 << 19);
+    const struct rt_loop *loop = cluster_topic(cluster_owner(TOPIC), TOPIC)->loop;
+    for (unsigned round = 0, count = 0; round < 2; round++) {
+        for (; count < 1 + round * 1500; count++) publish("a");
+        uint64_t before = rt_loop_stats(loop).turns;
+        cr_assert_eq(fetch_here(EARLIEST())->fetched.count, count);
+        turns[round] = rt_loop_stats(loop).turns - before;
+    }
+    cr_assert_lt(turns[1], turns[0] + 10, "%lu against %lu", turns[1], turns[0]);
+    cluster_pass_ms(60000);
+    cluster_close();
+}
+
 Test(sim_fetch, refuses_what_it_cannot_read) {
     BEGIN(KEEPS_ALL);
     publish("a");
