@@ -152,16 +152,19 @@ static void interrupt_fan_out(void) {
             struct device_message message = numbered(n);
             device_publish(sender, &message);
         }
-        cluster_pass_ms(rt_random_below(&dice, 40));
-        unsigned victim = (unsigned)rt_random_below(&dice, CLUSTER_BROKERS + 1);
-        if (victim < CLUSTER_BROKERS) {
+        unsigned early = first + (unsigned)rt_random_below(&dice, 4);
+        for (unsigned n = first; n < early; n++) scene_expect(devices[0], numbered(n).text);
+        if (early == first) cluster_pass_ms(rt_random_below(&dice, 40));
+        if (rt_random_below(&dice, 4)) {
+            unsigned victim = cluster_owner(SHARD) ^ !rt_random_below(&dice, 4);
             cluster_kill(victim);
             cluster_start(victim);
         } else {
             move_shard();
         }
         for (unsigned n = first; n < first + MESSAGES; n++) {
-            for (unsigned i = 0; i < DEVICES; i++) scene_expect(devices[i], numbered(n).text);
+            for (unsigned i = n < early ? 1 : 0; i < DEVICES; i++)
+                scene_expect(devices[i], numbered(n).text);
         }
         check(scene_publish(sender, "served", "again", 1) == 0);
     }
@@ -172,5 +175,5 @@ static void interrupt_fan_out(void) {
 
 Test(mqtt_sessions, an_interrupted_fan_out_reaches_each_session_once_and_in_order,
      .description = TEST_SEEDED) {
-    tell(6, interrupt_fan_out);
+    tell(12, interrupt_fan_out);
 }
