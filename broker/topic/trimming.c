@@ -154,7 +154,8 @@ void broker_subscription_expire(struct broker_subscription *subscription, uint64
 void broker_topic_expire(struct broker_topic *topic, uint64_t from, uint64_t ordinal) {
     struct broker_subscription *subscription = topic->subscriptions;
     for (; subscription; subscription = subscription->hh.next) {
-        if (!subscription->is_system) broker_subscription_expire(subscription, from, ordinal);
+        if (subscription->cursor && !subscription->is_system)
+            broker_subscription_expire(subscription, from, ordinal);
     }
     for (subscription = topic->cursors; subscription; subscription = subscription->hh.next)
         broker_subscription_expire(subscription, from, ordinal);

@@ -13,7 +13,7 @@ struct broker_subscription;
 // Returns the mark-delete position of the slowest durable subscription or replicator.
 // `__compaction` does not count, because nothing expires for it.
 uint64_t broker_topic_slowest_durable(const struct broker_topic *topic);
-// The same, readers included: messages expire for them, too.
+// The same, readers included.
 uint64_t broker_topic_slowest(const struct broker_topic *topic);
 // Returns the ordinal up to which features let retention keep no entry; 0: none.
 uint64_t broker_topic_last_discarded(const struct broker_topic *topic);
@@ -22,6 +22,7 @@ uint64_t broker_topic_last_discarded(const struct broker_topic *topic);
 // subscription that still needs earlier ones stays where it is, because those were not looked at.
 void broker_subscription_expire(struct broker_subscription *subscription, uint64_t from,
                                 uint64_t ordinal);
+// For all durable subscriptions and replicators. A reader gets whatever retention has kept.
 void broker_topic_expire(struct broker_topic *topic, uint64_t from, uint64_t ordinal);
 
 #endif

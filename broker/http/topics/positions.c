@@ -304,10 +304,9 @@ static void on_expiry_of_all(struct broker_search *search) {
     struct topic_call *self = &rt_container_of(search, struct position_call, search)->topic;
     if (search->err) return refuse_unread(self, search->err);
     const struct broker_subscription *idle = self->partitions ? NULL : caught_up(self->topic);
+    subscriptions_expire(self->topic, search);
     if (admin_is_superuser(&self->call))
         broker_topic_expire(self->topic, search->from, search->ordinal);
-    else
-        subscriptions_expire(self->topic, search);
     if (idle) return caught_up_refuse(self, idle->name);
     topic_next_when_stored(self, NULL);
 }

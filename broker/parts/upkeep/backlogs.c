@@ -193,9 +193,8 @@ void broker_backlog_look_at(struct broker_topic *topic) {
     const struct backlog *self = backlog_of(topic);
     if (self && self->search) return;
     uint64_t last = broker_ledger_list_last(managed_ledger_spans(topic->log));
-    uint64_t done = broker_topic_slowest(topic);
-    if (broker_topic_slowest_durable(topic) >= last) aged_clear(topic);
-    if (done >= last) return;
+    uint64_t done = broker_topic_slowest_durable(topic);
+    if (done >= last) return aged_clear(topic);
     if (!topic->settings.ttl_s || broker_topic_is_system(topic)) return ages_look_at(topic);
     broker_search_older(topic, search_new(topic), done, ago_ms(topic, topic->settings.ttl_s), 0,
                         on_expired);

@@ -162,8 +162,8 @@ static void one_done(struct stage *stage) {
     (void)broker_subscription_skip(one, 90);
 }
 
-// A reader is far behind a durable subscription, and the first message that it needs is young.
-Test(broker_upkeep, reader_keeps_young_messages_behind_a_durable_subscription) {
+// A reader is far behind a durable subscription.
+Test(broker_upkeep, reader_keeps_young_and_old_messages_behind_a_durable_subscription) {
     struct stage stage;
     open_filled(&stage);
     stage_turn(&stage, cursors_add);
@@ -174,9 +174,10 @@ Test(broker_upkeep, reader_keeps_young_messages_behind_a_durable_subscription) {
     pass_s(&stage, 10);
     cr_expect_eq(done_of(stage.subscription), 0, "%llu young messages are lost",
                  (unsigned long long)done_of(stage.subscription));
-    stage.topic.settings.ttl_s = 40;
+    stage.topic.settings.ttl_s = 1;
     pass_s(&stage, 2);
-    cr_expect(done_of(stage.subscription) >= 69 && done_of(stage.subscription) <= 73);
+    cr_expect_eq(done_of(one), 100);
+    cr_expect_eq(done_of(stage.subscription), 0);
     close_all(&stage);
 }
 
