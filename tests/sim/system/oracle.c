@@ -248,6 +248,8 @@ static void delivery_check_time(const struct message *message, struct audience_p
                     message_text(message));
 }
 
+static bool promises_once(const struct message *message, unsigned region);
+
 static void delivery_check_order(const struct message *message, struct audience_place place,
                                  int32_t partition) {
     const struct audience_row *row = &audience_rows[place.audience];
@@ -258,6 +260,11 @@ static void delivery_check_order(const struct message *message, struct audience_
     oracle_limits_apply();
     for (const struct message *m = messages; m < message; m++) {
         if (m->producer != message->producer || m->partition != partition) continue;
+        // Both may have been sent again, and cleanup.policy may have compacted only up to the
+        // second copy of the earlier one.
+        if (is_compacted && uses(KAFKA_COMPACTS) && !promises_once(m, place.region) &&
+            m->confirmed_ns > message->sent_ns)
+            continue;
         if (is_owed(m, place, false))
             rule_broken("no message is passed over", "%s got message %d without %s",
                         audience_text(place), (int)(message - messages), message_text(m));
