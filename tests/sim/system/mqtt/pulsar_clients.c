@@ -202,7 +202,7 @@ static void auditor_boot(struct rt_sim_program *program, struct rt_machine *mach
                                                     .topic_count = uses(MQTT_RULES) ? 2 : 1,
                                                     .subscription = AUDITOR,
                                                     .type = PROTO_PULSAR_SUB_FAILOVER,
-                                                    .start = CLIENT_EARLIEST,
+                                                    .initial = PROTO_PULSAR_INITIAL_EARLIEST,
                                                     .ack_delay_ms = 1};
     struct client *client = application_client_open(rt_machine_loop(machine, 0), EAST);
     (void)program;

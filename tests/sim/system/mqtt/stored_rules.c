@@ -52,7 +52,10 @@ static bool must_precede(const struct publication *a, const struct publication *
     if (is_will(b)) return a->visit == b->visit && a->confirmed_ns <= a->visit->left_ns;
     // The next owner of a shard has the messages of QoS 2 in its log, and gets the others again
     // later. The standard orders only messages of one QoS.
-    if (a->message.qos < b->message.qos && !region_was_calm(EAST, a->sent_ns, a->confirmed_ns))
+    // A message that is repeated after a change of rules may go to another topic than before.
+    bool may_move = uses(MQTT_RULES) && strcmp(a->message.topic, MAPPED_NAME) == 0;
+    if ((a->message.qos < b->message.qos || may_move) &&
+        !region_was_calm(EAST, a->sent_ns, a->confirmed_ns))
         return false;
     return a < b && a->visit->session == b->visit->session && a->message.qos;
 }
