@@ -6,7 +6,12 @@
 #include "broker/service/machines/remote_wire.h"
 #include "client/topic_request.h"
 
-enum { ARENA_CHUNK_SIZE = 256 };
+enum {
+    ARENA_CHUNK_SIZE = 256,
+    // Lookups leave a silent broker after at most four of these intervals. That has to be before
+    // the next owners of its shards stop waiting for claims.
+    KEEP_ALIVE_MS = 3000,
+};
 
 // An abandoned call runs to its end, because its failure makes the client look the owner up again.
 struct sent_call {
@@ -89,6 +94,7 @@ void mqtt_brokers_open(struct mqtt_brokers *brokers, struct rt_loop *loop,
                                            .auth_plugin = config->access.auth_plugin,
                                            .auth_params = config->access.auth_params,
                                            .tls = &config->access.tls,
+                                           .keep_alive_ms = KEEP_ALIVE_MS,
                                            .operation_timeout_ms = BROKER_REMOTE_PATIENCE_MS};
     brokers->caller = (struct mqtt_caller){
         .loop = loop, .start = call_start, .abandon = call_abandon, .context = brokers};

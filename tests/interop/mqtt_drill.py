@@ -28,7 +28,7 @@ from tests.interop.support.mqtt_servers import MqttBrokers
 from tests.interop.support.mqtt_wire import NEVER
 from tests.interop.support.servers import wait_until
 
-BROKERS, PUBLISHERS, STAY_S, PATIENCE_S = 3, 12, 5, 120
+BROKERS, PUBLISHERS, STAY_S, PAUSE_S, PATIENCE_S = 3, 12, 5, 25, 120
 CONFIG = ("numIOThreads=2", "metadataStoreSessionTimeoutMillis=6000", "managedLedgerMaxEntriesPerLedger=500",
           "managedLedgerMinLedgerRolloverTimeMinutes=0", "retentionCheckIntervalInSeconds=10",
           "geminga.mqttMaxInboxMessages=10000000")
@@ -100,6 +100,16 @@ class Drill:
             self.counts["kills"] += 1
             print(self.summary(), flush=True)
 
+    def pause(self):
+        """A paused broker refuses nothing, and afterwards believes for a moment that it still has its shards."""
+        for victim in itertools.islice(itertools.cycle(self.servers.brokers), self.options.pauses):
+            self.wait_for_progress()
+            victim.process.send_signal(signal.SIGSTOP)
+            time.sleep(PAUSE_S)
+            victim.process.send_signal(signal.SIGCONT)
+            self.counts["pauses"] += 1
+            print(self.summary(), flush=True)
+
     def remove_storage(self):
         self.wait_for_progress()
         self.servers.cluster.kill(0)
@@ -167,6 +177,7 @@ class Drill:
             self.start(device.name, device.run, self.finished)
         self.start("unloading", self.unload)
         self.kill()
+        self.pause()
         if self.options.storage_away:
             self.remove_storage()
         self.wait_for_progress()
@@ -191,6 +202,7 @@ def wait_for_messages(subscribers, owed, faults):
 def faults_of(arguments):
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--kills", type=int, default=30)
+    parser.add_argument("--pauses", type=int, default=0, help="of a broker, until it has lost its bundles")
     parser.add_argument("--storage-away", type=float, default=60, help="seconds without the bookie, after the kills")
     parser.add_argument("--rate", type=float, default=400, help="messages per second, at most")
     parser.add_argument("--rest", type=float, default=4, help="seconds between a recovery and the next kill, at most")
