@@ -1,9 +1,12 @@
 """What the servers of kafka_servers.py and mqtt_servers.py share."""
 
+import re
 import signal
+import urllib.request
 from pathlib import Path
 
 from tests.interop.support.regions import Region
+from tests.interop.support.servers import START_TIMEOUT_S
 
 ONE_COPY = [f"managedLedgerDefault{what}=1" for what in ("EnsembleSize", "WriteQuorum", "AckQuorum")]
 
@@ -17,6 +20,13 @@ class ListenerStandalone(Region):
 
     def whole_log(self):
         return Path(self.folder.name, "log").read_text(errors="replace")
+
+    def metric(self, name):
+        """The sum over all labels."""
+        with urllib.request.urlopen(f"{self.http}/metrics", timeout=START_TIMEOUT_S) as answer:
+            values = re.findall(rf"^{name}\b.* (\S+)$", answer.read().decode(), re.MULTILINE)
+        assert values, f"there is no metric {name}"
+        return sum(map(float, values))
 
     def __enter__(self):
         self.start()

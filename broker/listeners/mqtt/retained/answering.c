@@ -145,13 +145,16 @@ static void items_select(struct answering *self) {
 
 static void positions_await(struct mqtt_feed_wait *wait) {
     struct answering *self = rt_container_of(wait, struct answering, wait);
-    if (self->awaited == self->count) return items_select(self);
-    const struct rt_bytes positions = self->items[self->awaited].question.awaited;
-    while (self->awaited < self->count &&
-           rt_bytes_equal(self->items[self->awaited].question.awaited, positions))
-        self->awaited++;
-    mqtt_feed_await_positions(mqtt_feed_of(self->space->retained->shard, self->space->name),
-                              positions, wait, positions_await);
+    struct mqtt_feed *feed = mqtt_feed_of(self->space->retained->shard, self->space->name);
+    while (self->awaited < self->count) {
+        const struct rt_bytes positions = self->items[self->awaited].question.awaited;
+        while (self->awaited < self->count &&
+               rt_bytes_equal(self->items[self->awaited].question.awaited, positions))
+            self->awaited++;
+        if (!mqtt_feed_has_reached(feed, positions))
+            return mqtt_feed_await_positions(feed, positions, wait, positions_await);
+    }
+    items_select(self);
 }
 
 // The caller has given up by now.

@@ -1,0 +1,120 @@
+"""The logs of the shards and the retained messages in them: sizes, restarts, and other brokers."""
+
+import os
+import unittest
+import urllib.error
+
+import pulsar
+
+from tests.interop.support.bookies import Cluster
+from tests.interop.support.brokers import Address, Broker
+from tests.interop.support.listener_servers import ONE_COPY, ListenerBrokers
+from tests.interop.support.mqtt_servers import MqttBroker, MqttStandalone
+from tests.interop.support.mqtt_wire import PUBACK
+from tests.interop.support.servers import wait_until
+
+SMALL = ["geminga.mqttShards=4", "geminga.mqttCheckpointBytes=4K", "geminga.mqttCacheBytes=16K"]
+SHARD = "pulsar/system/__mqtt_sessions-partition-0"
+LASTING = {"clean": False, "session_expiry": 3600}
+WINDOW = 50
+
+
+def retain(server, values):
+    items = list(values.items())
+    with server.connect() as client:
+        for first in range(0, len(items), WINDOW):
+            for topic, payload in items[first:first + WINDOW]:
+                client.start_publish(topic, payload, qos=1, retain=True)
+            for _ in items[first:first + WINDOW]:
+                assert client.expect(PUBACK).code == 0
+
+
+def scan(server, topic_filter, count):
+    with server.connect() as client:
+        assert client.subscribe(topic_filter, 1) == 1
+        messages = [client.receive() for _ in range(count)]
+    assert all(message.retain for message in messages)
+    return {message.topic: message.payload for message in messages}
+
+
+class Retained(unittest.TestCase):
+    def setUp(self):
+        self.server = self.enterContext(MqttStandalone([*SMALL, "forceDeleteNamespaceAllowed=true"]))
+
+    def await_count(self, count):
+        wait_until(f"{count} messages are retained",
+                   lambda: self.server.metric("geminga_mqtt_retained_messages") == count)
+
+    def test_thousands_outlast_checkpoints_and_a_kill(self):
+        values = {f"site/{i % 7}/{i}": os.urandom(200) for i in range(2500)}
+        deleted = list(values)[::5]
+        retain(self.server, values)
+        retain(self.server, dict.fromkeys(deleted, b""))
+        for topic in deleted:
+            del values[topic]
+        wait_until("there are checkpoints", lambda: self.server.metric("geminga_mqtt_checkpoints_total") >= 4)
+        self.server.restart()
+        self.assertEqual(scan(self.server, "#", len(values)), values)
+        self.assertEqual(scan(self.server, "site/+/1234", 1), {"site/2/1234": values["site/2/1234"]})
+        self.await_count(len(values))
+
+    def test_a_scan_goes_on_after_a_kill(self):
+        missing = {f"room/{i}" for i in range(1500)}
+        retain(self.server, dict.fromkeys(missing, b"warm"))
+        with self.server.connect("reader", receive_maximum=5, **LASTING) as client:
+            self.assertEqual(client.subscribe("room/#", 1), 1)
+            missing.remove(client.receive().topic)
+            self.server.restart()
+        with self.server.connect("reader", **LASTING) as client:
+            while missing:
+                missing.discard(client.receive().topic)
+
+    def test_messages_that_are_larger_than_a_call_between_shards(self):
+        values = {"image/a": os.urandom(3 << 20), "image/b": os.urandom(1 << 20), "image/c": b"small"}
+        retain(self.server, {"image/c": b"old"})
+        client = pulsar.Client(self.server.url, logger=pulsar.ConsoleLogger(pulsar.LoggerLevel.Error))
+        self.addCleanup(client.close)
+        producer = client.create_producer("mqtt")
+        for topic, payload in values.items():
+            producer.send(payload, partition_key=topic, properties={"mqtt.retain": "true"})
+        self.assertTrue(scan(self.server, "image/+", len(values)) == values)
+
+    def test_they_end_with_their_namespace(self):
+        retain(self.server, {f"secret/{i}": b"x" for i in range(20)})
+        self.await_count(20)
+        self.server.ask("DELETE", "namespaces/public/default?force=true")
+        self.await_count(0)
+
+
+class Shards(unittest.TestCase):
+    def test_a_server_without_the_listener_protects_their_logs(self):
+        with MqttStandalone(["geminga.mqttShards=1"]) as server:
+            with server.connect("sleeper", **LASTING) as device:
+                self.assertEqual(device.subscribe("wake", 1), 1)
+            server.listens = False
+            server.restart()
+            client = pulsar.Client(server.url, logger=pulsar.FileLogger(pulsar.LoggerLevel.Error, os.devnull))
+            self.assertRaises(pulsar.NotAllowedError, client.create_producer, SHARD)
+            self.assertRaises(pulsar.NotAllowedError, client.create_reader, SHARD, pulsar.MessageId.earliest)
+            client.close()
+            self.assertRaises(urllib.error.HTTPError, server.ask, "DELETE", f"persistent/{SHARD}/truncate")
+            server.ask("DELETE", f"persistent/{SHARD}/subscription/__compaction")
+            server.ask("POST", f"persistent/{SHARD}/trim")
+            server.listens = True
+            server.restart()
+            with server.connect("sleeper", **LASTING) as device:
+                self.assertEqual(device.publish("wake", b"up", qos=1), 0)
+                self.assertEqual(device.receive().payload, b"up")
+
+    def test_they_leave_a_broker_without_the_listener(self):
+        cluster = Cluster(1)
+        plain, listening = Broker(cluster, Address(), ONE_COPY), MqttBroker(cluster, [*ONE_COPY, *SMALL])
+        with ListenerBrokers(cluster, [plain]) as brokers:
+            for i in range(16):
+                brokers.ask("PUT", f"persistent/pulsar/system/takes-a-bundle-{i}")
+            brokers.brokers.append(listening)
+            listening.start()
+            values = {f"lamp/{i}": b"on" for i in range(40)}
+            retain(listening, values)
+            self.assertEqual(scan(listening, "#", len(values)), values)
+            self.assertIn("left to brokers with the MQTT listener", plain.whole_log())
