@@ -21,7 +21,7 @@ MEMORY_MAX_MIB = 1024
 RESTART_MAX_S = 10
 FEW = 1000
 SHARDS = 16
-SETTLING_S = 180
+SETTLING_S = 90
 SOURCES = ",".join(f"127.0.0.{i}" for i in range(2, 42))
 
 
@@ -104,7 +104,8 @@ def main():
     parser.add_argument("--messages", type=int, default=10, help="for each of these devices")
     parser.add_argument("--size", type=int, default=1000, help="bytes of a message")
     options = parser.parse_args()
-    with MqttStandalone() as server:
+    # A bookie frees deleted ledgers every ten minutes by default.
+    with MqttStandalone(["gcWaitTime=5000"]) as server:
         fleet = Fleet(server)
         fleet.run(options)
     return f"over the limit: {'; '.join(fleet.misses)}" if fleet.misses else 0
