@@ -93,7 +93,7 @@ class Shards(unittest.TestCase):
                 self.assertEqual(device.subscribe("wake", 1), 1)
             server.listens = False
             server.restart()
-            client = pulsar.Client(server.url, logger=pulsar.FileLogger(pulsar.LoggerLevel.Error, os.devnull))
+            client = pulsar.Client(server.url, logger=pulsar.ConsoleLogger(pulsar.LoggerLevel.Error))
             self.assertRaises(pulsar.NotAllowedError, client.create_producer, SHARD)
             self.assertRaises(pulsar.NotAllowedError, client.create_reader, SHARD, pulsar.MessageId.earliest)
             client.close()
@@ -105,6 +105,16 @@ class Shards(unittest.TestCase):
             with server.connect("sleeper", **LASTING) as device:
                 self.assertEqual(device.publish("wake", b"up", qos=1), 0)
                 self.assertEqual(device.receive().payload, b"up")
+
+    def test_one_that_is_deleted_by_force_starts_empty_and_stores_new_messages(self):
+        with MqttStandalone(["geminga.mqttShards=1"]) as server:
+            server.connect("sleeper", **LASTING).disconnect()
+            retain(server, {"lamp": b"off"})
+            server.ask("DELETE", f"persistent/{SHARD}?force=true")
+            with server.connect("sleeper", **LASTING) as device:
+                self.assertFalse(device.session_present)
+            retain(server, {"lamp": b"on"})
+            self.assertEqual(scan(server, "lamp", 1), {"lamp": b"on"})
 
     def test_they_leave_a_broker_without_the_listener(self):
         cluster = Cluster(1)
