@@ -21,7 +21,7 @@ MEMORY_MAX_MIB = 1024
 RESTART_MAX_S = 10
 FEW = 1000
 SHARDS = 16
-SETTLING_S = 90
+SETTLING_S = 150
 SOURCES = ",".join(f"127.0.0.{i}" for i in range(2, 42))
 
 

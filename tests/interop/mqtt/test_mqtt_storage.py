@@ -112,7 +112,7 @@ class Shards(unittest.TestCase):
             retain(server, {"lamp": b"off"})
             server.ask("DELETE", f"persistent/{SHARD}?force=true")
             with server.connect("sleeper", **LASTING) as device:
-                self.assertFalse(device.session_present)
+                self.assertFalse(device.connack.session_present)
             retain(server, {"lamp": b"on"})
             self.assertEqual(scan(server, "lamp", 1), {"lamp": b"on"})
 
