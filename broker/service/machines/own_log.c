@@ -191,10 +191,12 @@ void broker_own_log_roll(struct broker_machine *machine) {
     if (is_running(machine)) managed_ledger_roll(machine->topic->log);
 }
 
+// The cursor stays in front of the log. Moving it would give it a ledger of its own.
 static void on_trimmed(struct managed_op *op, rt_err err) {
     struct broker_machine *machine = rt_container_of(op, struct broker_machine, own.trimming);
     machine->own.is_trimming = false;
-    if (operation_end(machine) && !err) broker_topic_trimmed(machine->topic);
+    (void)err;  // the next call tries again
+    (void)operation_end(machine);
 }
 
 void broker_own_log_trim(struct broker_machine *machine, uint64_t number) {

@@ -2,6 +2,7 @@
 #include <stdio.h>
 
 #include "broker/parts/compaction/compaction.h"
+#include "broker/storage/log/managed_stats.h"
 #include "tests/lib/seeds.h"
 #include "tests/sim/service/shard_model.h"
 
@@ -96,6 +97,10 @@ Test(sim_shard_log, copies_less_than_it_is_given_and_stays_small) {
     shard_model_run(2000);
     cluster_pass_ms(30000);
     const struct mqtt_log_figures rest = figures();
+    struct managed_cursor_stats cursor;
+    managed_cursor_stats(cluster_topic(shard_model.broker, PARTITION)->subscriptions->cursor,
+                         &cursor);
+    cr_assert_eq(cursor.ledger, -1);
     cr_assert(rest.copied_bytes && rest.copied_bytes < shard_model.added_bytes);
     cr_assert_leq(rest.log_bytes,
                   2 * (rest.payload_bytes + 2 * rest.image_bytes + MODEL_PASS_BYTES));
@@ -122,6 +127,8 @@ Test(sim_shard_log, a_backlog_is_neither_copied_nor_replayed_and_its_space_comes
     cr_assert_lt(figures().log_bytes, backlog / 20);
     restart_and_check();
     cr_assert_eq(figures().payloads, 0);
+    cluster_pass_ms(70000);
+    cr_assert_eq(broker_own_log_extent(shard_model.log->machine, 0).ledgers, 1);
     cluster_close();
 }
 

@@ -47,15 +47,21 @@ static uint64_t growth_max(const struct mqtt_log *log, uint64_t units) {
     return larger(2 * log->passes.image_bytes, units * unit_of(log));
 }
 
+static bool would_free_a_ledger(const struct mqtt_log *log) {
+    return broker_own_log_extent(log->machine, log->passes.kept_entry).ledgers >
+           broker_own_log_extent(log->machine, mqtt_payloads_first_entry(log)).ledgers;
+}
+
 static bool is_due(const struct mqtt_log *log) {
     const struct mqtt_passes *self = &log->passes;
     uint64_t since_ms = (rt_loop_now(log->shard.loop) - self->ended_ns) / RT_NS_PER_MS;
     uint64_t grown = log->batches.grown_bytes;
     if (since_ms < PAUSE_MS) return false;
     if (grown >= growth_max(log, 1) || is_wasteful(log, self->kept_entry)) return true;
-    return since_ms >= REVIEW_MS && self->image_bytes >= unit_of(log) &&
-           (grown >= self->image_bytes / REVIEW_SHARE ||
-            log->payloads.count < self->payload_count / 2);
+    if (since_ms < REVIEW_MS) return false;
+    if (would_free_a_ledger(log)) return true;
+    return self->image_bytes >= unit_of(log) && (grown >= self->image_bytes / REVIEW_SHARE ||
+                                                 log->payloads.count < self->payload_count / 2);
 }
 
 // IMAGES
