@@ -118,6 +118,21 @@ static void visit_cancel(struct rt_task *task) {
     rt_post(run->service->loop, &run->cancel);
 }
 
+// THE REMEMBERED OWNER
+
+void broker_fetch_place_fini(struct broker_fetch_place *place) {
+    place->is_here = false;
+    rt_buf_fini(&place->urls);
+}
+
+static void place_remember(struct broker_fetch_place *place, const struct broker_location *owner) {
+    broker_fetch_place_fini(place);
+    place->is_here = owner->kind == BROKER_LOCATION_HERE;
+    if (place->is_here) return;
+    rt_buf_append(&place->urls, RT_BYTES(owner->url, strlen(owner->url) + 1));
+    rt_buf_append(&place->urls, RT_BYTES(owner->url_tls, strlen(owner->url_tls) + 1));
+}
+
 // COMPLETING
 
 static void run_hurry(struct broker_fetch_run *run) {
@@ -154,6 +169,9 @@ static void run_detach(struct broker_fetch_run *run) {
 
 static void run_complete(struct broker_fetch_run *run, const struct broker_refusal *refusal) {
     struct broker_fetch *fetch = run->fetch;
+    // Without the metadata service no other owner could be found.
+    if (refusal && fetch->place && !broker_service_lacks_metadata(run->service))
+        broker_fetch_place_fini(fetch->place);
     run_detach(run);
     fetch->done(fetch, refusal);
     run_maybe_free(run);
@@ -205,6 +223,13 @@ static void on_service_close(struct broker_service_hook *hook) {
 
 // STARTING
 
+// The refusal reaches the caller in a later turn, as one of the topic's loop does.
+static void start_refuse(struct broker_fetch_run *run, enum broker_reason reason, const char *why) {
+    run->tasks++;
+    run->visit.read.refusal = (struct broker_refusal){reason, why};
+    visit_end(&run->visit.read);
+}
+
 static void read_here(struct broker_fetch_run *run) {
     assert(!run->is_visiting);
     run->is_visiting = true;
@@ -218,17 +243,11 @@ static void read_here(struct broker_fetch_run *run) {
     rt_post(run->visit.service->loop, &run->start);
 }
 
-static void on_owner(struct broker_owner_query *query, rt_err err) {
-    struct broker_fetch_run *run = rt_container_of(query, struct broker_fetch_run, owner);
-    if (err)
-        return run_refuse(
-            run, err == RT_EUNREACHABLE ? BROKER_REASON_NO_METADATA : BROKER_REASON_NOT_READY,
-            query->why);
-    if (query->location.kind == BROKER_LOCATION_HERE) return read_here(run);
+static void read_there(struct broker_fetch_run *run, const struct broker_location *owner) {
     if (!run->fetch->user)
-        return run_refuse(run, BROKER_REASON_NOT_READY, "This broker does not own the topic");
+        return start_refuse(run, BROKER_REASON_NOT_READY, "This broker does not own the topic");
     const struct broker_remote_read_options options = {.user = run->fetch->user,
-                                                       .owner = &query->location,
+                                                       .owner = owner,
                                                        .topic = run->name.full,
                                                        .subscription =
                                                            rt_buf_bytes(&run->subscription),
@@ -237,11 +256,32 @@ static void on_owner(struct broker_owner_query *query, rt_err err) {
                                                        .context = run};
     run->remote = broker_remote_read_open(run->service, &options);
     if (!run->remote)
-        run_refuse(run, BROKER_REASON_NOT_READY, "The broker is starting or stopping");
+        start_refuse(run, BROKER_REASON_NOT_READY, "The broker is starting or stopping");
+}
+
+static void on_owner(struct broker_owner_query *query, rt_err err) {
+    struct broker_fetch_run *run = rt_container_of(query, struct broker_fetch_run, owner);
+    if (err)
+        return run_refuse(
+            run, err == RT_EUNREACHABLE ? BROKER_REASON_NO_METADATA : BROKER_REASON_NOT_READY,
+            query->why);
+    if (run->fetch->place) place_remember(run->fetch->place, &query->location);
+    if (query->location.kind == BROKER_LOCATION_HERE) return read_here(run);
+    read_there(run, &query->location);
 }
 
 static void owner_find(struct broker_fetch_run *run) {
     if (broker_resolve_is_here(run->service, &run->name)) return read_here(run);
+    const struct broker_fetch_place *place = run->fetch->place;
+    if (place && place->is_here) {
+        run->visit.wait.only_held = true;
+        return read_here(run);
+    }
+    if (place && place->urls.size) {
+        const char *url = (const char *)place->urls.data;
+        return read_there(run,
+                          &(struct broker_location){.url = url, .url_tls = url + strlen(url) + 1});
+    }
     run->owner.follows = true;
     run->owner.done = on_owner;
     broker_resolve_owner(run->service, &run->name, &run->owner);
@@ -262,13 +302,6 @@ static void on_permission(struct broker_permission *permission, rt_err err) {
     run->grant.revoked = on_revoked;
     broker_grant_watch(&run->grant, run->fetch->principal, &access);
     owner_find(run);
-}
-
-// The refusal reaches the caller in a later turn, as one of the topic's loop does.
-static void start_refuse(struct broker_fetch_run *run, enum broker_reason reason, const char *why) {
-    run->tasks++;
-    run->visit.read.refusal = (struct broker_refusal){reason, why};
-    visit_end(&run->visit.read);
 }
 
 void broker_fetch_start(struct broker_service *service, struct broker_fetch *fetch) {

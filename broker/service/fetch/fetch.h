@@ -27,6 +27,14 @@ struct broker_handle_user;
 struct broker_principal;
 struct broker_service;
 
+// The owner of a topic, remembered from one fetch to the next until one is refused. Such fetches
+// need neither the first loop nor the metadata service. Zeroed at first.
+struct broker_fetch_place {  // private
+    bool is_here;
+    struct rt_buf urls;  // of another broker, without and with TLS; each ends with a NUL
+};
+void broker_fetch_place_fini(struct broker_fetch_place *place);
+
 // Owned by the caller, and zeroed but for its inputs, which are copied at the start.
 struct broker_fetch {
     struct rt_bytes topic;  // a short or full name; of a partitioned topic, that of one partition
@@ -39,6 +47,7 @@ struct broker_fetch {
     // The credentials that another broker is shown, borrowed until `done`. NULL: a topic of another
     // broker is refused with BROKER_REASON_NOT_READY.
     const struct broker_handle_user *user;
+    struct broker_fetch_place *place;  // borrowed until `done`; may be NULL
     // `refusal` NULL: `fetched` is the result, and may have no entries. The refusal is valid during
     // the call, which may free the fetch or start it again.
     void (*done)(struct broker_fetch *fetch, const struct broker_refusal *refusal);

@@ -14,7 +14,10 @@
 
 // A topic that is away is tried at least this often. The wall clock may jump, so the expiry is
 // checked every minute.
-enum { BACKOFF_MAX_MS = 5000, OWN_BACKOFF_MAX_MS = 1000, EXPIRY_CHECK_S = 60 };
+enum { BACKOFF_MAX_MS = 5000, EXPIRY_CHECK_S = 60 };
+
+// Many clients wait behind the broker itself. It notices a silent broker before its topics move.
+enum { OWN_BACKOFF_MAX_MS = 1000, OWN_KEEP_ALIVE_MS = 10000 };
 
 struct broker_link {
     UT_hash_handle hh;
@@ -136,6 +139,7 @@ static rt_err own_credentials_set(struct broker_link *link, struct client_option
     options->auth_params = link->access.auth_params;
     options->tls = &link->access.tls;
     options->backoff_max_ms = OWN_BACKOFF_MAX_MS;
+    options->keep_alive_ms = OWN_KEEP_ALIVE_MS;
     return err;
 }
 

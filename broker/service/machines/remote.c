@@ -227,6 +227,7 @@ static void route_to_topic(struct broker_remote_route *route, struct rt_bytes to
     if (broker_name_parse(rt_arena_copy(&route->arena, topic), &route->topic))
         return route_return(route, &invalid);
     if (broker_resolve_is_here(route->origin, &route->topic)) return route_post(route);
+    if (route->caller->place == BROKER_MACHINE_ELSEWHERE) return route_send(route);
     route->owner.done = on_owner;
     broker_resolve_owner(route->origin, &route->topic, &route->owner);
 }

@@ -55,6 +55,7 @@ struct broker_remote_call {
                  struct rt_bytes answer);
     // A caller with many calls to one machine passes on the `found` of an answered call as `place`,
     // until a call is refused. These calls need neither the first loop nor the metadata service.
+    // For a topic this holds only while another broker owns it.
     enum broker_machine_place place, found;
 
     struct broker_remote_route *route;  // private; NULL: the call is not under way

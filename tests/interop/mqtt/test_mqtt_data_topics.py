@@ -111,8 +111,6 @@ class OtherProducers(MqttCase):
 
     def test_a_message_of_a_device_becomes_a_dead_letter(self):
         device, client = self.subscriber("x"), pulsar_client(self, self.server.url)
-        self.server.ask("PUT", f"{TOPIC}/properties", {"queue.mode": "true"})
-        self.addCleanup(self.server.ask, "DELETE", f"{TOPIC}/properties?key=queue.mode")
         letters = client.subscribe("letters", "s")
         worker = client.subscribe("mqtt", "worker", pulsar.ConsumerType.Shared, negative_ack_redelivery_delay_ms=1)
         self.addCleanup(worker.unsubscribe)

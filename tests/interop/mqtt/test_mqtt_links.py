@@ -94,6 +94,7 @@ class Brokers(Case):
         self.assertEqual([client.receive().payload for client in clients], [b"first"] * len(clients))
         servers.cluster.meta.servers[0].end(signal.SIGKILL)
         self.assertEqual([client.publish("t", b"m", 1) for client in clients], [0] * len(clients))
+        self.assertEqual([client.payloads(4) for client in clients], [[b"m"] * 4] * len(clients))
 
 
 class Secured(Case):

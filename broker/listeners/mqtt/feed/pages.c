@@ -24,6 +24,7 @@ struct mqtt_source {
     struct rt_list pages;  // oldest first
     size_t page_bytes;
     uint64_t next_serial;
+    struct broker_fetch_place place;
     struct mqtt_conversion conversion;
 };
 
@@ -146,6 +147,7 @@ static struct mqtt_page *page_fetch(struct mqtt_source *source, struct mqtt_posi
                                                   .bytes_max = FETCH_BYTES,
                                                   .wait_ms = FETCH_WAIT_MS},
                                         .user = mqtt_broker_user(),
+                                        .place = &source->place,
                                         .done = on_fetched};
     rt_list_push_back(&source->pages, &page->link);
     broker_fetch_start(source->shards->service, &page->fetch);
@@ -209,6 +211,10 @@ uint64_t mqtt_page_next_serial(const struct mqtt_page_reader *reader) {
 
 // READERS
 
+struct broker_fetch_place *mqtt_page_reader_place(const struct mqtt_page_reader *reader) {
+    return &reader->source->place;
+}
+
 void mqtt_page_reader_open(struct mqtt_page_reader *reader, struct mqtt_shards *shards,
                            struct rt_bytes space, struct rt_bytes partition) {
     struct mqtt_source *table = shards->shared[MQTT_PART_FEED], *source = NULL;
@@ -246,6 +252,7 @@ void mqtt_page_reader_close(struct mqtt_page_reader *reader) {
     HASH_DEL(table, source);
     source->shards->shared[MQTT_PART_FEED] = table;
     mqtt_conversion_fini(&source->conversion);
+    broker_fetch_place_fini(&source->place);
     rt_buf_fini(&source->key);
     rt_free(source);
 }

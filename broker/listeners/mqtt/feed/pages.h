@@ -57,6 +57,8 @@ struct mqtt_page_reader {
 void mqtt_page_reader_open(struct mqtt_page_reader *reader, struct mqtt_shards *shards,
                            struct rt_bytes space, struct rt_bytes partition);
 void mqtt_page_reader_close(struct mqtt_page_reader *reader);  // harmless if it is closed
+// For other fetches from the partition, which end before the reader closes.
+struct broker_fetch_place *mqtt_page_reader_place(const struct mqtt_page_reader *reader);
 
 // Returns the same page until it is released, or NULL while it is being fetched. It may begin with
 // entries that the reader has passed. `topic` is the data topic's name. With `hurries` the fetch

@@ -115,9 +115,12 @@ static void on_answered(struct broker_remote_call *call, const struct broker_ref
 
 static void on_stored(struct mqtt_waiter *waiter) {
     struct mqtt_tap *tap = rt_container_of(waiter, struct mqtt_tap, report.waiter);
+    enum broker_machine_place place =
+        tap->report.failures ? BROKER_MACHINE_ANYWHERE : tap->report.call.found;
     tap->report.call = (struct broker_remote_call){.handler = BROKER_HOLDS_HANDLER,
                                                    .topic = rt_buf_bytes(&tap->name),
                                                    .bytes = rt_buf_bytes(&tap->report.bytes),
+                                                   .place = place,
                                                    .done = on_answered};
     broker_remote_call_start(tap->feed->shard->shards->service, &tap->report.call);
     rt_buf_fini(&tap->report.bytes);

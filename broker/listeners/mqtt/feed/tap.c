@@ -129,8 +129,8 @@ static void lag_note(struct mqtt_tap *tap, bool is_at_end) {
 }
 
 static void reading_stop(struct mqtt_tap *tap) {
-    mqtt_page_reader_close(&tap->reader);
     broker_fetch_abandon(&tap->goal.probe);
+    mqtt_page_reader_close(&tap->reader);
     tap->goal = (struct mqtt_tap_goal){.reached_end = {-1, -1, 0}};
     tap->next_item = 0;
     chunks_drop(tap);
@@ -199,6 +199,7 @@ static void goal_find(struct mqtt_tap *tap) {
     goal->probe = (struct broker_fetch){.topic = rt_buf_bytes(&tap->name),
                                         .range = {.start = BROKER_FETCH_LATEST, .bytes_max = 1},
                                         .user = mqtt_broker_user(),
+                                        .place = mqtt_page_reader_place(&tap->reader),
                                         .done = on_probed};
     broker_fetch_start(tap->feed->shard->shards->service, &goal->probe);
 }
