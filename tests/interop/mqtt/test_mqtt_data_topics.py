@@ -111,11 +111,10 @@ class OtherProducers(MqttCase):
 
     def test_a_message_of_a_device_becomes_a_dead_letter(self):
         device, client = self.subscriber("x"), pulsar_client(self, self.server.url)
-        letters = client.subscribe("letters", "s")
+        letters = client.subscribe("mqtt-worker-DLQ", "s")
         worker = client.subscribe("mqtt", "worker", pulsar.ConsumerType.Shared, negative_ack_redelivery_delay_ms=1)
         self.addCleanup(worker.unsubscribe)
-        self.server.ask("PUT", f"{TOPIC}/subscription/worker/properties",
-                        {"queue.retry.max": "0", "queue.deadLetterTopic": "persistent://public/default/letters"})
+        self.server.ask("PUT", f"{TOPIC}/subscription/worker/properties", {"queue.retry.max": "0"})
         device.publish(self.topic, b"poison", 1)
         worker.negative_acknowledge(worker.receive(wire.PATIENCE_S * 1000))
         self.assertEqual(letters.receive(wire.PATIENCE_S * 1000).data(), b"poison")

@@ -16,7 +16,7 @@ struct mqtt_server;
 struct mqtt_shard;
 struct mqtt_feed;  // the feed of one namespace for one shard; it lives as long as the shard
 
-// Called on every loop of a broker, which so can own data topics.
+// Called on every loop of the listener.
 void mqtt_feeds_open_loop(struct mqtt_server *server);
 // `space` is a valid "tenant/namespace". The shard follows it from now on. Also during a replay.
 struct mqtt_feed *mqtt_feed_of(struct mqtt_shard *shard, struct rt_bytes space);

@@ -7,10 +7,10 @@
 #include "runtime/hash.h"
 
 enum {
-    FETCH_BYTES = 512 << 10,
+    FETCH_BYTES = 2 << 20,
     FETCH_WAIT_MS = 20000,
-    PAGE_BYTES_MAX = 2 << 20,    // a page ends with the entry that expands it beyond this
-    CACHED_BYTES_MAX = 4 << 20,  // of the pages of a partition that wait for slower readers
+    PAGE_BYTES_MAX = 4 << 20,    // a page ends with the entry that expands it beyond this
+    CACHED_BYTES_MAX = 8 << 20,  // of the pages of a partition that wait for slower readers
     ITEMS_FIRST = 4
 };
 

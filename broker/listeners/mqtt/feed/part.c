@@ -94,9 +94,7 @@ static void feeds_serve(void *state, struct broker_remote_request *request) {
 // THE SHARD
 
 void mqtt_feeds_open_loop(struct mqtt_server *server) {
-    if (!server->service) return;
-    server->service->partitioned_name = MQTT_DEFAULT_TOPIC;
-    broker_holds_serve(server->service);
+    if (server->service) server->service->partitioned_name = MQTT_DEFAULT_TOPIC;
 }
 
 void mqtt_feed_set_receiver(struct mqtt_shard *shard, enum mqtt_feed_receiver receiver,

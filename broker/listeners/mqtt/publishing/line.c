@@ -4,7 +4,11 @@
 
 #include "broker/listeners/mqtt/publishing/state.h"
 
-enum { QUIET_FAILURES = 8 };  // a topic that moves fails a few attempts
+enum {
+    // A message takes kilobytes on its way to the bookies, and long turns would starve the feed.
+    SENT_MAX = 512,
+    QUIET_FAILURES = 8  // a topic that moves fails a few attempts
+};
 
 void mqtt_line_step_later(struct mqtt_line *line) {
     rt_flush_later(line->publishing->shard->loop, &line->step);
@@ -92,6 +96,7 @@ static void writer_close(struct mqtt_line *line) {
     line->is_open = false;
     line->failure = BROKER_HANDLE_OK;
     if (writer) broker_writer_close(writer, NULL);
+    assert(!line->sent_count);
     list_prepend(&line->numbered, &line->sent);
 }
 
@@ -122,6 +127,7 @@ static void on_written(struct broker_write *write, const struct broker_write_res
     struct mqtt_outgoing *outgoing = rt_container_of(write, struct mqtt_outgoing, write);
     struct mqtt_line *line = outgoing->line;
     enum broker_handle_status status = written->result.status;
+    if (line->sent_count-- == SENT_MAX) mqtt_line_step_later(line);
     if (status && status != BROKER_HANDLE_NOT_ALLOWED) return writer_fail(line, &written->result);
     if (status) failure_log(line, written->result.why);
     line->failures = 0;
@@ -143,7 +149,7 @@ static enum broker_handle_status message_send(struct mqtt_line *line,
     mqtt_message_to_broker(&self->conversion, route, &message, &converted);
     converted.sequence_id = outgoing->sequence;
     converted.has_sequence_id = true;
-    converted.is_single = !route->allows_batches || outgoing->is_resent;
+    converted.is_single |= outgoing->is_resent;
     outgoing->is_resent = true;
     outgoing->line = line;
     return broker_writer_publish(line->writer, &converted, &outgoing->write, on_written);
@@ -154,10 +160,12 @@ static void numbered_send(struct mqtt_line *line, const struct mqtt_rules *rules
     uint64_t stored = mqtt_shard_stored(self->shard);
     rt_list_remove(&line->gated_link);
     for (struct mqtt_outgoing *next; (next = mqtt_outgoing_first(&line->numbered));) {
+        if (line->sent_count == SENT_MAX) return;
         if (next->mark > stored) return rt_list_push_back(&self->gated, &line->gated_link);
         rt_list_remove(&next->link);
         rt_list_push_back(&line->sent, &next->link);
         enum broker_handle_status status = message_send(line, next, rules);
+        line->sent_count += !status;
         if (!status) continue;
         const char *why = broker_handle_status_text(status);
         if (status != BROKER_HANDLE_TOO_BIG)
@@ -186,7 +194,7 @@ static void on_ended(struct broker_writer_owner *owner, const struct broker_hand
     writer_fail(rt_container_of(owner, struct mqtt_line, owner), result);
 }
 
-// The publisher limits the messages under way.
+// The line limits the messages under way.
 static void writer_open(struct mqtt_line *line) {
     const struct mqtt_publisher *publisher = line->outlet->publisher;
     struct rt_buf topic = {0};

@@ -72,6 +72,7 @@ struct mqtt_line {
     int32_t partition;  // -1: the topic has none
     // Its messages, from the oldest on: given to the writer, with a sequence id, without one.
     struct rt_list sent, numbered, waiting;
+    unsigned sent_count;  // of messages whose result the writer owes
     struct rt_list gated_link;
     struct broker_writer *writer;
     struct broker_writer_owner owner;
