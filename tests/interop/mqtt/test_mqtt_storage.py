@@ -122,6 +122,7 @@ class Shards(unittest.TestCase):
         with ListenerBrokers(cluster, [plain]) as brokers:
             for i in range(16):
                 brokers.ask("PUT", f"persistent/pulsar/system/takes-a-bundle-{i}")
+                brokers.ask("GET", f"persistent/pulsar/system/takes-a-bundle-{i}/stats")
             brokers.brokers.append(listening)
             listening.start()
             values = {f"lamp/{i}": b"on" for i in range(40)}
