@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "broker/own_names.h"
 #include "broker/storage/log/cursor_internal.h"
 #include "runtime/log.h"
 
@@ -277,6 +278,7 @@ void managed_cursor_open(struct managed_ledger *ledger, struct managed_cursor_op
     cursor->path = rt_alloc(path_size);
     snprintf(cursor->path, path_size, "%s/%s", ledger->path, name);
     cursor->name = cursor->path + strlen(ledger->path) + 1;
+    ledger->never_mirrors |= broker_label_is_own(rt_bytes_of(name));
     managed_cursor_write_init(cursor);
     rt_timer_init(&managed_cursor_work(cursor)->again, ledger->context->loop, retry_fire,
                   "managed.away");

@@ -135,6 +135,9 @@ struct managed_ledger {
     bool
         exceeds_limits;  // the next ledger was not created in time, so the current one accepts more
     bool is_roll_wanted;  // managed_rollover.h
+    // Readers behind a hold (broker/own_names.h) recognise entries by their position, and a
+    // mirrored entry may have another one after a crash. So appends wait until the record is known.
+    bool never_mirrors;
     void (*appends_ended)(
         struct managed_ledger *ledger);  // called once all sent appends have completed
 
