@@ -132,15 +132,22 @@ static bool dependents_have_passed(const struct visit *visit, uint64_t ordinal) 
 
 // THE HOLD
 
+// After a restore a holder may name a later ledger than the topic has. That releases no entry.
+static uint64_t reported_ordinal(const struct visit *visit) {
+    const struct broker_ledger_list *spans = spans_of(visit);
+    const struct proto_ml_position position = visit->report.position;
+    bool is_unknown = spans->count && position.entry >= 0 &&
+                      position.ledger > broker_ledger_list_at(spans, spans->count - 1)->ledger;
+    return is_unknown ? 0 : broker_ordinal_upto(spans, position);
+}
+
 static void hold_move(const struct visit *visit, struct broker_subscription *subscription,
                       struct broker_hold *hold) {
     const struct broker_hold_report *report = &visit->report;
     uint64_t lowest = UINT64_MAX;
     bool are_all_leaving = true;
-    hold->holders[report->holder] =
-        (struct broker_holder){.ordinal = broker_ordinal_upto(spans_of(visit), report->position),
-                               .has_reported = true,
-                               .is_leaving = report->is_leaving};
+    hold->holders[report->holder] = (struct broker_holder){
+        .ordinal = reported_ordinal(visit), .has_reported = true, .is_leaving = report->is_leaving};
     for (uint32_t i = 0; i < hold->count; i++) {
         if (hold->holders[i].ordinal < lowest) lowest = hold->holders[i].ordinal;
         are_all_leaving &= hold->holders[i].is_leaving;

@@ -117,6 +117,7 @@ struct mqtt_tap {
     uint64_t behind_since_ns;  // 0: it was at the end
     bool is_behind;
     unsigned failures;
+    unsigned misses;        // fetches in a row that found the position behind the end
     struct rt_buf failure;  // a text with its NUL; empty: none
 };
 

@@ -6,6 +6,7 @@
 enum {
     ITEMS_PER_STEP = 4096,
     BEHIND_MS = 3000,
+    MISSES_MAX = 6,          // a former owner of the partition also finds a position behind its end
     CHUNKS_PATIENCE_S = 300  // for the rest of a message whose producer may have died
 };
 
@@ -147,7 +148,8 @@ static void reading_fail(struct mqtt_tap *tap, const char *why) {
 
 static void page_fail(struct mqtt_tap *tap, const struct mqtt_page *page) {
     reading_fail(tap, page->failure);
-    if (!page->is_out_of_range) return mqtt_page_release(&tap->reader);
+    tap->misses = page->is_out_of_range ? tap->misses + 1 : 0;
+    if (tap->misses < MISSES_MAX) return mqtt_page_release(&tap->reader);
     rt_log_warn("mqtt",
                 "a data topic ends before the stored position, as after a restore; it is read from "
                 "its hold on shard=%u topic=%s",
@@ -211,7 +213,7 @@ static void page_finish(struct mqtt_tap *tap, const struct mqtt_page *page) {
     bool is_throttled = !page->is_at_end && !is_after(page->last, tap->reader.after);
     if (is_after(page->last, tap->position)) tap->position = page->last;
     tap->reader.after = page->last;
-    tap->next_item = tap->failures = 0;
+    tap->next_item = tap->failures = tap->misses = 0;
     if (!tap->report.failures) rt_buf_fini(&tap->failure);
     floor_raise(tap, page->is_at_end);
     lag_note(tap, page->is_at_end);
