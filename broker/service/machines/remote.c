@@ -9,6 +9,10 @@
 
 enum { HANDLERS_MAX = 32, ROUTE_CHUNK_SIZE = 512 };
 
+// Calls use a silent connection for two of these intervals. A machine may give its callers up soon
+// after that, as MQTT's shards do.
+enum { KEEP_ALIVE_MS = 3000 };
+
 // The handlers of a loop, and its client of other brokers.
 struct broker_remote {
     struct broker_service *service;
@@ -143,6 +147,7 @@ static rt_err client_ensure(struct broker_remote *remote, struct rt_why *why) {
                                            .auth_plugin = remote->access.auth_plugin,
                                            .auth_params = remote->access.auth_params,
                                            .tls = &remote->access.tls,
+                                           .keep_alive_ms = KEEP_ALIVE_MS,
                                            .operation_timeout_ms = BROKER_REMOTE_PATIENCE_MS};
     return client_open(service->loop, &options, &remote->client, why);
 }
