@@ -2,7 +2,7 @@
 
     build/venv/bin/python -m tests.interop.mqtt_crowd [--devices 100000] [--fronts 6]
 
-Each device subscribes to a topic of its own. After the kill each must get a message with QoS 1, on its first connection.
+Each device subscribes to a topic of its own. After the kill each must get a message on its first connection.
 """
 
 import argparse

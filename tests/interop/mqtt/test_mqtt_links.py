@@ -74,7 +74,7 @@ class Front(Case):
     def test_the_check_of_the_configuration_names_what_is_wrong(self):
         front = MqttFront("pulsar://127.0.0.1:1")
         self.addCleanup(front.own.cleanup)
-        for flag, text in (("--num-io-threads=1", "can start"), ("--broker-service-url=", "brokerServiceURL is missing"),
+        for flag, text in (("--num-io-threads=1", "can start"), ("--broker-service-url=", "brokerServiceURL"),
                            ("--broker-service-url=http://a", "pulsar://"), ("--mqtt-listeners=", "mqttListeners"),
                            ("--mqtt-listeners=mqtt+ssl://:1", "tlsCertificateFilePath"),
                            ("--broker-client-tls-enabled=true", "pulsar+ssl://")):

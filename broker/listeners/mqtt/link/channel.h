@@ -22,8 +22,7 @@ struct mqtt_front_end {
     struct mqtt_trunk *trunks[MQTT_LINK_SHARDS_MAX];  // NULL: not used yet
     uint64_t last_number;
     size_t channel_count;
-    struct mqtt_channel_flight *flights;  // uthash by connection and packet id
-    struct rt_list connects;              // without an answer, oldest first
+    struct rt_list connects;  // without an answer, oldest first
     struct rt_timer connect_timer, drain_timer;
     struct rt_task *drained;
 };
@@ -39,13 +38,13 @@ struct mqtt_channel {
     bool is_attached;
     bool was_claimed, is_full, is_blocked;
 
-    uint32_t kept_count;  // requests.c
+    uint32_t kept_count;  // requests.c; without the acknowledgements of flights
     size_t kept_bytes;
     uint64_t last_request;
     struct rt_list kept;
 
-    struct rt_list flights;  // flights.c
-    uint32_t unfinished;
+    struct mqtt_channel_flight **flights;  // flights.c
+    uint32_t bucket_count, flight_count, unfinished;
 
     size_t used_credit;  // deliveries.c
     struct rt_list held;

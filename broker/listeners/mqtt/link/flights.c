@@ -1,53 +1,82 @@
 // A flight lasts from a delivery until the shard has stored its last acknowledgement. For that long
 // a next owner of the shard may send the delivery again.
-#include <assert.h>
-
 #include "broker/listeners/mqtt/link/channel.h"
 #include "proto/mqtt/codes.h"
 
-enum { PACKET_ID_BITS = 16 };
+enum { BUCKETS_MIN = 4 };
 
 enum flight_step { AWAITS_PUBACK, AWAITS_PUBREC, AWAITS_PUBREL, AWAITS_PUBCOMP, FINISHED };
 
 struct mqtt_channel_flight {
-    UT_hash_handle hh;
-    uint64_t key, tag;
+    struct mqtt_channel_flight *next;  // in its bucket
+    uint64_t tag;
     uint64_t finished_by;  // the number of the request
     enum flight_step step;
-    struct rt_list link;
+    uint16_t packet_id;
 };
 
-static uint64_t key_of(const struct mqtt_channel *channel, uint16_t packet_id) {
-    return channel->number << PACKET_ID_BITS | packet_id;
+// THE TABLE. A shard gives out ids in sequence, so their low bits are a good hash.
+
+// Returns the pointer to the flight with this id, or the end of its bucket.
+static struct mqtt_channel_flight **place_of(const struct mqtt_channel *channel,
+                                             uint16_t packet_id) {
+    struct mqtt_channel_flight **at = &channel->flights[packet_id & (channel->bucket_count - 1)];
+    while (*at && (*at)->packet_id != packet_id) at = &(*at)->next;
+    return at;
 }
 
 static struct mqtt_channel_flight *flight_find(const struct mqtt_channel *channel,
                                                uint16_t packet_id) {
-    struct mqtt_channel_flight *flight = NULL;
-    if (rt_list_is_empty(&channel->flights)) return NULL;
-    const uint64_t key = key_of(channel, packet_id);
-    HASH_FIND(hh, channel->end->flights, &key, sizeof(key), flight);
-    return flight;
+    return channel->flight_count ? *place_of(channel, packet_id) : NULL;
+}
+
+static void table_grow(struct mqtt_channel *channel) {
+    struct mqtt_channel_flight **former = channel->flights;
+    const uint32_t count = channel->bucket_count;
+    channel->bucket_count = count ? 2 * count : BUCKETS_MIN;
+    channel->flights = rt_alloc_zero(channel->bucket_count, sizeof(struct mqtt_channel_flight *));
+    for (uint32_t i = 0; i < count; i++) {
+        for (struct mqtt_channel_flight *flight; (flight = former[i]);) {
+            former[i] = flight->next;
+            flight->next = NULL;
+            *place_of(channel, flight->packet_id) = flight;
+        }
+    }
+    rt_free(former);
+}
+
+void mqtt_flights_clear(struct mqtt_channel *channel) {
+    for (uint32_t i = 0; i < channel->bucket_count; i++) {
+        for (struct mqtt_channel_flight *flight; (flight = channel->flights[i]);) {
+            channel->flights[i] = flight->next;
+            rt_free(flight);
+        }
+    }
+    rt_free(channel->flights);
+    channel->flights = NULL;
+    channel->bucket_count = channel->flight_count = channel->unfinished = 0;
 }
 
 static void flight_free(struct mqtt_channel *channel, struct mqtt_channel_flight *flight) {
-    assert(channel->end->flights);
     if (flight->step != FINISHED) channel->unfinished--;
-    HASH_DEL(channel->end->flights, flight);
-    rt_list_remove(&flight->link);
+    *place_of(channel, flight->packet_id) = flight->next;
     rt_free(flight);
+    if (!--channel->flight_count && channel->bucket_count > BUCKETS_MIN)
+        mqtt_flights_clear(channel);
 }
+
+// STEPS
 
 // A shard that uses the id again will not repeat the earlier delivery.
 static void flight_begin(struct mqtt_channel *channel, uint16_t packet_id, uint64_t tag,
                          enum flight_step step) {
     struct mqtt_channel_flight *earlier = flight_find(channel, packet_id);
     if (earlier) flight_free(channel, earlier);
+    if (channel->flight_count == channel->bucket_count) table_grow(channel);
     struct mqtt_channel_flight *flight = rt_alloc(sizeof(*flight));
-    *flight =
-        (struct mqtt_channel_flight){.key = key_of(channel, packet_id), .tag = tag, .step = step};
-    HASH_ADD(hh, channel->end->flights, key, sizeof(flight->key), flight);
-    rt_list_push_back(&channel->flights, &flight->link);
+    *flight = (struct mqtt_channel_flight){.tag = tag, .step = step, .packet_id = packet_id};
+    *place_of(channel, packet_id) = flight;
+    channel->flight_count++;
     channel->unfinished++;
 }
 
@@ -97,9 +126,4 @@ void mqtt_flights_acknowledge(struct mqtt_channel *channel, struct mqtt_request 
 void mqtt_flights_confirm(struct mqtt_channel *channel, uint16_t packet_id, uint64_t number) {
     struct mqtt_channel_flight *flight = flight_find(channel, packet_id);
     if (flight && flight->finished_by == number) flight_free(channel, flight);
-}
-
-void mqtt_flights_clear(struct mqtt_channel *channel) {
-    rt_list_each_safe (node, &channel->flights)
-        flight_free(channel, rt_container_of(node, struct mqtt_channel_flight, link));
 }

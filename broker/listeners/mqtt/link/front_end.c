@@ -300,7 +300,6 @@ static struct mqtt_channel *channel_new(const struct mqtt_device_facts *device) 
     channel->device.role_list = text_copy(&w, device->role_list);
     channel->device.address = text_copy(&w, device->address);
     rt_list_init(&channel->kept);
-    rt_list_init(&channel->flights);
     rt_list_init(&channel->held);
     return channel;
 }

@@ -21,6 +21,9 @@ struct kept_request {
     uint8_t qos, refusal;
     bool may_repeat, was_sent, was_repeated;
     bool is_local;  // no shard will confirm it, and it only waits for its turn
+    // The acknowledgements of flights are limited only by their bytes, or a subscriber would get no
+    // more than CHANNEL_REQUESTS_MAX messages for each write of the log.
+    bool is_counted;
     uint8_t bytes[];
 };
 
@@ -35,7 +38,7 @@ static size_t kept_cost(const struct kept_request *kept) {
 
 static void kept_unlink(struct mqtt_channel *channel, struct kept_request *kept) {
     rt_list_remove(&kept->link);
-    channel->kept_count--;
+    channel->kept_count -= kept->is_counted;
     channel->kept_bytes -= kept_cost(kept);
     channel->trunk->kept_bytes -= kept_cost(kept);
 }
@@ -160,6 +163,7 @@ static struct kept_request *kept_new(const struct mqtt_request *request) {
                                   .qos = request->message.qos,
                                   .refusal = refusal,
                                   .may_repeat = may_repeat(request),
+                                  .is_counted = !request->tag,
                                   .is_local = refusal != 0};
     if (refusal) return kept;
     struct rt_writer w = rt_writer_over(kept->bytes, capacity);
@@ -177,7 +181,7 @@ void mqtt_requests_add(struct mqtt_channel *channel, const struct mqtt_request *
     if (is_acknowledgement(request->type)) mqtt_flights_acknowledge(channel, &numbered);
     struct kept_request *kept = kept_new(&numbered);
     rt_list_push_back(&channel->kept, &kept->link);
-    channel->kept_count++;
+    channel->kept_count += kept->is_counted;
     channel->kept_bytes += kept_cost(kept);
     channel->trunk->kept_bytes += kept_cost(kept);
     if (channel->is_attached) kept_send(channel, kept);
