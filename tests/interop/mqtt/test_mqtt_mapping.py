@@ -14,7 +14,7 @@ from tests.interop.support.mqtt_servers import MqttStandalone
 from tests.interop.support.mqtt_wire import PATIENCE_S, RETAIN_AS_PUBLISHED, publish_packet, unique
 from tests.interop.support.servers import free_ports, wait_until
 
-NOT_AUTHORIZED, BAD_NAME = 0x87, 0x90
+NOT_AUTHORIZED, BAD_NAME, QUOTA_EXCEEDED = 0x87, 0x90, 0x97
 PAYLOAD = "Grüße".encode()
 STORED = {"mqtt.qos": "2", "mqtt.retain": "true", "mqtt.expiry": "3600", "mqtt.format": "1",
           "mqtt.contentType": "text/plain", "mqtt.responseTopic": "answers/1", "mqtt.correlation": "AP8="}
@@ -26,7 +26,8 @@ class Mapping(unittest.TestCase):
     def setUpClass(cls):
         kafka_port, = free_ports(1)
         cls.kafka = {"bootstrap.servers": f"127.0.0.1:{kafka_port}", "log_level": 0}
-        cls.server = cls.enterClassContext(MqttStandalone(["geminga.mqttShards=2"], flags=("--kafka-port", str(kafka_port))))
+        cls.server = cls.enterClassContext(
+            MqttStandalone(["geminga.mqttShards=2"], flags=("--kafka-port", str(kafka_port))))
         cls.operator = Operator(cls.server.http_port)
         cls.operator.pulsar("POST", "namespaces/public/default/retention",
                             {"retentionTimeInMinutes": -1, "retentionSizeInMB": -1})
@@ -98,11 +99,12 @@ class Mapping(unittest.TestCase):
         plain = self.device.receive()
         self.assertEqual((plain.payload, plain.qos, plain.retain, plain.properties), (b"", 1, False, {}))
 
-    def test_very_many_user_properties_come_back(self):
-        user = [("", str(number)) for number in range(8000)]
+    def test_very_many_user_properties_come_back_or_are_refused(self):
+        user = [("", str(number)) for number in range(10000)]
         self.device.subscribe(self.name, 1)
         self.assertEqual(self.device.publish(self.name, qos=1, user=user), 0)
         self.assertEqual(self.device.receive().properties["user"], user)
+        self.assertEqual(self.device.publish(self.name, qos=1, user=user, format=0), QUOTA_EXCEEDED)
 
     def test_a_rule_orders_by_a_level_and_its_topic_carries_only_its_names(self):
         self.operator.pulsar("PUT", f"persistent/public/default/{self.name}/partitions", 4)
@@ -122,6 +124,7 @@ class Mapping(unittest.TestCase):
         self.set_rules({"filter": f"{self.name}/+", "topic": self.name, "batches": True})
         self.device.subscribe(f"{self.name}/+", 1)
         sent = [(f"{self.name}/{number}", {"content_type": str(number)}) for number in range(50)]
+        sent[25][1]["user"] = [("k", "v" * 60000)] * 10  # too much for a message in a batch
         self.device.send(*(publish_packet(5, name, qos=1, packet_id=self.device.next_id(), **properties)
                            for name, properties in sent))
         got = [self.device.receive() for _ in sent]

@@ -73,7 +73,8 @@ class Operating(MqttCase):
         expect("noSubscription")
         slow.subscribe(self.topic, 1)
         expect("noMatch", topic="other")
-        self.assertIn("persistent://public/default/mqtt", self.operator.command("why", "-c", self.topic, "-t", self.topic))
+        self.assertIn("persistent://public/default/mqtt",
+                      self.operator.command("why", "-c", self.topic, "-t", self.topic))
         for payload in (bytes(300), b"1", b"2"):
             self.device.publish(self.topic, payload, 1)
         expect("notAcknowledging", "tooLarge")
