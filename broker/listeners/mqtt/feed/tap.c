@@ -5,7 +5,7 @@
 
 enum {
     ITEMS_PER_STEP = 4096,
-    BEHIND_MS = 3000,
+    BEHIND_MS = 1000,
     MISSES_MAX = 6,          // a former owner of the partition also finds a position behind its end
     CHUNKS_PATIENCE_S = 300  // for the rest of a message whose producer may have died
 };

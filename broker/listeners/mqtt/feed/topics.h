@@ -13,7 +13,7 @@ struct mqtt_feed_topic;
 // Returns NULL until they were read. They are valid during the running callback.
 const struct mqtt_rules *mqtt_feed_rules(const struct mqtt_feed *feed);
 struct rt_bytes mqtt_feed_hold_name(const struct mqtt_feed *feed);
-// Whether the shard has not been at the end of a partition for seconds, to which devices publish.
+// Whether the shard has not been at the end of a partition for a second, to which devices publish.
 bool mqtt_feed_is_behind(const struct mqtt_feed *feed);
 
 enum mqtt_feed_observer { MQTT_FEED_PUBLISHER, MQTT_FEED_GROUPS, MQTT_FEED_OBSERVERS };

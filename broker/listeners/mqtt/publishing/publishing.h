@@ -57,7 +57,7 @@ void mqtt_publish_abandon(struct mqtt_publish *publish);
 
 // PRESSURE. A full publisher still takes messages, and the caller stops taking them from devices.
 
-// Whether too many bytes wait for storage, or the shard's feed is seconds behind.
+// Whether too many bytes wait for storage, or the shard's feed is a second behind.
 bool mqtt_publisher_is_full(struct mqtt_publisher *publisher);
 // `has_room` is called when a publisher that was found full is no longer so.
 void mqtt_publisher_on_room(struct mqtt_publisher *publisher, void (*has_room)(void *context),
