@@ -66,9 +66,9 @@ static const struct rt_option keys[] = {
     {NUMBER("geminga.mqttMaxInflightV3", window_v3, "1000", 1, 16384,
             "Most unacknowledged deliveries to a client of MQTT 3. It gets more than 32 only while "
             "it works through a backlog.")},
-    {NUMBER("geminga.mqttMaxInboxMessages", inbox_messages_max, "100000", 1, INT32_MAX,
+    {NUMBER("geminga.mqttMaxInboxMessages", inbox_messages_max, "1000000", 1, INT32_MAX,
             "An MQTT session with more waiting messages drops the oldest.")},
-    {BYTES("geminga.mqttMaxInboxBytes", inbox_bytes_max, "256M", 1024, INT64_MAX,
+    {BYTES("geminga.mqttMaxInboxBytes", inbox_bytes_max, "1G", 1024, INT64_MAX,
            "An MQTT session with more waiting bytes drops the oldest message.")},
     {BYTES(
         "geminga.mqttMaxShardSessionBytes", shard_bytes_max, "256M", 1024, INT64_MAX,
