@@ -97,8 +97,8 @@ static void session_open(struct mqtt_conn *conn, const struct broker_identity *i
     if (conn->has_assigned_id) request.device.client = client_id_assign(conn, assigned);
     if (!rules_admit(conn, &request.device)) return;
     uint8_t refusal =
-        request.has_will ? mqtt_publish_refusal(conn, &request.device, request.will.topic) : 0;
-    if (refusal) return mqtt_conn_end(conn, refusal, "the topic of the will is not permitted");
+        request.has_will ? mqtt_publish_refusal(conn, &request.device, &request.will) : 0;
+    if (refusal) return mqtt_conn_end(conn, refusal, "the will could not be published");
     conn->channel = mqtt_channel_open(conn->front->links, &request, conn);
     rt_buf_fini(&conn->connect);
     mqtt_conn_become(conn, MQTT_CONN_AWAITS_SESSION);

@@ -4,6 +4,7 @@
 
 #include "broker/listeners/mqtt/front/conn.h"
 #include "broker/listeners/mqtt/front/output.h"
+#include "broker/listeners/mqtt/rules/conversion.h"
 #include "proto/mqtt/names.h"
 
 enum { ALIAS_BYTES_MAX = 128 << 10, IDS_STEP = 16 };
@@ -67,9 +68,11 @@ static bool window_admits(struct mqtt_conn *conn, uint8_t qos, uint16_t id) {
 // PUBLISHING
 
 uint8_t mqtt_publish_refusal(const struct mqtt_conn *conn, const struct mqtt_device_facts *device,
-                             struct rt_bytes name) {
+                             const struct mqtt_message *message) {
+    struct rt_bytes name = message->topic;
     const struct mqtt_actor actor = mqtt_actor_of_device(device);
     if (has_too_many_levels(conn, name)) return PROTO_MQTT_TOPIC_NAME_INVALID;
+    if (mqtt_message_has_too_many_properties(message)) return PROTO_MQTT_QUOTA_EXCEEDED;
     return permission_refusal(conn, mqtt_may_publish(mqtt_conn_rules(conn), &actor, name));
 }
 
@@ -96,9 +99,9 @@ void mqtt_requests_publish(struct mqtt_conn *conn, const struct proto_mqtt_packe
     struct mqtt_request request = {
         .type = MQTT_REQUEST_PUBLISH,
         .packet_id = packet->id,
-        .code = mqtt_publish_refusal(conn, mqtt_channel_device(conn->channel), content.topic),
         .message = mqtt_message_of(&content, packet->properties, &front->scratch)};
     request.message.published_ms = mqtt_front_wall_ms(front);
+    request.code = mqtt_publish_refusal(conn, mqtt_channel_device(conn->channel), &request.message);
     if (request.code) return publish_refuse(conn, &request);
     request_send(conn, &request, content.qos > 0);
 }

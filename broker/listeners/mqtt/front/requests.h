@@ -14,8 +14,8 @@ void mqtt_requests_disconnect(struct mqtt_conn *conn, const struct proto_mqtt_pa
 
 void mqtt_requests_answered(void *owner, const struct mqtt_answer *answer);
 
-// Returns the code that refuses a message or will with this name, or 0.
+// Returns the code that refuses a message or will, or 0.
 uint8_t mqtt_publish_refusal(const struct mqtt_conn *conn, const struct mqtt_device_facts *device,
-                             struct rt_bytes name);
+                             const struct mqtt_message *message);
 
 #endif
