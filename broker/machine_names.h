@@ -5,12 +5,13 @@
 
 #include "broker/names.h"
 
-#define BROKER_OWN_LOG_LISTENER "mqtt"  // runs their machines
+#define BROKER_OWN_LOG_LOCAL "__mqtt_sessions"  // in pulsar/system
+#define BROKER_OWN_LOG_LISTENER "mqtt"          // runs their machines
 #define BROKER_OWN_LOG_REFUSAL "The topic is the log of a state machine, and only that may use it"
 
 static inline bool broker_name_is_own_log(const struct broker_name *topic) {
-    return rt_bytes_starts_with(topic->full,
-                                RT_BYTES_LITERAL("persistent://pulsar/system/__mqtt_sessions"));
+    return rt_bytes_starts_with(
+        topic->full, RT_BYTES_LITERAL("persistent://pulsar/system/" BROKER_OWN_LOG_LOCAL));
 }
 
 #endif

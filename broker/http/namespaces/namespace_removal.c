@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "broker/http/namespaces/namespace_call.h"
+#include "broker/machine_names.h"
 
 enum { TRIES_MAX = 10 };
 
@@ -228,15 +229,21 @@ static void space_mark(struct namespace_call *self) {
     if (space_path(self)) admin_update(&self->topic.call, mark, marked);
 }
 
+// The log of a state machine is a system topic, but holds acknowledged messages of other
+// namespaces.
+static bool ends_with_namespace(const struct namespace_call *self, struct rt_bytes local) {
+    return broker_local_name_is_system(self->tenant, self->space, local) &&
+           !rt_bytes_starts_with(local, RT_BYTES_LITERAL(BROKER_OWN_LOG_LOCAL));
+}
+
 static void on_topics(struct admin_call *call, rt_err err) {
     struct namespace_call *self = namespace_call_of(call);
     bool are_internal = true;
     if (err && err != RT_ENOTFOUND) return self->removed(call, err);
     for (size_t i = 0; !err && i < call->steps.record.name_count; i++) {
         struct rt_buf local = {0};
-        are_internal &=
-            !broker_name_decode(call->steps.record.names[i], &local) &&
-            broker_local_name_is_system(self->tenant, self->space, rt_buf_bytes(&local));
+        are_internal &= !broker_name_decode(call->steps.record.names[i], &local) &&
+                        ends_with_namespace(self, rt_buf_bytes(&local));
         rt_buf_fini(&local);
     }
     if (!err) self->system_topics += call->steps.record.name_count;

@@ -2,6 +2,7 @@
 // client uses one, so that nothing has changed if the request is refused for this. Its record is
 // marked as deleted before the partitions are, so that clients cannot create them again meanwhile.
 #include "broker/config/log_configs.h"
+#include "broker/machine_names.h"
 #include "broker/parts/replication/shadows.h"
 #include "broker/service/manage/bulk_end.h"
 #include "broker/service/manage/operations.h"
@@ -295,6 +296,10 @@ static void delete_run(struct manage_job *job) {
     const struct broker_manage_request *request = job->request;
     if (broker_name_is_system(&job->name) && !job->is_superuser)
         return manage_refuse_non_superuser(job);
+    if (broker_name_is_own_log(&job->name) && !request->is_forced)
+        return manage_refuse(job, BROKER_MANAGE_IN_USE,
+                             "The topic is the log of a state machine. Use force to delete it with "
+                             "all of its state");
     job->undo = topic_cleanup_complete;
     if (request->action == BROKER_MANAGE_DELETE_PARTITIONED && request->is_forced) return mark(job);
     if (manage_partitions_path(job)) broker_steps_read(&job->steps, on_record);

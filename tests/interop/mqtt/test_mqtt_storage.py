@@ -106,6 +106,22 @@ class Shards(unittest.TestCase):
                 self.assertEqual(device.publish("wake", b"up", qos=1), 0)
                 self.assertEqual(device.receive().payload, b"up")
 
+    def test_no_deletion_without_force_removes_their_logs(self):
+        refusals = {"namespaces/pulsar/system": 409, f"persistent/{SHARD}": 412,
+                    f"persistent/{SHARD.removesuffix('-partition-0')}/partitions": 412}
+        with MqttStandalone(["geminga.mqttShards=1"]) as server:
+            server.connect("sleeper", **LASTING).disconnect()
+            for _ in range(2):
+                for path, status in refusals.items():
+                    with self.assertRaises(urllib.error.HTTPError, msg=path) as refused:
+                        server.ask("DELETE", path)
+                    with refused.exception as error:
+                        self.assertEqual(error.code, status, path)
+                server.listens = not server.listens
+                server.restart()
+            with server.connect("sleeper", **LASTING) as device:
+                self.assertTrue(device.connack.session_present)
+
     def test_one_that_is_deleted_by_force_starts_empty_and_stores_new_messages(self):
         with MqttStandalone(["geminga.mqttShards=1"]) as server:
             server.connect("sleeper", **LASTING).disconnect()
