@@ -10,7 +10,7 @@
 
 enum { READ_COUNT_MAX = 100, READ_BYTES_MAX = 1 << 20, SCARCE_WAIT_MS = 20 };
 // A read takes a turn of the loop, in which producers can add thousands of small entries.
-enum { LOG_COUNT_MAX = 1000, TAIL_COUNT_MAX = 4096 };
+enum { TAIL_COUNT_MAX = 4096 };
 
 static const struct broker_ledger_list *spans_of(const struct broker_topic_read *self) {
     return managed_ledger_spans(self->topic->log);
@@ -274,8 +274,8 @@ static bool entries_read(struct broker_topic_read *self) {
         if (self->is_from_part) return true;
     }
     if (storage->first > last) return false;
-    bool is_at_hand = managed_ledger_is_at_hand(self->topic->log, storage->first);
-    storage->count_max = is_at_hand ? TAIL_COUNT_MAX : LOG_COUNT_MAX;
+    if (managed_ledger_is_at_hand(self->topic->log, storage->first))
+        storage->count_max = TAIL_COUNT_MAX;
     if (last - storage->first < storage->count_max)
         storage->count_max = (unsigned)(last - storage->first + 1);
     managed_ledger_read(self->topic->log, storage, on_entries);
