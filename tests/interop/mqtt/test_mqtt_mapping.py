@@ -11,7 +11,7 @@ from paho.mqtt.properties import Properties
 
 from tests.interop.support.mqtt_admin import Operator
 from tests.interop.support.mqtt_servers import MqttStandalone
-from tests.interop.support.mqtt_wire import PATIENCE_S, RETAIN_AS_PUBLISHED, publish_packet, unique
+from tests.interop.support.mqtt_wire import PATIENCE_S, PUBREC, RETAIN_AS_PUBLISHED, publish_packet, unique
 from tests.interop.support.servers import free_ports, wait_until
 
 NOT_AUTHORIZED, BAD_NAME, QUOTA_EXCEEDED = 0x87, 0x90, 0x97
@@ -148,6 +148,19 @@ class Mapping(unittest.TestCase):
         producer.send(b"2", partition_key="order-17")
         self.assertEqual(self.device.payloads(2), [b"1", b"2"])
         self.assertEqual(self.device.publish(self.name, qos=1), NOT_AUTHORIZED)
+
+    def test_the_packet_id_of_a_refused_repetition_is_free_for_the_next_message(self):
+        closed, session = unique(), {"clean": False, "session_expiry": 3600}
+        self.device.subscribe(self.name, 1)
+        with self.server.connect(self.name, **session) as sender:
+            sender.expect(PUBREC, sender.start_publish(closed, qos=2, packet_id=7))
+        self.set_rules({"filter": closed, "topic": closed, "direction": "from-pulsar"})
+        with self.server.connect(self.name, **session) as sender:
+            wait_until("the repetition is refused", lambda: sender.expect(
+                PUBREC, sender.start_publish(closed, qos=2, packet_id=7, dup=True)).code == NOT_AUTHORIZED)
+            self.assertEqual(sender.publish(self.name, b"next", 2, packet_id=7), 0)
+            self.assertEqual(sender.publish(self.name, b"last", 2), 0)
+        self.assertEqual(self.device.receive().payload, b"next")
 
     def test_no_message_is_lost_while_the_rules_change(self):
         subscribers = [self.enterContext(self.server.connect(f"subscriber-{number}")) for number in range(4)]

@@ -126,6 +126,8 @@ static void on_request(void *owner, const struct mqtt_request *request) {
     struct session *session = owner;
     session->last_request = request->number;
     if (request->type == MQTT_REQUEST_PUBLISH) return publish_store(session, request);
+    if (request->type == MQTT_REQUEST_RELEASE)
+        return CHECK(request->packet_id % REFUSED_EVERY == 0);
     if (request->type == MQTT_REQUEST_DISCONNECT) {
         session->has_ended = true;
         session->cancels_will = request->disconnect.cancels_will;

@@ -74,10 +74,11 @@ static struct rt_bytes codes_of_repeated(struct rt_bytes codes, struct rt_buf *c
 static void kept_answer(struct mqtt_channel *channel, const struct kept_request *kept,
                         struct rt_bytes codes) {
     struct rt_buf copy = {0};
-    struct mqtt_answer answer = {.type = kept->type,
-                                 .packet_id = kept->packet_id,
-                                 .qos = kept->qos,
-                                 .codes = codes.size ? codes : RT_BYTES(&kept->refusal, 1)};
+    struct mqtt_answer answer = {
+        .type = kept->type,
+        .packet_id = kept->packet_id,
+        .qos = kept->qos,
+        .codes = codes.size && !kept->refusal ? codes : RT_BYTES(&kept->refusal, 1)};
     if (kept->was_repeated) answer.codes = codes_of_repeated(answer.codes, &copy);
     channel->end->events->answered(channel->owner, &answer);
     rt_buf_fini(&copy);
@@ -152,9 +153,11 @@ static bool may_repeat(const struct mqtt_request *request) {
     return !is_acknowledgement(request->type) || request->tag;
 }
 
+// A refused PUBLISH of QoS 2 may repeat one that was accepted earlier. The refusal frees its id at
+// the device, so the shard gets a PUBREL. It would otherwise take the id's next message for a copy.
 static struct kept_request *kept_new(const struct mqtt_request *request) {
     uint8_t refusal = request->type == MQTT_REQUEST_PUBLISH ? request->code : 0;
-    size_t capacity = refusal ? 0 : encoded_size_max(request);
+    size_t capacity = refusal ? FIELDS_SIZE_MAX : encoded_size_max(request);
     struct kept_request *kept = rt_alloc(sizeof(*kept) + capacity);
     *kept = (struct kept_request){.number = request->number,
                                   .type = request->type,
@@ -164,10 +167,15 @@ static struct kept_request *kept_new(const struct mqtt_request *request) {
                                   .refusal = refusal,
                                   .may_repeat = may_repeat(request),
                                   .is_counted = !request->tag,
-                                  .is_local = refusal != 0};
-    if (refusal) return kept;
+                                  .is_local = refusal && request->message.qos != 2};
+    if (kept->is_local) return kept;
     struct rt_writer w = rt_writer_over(kept->bytes, capacity);
-    mqtt_link_request_write(&w, request);
+    if (refusal)
+        mqtt_link_request_write(&w, &(struct mqtt_request){.type = MQTT_REQUEST_RELEASE,
+                                                           .number = request->number,
+                                                           .packet_id = request->packet_id});
+    else
+        mqtt_link_request_write(&w, request);
     assert(!rt_writer_failed(&w));
     kept->size = (uint32_t)w.written;
     return kept;
