@@ -67,6 +67,35 @@ Test(mqtt_sessions, only_devices_of_a_dead_front_have_their_wills_published,
     tell(4, kill_one_front);
 }
 
+static void publish_at_former_owner(void) {
+    struct device *watcher = subscriber("watcher", 0);
+    scene_leave(watcher, DEVICE_DISCONNECTS);
+    move_shard();  // ends the link of the watcher's front
+    pass_s(10);
+    unsigned former = cluster_owner(SHARD);
+    struct device *replaced = scene_device("thing", former);
+    struct device *successor = scene_device("thing", !former);
+    scene_connect(replaced);
+    replaced->reconnects = false;
+    check(scene_publish(replaced, "t/a", "before", 1) == 0);
+    pass_s(3);
+    rt_sim_cut(cluster.world.sim, cluster.brokers[former].sim_node, cluster.world.service.sim_node);
+    pass_s(8);
+    check(scene_connect(successor));
+    device_publish(replaced, &(struct device_message){"t/a", "stale", .qos = 1});
+    pass_s(2);
+    rt_sim_heal_all(cluster.world.sim);
+    check(scene_publish(successor, "t/a", "after", 1) == 0);
+    check(scene_connect(watcher));
+    scene_expect(watcher, "before");
+    scene_expect(watcher, "after");
+}
+
+Test(mqtt_sessions, a_former_owner_without_metadata_stores_nothing_for_a_replaced_connection,
+     .description = TEST_SEEDED) {
+    tell(6, publish_at_former_owner);
+}
+
 static void disconnect_without_shard(void) {
     struct device *watcher = subscriber("watcher", 0);
     unsigned owner = cluster_owner(SHARD);

@@ -35,11 +35,19 @@ static void epoch_begin(struct mqtt_publishing *self, uint64_t above_sequence) {
     self->next_sequence = self->epoch << MQTT_EPOCH_SHIFT;
 }
 
+// A broker without its metadata session may have lost the shard, and the partition does not know
+// that before the next owner's first message. So a message then waits for a write to the log.
+static uint64_t ownership_mark(struct mqtt_publishing *self) {
+    if (!broker_service_lacks_metadata(self->shard->shards->service)) return self->epoch_mark;
+    mqtt_shard_touch(self->shard);
+    return mqtt_shard_mark(self->shard);
+}
+
 static void message_number(struct mqtt_line *line, struct mqtt_outgoing *outgoing) {
     struct mqtt_publishing *self = line->publishing;
     if (self->next_sequence >> MQTT_EPOCH_SHIFT != self->epoch) epoch_begin(self, 0);
     outgoing->sequence = self->next_sequence++;
-    outgoing->mark = self->epoch_mark;
+    outgoing->mark = ownership_mark(self);
     rt_list_remove(&outgoing->link);
     rt_list_push_back(&line->numbered, &outgoing->link);
     if (!outgoing->intent) return;
