@@ -145,6 +145,35 @@ class OtherProducers(MqttCase):
         self.assertEqual(device.payloads(2), [b"a", b"b"])
 
 
+class FullQuota(unittest.TestCase):
+    def test_wills_do_not_pile_up_without_a_limit(self):
+        server = self.enterContext(MqttStandalone(["geminga.mqttShards=1"]))
+        self.enterContext(server.connect()).subscribe("x")
+        client = pulsar_client(self, server.url)
+        consumer = client.subscribe("mqtt", "idle")
+        client.create_producer("mqtt").send(bytes(2000))
+        server.ask("POST", "namespaces/public/default/backlogQuota",
+                   {"limitSize": 1000, "policy": "producer_exception"})
+
+        def is_full():
+            try:
+                client.create_producer("mqtt").close()
+            except pulsar.ProducerBlockedQuotaExceededException:
+                return True
+            return False
+
+        def connect_with_will():
+            with wire.Connection(server.mqtt_port) as device:
+                return device.connect(will=wire.Will("gone", user=[("k", "v" * 60000)] * 8)).code
+
+        wait_until("the quota is full", is_full)
+        self.assertIn(0x97, (connect_with_will() for _ in range(200)))
+        self.enterContext(server.connect()).ping()
+        server.ask("DELETE", "namespaces/public/default/backlogQuota")
+        consumer.unsubscribe()
+        wait_until("wills are accepted again", lambda: connect_with_will() == 0)
+
+
 class Elsewhere(unittest.TestCase):
     def test_unrouted_messages_come_from_tiered_storage(self):
         store = self.enterContext(tempfile.TemporaryDirectory())

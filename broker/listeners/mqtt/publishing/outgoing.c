@@ -6,6 +6,7 @@
 
 // A publisher is full above the first size, until it is below the second.
 enum { FULL_BYTES = 4 << 20, ROOM_BYTES = 3 << 20 };
+enum { OVERFULL_BYTES = 32 << 20 };
 
 // The open intents of one client, oldest first.
 struct mqtt_sender {
@@ -172,4 +173,8 @@ bool mqtt_publisher_is_full(struct mqtt_publisher *publisher) {
     bool is_full = publisher->bytes > FULL_BYTES || mqtt_feed_is_behind(publisher->feed);
     publisher->was_full |= is_full;
     return is_full;
+}
+
+bool mqtt_publisher_is_overfull(const struct mqtt_publisher *publisher) {
+    return publisher->bytes > OVERFULL_BYTES;
 }

@@ -59,6 +59,8 @@ void mqtt_publish_abandon(struct mqtt_publish *publish);
 
 // Whether too many bytes wait for storage, or the shard's feed is a second behind.
 bool mqtt_publisher_is_full(struct mqtt_publisher *publisher);
+// Whether far more bytes wait. Wills can cause this, since the end of a connection cannot wait.
+bool mqtt_publisher_is_overfull(const struct mqtt_publisher *publisher);
 // `has_room` is called when a publisher that was found full is no longer so.
 void mqtt_publisher_on_room(struct mqtt_publisher *publisher, void (*has_room)(void *context),
                             void *context);

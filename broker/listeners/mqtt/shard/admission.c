@@ -138,6 +138,8 @@ static uint8_t refusal_of(struct mqtt_attachment *conn, const struct mqtt_sessio
                         conn->engine->shard->index);
         return PROTO_MQTT_QUOTA_EXCEEDED;
     }
+    if (conn->admission->connect.will.size && mqtt_publisher_is_overfull(conn->served->publisher))
+        return PROTO_MQTT_QUOTA_EXCEEDED;
     if (!session) return PROTO_MQTT_SUCCESS;
     if (!role_may_take(conn, session)) {
         mqtt_session_warn(session, "device was refused: the session belongs to another role");
