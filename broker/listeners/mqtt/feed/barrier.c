@@ -4,6 +4,8 @@
 
 #include "broker/listeners/mqtt/feed/state.h"
 
+enum { FILTERS_COMPARED_MAX = 1000 };  // with more, a barrier waits for every topic
+
 struct goal {
     struct rt_list link;  // in a list of its topic
     struct mqtt_barrier *barrier;
@@ -106,7 +108,7 @@ void mqtt_topic_advance_rounds(struct mqtt_feed_topic *topic) {
 static bool can_match(const struct mqtt_feed_topic *topic, const struct rt_bytes *filters,
                       size_t count) {
     const struct mqtt_rules *rules = topic->feed->watch.rules;
-    if (!count || !topic->is_read) return true;
+    if (!count || count > FILTERS_COMPARED_MAX || !topic->is_read) return true;
     const struct mqtt_data_topic *listed =
         mqtt_rules_find_topic(rules, topic->partitions.name.full);
     for (size_t i = 0; i < count; i++) {
