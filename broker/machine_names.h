@@ -5,6 +5,7 @@
 
 #include "broker/names.h"
 
+#define BROKER_KAFKA_LOG_PREFIX "__kafka_"
 #define BROKER_OWN_LOG_LOCAL "__mqtt_sessions"  // in pulsar/system
 #define BROKER_OWN_LOG_LISTENER "mqtt"          // runs their machines
 #define BROKER_OWN_LOG_REFUSAL "The topic is the log of a state machine, and only that may use it"
@@ -12,6 +13,14 @@
 static inline bool broker_name_is_own_log(const struct broker_name *topic) {
     return rt_bytes_starts_with(
         topic->full, RT_BYTES_LITERAL("persistent://pulsar/system/" BROKER_OWN_LOG_LOCAL));
+}
+
+// Also the compacted logs of Kafka's groups and producers.
+static inline bool broker_name_is_machine_log(const struct broker_name *topic) {
+    return broker_name_is_own_log(topic) ||
+           rt_bytes_starts_with(
+               topic->full,
+               RT_BYTES_LITERAL("persistent://pulsar/system/" BROKER_KAFKA_LOG_PREFIX));
 }
 
 #endif

@@ -229,11 +229,12 @@ static void space_mark(struct namespace_call *self) {
     if (space_path(self)) admin_update(&self->topic.call, mark, marked);
 }
 
-// The log of a state machine is a system topic, but holds acknowledged messages of other
+// The log of a state machine is a system topic, but holds messages or offsets of other
 // namespaces.
 static bool ends_with_namespace(const struct namespace_call *self, struct rt_bytes local) {
     return broker_local_name_is_system(self->tenant, self->space, local) &&
-           !rt_bytes_starts_with(local, RT_BYTES_LITERAL(BROKER_OWN_LOG_LOCAL));
+           !rt_bytes_starts_with(local, RT_BYTES_LITERAL(BROKER_OWN_LOG_LOCAL)) &&
+           !rt_bytes_starts_with(local, RT_BYTES_LITERAL(BROKER_KAFKA_LOG_PREFIX));
 }
 
 static void on_topics(struct admin_call *call, rt_err err) {

@@ -150,7 +150,8 @@ static void on_truncated(struct broker_ending *ending, rt_err err) {
 }
 
 static void each_truncate(struct topic_call *self) {
-    if (broker_name_is_own_log(&self->name)) return topic_refuse(self, 405, BROKER_OWN_LOG_REFUSAL);
+    if (broker_name_is_machine_log(&self->name))
+        return topic_refuse(self, 405, BROKER_OWN_LOG_REFUSAL);
     self->ending.done = on_truncated;
     broker_topic_truncate(self->topic, &self->ending);
 }

@@ -296,7 +296,7 @@ static void delete_run(struct manage_job *job) {
     const struct broker_manage_request *request = job->request;
     if (broker_name_is_system(&job->name) && !job->is_superuser)
         return manage_refuse_non_superuser(job);
-    if (broker_name_is_own_log(&job->name) && !request->is_forced)
+    if (broker_name_is_machine_log(&job->name) && !request->is_forced)
         return manage_refuse(job, BROKER_MANAGE_IN_USE,
                              "The topic is the log of a state machine. Use force to delete it with "
                              "all of its state");

@@ -3,12 +3,13 @@
 import urllib.error
 
 import pulsar
+from confluent_kafka import Consumer, TopicPartition
 
 from tests.interop.kafka import test_kafka_topics as topics
 from tests.interop.kafka.test_kafka_topics import PATH, TopicCase
 from tests.interop.support.kafka_servers import KafkaStandalone
 from tests.interop.support.regions import introduce, replicate
-from tests.interop.support.servers import wait_until
+from tests.interop.support.servers import START_TIMEOUT_S, wait_until
 
 QUICK_TRIMS = ["retentionCheckIntervalInSeconds=1", "managedLedgerMaxEntriesPerLedger=2",
                "managedLedgerMinLedgerRolloverTimeMinutes=0"]
@@ -72,6 +73,15 @@ class PulsarsTools(KeepingCase):
         self.assert_refused(409, "DELETE", f"{PATH}/{self.topic}-partition-0?force=true")
         self.assertEqual(self.read(), [(0, b"k", b"v")])
         self.server.ask("DELETE", f"{PATH}/{self.topic}/partitions?force=true")
+
+    def test_the_log_of_the_groups_is_neither_truncated_nor_deleted_without_force(self):
+        self.create()
+        consumer = Consumer(self.settings() | {"group.id": self.topic})
+        self.addCleanup(consumer.close)
+        consumer.committed([TopicPartition(self.topic, 0)], START_TIMEOUT_S)
+        self.assert_refused(405, "DELETE", "persistent/pulsar/system/__kafka_groups/truncate")
+        self.assert_refused(412, "DELETE", "persistent/pulsar/system/__kafka_groups/partitions")
+        self.assert_refused(409, "DELETE", "namespaces/pulsar/system")
 
     def test_a_truncation_brings_no_older_value_back(self):
         self.create_compacted()
