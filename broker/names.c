@@ -130,12 +130,6 @@ bool broker_name_is_of_transactions(const struct broker_name *topic) {
              rt_bytes_starts_with(local, RT_BYTES_LITERAL("__transaction_log_"))));
 }
 
-// The logs of the coordinators of Kafka's groups and transactional ids.
-static bool is_of_machines(const struct broker_name *topic) {
-    return rt_bytes_starts_with(topic->full,
-                                RT_BYTES_LITERAL("persistent://pulsar/system/__kafka_"));
-}
-
 bool broker_name_is_system(const struct broker_name *topic) {
     static const struct rt_bytes locals[] = {
         RT_BYTES_LITERAL("__change_events"), RT_BYTES_LITERAL("__transaction_buffer_snapshot"),
@@ -146,7 +140,7 @@ bool broker_name_is_system(const struct broker_name *topic) {
         if (rt_bytes_equal(local, locals[i])) return true;
     }
     return broker_name_is_of_leader(topic) || broker_name_is_of_transactions(topic) ||
-           is_of_machines(topic) || broker_name_is_own_log(topic);
+           broker_name_is_machine_log(topic);
 }
 
 void broker_name_encode(struct rt_bytes text, struct rt_buf *out) {
