@@ -66,6 +66,7 @@ static void start(struct harness *harness, struct rt_loop *loop) {
     test.loop = test.topic.loop = loop;
     test.since_ns = rt_loop_now(loop);
     test.subscription.topic = &test.topic;
+    test.subscription.name = (char *)"orders";
     test.subscription.cursor = (struct managed_cursor *)&test;  // never used
     rt_list_init(&test.flushes);
     test.route->run(&test.call->call);
