@@ -169,7 +169,7 @@ static rt_err name_parse(const json_t *value, struct mqtt_rule *rule, struct rt_
 static rt_err rule_parse(json_t *value, struct rt_bytes space, struct rt_arena *arena,
                          struct mqtt_rule *rule, struct rt_why *why) {
     const json_t *batches = json_object_get(value, "batches");
-    struct rt_bytes topic;
+    struct rt_bytes topic = {0};
     rt_err err = members_check(value, "filter, topic, direction, orderBy, name, batches", why);
     if (!err) err = filter_read(json_object_get(value, "filter"), "filter", &rule->filter, why);
     if (!err) err = direction_parse(json_object_get(value, "direction"), rule, why);
