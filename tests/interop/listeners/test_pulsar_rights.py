@@ -167,7 +167,7 @@ class Proxied(Wired):
     # REFRESHING. The broker looks each second; nothing here waits for a time of its own.
 
     def refreshed(self, claims, **more):
-        peer = self.connect({**claims, "exp": int(time.time()) + 1}, f10=fields(f1=1), **more)
+        peer = self.connect({**claims, "exp": int(time.time()) + 2}, f10=fields(f1=1), **more)
         read_command(peer, CHALLENGE)
         return peer
 
@@ -185,14 +185,14 @@ class Proxied(Wired):
 
     def test_refreshed_credentials_keep_the_connection(self):
         peer = self.refreshed({"sub": "writer"})
-        self.respond(peer, {"sub": "writer", "exp": int(time.time()) + 1})
+        self.respond(peer, {"sub": "writer", "exp": int(time.time()) + 2})
         read_command(peer, CHALLENGE)  # the new credentials were taken, and have expired as well
         self.respond(peer, {"sub": "writer"})
         self.produce(peer, "persistent://team/space/refreshed", 1)
         read_command(peer, PRODUCER_SUCCESS)
 
     def test_a_proxy_that_keeps_its_clients_credentials_cannot_refresh(self):
-        claims = {"sub": "second", "exp": int(time.time()) + 1}
+        claims = {"sub": "second", "exp": int(time.time()) + 2}
         peer = self.connect(claims, f7=b"writer", f10=fields(f1=1))
         self.check_turned_away(peer, AUTHENTICATION_ERROR)
 
