@@ -41,7 +41,7 @@ static void pieces_send(struct rt_bytes rest, bool is_framed) {
 
 static void answers_check(struct rt_bytes rest) {
     bool is_v5 = rest.size > 1 && rest.data[1] != V3_CONNACK_LENGTH;
-    struct proto_mqtt_packet packet = {0};
+    struct proto_mqtt_packet packet = {.code = 0};
     size_t size = 0;
     while (!proto_mqtt_measure(rest, &size) && size && size <= rest.size) {
         bool is_first = !packet.type;
