@@ -200,5 +200,6 @@ export function topicsPage(root, query) {
     return () => {
         clearTimeout(waiting);
         updates.stop();
+        answer = null;  // or a late list of namespaces would draw over the next page
     };
 }
