@@ -55,6 +55,16 @@ void bookie_flush_start(struct bookie_store *store) {
     bookie_flush_step_start(&store->flush);
 }
 
+static void spares_free(struct bookie_store *store) {
+    for (unsigned i = 0; i < 2; i++) bookie_cache_spares_drop(&store->halves[i]);
+    bookie_direct_memory_free(store);
+}
+
+static void on_spares_timer(struct rt_timer *timer) {
+    struct bookie_store *store = rt_container_of(timer, struct bookie_store, spares_timer);
+    if (!bookie_flush_is_under_way(store)) spares_free(store);
+}
+
 static void on_flush_task(struct rt_task *task) {
     struct bookie_store *store = rt_container_of(task, struct bookie_store, flush_task);
     store->flush_asked = false;
@@ -63,8 +73,7 @@ static void on_flush_task(struct rt_task *task) {
         return;
     }
     if (store->failure || !bookie_flush_is_needed(store)) {
-        for (unsigned i = 0; i < 2; i++) bookie_cache_spares_drop(&store->halves[i]);
-        bookie_direct_memory_free(store);
+        spares_free(store);
         struct rt_list ops;
         rt_list_init(&ops);
         rt_list_splice(&ops, &store->flush_ops);
@@ -91,4 +100,5 @@ void bookie_flush_start_init(struct bookie_store *store) {
     rt_list_init(&store->flush_ops);
     rt_task_init(&store->flush_task, on_flush_task, "store.flush");
     rt_timer_init(&store->flush_timer, store->loop, on_flush_timer, "store.flush");
+    rt_timer_init(&store->spares_timer, store->loop, on_spares_timer, "store.spares");
 }

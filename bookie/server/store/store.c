@@ -146,6 +146,7 @@ void bookie_store_close(struct bookie_store *store, struct rt_task *closed) {
     store->closed = closed;
     store->close_go_on = close_go_on;
     rt_timer_cancel(&store->flush_timer);
+    rt_timer_cancel(&store->spares_timer);
     bookie_compaction_hurry(store);
     if (store->is_booting) return;  // on_started() continues
     rt_task_init(&store->started, closed_begin, "store.close");

@@ -124,6 +124,7 @@ struct bookie_store {
     struct rt_task flush_task;
     bool flush_asked;
     struct rt_timer flush_timer;
+    struct rt_timer spares_timer;  // frees what a flush has kept for a next one that does not come
 
     struct rt_task *closed;  // not NULL: the store is being closed
     void (*close_go_on)(struct bookie_store *store);

@@ -12,7 +12,8 @@ enum {
     RUN_MIN = 4,
     RUN_MAX = 256,
     SEGMENT_MIN = 16 << 10,
-    SEGMENT_MAX = 1 << 20,
+    // With its header a segment is a size of the allocator, whose next size is a quarter larger.
+    SEGMENT_MAX = (1 << 20) - sizeof(struct rt_slab),
     BUCKETS_MIN = 64,
     // Estimated overhead of one heap allocation.
     HEAP_OVERHEAD = 16
