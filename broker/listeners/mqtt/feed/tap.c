@@ -182,8 +182,11 @@ static void on_probed(struct broker_fetch *probe, const struct broker_refusal *r
     tap->goal.end = mqtt_position_behind(probe->fetched.last);
     tap->goal.serial = mqtt_page_next_serial(&tap->reader);
     tap->goal.is_set = true;
-    if (tap->lacks_inherited) tap->inherited = tap->goal.end;
-    tap->lacks_inherited = false;
+    if (tap->lacks_inherited) {
+        tap->inherited = tap->goal.end;
+        tap->lacks_inherited = false;
+        mqtt_feed_notify(tap->feed);
+    }
     broker_fetched_fini(&probe->fetched);
     goal_check(tap);
     mqtt_tap_step_later(tap);

@@ -87,8 +87,11 @@ void mqtt_feed_topic_unuse(struct mqtt_feed_topic *topic) {
     if (--topic->uses == 0 && !topic->is_read) mqtt_topic_step_later(topic);
 }
 
+// A message that is stored before the tap knows the inherited end would count as an earlier
+// owner's, and would not be delivered with QoS 0.
 bool mqtt_feed_topic_keeps(struct mqtt_feed_topic *topic, int32_t partition) {
-    return tap_wake(topic, partition)->is_held;
+    const struct mqtt_tap *tap = tap_wake(topic, partition);
+    return tap->is_held && !tap->lacks_inherited;
 }
 
 // RULES
