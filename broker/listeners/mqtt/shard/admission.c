@@ -107,8 +107,11 @@ static bool role_may_take(const struct mqtt_attachment *conn, const struct mqtt_
            (!role.size && !conn->engine->server->config->authenticates);
 }
 
-// The device has given this CONNECT up while it waited, and has connected again.
+// The device has given this CONNECT up while it waited, and has connected again. The numbers of
+// one front also order CONNECTs of the same millisecond.
 static bool is_overtaken(const struct mqtt_attachment *conn, const struct mqtt_session *session) {
+    const struct mqtt_connection_id id = conn->admission->connect.id;
+    if (id.front == session->connection.front) return id.number <= session->connection.number;
     return conn->admission->connect.time_ms < session->connected_ms &&
            session->connected_ms <= mqtt_engine_wall_ms(conn->engine);
 }
