@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "meta/client/client_internal.h"
+#include "meta/client/contact.h"
 
 enum {
     PING_MS_MAX = 10000,
@@ -30,6 +31,19 @@ static struct meta_client *client_of(struct rt_conn *conn) {
 static uint64_t ping_interval_ns(const struct meta_client *client) {
     uint64_t third = meta_client_timeout_ns(client) / 3;
     return third < PING_MS_MAX * RT_NS_PER_MS ? third : PING_MS_MAX * RT_NS_PER_MS;
+}
+
+static uint64_t silence_deadline_ns(const struct meta_client *client) {
+    return client->heard_ns + meta_client_timeout_ns(client) / 3 * 2;
+}
+
+static bool has_contact(const struct meta_client *client) {
+    return client->phase == META_CLIENT_READY &&
+           rt_loop_now(client->loop) < silence_deadline_ns(client);
+}
+
+uint64_t meta_client_contact_since_ns(const struct meta_client *client) {
+    return has_contact(client) ? client->contact_ns : UINT64_MAX;
 }
 
 // FRAMES
@@ -216,6 +230,7 @@ static void oversize_starts(struct meta_client *client, struct rt_bytes header, 
 
 static void on_frame(struct rt_conn *conn, const struct rt_frame *frame) {
     struct meta_client *client = client_of(conn);
+    if (!has_contact(client)) client->contact_ns = rt_loop_now(client->loop);
     client->heard_ns = rt_loop_now(client->loop);
     if (client->skip_bytes > 0) {
         client->skip_bytes -= frame->size;
@@ -292,7 +307,7 @@ static void ping(struct meta_client *client, uint64_t now_ns) {
 // pings.
 static void watch_over(struct meta_client *client) {
     uint64_t now_ns = rt_loop_now(client->loop), interval_ns = ping_interval_ns(client);
-    uint64_t dead_ns = client->heard_ns + meta_client_timeout_ns(client) / 3 * 2;
+    uint64_t dead_ns = silence_deadline_ns(client);
     if (now_ns >= dead_ns) {
         rt_conn_close(&client->conn, RT_ETIMEDOUT);
         return;

@@ -9,6 +9,7 @@
 #include "broker/storage/log/managed_rollover.h"
 #include "broker/storage/log/managed_stats.h"
 #include "client/batching.h"
+#include "meta/client/contact.h"
 
 #define PRODUCER RT_BYTES_LITERAL("geminga.machine")
 
@@ -38,6 +39,14 @@ static const struct broker_ledger_list *ledgers_of(const struct broker_machine *
 // An entry that was trimmed before the topic was loaded has the ordinal 0.
 static uint64_t ordinal_of(const struct broker_machine *machine, uint64_t number) {
     return number > machine->own.base ? number - machine->own.base : 0;
+}
+
+bool broker_own_log_is_in_doubt(const struct broker_service *service, uint64_t owned_ns) {
+    const struct meta_client *meta = service->topics->storage->access.meta;
+    uint64_t contact_ns = meta ? meta_client_contact_since_ns(meta) : UINT64_MAX;
+    if (contact_ns == UINT64_MAX) return true;
+    uint64_t timeout_ns = (uint64_t)meta_client_session_timeout_ms(meta) * RT_NS_PER_MS;
+    return contact_ns > owned_ns && rt_loop_now(service->loop) < contact_ns + timeout_ns;
 }
 
 uint64_t broker_own_log_first(const struct broker_machine *machine) {

@@ -6,6 +6,7 @@
 #include "tests/sim/mqtt/scene.h"
 
 #define SHARD MQTT_SHARDS_TOPIC "-partition-0"
+#define DATA "persistent://public/default/mqtt-partition-0"
 #define check(condition) cr_assert(condition, "seed %llu: %s", (unsigned long long)seed, #condition)
 
 static uint64_t seed;
@@ -94,6 +95,56 @@ static void publish_at_former_owner(void) {
 Test(mqtt_sessions, a_former_owner_without_metadata_stores_nothing_for_a_replaced_connection,
      .description = TEST_SEEDED) {
     tell(6, publish_at_former_owner);
+}
+
+// The data topic must be on the other broker, which goes on storing.
+static unsigned separate_shard_from_data(struct device *device) {
+    for (unsigned attempt = 0; cluster_owner(SHARD) == cluster_owner(DATA); attempt++) {
+        check(attempt < 20);
+        check(cluster_admin(cluster_owner(DATA), "PUT",
+                            "/admin/v2/namespaces/public/default/unload", NULL) < 400);
+        check(scene_publish(device, "unread", "", 1) == 0);
+    }
+    return cluster_owner(SHARD);
+}
+
+// In even seeds an answer of the metadata service waits in the paused broker's socket, and the end
+// of that connection never arrives.
+static void publish_at_paused_owner(void) {
+    struct rt_sim *sim = cluster.world.sim;
+    struct device *watcher = subscriber("watcher", 0);
+    unsigned former = separate_shard_from_data(watcher);
+    struct rt_sim_node *node = cluster.brokers[former].sim_node;
+    struct rt_sim_node *metadata = cluster.world.service.sim_node;
+    scene_leave(watcher, DEVICE_DISCONNECTS);
+    struct device *replaced = scene_device("thing", former);
+    struct device *successor = scene_device("thing", !former);
+    scene_connect(replaced);
+    replaced->reconnects = false;
+    check(scene_publish(replaced, "t/a", "before", 1) == 0);
+    pass_s(3);
+    if (seed % 2 == 0) rt_sim_cut(sim, metadata, node);
+    cluster_pass_ms(1000 + seed % 10 * 100);
+    rt_sim_pause(node);
+    rt_sim_heal_all(sim);
+    pass_s(1);
+    if (seed % 2 == 0) rt_sim_cut(sim, metadata, node);
+    pass_s(6);
+    check(scene_connect(successor));
+    device_publish(replaced, &(struct device_message){"t/a", "stale", .qos = 1});
+    cluster_pass_ms(10);
+    rt_sim_resume(node);
+    pass_s(2);
+    rt_sim_heal_all(sim);
+    check(scene_publish(successor, "t/a", "after", 1) == 0);
+    check(scene_connect(watcher));
+    scene_expect(watcher, "before");
+    scene_expect(watcher, "after");
+}
+
+Test(mqtt_sessions, a_former_owner_stores_nothing_for_a_replaced_connection_after_a_pause,
+     .description = TEST_SEEDED) {
+    tell(8, publish_at_paused_owner);
 }
 
 static void disconnect_without_shard(void) {

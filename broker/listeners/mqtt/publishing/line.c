@@ -3,6 +3,7 @@
 #include <assert.h>
 
 #include "broker/listeners/mqtt/publishing/state.h"
+#include "broker/service/machines/own_log.h"
 
 enum {
     // A message takes kilobytes on its way to the bookies, and long turns would starve the feed.
@@ -35,10 +36,11 @@ static void epoch_begin(struct mqtt_publishing *self, uint64_t above_sequence) {
     self->next_sequence = self->epoch << MQTT_EPOCH_SHIFT;
 }
 
-// A broker without its metadata session may have lost the shard, and the partition does not know
+// A broker that was paused or cut off may have lost the shard, and the partition does not know
 // that before the next owner's first message. So a message then waits for a write to the log.
 static uint64_t ownership_mark(struct mqtt_publishing *self) {
-    if (!broker_service_lacks_metadata(self->shard->shards->service)) return self->epoch_mark;
+    if (!broker_own_log_is_in_doubt(self->shard->shards->service, self->opened_ns))
+        return self->epoch_mark;
     mqtt_shard_touch(self->shard);
     return mqtt_shard_mark(self->shard);
 }

@@ -84,6 +84,7 @@ static bool publishing_write_images(void *state, bool is_first_step) {
 static void *publishing_open(struct mqtt_shard *shard) {
     struct mqtt_publishing *self = RT_NEW(struct mqtt_publishing);
     self->shard = shard;
+    self->opened_ns = rt_loop_now(shard->loop);
     rt_machine_entropy(rt_loop_machine(shard->loop), &self->secret, sizeof(self->secret));
     rt_list_init(&self->gated);
     rt_list_init(&self->duplicates);

@@ -25,6 +25,7 @@ enum { MQTT_EPOCH_SHIFT = 40 };  // a sequence id is the epoch and a counter of 
 struct mqtt_publishing {
     struct mqtt_shard *shard;
     struct mqtt_publisher *by_space;
+    uint64_t opened_ns;
     uint64_t epoch, epoch_mark;
     uint64_t next_sequence;       // 0: this life of the shard has no epoch yet
     struct mqtt_intent *intents;  // by number; bound ones are in the order of their sequence ids
