@@ -147,6 +147,40 @@ Test(mqtt_sessions, a_former_owner_stores_nothing_for_a_replaced_connection_afte
     tell(8, publish_at_paused_owner);
 }
 
+// The front reads both CONNECTs at once, and its link breaks before the answers come. Its loops
+// take connections in turn, so the bystander brings the two rivals to one loop.
+static void repeat_rival_connects(void) {
+    struct rt_sim *sim = cluster.world.sim;
+    struct device *watcher = subscriber("watcher", 0);
+    unsigned front = !cluster_owner(SHARD);
+    struct rt_sim_node *node = cluster.brokers[front].sim_node;
+    struct rt_sim_node *owner = cluster.brokers[!front].sim_node;
+    scene_connect(scene_device("opens one link", front));
+    scene_connect(scene_device("opens the other", front));
+    struct device *devices[] = {scene_device("thing", front), scene_device("bystander", front),
+                                scene_device("thing", front)};
+    devices[0]->will = (struct device_message){"t/will", "first", .qos = 2};
+    devices[2]->will = (struct device_message){"t/will", "second", .qos = 2};
+    rt_sim_pause(node);
+    for (size_t i = 0; i < sizeof(devices) / sizeof(devices[0]); i++) {
+        devices[i]->reconnects = false;
+        device_connect(devices[i]);
+        cluster_pass_ms(10);
+    }
+    rt_sim_cut(sim, owner, node);
+    rt_sim_resume(node);
+    cluster_pass_ms(200);
+    rt_sim_reset_connections(sim, owner, node);
+    rt_sim_heal_all(sim);
+    pass_s(10);
+    check(scene_unread(watcher) == 1 && devices[0]->is_connected != devices[2]->is_connected);
+    scene_expect(watcher, devices[0]->is_connected ? "second" : "first");
+}
+
+Test(mqtt_sessions, a_replaced_connect_is_not_accepted_again, .description = TEST_SEEDED) {
+    tell(6, repeat_rival_connects);
+}
+
 static void disconnect_without_shard(void) {
     struct device *watcher = subscriber("watcher", 0);
     unsigned owner = cluster_owner(SHARD);

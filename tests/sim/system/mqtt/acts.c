@@ -1,6 +1,8 @@
 // What devices, Pulsar's clients of the data topic and operators do.
 #include "tests/sim/system/mqtt/acts.h"
 
+#include <assert.h>
+
 #include "tests/sim/system/mqtt/fleet.h"
 #include "tests/sim/system/mqtt/pulsar_clients.h"
 
@@ -175,6 +177,19 @@ static void rules_change(const struct step *step) {
     publish(step);
 }
 
+// Keys move while messages are under way. The auditor sees the new partition when it starts again,
+// and has the last number for the mapped topic.
+static void partition_add(const struct step *step) {
+    static_assert(PARTITIONS_AT_FIRST < 3 && 3 < PARTITIONS_MAX,
+                  "three partitions are more, and fit");
+    if (history.has_grown || regions_outage_end()) return;
+    history.has_grown = true;
+    publish(step);
+    rest_insist(EAST, "POST", "3", TOPIC_PATH "/partitions", DATA_TOPIC);
+    publish(step);
+    auditor_stop();
+}
+
 // INTERRUPTIONS. An exchange takes a few milliseconds, so another step seldom hits one.
 
 static void exchange_begin(const struct step *step, struct rt_random *random) {
@@ -222,5 +237,8 @@ const struct act mqtt_act_rows[] = {
     {"compact the data topic or the shards", compact, WITH(COMPACTION), .weight = 2},
     {"interrupt devices by an act", interrupt_by_act, .weight = 3, .is_usual = true},
     {"interrupt devices by a fault", interrupt_by_fault, .weight = 3},
+    // mqtt_plan_draw() leaves the last row out of most plans.
+    {"add a partition to the data topic", partition_add, WITH(PARTITIONS), .weight = 4,
+     .is_usual = true},
 };
 const unsigned mqtt_act_row_count = COUNT_OF(mqtt_act_rows);

@@ -219,10 +219,19 @@ static void value_find_lack(const struct interest *interest, const struct stored
               last ? publication_text(last->publication) : "nothing", publication_text(value));
 }
 
+// The auditor cannot tell the order of values in different partitions.
+static bool has_moved(const struct stored *stored) {
+    EACH_OF (log, other) {
+        if (other->partition != stored->partition && strcmp(other->topic, stored->topic) == 0)
+            return true;
+    }
+    return false;
+}
+
 static bool is_current_value(const struct stored *stored) {
     for (const struct stored *later = stored + 1; later < history.log + history.log_count; later++)
         if (strcmp(later->topic, stored->topic) == 0) return false;
-    return is_state_topic(stored->topic);
+    return is_state_topic(stored->topic) && !(history.has_grown && has_moved(stored));
 }
 
 static bool lasts(const struct interest *interest) {

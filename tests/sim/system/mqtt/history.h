@@ -71,6 +71,7 @@ struct arrival {
 struct stored {
     char topic[DEVICE_TEXT_SIZE];
     const struct publication *publication;  // NULL: a deletion
+    int partition;
 };
 
 extern struct history {
@@ -82,6 +83,7 @@ extern struct history {
     struct stored log[PUBLICATIONS_MAX];
     unsigned sessions_count, visits_count, publications_count, interests_count, arrivals_count,
         log_count;
+    bool has_grown;  // the data topic has got another partition
 } history;
 
 // NOLINTNEXTLINE(bugprone-macro-parentheses): `item` is declared here

@@ -177,6 +177,7 @@ static void message_audit(const struct client_message *read) {
     struct stored *stored = HISTORY_ADD(log);
     memcpy(stored->topic, message.topic, sizeof(stored->topic));
     stored->publication = p;
+    stored->partition = partition;
 }
 
 static void on_arrived(struct client_consumer_owner *owner) {

@@ -3,7 +3,7 @@
 #include "tests/sim/system/mqtt/fleet.h"
 #include "tests/sim/system/mqtt/pulsar_clients.h"
 
-enum { REPLICATION_ONE_IN = 5, GROWTH_MS = 300 };
+enum { REPLICATION_ONE_IN = 5, GROWTH_ONE_IN = 3, GROWTH_MS = 300 };
 
 // Half of the seeds get a second broker, so that shards move. Few get a second region, which has no
 // devices and doubles the cost of a run.
@@ -17,7 +17,7 @@ void mqtt_plan_draw(struct plan *plan, uint64_t seed) {
     for (unsigned i = 0; i < COUNT_OF(of_other_clients); i++)
         plan_remove_feature(plan, of_other_clients[i]);
     if (seed % REPLICATION_ONE_IN) plan_remove_feature(plan, REPLICATION);
-    plan_draw_steps(plan, mqtt_act_rows, mqtt_act_row_count);
+    plan_draw_steps(plan, mqtt_act_rows, mqtt_act_row_count - (seed % GROWTH_ONE_IN != 0));
 }
 
 int mqtt_flags_add(unsigned region, const char **flags) {
