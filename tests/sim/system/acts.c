@@ -338,6 +338,7 @@ static void bookie_drain(const struct step *step) {
     struct rt_sim_node *bookie = region_bookie(step->region, step->number);
     snprintf(address, sizeof(address), "%s:3181", rt_sim_node_name(bookie));
     has_backup[step->region] = false;
+    if (!run.first_drain_ns[step->region]) run.first_drain_ns[step->region] = now_ns();
     if (tool_drain(step->region, address)) region_bookie_retire(step->region, bookie);
 }
 

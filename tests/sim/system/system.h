@@ -31,7 +31,8 @@ struct run {
     // Waits for the full time that the rules allow. A run that fails without it is repeated.
     bool is_patient;
     bool is_tracing;
-    bool has_lost_server;  // for a while, by a fault or an act
+    bool has_lost_server;              // for a while, by a fault or an act
+    uint64_t first_drain_ns[REGIONS];  // of a bookie; 0: none has begun
     bool has_slow_metadata, has_hanging_store;
     unsigned regions;
     unsigned partitions[TOPICS];  // 0: not partitioned

@@ -93,6 +93,12 @@ static void expiry_check(const struct arrival *arrival) {
         arrival_breaks(arrival, "no delivery begins after the expiry", NULL);
 }
 
+// The drain of a bookie fences open ledgers. A shard learns that at its next write, however much
+// later, and is then loaded again as after an unload.
+static bool follows_drain(const struct arrival *arrival) {
+    return run.first_drain_ns[EAST] && run.first_drain_ns[EAST] < arrival->time_ns;
+}
+
 // QoS 0 is owed to a connection that has lasted since the publish, if nothing was disturbed.
 static void order_check(const struct arrival *arrival, const struct interest *interest,
                         const uint8_t *counts) {
@@ -103,7 +109,7 @@ static void order_check(const struct arrival *arrival, const struct interest *in
         if (!is_owed(interest, older, arrival->time_ns)) continue;
         if (qos_of(interest, older))
             arrival_breaks(arrival, "a session passes over no message", older);
-        if (arrival->visit->accepted_ns < older->sent_ns &&
+        if (arrival->visit->accepted_ns < older->sent_ns && !follows_drain(arrival) &&
             region_was_calm(EAST, older->sent_ns, arrival->time_ns))
             arrival_breaks(arrival, "QoS 0 lacks nothing without a fault", older);
     }
