@@ -5,7 +5,7 @@
 #include "bookie/server/journal/format.h"
 #include "runtime/mem.h"
 
-static const uint64_t surplus_ns = 5 * RT_NS_PER_S;
+static const uint64_t surplus_ns = RT_NS_PER_S;
 
 static uint8_t *begin_of(struct rt_slab *area) {
     return area->data + (0 - (uintptr_t)area->data) % RT_FILE_ALIGN;
