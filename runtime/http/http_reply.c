@@ -6,6 +6,7 @@
 
 #include "runtime/http/http_conn.h"
 #include "runtime/machine.h"
+#include "runtime/utf8.h"
 
 enum { CONTENT_TYPE_MAX = 128, DATE_SIZE = 80, HEAD_SIZE_MAX = 512 };
 
@@ -245,16 +246,21 @@ void rt_http_upgrade_end(struct rt_http_request *request) {
     http_conn_replied(request);
 }
 
+// A reason may quote a request or be cut within a character, so invalid bytes become U+FFFD.
 static void json_print(struct rt_buf *out, const char *text) {
-    for (; *text; text++) {
-        uint8_t c = (uint8_t)*text;
-        if (c == '"' || c == '\\') {
+    for (struct rt_bytes rest = rt_bytes_of(text); rest.size;) {
+        uint8_t c = rest.data[0];
+        size_t size = rt_utf8_decode(rest, NULL);
+        if (!size) {
+            rt_buf_append(out, RT_BYTES_LITERAL("\\ufffd"));
+        } else if (c == '"' || c == '\\') {
             rt_buf_print(out, "\\%c", c);
         } else if (c < ' ') {
             rt_buf_print(out, "\\u%04x", c);
         } else {
-            rt_buf_append(out, RT_BYTES(text, 1));
+            rt_buf_append(out, RT_BYTES(rest.data, size));
         }
+        rest = rt_bytes_skip(rest, size ? size : 1);
     }
 }
 

@@ -20,6 +20,10 @@ static void on_hello(struct rt_http_request *request) {
     rt_http_reply(request, 200, "text/plain", RT_BYTES_LITERAL("hello"));
 }
 
+static void on_reason(struct rt_http_request *request) {
+    rt_http_reply_reason(request, 400, "\xc3\xa4\xff\"\xe2\x82");
+}
+
 static void on_echo(struct rt_http_request *request) {
     rt_http_reply_header(request, "X-Method", rt_http_method(request));
     rt_http_reply(request, 201, "text/plain", rt_http_body(request));
@@ -133,6 +137,7 @@ static void on_abort(struct rt_http_request *request) {
 
 static const struct rt_http_route routes[] = {
     {"GET", "/hello", on_hello, "a fixed text"},
+    {"GET", "/reason", on_reason, "a reason that is not UTF-8"},
     {"*", "/echo", on_echo, "the body"},
     {"GET", "/params/:name/*", on_params, "what the request said"},
     {"DELETE", "/nothing", on_nothing, "no body"},

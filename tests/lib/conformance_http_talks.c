@@ -118,6 +118,10 @@ const struct http_talk http_talks[] = {
                            "55") "Connection: close\r\n\r\n"
                                  "{\"reason\":\"the request does not have exactly one Host\"}"),
                DO(HEAR_CLOSE)}},
+    {.name = "a reason is valid UTF-8 whatever its bytes are",
+     .steps = {SAY("GET /reason HTTP/1.1\r\nHost: h\r\n\r\n"),
+               HEAR(REASON("400 Bad Request",
+                           "35") "\r\n{\"reason\":\"\xc3\xa4\\ufffd\\\"\\ufffd\\ufffd\"}")}},
     {.name = "a body that is too large is refused before it arrives",
      .options = {.body_size_max = 10},
      .steps = {SAY("POST /echo HTTP/1.1\r\nHost: h\r\nContent-Length: 10\r\n\r\n0123456789"),
