@@ -39,7 +39,7 @@ static bool part_take(struct rt_bytes *rest, struct rt_bytes *part) {
     if (!slash) return false;
     *part = RT_BYTES(rest->data, (size_t)(slash - rest->data));
     *rest = rt_bytes_skip(*rest, part->size + 1);
-    return is_plain(*part);
+    return is_plain(*part) && !is_step(*part);
 }
 
 // Returns the number after the last "-partition-", or -1. Numbers with a leading zero do not count.

@@ -65,6 +65,10 @@ Test(broker_names, invalid_topic_names_are_refused) {
                                        "persistent://t/c/n/",
                                        "a\xff",
                                        "t/n/..",
+                                       "../n/a",
+                                       "t/./a",
+                                       "persistent://t/c/../a",
+                                       "non-persistent://t/../n/a",
                                        ".",
                                        "persistent:///n/a"};
     struct rt_buf buf = {0};
