@@ -3,6 +3,7 @@
 import unittest
 
 import pulsar
+from kazoo.client import KazooClient
 
 from tests.interop.support.mqtt_admin import GUARDED, Operator, login
 from tests.interop.support.mqtt_servers import MqttStandalone, connect_patiently
@@ -149,6 +150,37 @@ class Permissions(unittest.TestCase):
         for name in ("revoked", "kept"):
             self.connect("d", name).publish("after/the/will", qos=1)
         self.assertEqual([message.topic for message in admin.drain()], ["gone/kept"])
+
+    def test_a_will_waits_for_permissions_that_cannot_be_read(self):
+        self.set_patterns(EVERYTHING)
+        admin = self.connect("admin", "watcher", **LASTING)
+        admin.subscribe("gone/#", 1)
+        admin.disconnect()
+        for name in ("revoked", "kept"):
+            self.connect("d", name, will=Will(f"gone/{name}", qos=1, will_delay=3600), **LASTING).close()
+        self.set_patterns(EVERYTHING | {"deny": ["gone/revoked"]})
+        document = self.swap_document(b'{"rules": 1}')
+        self.server.restart()
+        for name in ("revoked", "kept"):
+            wait_until("the session is ended",
+                       lambda name=name: self.owner.attempt("DELETE", "session", clientId=name)[0] < 300)
+        self.swap_document(document)
+        for name in ("revoked", "kept"):
+            device = self.connect("d", name, **LASTING)
+            self.assertFalse(device.connack.session_present)
+            device.publish("after/the/will", qos=1)
+        admin = self.connect("admin", "watcher", **LASTING)
+        self.assertEqual([message.topic for message in admin.drain()], ["gone/kept"])
+
+    def swap_document(self, document):
+        """Writes past the checks of the admin API, and returns the former document."""
+        meta, path = KazooClient(self.server.meta), f"/admin/listener-documents/{self.owner.space}/mqtt"
+        meta.start()
+        former, _ = meta.get(path)
+        meta.set(path, document)
+        meta.stop()
+        meta.close()
+        return former
 
     def test_two_tenants_share_nothing(self):
         port, neighbour = self.new_tenant()

@@ -62,7 +62,8 @@ static void will_publish(struct mqtt_engine *engine, struct mqtt_session *sessio
     will.client = actor.client;
     will.role = actor.role;
     will.published_ms = mqtt_engine_wall_ms(engine);
-    if (served->watch.rules && !mqtt_may_publish(served->watch.rules, &actor, will.topic))
+    assert(served->watch.rules);
+    if (!mqtt_may_publish(served->watch.rules, &actor, will.topic))
         mqtt_count(engine->server, MQTT_STATISTIC_DENIED, 1);
     else if (mqtt_publish_once(served->publisher, &will, 0, NULL, NULL))
         mqtt_session_warn(session, "will was refused by its data topic");
@@ -71,8 +72,17 @@ static void will_publish(struct mqtt_engine *engine, struct mqtt_session *sessio
     mqtt_record_clear_will(&engine->sessions, session);
 }
 
+// The permission for a will cannot be checked yet. The session's timer waits for the rules.
+static bool will_awaits_rules(const struct mqtt_session *session) {
+    return session->will && !session->space->served->watch.rules;
+}
+
 void mqtt_session_end(struct mqtt_engine *engine, struct mqtt_session *session, uint8_t code) {
     if (session->is_connected) connection_end(engine, session, code);
+    if (will_awaits_rules(session)) {
+        mqtt_record_disconnect(&engine->sessions, session, session->disconnected_ms, 0);
+        return mqtt_session_schedule(engine, session);
+    }
     if (session->will && !session->is_orphan) will_publish(engine, session);
     rt_timer_cancel(&session->timer);
     mqtt_record_discard(&engine->sessions, session);
@@ -115,7 +125,8 @@ bool mqtt_session_disconnect(struct mqtt_engine *engine, struct mqtt_session *se
         mqtt_session_end(engine, session, code);
         return false;
     }
-    if (will_time_ms(session) <= now_ms) will_publish(engine, session);
+    if (will_time_ms(session) <= now_ms && !will_awaits_rules(session))
+        will_publish(engine, session);
     mqtt_session_schedule(engine, session);
     return true;
 }
