@@ -73,6 +73,9 @@ static const struct rt_option keys[] = {
     {BYTES(
         "geminga.mqttMaxShardSessionBytes", shard_bytes_max, "256M", 1024, INT64_MAX,
         "A shard whose MQTT sessions, filters and wills take this much memory refuses new ones.")},
+    {BYTES("geminga.mqttMaxShardRetainedBytes", retained_bytes_max, "64M", 1024, INT64_MAX,
+           "A shard whose retained MQTT messages of one namespace take this much memory refuses "
+           "those for new topics. Payloads do not count.")},
     {NUMBER("geminga.mqttMaxShardMessages", shard_messages_max, "2000000", 1, INT64_MAX,
             "When the MQTT sessions of a shard have more waiting messages, each session with more "
             "than an equal share drops its oldest.")},

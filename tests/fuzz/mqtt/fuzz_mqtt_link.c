@@ -22,7 +22,8 @@ static void ignore(void *owner) {
 // THE SHARD'S END
 
 static void on_claim(void *context, struct mqtt_peer *peer, struct mqtt_connection_id id,
-                     const struct mqtt_device_facts *device) {
+                     const struct mqtt_device_facts *device, struct mqtt_stamp stamp) {
+    (void)stamp;
     (void)context;
     assert(id.number && device->client.size && device->receive_max);
     mqtt_peer_set_owner(peer, peer);
@@ -30,7 +31,7 @@ static void on_claim(void *context, struct mqtt_peer *peer, struct mqtt_connecti
 
 static void on_connect(void *context, struct mqtt_peer *peer, struct mqtt_connection_id id,
                        const struct mqtt_connect *connect) {
-    on_claim(context, peer, id, &connect->device);
+    on_claim(context, peer, id, &connect->device, (struct mqtt_stamp){0});
     assert(!connect->has_will || proto_mqtt_name_is_valid(connect->will.topic));
     mqtt_peer_connected(peer, &(struct mqtt_connected){0});
 }

@@ -1,9 +1,11 @@
 """Devices whose sessions are in another process: at `geminga mqtt-front`, and at a broker without their shard."""
 
 import base64
+import shutil
 import signal
 import subprocess
 import unittest
+from pathlib import Path
 from urllib.error import HTTPError
 
 from tests.interop.listeners.test_pulsar_access import SECRET, token
@@ -50,6 +52,44 @@ class Front(Case):
         polite.wait_closed()
         self.connect(self.front, "polite").publish("t/a", b"back", 1)  # a take-over would publish the will first
         self.assertEqual([message.payload for message in watcher.drain()], [b"back"])
+
+    def test_devices_learn_that_a_restore_has_undone_changes_of_their_sessions(self):
+        self.start("geminga.mqttClaimTimeoutMs=600000")
+        data, backup = (Path(self.server.folder.name, name) for name in ("data", "backup"))
+        lasting = {"clean": False, "session_expiry": 3600}
+        devices = {name: self.connect(self.front, name, **lasting)
+                   for name in ("idle", "subscribes", "unsubscribes", "releases", "returns")}
+        for name, device in devices.items():
+            device.subscribe(name, 1)
+        packet_id = devices["releases"].start_publish("a", b"x", 2)
+        devices["releases"].expect(PUBREC)
+        devices["returns"].disconnect()
+        self.server.end(signal.SIGTERM)
+        shutil.copytree(data, backup)
+        self.server.start()
+        self.assertEqual(devices["subscribes"].subscribe("more", 1), 1)
+        devices["unsubscribes"].unsubscribe("unsubscribes")
+        self.assertEqual(devices["releases"].release(packet_id), 0)
+        devices |= {name: self.connect(self.front, name, **lasting) for name in ("returns", "new")}
+
+        self.server.end(signal.SIGTERM)
+        shutil.rmtree(data)
+        backup.rename(data)
+        self.server.start()
+        idle = devices.pop("idle")
+        for name, device in devices.items():
+            self.assertEqual(device.wait_closed(), 0x80 if name == "new" else 0x98, name)
+            self.assertFalse(self.connect(self.front, name, **lasting).connack.session_present, name)
+        idle.publish("idle", b"still here", 1)
+        self.assertEqual(idle.payloads(1), [b"still here"])
+        self.assertEqual(self.server.metric("geminga_mqtt_rolled_back_sessions_total"), 4)
+
+    def test_the_unit_of_the_package_has_a_configuration_that_can_start(self):
+        unit = Path("packaging/systemd/geminga-mqtt-front.service").read_text()
+        _, command, file = next(line for line in unit.splitlines() if line.startswith("ExecStart=")).split()
+        self.assertIn(file, Path("packaging/debian/conffiles").read_text().split())
+        check = [program(), "config", "check", command, file.replace("/etc/geminga", "packaging/conf")]
+        self.assertIn("can start", subprocess.check_output(check, stderr=subprocess.STDOUT, text=True))
 
     def test_a_message_larger_than_a_call_passes_in_both_directions(self):
         self.start("mqttMessageMaxLength=4M")

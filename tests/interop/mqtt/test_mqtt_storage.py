@@ -9,6 +9,7 @@ import pulsar
 from tests.interop.support.bookies import Cluster
 from tests.interop.support.brokers import Address, Broker
 from tests.interop.support.listener_servers import ONE_COPY, ListenerBrokers
+from tests.interop.support.mqtt_admin import Operator
 from tests.interop.support.mqtt_servers import MqttBroker, MqttStandalone
 from tests.interop.support.mqtt_wire import PUBACK
 from tests.interop.support.servers import wait_until
@@ -35,6 +36,56 @@ def scan(server, topic_filter, count):
         messages = [client.receive() for _ in range(count)]
     assert all(message.retain for message in messages)
     return {message.topic: message.payload for message in messages}
+
+
+class RetainedLimit(unittest.TestCase):
+    """Each of two shards has room for 20 of these topics."""
+
+    TOPICS = tuple(f"t/{i:0828}" for i in range(150))
+
+    def setUp(self):
+        config = ["geminga.mqttShards=2", "geminga.mqttMaxShardRetainedBytes=20000"]
+        self.server = self.enterContext(MqttStandalone(config))
+
+    def metric(self, name):
+        return self.server.metric(f"geminga_mqtt_retained_{name}")
+
+    def test_new_topics_are_refused_and_all_acknowledged_ones_are_kept(self):
+        device, codes = self.enterContext(self.server.connect()), []
+        for first in range(0, len(self.TOPICS), WINDOW):
+            ids = [device.start_publish(topic, b"x", 1, True) for topic in self.TOPICS[first:first + WINDOW]]
+            codes += [device.expect(PUBACK, packet_id).code for packet_id in ids]
+        kept = {topic: b"x" for topic, code in zip(self.TOPICS, codes, strict=True) if not code}
+        self.assertEqual((len(kept), codes.count(0x97), self.metric("refused_total")), (40, 110, 110))
+        self.assertEqual(scan(self.server, "t/#", 40), kept)
+        old, new = self.TOPICS[0], self.TOPICS[-1]
+        self.assertEqual([device.publish(topic, b"y", 2, True) for topic in (new, old)], [0x97, 0])
+        self.assertEqual(device.publish(new, b"not retained", 1), 0)
+        with self.server.connect(version=4) as legacy:
+            legacy.start_publish(new * 4, b"y", 1, True)  # larger than any allowance
+            legacy.wait_closed()
+            self.assertFalse(legacy.passed)
+        rule = {"filter": "out", "topic": "o", "direction": "to-pulsar"}
+        Operator(self.server.http_port).mqtt("PUT", "rules", [rule])
+        wait_until("a message that is never retained passes", lambda: device.publish("out", b"x", 1, True) == 0)
+        retain(self.server, dict.fromkeys(kept, b""))
+        self.assertEqual(device.publish(new, b"z", 1, True), 0)
+        self.server.restart()
+        self.assertEqual(scan(self.server, "t/#", 1), {new: b"z"})
+        wait_until("one message takes memory", lambda: self.metric("bytes") == 1000)
+
+    def test_messages_of_pulsar_beyond_twice_the_limit_are_delivered_and_counted(self):
+        device = self.enterContext(self.server.connect())
+        device.subscribe("t/#", 1)
+        client = pulsar.Client(self.server.url, logger=pulsar.ConsoleLogger(pulsar.LoggerLevel.Error))
+        self.addCleanup(client.close)
+        producer = client.create_producer("mqtt")
+        for topic in self.TOPICS:
+            producer.send(b"x", partition_key=topic, properties={"mqtt.retain": "true"})
+        self.assertCountEqual([device.receive().topic for _ in self.TOPICS], self.TOPICS)
+        wait_until("the rest is counted", lambda: self.metric("dropped_total") == 70)
+        self.assertEqual(self.metric("messages"), 80)
+        wait_until("it is logged", lambda: "mqttMaxShardRetainedBytes is used up" in self.server.whole_log())
 
 
 class Retained(unittest.TestCase):

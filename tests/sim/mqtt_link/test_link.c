@@ -109,7 +109,8 @@ static void on_connect(void *context, struct mqtt_peer *peer, struct mqtt_connec
 }
 
 static void on_claim(void *context, struct mqtt_peer *peer, struct mqtt_connection_id id,
-                     const struct mqtt_device_facts *device) {
+                     const struct mqtt_device_facts *device, struct mqtt_stamp stamp) {
+    (void)stamp;
     (void)context, (void)device;
     if (world.sessions[id.number - 1].has_ended) return mqtt_peer_close(peer, 0);
     flights_repeat(session_attach(peer, id));

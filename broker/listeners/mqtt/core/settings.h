@@ -23,6 +23,7 @@ struct mqtt_settings {
     int64_t shard_count;  // counts only when the topic of the shards is created
     int64_t cache_bytes;  // of all loops together
     int64_t checkpoint_bytes;
+    int64_t retained_bytes_max;  // of one namespace in one shard
 
     // SESSIONS
     int64_t filters_max;

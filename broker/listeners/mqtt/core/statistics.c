@@ -29,6 +29,11 @@ const struct broker_statistic mqtt_statistics[MQTT_STATISTICS] = {
     COUNTER(LOG_FAILED_READS, "log_failed_reads",
             "Reads of stored messages that failed and are repeated."),
     GAUGE(RETAINED, "retained_messages", "Retained messages in the shards of this broker."),
+    GAUGE(RETAINED_BYTES, "retained_bytes", "Memory for the index of these retained messages."),
+    COUNTER(RETAINED_REFUSED, "retained_refused",
+            "Retained messages of devices that were refused for lack of memory."),
+    COUNTER(RETAINED_DROPPED, "retained_dropped",
+            "Messages in data topics that were delivered, but not retained for lack of memory."),
 
     // PUBLISHING, FEEDS AND GROUPS
     COUNTER(UNSTORED, "messages_unstored", "Messages of devices that no data topic would take."),
@@ -48,6 +53,8 @@ const struct broker_statistic mqtt_statistics[MQTT_STATISTICS] = {
             "Messages of QoS 1 and 2 that were larger than a device accepts."),
     COUNTER(DROPPED_DENIED, "dropped_denied",
             "Messages that a subscribed session had no permission to receive."),
+    COUNTER(ROLLED_BACK_SESSIONS, "rolled_back_sessions",
+            "Sessions that were ended because a restore had undone their changes."),
     COUNTER(TAKEOVERS, "takeovers",
             "Connections that were replaced by one with the same client id."),
     COUNTER(UNCLAIMED, "unclaimed",

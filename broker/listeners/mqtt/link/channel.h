@@ -34,6 +34,7 @@ struct mqtt_channel {
     struct mqtt_trunk *trunk;
     void *owner;                        // NULL: the connection has ended
     struct mqtt_kept_connect *connect;  // NULL: it was answered or given up
+    struct mqtt_stamp stamp;
     // The present link takes requests, because it has carried the answer to CONNECT or a claim.
     bool is_attached;
     bool was_claimed, is_full, is_blocked;

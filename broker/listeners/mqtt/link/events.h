@@ -10,6 +10,13 @@ struct mqtt_connection_id {
     uint64_t front, number;
 };
 
+// A stored place in a shard's log. The front keeps the latest stamp of each connection and shows it
+// in a claim, so that a shard notices when its log was restored from a backup. Zero: there is none.
+struct mqtt_stamp {
+    uint64_t life_ms;  // when the shard was loaded, by the wall clock
+    uint64_t entry;
+};
+
 // FROM THE FRONT
 
 // What stays the same while a device is connected.

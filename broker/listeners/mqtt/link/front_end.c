@@ -153,6 +153,13 @@ static bool on_release(struct mqtt_channel *channel, struct rt_reader *r) {
     return true;
 }
 
+static bool on_stamp(struct mqtt_channel *channel, struct rt_reader *r) {
+    const struct mqtt_stamp stamp = mqtt_link_stamp_read(r);
+    if (rt_reader_failed(r)) return false;
+    channel->stamp = stamp;
+    return true;
+}
+
 static bool on_close(struct mqtt_channel *channel, struct rt_reader *r) {
     uint8_t code = rt_read_u8(r);
     if (rt_reader_failed(r)) return false;
@@ -174,6 +181,7 @@ static bool event_handle(struct mqtt_trunk *trunk, struct batch *batch) {
     case MQTT_EVENT_DELIVERY: return channel->is_attached && on_delivery(channel, batch);
     case MQTT_EVENT_RELEASE: return channel->is_attached && on_release(channel, r);
     case MQTT_EVENT_CLOSE: return on_close(channel, r);
+    case MQTT_EVENT_STAMP: return on_stamp(channel, r);
     default: return false;
     }
 }
@@ -205,6 +213,7 @@ static void claim_send(struct mqtt_channel *channel) {
     channel->used_credit = channel->is_blocked || !channel->owner ? MQTT_LINK_CREDIT : 0;
     mqtt_link_device_write(&w, &channel->device);
     rt_write_be32(&w, (uint32_t)channel->used_credit);
+    mqtt_link_stamp_write(&w, channel->stamp);
     mqtt_uplink_send(&channel->trunk->uplink, MQTT_EVENT_CLAIM, channel->number,
                      rt_buf_bytes(&body));
     rt_buf_fini(&body);

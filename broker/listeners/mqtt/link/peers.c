@@ -41,6 +41,12 @@ static struct rt_writer event_begin(struct mqtt_peers *peers, enum mqtt_shard_ev
     return w;
 }
 
+void mqtt_peer_stamp(struct mqtt_peer *peer, struct mqtt_stamp stamp) {
+    if (!peer->peers->keeps_stamps) return;
+    struct rt_writer w = event_begin(peer->peers, MQTT_EVENT_STAMP, peer->number);
+    mqtt_link_stamp_write(&w, stamp);
+}
+
 void mqtt_peer_connected(struct mqtt_peer *peer, const struct mqtt_connected *connected) {
     struct rt_writer w = event_begin(peer->peers, MQTT_EVENT_CONNECTED, peer->number);
     mqtt_link_connected_write(&w, connected);
@@ -158,9 +164,11 @@ static bool on_claim(struct mqtt_peer *peer, struct rt_reader *r) {
     struct mqtt_device_facts device;
     mqtt_link_device_read(r, &device);
     peer->used_credit = rt_read_be32(r);
+    struct mqtt_stamp stamp = {0};
+    if (peer->peers->keeps_stamps) stamp = mqtt_link_stamp_read(r);
     if (rt_reader_failed(r) || !belongs_here(peer->peers, &device)) return false;
     peer->takes_requests = true;
-    peer->peers->events->claim(peer->peers->context, peer, id_of(peer), &device);
+    peer->peers->events->claim(peer->peers->context, peer, id_of(peer), &device, stamp);
     return true;
 }
 

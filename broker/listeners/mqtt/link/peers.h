@@ -14,6 +14,7 @@ struct mqtt_peers {
     void *context;
     uint64_t front;
     uint32_t shard, shard_count;
+    bool keeps_stamps;      // an older front does not know that event
     struct rt_flush flush;  // requested for each event
 
     struct mqtt_batch_output out;

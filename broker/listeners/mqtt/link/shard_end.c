@@ -103,6 +103,7 @@ static struct downlink *link_new(struct mqtt_shard_end *end, const struct mqtt_l
                                       .front = call->front,
                                       .shard = shard,
                                       .shard_count = end->shard_count};
+    link->peers.keeps_stamps = call->piece.size && call->piece.data[0] & MQTT_LINK_KEEPS_STAMPS;
     rt_list_init(&link->peers.waiting);
     rt_flush_init(&link->peers.flush, flush_run, "mqtt.link_answer");
     rt_timer_init(&link->timer, end->loop, timer_fire, "mqtt.link_silence");

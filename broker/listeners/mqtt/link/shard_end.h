@@ -22,7 +22,7 @@ struct mqtt_peer_events {
     // An accepted connection goes on over a new link. The shard sets an owner and sends its
     // unfinished deliveries again, or calls mqtt_peer_close(). Requests follow at once.
     void (*claim)(void *context, struct mqtt_peer *peer, struct mqtt_connection_id id,
-                  const struct mqtt_device_facts *device);
+                  const struct mqtt_device_facts *device, struct mqtt_stamp stamp);
     void (*request)(void *owner, const struct mqtt_request *request);
     void (*has_room)(void *owner);  // after mqtt_peer_can_take() has returned false
     // The link has broken, and the peer is gone. The device may still be connected and be claimed.
@@ -39,6 +39,8 @@ void mqtt_shard_end_serve(struct mqtt_shard_end *end, struct broker_remote_reque
 void mqtt_shard_end_close(struct mqtt_shard_end *end);
 
 void mqtt_peer_set_owner(struct mqtt_peer *peer, void *owner);
+// Precedes an answer whose effect on the session the device will rely on.
+void mqtt_peer_stamp(struct mqtt_peer *peer, struct mqtt_stamp stamp);
 // After a refusal the peer is gone.
 void mqtt_peer_connected(struct mqtt_peer *peer, const struct mqtt_connected *connected);
 // The requests up to this number are stored, and each PUBLISH and PUBREL among them has succeeded.

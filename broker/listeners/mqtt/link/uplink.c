@@ -77,7 +77,8 @@ static void timer_fire(struct rt_timer *timer) {
     self->generation = ++self->all->generation;
     memset(self->sequences, 0, sizeof(self->sequences));
     rt_timer_after(timer, OPEN_PATIENCE_MS * RT_NS_PER_MS);
-    call_start(self, MQTT_LINK_OPEN, RT_BYTES(NULL, 0));
+    const uint8_t abilities = MQTT_LINK_KEEPS_STAMPS;
+    call_start(self, MQTT_LINK_OPEN, RT_BYTES(&abilities, 1));
 }
 
 void mqtt_uplink_start(struct mqtt_uplink *uplink, uint32_t shard) {

@@ -71,6 +71,17 @@ void mqtt_link_event_write(struct rt_writer *w, unsigned type, uint64_t connecti
     rt_write_varint(w, connection);
 }
 
+void mqtt_link_stamp_write(struct rt_writer *w, struct mqtt_stamp stamp) {
+    rt_write_varint(w, stamp.life_ms);
+    rt_write_varint(w, stamp.entry);
+}
+
+struct mqtt_stamp mqtt_link_stamp_read(struct rt_reader *r) {
+    struct mqtt_stamp stamp = {.life_ms = rt_read_varint(r)};
+    stamp.entry = rt_read_varint(r);
+    return stamp;
+}
+
 // FROM THE FRONT
 
 void mqtt_link_device_write(struct rt_writer *w, const struct mqtt_device_facts *device) {

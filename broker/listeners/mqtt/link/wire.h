@@ -7,6 +7,7 @@
 
 enum {
     MQTT_LINK_VERSION = 1,
+    MQTT_LINK_KEEPS_STAMPS = 0x01,  // a bit of the first byte in the piece of OPEN
     MQTT_LINK_SHARDS_MAX = 1024,
     MQTT_LINK_PIECE_MAX = 1 << 20,  // of the stream, in one call or answer
     MQTT_LINK_CREDIT = 256 << 10,   // for the deliveries to one connection
@@ -57,9 +58,12 @@ enum mqtt_shard_event {
     MQTT_EVENT_DELIVERY,
     MQTT_EVENT_RELEASE,
     MQTT_EVENT_CLOSE,
+    MQTT_EVENT_STAMP,
 };
 
 void mqtt_link_event_write(struct rt_writer *w, unsigned type, uint64_t connection);
+void mqtt_link_stamp_write(struct rt_writer *w, struct mqtt_stamp stamp);
+struct mqtt_stamp mqtt_link_stamp_read(struct rt_reader *r);
 
 void mqtt_link_device_write(struct rt_writer *w, const struct mqtt_device_facts *device);
 void mqtt_link_device_read(struct rt_reader *r, struct mqtt_device_facts *device);

@@ -110,6 +110,10 @@ uint64_t mqtt_shard_stored(const struct mqtt_shard *shard) {
     return mqtt_log_of(shard)->batches.stored;
 }
 
+uint64_t mqtt_shard_last_entry(const struct mqtt_shard *shard) {
+    return broker_own_log_last(mqtt_log_of(shard)->machine);
+}
+
 static struct mqtt_waiter *first_waiter(const struct rt_list *list) {
     return rt_list_is_empty(list) ? NULL : rt_container_of(list->next, struct mqtt_waiter, link);
 }

@@ -142,6 +142,8 @@ bool mqtt_shard_is_pressed(const struct mqtt_shard *shard);
 // Within `apply` this includes the record that is being applied.
 uint64_t mqtt_shard_mark(const struct mqtt_shard *shard);
 uint64_t mqtt_shard_stored(const struct mqtt_shard *shard);
+// The number of the newest stored entry. Unlike a mark, it grows over all lives of the shard.
+uint64_t mqtt_shard_last_entry(const struct mqtt_shard *shard);
 
 // Embedded by the caller, and zeroed at first.
 struct mqtt_waiter {

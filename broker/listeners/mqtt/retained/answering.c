@@ -186,6 +186,8 @@ void mqtt_retained_serve(void *state, struct broker_remote_request *request) {
     static const struct broker_refusal invalid = {
         BROKER_REASON_NOT_ALLOWED, "The call for retained messages is not understood"};
     struct mqtt_retained *retained = state;
+    if (request->bytes.size && request->bytes.data[0] == MQTT_QUESTION_OF_ROOM)
+        return mqtt_retained_room_serve(retained, request);
     struct answering *self = call_decode(retained, request->bytes);
     if (!self) return broker_remote_answer(request, &invalid, RT_BYTES(NULL, 0));
     self->request = request;

@@ -10,7 +10,7 @@ struct mqtt_retained_value {
     uint64_t source;               // with `position`, as in struct mqtt_offer
     struct mqtt_position position;
     uint64_t published_ms;
-    uint64_t deadline_ms;  // UINT64_MAX: never
+    uint64_t deadline_ms;  // UINT64_MAX: never; 0: the topic is forgotten at once
     uint8_t qos;
 };
 

@@ -2,6 +2,7 @@
 #ifndef GEMINGA_BROKER_LISTENERS_MQTT_RETAINED_INTERNAL_H
 #define GEMINGA_BROKER_LISTENERS_MQTT_RETAINED_INTERNAL_H
 
+#include "broker/listeners/mqtt/core/server.h"
 #include "broker/listeners/mqtt/log/payloads.h"
 #include "broker/listeners/mqtt/retained/index.h"
 #include "broker/listeners/mqtt/retained/retained.h"
@@ -17,7 +18,9 @@ struct mqtt_retained_space {
     struct mqtt_retained *retained;
     struct rt_bytes name;
     struct mqtt_retained_index index;
-    uint64_t count;  // without deletions
+    uint64_t count;                          // without deletions
+    uint64_t message_bytes, deletion_bytes;  // of memory
+    uint64_t *allowances;  // by shard, in bytes; NULL: no device has published a retained message
     struct mqtt_rules_watch watch;
 
     // The fetches of this shard's sessions.
@@ -41,7 +44,9 @@ struct mqtt_retained {
     struct rt_timer sweep_timer;
     uint64_t sweep_due_ms;      // the earliest deadline that the running sweep does not get to
     struct rt_list answerings;  // calls of other shards
-    uint64_t secret;            // of hashes
+    struct rt_list room_answers;
+    struct rt_log_limit log_limit;
+    uint64_t secret;  // of hashes
     struct rt_buf scratch;
     uint8_t pass;  // counts checkpoints
     bool has_started;
@@ -53,6 +58,12 @@ static inline uint64_t mqtt_retained_now_ms(const struct mqtt_retained *retained
 
 static inline bool mqtt_retained_is_live(const struct mqtt_retained_topic *topic, uint64_t now_ms) {
     return topic->value.payload && now_ms < topic->value.deadline_ms;
+}
+
+// The memory for a node of the index and for the place of its payload.
+static inline uint64_t mqtt_retained_cost(struct rt_bytes topic) {
+    enum { FIXED_BYTES = 170 };
+    return FIXED_BYTES + topic.size;
 }
 
 // state.c
@@ -69,6 +80,14 @@ void mqtt_retained_set(struct mqtt_retained_space *space, struct rt_bytes name,
                        const struct mqtt_retained_value *value);
 rt_err mqtt_retained_apply(void *state, uint8_t type, struct rt_bytes body);
 bool mqtt_retained_write_images(void *state, bool is_first_step);
+
+// room.c
+// Whether a message from the feed may be retained. If not, that is counted and logged.
+bool mqtt_retained_admit(struct mqtt_retained_space *space, struct rt_bytes topic);
+bool mqtt_retained_has_room_for_deletion(const struct mqtt_retained_space *space);
+void mqtt_retained_room_serve(struct mqtt_retained *retained,
+                              struct broker_remote_request *request);
+void mqtt_retained_room_answers_fini(struct mqtt_retained *retained);
 
 // answering.c
 void mqtt_retained_serve(void *state, struct broker_remote_request *request);

@@ -4,6 +4,10 @@
 // For this long a deletion wins against older messages that come from another partition.
 enum { DELETION_KEPT_MS = 5 * 60 * 1000 };
 
+static uint64_t deletion_deadline_ms(const struct mqtt_retained_space *space, uint64_t now_ms) {
+    return mqtt_retained_has_room_for_deletion(space) ? now_ms + DELETION_KEPT_MS : 0;
+}
+
 // OFFERS
 
 // A partition offers its messages in order. Between partitions only their times can be compared.
@@ -27,9 +31,10 @@ static void on_offer(struct mqtt_shard *shard, const struct mqtt_offer *offer) {
         .source = offer->source,
         .position = offer->position,
         .published_ms = message->published_ms < now_ms ? message->published_ms : now_ms,
-        .deadline_ms = now_ms + DELETION_KEPT_MS,
+        .deadline_ms = deletion_deadline_ms(space, now_ms),
         .qos = message->qos};
     if (message->payload.size && !mqtt_message_has_expired(message, now_ms)) {
+        if (!mqtt_retained_admit(space, message->topic)) return;
         value.payload = mqtt_payload_add(shard, message);
         value.deadline_ms = mqtt_message_deadline_ms(message);
     }
@@ -74,7 +79,7 @@ bool mqtt_retained_delete(struct mqtt_shard *shard, struct rt_bytes space, struc
     if (!old || !mqtt_retained_is_live(old, now_ms)) return false;
     struct mqtt_retained_value value = old->value;
     value.payload = NULL;
-    value.deadline_ms = now_ms + DELETION_KEPT_MS;
+    value.deadline_ms = deletion_deadline_ms(found, now_ms);
     mqtt_retained_set(found, topic, &value);
     return true;
 }
@@ -92,6 +97,8 @@ static void *retained_open(struct mqtt_shard *shard) {
     self->shard = shard;
     self->secret = rt_random_u64(rt_loop_random(shard->loop));
     rt_list_init(&self->answerings);
+    rt_list_init(&self->room_answers);
+    self->log_limit.burst = 1;
     mqtt_retained_state_init(self);
     return self;
 }
@@ -105,6 +112,7 @@ static void retained_start(void *state) {
 static void retained_close(void *state) {
     struct mqtt_retained *self = state;
     mqtt_retained_answerings_fini(self);
+    mqtt_retained_room_answers_fini(self);
     for (struct mqtt_retained_space *space = self->spaces; space; space = space->hh.next)
         mqtt_retained_fetchings_fini(space);
     mqtt_retained_state_fini(self);

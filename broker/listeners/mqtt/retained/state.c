@@ -18,11 +18,25 @@ static void value_replace(struct mqtt_retained_space *space, struct mqtt_retaine
     if (topic->value.payload) mqtt_payload_drop(shard, topic->value.payload);
     topic->value = *value;
     space->count += (uint64_t)more;
-    if (more) mqtt_count(shard->shards->server, MQTT_STATISTIC_RETAINED, more);
+    if (!more) return;
+    int64_t more_bytes = more * (int64_t)mqtt_retained_cost(mqtt_retained_name(topic));
+    space->message_bytes += (uint64_t)more_bytes;
+    space->deletion_bytes -= (uint64_t)more_bytes;
+    mqtt_count(shard->shards->server, MQTT_STATISTIC_RETAINED, more);
+    mqtt_count(shard->shards->server, MQTT_STATISTIC_RETAINED_BYTES, more_bytes);
+}
+
+// A topic without a value counts as a deletion.
+static struct mqtt_retained_topic *topic_add(struct mqtt_retained_space *space,
+                                             struct rt_bytes name) {
+    uint64_t priority = rt_random_u64(rt_loop_random(space->retained->shard->loop));
+    space->deletion_bytes += mqtt_retained_cost(name);
+    return mqtt_retained_insert(&space->index, name, (uint32_t)priority);
 }
 
 static void topic_remove(struct mqtt_retained_space *space, struct mqtt_retained_topic *topic) {
     value_replace(space, topic, &(struct mqtt_retained_value){0});
+    space->deletion_bytes -= mqtt_retained_cost(mqtt_retained_name(topic));
     mqtt_retained_remove(&space->index, topic);
 }
 
@@ -152,11 +166,12 @@ static rt_err set_apply(struct mqtt_retained_space *space, struct rt_reader *r) 
     if (!rt_reader_done(r) || (number && !value.payload) || !proto_mqtt_name_is_valid(name))
         return RT_ECORRUPT;
     struct mqtt_retained_topic *topic = mqtt_retained_find(&space->index, name);
-    if (!topic)
-        topic = mqtt_retained_insert(&space->index, name,
-                                     (uint32_t)rt_random_u64(rt_loop_random(shard->loop)));
+    if (!topic) topic = topic_add(space, name);
     value_replace(space, topic, &value);
-    deadline_note(space->retained, value.deadline_ms);
+    if (value.deadline_ms)
+        deadline_note(space->retained, value.deadline_ms);
+    else
+        topic_remove(space, topic);
     return RT_OK;
 }
 
@@ -176,7 +191,8 @@ void mqtt_retained_set(struct mqtt_retained_space *space, struct rt_bytes name,
     set_write(mqtt_record_begin(shard, MQTT_PART_RETAINED, RECORD_SET), space, name, value);
     mqtt_record_end(shard);
     // The running pass would never end if it had to keep up with new topics.
-    mqtt_retained_find(&space->index, name)->pass = space->retained->pass;
+    struct mqtt_retained_topic *topic = mqtt_retained_find(&space->index, name);
+    if (topic) topic->pass = space->retained->pass;
 }
 
 bool mqtt_retained_write_images(void *state, bool is_first_step) {
@@ -217,6 +233,7 @@ void mqtt_retained_state_fini(struct mqtt_retained *retained) {
         mqtt_rules_watch_end(&space->watch);
         space_clear(space);
         HASH_DEL(retained->spaces, space);
+        rt_free(space->allowances);
         rt_free(space);
     }
     rt_timer_cancel(&retained->sweep_timer);

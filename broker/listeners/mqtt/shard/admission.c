@@ -86,11 +86,31 @@ static void attach(struct mqtt_attachment *conn, struct mqtt_session *session,
     conn->mark = mqtt_shard_mark(conn->engine->shard);
 }
 
+// Whether the log has lost a change that the device was told of. A former owner of the shard may
+// think so too, but it cannot store the consequences.
+static bool was_rolled_back(const struct mqtt_engine *engine, const struct mqtt_session *session,
+                            struct mqtt_stamp stamp) {
+    bool has_reconnected = session->attachment || session->connected_ms >= engine->loaded.life_ms;
+    bool is_same_log = stamp.life_ms >= engine->shard->created_ms;
+    return !has_reconnected && is_same_log && stamp.life_ms != engine->loaded.life_ms &&
+           stamp.entry > engine->loaded.entry;
+}
+
+// Only a CONNACK without "session present" tells a device that it has to subscribe again.
+static void end_rolled_back(struct mqtt_attachment *conn, struct mqtt_session *session) {
+    mqtt_session_warn(session, "session was ended: a restore has undone its latest changes");
+    mqtt_count(conn->engine->server, MQTT_STATISTIC_ROLLED_BACK_SESSIONS, 1);
+    mqtt_session_end(conn->engine, session, PROTO_MQTT_ADMINISTRATIVE_ACTION);
+    mqtt_attachment_close(conn, PROTO_MQTT_ADMINISTRATIVE_ACTION);
+}
+
 void mqtt_admission_claim(struct mqtt_attachment *conn, struct mqtt_connection_id id,
-                          struct rt_bytes client) {
+                          struct rt_bytes client, struct mqtt_stamp stamp) {
     struct mqtt_session *session =
         mqtt_sessions_find(&conn->engine->sessions, conn->served->space, client);
-    if (awaits_connection(session, id))
+    if (session && was_rolled_back(conn->engine, session, stamp))
+        end_rolled_back(conn, session);
+    else if (awaits_connection(session, id))
         attach(conn, session, MQTT_PHASE_OPEN);
     else if (session && session->is_connected)
         mqtt_attachment_close(conn, PROTO_MQTT_SESSION_TAKEN_OVER);

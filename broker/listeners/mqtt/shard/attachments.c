@@ -42,6 +42,7 @@ static void attachment_free(struct mqtt_attachment *conn) {
 
 static void advance_accepting(struct mqtt_attachment *conn) {
     if (mqtt_attachment_awaits_mark(conn, conn->mark)) return;
+    mqtt_attachment_stamp(conn);
     mqtt_peer_connected(conn->peer, &conn->answer);
     mqtt_admission_close(conn);
     conn->phase = MQTT_PHASE_OPEN;
@@ -100,8 +101,8 @@ static void peer_connects(void *engine, struct mqtt_peer *peer, struct mqtt_conn
 }
 
 static void peer_claims(void *engine, struct mqtt_peer *peer, struct mqtt_connection_id id,
-                        const struct mqtt_device_facts *device) {
-    mqtt_admission_claim(attachment_new(engine, peer, device), id, device->client);
+                        const struct mqtt_device_facts *device, struct mqtt_stamp stamp) {
+    mqtt_admission_claim(attachment_new(engine, peer, device), id, device->client, stamp);
 }
 
 static void peer_requests(void *owner, const struct mqtt_request *request) {

@@ -19,6 +19,12 @@ bool mqtt_engine_is_full(const struct mqtt_engine *engine) {
            mqtt_sessions_memory_bytes(sessions) >= (size_t)engine->settings->shard_bytes_max;
 }
 
+void mqtt_attachment_stamp(const struct mqtt_attachment *conn) {
+    const struct mqtt_engine *engine = conn->engine;
+    mqtt_peer_stamp(conn->peer, (struct mqtt_stamp){.life_ms = engine->loaded.life_ms,
+                                                    .entry = mqtt_shard_last_entry(engine->shard)});
+}
+
 // WAKING. An event only notes its result and wakes the attachment, so no callback frees one or
 // enters the code that has caused it.
 

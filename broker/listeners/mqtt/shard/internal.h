@@ -17,6 +17,7 @@ struct mqtt_engine {
     const struct mqtt_settings *settings;
     struct mqtt_shard_end *links;  // NULL until the replay has ended
     struct mqtt_routing *routing;
+    struct mqtt_stamp loaded;  // the end of the log before this life of the shard
 
     struct rt_list attachments;
     struct rt_list ready;    // attachments that `run` advances at the end of the turn
@@ -117,6 +118,7 @@ void mqtt_space_wake(struct mqtt_served_space *served);
 bool mqtt_session_may_receive(const struct mqtt_session *session, struct rt_bytes topic);
 void mqtt_session_count_drop(struct mqtt_session *session, enum mqtt_drop reason);
 void mqtt_session_warn(const struct mqtt_session *session, const char *event);
+void mqtt_attachment_stamp(const struct mqtt_attachment *conn);
 void mqtt_attachment_wake(struct mqtt_attachment *conn);
 void mqtt_attachment_await_space(struct mqtt_attachment *conn);
 // If one of these returns true, the attachment is woken when the log has stored more.
@@ -196,9 +198,11 @@ void mqtt_session_init_timer(struct mqtt_engine *engine, struct mqtt_session *se
 // Arms the timer of a session without an attachment.
 void mqtt_session_schedule(struct mqtt_engine *engine, struct mqtt_session *session);
 // Ends the connection, if there is one, with this code for the device. Then it publishes the will
-// and ends the session, if these are due. Returns false if the session is gone.
+// and ends the session, if these are due. Returns false if the session has ended.
 bool mqtt_session_disconnect(struct mqtt_engine *engine, struct mqtt_session *session,
                              uint8_t code);
+// Until the rules of the namespace are known, a session with a will only expires, and its timer
+// does the rest.
 void mqtt_session_end(struct mqtt_engine *engine, struct mqtt_session *session, uint8_t code);
 
 // admission.c: CONNECT and claims
@@ -207,7 +211,7 @@ void mqtt_admission_open(struct mqtt_attachment *conn, struct mqtt_connection_id
 void mqtt_admission_decide(struct mqtt_attachment *conn);
 void mqtt_admission_close(struct mqtt_attachment *conn);
 void mqtt_admission_claim(struct mqtt_attachment *conn, struct mqtt_connection_id id,
-                          struct rt_bytes client);
+                          struct rt_bytes client, struct mqtt_stamp stamp);
 
 // attachments.c
 void mqtt_attachments_start(struct mqtt_engine *engine);

@@ -40,6 +40,7 @@ static void *part_open(struct mqtt_shard *shard) {
     engine->shard = shard;
     engine->server = shard->shards->server;
     engine->settings = engine->server->settings;
+    engine->loaded.entry = mqtt_shard_last_entry(shard);
     engine->log_limit.burst = LOG_LINES_PER_S;
     engine->sessions =
         (struct mqtt_sessions){.host = &host, .shard = shard, .slots_max = MQTT_SESSION_SLOTS_MAX};
@@ -59,6 +60,7 @@ static rt_err part_apply(void *state, uint8_t type, struct rt_bytes body) {
 static void part_start(void *state) {
     struct mqtt_engine *engine = state;
     struct mqtt_sessions *sessions = &engine->sessions;
+    engine->loaded.life_ms = mqtt_engine_wall_ms(engine);
     for (uint32_t slot = 0; slot < sessions->slot_count; slot++) {
         struct mqtt_session *session = sessions->slots[slot];
         if (!session) continue;

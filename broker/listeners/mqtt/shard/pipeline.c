@@ -1,6 +1,7 @@
 // The requests of a connection. They start in order, run side by side, and are answered in order.
 // Behind a SUBSCRIBE, and while storage is full, they are held; the link's credit limits how many.
 // Acknowledgements are never held, since deliveries must go on meanwhile.
+#include "broker/listeners/mqtt/retained/retained.h"
 #include "broker/listeners/mqtt/shard/internal.h"
 
 struct request {
@@ -8,6 +9,7 @@ struct request {
     struct mqtt_attachment *conn;
     struct mqtt_publish publish;
     struct mqtt_subscribing *subscribing;
+    struct mqtt_room_question *question;  // of a retained PUBLISH that is held
     uint64_t number;
     uint64_t mark;  // the answer waits for it
     uint64_t tag;   // of the delivery from the inbox that it acknowledges; 0: none
@@ -15,7 +17,7 @@ struct request {
     uint32_t message_size;
     uint16_t packet_id;
     uint8_t code;
-    bool is_publishing, needs_release;
+    bool is_publishing, needs_release, has_asked;
     uint8_t message[];  // of a PUBLISH that is held
 };
 
@@ -33,6 +35,7 @@ static struct request *request_new(struct mqtt_attachment *conn, const struct mq
 static void request_free(struct request *request) {
     if (request->tag) request->conn->acknowledgements--;
     if (request->is_publishing) mqtt_publish_abandon(&request->publish);
+    if (request->question) mqtt_room_question_cancel(request->question);
     if (request->subscribing) mqtt_subscribing_free(request->subscribing);
     rt_list_remove(&request->link);
     rt_free(request);
@@ -92,11 +95,47 @@ static bool publisher_has_room(struct mqtt_attachment *conn) {
     return false;
 }
 
+// No shard reads the data topic of a rule "to-pulsar", so its messages are never retained.
+static bool may_reach_shards(const struct mqtt_rules *rules, struct rt_bytes topic) {
+    struct mqtt_route route = {0};
+    bool may = !rules ||
+               (!mqtt_rules_route(rules, topic, &route) && route.listed && route.listed->is_read);
+    mqtt_route_fini(&route);
+    return may;
+}
+
+// Returns false if the shard that would retain the message has to be asked first.
+static bool use_retained_allowance(const struct mqtt_attachment *conn,
+                                   const struct mqtt_message *message, uint16_t packet_id) {
+    if (!message->retain) return true;
+    if (message->qos == 2 && mqtt_session_has_received(conn->session, packet_id)) return true;
+    return mqtt_retained_use_allowance(conn->engine->shard, conn->session->space->name, message) ||
+           !may_reach_shards(conn->served->watch.rules, message->topic);
+}
+
+static void room_answered(void *context, bool has_room) {
+    struct request *request = context;
+    request->question = NULL;
+    request->has_asked = true;
+    if (!has_room) request->code = PROTO_MQTT_QUOTA_EXCEEDED;
+    mqtt_attachment_wake(request->conn);
+}
+
 static bool publish_start_held(struct request *request) {
-    if (!publisher_has_room(request->conn)) return false;
+    struct mqtt_attachment *conn = request->conn;
+    if (request->code) return true;
+    if (request->question || !publisher_has_room(conn)) return false;
     struct rt_reader r = rt_reader_over(RT_BYTES(request->message, request->message_size));
     struct mqtt_message message;
     mqtt_message_read(&r, &message);
+    if (!request->has_asked && !use_retained_allowance(conn, &message, request->packet_id)) {
+        // The answer has to count the connection's earlier messages, so these are stored first.
+        if (!conn->publishes)
+            request->question =
+                mqtt_retained_ask_room(conn->engine->shard, conn->session->space->name,
+                                       message.topic, room_answered, request);
+        return false;
+    }
     publish_start(request, &message);
     return true;
 }
@@ -145,7 +184,8 @@ void mqtt_pipeline_flush(struct mqtt_attachment *conn) {
 // ARRIVING
 
 static void add_publish(struct mqtt_attachment *conn, const struct mqtt_request *event) {
-    if (rt_list_is_empty(&conn->held) && may_start(conn) && publisher_has_room(conn)) {
+    if (rt_list_is_empty(&conn->held) && may_start(conn) && publisher_has_room(conn) &&
+        use_retained_allowance(conn, &event->message, event->packet_id)) {
         struct request *request = request_new(conn, event, 0);
         rt_list_push_back(&conn->started, &request->link);
         publish_start(request, &event->message);
@@ -156,6 +196,7 @@ static void add_publish(struct mqtt_attachment *conn, const struct mqtt_request 
     struct rt_writer w = rt_writer_over(request->message, request->message_size);
     mqtt_message_write(&w, &event->message);
     rt_list_push_back(&conn->held, &request->link);
+    if (event->message.retain) mqtt_attachment_wake(conn);
 }
 
 static void add_acknowledgement(struct mqtt_attachment *conn, const struct mqtt_request *event) {
@@ -204,6 +245,9 @@ void mqtt_pipeline_add(struct mqtt_attachment *conn, const struct mqtt_request *
 // Returns false if the request only needs a confirmation, which a later one can include.
 static bool request_answer(const struct request *request) {
     struct mqtt_peer *peer = request->conn->peer;
+    // A packet id that returns with a backup would make the next message with it look like a copy.
+    if (request->subscribing || request->type == MQTT_REQUEST_RELEASE)
+        mqtt_attachment_stamp(request->conn);
     if (request->subscribing) {
         mqtt_peer_answer(peer, request->number, mqtt_subscribing_codes(request->subscribing));
     } else if (request->code) {

@@ -1,0 +1,206 @@
+// The limit for the memory of retained messages.
+//
+// A message can be refused only before it is stored, and so only by the shard of its device. That
+// shard has an allowance of bytes for each shard that keeps topics. When the allowance is used up,
+// it asks whether the topic has room, and gets a share of the free memory as its new allowance.
+//
+// A call has MQTT_QUESTION_OF_ROOM, the namespace and the topic. The answer has one byte that says
+// whether there is room, and the allowance as a varint.
+#include "broker/listeners/mqtt/retained/internal.h"
+#include "broker/listeners/mqtt/retained/questions.h"
+#include "broker/service/machines/remote_wire.h"
+#include "proto/mqtt/names.h"
+#include "runtime/log.h"
+
+enum {
+    ALLOWANCES_DIVISOR = 4,  // all allowances together are this part of the free memory
+    DELETIONS_DIVISOR = 4,   // deletions may take this part of the limit, in addition to it
+    STORED_FACTOR = 2,       // messages that are stored already may take this multiple of the limit
+    RETRY_MS = 200,
+    ANSWER_BYTES_MAX = 16
+};
+
+static uint64_t limit_of(const struct mqtt_retained_space *space) {
+    return (uint64_t)space->retained->shard->shards->server->settings->retained_bytes_max;
+}
+
+static uint64_t allowance_from(const struct mqtt_shard *shard, uint64_t free_bytes) {
+    return free_bytes / ALLOWANCES_DIVISOR / shard->count;
+}
+
+static bool topic_fits(const struct mqtt_retained_space *space, struct rt_bytes name,
+                       uint64_t limit) {
+    if (space->message_bytes + mqtt_retained_cost(name) <= limit) return true;
+    const struct mqtt_retained_topic *topic = mqtt_retained_find(&space->index, name);
+    return topic && topic->value.payload;
+}
+
+static void lack_report(const struct mqtt_retained_space *space, enum mqtt_statistic statistic,
+                        const char *event) {
+    mqtt_count(space->retained->shard->shards->server, statistic, 1);
+    if (rt_log_allows(&space->retained->log_limit, MQTT_LISTENER))
+        rt_log_warn(MQTT_LISTENER,
+                    "%s: geminga.mqttMaxShardRetainedBytes is used up namespace=%.*s", event,
+                    (int)space->name.size, (const char *)space->name.data);
+}
+
+// THE SHARD OF THE TOPIC
+
+bool mqtt_retained_admit(struct mqtt_retained_space *space, struct rt_bytes topic) {
+    if (topic_fits(space, topic, STORED_FACTOR * limit_of(space))) return true;
+    lack_report(space, MQTT_STATISTIC_RETAINED_DROPPED, "stored message was not retained");
+    return false;
+}
+
+bool mqtt_retained_has_room_for_deletion(const struct mqtt_retained_space *space) {
+    return space->deletion_bytes < limit_of(space) / DELETIONS_DIVISOR;
+}
+
+struct room_answer {
+    struct rt_list link;
+    struct mqtt_retained_space *space;
+    struct broker_remote_request *request;
+    struct rt_bytes topic;  // in the request
+    struct mqtt_feed_wait barrier;
+    struct rt_timer deadline;
+};
+
+static void answer_free(struct room_answer *self) {
+    rt_list_remove(&self->link);
+    mqtt_feed_wait_abandon(&self->barrier);
+    rt_timer_cancel(&self->deadline);
+    rt_free(self);
+}
+
+static void answer_send(struct mqtt_feed_wait *wait) {
+    struct room_answer *self = rt_container_of(wait, struct room_answer, barrier);
+    const struct mqtt_retained_space *space = self->space;
+    uint64_t limit = limit_of(space), used = space->message_bytes + mqtt_retained_cost(self->topic);
+    uint8_t bytes[ANSWER_BYTES_MAX];
+    struct rt_writer w = rt_writer_over(bytes, sizeof(bytes));
+    rt_write_u8(&w, topic_fits(space, self->topic, limit));
+    rt_write_varint(&w, allowance_from(space->retained->shard, used < limit ? limit - used : 0));
+    broker_remote_answer(self->request, NULL, RT_BYTES(bytes, w.written));
+    answer_free(self);
+}
+
+static void answer_give_up(struct rt_timer *timer) {
+    static const struct broker_refusal late = {BROKER_REASON_NOT_READY,
+                                               "The shard waits for its feed"};
+    struct room_answer *self = rt_container_of(timer, struct room_answer, deadline);
+    broker_remote_answer(self->request, &late, RT_BYTES(NULL, 0));
+    answer_free(self);
+}
+
+// The answer waits for the feed, since acknowledged messages take their memory only when they
+// arrive. A shard whose feed lags would otherwise give the same memory away again and again.
+void mqtt_retained_room_serve(struct mqtt_retained *retained,
+                              struct broker_remote_request *request) {
+    static const struct broker_refusal invalid = {BROKER_REASON_NOT_ALLOWED,
+                                                  "The question for room is not understood"};
+    struct rt_reader r = rt_reader_over(rt_bytes_skip(request->bytes, 1));
+    const struct rt_bytes name = broker_sized_read(&r);
+    const struct rt_bytes topic = broker_sized_read(&r);
+    bool is_valid = rt_reader_done(&r) && proto_mqtt_name_is_valid(topic);
+    struct mqtt_retained_space *space = is_valid ? mqtt_retained_space_get(retained, name) : NULL;
+    if (!space) return broker_remote_answer(request, &invalid, RT_BYTES(NULL, 0));
+    struct room_answer *self = RT_NEW(struct room_answer);
+    *self = (struct room_answer){.space = space, .request = request, .topic = topic};
+    rt_list_push_back(&retained->room_answers, &self->link);
+    rt_timer_init(&self->deadline, retained->shard->loop, answer_give_up, "mqtt.room_deadline");
+    rt_timer_after(&self->deadline, MQTT_QUESTIONS_PATIENCE_MS * RT_NS_PER_MS);
+    mqtt_feed_barrier(mqtt_feed_of(retained->shard, name), &topic, 1, &self->barrier, answer_send);
+}
+
+void mqtt_retained_room_answers_fini(struct mqtt_retained *retained) {
+    rt_list_each_safe (node, &retained->room_answers)
+        answer_free(rt_container_of(node, struct room_answer, link));
+}
+
+// THE SHARD OF THE DEVICE
+
+struct mqtt_room_question {
+    struct mqtt_retained_space *space;
+    uint32_t placement;
+    struct rt_buf bytes;
+    struct broker_remote_call call;
+    struct rt_timer retry;
+    void (*done)(void *context, bool has_room);
+    void *context;
+};
+
+// A shard begins with full allowances, so that its devices do not wait for the other shards.
+static uint64_t *allowance_for(struct mqtt_retained_space *space, uint32_t placement) {
+    const struct mqtt_shard *shard = space->retained->shard;
+    uint32_t index = placement % shard->count;
+    if (!space->allowances) {
+        space->allowances = rt_alloc_zero(shard->count, sizeof(*space->allowances));
+        for (uint32_t i = 0; i < shard->count; i++)
+            space->allowances[i] = allowance_from(shard, limit_of(space));
+    }
+    return &space->allowances[index];
+}
+
+bool mqtt_retained_use_allowance(struct mqtt_shard *shard, struct rt_bytes space,
+                                 const struct mqtt_message *message) {
+    if (!message->retain || !message->payload.size) return true;
+    struct mqtt_retained_space *found =
+        mqtt_retained_space_get(shard->parts[MQTT_PART_RETAINED], space);
+    if (!found) return true;
+    uint64_t *allowance = allowance_for(found, mqtt_placement(space, message->topic));
+    if (*allowance < mqtt_retained_cost(message->topic)) return false;
+    *allowance -= mqtt_retained_cost(message->topic);
+    return true;
+}
+
+void mqtt_room_question_cancel(struct mqtt_room_question *question) {
+    broker_remote_call_abandon(&question->call);
+    rt_timer_cancel(&question->retry);
+    rt_buf_fini(&question->bytes);
+    rt_free(question);
+}
+
+static void question_answered(struct broker_remote_call *call, const struct broker_refusal *refusal,
+                              struct rt_bytes answer) {
+    struct mqtt_room_question *self = rt_container_of(call, struct mqtt_room_question, call);
+    struct rt_reader r = rt_reader_over(answer);
+    bool has_room = rt_read_u8(&r);
+    uint64_t allowance = rt_read_varint(&r);
+    if (refusal && refusal->reason == BROKER_REASON_NOT_ALLOWED) {
+        has_room = true;  // an older broker has no limit, and does not know the question
+        allowance = allowance_from(self->space->retained->shard, limit_of(self->space));
+    } else if (refusal || rt_reader_failed(&r)) {
+        return rt_timer_after(&self->retry, RETRY_MS * RT_NS_PER_MS);
+    }
+    *allowance_for(self->space, self->placement) = allowance;
+    if (!has_room)
+        lack_report(self->space, MQTT_STATISTIC_RETAINED_REFUSED, "retained message was refused");
+    self->done(self->context, has_room);
+    mqtt_room_question_cancel(self);
+}
+
+static void question_send(struct rt_timer *timer) {
+    struct mqtt_room_question *self = rt_container_of(timer, struct mqtt_room_question, retry);
+    self->call =
+        (struct broker_remote_call){.bytes = rt_buf_bytes(&self->bytes), .done = question_answered};
+    mqtt_shard_call(self->space->retained->shard->shards, self->placement, MQTT_PART_RETAINED,
+                    &self->call);
+}
+
+struct mqtt_room_question *mqtt_retained_ask_room(struct mqtt_shard *shard, struct rt_bytes space,
+                                                  struct rt_bytes topic,
+                                                  void (*done)(void *context, bool has_room),
+                                                  void *context) {
+    struct mqtt_room_question *self = RT_NEW(struct mqtt_room_question);
+    self->space = mqtt_retained_space_get(shard->parts[MQTT_PART_RETAINED], space);
+    self->placement = mqtt_placement(space, topic);
+    self->done = done;
+    self->context = context;
+    struct rt_writer w = rt_writer_into(&self->bytes);
+    rt_write_u8(&w, MQTT_QUESTION_OF_ROOM);
+    broker_sized_write(&w, space);
+    broker_sized_write(&w, topic);
+    rt_timer_init(&self->retry, shard->loop, question_send, "mqtt.room_question");
+    question_send(&self->retry);
+    return self;
+}
