@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "broker/http/topics/topic_call.h"
+#include "broker/own_names.h"
 #include "broker/parts/queues/shared/queue_settings.h"
 #include "broker/parts/replication/replicated_subscriptions.h"
 #include "broker/topic/limits.h"
@@ -128,11 +129,14 @@ static void each_make(struct topic_call *self) {
     struct rt_bytes name = admin_subscription(&self->call);
     struct broker_refusal refusal;
     if (broker_topic_subscription(self->topic, name)) return topic_next(self);
-    if (!broker_limits_subscriptions(self->topic, &refusal))
+    // A broker that adds partitions copies the holds of the first one.
+    bool is_hold = broker_label_is_hold(name) && admin_is_superuser(&self->call);
+    if (!is_hold && !broker_limits_subscriptions(self->topic, &refusal))
         return topic_refuse(self, 409, "%s", refusal.why);
     uint64_t ordinal = broker_ordinal_of(spans, own->start);
     uint64_t done = ordinal ? ordinal - 1 : broker_ordinal_upto(spans, own->start);
     self->wait = (struct broker_wait){.done = on_made};
+    if (is_hold) return broker_topic_cursor_open(self->topic, name, done, &self->wait);
     broker_topic_subscribe(self->topic, name, done, &self->wait);
 }
 

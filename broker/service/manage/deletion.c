@@ -3,6 +3,7 @@
 // marked as deleted before the partitions are, so that clients cannot create them again meanwhile.
 #include "broker/config/log_configs.h"
 #include "broker/machine_names.h"
+#include "broker/own_names.h"
 #include "broker/parts/replication/shadows.h"
 #include "broker/service/manage/bulk_end.h"
 #include "broker/service/manage/operations.h"
@@ -14,6 +15,7 @@ struct deletion {
     struct manage_job job;
     bool is_used, is_replicated;  // a partition is, and the deletion is not forced
     bool is_whole_current;
+    uint32_t listed;  // partitions whose cursors were looked at
     struct broker_name partition;
     struct bulk_end bulk;
 };
@@ -30,6 +32,13 @@ static const char *force_query(const struct manage_job *job) {
 
 static void refuse_used(struct manage_job *job) {
     manage_refuse(job, BROKER_MANAGE_IN_USE, "Topic has active producers/subscriptions");
+}
+
+static void refuse_held(struct manage_job *job) {
+    manage_refuse(
+        job, BROKER_MANAGE_IN_USE,
+        "The topic keeps messages for MQTT's sessions. Delete its subscriptions " BROKER_OWN_PREFIX
+        "* first, or use force");
 }
 
 static void refuse_replicated(struct manage_job *job) {
@@ -57,9 +66,16 @@ static bool has_no_copies(struct manage_job *job) {
 
 // A TOPIC WITHOUT PARTITIONS, or a single partition
 
+static bool is_held(const struct broker_topic *topic) {
+    const struct broker_subscription *at = topic->subscriptions;
+    while (at && !broker_label_is_own(rt_bytes_of(at->name))) at = at->hh.next;
+    return at != NULL;
+}
+
 static void plain_delete(struct manage_job *job) {
     if (!has_no_copies(job)) return;
     if (broker_topic_is_used(job->topic) && !job->request->is_forced) return refuse_used(job);
+    if (is_held(job->topic) && !job->request->is_forced) return refuse_held(job);
     topic_walk_delete(job);
 }
 
@@ -216,6 +232,28 @@ static void mark(struct manage_job *job) {
     if (manage_partitions_path(job)) broker_steps_update(&job->steps, mark_set, false, on_marked);
 }
 
+// HOLDS are found among the records of the cursors, since a partition may not be loaded.
+
+static void next_cursors_list(struct manage_job *job);
+
+static void on_cursors(struct broker_steps *steps, rt_err err) {
+    struct manage_job *job = manage_job_of(steps);
+    if (err && err != RT_ENOTFOUND) return broker_steps_refuse_err(steps, err, NULL);
+    json_t *names = err ? NULL : broker_steps_names(steps);
+    bool has_hold = false;
+    for (size_t i = 0; i < json_array_size(names); i++)
+        has_hold |= broker_label_is_own(rt_bytes_of(json_string_value(json_array_get(names, i))));
+    json_decref(names);
+    if (has_hold) return refuse_held(job);
+    next_cursors_list(job);
+}
+
+static void next_cursors_list(struct manage_job *job) {
+    struct deletion *deletion = deletion_of(job);
+    if (deletion->listed == job->partitions || !job->name.is_persistent) return mark(job);
+    if (manage_log_path(job, deletion->listed++)) broker_steps_list(&job->steps, on_cursors);
+}
+
 // ASKING whether a partition is in use: first the topics of this broker, then the other owners
 
 static void next_owner_ask(struct manage_job *job);
@@ -254,7 +292,7 @@ static void next_owner_ask(struct manage_job *job) {
     }
     if (deletion->is_replicated) return refuse_replicated(job);
     if (deletion->is_used) return refuse_used(job);
-    mark(job);
+    next_cursors_list(job);
 }
 
 static void partition_look(struct broker_topic *topic, void *context) {

@@ -15,7 +15,8 @@
 
 struct growth {
     struct new_topics_job topics;
-    size_t subscribed;  // how many of the subscriptions exist on the current partition
+    uint32_t first_new;  // partition; 0: the request repeats an earlier one, which may have failed
+    size_t subscribed;   // how many of the subscriptions exist on the current partition
     struct broker_wait wait;
     struct managed_op storing;
 };
@@ -28,6 +29,23 @@ static struct growth *growth_of(struct manage_job *job) {
 static void first_partition_done(struct manage_job *job) {
     if (!json_array_size(job->scratch)) job->at = job->partitions;
     topic_walk_next(job);
+}
+
+// A hold is copied, since its holders may be switched off. They create its dependents themselves.
+static bool is_copied(const char *name) {
+    return !broker_label_is_own(rt_bytes_of(name)) || broker_label_is_hold(rt_bytes_of(name));
+}
+
+// Returns the next subscription for the current partition, or NULL. An older partition that lacks a
+// hold gets none, or its holders would read its history.
+static const json_t *subscription_next(struct manage_job *job) {
+    struct growth *growth = growth_of(job);
+    while (growth->subscribed < json_array_size(job->scratch)) {
+        const json_t *item = json_array_get(job->scratch, growth->subscribed++);
+        const char *name = json_string_value(json_object_get(item, "name"));
+        if (job->at >= growth->first_new || !broker_label_is_hold(rt_bytes_of(name))) return item;
+    }
+    return NULL;
 }
 
 // A PARTITION OF THIS BROKER
@@ -88,12 +106,13 @@ static void on_subscribed(struct broker_wait *wait, rt_err err) {
 
 static void local_subscribe_next(struct manage_job *job) {
     struct growth *growth = growth_of(job);
-    while (growth->subscribed < json_array_size(job->scratch)) {
-        const json_t *item = json_array_get(job->scratch, growth->subscribed++);
+    for (const json_t *item; (item = subscription_next(job));) {
         struct rt_bytes name = rt_bytes_of(json_string_value(json_object_get(item, "name")));
         if (broker_topic_subscription(job->topic, name)) continue;
         growth->wait = (struct broker_wait){.done = on_subscribed};
         uint64_t start = broker_ledger_list_first(managed_ledger_spans(job->topic->log));
+        if (broker_label_is_hold(name))
+            return broker_topic_cursor_open(job->topic, name, start, &growth->wait);
         return broker_topic_subscribe(job->topic, name, start, &growth->wait);
     }
     topic_walk_next(job);
@@ -103,7 +122,7 @@ static void local_partition_visit(struct manage_job *job) {
     growth_of(job)->subscribed = 0;
     if (job->at > 0) return local_subscribe_next(job);
     for (const struct broker_subscription *at = job->topic->subscriptions; at; at = at->hh.next) {
-        if (at->cursor && !at->is_mirror && !broker_label_is_own(rt_bytes_of(at->name)))
+        if (at->cursor && !at->is_mirror && is_copied(at->name))
             json_array_append_new(job->scratch, subscription_json(at));
     }
     first_partition_done(job);
@@ -122,7 +141,7 @@ static void on_remote_stats(struct manage_job *job) {
         bool is_replicated = json_is_true(json_object_get(item, "isReplicated")) ||
                              json_is_true(json_object_get(item, "replicated"));
         if (json_is_true(json_object_get(item, "isDurable")) &&
-            !json_object_get(item, "kafkaOffset") && !broker_label_is_own(rt_bytes_of(name)))
+            !json_object_get(item, "kafkaOffset") && is_copied(name))
             json_array_append_new(job->scratch,
                                   json_pack("{s:s, s:O*, s:b}", "name", name, "properties",
                                             properties, "replicated", is_replicated));
@@ -141,9 +160,8 @@ static void on_remote_subscribed(struct manage_job *job) {
 }
 
 static void remote_subscribe_next(struct manage_job *job) {
-    struct growth *growth = growth_of(job);
-    if (growth->subscribed == json_array_size(job->scratch)) return topic_walk_next(job);
-    const json_t *item = json_array_get(job->scratch, growth->subscribed++);
+    const json_t *item = subscription_next(job);
+    if (!item) return topic_walk_next(job);
     const char *name = json_string_value(json_object_get(item, "name"));
     bool is_replicated = json_is_true(json_object_get(item, "replicated"));
     json_t *body = json_pack("{s:i, s:i, s:O*}", "ledgerId", -1, "entryId", -1, "properties",
@@ -184,6 +202,7 @@ static bool count_change(struct broker_steps *steps, json_t *record) {
     json_int_t stored = json_integer_value(json_object_get(record, "partitions"));
     if (!new_topics_may_add_to(job, broker_partitions_read(steps->record.data))) return false;
     new_topics_note_source(job, json_object_get(record, "properties"));
+    if (wanted > stored) growth_of(job)->first_new = (uint32_t)stored;
     if (wanted >= stored) {
         json_object_set_new(record, "partitions", json_integer(wanted));
         return true;
