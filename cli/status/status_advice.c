@@ -292,6 +292,18 @@ static void topics_check(struct status_findings *findings, const struct status_f
                     topic);
 }
 
+// MQTT
+
+// Shards serve all tenants. A tenant can cause the findings about its data topics by itself.
+static void mqtt_check(struct status_findings *findings, const json_t *list) {
+    for (size_t i = 0; i < json_array_size(list); i++) {
+        json_t *finding = json_array_get(list, i);
+        bool is_of_topic =
+            rt_bytes_starts_with(rt_bytes_of(text_of(finding, "kind")), RT_BYTES_LITERAL("topic"));
+        json_array_append(is_of_topic ? findings->notes : findings->problems, finding);
+    }
+}
+
 // ALL FINDINGS
 
 void status_findings_make(const struct status_facts *facts, struct status_findings *findings) {
@@ -313,7 +325,7 @@ void status_findings_make(const struct status_facts *facts, struct status_findin
     addresses_check(findings, facts);
     brokers_check(findings, facts);
     topics_check(findings, facts);
-    json_array_extend(findings->problems, json_object_get(facts->mqtt, "findings"));
+    mqtt_check(findings, json_object_get(facts->mqtt, "findings"));
 }
 
 void status_findings_fini(struct status_findings *findings) {
