@@ -35,6 +35,11 @@ static void on_room(struct client_producer_owner *owner) {
     if (writer->owner->has_room) writer->owner->has_room(writer->owner);
 }
 
+static void on_interrupted(struct client_producer_owner *owner, const char *why) {
+    struct broker_writer *writer = writer_of(owner);
+    if (writer->owner->interrupted) writer->owner->interrupted(writer->owner, why);
+}
+
 static void on_ended(struct client_producer_owner *owner, client_result result, const char *why) {
     struct broker_writer *writer = writer_of(owner);
     const struct broker_handle_result converted = broker_handle_result_of(result, why);
@@ -109,8 +114,8 @@ struct broker_writer *broker_writer_open(struct broker_service *service,
     writer->owner = owner;
     writer->lifetime.refused = on_refused;
     writer->lifetime.destroy = writer_free;
-    writer->producer_owner =
-        (struct client_producer_owner){.opened = on_opened, .has_room = on_room, .ended = on_ended};
+    writer->producer_owner = (struct client_producer_owner){
+        .opened = on_opened, .has_room = on_room, .ended = on_ended, .interrupted = on_interrupted};
     if (options->needs_index) index_property_add(&converted, &arena);
     struct client *client = broker_handle_begin(&writer->lifetime, service, user);
     if (client)

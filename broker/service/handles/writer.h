@@ -24,6 +24,8 @@ struct broker_writer_owner {
     // Of a direct writer: the topic is above a publish rate, and the owner should pause for this
     // time. Other writers hold their messages back themselves. May be NULL.
     void (*throttled)(struct broker_writer_owner *owner, uint64_t wait_ns);
+    // Not of a direct writer: an attempt has failed, and the writer repeats it. May be NULL.
+    void (*interrupted)(struct broker_writer_owner *owner, const char *why);
 };
 
 enum broker_key_hash { BROKER_KEY_HASH_JAVA, BROKER_KEY_HASH_MURMUR3 };

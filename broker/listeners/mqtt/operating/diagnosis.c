@@ -75,6 +75,18 @@ static void sources_check(json_t *findings, const json_t *answers, json_t *list)
     json_decref(worst);
 }
 
+static void blocked_check(json_t *findings, const json_t *answers) {
+    json_t *blocked = json_object(), *why;
+    const char *topic;
+    for (size_t i = 0; i < json_array_size(answers); i++)
+        json_object_update(blocked, json_object_get(json_array_get(answers, i), "blocked"));
+    json_object_foreach(blocked, topic, why) {
+        finding_add(findings, "topicBlocked", "Messages of MQTT's devices wait for %s: %s", topic,
+                    text_of(blocked, topic));
+    }
+    json_decref(blocked);
+}
+
 static void total_set(json_t *result, const char *key, const json_t *answers) {
     json_int_t sum = 0;
     for (size_t i = 0; i < json_array_size(answers); i++)
@@ -105,8 +117,10 @@ static void shards_report(struct mqtt_job *job) {
     size_t i;
     shards_check(findings, job->answers);
     sources_check(findings, job->answers, NULL);
+    blocked_check(findings, job->answers);
     json_array_foreach(job->answers, i, shard) {
         json_object_del(shard, "sources");
+        json_object_del(shard, "blocked");
         json_object_set_new(shard, "shard", json_integer((json_int_t)i));
     }
     json_object_set_new(result, "namespaces", spaces_of(job->server->endpoints));
@@ -142,6 +156,7 @@ static void stats_report(struct mqtt_job *job) {
     for (size_t i = 0; i < rules->document.rule_count; i++)
         suspension_check(findings, rules, &rules->document.rules[i]);
     sources_check(findings, job->answers, sources);
+    blocked_check(findings, job->answers);
     json_object_set_new(result, "dataTopics", sources);
     json_object_set_new(result, "findings", findings);
     mqtt_job_answer(job, result);

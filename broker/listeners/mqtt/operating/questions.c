@@ -1,13 +1,14 @@
 #include "broker/listeners/mqtt/operating/questions.h"
 
 #include "broker/listeners/mqtt/feed/feed.h"
+#include "broker/listeners/mqtt/publishing/publishing.h"
 #include "broker/listeners/mqtt/retained/retained.h"
 #include "broker/listeners/mqtt/shard/inspection.h"
 #include "proto/mqtt/names.h"
 #include "runtime/text/base64.h"
 
 // JSON makes a text up to six times as long, and an answer has to fit BROKER_REMOTE_BYTES_MAX.
-enum { LIST_TEXT_BYTES_MAX = 64 << 10, LIST_ITEMS_MAX = 250, SOURCES_MAX = 2000 };
+enum { LIST_TEXT_BYTES_MAX = 64 << 10, LIST_ITEMS_MAX = 250, SOURCES_MAX = 2000, BLOCKED_MAX = 50 };
 
 struct question {
     struct mqtt_shard *shard;
@@ -210,10 +211,17 @@ static json_t *retained_delete(const struct question *question) {
 
 // TOTALS
 
+static void blocked_add(void *blocked, const char *partition, struct rt_bytes why) {
+    if (json_object_size(blocked) < BLOCKED_MAX) text_set(blocked, partition, why);
+}
+
 static json_t *totals_get(const struct question *question) {
     struct mqtt_shard *shard = question->shard;
     const struct mqtt_session_totals totals = mqtt_shard_session_totals(shard, question->space);
     json_t *answer = answer_with_sources(question);
+    json_t *blocked = json_object();
+    mqtt_publishing_visit_blocked(shard, question->space, blocked_add, blocked);
+    json_object_set_new(answer, "blocked", blocked);
     number_set(answer, "sessions", totals.sessions);
     number_set(answer, "connected", totals.connected);
     number_set(answer, "subscriptions", totals.subscriptions);

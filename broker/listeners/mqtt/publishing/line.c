@@ -91,12 +91,19 @@ static void failure_log(const struct mqtt_line *line, const char *why) {
                     shard->index, (int)topic.size, (const char *)topic.data, line->partition, why);
 }
 
+static void hindrance_note(struct broker_writer_owner *owner, const char *why) {
+    struct mqtt_line *line = rt_container_of(owner, struct mqtt_line, owner);
+    rt_buf_clear(&line->hindrance);
+    rt_buf_append(&line->hindrance, rt_bytes_of(why));
+}
+
 static void writer_fail(struct mqtt_line *line, const struct broker_handle_result *result) {
     if (line->failure || !line->writer) return;
     line->failure = result->status;
     if (refusal_code(result->status) || line->failures == QUIET_FAILURES ||
         result->status == BROKER_HANDLE_QUOTA || result->status == BROKER_HANDLE_UNAVAILABLE)
         failure_log(line, result->why);
+    hindrance_note(&line->owner, result->why);
     mqtt_line_step_later(line);
 }
 
@@ -141,6 +148,7 @@ static void on_written(struct broker_write *write, const struct broker_write_res
     if (status && status != BROKER_HANDLE_NOT_ALLOWED) return writer_fail(line, &written->result);
     if (status) failure_log(line, written->result.why);
     line->failures = 0;
+    rt_buf_clear(&line->hindrance);
     if (written->is_duplicate) return duplicate_prove(line->publishing, outgoing);
     mqtt_outgoing_finish(outgoing, refusal_code(status));
 }
@@ -244,7 +252,8 @@ struct mqtt_line *mqtt_line_of(struct mqtt_outlet *outlet, int32_t partition) {
     line->outlet = outlet;
     line->publishing = outlet->publisher->publishing;
     line->partition = partition;
-    line->owner = (struct broker_writer_owner){.opened = on_opened, .ended = on_ended};
+    line->owner = (struct broker_writer_owner){
+        .opened = on_opened, .ended = on_ended, .interrupted = hindrance_note};
     rt_list_init(&line->sent);
     rt_list_init(&line->numbered);
     rt_list_init(&line->waiting);
@@ -263,5 +272,6 @@ void mqtt_line_free(struct mqtt_line *line) {
     rt_flush_forget(line->publishing->shard->loop, &line->step);
     rt_timer_cancel(&line->pause);
     HASH_DEL(line->outlet->lines, line);
+    rt_buf_fini(&line->hindrance);
     rt_free(line);
 }

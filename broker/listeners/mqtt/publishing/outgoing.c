@@ -110,6 +110,7 @@ struct mqtt_outgoing *mqtt_outgoing_new(struct mqtt_publisher *publisher, size_t
     *outgoing = (struct mqtt_outgoing){.publisher = publisher, .size = size};
     rt_list_init(&outgoing->link);
     publisher->bytes += sizeof(*outgoing) + size;
+    outgoing->taken_ns = rt_loop_now(publisher->shard->loop);
     return outgoing;
 }
 

@@ -141,3 +141,35 @@ const struct mqtt_part_kind mqtt_part_publishing = {.open = publishing_open,
                                                     .write_images = publishing_write_images,
                                                     .stored = publishing_stored,
                                                     .close = publishing_close};
+
+// FOR OPERATORS
+
+// A topic that moves fails for a moment, which is not reported.
+static void line_inspect(const struct mqtt_line *line, mqtt_blocked_fn *visit, void *context) {
+    enum { FAILING_MS = 1000, SILENT_MS = 10000 };
+    const struct mqtt_outgoing *oldest = mqtt_outgoing_first(&line->sent);
+    struct rt_buf name = {0};
+    if (!oldest) oldest = mqtt_outgoing_first(&line->numbered);
+    if (!oldest) oldest = mqtt_outgoing_first(&line->waiting);
+    if (!oldest) return;
+    uint64_t waited_ns = rt_loop_now(line->publishing->shard->loop) - oldest->taken_ns;
+    if (waited_ns < (line->hindrance.size ? FAILING_MS : SILENT_MS) * RT_NS_PER_MS) return;
+    mqtt_partition_name(&line->outlet->partitions, line->partition, &name);
+    visit(context, (const char *)name.data,
+          line->hindrance.size
+              ? rt_buf_bytes(&line->hindrance)
+              : RT_BYTES_LITERAL("No receipt has come. Look at its publish rate and the bookies"));
+    rt_buf_fini(&name);
+}
+
+void mqtt_publishing_visit_blocked(const struct mqtt_shard *shard, struct rt_bytes space,
+                                   mqtt_blocked_fn *visit, void *context) {
+    const struct mqtt_publishing *self = shard->parts[MQTT_PART_PUBLISHING];
+    for (const struct mqtt_publisher *at = self->by_space; at; at = at->hh.next) {
+        if (space.size && !rt_bytes_equal(space, rt_buf_bytes(&at->space))) continue;
+        for (const struct mqtt_outlet *outlet = at->outlets; outlet; outlet = outlet->hh.next) {
+            for (const struct mqtt_line *line = outlet->lines; line; line = line->hh.next)
+                line_inspect(line, visit, context);
+        }
+    }
+}

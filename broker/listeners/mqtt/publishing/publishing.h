@@ -65,4 +65,12 @@ bool mqtt_publisher_is_overfull(const struct mqtt_publisher *publisher);
 void mqtt_publisher_on_room(struct mqtt_publisher *publisher, void (*has_room)(void *context),
                             void *context);
 
+// FOR OPERATORS
+
+// Visits each partition that does not take the messages that wait for it. An empty `space` stands
+// for all namespaces.
+typedef void mqtt_blocked_fn(void *context, const char *partition, struct rt_bytes why);
+void mqtt_publishing_visit_blocked(const struct mqtt_shard *shard, struct rt_bytes space,
+                                   mqtt_blocked_fn *visit, void *context);
+
 #endif

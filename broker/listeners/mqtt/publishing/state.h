@@ -80,6 +80,7 @@ struct mqtt_line {
     bool is_open;
     enum broker_handle_status failure;  // of the writer, which the next step closes
     unsigned failures;
+    struct rt_buf hindrance;  // the reason of the last failure, until the next receipt
     struct rt_flush step;
     struct rt_timer pause;
 };
@@ -93,8 +94,9 @@ struct mqtt_outgoing {
     struct mqtt_line *line;
     struct broker_write write;
     uint64_t sequence;
-    uint64_t mark;  // of the log, which has to be stored before the next step
-    uint32_t hash;  // of the ordering key
+    uint64_t taken_ns;  // when this owner of the shard got the message
+    uint64_t mark;      // of the log, which has to be stored before the next step
+    uint32_t hash;      // of the ordering key
     bool is_resent;
     size_t size;
     uint8_t message[];  // encoded
