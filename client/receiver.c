@@ -200,6 +200,7 @@ const struct client_message *client_receiver_take(struct client_receiver *receiv
             if (!is_before_start(receiver, &message->id)) return message;
         }
         if (receiver->current.is_broken) broken_discard(receiver);
+        if (receiver->options->holding) current_close(receiver);  // its memory has a budget
         if (rt_list_is_empty(&receiver->arrivals)) return NULL;
         arrival_open(receiver, rt_container_of(receiver->arrivals.next, struct arrival, link));
         if (message->is_too_large && is_before_start(receiver, &message->id)) continue;

@@ -89,6 +89,8 @@ static const struct rt_option keys[] = {
     // SHARED SUBSCRIPTIONS
     {NUMBER("geminga.mqttMaxSharedGroups", groups_max, "1000", 0, INT32_MAX,
             "Most groups of MQTT's shared subscriptions.")},
+    {BYTES("geminga.mqttSharedGroupBytes", group_bytes, "256M", 1 << 20, INT64_MAX,
+           "Memory for messages that members of MQTT's shared groups read ahead.")},
 };
 
 static bool settings_are_enabled(const void *values) {

@@ -2,6 +2,7 @@
 #include <criterion/criterion.h>
 
 #include "broker/listeners/mqtt/rules/conversion.h"
+#include "broker/listeners/mqtt/rules/former.h"
 #include "broker/listeners/mqtt/rules/permissions.h"
 
 #define HERE "persistent://t/n/"
@@ -227,6 +228,36 @@ static bool is_named(const char *topic, const char *producer, const char *key, c
         .key = B(key), .has_key = *key, .producer_name = B(producer)};
     if (!mqtt_message_from_broker(&conversion, rules, B(topic), &message, &converted)) return !name;
     return name && rt_bytes_equal(converted.topic, B(name));
+}
+
+// The message of is_named() has the position 0:0 and the publish time 0.
+Test(mqtt_rules, former_rules_name_messages_up_to_their_ends_and_while_their_setter_may_read) {
+    load(
+        "'rules':[{'filter':'#','topic':'new'}],'formerRules':["
+        "{'until':5,'ends':{'" HERE
+        "mqtt':[[0,0],[0,-1],null]}},"
+        "{'rulesSetBy':{'role':'boss'},'rules':[{'filter':'#','topic':'o/p/"
+        "a','direction':'from-pulsar'}]},"
+        "{'rulesSetBy':{'role':'gone'},'rules':[{'filter':'#','topic':'o/p/"
+        "b','direction':'from-pulsar'}]}]");
+    cr_assert(is_named(HERE "mqtt-partition-0", "p", "k", "k"));
+    cr_assert(is_named(HERE "mqtt-partition-1", "p", "k", NULL));
+    cr_assert(is_named(HERE "mqtt-partition-2", "p", "k", "k"));
+    cr_assert(is_named(HERE "mqtt-partition-3", "p", "k", NULL));
+    cr_assert(is_named("persistent://o/p/a", "p", "k", "k"));
+    cr_assert(is_named("persistent://o/p/b", "p", "k", NULL));
+}
+
+Test(mqtt_rules, former_rules_are_limited_in_number_and_size) {
+    json_t *document = json_object();
+    for (uint64_t i = 0; i <= MQTT_FORMER_RULES_MAX; i++)
+        json_decref(mqtt_former_rules_add(document, i));
+    cr_assert_eq(mqtt_former_rules_trim(document, SIZE_MAX), 1);
+    cr_assert_eq(mqtt_former_rules_trim(document, json_dumpb(document, NULL, 0, JSON_COMPACT) - 1),
+                 1);
+    cr_assert_eq(mqtt_former_rules_trim(document, 0), MQTT_FORMER_RULES_MAX - 1);
+    cr_assert_eq(json_object_size(document), 0);
+    json_decref(document);
 }
 
 Test(mqtt_conversion, a_topic_carries_only_its_own_names_unless_a_device_has_published) {

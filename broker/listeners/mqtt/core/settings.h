@@ -35,6 +35,7 @@ struct mqtt_settings {
 
     // SHARED SUBSCRIPTIONS
     int64_t groups_max;
+    int64_t group_bytes;  // of all loops together
 };
 
 #endif

@@ -57,8 +57,7 @@ static void message_add(struct mqtt_page *page, struct mqtt_position position,
 }
 
 static void entry_decode(struct mqtt_page *page, struct broker_entry_decoder *decoder,
-                         const struct broker_fetched_entry *entry, const struct mqtt_rules *rules,
-                         struct rt_bytes topic) {
+                         const struct broker_fetched_entry *entry, const struct mqtt_rules *rules) {
     const struct mqtt_position whole = mqtt_position_behind(entry->position);
     const struct broker_message_id id = {
         .ledger = whole.ledger, .entry = whole.entry, .batch_index = -1};
@@ -73,7 +72,8 @@ static void entry_decode(struct mqtt_page *page, struct broker_entry_decoder *de
         struct mqtt_position position = whole;
         struct mqtt_message message;
         if (stored->id.batch_index >= 0) position.index = (uint32_t)stored->id.batch_index;
-        if (mqtt_message_from_broker(&page->source->conversion, rules, topic, stored, &message))
+        if (mqtt_message_from_broker(&page->source->conversion, rules, page->source->partition,
+                                     stored, &message))
             message_add(page, position, &message);
         else
             item_add(page, position, MQTT_ITEM_SKIPPED);
@@ -82,8 +82,7 @@ static void entry_decode(struct mqtt_page *page, struct broker_entry_decoder *de
 }
 
 // The first reader decodes a page, since the rules may have changed while its fetch waited.
-static void page_decode(struct mqtt_page *page, const struct mqtt_rules *rules,
-                        struct rt_bytes topic) {
+static void page_decode(struct mqtt_page *page, const struct mqtt_rules *rules) {
     struct mqtt_shards *shards = page->source->shards;
     struct broker_fetched *fetched = &page->fetch.fetched;
     if (!page->is_fetched || page->is_decoded) return;
@@ -92,7 +91,7 @@ static void page_decode(struct mqtt_page *page, const struct mqtt_rules *rules,
     size_t done = 0;
     broker_entry_decoder_refuse_chunks(decoder);
     while (done < fetched->count && page->bytes < PAGE_BYTES_MAX)
-        entry_decode(page, decoder, &fetched->entries[done++], rules, topic);
+        entry_decode(page, decoder, &fetched->entries[done++], rules);
     if (done < fetched->count) {
         page->last = mqtt_position_behind(fetched->entries[done - 1].position);
         page->is_at_end = false;
@@ -156,12 +155,12 @@ static struct mqtt_page *page_fetch(struct mqtt_source *source, struct mqtt_posi
 
 // Searches from the newest page on, which most readers want.
 static struct mqtt_page *page_find(const struct mqtt_page_reader *reader,
-                                   const struct mqtt_rules *rules, struct rt_bytes topic) {
+                                   const struct mqtt_rules *rules) {
     struct rt_list *pages = &reader->source->pages;
     for (struct rt_list *node = pages->prev; node != pages; node = node->prev) {
         struct mqtt_page *page = rt_container_of(node, struct mqtt_page, link);
         int order = mqtt_position_compare(page->after, reader->after);
-        page_decode(page, rules, topic);
+        page_decode(page, rules);
         if (page->is_fetched ? order <= 0 && mqtt_position_compare(reader->after, page->last) < 0
                              : order == 0)
             return page;
@@ -170,14 +169,13 @@ static struct mqtt_page *page_find(const struct mqtt_page_reader *reader,
 }
 
 const struct mqtt_page *mqtt_page_get(struct mqtt_page_reader *reader,
-                                      const struct mqtt_rules *rules, struct rt_bytes topic,
-                                      bool hurries) {
+                                      const struct mqtt_rules *rules, bool hurries) {
     if (!reader->page) {
-        reader->page = page_find(reader, rules, topic);
+        reader->page = page_find(reader, rules);
         if (!reader->page) reader->page = page_fetch(reader->source, reader->after);
         reader->page->readers++;
     }
-    page_decode(reader->page, rules, topic);
+    page_decode(reader->page, rules);
     if (hurries) broker_fetch_hurry(&reader->page->fetch);
     return reader->page->is_fetched ? reader->page : NULL;
 }

@@ -61,11 +61,10 @@ void mqtt_page_reader_close(struct mqtt_page_reader *reader);  // harmless if it
 struct broker_fetch_place *mqtt_page_reader_place(const struct mqtt_page_reader *reader);
 
 // Returns the same page until it is released, or NULL while it is being fetched. It may begin with
-// entries that the reader has passed. `topic` is the data topic's name. With `hurries` the fetch
+// entries that the reader has passed. With `hurries` the fetch
 // does not wait for new entries.
 const struct mqtt_page *mqtt_page_get(struct mqtt_page_reader *reader,
-                                      const struct mqtt_rules *rules, struct rt_bytes topic,
-                                      bool hurries);
+                                      const struct mqtt_rules *rules, bool hurries);
 void mqtt_page_release(struct mqtt_page_reader *reader);
 // Pages that begin from now on have at least this serial number.
 uint64_t mqtt_page_next_serial(const struct mqtt_page_reader *reader);

@@ -60,6 +60,7 @@ struct mqtt_feed_topic {
     bool was_resolved;         // it has had taps for all its partitions, so further ones are new
     bool is_read, is_written;  // by the present rules
     bool is_leaving;           // it is neither read nor used, so its holds are to end
+    bool is_swept;  // its known holds have ended, and its partitions are listed once more
 
     uint64_t round, round_version;  // the last round, and the dependents_version at its beginning
     bool is_round_open;

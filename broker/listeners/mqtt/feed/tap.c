@@ -56,7 +56,7 @@ static void chunk_join(struct mqtt_tap *tap, const struct mqtt_item *item, bool 
     struct mqtt_message message;
     if (!is_new || (!whole && !err)) return;
     if (whole && mqtt_message_from_broker(&conversion, tap->feed->watch.rules,
-                                          tap->topic->partitions.name.full, whole, &message))
+                                          rt_buf_bytes(&tap->name), whole, &message))
         message_offer(tap, &message);
     else
         skipped_count(tap);
@@ -228,7 +228,7 @@ static void page_finish(struct mqtt_tap *tap, const struct mqtt_page *page) {
 // After a failure the fetch does not wait, so that its success is known at once.
 static const struct mqtt_page *page_of(struct mqtt_tap *tap) {
     if (rt_timer_is_armed(&tap->pause) || tap->lacks_inherited) return NULL;
-    return mqtt_page_get(&tap->reader, tap->feed->watch.rules, tap->topic->partitions.name.full,
+    return mqtt_page_get(&tap->reader, tap->feed->watch.rules,
                          tap->goal.is_set || tap->behind_since_ns);
 }
 

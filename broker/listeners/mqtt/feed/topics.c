@@ -21,11 +21,11 @@ static struct mqtt_tap *tap_wake(struct mqtt_feed_topic *topic, int32_t partitio
 static void on_partitions(struct mqtt_partitions *partitions) {
     struct mqtt_feed_topic *topic = rt_container_of(partitions, struct mqtt_feed_topic, partitions);
     mqtt_topic_step_later(topic);
-    if (!topic->is_read) return;
+    if (!topic->is_read && (!topic->is_swept || partitions->state == MQTT_TOPIC_MISSING)) return;
     if (partitions->state == MQTT_TOPIC_MISSING) return mqtt_topic_record_add(topic);
     if (!partitions->count) tap_wake(topic, -1);
     for (uint32_t i = 0; i < partitions->count; i++) tap_wake(topic, (int32_t)i);
-    topic->was_resolved = true;
+    topic->was_resolved |= topic->is_read;
 }
 
 static void topic_step(struct rt_flush *flush) {
@@ -34,10 +34,15 @@ static void topic_step(struct rt_flush *flush) {
     if (!topic->feed->watch.rules) return;
     if (is_leaving != topic->is_leaving) taps_report(topic);
     topic->is_leaving = is_leaving;
+    topic->is_swept &= is_leaving;
     mqtt_topic_advance_rounds(topic);
     const struct mqtt_tap *awake = topic->taps;
     while (awake && awake->is_dormant) awake = awake->hh.next;
     if (!is_leaving || awake) return;
+    // A partition that was added since the rules changed has got a copy of the hold.
+    if (!topic->is_swept) mqtt_partitions_refresh(&topic->partitions);
+    topic->is_swept = true;
+    if (topic->partitions.state == MQTT_TOPIC_UNKNOWN) return;
     if (topic->number) return mqtt_topic_record_end(topic);
     mqtt_feed_topic_free(topic);
 }
@@ -176,12 +181,10 @@ void mqtt_feed_observe(struct mqtt_feed *feed, enum mqtt_feed_observer observer,
 }
 
 void mqtt_feed_visit_partitions(const struct mqtt_feed *feed,
-                                void (*visit)(void *context, const char *partition,
-                                              struct rt_bytes topic),
+                                void (*visit)(void *context, const char *partition),
                                 void *context) {
     for (const struct mqtt_tap *tap = feed->by_source; tap; tap = tap->sourced.next) {
-        if (tap->report.version)
-            visit(context, (const char *)tap->name.data, tap->topic->partitions.name.full);
+        if (tap->report.version) visit(context, (const char *)tap->name.data);
     }
 }
 

@@ -32,11 +32,9 @@ bool mqtt_feed_topic_keeps(struct mqtt_feed_topic *topic, int32_t partition);
 
 // SHARED GROUPS
 
-// Calls `visit` with the full names of each partition that is read, and of its topic.
+// Calls `visit` with the full name of each partition that is read.
 void mqtt_feed_visit_partitions(const struct mqtt_feed *feed,
-                                void (*visit)(void *context, const char *partition,
-                                              struct rt_bytes topic),
-                                void *context);
+                                void (*visit)(void *context, const char *partition), void *context);
 // Fills in the dependents of a report, which may use the arena. Only one shard lists any.
 typedef void mqtt_dependents_fn(void *context, struct rt_arena *arena,
                                 struct broker_hold_report *report);

@@ -7,9 +7,9 @@ enum {
     // A partition sends ahead as many messages as the device's window has, within these limits.
     CREDITS_MIN = 4,
     CREDITS_MAX = 1000,
-    AHEAD_BYTES = 256 << 10,
     STALL_MS = 200,  // a member that takes nothing for this time gives these messages back
     ACK_DELAY_MS = 5,
+    ADMISSION_RETRY_MS = 1000,
     DECLINE_DELAY_MS = 1000
 };
 
@@ -23,6 +23,7 @@ struct mqtt_member {
     struct inlet *inlets;   // by partition
     struct rt_list filled;  // inlets that may have messages
     struct rt_timer stall, retry;
+    struct mqtt_budget_wait room;
     unsigned failures;
     bool is_told;    // `arrived` was called, or the last take has found a message
     bool has_taken;  // since `stall` was armed
@@ -37,10 +38,10 @@ struct inlet {
     struct mqtt_member *member;            // NULL: it is retired
     struct broker_subscriber *subscriber;  // NULL: it has failed
     struct broker_subscriber_owner owner;
+    struct mqtt_budget_user user;
     uint64_t number;  // of the group
     size_t loans;
     bool is_open, is_wanted;
-    size_t topic_size;  // the name of the data topic is the beginning of `partition`
     char partition[];
 };
 
@@ -53,11 +54,16 @@ static struct mqtt_shard *shard_of(const struct mqtt_member *member) {
     return member->group->roster->groups->shard;
 }
 
+static struct mqtt_budget *budget_of(const struct mqtt_member *member) {
+    return member->group->roster->groups->budget;
+}
+
 // THE END OF AN INLET. Closing its consumer returns all that was not acknowledged.
 
 static void inlet_maybe_free(struct inlet *inlet) {
     if (inlet->member || inlet->loans) return;
     if (inlet->subscriber) broker_subscriber_close(inlet->subscriber, NULL);
+    mqtt_budget_leave(&inlet->user);
     rt_free(inlet);
 }
 
@@ -77,6 +83,13 @@ static void inlet_replace(struct inlet *inlet) {
     inlet_retire(inlet);
 }
 
+static void inlet_close(struct inlet *inlet) {
+    broker_subscriber_close(inlet->subscriber, NULL);
+    inlet->subscriber = NULL;
+    inlet->is_open = false;
+    inlet_replace(inlet);
+}
+
 // The subscription of a new partition is missing for a moment.
 static void on_ended(struct broker_subscriber_owner *owner,
                      const struct broker_handle_result *result) {
@@ -85,10 +98,7 @@ static void on_ended(struct broker_subscriber_owner *owner,
         rt_log_allows(&shard_of(inlet->member)->shards->service->log_limit, "mqtt"))
         rt_log_warn("mqtt", "a member of a shared group cannot subscribe topic=%s why=%s",
                     inlet->partition, result->why);
-    broker_subscriber_close(inlet->subscriber, NULL);
-    inlet->subscriber = NULL;
-    inlet->is_open = false;
-    inlet_replace(inlet);
+    inlet_close(inlet);
 }
 
 // TAKING MESSAGES
@@ -113,15 +123,64 @@ static void stall_check(struct rt_timer *timer) {
     paused_set(member, true);
 }
 
+static void member_tell(struct mqtt_member *member) {
+    if (member->is_told) return;
+    member->is_told = true;
+    stall_watch(member);
+    member->arrived(member->context);
+}
+
+static void on_room(struct mqtt_budget_wait *wait) {
+    member_tell(rt_container_of(wait, struct mqtt_member, room));
+}
+
+// The member still takes the entries that it has begun. `spared`, which may be NULL, is not paused.
+static void room_await(struct mqtt_member *member, const struct inlet *spared) {
+    member->is_paused = true;
+    for (struct inlet *inlet = member->inlets; inlet; inlet = inlet->hh.next) {
+        if (inlet->is_open && inlet != spared)
+            broker_subscriber_set_paused(inlet->subscriber, true);
+    }
+    mqtt_budget_await(budget_of(member), &member->room);
+}
+
+// Returns false if the member has to wait. The inlet whose turn it is does not count, and is paused
+// last. Otherwise entries that together exceed the budget would go back and forth for ever.
+static bool budget_check(struct mqtt_member *member) {
+    const struct mqtt_budget *budget = budget_of(member);
+    const struct inlet *first = rt_list_is_empty(&member->filled)
+                                    ? NULL
+                                    : rt_container_of(member->filled.next, struct inlet, link);
+    size_t limit =
+        budget->bytes_max + (first ? broker_subscriber_held_bytes(first->subscriber) : 0);
+    if (budget->held_bytes <= limit) return true;
+    room_await(member, first);
+    if (first && budget->held_bytes > limit) broker_subscriber_set_paused(first->subscriber, true);
+    return false;
+}
+
+// The consumer stays if it can, so that a slow device's acknowledgements still count. Only closing
+// it frees the chunks of an incomplete message.
+static void inlet_shed(struct mqtt_budget_user *user) {
+    struct inlet *inlet = rt_container_of(user, struct inlet, user);
+    struct broker_message_id last = {.ledger = -1};
+    if (!inlet->is_open || !broker_subscriber_held_bytes(inlet->subscriber)) return;
+    if (inlet->member) room_await(inlet->member, NULL);
+    for (const struct broker_message *next; (next = broker_subscriber_pop(inlet->subscriber));) {
+        if (next->id.ledger == last.ledger && next->id.entry == last.entry) continue;
+        last = next->id;
+        broker_subscriber_give_back(inlet->subscriber, &last);
+    }
+    if (broker_subscriber_held_bytes(inlet->subscriber)) inlet_close(inlet);
+}
+
 static void on_arrived(struct broker_subscriber_owner *owner) {
     struct inlet *inlet = rt_container_of(owner, struct inlet, owner);
     struct mqtt_member *member = inlet->member;
     if (!member) return;
     if (!rt_list_is_linked(&inlet->link)) rt_list_push_back(&member->filled, &inlet->link);
-    if (member->is_told) return;
-    member->is_told = true;
-    stall_watch(member);
-    member->arrived(member->context);
+    (void)budget_check(member);
+    member_tell(member);
 }
 
 // An earlier owner of the shard may have sent an older message of QoS 0, which must not come twice.
@@ -129,8 +188,7 @@ static bool message_convert(struct mqtt_member *member, const struct inlet *inle
                             const struct broker_message *stored, struct mqtt_message *message) {
     const struct mqtt_roster *roster = member->group->roster;
     return mqtt_message_from_broker(&member->conversion, mqtt_feed_rules(roster->feed),
-                                    RT_BYTES(inlet->partition, inlet->topic_size), stored,
-                                    message) &&
+                                    rt_bytes_of(inlet->partition), stored, message) &&
            proto_mqtt_filter_matches(member->filter, message->topic) &&
            (message->qos || message->published_ms >= roster->groups->started_ms) &&
            !(message->expires &&
@@ -138,9 +196,10 @@ static bool message_convert(struct mqtt_member *member, const struct inlet *inle
 }
 
 struct mqtt_loan *mqtt_member_take(struct mqtt_member *member, struct mqtt_message *message) {
-    if (member->is_paused) paused_set(member, false);
+    if (budget_check(member) && member->is_paused) paused_set(member, false);
     for (struct rt_list *node; (node = rt_list_pop_front(&member->filled));) {
         struct inlet *inlet = rt_container_of(node, struct inlet, link);
+        broker_subscriber_set_queue_bytes(inlet->subscriber, mqtt_budget_share(budget_of(member)));
         const struct broker_message *stored = broker_subscriber_pop(inlet->subscriber);
         if (!stored) continue;
         rt_list_push_back(&member->filled, node);
@@ -198,7 +257,9 @@ static void inlet_subscribe(struct inlet *inlet) {
     const struct broker_dependent dependent =
         mqtt_group_dependent(group->number, mqtt_group_filter(group));
     const char *topic = inlet->partition;
+    struct mqtt_budget *budget = budget_of(inlet->member);
     struct rt_buf name = {0};
+    mqtt_budget_join(budget, &inlet->user, inlet_shed);
     broker_dependent_name(mqtt_feed_hold_name(group->roster->feed), &dependent, &name);
     rt_buf_append(&name, RT_BYTES("", 1));
     const struct broker_subscriber_options options = {.topics = &topic,
@@ -206,7 +267,8 @@ static void inlet_subscribe(struct inlet *inlet) {
                                                       .subscription = (const char *)name.data,
                                                       .type = BROKER_SUB_SHARED,
                                                       .credits = inlet->member->credits,
-                                                      .queue_bytes = AHEAD_BYTES,
+                                                      .queue_bytes = mqtt_budget_share(budget),
+                                                      .all_held_bytes = &budget->held_bytes,
                                                       .message_bytes_max =
                                                           mqtt_expanded_bytes_max(shards),
                                                       .ack_delay_ms = ACK_DELAY_MS,
@@ -220,16 +282,17 @@ static void inlet_subscribe(struct inlet *inlet) {
     rt_buf_fini(&name);
 }
 
-static void inlet_ensure(void *context, const char *partition, struct rt_bytes topic) {
+static void inlet_ensure(void *context, const char *partition) {
     struct mqtt_member *member = context;
     size_t size = strlen(partition);
     struct inlet *inlet = NULL;
     HASH_FIND(hh, member->inlets, partition, size, inlet);
     if (!inlet || inlet->number != member->group->number) {
         if (inlet) inlet_retire(inlet);
+        if (!mqtt_budget_admits_consumer(budget_of(member)))
+            return rt_timer_after(&member->retry, ADMISSION_RETRY_MS * RT_NS_PER_MS);
         inlet = rt_alloc_zero(1, sizeof(*inlet) + size + 1);
         memcpy(inlet->partition, partition, size + 1);
-        inlet->topic_size = topic.size;
         inlet->member = member;
         rt_list_init(&inlet->link);
         HASH_ADD_KEYPTR(hh, member->inlets, inlet->partition, size, inlet);
@@ -269,6 +332,8 @@ struct mqtt_member *mqtt_member_open(struct mqtt_group *group, uint32_t window,
     member->context = context;
     (void)proto_mqtt_filter_split(mqtt_group_filter(group), &name, &member->filter);
     rt_list_init(&member->filled);
+    member->room.done = on_room;
+    rt_list_init(&member->room.link);
     rt_timer_init(&member->stall, shard_of(member)->loop, stall_check, "mqtt.member_stall");
     rt_timer_init(&member->retry, shard_of(member)->loop, on_retry, "mqtt.member_retry");
     rt_list_push_back(&group->roster->members, &member->link);
@@ -282,6 +347,7 @@ void mqtt_member_close(struct mqtt_member *member) {
     rt_timer_cancel(&member->stall);
     rt_timer_cancel(&member->retry);
     rt_list_remove(&member->link);
+    rt_list_remove(&member->room.link);
     mqtt_group_drop(member->group);
     mqtt_conversion_fini(&member->conversion);
     rt_free(member);

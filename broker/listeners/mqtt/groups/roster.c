@@ -31,6 +31,10 @@ static void waits_decide(struct mqtt_group *group) {
 void mqtt_group_await(struct mqtt_group *group, struct mqtt_group_wait *wait,
                       mqtt_group_ready_fn *done) {
     wait->done = done;
+    if (!mqtt_budget_admits_consumer(group->roster->groups->budget)) {
+        rt_list_push_back(&group->roster->refused, &wait->link);
+        return rt_flush_later(group->roster->groups->shard->loop, &group->roster->completion);
+    }
     rt_list_push_back(&group->waits, &wait->link);
     if (group->number || group->size > MQTT_GROUP_FILTER_MAX) return waits_decide(group);
     if (!group->place) mqtt_roster_send_later(group->roster);

@@ -5,6 +5,7 @@
 
 #include "broker/listeners/mqtt/feed/access.h"
 #include "broker/listeners/mqtt/feed/topics.h"
+#include "broker/listeners/mqtt/groups/budget.h"
 #include "broker/listeners/mqtt/groups/groups.h"
 #include "broker/listeners/mqtt/rules/conversion.h"
 #include "runtime/digest/siphash.h"
@@ -22,6 +23,7 @@ enum {
 
 struct mqtt_groups {
     struct mqtt_shard *shard;
+    struct mqtt_budget *budget;
     struct mqtt_roster *rosters;       // by namespace
     struct mqtt_registry *registries;  // by namespace
     uint64_t secret;

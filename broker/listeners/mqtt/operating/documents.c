@@ -1,6 +1,7 @@
 // Shows, sets and removes the rules and the permission patterns of a namespace.
 #include "broker/listeners/mqtt/operating/job.h"
 #include "broker/listeners/mqtt/rules/value.h"
+#include "runtime/machine.h"
 
 // SHOWING
 
@@ -22,20 +23,73 @@ void mqtt_job_get_permissions(struct mqtt_job *job) {
     mqtt_job_read_rules(job, permissions_show);
 }
 
+// FORMER RULES. The ends of their topics are read after the change is stored, so that they include
+// each message from before it. The change stands also if this fails.
+
+static void former_rules_trim(const struct mqtt_job *job, json_t *document) {
+    size_t count = mqtt_former_rules_trim(document, BROKER_DOCUMENT_BYTES_MAX);
+    if (count)
+        rt_log_info("mqtt", "forgets the oldest former rules namespace=%s count=%zu",
+                    job->call->space, count);
+}
+
+static rt_err ends_change(struct broker_document_edit *edit, json_t *document, struct rt_why *why) {
+    const struct mqtt_job *job = rt_container_of(edit, struct mqtt_job, edit);
+    (void)why;
+    mqtt_former_rules_set_ends(document, job->replaced, job->search.ends);
+    former_rules_trim(job, document);
+    return RT_OK;
+}
+
+static void on_ends_stored(struct broker_document_edit *edit, enum broker_manage_error error,
+                           const char *why) {
+    struct mqtt_job *job = rt_container_of(edit, struct mqtt_job, edit);
+    if (error)
+        rt_log_warn("mqtt", "former rules apply by publish time namespace=%s why=%s",
+                    job->call->space, why);
+    mqtt_job_answer(job, NULL);
+}
+
+static void on_ends(struct mqtt_ends_search *search) {
+    struct mqtt_job *job = rt_container_of(search, struct mqtt_job, search);
+    job->edit = (struct broker_document_edit){.change = ends_change, .done = on_ends_stored};
+    broker_document_edit_start(&job->edit, job->server->service, MQTT_DOCUMENT_NAME,
+                               job->call->space);
+}
+
+static void ends_find(struct mqtt_job *job) {
+    struct mqtt_document *former = rt_arena_zero(&job->arena, 1, sizeof(*former));
+    if (!job->replaced || mqtt_document_parse(job->replaced, job->space, &job->arena, former, NULL))
+        return mqtt_job_answer(job, NULL);
+    mqtt_ends_search_start(&job->search, job->server->service, former, on_ends);
+}
+
+static void former_rules_keep(struct mqtt_job *job, json_t *document) {
+    const json_t *stored = json_object_get(document, "rules");
+    const json_t *wanted = json_object_get(job->result, "rules");
+    bool are_empty = !json_array_size(stored) && !json_array_size(wanted);
+    if (!wanted || are_empty || json_equal(stored, wanted)) return;
+    uint64_t now_ms = rt_machine_wall_ns(rt_loop_machine(job->server->loop)) / RT_NS_PER_MS;
+    json_decref(job->replaced);
+    job->replaced = mqtt_former_rules_add(document, now_ms);
+}
+
 // STORING. `result` has the members that change; null removes one.
 
 static rt_err members_change(struct broker_document_edit *edit, json_t *document,
                              struct rt_why *why) {
-    const struct mqtt_job *job = rt_container_of(edit, struct mqtt_job, edit);
+    struct mqtt_job *job = rt_container_of(edit, struct mqtt_job, edit);
     const char *key;
     json_t *value;
     (void)why;
+    former_rules_keep(job, document);
     json_object_foreach(job->result, key, value) {
         if (json_is_null(value))
             json_object_del(document, key);
         else
             json_object_set(document, key, value);
     }
+    former_rules_trim(job, document);
     return RT_OK;
 }
 
@@ -45,7 +99,7 @@ static void on_stored(struct broker_document_edit *edit, enum broker_manage_erro
     if (error) return mqtt_job_refuse(job, error, "%s", why);
     rt_log_info("mqtt", "changed a namespace namespace=%s operation=%s", job->call->space,
                 job->call->operation);
-    mqtt_job_answer(job, NULL);
+    ends_find(job);
 }
 
 static void members_store(struct mqtt_job *job) {

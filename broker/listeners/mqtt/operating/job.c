@@ -30,6 +30,8 @@ static void job_free(struct broker_operator_call *call) {
     mqtt_rules_watch_end(&job->watch);
     broker_document_edit_abandon(&job->edit);
     broker_permission_abandon(&job->permission);
+    mqtt_ends_search_fini(&job->search);
+    json_decref(job->replaced);
     json_decref(job->question);
     json_decref(job->answers);
     json_decref(job->result);

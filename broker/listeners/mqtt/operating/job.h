@@ -5,6 +5,7 @@
 #define GEMINGA_BROKER_LISTENERS_MQTT_OPERATING_JOB_H
 
 #include "broker/listeners/mqtt/core/server.h"
+#include "broker/listeners/mqtt/operating/ends.h"
 #include "broker/listeners/mqtt/operating/questions.h"
 #include "broker/listeners/mqtt/rules/watch.h"
 #include "broker/service/documents/edit.h"
@@ -26,6 +27,8 @@ struct mqtt_job {
     struct mqtt_rules_watch watch;
     struct broker_document_edit edit;
     struct broker_permission permission;
+    json_t *replaced;  // the item of former rules that `edit` has added
+    struct mqtt_ends_search search;
 
     mqtt_job_fn *next;  // private from here
     struct rt_timer deadline, retry;

@@ -190,6 +190,32 @@ static bool number_parse(struct rt_bytes text, uint32_t max, uint32_t *number) {
     return text.size > 0;
 }
 
+// Returns the name of the partition's topic. `index` is left alone if the topic has no partitions.
+static struct rt_bytes partition_split(struct rt_bytes name, uint32_t *index) {
+    const struct rt_bytes mark = RT_BYTES_LITERAL("-partition-");
+    size_t size = name.size;
+    while (size && name.data[size - 1] >= '0' && name.data[size - 1] <= '9') size--;
+    bool is_partition = size > mark.size &&
+                        rt_bytes_starts_with(rt_bytes_skip(name, size - mark.size), mark) &&
+                        number_parse(rt_bytes_skip(name, size), INT32_MAX, index);
+    return is_partition ? RT_BYTES(name.data, size - mark.size) : name;
+}
+
+// A message whose key does not map to its topic now keeps the name that earlier rules gave it.
+static struct rt_bytes name_find(const struct mqtt_rules *rules, struct rt_bytes partition,
+                                 const struct broker_message *message, struct rt_bytes key) {
+    uint32_t index = 0;
+    const struct rt_bytes topic = partition_split(partition, &index);
+    const struct rt_bytes present = name_by_rules(&rules->document, topic, key);
+    if (key.size && present.data == key.data) return key;
+    for (size_t i = 0; i < rules->former_count; i++) {
+        if (!mqtt_former_rules_cover(&rules->former[i], topic, index, message)) continue;
+        const struct rt_bytes name = name_by_rules(&rules->former[i].document, topic, key);
+        if (name.size) return name;
+    }
+    return present;
+}
+
 // An invalid value is left out.
 static void field_take(struct mqtt_conversion *conversion, enum field field, struct rt_bytes value,
                        struct mqtt_message *out) {
@@ -260,13 +286,13 @@ static void properties_take(struct mqtt_conversion *conversion,
 }
 
 bool mqtt_message_from_broker(struct mqtt_conversion *conversion, const struct mqtt_rules *rules,
-                              struct rt_bytes topic, const struct broker_message *message,
+                              struct rt_bytes partition, const struct broker_message *message,
                               struct mqtt_message *out) {
     if (message->is_damaged || message->is_too_large) return false;
     conversion_clear(conversion);
     bool is_device = is_from_device(rules, message->producer_name);
     struct rt_bytes name = key_as_name(conversion, message);
-    if (!is_device) name = name_by_rules(&rules->document, topic, name);
+    if (!is_device) name = name_find(rules, partition, message, name);
     if (!name.size) return false;
     *out = (struct mqtt_message){.topic = name,
                                  .payload = rt_slice_bytes(message->payload),

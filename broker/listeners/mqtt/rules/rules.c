@@ -7,17 +7,19 @@
 
 // THE VALUE
 
-static bool setter_may(const struct mqtt_rules *rules, const struct mqtt_rule *rule,
-                       enum broker_action action) {
+static bool setter_may(const struct mqtt_rules *rules, struct broker_role_names setter,
+                       const struct mqtt_rule *rule, enum broker_action action) {
     const struct broker_access access = mqtt_rule_access(rule, action);
-    return broker_document_snapshot_allows(&rules->snapshot, rules->document.set_by, &access);
+    return broker_document_snapshot_allows(&rules->snapshot, setter, &access);
 }
 
 // A rule within the tenant outlasts its setter, since every administrator could have set it.
-static bool is_suspended(const struct mqtt_rules *rules, const struct mqtt_rule *rule) {
+static bool is_suspended(const struct mqtt_rules *rules, struct broker_role_names setter,
+                         const struct mqtt_rule *rule) {
     if (!rules->snapshot.space_exists) return true;
-    return rule->is_foreign && ((rule->is_read && !setter_may(rules, rule, BROKER_CONSUME)) ||
-                                (rule->is_written && !setter_may(rules, rule, BROKER_PRODUCE)));
+    return rule->is_foreign &&
+           ((rule->is_read && !setter_may(rules, setter, rule, BROKER_CONSUME)) ||
+            (rule->is_written && !setter_may(rules, setter, rule, BROKER_PRODUCE)));
 }
 
 static size_t topic_index(const struct mqtt_rules *rules, struct rt_bytes name) {
@@ -27,7 +29,7 @@ static size_t topic_index(const struct mqtt_rules *rules, struct rt_bytes name) 
 }
 
 static void rule_activate(struct mqtt_rules *rules, struct mqtt_rule *rule) {
-    rule->is_suspended = is_suspended(rules, rule);
+    rule->is_suspended = is_suspended(rules, rules->document.set_by, rule);
     if (rule->is_suspended || rule->has_levels) return;
     size_t index = topic_index(rules, rule->topic.full);
     struct mqtt_data_topic *topic = &rules->topics[index];
@@ -37,6 +39,17 @@ static void rule_activate(struct mqtt_rules *rules, struct mqtt_rule *rule) {
     topic->is_written |= rule->is_written;
     topic->may_create = !rule->is_foreign;
     rule->listed = topic;
+}
+
+static void former_rules_read(struct mqtt_rules *rules) {
+    rules->former = mqtt_former_rules_parse(rules->snapshot.document, rules->snapshot.space,
+                                            &rules->arena, &rules->former_count);
+    for (size_t i = 0; i < rules->former_count; i++) {
+        const struct mqtt_document *document = &rules->former[i].document;
+        for (size_t j = 0; j < document->rule_count; j++)
+            document->rules[j].is_suspended =
+                is_suspended(rules, document->set_by, &document->rules[j]);
+    }
 }
 
 rt_err mqtt_rules_new(json_t *snapshot, struct mqtt_rules **rules, struct rt_why *why) {
@@ -54,6 +67,7 @@ rt_err mqtt_rules_new(json_t *snapshot, struct mqtt_rules **rules, struct rt_why
     self->topics = rt_arena_zero(&self->arena, document->rule_count, sizeof(*self->topics));
     rule_activate(self, &document->rules[document->rule_count - 1]);
     for (size_t i = 0; i + 1 < document->rule_count; i++) rule_activate(self, &document->rules[i]);
+    former_rules_read(self);
     *rules = self;
     return RT_OK;
 }

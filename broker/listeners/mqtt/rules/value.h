@@ -2,7 +2,7 @@
 #ifndef GEMINGA_BROKER_LISTENERS_MQTT_RULES_VALUE_H
 #define GEMINGA_BROKER_LISTENERS_MQTT_RULES_VALUE_H
 
-#include "broker/listeners/mqtt/rules/document.h"
+#include "broker/listeners/mqtt/rules/former.h"
 #include "broker/listeners/mqtt/rules/rules.h"
 
 struct mqtt_rules {
@@ -10,6 +10,8 @@ struct mqtt_rules {
     json_t *source;  // the snapshot, from which the members below borrow
     struct broker_document_snapshot snapshot;
     struct mqtt_document document;
+    struct mqtt_former_rules *former;  // oldest first
+    size_t former_count;
     struct mqtt_data_topic *topics;
     size_t topic_count;
     struct rt_arena arena;

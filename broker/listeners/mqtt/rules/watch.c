@@ -2,16 +2,21 @@
 
 #include "broker/listeners/mqtt/rules/value.h"
 
+static void spaces_add(const struct mqtt_document *document, json_t *spaces) {
+    for (size_t i = 0; i < document->rule_count; i++) {
+        const struct rt_bytes name = mqtt_rule_access(&document->rules[i], BROKER_LOOKUP).space;
+        json_object_setn_new(spaces, (const char *)name.data, name.size, json_null());
+    }
+}
+
 // An invalid document lists nothing here, and is reported when the value is made.
 static void spaces_list(const json_t *value, struct rt_bytes space, json_t *spaces) {
     struct rt_arena arena = {0};
     struct mqtt_document document;
-    size_t count =
-        mqtt_document_parse(value, space, &arena, &document, NULL) ? 0 : document.rule_count;
-    for (size_t i = 0; i < count; i++) {
-        const struct rt_bytes name = mqtt_rule_access(&document.rules[i], BROKER_LOOKUP).space;
-        json_object_setn_new(spaces, (const char *)name.data, name.size, json_null());
-    }
+    size_t count = 0;
+    const struct mqtt_former_rules *former = mqtt_former_rules_parse(value, space, &arena, &count);
+    if (!mqtt_document_parse(value, space, &arena, &document, NULL)) spaces_add(&document, spaces);
+    for (size_t i = 0; i < count; i++) spaces_add(&former[i].document, spaces);
     rt_arena_fini(&arena);
 }
 
