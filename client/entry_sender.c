@@ -14,6 +14,12 @@ static const char replicator_prefix[] = "pulsar.repl", persistent[] = "persisten
 
 enum { HEAD_ROOM = 10 * 1024 - 64 };  // Pulsar's padding of frames, less the command
 
+static bool confirms_positions(const struct client_sender *sender) {
+    return sender->link.client->options.is_replicator && sender->link.channel->confirms_positions &&
+           rt_bytes_starts_with(rt_buf_bytes(&sender->name), rt_bytes_of(replicator_prefix)) &&
+           rt_bytes_starts_with(rt_bytes_of(sender->link.topic), rt_bytes_of(persistent));
+}
+
 // SENDING
 
 client_result client_sender_send_entry(struct client_sender *sender,
@@ -24,7 +30,9 @@ client_result client_sender_send_entry(struct client_sender *sender,
     if (!sender->sends_entries && has_messages) return CLIENT_INVALID;
     client_result refusal = client_pending_refusal(sender, entry->bytes.size);
     if (refusal) return refusal;
-    if (client_replicated_entry_make(entry, &made)) return CLIENT_INVALID;
+    bool is_by_position = client_link_is_ready(&sender->link) && confirms_positions(sender);
+    enum client_copy_check check = is_by_position ? CLIENT_BY_POSITION : CLIENT_BY_SEQUENCE;
+    if (client_replicated_entry_make(entry, check, &made)) return CLIENT_INVALID;
     // A broker closes the connection, which all topics share, if a frame is too large.
     if (made.payload.size > sender->message_size_max ||
         made.head.size + made.payload.size > sender->message_size_max + HEAD_ROOM) {
@@ -71,12 +79,6 @@ static void entry_stored(struct client_sender *sender, struct client_pending_ent
                            .partition = sender->partition,
                            .batch_index = -1};
     client_pending_end(sender, pending, CLIENT_OK, &id);
-}
-
-static bool confirms_positions(const struct client_sender *sender) {
-    return sender->link.client->options.is_replicator && sender->link.channel->confirms_positions &&
-           rt_bytes_starts_with(rt_buf_bytes(&sender->name), rt_bytes_of(replicator_prefix)) &&
-           rt_bytes_starts_with(rt_bytes_of(sender->link.topic), rt_bytes_of(persistent));
 }
 
 static bool marker_receipt(struct client_sender *sender,

@@ -1,9 +1,11 @@
 #include "client/replicated_entry.h"
 
+#include "proto/pulsar/metadata_fields.h"
 #include "proto/pulsar/pulsar.h"
 
 // Fields of MessageMetadata.
 enum {
+    PRODUCER_NAME = 1,
     SEQUENCE_ID = 2,
     PROPERTIES = 4,
     REPLICATED_FROM = 5,
@@ -86,12 +88,42 @@ static void field_read(const struct proto_pb_item *item, struct client_replicate
     }
 }
 
+static bool is_unnumbered(struct rt_bytes metadata) {
+    struct rt_reader r = rt_reader_over(metadata);
+    struct proto_pb_item item;
+    while (proto_pb_next(&r, &item)) {
+        if (item.number == PROTO_METADATA_HIGHEST_SEQUENCE_ID)
+            return item.value == PROTO_METADATA_UNNUMBERED;
+    }
+    return false;
+}
+
+// The sequence ids of unnumbered entries do not rise, so the destination would drop them as copies.
+// Their ledger becomes their producer. Its date tells it from a ledger of before a restore.
+static void numbering_write(struct rt_writer *w, const struct client_entry *source) {
+    struct rt_buf name = {0};
+    rt_buf_append(&name, source->replicated_from);
+    rt_buf_print(&name, "-ledger-%lld-%llu", (long long)source->ledger,
+                 (unsigned long long)source->ledger_ms);
+    bytes_write(w, PRODUCER_NAME, rt_buf_bytes(&name));
+    rt_write_varint(w, SEQUENCE_ID << 3 | PROTO_PB_VARINT);
+    rt_write_varint(w, (uint64_t)source->entry);
+    rt_buf_fini(&name);
+}
+
 // Copies the fields one by one, so that fields which this version does not know are kept.
 static rt_err metadata_write(struct rt_bytes metadata, const struct client_entry *source,
-                             struct client_replicated_entry *made, struct rt_writer *w) {
+                             enum client_copy_check check, struct client_replicated_entry *made,
+                             struct rt_writer *w) {
     struct rt_reader r = rt_reader_over(metadata);
     struct proto_pb_item item;
     bool has_origin = source->is_final;
+    bool renumbers = check == CLIENT_BY_SEQUENCE && !source->is_final && !source->is_shadow &&
+                     source->ledger >= 0 && is_unnumbered(metadata);
+    if (renumbers) {
+        numbering_write(w, source);
+        made->sequence_id = (uint64_t)source->entry;
+    }
     for (;;) {
         size_t from = metadata.size - rt_reader_left(&r);
         bool has_field = proto_pb_next(&r, &item);
@@ -100,6 +132,7 @@ static rt_err metadata_write(struct rt_bytes metadata, const struct client_entry
             has_origin = true;
         }
         if (!has_field) return rt_reader_failed(&r) ? RT_EPROTO : RT_OK;
+        if (renumbers && (item.number == PRODUCER_NAME || item.number == SEQUENCE_ID)) continue;
         field_read(&item, made);
         if (source->is_final) continue;
         if (item.number == REPLICATED_FROM || item.number == TXNID_LEAST_BITS ||
@@ -113,7 +146,7 @@ static rt_err metadata_write(struct rt_bytes metadata, const struct client_entry
     }
 }
 
-rt_err client_replicated_entry_make(const struct client_entry *source,
+rt_err client_replicated_entry_make(const struct client_entry *source, enum client_copy_check check,
                                     struct client_replicated_entry *made) {
     struct proto_pulsar_entry parts;
     struct rt_buf metadata = {0};
@@ -122,7 +155,7 @@ rt_err client_replicated_entry_make(const struct client_entry *source,
     rt_err err = proto_pulsar_entry_decode(rt_slice_bytes(source->bytes), &parts);
     // The new checksum would hide damage, so the old one is checked.
     if (!err && !source->is_final && !proto_pulsar_entry_is_intact(&parts)) err = RT_ECORRUPT;
-    if (!err) err = metadata_write(parts.metadata, source, made, &w);
+    if (!err) err = metadata_write(parts.metadata, source, check, made, &w);
     if (!err) made->payload = parts.payload;
     if (!err && source->is_final) {
         rt_buf_append(&made->head,

@@ -9,17 +9,20 @@
 struct client_replicated_entry {
     struct rt_buf head;       // checksum and metadata
     struct rt_bytes payload;  // borrowed from the source entry
-    uint64_t sequence_id;     // of the original producer
+    uint64_t sequence_id;     // as in `head`
     int32_t message_count;
     bool is_chunk;
     bool is_marker;              // written by a broker, for brokers
     bool is_replication_marker;  // one of the markers of replicated subscriptions
 };
 
+// What the destination recognises a copy by.
+enum client_copy_check { CLIENT_BY_POSITION, CLIENT_BY_SEQUENCE };
+
 // RT_EPROTO: the entry is malformed. RT_ECORRUPT: its checksum is wrong. On success the caller
 // frees `head`.
 RT_CHECK
-rt_err client_replicated_entry_make(const struct client_entry *source,
+rt_err client_replicated_entry_make(const struct client_entry *source, enum client_copy_check check,
                                     struct client_replicated_entry *made);
 
 #endif

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "client/replicated_entry.h"
+#include "proto/pulsar/metadata_fields.h"
 #include "proto/pulsar/pulsar.h"
 
 #define STORED "0e0170a2f62c0000000f0a02703110041880d095ffbc3148026869"
@@ -40,7 +41,7 @@ Test(client_replicated_entry, a_replicated_entry_has_the_bytes_that_pulsar_sends
     struct rt_buf stored = from_hex(STORED), sent = from_hex(SENT);
     struct client_entry source = source_of(rt_buf_bytes(&stored));
     struct client_replicated_entry made;
-    cr_assert(!client_replicated_entry_make(&source, &made));
+    cr_assert(!client_replicated_entry_make(&source, CLIENT_BY_SEQUENCE, &made));
     struct rt_buf bytes = whole(&made);
     cr_assert(rt_bytes_equal(rt_buf_bytes(&bytes), rt_buf_bytes(&sent)));
     cr_assert_eq(made.sequence_id, 4);
@@ -54,7 +55,7 @@ Test(client_replicated_entry, markers_of_replicated_subscriptions_are_recognised
     struct rt_buf marker = from_hex(MARKER);
     struct client_entry source = source_of(rt_buf_bytes(&marker));
     struct client_replicated_entry made;
-    cr_assert(!client_replicated_entry_make(&source, &made));
+    cr_assert(!client_replicated_entry_make(&source, CLIENT_BY_SEQUENCE, &made));
     cr_assert(made.is_marker && made.is_replication_marker);
     rt_buf_fini(&made.head);
     rt_buf_fini(&marker);
@@ -95,7 +96,7 @@ Test(client_replicated_entry, replication_changes_only_the_fields_that_belong_to
     struct proto_pulsar_metadata now;
     struct rt_arena arena = {0};
     source.schema_version = RT_BYTES_LITERAL("new");
-    cr_assert(!client_replicated_entry_make(&source, &made));
+    cr_assert(!client_replicated_entry_make(&source, CLIENT_BY_SEQUENCE, &made));
     cr_assert(made.is_chunk && made.message_count == 6);
     struct rt_buf bytes = whole(&made);
     cr_assert(!proto_pulsar_entry_decode(rt_buf_bytes(&bytes), &parts));
@@ -117,10 +118,10 @@ Test(client_replicated_entry, a_damaged_or_truncated_entry_is_not_replicated) {
         struct client_entry source = source_of(rt_buf_bytes(&stored));
         struct client_replicated_entry made;
         stored.data[i] ^= 1;
-        cr_assert(client_replicated_entry_make(&source, &made), "byte %zu", i);
+        cr_assert(client_replicated_entry_make(&source, CLIENT_BY_SEQUENCE, &made), "byte %zu", i);
         stored.data[i] ^= 1;
         source.bytes.size = i;
-        cr_assert(client_replicated_entry_make(&source, &made), "%zu bytes", i);
+        cr_assert(client_replicated_entry_make(&source, CLIENT_BY_SEQUENCE, &made), "%zu bytes", i);
     }
     rt_buf_fini(&stored);
 }
@@ -129,9 +130,36 @@ Test(client_replicated_entry, the_position_of_an_earlier_journey_is_replaced) {
     struct rt_buf sent = from_hex(SENT);
     struct client_entry source = source_of(rt_buf_bytes(&sent));
     struct client_replicated_entry made;
-    cr_assert(!client_replicated_entry_make(&source, &made));
+    cr_assert(!client_replicated_entry_make(&source, CLIENT_BY_SEQUENCE, &made));
     struct rt_buf bytes = whole(&made);
     cr_expect(rt_bytes_equal(rt_buf_bytes(&bytes), rt_buf_bytes(&sent)));
     rt_buf_fini(&bytes);
     rt_buf_fini(&sent);
+}
+
+static void numbering_expect(enum client_copy_check check, const char *name, uint64_t sequence) {
+    const struct proto_pulsar_metadata metadata = {.producer_name = RT_BYTES_LITERAL("p"),
+                                                   .highest_sequence_id = PROTO_METADATA_UNNUMBERED,
+                                                   .has_highest_sequence_id = true};
+    struct rt_buf stored = entry_of(&metadata, false);
+    struct client_entry source = source_of(rt_buf_bytes(&stored));
+    struct client_replicated_entry made;
+    struct proto_pulsar_entry parts;
+    struct proto_pulsar_metadata sent;
+    struct rt_arena arena = {0};
+    source.ledger_ms = 77;
+    cr_assert(!client_replicated_entry_make(&source, check, &made));
+    struct rt_buf bytes = whole(&made);
+    cr_assert(!proto_pulsar_entry_decode(rt_buf_bytes(&bytes), &parts));
+    cr_assert(!proto_pb_decode(&proto_pulsar_metadata_message, parts.metadata, &arena, &sent));
+    cr_assert(rt_bytes_equal(sent.producer_name, rt_bytes_of(name)));
+    cr_assert(sent.sequence_id == sequence && made.sequence_id == sequence);
+    rt_arena_fini(&arena);
+    rt_buf_fini(&bytes);
+    rt_buf_fini(&stored);
+}
+
+Test(client_replicated_entry, an_unnumbered_entry_is_numbered_only_where_sequence_ids_count) {
+    numbering_expect(CLIENT_BY_SEQUENCE, "A-ledger-3-77", 9);
+    numbering_expect(CLIENT_BY_POSITION, "p", 0);
 }

@@ -92,6 +92,20 @@ class WithApache(unittest.TestCase):
         self.apache.ask("PUT", f"{path}/compaction")  # it decodes each message, as Java's client does
         wait_until("the compaction", lambda: self.apache.ask("GET", f"{path}/compaction")["status"] == "SUCCESS")
 
+    def test_apache_takes_no_batch_of_a_kafka_producer_for_a_copy(self):
+        path = "persistent/public/default/batches"
+        self.ours.ask("PUT", path)
+        consumer = self.clients[0].subscribe("batches", "s")
+        for is_idempotent in (False, True):
+            producer = confluent_kafka.Producer({"bootstrap.servers": self.ours.bootstrap, "batch.num.messages": 1,
+                                                 "enable.idempotence": is_idempotent})
+            texts = [f"{is_idempotent}-{number}" for number in range(20)]
+            for text in texts:
+                producer.produce("batches", text)
+            self.assertEqual(producer.flush(PATIENCE_S), 0)
+            self.assertCountEqual(take(consumer, len(texts)), texts)
+            self.ours.ask("PUT", f"{path}/unload")  # entry ids begin again in the next ledger
+
     def test_partitioned_topics_are_created_on_the_other_side(self):
         for at, name in enumerate(("pa", "pb")):
             self.regions[at].ask("PUT", f"persistent/public/default/{name}/partitions", 2)
