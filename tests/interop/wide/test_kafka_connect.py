@@ -36,13 +36,19 @@ class Connect(unittest.TestCase):
         self.addCleanup(self.process.kill)
 
     def until(self, what, condition):
+        errors = []
+
         def holds():
-            with contextlib.suppress(OSError, KafkaException):
+            try:
                 return self.process.poll() is not None or condition()
+            except (OSError, KafkaException) as error:
+                errors.append(error)
+                return False
         with contextlib.suppress(TimeoutError):
             if wait_until(what, holds, PATIENCE_S) and self.process.poll() is None:
                 return
-        self.fail(f"not so: {what}\n{(self.folder / 'log').read_text(errors='replace')[-8000:]}")
+        log = (self.folder / "log").read_text(errors="replace")
+        self.fail(f"not so: {what}; {len(errors)} errors, the last: {errors[-1:]}\n{log[-8000:]}")
 
     def consumer(self, bootstrap, group):
         config = {"bootstrap.servers": bootstrap, "group.id": group, "enable.auto.commit": False, "log_level": 0}
@@ -145,9 +151,13 @@ class Connect(unittest.TestCase):
                                   for one in copies if one.partition() == partition)
             self.assertTrue(list(found) == [(n, b"key", n + 1, ("h", b"\xff")) for n in numbers[partition::PARTITIONS]])
         old_group.commit(offsets=places(numbers.stop // PARTITIONS), asynchronous=False)
-        self.until("the group's offsets are translated", lambda: all(
-            place.offset == new_group.get_watermark_offsets(place, 5)[1]
-            for place in new_group.committed(places(0), 5)))
+
+        def has_no_lag():
+            # For watermarks librdkafka relies on the leaders in its cache, even if their broker has left since.
+            new_group.list_topics("orders", 5)
+            return all(place.offset == new_group.get_watermark_offsets(place, 5)[1]
+                       for place in new_group.committed(places(0), 5))
+        self.until("the group's offsets are translated", has_no_lag)
         admin = AdminClient({"bootstrap.servers": self.servers.bootstrap})
         configs, = admin.describe_configs([ConfigResource("topic", "orders")]).values()
         self.assertEqual(configs.result()["retention.ms"].value, "-1")
