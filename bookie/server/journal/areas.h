@@ -3,7 +3,7 @@
 // An area is a slab in which batches follow each other, each aligned to a page. It is used again
 // when all references to it are dropped, which is after the flush of its entries. Areas are kept
 // for that, because the kernel has to zero each page of new memory. Surplus ones are freed after a
-// few seconds.
+// second or two.
 #ifndef GEMINGA_BOOKIE_SERVER_JOURNAL_AREAS_H
 #define GEMINGA_BOOKIE_SERVER_JOURNAL_AREAS_H
 

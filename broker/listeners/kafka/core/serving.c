@@ -8,7 +8,7 @@ enum {
     LENGTH_BYTES = 4,
     LOGIN_FRAME_BYTES_MAX = 512 << 10,
     LOGIN_MS = 30000,
-    RUNNING_BYTES_MAX = 4 << 20,  // a connection with more in its requests is not read
+    RUNNING_BYTES_MAX = 8 << 20,  // a connection with more in its requests is not read
     OUTPUT_BYTES_MAX = 256 << 20,
     TEXTS_BYTES = 128,
     COMMON_NAME_SIZE = 256
