@@ -181,6 +181,19 @@ static bool adopted_turns(struct allowance *allowance, struct real_loop_driver *
     }
 }
 
+// jemalloc's; NULL with another allocator.
+extern int mallctl(const char *name, void *old_value, size_t *old_size, void *new_value,
+                   size_t new_size) __attribute__((weak));
+
+// Where all threads share one arena, gives this thread its own, so that loops share no lock.
+static void arena_separate(void) {
+    unsigned shared = 0, arena = 0;
+    size_t size = sizeof(unsigned);
+    if (!mallctl || mallctl("opt.narenas", &shared, &size, NULL, 0) || shared > 1) return;
+    if (mallctl("arenas.create", &arena, &size, NULL, 0)) return;
+    mallctl("thread.arena", NULL, NULL, &arena, sizeof(arena));  // or it stays in the shared one
+}
+
 static void adopt(struct allowance *allowance, struct real_loop_driver *driver) {
     // If this fails, the thread that runs the loop finds the posted task.
     while (loop_take(driver)) {
@@ -243,6 +256,7 @@ void real_loop_driver_start(struct real_loop_driver *driver) {
     char name[16];
     snprintf(name, sizeof(name), "loop-%u", rt_loop_index(driver->loop) % 1000000);
     loop_give_back(driver, true);
+    if (rt_loop_index(driver->loop) > 0) arena_separate();
     driver->thread = real_thread_start(name, thread_run, driver);
 }
 
