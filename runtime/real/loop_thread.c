@@ -118,8 +118,22 @@ static bool thread_may_end(struct real_loop_driver *driver) {
     return atomic_compare_exchange_strong(&driver->state, &idle, LOOP_STOPPED);
 }
 
+// jemalloc's; NULL with another allocator.
+extern int mallctl(const char *name, void *old_value, size_t *old_size, void *new_value,
+                   size_t new_size) __attribute__((weak));
+
+// Where all threads share one arena, gives this thread its own, so that loops share no lock.
+static void arena_separate(void) {
+    unsigned shared = 0, arena = 0;
+    size_t size = sizeof(unsigned);
+    if (!mallctl || mallctl("opt.narenas", &shared, &size, NULL, 0) || shared > 1) return;
+    if (mallctl("arenas.create", &arena, &size, NULL, 0)) return;
+    mallctl("thread.arena", NULL, NULL, &arena, sizeof(arena));  // or it stays in the shared one
+}
+
 static void thread_run(void *argument) {
     struct real_loop_driver *driver = argument;
+    if (rt_loop_index(driver->loop) > 0) arena_separate();
     prctl(PR_SET_TIMERSLACK, TIMER_SLACK_NS);
     while (!thread_may_end(driver)) {
         if (loop_is_due(driver) && loop_take(driver)) {
@@ -179,19 +193,6 @@ static bool adopted_turns(struct allowance *allowance, struct real_loop_driver *
         bool more = rt_loop_turn(driver->loop, true);
         if (!may_go_on(allowance) || !more) return more;
     }
-}
-
-// jemalloc's; NULL with another allocator.
-extern int mallctl(const char *name, void *old_value, size_t *old_size, void *new_value,
-                   size_t new_size) __attribute__((weak));
-
-// Where all threads share one arena, gives this thread its own, so that loops share no lock.
-static void arena_separate(void) {
-    unsigned shared = 0, arena = 0;
-    size_t size = sizeof(unsigned);
-    if (!mallctl || mallctl("opt.narenas", &shared, &size, NULL, 0) || shared > 1) return;
-    if (mallctl("arenas.create", &arena, &size, NULL, 0)) return;
-    mallctl("thread.arena", NULL, NULL, &arena, sizeof(arena));  // or it stays in the shared one
 }
 
 static void adopt(struct allowance *allowance, struct real_loop_driver *driver) {
@@ -256,7 +257,6 @@ void real_loop_driver_start(struct real_loop_driver *driver) {
     char name[16];
     snprintf(name, sizeof(name), "loop-%u", rt_loop_index(driver->loop) % 1000000);
     loop_give_back(driver, true);
-    if (rt_loop_index(driver->loop) > 0) arena_separate();
     driver->thread = real_thread_start(name, thread_run, driver);
 }
 
