@@ -34,7 +34,7 @@ MAY_INCLUDE = {
 # the files of the folder itself.
 ORDER = {
     "runtime": (".", "compression", "digest", "text", "config", "metrics", "tls", "http", "real", "sim"),
-    "proto": (".", "protobuf", "pulsar", "bookkeeper", "zookeeper", "kafka", "mqtt"),
+    "proto": (".", "protobuf", "pulsar", "bookkeeper", "zookeeper", "kafka", "mqtt", "amqp"),
     "cli": ("shared", "zk", "messages", "perf", "admin", "status", "bookie", "servers", "migrate", "keeper",
             "."),
     "broker/storage": ("objects", "log", "offload", "."),
@@ -42,6 +42,7 @@ ORDER = {
     "broker/catalog": ("avro", "policies", "schemas", "topic_policies"),
     "broker/listeners/kafka": ("core", "topics", "security", "fetch", "groups", "assigned", "shares",
                                "transactions", "produce", "."),
+    "broker/listeners/amqp": ("core", "routing", "topology", "link", "backlog", "queue", "session", "management", "."),
     "broker/listeners/mqtt": ("core", "rules", "link", "front", "log", "feed", "publishing", "retained", "groups",
                               "sessions", "shard", "operating", "."),
     "broker/listeners/pulsar": (".", "front"),

@@ -1,0 +1,26 @@
+// AMQP's listener on one loop.
+//
+// Loop: `loop`. The servers of all loops stay in memory until the listener is destroyed.
+#ifndef GEMINGA_BROKER_LISTENERS_AMQP_CORE_SERVER_H
+#define GEMINGA_BROKER_LISTENERS_AMQP_CORE_SERVER_H
+
+#include "broker/service/listener.h"
+
+struct amqp_server {
+    struct rt_loop *loop;
+    struct broker_service *service;
+    const struct broker_listener *listener;
+    const struct amqp_settings *settings;
+    struct amqp_server *all;  // one for each service
+    bool is_stopping;
+
+    // The state of each folder.
+    struct amqp_topology *topology;
+    struct amqp_links *links;
+    struct amqp_backlogs *backlogs;
+    struct amqp_queues *queues;
+    struct amqp_sessions *sessions;
+    struct amqp_management *management;
+};
+
+#endif
