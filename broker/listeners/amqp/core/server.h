@@ -19,6 +19,7 @@ struct amqp_server {
     struct amqp_links *links;
     struct amqp_backlogs *backlogs;
     struct amqp_queues *queues;
+    const struct amqp_queue_host *queue_host;  // how links reach `queues`
     struct amqp_sessions *sessions;
     struct amqp_management *management;
 };

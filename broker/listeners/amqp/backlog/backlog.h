@@ -1,0 +1,112 @@
+// The messages of one queue, in memory or in a topic. A message is
+//
+//   [delayed] -> ready -> taken -> acknowledged
+//
+// A taken message never becomes ready again at this owner: the queue keeps the ids of requeued
+// messages, and fetches their bodies. Expiry, limits and dead letters are the queue's work, too.
+//
+// No event or completion runs within a call of the queue, and none calls the backlog.
+// Each started operation completes once, before `closed`.
+//
+// Loop: the queue's.
+#ifndef GEMINGA_BROKER_LISTENERS_AMQP_BACKLOG_BACKLOG_H
+#define GEMINGA_BROKER_LISTENERS_AMQP_BACKLOG_BACKLOG_H
+
+#include "broker/listeners/amqp/core/queue_events.h"
+
+struct amqp_queue_terms;
+
+struct amqp_backlog_item {
+    struct amqp_message_id id;
+    struct amqp_message *message;
+    uint64_t ready_ms;   // wall time at which it was stored or became due; its TTL starts there
+    uint32_t failures;   // from `note_failures` at an earlier owner
+    bool was_delivered;  // an earlier owner may have taken it, or it may be a copy
+};
+
+struct amqp_backlog_counts {
+    // Includes messages that are not read yet, and an append from its `appended` on. While it is
+    // above 0, `peek` has a message or `changed` follows.
+    uint64_t ready;
+    uint64_t ready_bytes;  // of bodies; it has to be exact only if the terms limit it
+    uint64_t delayed;
+};
+
+// What a queue leaves to its next owner. It is stored soon after a change, and at an unload.
+struct amqp_backlog_notes {
+    uint32_t holders;  // consumers that would claim their place or messages
+    bool has_had_consumer;
+};
+
+struct amqp_backlog_events {
+    // `is_exact`: the backlog is new, or its last owner has closed it in order.
+    void (*opened)(void *context, struct amqp_backlog_notes notes, bool is_exact);
+    // Once for each append, in their order, also after `lost` and `close`. RT_EREFUSED: this
+    // message alone was not stored. Other errors: it may be stored, and the backlog is lost.
+    void (*appended)(void *context, rt_err err);
+    void (*changed)(void *context);  // `peek` or `counts` may have a new result
+    // It could not be opened, or its topic was closed. The queue calls only `close` from now on.
+    void (*lost)(void *context, rt_err err);
+    void (*closed)(void *context);  // the last event; the backlog's memory is gone
+};
+
+struct amqp_backlog_op {
+    void (*done)(struct amqp_backlog_op *op, rt_err err);
+    uint64_t purged;                       // result of `purge`
+    const struct amqp_backlog_item *item;  // result of `fetch`, valid during `done`
+};
+
+struct amqp_backlog {
+    const struct amqp_backlog_kind *kind;
+};
+
+// Only `close` is called before `opened`.
+struct amqp_backlog_kind {
+    // Takes its own reference or copy. A delayed message is not ready before its time.
+    void (*append)(struct amqp_backlog *backlog, struct amqp_message *message,
+                   const struct amqp_publish_origin *origin);
+    struct amqp_backlog_counts (*counts)(struct amqp_backlog *backlog);  // called for each message
+
+    // Returns the oldest ready message of the highest priority, valid until `take` or the end of
+    // the callback. NULL: there is none, or it has to be read first. A backlog reads ahead only
+    // after a peek, and little while nothing is taken.
+    const struct amqp_backlog_item *(*peek)(struct amqp_backlog *backlog);
+    void (*take)(struct amqp_backlog *backlog);  // the message that `peek` has just returned
+    // Takes a ready message by its id, read or not. False: there is no such ready message.
+    bool (*claim)(struct amqp_backlog *backlog, struct amqp_message_id id);
+
+    // Returns a taken message if it is in memory, valid until the next call. Otherwise it returns
+    // NULL and starts `op`. RT_ENOTFOUND: an operator has removed the message for good. The queue
+    // tries again after other errors, and has about a hundred fetches under way.
+    const struct amqp_backlog_item *(*fetch)(struct amqp_backlog *backlog,
+                                             struct amqp_message_id id, struct amqp_backlog_op *op);
+    void (*ack)(struct amqp_backlog *backlog, struct amqp_message_id id);  // of a taken message
+    // Keeps for later owners how often a taken message has come back. Only for quorum queues.
+    void (*note_failures)(struct amqp_backlog *backlog, struct amqp_message_id id, uint32_t count);
+    void (*note)(struct amqp_backlog *backlog, struct amqp_backlog_notes notes);
+    // A policy has changed the terms, which are borrowed during the call.
+    void (*set_terms)(struct amqp_backlog *backlog, const struct amqp_queue_terms *terms);
+
+    // Completes when all earlier acknowledgements are stored.
+    void (*flush)(struct amqp_backlog *backlog, struct amqp_backlog_op *op);
+    // Removes all ready messages, then flushes. The queue takes nothing meanwhile.
+    void (*purge)(struct amqp_backlog *backlog, struct amqp_backlog_op *op);
+    // With `deletes` the queue's record is gone, and `closed` waits for an attempt to delete the
+    // topic.
+    void (*close)(struct amqp_backlog *backlog, bool deletes);
+};
+
+struct amqp_backlog_options {  // `address` and `terms` are borrowed during the call
+    struct amqp_server *server;
+    struct amqp_queue_address address;
+    const struct amqp_queue_terms *terms;
+    const struct amqp_backlog_events *events;
+    void *context;
+};
+
+// Neither fails: `opened` or `lost` follows, unless the backlog is closed before.
+struct amqp_backlog *amqp_memory_backlog_open(const struct amqp_backlog_options *options);
+// Creates the topic and the subscription of a new queue.
+struct amqp_backlog *amqp_topic_backlog_open(const struct amqp_backlog_options *options);
+
+#endif
