@@ -1,4 +1,4 @@
-"""What the servers of kafka_servers.py and mqtt_servers.py share."""
+"""What the servers of amqp_servers.py, kafka_servers.py and mqtt_servers.py share."""
 
 import re
 import signal

@@ -1,16 +1,11 @@
 """Any MQTT server as a process on loopback, and Mosquitto. Needs only Python's own modules."""
 
-import contextlib
 import getpass
-import os
-import signal
-import subprocess
-import tempfile
-from pathlib import Path
 
 from tests.interop.support.mqtt_wire import Client, Refused
+from tests.interop.support.processes import ServerProcess
 from tests.interop.support.registries import conda_forge
-from tests.interop.support.servers import START_TIMEOUT_S, free_ports, wait_until
+from tests.interop.support.servers import free_ports, wait_until
 
 UNAVAILABLE = (0x03, 0x88, 0x89)  # codes of CONNACK after which a device tries again
 
@@ -39,47 +34,13 @@ def mosquitto_program(name):
     return str(next(conda_forge("mosquitto", "mosquitto=2").glob(f"*bin/{name}")))
 
 
-class MqttProcess(MqttServer):
-    """A context manager. A subclass has command()."""
-
+class MqttProcess(MqttServer, ServerProcess):
     def __init__(self, parent=None):
-        self.own = tempfile.TemporaryDirectory(prefix="mqtt-", dir=parent)
-        self.folder, self.process, self.environment = Path(self.own.name), None, {}
+        super().__init__(parent)
         self.mqtt_port, = free_ports(1)
 
-    def __enter__(self):
-        try:
-            self.start()
-        except BaseException:
-            self.__exit__()
-            raise
-        return self
-
-    def __exit__(self, *_):
-        self.end(signal.SIGKILL)
-        self.own.cleanup()
-
-    def start(self):
-        with open(self.folder / "log", "ab") as log:
-            self.process = subprocess.Popen(self.command(), stdin=subprocess.DEVNULL, stdout=log, cwd=self.folder,
-                                            stderr=subprocess.STDOUT, env=os.environ | self.environment)
-        wait_until("the server accepts a client", self.serves)
-
-    def serves(self):
-        if self.process.poll() is not None:
-            raise RuntimeError(f"the server ended with {self.process.returncode}:\n{self.whole_log()[-4000:]}")
-        with contextlib.suppress(ConnectionError), Client(self.mqtt_port, version=4):
-            return True
-        return False
-
-    def whole_log(self):
-        return (self.folder / "log").read_text(errors="replace")
-
-    def end(self, number):
-        if self.process:
-            self.process.send_signal(number)
-            self.process.wait(START_TIMEOUT_S)
-            self.process = None
+    def probe(self):
+        return Client(self.mqtt_port, version=4)
 
 
 class Mosquitto(MqttProcess):
