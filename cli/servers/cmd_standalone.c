@@ -137,6 +137,16 @@ static rt_err mqtt_ports_override(struct process *p) {
     return broker_key_override(p, "mqttListeners", "--mqtt-port", listeners);
 }
 
+static rt_err amqp_ports_override(struct process *p) {
+    char listeners[sizeof("amqp://:65535")] = "", port[sizeof("65535")] = "";
+    if (p->config.amqp_port >= 0)
+        snprintf(listeners, sizeof(listeners), "amqp://:%hu", (uint16_t)p->config.amqp_port);
+    if (p->config.amqp_management_port >= 0)
+        snprintf(port, sizeof(port), "%hu", (uint16_t)p->config.amqp_management_port);
+    rt_err err = broker_key_override(p, "amqpListeners", "--amqp-port", listeners);
+    return err ? err : broker_key_override(p, "amqpAdminPort", "--amqp-management-port", port);
+}
+
 // Reads the keys of broker.conf and bookkeeper.conf from the same file and environment.
 static int tiers_config_open(struct process *p) {
     struct rt_config_extra extra = {.take = take_any};
@@ -155,6 +165,7 @@ static int tiers_config_open(struct process *p) {
         err = broker_key_override(p, "geminga.nngSubUrl", "--nng-sub-url", p->config.nng_sub_url);
     if (!err) err = kafka_port_override(p);
     if (!err) err = mqtt_ports_override(p);
+    if (!err) err = amqp_ports_override(p);
     if (err || bookie_err) return CLI_FAILED;
     source.argc = p->call->argc;
     source.argv = p->call->argv;

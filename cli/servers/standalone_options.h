@@ -13,9 +13,10 @@ struct standalone_config {
     bool serves_websockets;  // replaces the value in broker_config, whose default is false
     // These replace the keys of broker.conf unless they are empty.
     char *nng_url, *nng_push_url, *nng_sub_url;
-    int64_t kafka_port;                      // replaces kafkaListeners unless it is -1
-    int64_t mqtt_port, mqtt_websocket_port;  // replace mqttListeners unless both are -1
-    char *file;                              // configuration file; "": none
+    int64_t kafka_port;                       // replaces kafkaListeners unless it is -1
+    int64_t amqp_port, amqp_management_port;  // -1: the key of broker.conf counts
+    int64_t mqtt_port, mqtt_websocket_port;   // replace mqttListeners unless both are -1
+    char *file;                               // configuration file; "": none
     int64_t loops;
     uint64_t memory_bytes;
     int log_level;   // enum rt_log_level

@@ -4,7 +4,10 @@
 #ifndef GEMINGA_BROKER_LISTENERS_AMQP_CORE_SERVER_H
 #define GEMINGA_BROKER_LISTENERS_AMQP_CORE_SERVER_H
 
-#include "broker/service/listener.h"
+#include "broker/listeners/amqp/core/settings.h"
+#include "broker/listeners/amqp/core/statistics.h"
+
+#define AMQP_LISTENER "amqp"
 
 struct amqp_server {
     struct rt_loop *loop;
@@ -12,7 +15,7 @@ struct amqp_server {
     const struct broker_listener *listener;
     const struct amqp_settings *settings;
     struct amqp_server *all;  // one for each service
-    bool is_stopping;
+    bool is_stopping;         // The drain is over, and the topics are closed.
 
     // The state of each folder.
     struct amqp_topology *topology;
@@ -23,5 +26,10 @@ struct amqp_server {
     struct amqp_sessions *sessions;
     struct amqp_management *management;
 };
+
+static inline void amqp_count(const struct amqp_server *server, enum amqp_statistic statistic,
+                              int64_t more) {
+    if (more) broker_listener_count(server->listener, statistic, more);
+}
 
 #endif

@@ -1,0 +1,31 @@
+#include "broker/listeners/amqp/core/statistics.h"
+
+#define COUNTER(id, name, help) [AMQP_STATISTIC_##id] = {"geminga_amqp_" name "_total", help, false}
+#define GAUGE(id, name, help) [AMQP_STATISTIC_##id] = {"geminga_amqp_" name, help, true}
+
+const struct broker_statistic amqp_statistics[AMQP_STATISTICS] = {
+    // CONNECTIONS
+    GAUGE(CHANNELS, "channels", "Open channels."),
+    GAUGE(CONSUMERS, "consumers", "Consumers on these channels."),
+    GAUGE(BLOCKED, "blocked_connections", "Connections whose publishes wait for room."),
+    COUNTER(RECEIVED, "messages_received", "Messages that clients have published."),
+    COUNTER(UNROUTABLE, "messages_unroutable", "Published messages that matched no queue."),
+    COUNTER(REFUSED, "messages_refused", "Published messages that a queue did not take."),
+    COUNTER(SENT, "messages_sent", "Messages that were delivered to clients."),
+    COUNTER(CHANNEL_ERRORS, "channel_errors", "Channels that the broker closed with an error."),
+    COUNTER(CONNECTION_ERRORS, "connection_errors",
+            "Connections that the broker closed with an error."),
+    COUNTER(FAILED_LOGINS, "failed_logins", "Credentials that were refused."),
+    COUNTER(HEARTBEAT_TIMEOUTS, "heartbeat_timeouts",
+            "Connections that were closed because the client was silent."),
+
+    // VHOSTS AND THEIR RECORDS
+
+    // LINKS
+
+    // BACKLOGS
+
+    // QUEUES
+
+    // MANAGEMENT
+};

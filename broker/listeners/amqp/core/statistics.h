@@ -1,0 +1,36 @@
+// The AMQP listener's numbers in /metrics. amqp_count (server.h) adds to them.
+#ifndef GEMINGA_BROKER_LISTENERS_AMQP_CORE_STATISTICS_H
+#define GEMINGA_BROKER_LISTENERS_AMQP_CORE_STATISTICS_H
+
+#include "broker/service/listener.h"
+
+enum amqp_statistic {
+    // CONNECTIONS
+    AMQP_STATISTIC_CHANNELS,
+    AMQP_STATISTIC_CONSUMERS,
+    AMQP_STATISTIC_BLOCKED,
+    AMQP_STATISTIC_RECEIVED,
+    AMQP_STATISTIC_UNROUTABLE,
+    AMQP_STATISTIC_REFUSED,
+    AMQP_STATISTIC_SENT,
+    AMQP_STATISTIC_CHANNEL_ERRORS,
+    AMQP_STATISTIC_CONNECTION_ERRORS,
+    AMQP_STATISTIC_FAILED_LOGINS,
+    AMQP_STATISTIC_HEARTBEAT_TIMEOUTS,
+
+    // VHOSTS AND THEIR RECORDS
+
+    // LINKS
+
+    // BACKLOGS
+
+    // QUEUES
+
+    // MANAGEMENT
+
+    AMQP_STATISTICS
+};
+
+extern const struct broker_statistic amqp_statistics[AMQP_STATISTICS];
+
+#endif

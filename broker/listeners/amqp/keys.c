@@ -1,0 +1,82 @@
+// The listener's row, with its keys of broker.conf.
+#include "broker/listeners/amqp/core/server.h"
+#include "broker/listeners/amqp/listener.h"
+#include "runtime/text/comma_list.h"
+
+#define KEY(key, field, kind, standard, text)                                       \
+    .name = (key), .type = (kind), .offset = offsetof(struct amqp_settings, field), \
+    .fallback = (standard), .help = (text)
+#define TEXT(key, field, standard, text) KEY(key, field, RT_OPTION_TEXT, standard, text)
+#define NUMBER(key, field, standard, least, most, text) \
+    KEY(key, field, RT_OPTION_INT, standard, text), .min = (least), .max = (most)
+#define BYTES(key, field, standard, least, most, text) \
+    NUMBER(key, field, standard, least, most, text), .unit_bytes = 1
+#define MILLISECONDS(key, field, standard, least, text) \
+    NUMBER(key, field, standard, least, INT32_MAX, text), .unit_ns = RT_NS_PER_MS
+
+static const struct rt_option keys[] = {
+    // CONNECTIONS
+    {TEXT("amqpListeners", listeners, "",
+          "Ports for AMQP 0-9-1 clients, with commas: amqp://HOST:PORT or amqps://HOST:PORT. An "
+          "empty host is bindAddress.")},
+    {NUMBER("amqpMaxNoOfChannels", channels_max, "2047", 1, UINT16_MAX,
+            "Most channels of an AMQP connection.")},
+    {BYTES("amqpMaxFrameSize", frame_bytes_max, "128K", 4096, 16 << 20,
+           "Largest AMQP frame. A larger message takes several frames.")},
+    {NUMBER("amqpHeartBeat", heartbeat_s, "60", 0, UINT16_MAX,
+            "The heartbeat in seconds that AMQP clients are offered. The client decides.")},
+    {TEXT("geminga.amqpProduct", product, "Geminga", "The product that AMQP clients are told.")},
+    {TEXT("geminga.amqpVersion", version, "4.2.0",
+          "The version that AMQP clients are told. Some choose RabbitMQ's features by it.")},
+    {NUMBER("geminga.amqpMaxConsumersPerConnection", consumers_max, "65536", 1, INT32_MAX,
+            "Most consumers of an AMQP connection.")},
+    {MILLISECONDS("geminga.amqpHandshakeTimeoutMs", handshake_ms, "10000", 1,
+                  "An AMQP client has to log in and open a vhost within this time.")},
+    {MILLISECONDS("geminga.amqpConsumerTimeoutMs", consumer_timeout_ms, "1800000", 0,
+                  "An AMQP channel is closed if a delivery stays unacknowledged for this time, "
+                  "unless x-consumer-timeout gives another. 0: no limit.")},
+    {BYTES("geminga.amqpBufferBytes", buffer_bytes, "256M", 1 << 20, INT64_MAX,
+           "Memory for the messages that all AMQP clients are publishing, and again for their "
+           "sockets. Publishers are slowed when it runs short.")},
+    {BYTES("geminga.amqpMaxPendingPublishBytes", publish_bytes_max, "8M", 1024, 1 << 30,
+           "Publishes of an AMQP connection wait while this much is not stored yet.")},
+    {BYTES("geminga.amqpMaxTransactionBytes", transaction_bytes_max, "64M", 1024, INT64_MAX,
+           "Most uncommitted bytes in the transactions of an AMQP connection.")},
+
+    // VHOSTS AND THEIR RECORDS
+    {TEXT("amqpTenant", tenant, "public", "The tenant of AMQP vhosts that name none.")},
+    {TEXT("geminga.amqpVhosts", vhosts, "",
+          "Namespaces of AMQP vhosts with other names, with commas: VHOST=TENANT/NAMESPACE.")},
+
+    // LINKS
+
+    // BACKLOGS
+
+    // QUEUES
+
+    // MANAGEMENT
+    {NUMBER("amqpAdminPort", management_port, "-1", -1, UINT16_MAX,
+            "Port of RabbitMQ's management API, such as 15672. It needs amqpListeners. 0 takes a "
+            "free port, -1 none.")},
+};
+
+static bool settings_are_enabled(const void *values) {
+    const char *list = ((const struct amqp_settings *)values)->listeners;
+    return list && rt_comma_list_next(&list).size;
+}
+
+const struct broker_listener_kind broker_amqp_listener = {
+    .name = AMQP_LISTENER,
+    .keys = keys,
+    .key_count = sizeof(keys) / sizeof(keys[0]),
+    .settings_size = sizeof(struct amqp_settings),
+    .statistics = amqp_statistics,
+    .statistic_count = AMQP_STATISTICS,
+    .is_enabled = settings_are_enabled,
+    .open = amqp_listener_open,
+    .open_loop = amqp_listener_open_loop,
+    .listen = amqp_listener_listen,
+    .drain = amqp_listener_drain,
+    .close = amqp_listener_close,
+    .close_loop = amqp_listener_close_loop,
+    .destroy = amqp_listener_destroy};
