@@ -1,5 +1,5 @@
-// Calls with opaque bytes to the machine of a key, or to the owner of a topic, on whichever broker
-// that is. A call that stays in this broker is a post and needs no credentials. Another broker is
+// Calls with opaque bytes to the machine of a key, to the owner of a topic, or to a named broker.
+// A call that stays in this broker is a post and needs no credentials. Another broker is
 // asked with those of the brokerClient... keys, and serves only superusers.
 //
 // A call may run more than once, and after a refusal it may have run. Calls may overtake each
@@ -21,7 +21,7 @@ struct broker_remote_request {
     struct broker_service *service;
     void *context;  // of the handler on this loop
     struct rt_bytes key, bytes;
-    const struct broker_name *topic;  // for a handler without machines; it may not exist
+    const struct broker_name *topic;  // of a call to a topic's owner; it may not exist
     struct broker_machine *machine;   // for a handler with machines, like `state`
     void *state;
 };
@@ -48,6 +48,9 @@ struct broker_remote_call {
     const char *handler;
     struct rt_bytes key;    // selects the machine
     struct rt_bytes topic;  // for a handler without machines: the full name of a partition or topic
+    // In place of `topic`: the name of a broker (brokers.h), which may be this one. The handler runs
+    // there on a loop that `key` selects.
+    struct rt_bytes broker;
     struct rt_bytes bytes;
     // Runs once, in a later turn. The arguments are valid during the call. Failures on the way have
     // temporary reasons, but for BROKER_REASON_TOO_LARGE and BROKER_REASON_TOPIC_NAME.

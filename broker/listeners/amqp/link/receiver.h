@@ -1,0 +1,50 @@
+// A receiver takes messages from one queue: for one consumer, or for the gets of one channel. It
+// keeps its place and its unsettled messages when the queue moves, and waits for the queue for as
+// long as that takes.
+//
+//   open -> consume -> [cancel] -> close          open -> get, get, ... -> close
+//
+// Loop: the server's; links.h has the rules for callbacks.
+#ifndef GEMINGA_BROKER_LISTENERS_AMQP_LINK_RECEIVER_H
+#define GEMINGA_BROKER_LISTENERS_AMQP_LINK_RECEIVER_H
+
+#include "broker/listeners/amqp/link/links.h"
+
+struct amqp_receiver;
+struct amqp_held;  // an unsettled message; valid until it is settled or its receiver is closed
+
+struct amqp_receiver_events {
+    // Also for a get, just before its completion; `event->messages` is then the number that remain.
+    void (*delivered)(void *context, struct amqp_held *held, const struct amqp_queue_event *event);
+    // An accepted consumer has ended without a cancel: the queue was deleted, or has refused the
+    // consumer after a move. Its messages may still be settled. May be NULL for gets.
+    void (*cancelled)(void *context);
+};
+
+struct amqp_receiver *amqp_receiver_open(struct amqp_server *server,
+                                         const struct amqp_destination *queue,
+                                         const struct amqp_receiver_events *events, void *context);
+// The id by which amqp_queue_figures names it.
+uint64_t amqp_receiver_id(const struct amqp_receiver *receiver);
+
+// Called at most once. After any result but AMQP_QUEUE_OK the caller closes the receiver.
+void amqp_receiver_consume(struct amqp_receiver *receiver, const struct amqp_consume *consume,
+                           struct amqp_completion completion);
+// Credit in bytes is the only limit of the deliveries under way, so it should stay below a few MiB.
+// The calls of one turn are sent as one request.
+void amqp_receiver_credit(struct amqp_receiver *receiver, struct amqp_credit credit);
+// Deliveries may come until the completion, and none comes after it.
+void amqp_receiver_cancel(struct amqp_receiver *receiver, struct amqp_completion completion);
+void amqp_receiver_get(struct amqp_receiver *receiver, struct amqp_completion completion);
+
+void amqp_receiver_settle(struct amqp_receiver *receiver, struct amqp_held *held,
+                          enum amqp_outcome outcome);
+// Completes when the acknowledgements so far are stored.
+void amqp_receiver_flush(struct amqp_receiver *receiver, struct amqp_completion completion);
+
+// Ends every receiver, in any state, and requeues its unsettled messages. No event follows, but
+// open completions still run. This one runs when the receiver's acknowledgements are stored and an
+// auto-delete is done.
+void amqp_receiver_close(struct amqp_receiver *receiver, struct amqp_completion completion);
+
+#endif
