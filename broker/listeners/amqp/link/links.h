@@ -35,7 +35,7 @@ struct amqp_completion {
 // Holds the message until the answer. The publishes of a loop reach a queue in their order. The
 // caller limits how many are under way.
 void amqp_link_publish(struct amqp_server *server, const struct amqp_destination *queue,
-                       struct amqp_message *message, struct amqp_completion completion);
+                       const struct amqp_message *message, struct amqp_completion completion);
 // Sends DECLARE, PURGE, DELETE or FIGURES, and reads only `kind` and `deletion`. After any answer
 // but the two above the queue runs, and its topic exists.
 void amqp_link_ask(struct amqp_server *server, const struct amqp_destination *queue,

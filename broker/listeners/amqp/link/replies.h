@@ -11,7 +11,7 @@
 
 struct amqp_reply_box;
 // Borrows the message. The session drops it if the client's output is full.
-typedef void amqp_reply_fn(void *context, struct amqp_message *message);
+typedef void amqp_reply_fn(void *context, const struct amqp_message *message);
 
 // Only publishers of the namespace `space` reach the box.
 struct amqp_reply_box *amqp_reply_box_open(struct amqp_server *server, struct rt_bytes space,
@@ -25,6 +25,6 @@ bool amqp_reply_is_address(struct rt_bytes name);
 // The result is AMQP_QUEUE_OK if the box is open, and AMQP_QUEUE_DELETED if there is none. With a
 // NULL message it only finds that out. The caller limits how many replies are under way.
 void amqp_reply_send(struct amqp_server *server, struct rt_bytes space, struct rt_bytes address,
-                     struct amqp_message *message, struct amqp_completion completion);
+                     const struct amqp_message *message, struct amqp_completion completion);
 
 #endif
