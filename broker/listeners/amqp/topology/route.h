@@ -1,0 +1,32 @@
+// From a message to its queues, by this loop's copy of the vhost.
+#ifndef GEMINGA_BROKER_LISTENERS_AMQP_TOPOLOGY_ROUTE_H
+#define GEMINGA_BROKER_LISTENERS_AMQP_TOPOLOGY_ROUTE_H
+
+#include "broker/listeners/amqp/core/message.h"
+#include "broker/listeners/amqp/topology/vhost.h"
+
+struct amqp_route_target {
+    const struct amqp_queue_definition *queue;
+    uint64_t delay_ms;  // the header x-delay, if the way led through an x-delayed-message exchange
+};
+
+// Valid until the next call for this vhost, or until the caller returns to the loop.
+struct amqp_route {
+    const struct amqp_exchange *exchange;     // NULL: it is missing
+    const struct amqp_route_target *targets;  // each queue once
+    size_t count;
+    // No queue was found, an alternate exchange was used, or a key names a missing queue. Unless
+    // the caller has synced since the message arrived, it does so and routes again.
+    bool needs_sync;
+};
+
+// Uses the message's exchange, its keys with CC and BCC, and its headers.
+struct amqp_route amqp_route_message(struct amqp_vhost *vhost, const struct amqp_message *message);
+// For the publish of a client: sets 404 for a missing exchange, and 403 for an internal one.
+enum proto_amqp_code amqp_route_check(const struct amqp_vhost *vhost, const struct amqp_route *route,
+                                      const struct amqp_message *message,
+                                      struct proto_amqp_error *error);
+// Counts the final route of a publish for its exchange.
+void amqp_route_count(const struct amqp_route *route);
+
+#endif

@@ -1,0 +1,27 @@
+// The vhosts of one loop, for the listener and for the storage of queues.
+#ifndef GEMINGA_BROKER_LISTENERS_AMQP_TOPOLOGY_TOPOLOGY_H
+#define GEMINGA_BROKER_LISTENERS_AMQP_TOPOLOGY_TOPOLOGY_H
+
+#include "broker/listeners/amqp/core/queue_events.h"
+#include "broker/listeners/amqp/core/server.h"
+
+void amqp_topology_open(struct amqp_server *server);
+// Changes, syncs and opens fail from now on. Holds may be closed until the topology is.
+void amqp_topology_stop(struct amqp_server *server, struct rt_task *stopped);
+void amqp_topology_close(struct amqp_server *server, struct rt_task *closed);
+
+// The deletion of a stored queue leaves a tombstone, since the broker may crash before the topic is
+// deleted. The owner of the topic finds it within seconds, and removes it after a discard.
+struct amqp_discard {
+    struct amqp_queue_address address;
+    struct rt_bytes topic, pulsar_topic;  // full names, as in the queue's definition
+    // Called once, in a later turn, also if the broker stops. RT_OK: no topic has the id any more.
+    // After an error the discard is repeated later.
+    void (*done)(struct amqp_discard *discard, rt_err err);
+};
+// Runs on the topic's loop. Deletes the topic if it exists and has this id, and creates none.
+typedef void amqp_discard_fn(struct amqp_server *server, struct amqp_discard *discard);
+// Called on each loop when the backlogs open.
+void amqp_topology_set_discard(struct amqp_server *server, amqp_discard_fn *discard);
+
+#endif
