@@ -19,6 +19,7 @@ SERVER_JAVA = ("-Xmx1G", "-Xms1G", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20", "-
 CLIENT_JAVA = ("-Xmx1G", "-Xms1G", "-XX:+UseSerialGC")
 SERVERS = ("geminga", "kafka", "synced")
 KERNEL_THREAD_FLAG = 0x200000
+PARTITIONS_AT_ONCE = 5000  # Kafka refuses to create 10,000 with one request
 
 
 @dataclass(frozen=True)
@@ -76,8 +77,10 @@ def stored_count(server, topic):
 
 
 def create(server, topic, load):
-    tool("TopicCommand", "--bootstrap-server", server.bootstrap, "--create", "--topic", topic,
-         "--partitions", load.partitions)
+    for made in range(0, load.partitions, PARTITIONS_AT_ONCE):
+        tool("TopicCommand", "--bootstrap-server", server.bootstrap, "--alter" if made else "--create",
+             "--topic", topic, "--partitions", min(made + PARTITIONS_AT_ONCE, load.partitions))
+        stored_count(server, topic)  # waits until each partition is served
 
 
 def produce(server, topic, load, count, flags=()):
