@@ -7,6 +7,7 @@
 #include <assert.h>
 #include <string.h>
 
+#include "runtime/exact_slab.h"
 #include "runtime/loop_internal.h"
 #include "runtime/mem.h"
 
@@ -153,8 +154,8 @@ static struct rt_slab *pool_take(struct rt_slab_pool *pool, unsigned class_index
     return slab;
 }
 
-struct rt_slab *rt_slab_get(struct rt_slab_pool *pool, size_t size, struct rt_budget *budget) {
-    unsigned class_index = class_of(size);
+static struct rt_slab *slab_get(struct rt_slab_pool *pool, unsigned class_index, size_t size,
+                                struct rt_budget *budget) {
     struct rt_slab *slab = pool_take(pool, class_index);
     if (!slab) {
         if (size > SIZE_MAX - sizeof(*slab)) rt_panic("slab of %zu bytes asked for", size);
@@ -172,6 +173,14 @@ struct rt_slab *rt_slab_get(struct rt_slab_pool *pool, size_t size, struct rt_bu
     atomic_fetch_add_explicit(&pool->in_use_bytes, slab_footprint(slab), memory_order_relaxed);
     atomic_fetch_add_explicit(&pool->taken, 1, memory_order_relaxed);
     return slab;
+}
+
+struct rt_slab *rt_slab_get(struct rt_slab_pool *pool, size_t size, struct rt_budget *budget) {
+    return slab_get(pool, class_of(size), size, budget);
+}
+
+struct rt_slab *rt_slab_get_exact(struct rt_slab_pool *pool, size_t size) {
+    return slab_get(pool, RT_SLAB_LARGE, size, NULL);
 }
 
 size_t rt_slab_charge_size(size_t size) {
