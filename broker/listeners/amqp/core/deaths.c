@@ -1,0 +1,157 @@
+#include "broker/listeners/amqp/core/deaths.h"
+
+#include <assert.h>
+
+#include "broker/listeners/amqp/core/envelope.h"
+#include "broker/listeners/amqp/core/history.h"
+#include "proto/amqp/tables.h"
+
+const char *amqp_death_reason_name(enum amqp_death_reason reason) {
+    static const char *const names[AMQP_DEATH_REASONS] = {[AMQP_DEATH_REJECTED] = "rejected",
+                                                          [AMQP_DEATH_EXPIRED] = "expired",
+                                                          [AMQP_DEATH_MAXLEN] = "maxlen",
+                                                          [AMQP_DEATH_DELIVERY_LIMIT] =
+                                                              "delivery_limit"};
+    assert(reason < AMQP_DEATH_REASONS);
+    return names[reason];
+}
+
+// DEAD LETTERS
+
+static void letter_history_write(struct rt_buf *out, const struct amqp_message *message,
+                                 const struct amqp_death *death, struct rt_bytes expiration) {
+    // Consumers see the history, so it leaves out the keys of BCC.
+    const struct amqp_message visible = {.routing_key = message->routing_key, .cc = message->cc};
+    struct amqp_key_walk walk = amqp_message_keys(&visible);
+    struct rt_buf keys = {0};
+    for (struct rt_bytes key; amqp_message_next_key(&walk, &key);)
+        proto_amqp_put_string(&keys, NULL, key);
+    const struct amqp_death_record record = {
+        .site = {(uint8_t)death->reason, death->queue, message->exchange},
+        .count = 1,
+        .time_s = death->now_ms / 1000,
+        .expiration = expiration,
+        .keys = rt_buf_bytes(&keys)};
+    amqp_history_extend(out, message->deaths, &record);
+    rt_buf_fini(&keys);
+}
+
+static void letter_properties_write(struct rt_buf *out, struct proto_amqp_properties properties,
+                                    bool keeps_cc) {
+    struct rt_writer w = rt_writer_into(out);
+    struct rt_buf headers = {0};
+    if (!keeps_cc) {
+        amqp_headers_copy_without(&headers, properties.headers, (const char *[]){"CC"}, 1);
+        properties.headers = rt_buf_bytes(&headers);
+    }
+    properties.flags &= (uint16_t)~PROTO_AMQP_HAS_EXPIRATION;
+    proto_amqp_properties_encode(&w, &properties);
+    rt_buf_fini(&headers);
+}
+
+const struct amqp_message *amqp_message_dead_letter(struct rt_slab_pool *pool,
+                                                    const struct amqp_message *message,
+                                                    const struct amqp_death *death) {
+    struct proto_amqp_properties properties;
+    struct rt_buf history = {0}, encoded = {0};
+    proto_amqp_properties_read(message->properties, &properties);
+    letter_history_write(&history, message, death, properties.expiration);
+    letter_properties_write(&encoded, properties, !death->has_routing_key);
+    const struct amqp_message draft = {
+        .exchange = death->exchange,
+        .routing_key = death->has_routing_key ? death->routing_key : message->routing_key,
+        .properties = rt_buf_bytes(&encoded),
+        .bcc = death->has_routing_key ? RT_BYTES(NULL, 0) : message->bcc,
+        .deaths = rt_buf_bytes(&history),
+        .body = message->body,
+        .published_ms = death->now_ms};
+    const struct amqp_message *letter = amqp_message_new(pool, &draft);
+    rt_buf_fini(&history);
+    rt_buf_fini(&encoded);
+    return letter;
+}
+
+bool amqp_message_would_cycle(const struct amqp_message *letter, struct rt_bytes queue) {
+    struct amqp_history history = amqp_history_open(letter->deaths);
+    for (struct amqp_death_record record; amqp_history_next(&history, &record);) {
+        if (record.site.reason == AMQP_DEATH_REJECTED) return false;
+        if (rt_bytes_equal(record.site.queue, queue)) return true;
+    }
+    return false;
+}
+
+// HEADERS. The broker's headers replace a publisher's headers of the same names.
+
+enum { FIRST_DEATH = 0, LAST_DEATH = 3, DEATHS = 6, DELIVERY_COUNT, OWN_HEADERS };
+static const char *const own_headers[OWN_HEADERS] = {[FIRST_DEATH] = "x-first-death-exchange",
+                                                     "x-first-death-queue",
+                                                     "x-first-death-reason",
+                                                     [LAST_DEATH] = "x-last-death-exchange",
+                                                     "x-last-death-queue",
+                                                     "x-last-death-reason",
+                                                     [DEATHS] = "x-death",
+                                                     [DELIVERY_COUNT] = "x-delivery-count"};
+
+static void site_put(struct rt_buf *out, const char *const *names,
+                     const struct amqp_death_site *site) {
+    proto_amqp_put_string(out, names[0], site->exchange);
+    proto_amqp_put_string(out, names[1], site->queue);
+    proto_amqp_put_string(out, names[2], rt_bytes_of(amqp_death_reason_name(site->reason)));
+}
+
+static void record_put(struct rt_buf *out, const struct amqp_death_record *record) {
+    const struct proto_amqp_value when = {.kind = PROTO_AMQP_TIMESTAMP,
+                                          .integer = (int64_t)record->time_s};
+    const struct proto_amqp_value keys = {.kind = PROTO_AMQP_ARRAY, .bytes = record->keys};
+    const size_t begun = proto_amqp_put_begin(out, NULL, PROTO_AMQP_TABLE);
+    proto_amqp_put_integer(out, "count", (int64_t)record->count);
+    site_put(out, (const char *[]){"exchange", "queue", "reason"}, &record->site);
+    proto_amqp_put_value(out, "routing-keys", &keys);
+    proto_amqp_put_value(out, "time", &when);
+    if (record->expiration.size)
+        proto_amqp_put_string(out, "original-expiration", record->expiration);
+    proto_amqp_put_end(out, begun);
+}
+
+static void history_put(struct rt_buf *out, struct rt_bytes encoded) {
+    struct amqp_history history = amqp_history_open(encoded);
+    const size_t begun = proto_amqp_put_begin(out, own_headers[DEATHS], PROTO_AMQP_ARRAY);
+    for (struct amqp_death_record record; amqp_history_next(&history, &record);)
+        record_put(out, &record);
+    proto_amqp_put_end(out, begun);
+    site_put(out, own_headers + FIRST_DEATH, &history.first);
+    site_put(out, own_headers + LAST_DEATH, &history.last);
+}
+
+static void headers_write(struct rt_buf *out, const struct amqp_message *message,
+                          uint32_t delivery_count) {
+    const size_t first = message->deaths.size ? FIRST_DEATH : DELIVERY_COUNT;
+    const size_t end = delivery_count ? OWN_HEADERS : DELIVERY_COUNT;
+    amqp_headers_copy_without(out, message->headers, own_headers + first, end - first);
+    if (message->deaths.size) history_put(out, message->deaths);
+    if (delivery_count) proto_amqp_put_integer(out, own_headers[DELIVERY_COUNT], delivery_count);
+}
+
+struct rt_bytes amqp_message_delivery_properties(const struct amqp_message *message,
+                                                 uint32_t delivery_count, struct rt_buf *scratch) {
+    if (!message->deaths.size && !delivery_count) return message->properties;
+    struct proto_amqp_properties properties;
+    struct rt_writer w = rt_writer_into(scratch);
+    struct rt_buf headers = {0};
+    headers_write(&headers, message, delivery_count);
+    proto_amqp_properties_read(message->properties, &properties);
+    properties.flags |= PROTO_AMQP_HAS_HEADERS;
+    properties.headers = rt_buf_bytes(&headers);
+    rt_buf_clear(scratch);
+    proto_amqp_properties_encode(&w, &properties);
+    rt_buf_fini(&headers);
+    return rt_buf_bytes(scratch);
+}
+
+struct rt_bytes amqp_message_routing_headers(const struct amqp_message *message,
+                                             struct rt_buf *scratch) {
+    if (!message->deaths.size) return message->headers;
+    rt_buf_clear(scratch);
+    headers_write(scratch, message, 0);
+    return rt_buf_bytes(scratch);
+}
