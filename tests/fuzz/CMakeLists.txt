@@ -96,3 +96,9 @@ endforeach()
 gem_fuzz_target(mqtt_connection
     SOURCES mqtt/fuzz_mqtt_connection.c ../unit/mqtt_front/echo_session.c ../unit/mqtt_front/rig.c
     DEPENDS gem_broker_mqtt gem_sim gem::jansson gem_proto gem_runtime RUNS 5000)
+
+file(GLOB amqp_targets CONFIGURE_DEPENDS amqp/fuzz_*.c)
+foreach(source IN LISTS amqp_targets)
+    string(REGEX REPLACE ".*/fuzz_(amqp_)?(.*)\\.c" "amqp_\\2" name "${source}")
+    gem_fuzz_target(${name} SOURCES "${source}" DEPENDS gem_broker_amqp gem_sim gem::jansson gem_proto gem_runtime)
+endforeach()
