@@ -9,6 +9,7 @@
 #include "broker/parts/replication/shadow_access.h"
 #include "broker/parts/replication/shadows.h"
 #include "broker/parts/transactions/transactions.h"
+#include "broker/service/backlogs/removal.h"
 #include "broker/service/holds/holds.h"
 #include "broker/service/resolve.h"
 #include "broker/service/transactions/calls.h"
@@ -73,6 +74,7 @@ static void shard_serve(struct rt_task *task) {
     shard->topics.policies = broker_policy_events_of(node->policy_events);
     broker_service_open(&shard->service, part->loop, &service);
     shard->service.management = &part->node->management;
+    broker_backlog_removals_serve(&shard->service);
     broker_holds_serve(&shard->service);  // also for the listeners of other brokers
     part_done(part);
 }

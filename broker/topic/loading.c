@@ -5,6 +5,7 @@
 #include "broker/partitions.h"
 #include "broker/topic/deleted_partitions.h"
 #include "broker/topic/properties.h"
+#include "broker/topic/queue_topic.h"
 #include "broker/topic/topic.h"
 #include "runtime/log.h"
 
@@ -105,6 +106,7 @@ static void on_log(struct managed_open *open, rt_err err) {
         return loaded(topic);
     }
     topic->log = open->ledger;
+    if (broker_topic_is_queue(topic)) broker_topic_override(topic, &topic->settings);
     broker_admission_load(topic);
     rt_arena_clear(&topic->loading->arena);
     path_of(topic, &path);

@@ -7,6 +7,7 @@
 #include "broker/half_names.h"
 #include "broker/machine_names.h"
 #include "broker/partitions.h"
+#include "broker/topic/queue_topic.h"
 #include "broker/topic/topic.h"
 #include "runtime/log.h"
 
@@ -38,6 +39,18 @@ static void half_settings_force(const struct broker_name *name, struct broker_se
     settings->compaction_bytes = 0;
 }
 
+// A queue has its own limits and times to live, and belongs to one cluster.
+static void queue_settings_force(struct broker_settings *settings) {
+    settings->deletes_idle = settings->replicates = false;
+    settings->delays = true;
+    settings->ttl_s = 0;
+    settings->compaction_bytes = 0;
+    settings->consumer_unacked_max = settings->subscription_unacked_max = 0;
+    if (settings->quota_bytes_policy == BROKER_QUOTA_EVICT)
+        settings->quota_bytes_policy = BROKER_QUOTA_REFUSE;
+    if (settings->quota_s_policy == BROKER_QUOTA_EVICT) settings->quota_s = -1;
+}
+
 static void overrides_apply(const struct broker_topic *topic, struct broker_settings *settings) {
     json_t *record = NULL;
     // Brokers themselves write to these topics, and do not encrypt.
@@ -54,6 +67,7 @@ static void overrides_apply(const struct broker_topic *topic, struct broker_sett
 void broker_topic_override(const struct broker_topic *topic, struct broker_settings *settings) {
     overrides_apply(topic, settings);
     half_settings_force(&topic->name, settings);
+    if (broker_topic_is_queue(topic)) queue_settings_force(settings);
 }
 
 // SINGLE SUBSCRIPTIONS

@@ -8,6 +8,7 @@
 #include "broker/own_names.h"
 #include "broker/parts/compaction/compaction.h"
 #include "broker/shards.h"
+#include "broker/topic/queue_topic.h"
 
 enum { REASON_SIZE = 512 };
 
@@ -297,6 +298,8 @@ static void on_unsubscribed(struct broker_ending *ending, rt_err err) {
 }
 
 void topic_unsubscribe(struct topic_call *self, struct broker_subscription *subscription) {
+    if (broker_subscription_is_queue(subscription))
+        return topic_refuse(self, 412, BROKER_QUEUE_REFUSAL);
     // With force an operator gives up a compacted ledger that is lost.
     bool gives_up = broker_compaction_lacks_ledger(self->topic) &&
                     admin_query_is_true(&self->call, "force", false);

@@ -3,6 +3,7 @@
 #include <assert.h>
 
 #include "broker/topic/blocked_reason.h"
+#include "broker/topic/queue_topic.h"
 #include "broker/topic/topic.h"
 
 enum {
@@ -40,11 +41,11 @@ static void give(struct broker_topic *topic, const uint64_t *ordinals, size_t co
 
 // Whether the subscription has delivered all entries that were due. It delivers them in the order
 // of ordinals. If more were added before that, entries that were due first might wait for ever. A
-// subscription that ranks its entries needs all due ones to choose from.
+// subscription that ranks its entries needs all due ones to choose from, and a queue counts them.
 static bool has_none_left(const struct broker_subscription *subscription) {
     bool ranks = subscription->is_ranked && subscription->type == BROKER_SUB_SHARED;
     return broker_subscription_is_shared(subscription) && subscription->consumer_count &&
-           (ranks || !subscription->again.count);
+           (ranks || !subscription->again.count || broker_subscription_is_queue(subscription));
 }
 
 // Whether due entries have to stay in the index, because subscriptions still have earlier ones.

@@ -4,6 +4,7 @@
 #include "broker/parts/queues/shared/holders.h"
 #include "broker/parts/upkeep/upkeep.h"
 #include "broker/topic/log_rules.h"
+#include "broker/topic/queue_topic.h"
 #include "runtime/log.h"
 
 enum { MINUTE_S = 60 };
@@ -119,6 +120,8 @@ static uint64_t unused_max_s(const struct broker_subscription *subscription) {
     if (!subscription->cursor) return READER_AWAY_MAX_S;
     if (subscription->is_system || subscription->is_mirror ||
         broker_label_is_own(rt_bytes_of(subscription->name)) ||
+        broker_subscription_is_queue(subscription) ||
+        broker_subscription_feeds_queue(subscription) ||
         broker_subscription_is_replicated(subscription))
         return 0;
     return (uint64_t)subscription->topic->settings.subscription_expiry_min * MINUTE_S;

@@ -8,6 +8,7 @@
 
 #include "broker/service/attach/consumer_state.h"
 #include "broker/service/attach/request.h"
+#include "broker/topic/queue_topic.h"
 
 struct unsubscribe_request {
     struct open_request request;
@@ -34,6 +35,8 @@ static void delete_subscription(struct unsubscribe_request *self) {
     struct broker_subscription *subscription = consumer->core.subscription;
     if (!service_consumer_is_ready(consumer))
         return request_fail(&self->request, BROKER_REASON_NO_CONSUMER, "Consumer not found");
+    if (broker_subscription_is_queue(subscription))
+        return request_fail(&self->request, BROKER_REASON_NOT_ALLOWED, BROKER_QUEUE_REFUSAL);
     if (subscription->consumer_count > 1 && !self->is_forced)
         return request_fail(&self->request, BROKER_REASON_SUBSCRIPTION_IN_USE,
                             "Unconnected or shared consumer attempting to unsubscribe");

@@ -10,6 +10,7 @@
 #include "broker/service/manage/owner.h"
 #include "broker/service/manage/topic_cleanup.h"
 #include "broker/service/manage/topic_walk.h"
+#include "broker/topic/queue_topic.h"
 
 struct deletion {
     struct manage_job job;
@@ -74,6 +75,8 @@ static bool is_held(const struct broker_topic *topic) {
 
 static void plain_delete(struct manage_job *job) {
     if (!has_no_copies(job)) return;
+    if (broker_topic_is_queue(job->topic) && !job->request->is_forced)
+        return manage_refuse(job, BROKER_MANAGE_IN_USE, BROKER_QUEUE_REFUSAL ", or use force");
     if (broker_topic_is_used(job->topic) && !job->request->is_forced) return refuse_used(job);
     if (is_held(job->topic) && !job->request->is_forced) return refuse_held(job);
     topic_walk_delete(job);

@@ -8,6 +8,7 @@
 #include "broker/parts/queues/filters/selection.h"
 #include "broker/parts/queues/shared/figures.h"
 #include "broker/topic/blocked_reason.h"
+#include "broker/topic/queue_topic.h"
 #include "runtime/log.h"
 
 enum { GROUPS_MAX = 1000 };  // each entry may be judged by all of them
@@ -131,7 +132,8 @@ static void subscription_configure(struct broker_subscription *subscription) {
     struct rt_buf identity = {0};
     size_t count = 0;
     if (!subscription->cursor || subscription->is_system || subscription->is_mirror ||
-        broker_label_is_own(rt_bytes_of(subscription->name)))
+        broker_label_is_own(rt_bytes_of(subscription->name)) ||
+        broker_subscription_is_queue(subscription))
         return;
     const struct proto_ml_property *pairs = managed_cursor_properties(subscription->cursor, &count);
     const struct filter_request request = request_of(pairs, count, &identity);

@@ -209,6 +209,19 @@ bool broker_priority_of(const struct broker_topic *topic, uint64_t ordinal, unsi
     return true;
 }
 
+bool broker_priorities_have_higher(const struct broker_subscription *subscription, unsigned level) {
+    const struct priorities *self = priorities_of(subscription->topic);
+    const struct priority_ranking *ranking = ranking_of(subscription);
+    if (!self || !ranking || level >= self->index.scale.highest) return false;
+    if (subscription->again.count > MANAGED_GATHER_MAX)
+        return true;  // the ranking files them first
+    for (uint64_t at = 0; (at = broker_ordinal_set_next(&subscription->again, at + 1));) {
+        if (priority_level(self->index.scale, priority_levels_get(&self->index.levels, at)) > level)
+            return true;
+    }
+    return priority_ranking_has_higher(ranking, &self->index, subscription, level);
+}
+
 // The oldest open entry keeps all later ledgers, so operators need to know if it starves.
 static bool priorities_explains(const struct broker_part *part,
                                 const struct broker_subscription *subscription,

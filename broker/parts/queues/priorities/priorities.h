@@ -21,6 +21,8 @@ bool broker_priorities_backlog(const struct broker_subscription *subscription,
                                struct broker_priority_backlog *backlog);
 // Returns false if the topic has no priorities, or that of the entry is not known.
 bool broker_priority_of(const struct broker_topic *topic, uint64_t ordinal, unsigned *level);
+// Whether an entry of a higher level may be waiting to be dispatched.
+bool broker_priorities_have_higher(const struct broker_subscription *subscription, unsigned level);
 // Returns n if each n-th delivery of the subscription is its oldest entry, and otherwise 0.
 uint32_t broker_priorities_fairness(const struct broker_subscription *subscription);
 

@@ -9,6 +9,7 @@
 #include "broker/parts/queues/shared/mover_targets.h"
 #include "broker/parts/queues/trace/message_keys.h"
 #include "broker/topic/properties.h"
+#include "broker/topic/queue_topic.h"
 #include "broker/topic/topic.h"
 #include "runtime/log.h"
 
@@ -26,6 +27,13 @@ const struct broker_queue_setting broker_queue_settings[BROKER_QUEUE_KEY_COUNT] 
 
 // LOOKING UP
 
+static bool is_of_trace(const struct broker_queue_setting *setting) {
+    struct rt_bytes property = rt_bytes_of(setting->property);
+    return rt_bytes_starts_with(property, RT_BYTES_LITERAL("queue.index")) ||
+           rt_bytes_starts_with(property, RT_BYTES_LITERAL("queue.trace"));
+}
+
+// The topic of an AMQP queue inherits nothing that would expire, move or reorder its messages.
 static struct rt_bytes stored_value(const struct broker_topic *topic,
                                     const struct broker_subscription *subscription,
                                     const struct broker_queue_setting *setting) {
@@ -33,15 +41,15 @@ static struct rt_bytes stored_value(const struct broker_topic *topic,
     if (subscription && (setting->level & BROKER_QUEUE_OF_SUBSCRIPTIONS))
         value = broker_subscription_property(subscription, setting->property);
     if (value.size || !(setting->level & BROKER_QUEUE_OF_TOPICS)) return value;
+    if (broker_topic_is_queue(topic) && !is_of_trace(setting))
+        return broker_topic_own_property(topic, setting->property);
     return broker_topic_property(topic, NULL, setting->property);
 }
 
 // Filters, retries and priorities of the namespace must not touch the checks of half messages.
 static bool applies_to_companions(const struct broker_queue_setting *setting) {
     struct rt_bytes property = rt_bytes_of(setting->property);
-    return rt_bytes_starts_with(property, RT_BYTES_LITERAL("queue.half.")) ||
-           rt_bytes_starts_with(property, RT_BYTES_LITERAL("queue.index")) ||
-           rt_bytes_starts_with(property, RT_BYTES_LITERAL("queue.trace"));
+    return rt_bytes_starts_with(property, RT_BYTES_LITERAL("queue.half.")) || is_of_trace(setting);
 }
 
 struct rt_bytes broker_queue_text(const struct broker_topic *topic,
@@ -51,10 +59,13 @@ struct rt_bytes broker_queue_text(const struct broker_topic *topic,
     if (broker_name_is_companion(&topic->name) && !applies_to_companions(setting))
         return key == BROKER_QUEUE_MODE ? RT_BYTES_LITERAL("true") : RT_BYTES(NULL, 0);
     struct rt_bytes value = stored_value(topic, subscription, setting);
+    if (!value.size && key == BROKER_QUEUE_MODE && broker_topic_is_queue(topic))
+        return RT_BYTES_LITERAL("true");
     if (!value.size) return value;
     struct rt_why why = {{0}};
     if (broker_topic_is_internal(&topic->name) ||
         (subscription && (subscription->is_system || subscription->is_mirror ||
+                          broker_subscription_is_queue(subscription) ||
                           broker_label_is_own(rt_bytes_of(subscription->name)))))
         return RT_BYTES(NULL, 0);
     if (!setting->check(value, &why)) return value;

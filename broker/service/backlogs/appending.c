@@ -1,0 +1,257 @@
+// Appending. The producer joins with the first entry, and again after a quota has removed it.
+//
+// Nothing is stored for deduplication beside the entries, which name their publishers. When the
+// first repeat comes, the backlog *recalls* the publishers by reading the end of the log.
+#include <assert.h>
+#include <stdio.h>
+
+#include "broker/service/backlogs/state.h"
+#include "broker/storage/log/managed_stats.h"
+#include "broker/topic/entry_properties.h"
+
+enum { SUBMITTED_BYTES_MAX = 16 << 20, RECALL_ENTRIES_MAX = 1 << 17, RECALL_BYTES_MAX = 64 << 20 };
+
+struct append {
+    struct append_head {
+        struct rt_list link;
+        struct rt_slice entry;  // until it is submitted
+        uint64_t publisher;
+        enum broker_backlog_attempt attempt;
+        void *tag;
+        size_t payload_size;
+        int64_t deliver_at_ms;
+        rt_err err;
+        bool is_over;
+    } head;
+    struct broker_publish publish;
+};
+
+static struct append *first_of(const struct rt_list *list) {
+    return rt_list_is_empty(list) ? NULL : rt_container_of(list->next, struct append, head.link);
+}
+
+static struct broker_backlog *backlog_of(struct broker_producer *producer) {
+    return rt_container_of(producer, struct broker_backlog, appends.producer);
+}
+
+// RESULTS
+
+// A duplicate must not succeed if its original has failed.
+static void results_report(struct broker_backlog *self) {
+    struct backlog_appends *appends = &self->appends;
+    for (struct append *first; (first = first_of(&appends->submitted)) && first->head.is_over;) {
+        rt_err err = appends->has_failed ? RT_ECLOSED : first->head.err;
+        appends->has_failed = err && err != RT_EREFUSED;
+        rt_list_remove(&first->head.link);
+        self->events->appended(self->context, first->head.tag, err);
+        rt_free(first);
+        backlog_operation_end(self);
+    }
+}
+
+static void on_published(struct broker_publish *publish, rt_err err) {
+    struct append_head *head = &rt_container_of(publish, struct append, publish)->head;
+    struct broker_backlog *self = backlog_of(publish->producer);
+    head->err = err == RT_ETOOBIG ? RT_EREFUSED : err;
+    head->is_over = true;
+    self->appends.submitted_bytes -= publish->stored.bytes;
+    if (head->err && head->err != RT_EREFUSED) backlog_fail(self, err);
+    if (!err && self->topic)
+        backlog_census_add_own(self, publish->add.ordinal, head->payload_size, head->deliver_at_ms);
+    results_report(self);
+}
+
+static void append_move_on(struct broker_backlog *self, struct append *append) {
+    rt_slice_drop(&append->head.entry);
+    rt_list_remove(&append->head.link);
+    rt_list_push_back(&self->appends.submitted, &append->head.link);
+}
+
+static void append_end(struct broker_backlog *self, struct append *append, rt_err err) {
+    append->head.err = err;
+    append->head.is_over = true;
+    append_move_on(self, append);
+    backlog_wake(self);
+}
+
+// REPEATS
+
+static void on_recalled(void *context, const struct managed_read *read, rt_err err) {
+    struct broker_backlog *self = context;
+    struct backlog_appends *appends = &self->appends;
+    appends->is_recalling = false;
+    if (err) {  // the entries that were not read may continue any run
+        backlog_publishers_clear(&appends->former);
+        appends->recalled = err == RT_ENOTFOUND && read->gone ? read->gone : appends->former_last;
+        return;
+    }
+    for (unsigned i = 0; i < read->count; i++) {
+        struct broker_entry_facts facts;
+        uint64_t publisher;
+        appends->recalled = read->entries[i].ordinal;
+        if (!broker_entry_facts(rt_slice_bytes(read->entries[i].payload), &facts) &&
+            backlog_entry_publisher(&facts, &publisher))
+            backlog_publishers_add(&appends->former, publisher, facts.sequence);
+    }
+}
+
+// Returns the ordinal behind which the recall begins.
+static uint64_t recall_start(const struct broker_backlog *self) {
+    const struct managed_ledger *log = self->topic->log;
+    uint64_t last = self->appends.former_last;
+    uint64_t count = last < RECALL_ENTRIES_MAX ? last : RECALL_ENTRIES_MAX;
+    uint64_t bytes_max = managed_ledger_bytes_behind(log, last) + RECALL_BYTES_MAX;
+    while (count > 1 && managed_ledger_bytes_behind(log, last - count) > bytes_max) count /= 2;
+    return last - count;
+}
+
+// Returns true when the recall is complete.
+static bool recall_advance(struct broker_backlog *self) {
+    struct backlog_appends *appends = &self->appends;
+    if (appends->recalled >= appends->former_last) return true;
+    if (appends->is_recalling) return false;
+    if (!appends->recalled) appends->recalled = recall_start(self);
+    appends->is_recalling = true;
+    backlog_read(self, appends->recalled + 1, appends->former_last, on_recalled, self);
+    return false;
+}
+
+static enum backlog_verdict repeat_judge(const struct backlog_appends *appends,
+                                         const struct append_head *head, uint64_t sequence) {
+    if (head->attempt == BROKER_BACKLOG_FIRST) return BACKLOG_NEW;
+    enum backlog_verdict former =
+        backlog_publishers_judge(appends->former, head->publisher, sequence);
+    if (former == BACKLOG_STORED) return BACKLOG_STORED;
+    if (head->attempt == BROKER_BACKLOG_UNSURE) return BACKLOG_NEW;
+    enum backlog_verdict present =
+        backlog_publishers_judge(appends->present, head->publisher, sequence);
+    if (present == BACKLOG_STORED) return BACKLOG_STORED;
+    bool is_absent = HASH_COUNT(appends->present) < BACKLOG_PUBLISHERS_MAX &&
+                     !backlog_publishers_have(appends->present, head->publisher);
+    return present == BACKLOG_NEW || is_absent ? former : BACKLOG_UNKNOWN;
+}
+
+static void copy_mark(struct broker_backlog *self, struct rt_slice *entry,
+                      struct broker_entry_facts *facts) {
+    const struct proto_pulsar_property mark = {.key = RT_BYTES_LITERAL(BACKLOG_COPY_PROPERTY),
+                                               .value = RT_BYTES_LITERAL("true")};
+    struct rt_buf marked = {0};
+    rt_err err = broker_entry_edit(
+        &facts->parts, &(struct broker_entry_edit){.added = &mark, .added_count = 1}, &marked);
+    assert(!err);
+    rt_slice_drop(entry);
+    *entry = rt_slice_copy(rt_loop_slabs(self->loop), NULL, rt_buf_bytes(&marked));
+    rt_buf_fini(&marked);
+    err = broker_entry_facts(rt_slice_bytes(*entry), facts);
+    assert(!err);
+}
+
+// SUBMITTING
+
+static void append_submit(struct broker_backlog *self, struct append *append) {
+    struct backlog_appends *appends = &self->appends;
+    struct append_head *head = &append->head;
+    struct broker_entry_facts facts;
+    if (broker_entry_facts(rt_slice_bytes(head->entry), &facts))
+        return append_end(self, append, RT_EREFUSED);
+    enum backlog_verdict verdict = repeat_judge(appends, head, facts.sequence);
+    if (verdict == BACKLOG_STORED) return append_end(self, append, RT_OK);
+    if (verdict == BACKLOG_UNKNOWN) copy_mark(self, &head->entry, &facts);
+    facts.is_intact = true;
+    head->payload_size = facts.parts.payload.size;
+    head->deliver_at_ms = facts.deliver_at_ms;
+    appends->submitted_bytes += head->entry.size;
+    broker_producer_publish(&appends->producer, &append->publish, &facts, head->entry,
+                            on_published);
+    rt_err err = append->publish.err;
+    if (!err) backlog_publishers_add(&appends->present, head->publisher, facts.sequence);
+    if (err && err != RT_EREFUSED && err != RT_ETOOBIG) backlog_fail(self, err);
+    append_move_on(self, append);
+}
+
+static bool may_submit(struct broker_backlog *self, const struct append *append) {
+    struct backlog_appends *appends = &self->appends;
+    if (appends->producer.state == BROKER_PRODUCER_OUT && !appends->submitted_bytes)
+        broker_topic_produce(self->topic, &appends->producer);
+    return appends->producer.state == BROKER_PRODUCER_IN &&
+           appends->submitted_bytes < SUBMITTED_BYTES_MAX && !rt_timer_is_armed(&appends->pause) &&
+           (append->head.attempt == BROKER_BACKLOG_FIRST || recall_advance(self));
+}
+
+static void waiting_submit(struct broker_backlog *self) {
+    for (struct append *append; (append = first_of(&self->appends.waiting));) {
+        if (!self->topic || self->err)
+            append_end(self, append, RT_ECLOSED);
+        else if (may_submit(self, append))
+            append_submit(self, append);
+        else
+            return;
+    }
+}
+
+void broker_backlog_append(struct broker_backlog *backlog, struct rt_slice entry,
+                           uint64_t publisher, enum broker_backlog_attempt attempt, void *tag) {
+    struct append *append = rt_alloc(sizeof(*append));
+    append->head = (struct append_head){
+        .entry = entry, .publisher = publisher, .attempt = attempt, .tag = tag};
+    backlog->operations++;
+    rt_list_push_back(&backlog->appends.waiting, &append->head.link);
+    waiting_submit(backlog);
+}
+
+void backlog_appends_advance(struct broker_backlog *self) {
+    broker_producer_lives(&self->appends.producer);
+    waiting_submit(self);
+    results_report(self);
+}
+
+// THE PRODUCER
+
+static void on_state_changed(struct broker_producer *producer) {
+    backlog_wake(backlog_of(producer));
+}
+
+static void on_refused(struct broker_producer *producer, const struct broker_refusal *refusal) {
+    struct broker_backlog *self = backlog_of(producer);
+    if (refusal->reason == BROKER_REASON_NOT_READY) return backlog_fail(self, RT_EAGAIN);
+    if (rt_log_allows(&self->service->log_limit, "broker"))
+        rt_log_warn("broker", "the topic of a queue refuses messages topic=%s why=%s",
+                    self->topic->full, refusal->why);
+    for (struct append *append; (append = first_of(&self->appends.waiting));)
+        append_end(self, append, RT_EREFUSED);
+}
+
+static void on_throttled(struct broker_producer *producer, uint64_t wait_ns) {
+    rt_timer_after(&backlog_of(producer)->appends.pause, wait_ns);
+}
+
+static void on_pause_over(struct rt_timer *timer) {
+    backlog_wake(rt_container_of(timer, struct broker_backlog, appends.pause));
+}
+
+static const struct broker_producer_events producer_events = {.ready = on_state_changed,
+                                                              .refused = on_refused,
+                                                              .closed = on_state_changed,
+                                                              .throttled = on_throttled,
+                                                              .asked = on_state_changed};
+
+void backlog_appends_init(struct broker_backlog *self) {
+    struct backlog_appends *appends = &self->appends;
+    snprintf(appends->name, sizeof(appends->name), "queue-%016llx",
+             (unsigned long long)rt_random_u64(rt_loop_random(self->loop)));
+    appends->producer = (struct broker_producer){.events = &producer_events,
+                                                 .name = rt_bytes_of(appends->name),
+                                                 .party = {.address = "", .client = "geminga"},
+                                                 .access = BROKER_ACCESS_SHARED,
+                                                 .is_unnumbered = true};
+    rt_list_init(&appends->waiting);
+    rt_list_init(&appends->submitted);
+    rt_timer_init(&appends->pause, self->loop, on_pause_over, "backlog.throttle");
+}
+
+void backlog_appends_end(struct broker_backlog *self) {
+    broker_topic_produced(&self->appends.producer);
+    rt_timer_cancel(&self->appends.pause);
+    backlog_publishers_clear(&self->appends.former);
+    backlog_publishers_clear(&self->appends.present);
+}

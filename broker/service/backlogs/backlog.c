@@ -1,0 +1,171 @@
+// The life of a backlog: it is placed, joins its subscription, opens, leaves, and is freed.
+#include "broker/service/backlogs/placing.h"
+#include "broker/service/backlogs/state.h"
+
+enum { CENSUS_PATIENCE_MS = 1000 };
+
+static struct broker_backlog *backlog_of(const struct broker_consumer *consumer) {
+    return rt_container_of(consumer, struct broker_backlog, consumer);
+}
+
+// LEAVING
+
+static void subscription_leave(struct broker_backlog *self) {
+    struct broker_topic *topic = self->topic;
+    broker_subscription_leave(&self->consumer);
+    backlog_checkpoint_end(self);
+    backlog_intake_end(self);
+    backlog_appends_end(self);
+    backlog_taken_fini(&self->taken);
+    rt_timer_cancel(&self->census.pause);
+    rt_timer_cancel(&self->patience);
+    broker_watcher_remove(&self->watcher);
+    self->topic = NULL;
+    self->subscription = NULL;
+    broker_topic_drop(topic);
+}
+
+static void backlog_free(struct broker_backlog *self) {
+    struct broker_service *service = self->service;
+    rt_flush_forget(self->loop, &self->advance);
+    backlog_placing_free(self->placing);
+    broker_party_fini(&self->consumer.party);
+    broker_party_fini(&self->appends.producer.party);
+    rt_free(self->appends.producer.in);
+    self->events->closed(self->context);
+    rt_free(self);
+    broker_service_unref(service);
+}
+
+void broker_backlog_close(struct broker_backlog *backlog) {
+    backlog->is_closing = true;
+    if (backlog->topic) subscription_leave(backlog);
+    backlog_wake(backlog);
+}
+
+// ADVANCING
+
+static void opening_advance(struct broker_backlog *self) {
+    bool is_counted = self->census.counted >= broker_topic_last_readable(self->topic);
+    if (!self->may_open || (!is_counted && rt_timer_is_armed(&self->patience))) return;
+    rt_timer_cancel(&self->patience);
+    self->is_open = true;
+    self->appends.former_last = broker_ledger_list_last(backlog_spans(self));
+    self->events->opened(self->context, self->checkpoint.note, self->checkpoint.was_exact);
+}
+
+static void advance_run(struct rt_flush *flush) {
+    struct broker_backlog *self = rt_container_of(flush, struct broker_backlog, advance);
+    backlog_appends_advance(self);
+    if (self->err && self->topic) subscription_leave(self);
+    if (self->is_closing && !self->operations) return backlog_free(self);
+    if (self->err && !self->is_closing && !self->has_reported_loss) {
+        self->has_reported_loss = true;
+        self->events->lost(self->context, self->err);
+    }
+    if (!self->topic) return;
+    backlog_census_advance(self);
+    backlog_checkpoint_advance(self);
+    if (!self->is_open) return opening_advance(self);
+    if (!self->has_changed) return;
+    self->has_changed = false;
+    self->events->changed(self->context);
+}
+
+// EVENTS OF THE TOPIC
+
+static void on_delivery(struct broker_consumer *consumer, const struct broker_delivery *delivery) {
+    backlog_intake_add(backlog_of(consumer), delivery);
+}
+
+static bool is_full(const struct broker_consumer *consumer) {
+    return backlog_intake_is_full(backlog_of(consumer));
+}
+
+static void on_consumer_closed(struct broker_consumer *consumer) {
+    backlog_fail(backlog_of(consumer), RT_ECLOSED);
+    subscription_leave(backlog_of(consumer));
+}
+
+static const struct broker_consumer_events consumer_events = {
+    .deliver = on_delivery, .is_full = is_full, .closed = on_consumer_closed};
+
+static void on_topic_changed(struct broker_watcher *watcher) {
+    backlog_change(rt_container_of(watcher, struct broker_backlog, watcher));
+}
+
+// OPENING
+
+static void on_patience_over(struct rt_timer *timer) {
+    backlog_wake(rt_container_of(timer, struct broker_backlog, patience));
+}
+
+static void on_opening_flushed(struct broker_backlog_op *op, rt_err err) {
+    rt_container_of(op, struct broker_backlog, opening_flush)->may_open = !err;
+}
+
+static void subscription_join(struct broker_backlog *self, struct broker_subscription *subscription,
+                              bool is_new) {
+    if (subscription->type != BROKER_SUB_SHARED) broker_subscription_disconnect(subscription);
+    rt_err err = broker_subscription_join(subscription, &self->consumer, BROKER_SUB_SHARED);
+    if (err) return backlog_fail(self, err);
+    self->subscription = subscription;
+    self->topic = subscription->topic;
+    broker_topic_hold(self->topic);
+    broker_watcher_add(self->topic, &self->watcher);
+    rt_timer_after(&self->patience, CENSUS_PATIENCE_MS * RT_NS_PER_MS);
+    self->may_open = !backlog_checkpoint_load(self, is_new);
+    if (!self->may_open) broker_backlog_flush(self, &self->opening_flush);
+}
+
+static void on_placed(struct backlog_placing *placing, rt_err err) {
+    struct broker_backlog *self = placing->context;
+    backlog_operation_end(self);
+    if (self->is_closing) return;
+    if (err == RT_EEXIST) return self->events->occupied(self->context);
+    if (err) return backlog_fail(self, err);
+    subscription_join(self, placing->subscription, placing->is_new);
+    backlog_placing_free(placing);
+    self->placing = NULL;
+}
+
+static void placing_start(struct broker_backlog *self) {
+    self->operations++;
+    backlog_placing_start(self->placing);
+}
+
+void broker_backlog_replace(struct broker_backlog *backlog) {
+    backlog->placing->dead_id = backlog->placing->found_id;
+    placing_start(backlog);
+}
+
+struct broker_backlog *broker_backlog_open(struct broker_service *service,
+                                           const struct broker_backlog_options *options) {
+    struct broker_backlog *self = RT_NEW(struct broker_backlog);
+    *self = (struct broker_backlog){.service = service,
+                                    .loop = service->loop,
+                                    .events = options->events,
+                                    .context = options->context,
+                                    .placing = backlog_placing_new(service, options->topic),
+                                    .consumer = {.events = &consumer_events,
+                                                 .name = RT_BYTES_LITERAL("queue"),
+                                                 .party = {.address = "", .client = "geminga"},
+                                                 .takes_any_schema = true,
+                                                 .reads_kafka = true},
+                                    .watcher.changed = on_topic_changed,
+                                    .census.needs_bytes = options->needs_bytes,
+                                    .opening_flush.done = on_opening_flushed};
+    broker_service_ref(service);
+    rt_flush_init(&self->advance, advance_run, "backlog.advance");
+    rt_timer_init(&self->patience, self->loop, on_patience_over, "backlog.patience");
+    backlog_census_init(self);
+    backlog_checkpoint_init(self);
+    backlog_intake_init(self);
+    backlog_appends_init(self);
+    self->placing->queue_id = options->queue_id;
+    self->placing->priority_max = options->priority_max;
+    self->placing->done = on_placed;
+    self->placing->context = self;
+    placing_start(self);
+    return self;
+}

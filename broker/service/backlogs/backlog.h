@@ -1,0 +1,132 @@
+// The messages of a queue in a topic of its own. A message is
+//
+//   [delayed] -> ready -> taken -> acknowledged
+//
+// A taken message becomes ready again only at the next owner of the topic.
+//
+// No event or completion runs within a call. Each operation completes once, before `closed`. All
+// calls are harmless after the backlog was lost.
+//
+// Loop: the topic's.
+#ifndef GEMINGA_BROKER_SERVICE_BACKLOGS_BACKLOG_H
+#define GEMINGA_BROKER_SERVICE_BACKLOGS_BACKLOG_H
+
+#include "broker/service/handles/message.h"
+#include "broker/service/service.h"
+#include "proto/pulsar/managed_ledger.h"
+#include "proto/pulsar/pulsar.h"
+
+struct broker_backlog;
+
+enum { BROKER_BACKLOG_PRIORITY_MAX = 31, BROKER_BACKLOG_INDEX_BITS = 21 };
+
+// Names a message at every owner. The last two members fit into BROKER_BACKLOG_INDEX_BITS.
+struct broker_backlog_id {
+    struct proto_ml_position position;  // of a chunked message: that of its last chunk
+    // In a batch: the index of the message. Otherwise the distance to its first chunk, in entries.
+    uint32_t index;
+    uint32_t batch_size;  // 0: the entry has one message
+};
+
+// All memory is borrowed.
+struct broker_backlog_message {
+    struct broker_backlog_id id;
+    // NULL: a backlog has appended the message, and it is `entry` with these `parts`.
+    const struct broker_message *decoded;
+    struct rt_slice entry;
+    const struct proto_pulsar_entry *parts;
+    uint32_t failures;
+    bool was_delivered;  // an earlier owner may have taken it, or it may be a copy
+};
+
+struct broker_backlog_events {
+    // `note` is the last one that was stored. `is_exact`: the backlog is new, or was closed in
+    // order.
+    void (*opened)(void *context, int64_t note, bool is_exact);
+    // While opening: the topic has the id of another queue. The caller finds out, from state that
+    // is newer than this event, whether its own queue still exists. It then calls
+    // broker_backlog_replace or closes the backlog.
+    void (*occupied)(void *context);
+    // Once for each append, in their order. RT_EREFUSED: this entry alone was not stored. After
+    // other errors it may be stored, and the backlog is lost.
+    void (*appended)(void *context, void *tag, rt_err err);
+    void (*changed)(void *context);  // the first message or the counts may have changed
+    void (*lost)(void *context, rt_err err);
+    void (*closed)(void *context);  // the backlog's memory is gone
+};
+
+struct broker_backlog_options {
+    struct rt_bytes topic;  // a valid full name; copied
+    uint64_t queue_id;
+    uint8_t priority_max;  // for a new topic, whose entries name theirs in `queue.priority`
+    bool needs_bytes;      // see struct broker_backlog_counts
+    const struct broker_backlog_events *events;
+    void *context;
+};
+
+// Creates the topic and the subscription if necessary. `opened` or `lost` follows.
+struct broker_backlog *broker_backlog_open(struct broker_service *service,
+                                           const struct broker_backlog_options *options);
+void broker_backlog_replace(struct broker_backlog *backlog);  // deletes the other queue's messages
+void broker_backlog_close(struct broker_backlog *backlog);
+// Is stored soon, and when the backlog ends.
+void broker_backlog_set_note(struct broker_backlog *backlog, int64_t note);
+
+// APPENDING
+
+enum broker_backlog_attempt {
+    BROKER_BACKLOG_FIRST,
+    // The entry is dropped if it is stored already, and marked as a copy if that is not known.
+    BROKER_BACKLOG_REPEAT,
+    BROKER_BACKLOG_UNSURE  // it is dropped if an earlier owner is known to have stored it
+};
+
+// The producer name of an appended entry is this prefix and the publisher in hexadecimal digits.
+#define BROKER_BACKLOG_PRODUCER_PREFIX "geminga.own.amqp-"
+enum { BROKER_BACKLOG_NAME_SIZE = sizeof(BROKER_BACKLOG_PRODUCER_PREFIX) - 1 + 16 };
+struct rt_bytes broker_backlog_producer_name(uint64_t publisher,
+                                             char memory[BROKER_BACKLOG_NAME_SIZE]);
+
+// Takes over the entry: one uncompressed, unnumbered message. A publisher's sequence ids rise in
+// steps of 1. `appended` gets the tag.
+void broker_backlog_append(struct broker_backlog *backlog, struct rt_slice entry,
+                           uint64_t publisher, enum broker_backlog_attempt attempt, void *tag);
+
+// TAKING
+
+struct broker_backlog_counts {
+    uint64_t ready, delayed;
+    // Of the payloads of ready messages that had no delay. With `needs_bytes` it is exact, or too
+    // low while entries are being counted. Otherwise it may be an estimate.
+    uint64_t ready_bytes;
+};
+struct broker_backlog_counts broker_backlog_counts(struct broker_backlog *backlog);
+void broker_backlog_need_bytes(struct broker_backlog *backlog, bool needs_bytes);
+
+// Returns the oldest ready message of the highest priority, valid until the next call. NULL:
+// `changed` follows when there may be one.
+const struct broker_backlog_message *broker_backlog_peek(struct broker_backlog *backlog);
+void broker_backlog_take(struct broker_backlog *backlog);  // what the last peek has returned
+// Takes a message without reading it. Returns false if it is not ready.
+bool broker_backlog_claim(struct broker_backlog *backlog, struct broker_backlog_id id);
+// These two ignore a message that is not taken.
+void broker_backlog_ack(struct broker_backlog *backlog, struct broker_backlog_id id);
+void broker_backlog_set_failures(struct broker_backlog *backlog, struct broker_backlog_id id,
+                                 uint32_t count);
+
+// OPERATIONS
+
+struct broker_backlog_op {
+    void (*done)(struct broker_backlog_op *op, rt_err err);
+    const struct broker_backlog_message *message;  // result of a fetch, valid during `done`
+    uint64_t purged;                               // result of a purge
+};
+// Reads a taken message. RT_ENOTFOUND: it is gone for good.
+void broker_backlog_fetch(struct broker_backlog *backlog, struct broker_backlog_id id,
+                          struct broker_backlog_op *op);
+// Completes when the acknowledgements so far are stored.
+void broker_backlog_flush(struct broker_backlog *backlog, struct broker_backlog_op *op);
+// Acknowledges all ready messages, and flushes. No message can be taken meanwhile.
+void broker_backlog_purge(struct broker_backlog *backlog, struct broker_backlog_op *op);
+
+#endif

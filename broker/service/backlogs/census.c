@@ -1,0 +1,225 @@
+// Counts ready messages and their bytes. The cursor counts entries, and the census adds what
+// batches, chunks and delays change about that. It reads only entries that the backlog has not
+// appended itself. An entry that is not counted yet passes for one message without bytes.
+#include "broker/parts/delayed/delaying.h"
+#include "broker/service/backlogs/state.h"
+#include "broker/topic/chunks.h"
+#include "broker/topic/delivery.h"
+#include "proto/pulsar/metadata_fields.h"
+
+enum { MEAN_WEIGHT = 8 };
+enum { TOTAL_CHUNK_SIZE = 28 };  // field of MessageMetadata
+
+// The messages at other consumers of the subscription.
+static uint64_t foreign_count(const struct broker_backlog *self) {
+    return self->subscription->unacked - self->consumer.unacked;
+}
+
+static uint64_t census_withdrawn(const struct broker_backlog *self) {
+    const struct broker_acks *acks = backlog_acks(self);
+    return acks->done + acks->behind + foreign_count(self);
+}
+
+// STARTING AGAIN
+
+void backlog_census_restart(struct broker_backlog *self) {
+    struct backlog_census *census = &self->census;
+    census->counted = backlog_acks(self)->done;
+    census->withdrawn = census_withdrawn(self);
+    census->surplus = 0;
+    census->bytes = 0;
+    census->has_exact_bytes = true;
+    census->is_irregular = census->has_delays = false;
+    backlog_wake(self);
+}
+
+// Other consumers may cause this with each message, so reading pauses if it happens often.
+static void census_discard(struct broker_backlog *self) {
+    struct backlog_census *census = &self->census;
+    uint64_t now_ns = rt_loop_now(self->loop), pause_ns = BACKLOG_RETRY_MS * RT_NS_PER_MS;
+    if (census->restarted_ns && now_ns > census->restarted_ns &&
+        now_ns - census->restarted_ns < pause_ns)
+        rt_timer_after(&census->pause, pause_ns);
+    census->restarted_ns = now_ns;
+    backlog_census_restart(self);
+}
+
+void backlog_census_forget_bytes(struct broker_backlog *self) {
+    self->census.has_exact_bytes = false;
+    if (self->census.needs_bytes) census_discard(self);
+}
+
+void backlog_census_check(struct broker_backlog *self) {
+    uint64_t withdrawn = census_withdrawn(self);
+    if (withdrawn == self->census.withdrawn) return;
+    self->census.withdrawn = withdrawn;
+    backlog_taken_remove_upto(&self->taken, backlog_acks(self)->done);
+    if (self->census.is_irregular) return census_discard(self);
+    backlog_census_forget_bytes(self);
+}
+
+// The index of delayed entries may not have been stored, so these entries are looked for again.
+void backlog_census_begin(struct broker_backlog *self, bool is_current) {
+    struct backlog_census *census = &self->census;
+    census->withdrawn = census_withdrawn(self);
+    census->has_exact_bytes &= is_current;
+    if (census->has_delays || (census->is_irregular && !is_current) ||
+        (census->needs_bytes && !census->has_exact_bytes))
+        backlog_census_restart(self);
+}
+
+void broker_backlog_need_bytes(struct broker_backlog *backlog, bool needs_bytes) {
+    backlog->census.needs_bytes = needs_bytes;
+    if (backlog->topic && !backlog->census.has_exact_bytes) backlog_census_forget_bytes(backlog);
+}
+
+// COUNTING AN ENTRY
+
+static void size_add(struct backlog_census *census, size_t size) {
+    uint64_t mean = census->mean_size ? census->mean_size : size;
+    census->mean_size = (mean * (MEAN_WEIGHT - 1) + size) / MEAN_WEIGHT;
+    census->bytes += size;
+}
+
+// Dispatch would tell the index of delayed entries only when it has reached the entry.
+static void delay_add(struct broker_backlog *self, uint64_t ordinal, int64_t deliver_at_ms) {
+    if (!backlog_is_delayed(self, ordinal))
+        (void)broker_part_delayed.sees(
+            self->subscription, &(struct managed_entry){.ordinal = ordinal},
+            &(struct broker_entry_facts){.deliver_at_ms = deliver_at_ms});
+    self->census.has_delays |= backlog_is_delayed(self, ordinal);
+}
+
+void backlog_census_add_own(struct broker_backlog *self, uint64_t ordinal, size_t size,
+                            int64_t deliver_at_ms) {
+    if (deliver_at_ms > 0) delay_add(self, ordinal, deliver_at_ms);
+    if (ordinal != self->census.counted + 1) return;
+    self->census.counted = ordinal;
+    if (deliver_at_ms <= 0) size_add(&self->census, size);
+}
+
+// Each chunk names the size of the whole message.
+static size_t chunked_size(const struct broker_entry_facts *facts) {
+    struct rt_reader r = rt_reader_over(facts->parts.metadata);
+    uint32_t plain = 0, total = 0;
+    for (struct proto_pb_item item; proto_pb_next(&r, &item);) {
+        if (item.number == PROTO_METADATA_UNCOMPRESSED_SIZE) plain = (uint32_t)item.value;
+        if (item.number == TOTAL_CHUNK_SIZE) total = (uint32_t)item.value;
+    }
+    return plain ? plain : total;
+}
+
+static void sizes_add(struct broker_backlog *self, const struct managed_entry *entry,
+                      const struct broker_entry_facts *facts) {
+    const struct broker_pending *pending = broker_pending_of(self->subscription, entry->ordinal);
+    struct backlog_key key = {entry->ordinal, 0, backlog_entry_batch_size(facts)};
+    struct backlog_unpacking unpacking;
+    if (pending && pending->consumer != &self->consumer) return;
+    if (!key.batch_size && !backlog_is_ready(self, key)) return;
+    if (backlog_entry_is_plain(facts)) return size_add(&self->census, facts->parts.payload.size);
+    if (facts->is_chunk) return size_add(&self->census, chunked_size(facts));
+    backlog_unpacking_open(&unpacking, rt_loop_slabs(self->loop), &(struct rt_buf){0},
+                           entry->payload);
+    do {
+        if (backlog_is_ready(self, key)) size_add(&self->census, unpacking.message->payload.size);
+        backlog_unpacking_next(&unpacking);
+    } while (unpacking.message && ++key.index < key.batch_size);
+    backlog_unpacking_close(&unpacking);
+}
+
+// A chunked message counts with its last chunk.
+static uint32_t message_count(const struct broker_backlog *self, uint64_t ordinal,
+                              const struct broker_entry_facts *facts) {
+    uint32_t batch_size = backlog_entry_batch_size(facts);
+    struct broker_chunk chunk;
+    if (facts->is_chunk && broker_chunk_read(facts, &chunk))
+        return chunk.index + 1 == chunk.key.count;
+    if (!batch_size) return 1;
+    return broker_batch_acks_left(broker_acks_batch(backlog_acks(self), ordinal), batch_size);
+}
+
+// Returns false if the outcome of the entry's transaction is not known yet.
+static bool entry_count(struct broker_backlog *self, const struct managed_entry *entry) {
+    struct broker_entry_facts facts;
+    if (broker_acks_has(backlog_acks(self), entry->ordinal) ||
+        broker_entry_facts(rt_slice_bytes(entry->payload), &facts))
+        return true;
+    enum broker_sight sight =
+        facts.is_marker ? BROKER_SIGHT_SKIPPED
+                        : broker_part_transactions.sees(self->subscription, entry, &facts);
+    if (sight == BROKER_SIGHT_WAITS) return false;
+    if (sight == BROKER_SIGHT_SKIPPED) {
+        broker_subscription_discard(self->subscription, entry->ordinal);
+        self->census.withdrawn++;
+        return true;
+    }
+    uint32_t count = message_count(self, entry->ordinal, &facts);
+    self->census.surplus += (int64_t)count - 1;
+    self->census.is_irregular |= count != 1;
+    if (count && facts.deliver_at_ms > 0) delay_add(self, entry->ordinal, facts.deliver_at_ms);
+    if (count && facts.deliver_at_ms <= 0) sizes_add(self, entry, &facts);
+    return true;
+}
+
+// READING
+
+// Dispatch reports entries that cannot be read.
+static void on_read(void *context, const struct managed_read *read, rt_err err) {
+    struct broker_backlog *self = context;
+    struct backlog_census *census = &self->census;
+    census->is_reading = false;
+    if (!self->topic) return;
+    if (err == RT_ENOTFOUND && read->first == census->counted + 1 && read->gone >= read->first)
+        census->counted = read->gone;
+    for (unsigned i = 0; !err && i < read->count; i++) {
+        if (read->entries[i].ordinal != census->counted + 1) continue;
+        if (entry_count(self, &read->entries[i]))
+            census->counted++;
+        else
+            err = RT_EAGAIN;
+    }
+    if (err) rt_timer_after(&census->pause, BACKLOG_RETRY_MS * RT_NS_PER_MS);
+    backlog_change(self);
+}
+
+void backlog_census_advance(struct broker_backlog *self) {
+    struct backlog_census *census = &self->census;
+    uint64_t last = broker_topic_last_readable(self->topic);
+    backlog_census_check(self);
+    bool is_blank =
+        census->has_exact_bytes && !census->bytes && !census->is_irregular && !census->has_delays;
+    if (!is_blank && backlog_acks(self)->done >= census->counted) backlog_census_restart(self);
+    census->counted = broker_acks_next_open(backlog_acks(self), census->counted + 1) - 1;
+    if (census->counted >= last || census->is_reading || self->purges ||
+        rt_timer_is_armed(&census->pause))
+        return;
+    census->is_reading = true;
+    backlog_read(self, census->counted + 1, last, on_read, self);
+}
+
+static void on_pause_over(struct rt_timer *timer) {
+    backlog_wake(rt_container_of(timer, struct broker_backlog, census.pause));
+}
+
+void backlog_census_init(struct broker_backlog *self) {
+    rt_timer_init(&self->census.pause, self->loop, on_pause_over, "backlog.census");
+}
+
+// THE RESULT
+
+struct broker_backlog_counts broker_backlog_counts(struct broker_backlog *backlog) {
+    const struct backlog_census *census = &backlog->census;
+    if (!backlog->topic) return (struct broker_backlog_counts){0};
+    backlog_census_check(backlog);
+    const struct broker_acks *acks = backlog_acks(backlog);
+    uint64_t last = broker_topic_last_readable(backlog->topic);
+    struct broker_backlog_counts counts = {.delayed = broker_delaying_count(backlog->topic)};
+    uint64_t others =
+        acks->done + acks->behind + backlog->taken.count + foreign_count(backlog) + counts.delayed;
+    int64_t ready = (int64_t)last - (int64_t)others + census->surplus;
+    if (ready <= 0) return counts;
+    bool is_known = census->needs_bytes || (census->has_exact_bytes && census->counted >= last);
+    counts.ready = (uint64_t)ready;
+    counts.ready_bytes = is_known ? census->bytes : counts.ready * census->mean_size;
+    return counts;
+}

@@ -1,0 +1,244 @@
+// What a backlog leaves to its next owner, as numbers of the cursor. README.md has their meaning.
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "broker/parts/delayed/delaying.h"
+#include "broker/service/backlogs/state.h"
+
+#define PREFIX "geminga.backlog."
+#define FAILURES_PREFIX PREFIX "failures."
+
+enum { FAILURES_MAX = 1000, UNSAVED_ENTRIES_MAX = 10000, DELAY_MS = 100, NAME_SIZE = 96 };
+enum { CLOSED = 1, EXACT_BYTES = 2, IRREGULAR = 4, DELAYS = 8 };
+enum field {
+    FLAGS,
+    NOTE,
+    COUNTED_LEDGER,
+    COUNTED_ENTRY,
+    DELIVERED_LEDGER,
+    DELIVERED_ENTRY,
+    OPEN_ENTRIES,
+    SURPLUS,
+    BYTES,
+    MEAN_SIZE,
+    FIELDS
+};
+static const char *const names[FIELDS] = {PREFIX "flags",           PREFIX "note",
+                                          PREFIX "countedLedger",   PREFIX "countedEntry",
+                                          PREFIX "deliveredLedger", PREFIX "deliveredEntry",
+                                          PREFIX "openEntries",     PREFIX "surplus",
+                                          PREFIX "bytes",           PREFIX "meanSize"};
+
+struct backlog_failures {
+    struct backlog_key key;  // without the batch size
+    UT_hash_handle hh;
+    uint32_t count;
+};
+
+static void save_soon(struct broker_backlog *self) {
+    if (!rt_timer_is_armed(&self->checkpoint.delay))
+        rt_timer_after(&self->checkpoint.delay, DELAY_MS * RT_NS_PER_MS);
+}
+
+// FAILURES OF MESSAGES
+
+static struct backlog_failures *failures_find(const struct broker_backlog *self,
+                                              struct backlog_key key) {
+    struct backlog_failures *found = NULL;
+    key.batch_size = 0;
+    HASH_FIND(hh, self->checkpoint.failures, &key, sizeof(key), found);
+    return found;
+}
+
+static void failures_set(struct broker_backlog *self, struct backlog_key key, uint32_t count) {
+    struct backlog_failures *failures = failures_find(self, key);
+    if (!failures) {
+        if (HASH_COUNT(self->checkpoint.failures) == FAILURES_MAX) return;
+        failures = RT_NEW(struct backlog_failures);
+        failures->key = (struct backlog_key){key.ordinal, key.index, 0};
+        HASH_ADD(hh, self->checkpoint.failures, key, sizeof(key), failures);
+    }
+    failures->count = count;
+}
+
+uint32_t backlog_failures_of(const struct broker_backlog *self, struct backlog_key key) {
+    const struct backlog_failures *failures = failures_find(self, key);
+    return failures ? failures->count : 0;
+}
+
+void backlog_failures_forget(struct broker_backlog *self, struct backlog_key key) {
+    struct backlog_failures *failures = failures_find(self, key);
+    if (!failures) return;
+    HASH_DEL(self->checkpoint.failures, failures);
+    rt_free(failures);
+    save_soon(self);
+}
+
+void broker_backlog_set_failures(struct broker_backlog *backlog, struct broker_backlog_id id,
+                                 uint32_t count) {
+    const struct backlog_key key = backlog_key_of(backlog, id);
+    if (!key.ordinal || !backlog_taken_has(&backlog->taken, key)) return;
+    failures_set(backlog, key, count);
+    save_soon(backlog);
+}
+
+// Returns how many numbers it has written.
+static size_t failures_encode(struct broker_backlog *self, struct rt_arena *arena,
+                              struct proto_ml_number *numbers) {
+    struct backlog_failures *failures, *next;
+    size_t count = 0;
+    HASH_ITER (hh, self->checkpoint.failures, failures, next) {
+        const struct backlog_key key = failures->key;
+        if (backlog_is_acked(self, key)) {
+            backlog_failures_forget(self, key);
+            continue;
+        }
+        const struct proto_ml_position at = broker_position_of(backlog_spans(self), key.ordinal);
+        const char *name = rt_arena_print(arena, FAILURES_PREFIX "%lld.%lld.%u",
+                                          (long long)at.ledger, (long long)at.entry, key.index);
+        numbers[count++] = (struct proto_ml_number){rt_bytes_of(name), failures->count};
+    }
+    return count;
+}
+
+static void failures_decode(struct broker_backlog *self, const struct proto_ml_number *number) {
+    char name[NAME_SIZE], *dot = name + strlen(FAILURES_PREFIX) - 1;
+    int64_t parts[3];
+    snprintf(name, sizeof(name), "%.*s", (int)number->name.size, (const char *)number->name.data);
+    for (size_t i = 0; i < sizeof(parts) / sizeof(*parts); i++) {
+        if (*dot != '.') return;
+        parts[i] = strtoll(dot + 1, &dot, 10);
+    }
+    const struct backlog_key key = {
+        .ordinal =
+            broker_ordinal_of(backlog_spans(self), (struct proto_ml_position){parts[0], parts[1]}),
+        .index = (uint32_t)parts[2]};
+    if (key.ordinal) failures_set(self, key, (uint32_t)number->value);
+}
+
+// SAVING
+
+// Each acknowledgement lowers this number, and neither appending nor trimming changes it.
+static int64_t open_entries(const struct broker_backlog *self) {
+    const struct broker_acks *acks = backlog_acks(self);
+    return (int64_t)self->census.counted - (int64_t)(acks->done + acks->behind);
+}
+
+static void position_encode(const struct broker_backlog *self, uint64_t ordinal, int64_t *pair) {
+    struct proto_ml_position position = {-1, -1};
+    if (ordinal) position = broker_position_of(backlog_spans(self), ordinal);
+    pair[0] = position.ledger;
+    pair[1] = position.entry;
+}
+
+static void values_fill(const struct broker_backlog *self, int64_t values[FIELDS]) {
+    const struct backlog_census *census = &self->census;
+    if (census->has_exact_bytes && !self->taken.count && !self->subscription->unacked)
+        values[FLAGS] |= EXACT_BYTES;
+    if (census->is_irregular) values[FLAGS] |= IRREGULAR;
+    if (census->has_delays && broker_delaying_count(self->topic)) values[FLAGS] |= DELAYS;
+    values[NOTE] = self->checkpoint.note;
+    position_encode(self, census->counted, &values[COUNTED_LEDGER]);
+    position_encode(self, self->checkpoint.delivered, &values[DELIVERED_LEDGER]);
+    values[OPEN_ENTRIES] = open_entries(self);
+    values[SURPLUS] = census->surplus;
+    values[BYTES] = (int64_t)census->bytes;
+    values[MEAN_SIZE] = (int64_t)census->mean_size;
+}
+
+static void checkpoint_save(struct broker_backlog *self, bool is_closed) {
+    struct managed_cursor *cursor = self->subscription->cursor;
+    int64_t values[FIELDS] = {[FLAGS] = is_closed ? CLOSED : 0};
+    struct rt_arena arena = {0};
+    size_t former_count;
+    const struct proto_ml_number *former =
+        managed_cursor_position_properties(cursor, &former_count);
+    struct proto_ml_number *numbers = rt_arena_zero(
+        &arena, former_count + FIELDS + HASH_COUNT(self->checkpoint.failures), sizeof(*numbers));
+    size_t count = failures_encode(self, &arena, numbers);
+    backlog_census_check(self);
+    values_fill(self, values);
+    for (size_t i = 0; i < FIELDS; i++)
+        numbers[count++] = (struct proto_ml_number){rt_bytes_of(names[i]), values[i]};
+    for (size_t i = 0; i < former_count; i++) {
+        if (!rt_bytes_starts_with(former[i].name, RT_BYTES_LITERAL(PREFIX)))
+            numbers[count++] =
+                (struct proto_ml_number){rt_arena_copy(&arena, former[i].name), former[i].value};
+    }
+    managed_cursor_set_position_properties(cursor, numbers, count);
+    self->checkpoint.counted = self->census.counted;
+    rt_timer_cancel(&self->checkpoint.delay);
+    rt_arena_fini(&arena);
+}
+
+static void on_delay_over(struct rt_timer *timer) {
+    checkpoint_save(rt_container_of(timer, struct broker_backlog, checkpoint.delay), false);
+}
+
+void broker_backlog_set_note(struct broker_backlog *backlog, int64_t note) {
+    if (backlog->topic && note != backlog->checkpoint.note) save_soon(backlog);
+    backlog->checkpoint.note = note;
+}
+
+void backlog_checkpoint_advance(struct broker_backlog *self) {
+    if (self->census.counted > self->checkpoint.counted + UNSAVED_ENTRIES_MAX) save_soon(self);
+}
+
+void backlog_checkpoint_end(struct broker_backlog *self) {
+    struct backlog_checkpoint *checkpoint = &self->checkpoint;
+    uint64_t last_taken = backlog_taken_last(&self->taken);
+    if (last_taken > checkpoint->delivered) checkpoint->delivered = last_taken;
+    checkpoint_save(self, self->is_open || checkpoint->was_exact);
+    while (checkpoint->failures) backlog_failures_forget(self, checkpoint->failures->key);
+    rt_timer_cancel(&checkpoint->delay);
+}
+
+// LOADING
+
+void backlog_checkpoint_init(struct broker_backlog *self) {
+    rt_timer_init(&self->checkpoint.delay, self->loop, on_delay_over, "backlog.checkpoint");
+}
+
+static uint64_t position_decode(const struct broker_backlog *self, const int64_t *pair) {
+    return broker_ordinal_upto(backlog_spans(self), (struct proto_ml_position){pair[0], pair[1]});
+}
+
+static void numbers_decode(struct broker_backlog *self, int64_t values[FIELDS]) {
+    size_t count;
+    const struct proto_ml_number *numbers =
+        managed_cursor_position_properties(self->subscription->cursor, &count);
+    for (size_t i = 0; i < count; i++) {
+        if (rt_bytes_starts_with(numbers[i].name, RT_BYTES_LITERAL(FAILURES_PREFIX)))
+            failures_decode(self, &numbers[i]);
+        for (size_t field = 0; field < FIELDS; field++) {
+            if (rt_bytes_equal(numbers[i].name, rt_bytes_of(names[field])))
+                values[field] = numbers[i].value;
+        }
+    }
+}
+
+bool backlog_checkpoint_load(struct broker_backlog *self, bool is_new) {
+    struct backlog_checkpoint *checkpoint = &self->checkpoint;
+    struct backlog_census *census = &self->census;
+    int64_t values[FIELDS] = {[COUNTED_LEDGER] = -1, [COUNTED_ENTRY] = -1};
+    numbers_decode(self, values);
+    bool was_closed = values[FLAGS] & CLOSED;
+    census->counted = checkpoint->counted = position_decode(self, &values[COUNTED_LEDGER]);
+    census->surplus = values[SURPLUS];
+    census->bytes = (uint64_t)values[BYTES];
+    census->mean_size = (uint64_t)values[MEAN_SIZE];
+    census->has_exact_bytes = values[FLAGS] & EXACT_BYTES;
+    census->is_irregular = values[FLAGS] & IRREGULAR;
+    census->has_delays = values[FLAGS] & DELAYS;
+    bool was_rewound = open_entries(self) > values[OPEN_ENTRIES];  // by a seek
+    checkpoint->note = values[NOTE];
+    checkpoint->was_exact = is_new || was_closed;
+    if (!is_new)
+        checkpoint->delivered = was_closed && !was_rewound
+                                    ? position_decode(self, &values[DELIVERED_LEDGER])
+                                    : broker_ledger_list_last(backlog_spans(self));
+    backlog_census_begin(self, was_closed && open_entries(self) == values[OPEN_ENTRIES]);
+    if (was_rewound) backlog_census_restart(self);
+    if (was_closed) checkpoint_save(self, false);
+    return was_closed;
+}

@@ -1,0 +1,254 @@
+// Reading ahead. The window grows with each message that is taken, and entries that are not asked
+// for go back to the subscription, so an idle backlog holds no payload.
+#include <assert.h>
+
+#include "broker/parts/queues/priorities/priorities.h"
+#include "broker/service/backlogs/state.h"
+#include "broker/topic/chunks.h"
+#include "broker/topic/delivery.h"
+#include "broker/topic/entry_properties.h"
+
+enum { WINDOW_MIN = 32, WINDOW_MAX = 1024, BYTES_MAX = 2 << 20 };
+// The short time applies while other consumers could use the entries, or a message is overdue.
+enum { REVIEW_MS = 1000, SHORT_REVIEW_MS = 20 };
+
+struct read_entry {
+    struct rt_list link;
+    uint64_t ordinal;
+    struct broker_backlog_id id;  // of its first message
+    struct rt_slice payload;
+    struct proto_pulsar_entry parts;
+    struct rt_buf chunks;  // the earlier ones of its message
+    size_t size;
+    unsigned priority;
+    bool is_plain, was_delayed, was_delivered;
+};
+
+static struct read_entry *entry_of(struct rt_list *node) {
+    return rt_container_of(node, struct read_entry, link);
+}
+
+static struct read_entry *first_entry(const struct broker_backlog *self) {
+    return self->intake.count ? entry_of(self->intake.entries.next) : NULL;
+}
+
+static void first_entry_drop(struct broker_backlog *self) {
+    struct backlog_intake *intake = &self->intake;
+    struct read_entry *entry = entry_of(rt_list_pop_front(&intake->entries));
+    if (intake->unpacking.decoder) backlog_unpacking_close(&intake->unpacking);
+    intake->count--;
+    intake->bytes -= entry->size;
+    backlog_chunks_drop(&entry->chunks);
+    rt_slice_drop(&entry->payload);
+    rt_free(entry);
+}
+
+// GIVING ENTRIES BACK
+
+void backlog_intake_release(struct broker_backlog *self) {
+    for (const struct read_entry *entry; (entry = first_entry(self)); first_entry_drop(self)) {
+        struct broker_pending *pending = broker_pending_of(self->subscription, entry->ordinal);
+        if (pending && pending->consumer == &self->consumer) broker_pending_time_out(pending);
+    }
+    self->intake.window = WINDOW_MIN;
+    self->consumer.permits = 0;
+    broker_consumer_prefer(&self->consumer);
+}
+
+static bool has_rivals(const struct broker_backlog *self) {
+    return self->subscription->consumer_count > 1;
+}
+
+static void review_arm(struct broker_backlog *self) {
+    bool is_urgent = has_rivals(self) || self->intake.is_awaited;
+    if (!rt_timer_is_armed(&self->intake.review))
+        rt_timer_after(&self->intake.review,
+                       (is_urgent ? SHORT_REVIEW_MS : REVIEW_MS) * RT_NS_PER_MS);
+}
+
+// An awaited message may go to another consumer or be skipped, of which the backlog is not told.
+// Delayed entries stay, because they would come back in the order of the log.
+static void on_review(struct rt_timer *timer) {
+    struct broker_backlog *self = rt_container_of(timer, struct broker_backlog, intake.review);
+    struct backlog_intake *intake = &self->intake;
+    bool was_used = intake->was_used;
+    intake->was_used = false;
+    if (intake->is_awaited) backlog_change(self);
+    intake->is_awaited = false;
+    if (!intake->count) return;
+    if (was_used) return review_arm(self);
+    if (has_rivals(self) || !first_entry(self)->was_delayed) backlog_intake_release(self);
+}
+
+void backlog_intake_init(struct broker_backlog *self) {
+    self->intake.window = WINDOW_MIN;
+    rt_list_init(&self->intake.entries);
+    rt_timer_init(&self->intake.review, self->loop, on_review, "backlog.intake");
+}
+
+void backlog_intake_end(struct broker_backlog *self) {
+    while (self->intake.count) first_entry_drop(self);
+    backlog_chunks_drop(&self->intake.chunks);
+    rt_timer_cancel(&self->intake.review);
+}
+
+// DELIVERIES
+
+bool backlog_intake_is_full(const struct broker_backlog *self) {
+    return self->intake.bytes >= BYTES_MAX && !broker_consumer_awaits_chunks(&self->consumer);
+}
+
+// Returns true if the entry completes a message, whose chunks come in a row. A message that has
+// stayed incomplete is acknowledged, as Pulsar's clients do.
+static bool chunk_collect(struct broker_backlog *self, const struct broker_delivery *delivery) {
+    uint64_t ordinal = delivery->entry->ordinal;
+    struct broker_chunk chunk;
+    if (!broker_chunk_read(delivery->facts, &chunk)) return true;
+    if (!chunk.index) backlog_chunks_drop(&self->intake.chunks);
+    if (!broker_chunked_of(self->subscription, ordinal)) {
+        broker_subscription_discard(self->subscription, ordinal);
+        broker_subscription_forget(self->subscription, ordinal);
+        return false;
+    }
+    if (chunk.index + 1 == chunk.key.count) return true;
+    backlog_chunks_add(&self->intake.chunks, delivery->entry->payload);
+    return false;
+}
+
+static void chunks_attach(struct broker_backlog *self, struct read_entry *entry) {
+    const uint64_t distance_max = (1U << BROKER_BACKLOG_INDEX_BITS) - 1;
+    const struct broker_chunked_message *message =
+        broker_chunked_of(self->subscription, entry->ordinal);
+    if (!message) return;
+    uint64_t distance = entry->ordinal - message->chunks[0].ordinal;
+    entry->id.index = (uint32_t)(distance < distance_max ? distance : distance_max);
+    entry->chunks = self->intake.chunks;
+    entry->size = BYTES_MAX;
+    self->intake.chunks = (struct rt_buf){0};
+}
+
+static void entry_insert(struct broker_backlog *self, struct read_entry *entry) {
+    struct backlog_intake *intake = &self->intake;
+    struct rt_list *before = intake->entries.prev;
+    if (self->subscription->is_ranked)
+        (void)broker_priority_of(self->topic, entry->ordinal, &entry->priority);
+    while (before != &intake->entries && entry_of(before)->priority < entry->priority)
+        before = before->prev;
+    if (before == &intake->entries) backlog_unpacking_close(&intake->unpacking);
+    rt_list_insert_before(before->next, &entry->link);
+    intake->count++;
+    intake->bytes += entry->size;
+}
+
+void backlog_intake_add(struct broker_backlog *self, const struct broker_delivery *delivery) {
+    const struct broker_entry_facts *facts = delivery->facts;
+    const struct managed_entry *stored = delivery->entry;
+    struct rt_bytes value;
+    backlog_change(self);
+    if (facts->is_chunk && !chunk_collect(self, delivery)) return;
+    struct read_entry *entry = rt_alloc(sizeof(*entry));
+    *entry = (struct read_entry){
+        .ordinal = stored->ordinal,
+        .id = {stored->position, 0, backlog_entry_batch_size(facts)},
+        .payload = rt_slice_hold(stored->payload),
+        .parts = facts->parts,
+        .size = stored->payload.size,
+        .is_plain = backlog_entry_is_plain(facts),
+        .was_delayed = facts->deliver_at_ms > 0,
+        .was_delivered = stored->ordinal <= self->checkpoint.delivered || delivery->redeliveries ||
+                         broker_property_find(broker_entry_properties(&facts->parts),
+                                              RT_BYTES_LITERAL(BACKLOG_COPY_PROPERTY), &value)};
+    if (facts->is_chunk) chunks_attach(self, entry);
+    entry_insert(self, entry);
+    self->intake.was_used = true;
+    self->intake.is_awaited = false;
+    review_arm(self);
+}
+
+// PEEKING
+
+static struct backlog_key key_at(const struct broker_backlog *self,
+                                 const struct read_entry *entry) {
+    uint32_t batch_size = entry->id.batch_size;
+    return (struct backlog_key){entry->ordinal, batch_size ? self->intake.unpacking.index : 0,
+                                batch_size};
+}
+
+// Goes to the next ready message of the first entry. Returns false if it has none.
+static bool ready_message_find(struct broker_backlog *self, const struct read_entry *entry) {
+    struct backlog_unpacking *unpacking = &self->intake.unpacking;
+    uint32_t batch_size = entry->id.batch_size;
+    if (!batch_size && !backlog_is_ready(self, key_at(self, entry))) return false;
+    if (!entry->is_plain && !unpacking->decoder)
+        backlog_unpacking_open(unpacking, rt_loop_slabs(self->loop), &entry->chunks,
+                               entry->payload);
+    if (!batch_size) return true;
+    for (; unpacking->message && unpacking->index < batch_size; backlog_unpacking_next(unpacking)) {
+        if (backlog_is_ready(self, key_at(self, entry))) return true;
+    }
+    if (unpacking->index < batch_size)  // the unreadable rest was one message
+        backlog_ack_in_batch(self, key_at(self, entry), batch_size - unpacking->index);
+    return false;
+}
+
+static void permits_raise(struct broker_backlog *self, size_t wanted) {
+    int64_t missing = (int64_t)wanted - self->consumer.permits;
+    broker_consumer_flow(&self->consumer, missing > 0 ? (uint32_t)missing : 0);
+}
+
+static void window_fill(struct broker_backlog *self) {
+    const struct backlog_intake *intake = &self->intake;
+    bool has_few = (int64_t)intake->count + self->consumer.permits <= (int64_t)intake->window / 2;
+    bool is_stalled = !self->consumer.taker_place;  // it has been full
+    if (intake->count < intake->window && intake->bytes <= BYTES_MAX / 2 && (has_few || is_stalled))
+        permits_raise(self, intake->window - intake->count);
+}
+
+// Returns true if an entry of a higher priority has to be read first, and makes room for it.
+static bool yields(struct broker_backlog *self, const struct read_entry *entry) {
+    if (!self->subscription->is_ranked ||
+        !broker_priorities_have_higher(self->subscription, entry->priority))
+        return false;
+    if (self->intake.count >= 2 * self->intake.window || backlog_intake_is_full(self))
+        backlog_intake_release(self);
+    permits_raise(self, WINDOW_MIN);
+    return true;
+}
+
+const struct broker_backlog_message *broker_backlog_peek(struct broker_backlog *backlog) {
+    struct backlog_intake *intake = &backlog->intake;
+    const struct read_entry *entry;
+    if (!backlog->topic || backlog->purges) return NULL;
+    while ((entry = first_entry(backlog)) && !ready_message_find(backlog, entry))
+        first_entry_drop(backlog);
+    intake->was_used |= !has_rivals(backlog);
+    window_fill(backlog);
+    if (!entry || yields(backlog, entry)) {
+        intake->is_awaited = broker_backlog_counts(backlog).ready > 0;
+        if (intake->is_awaited) review_arm(backlog);
+        return NULL;
+    }
+    const struct backlog_key key = key_at(backlog, entry);
+    intake->head = (struct broker_backlog_message){.id = entry->id,
+                                                   .decoded = intake->unpacking.message,
+                                                   .entry = entry->payload,
+                                                   .parts = &entry->parts,
+                                                   .failures = backlog_failures_of(backlog, key),
+                                                   .was_delivered = entry->was_delivered};
+    if (key.batch_size) intake->head.id.index = key.index;
+    return &intake->head;
+}
+
+void broker_backlog_take(struct broker_backlog *backlog) {
+    struct backlog_intake *intake = &backlog->intake;
+    struct backlog_census *census = &backlog->census;
+    const struct read_entry *entry = first_entry(backlog);
+    assert(entry);
+    size_t size = entry->is_plain ? entry->parts.payload.size : intake->head.decoded->payload.size;
+    (void)backlog_taken_add(&backlog->taken, key_at(backlog, entry));
+    if (entry->ordinal <= census->counted && !entry->was_delayed)
+        census->bytes -= size < census->bytes ? size : census->bytes;
+    if (intake->window < WINDOW_MAX) intake->window++;
+    intake->was_used = true;
+    if (!entry->id.batch_size || !ready_message_find(backlog, entry)) first_entry_drop(backlog);
+}

@@ -1,0 +1,177 @@
+// Flushing, purging, and reading a taken message again.
+#include "broker/parts/delayed/delaying.h"
+#include "broker/service/backlogs/state.h"
+#include "broker/topic/chunks.h"
+#include "broker/topic/events.h"
+
+enum { PURGE_STEP_ENTRIES = 50000 };
+
+struct operation {
+    struct broker_backlog *backlog;
+    struct broker_backlog_op *op;
+    struct rt_task task;
+    struct managed_op flush;
+    uint64_t next, last;  // the ordinals that remain to be purged or read
+
+    // A fetch.
+    struct broker_backlog_id id;
+    struct broker_chunk_key chunk_key;  // its count is 0 until the last chunk has been read
+    struct rt_buf chunks;
+};
+
+static struct operation *operation_new(struct broker_backlog *backlog,
+                                       struct broker_backlog_op *op) {
+    struct operation *self = RT_NEW(struct operation);
+    self->backlog = backlog;
+    self->op = op;
+    backlog->operations++;
+    return self;
+}
+
+static void operation_end(struct operation *self, rt_err err) {
+    self->op->done(self->op, err);
+    backlog_operation_end(self->backlog);
+    backlog_chunks_drop(&self->chunks);
+    rt_free(self);
+}
+
+static void operation_defer(struct operation *self, void (*run)(struct rt_task *task)) {
+    rt_task_init(&self->task, run, "backlog.operation");
+    rt_defer(self->backlog->loop, &self->task);
+}
+
+static void closed_run(struct rt_task *task) {
+    operation_end(rt_container_of(task, struct operation, task), RT_ECLOSED);
+}
+
+// FLUSHING
+
+static void on_flushed(struct managed_op *op, rt_err err) {
+    struct operation *self = rt_container_of(op, struct operation, flush);
+    if (err) backlog_fail(self->backlog, RT_ECLOSED);
+    operation_end(self, err ? RT_ECLOSED : RT_OK);
+}
+
+static void flush_start(struct operation *self) {
+    if (!self->backlog->topic) return operation_defer(self, closed_run);
+    managed_cursor_flush(self->backlog->subscription->cursor, &self->flush, on_flushed);
+}
+
+void broker_backlog_flush(struct broker_backlog *backlog, struct broker_backlog_op *op) {
+    flush_start(operation_new(backlog, op));
+}
+
+// PURGING
+
+static void entry_purge(struct broker_backlog *backlog, uint64_t ordinal) {
+    struct broker_subscription *subscription = backlog->subscription;
+    const struct backlog_taken_batch *batch = backlog_taken_batch(&backlog->taken, ordinal);
+    if (batch) {
+        (void)broker_subscription_ack(subscription, ordinal, batch->words,
+                                      backlog_word_count(batch->size));
+    } else if (!broker_ordinal_set_has(&backlog->taken.entries, ordinal) &&
+               !broker_pending_of(subscription, ordinal) && !backlog_is_delayed(backlog, ordinal)) {
+        (void)broker_subscription_ack(subscription, ordinal, NULL, 0);
+        BROKER_HAPPENED(backlog->topic, BROKER_EVENT_CLEARED, ordinal, ordinal,
+                        .subscription = subscription);
+    }
+}
+
+static void purge_run(struct rt_task *task) {
+    struct operation *self = rt_container_of(task, struct operation, task);
+    struct broker_backlog *backlog = self->backlog;
+    for (unsigned i = 0; backlog->topic; i++) {
+        self->next = broker_acks_next_open(backlog_acks(backlog), self->next);
+        if (self->next > self->last) break;
+        if (i == PURGE_STEP_ENTRIES) return operation_defer(self, purge_run);
+        entry_purge(backlog, self->next++);
+    }
+    backlog->purges--;
+    if (backlog->topic) backlog_census_restart(backlog);
+    backlog_change(backlog);
+    flush_start(self);
+}
+
+void broker_backlog_purge(struct broker_backlog *backlog, struct broker_backlog_op *op) {
+    struct operation *self = operation_new(backlog, op);
+    if (!backlog->topic) return operation_defer(self, closed_run);
+    op->purged = backlog->purges++ ? 0 : broker_backlog_counts(backlog).ready;
+    self->next = 1;
+    self->last = broker_topic_last_readable(backlog->topic);
+    backlog_intake_release(backlog);
+    if (!backlog->taken.count && !backlog->subscription->pending &&
+        !broker_delaying_count(backlog->topic))
+        (void)broker_subscription_skip(backlog->subscription, self->last);
+    purge_run(&self->task);
+}
+
+// FETCHING. For a chunked message the last chunk is read first, and then all entries from the first
+// chunk on.
+
+static void fetch_finish(struct operation *self, struct rt_slice entry,
+                         const struct broker_entry_facts *facts) {
+    const struct backlog_key key = backlog_key_of(self->backlog, self->id);
+    struct backlog_unpacking unpacking = {0};
+    bool is_plain = backlog_entry_is_plain(facts);
+    if (!is_plain)
+        backlog_unpacking_open(&unpacking, rt_loop_slabs(self->backlog->loop), &self->chunks,
+                               entry);
+    while (unpacking.message && unpacking.index < key.index) backlog_unpacking_next(&unpacking);
+    const struct broker_backlog_message message = {
+        .id = self->id,
+        .decoded = unpacking.message,
+        .entry = entry,
+        .parts = &facts->parts,
+        .failures = backlog_failures_of(self->backlog, key),
+        .was_delivered = key.ordinal <= self->backlog->checkpoint.delivered};
+    self->op->message = &message;
+    operation_end(self, is_plain || unpacking.message ? RT_OK : RT_ENOTFOUND);
+    backlog_unpacking_close(&unpacking);
+}
+
+// Returns true if the message is complete with this entry.
+static bool fetch_add(struct operation *self, const struct managed_entry *entry,
+                      const struct broker_entry_facts *facts) {
+    struct broker_chunk chunk;
+    bool is_chunk = facts->is_chunk && broker_chunk_read(facts, &chunk);
+    if (is_chunk && !self->chunk_key.count && self->id.index < self->last) {
+        self->chunk_key = chunk.key;
+        self->next = self->last - self->id.index;
+        return false;
+    }
+    if (entry->ordinal == self->last) return true;
+    if (is_chunk && memcmp(&chunk.key, &self->chunk_key, sizeof(chunk.key)) == 0 &&
+        chunk.index == backlog_chunks_count(&self->chunks))
+        backlog_chunks_add(&self->chunks, entry->payload);
+    return false;
+}
+
+static void on_fetched(void *context, const struct managed_read *read, rt_err err) {
+    struct operation *self = context;
+    if (err) return operation_end(self, err == RT_ENOTFOUND && !read->gone ? RT_EAGAIN : err);
+    for (unsigned i = 0; i < read->count && read->entries[i].ordinal == self->next; i++) {
+        const struct managed_entry *entry = &read->entries[i];
+        struct broker_entry_facts facts;
+        self->next++;
+        if (!broker_entry_facts(rt_slice_bytes(entry->payload), &facts) &&
+            fetch_add(self, entry, &facts))
+            return fetch_finish(self, entry->payload, &facts);
+    }
+    if (self->next > self->last) return operation_end(self, RT_ECORRUPT);
+    backlog_read(self->backlog, self->next, self->last, on_fetched, self);
+}
+
+static void gone_run(struct rt_task *task) {
+    operation_end(rt_container_of(task, struct operation, task), RT_ENOTFOUND);
+}
+
+void broker_backlog_fetch(struct broker_backlog *backlog, struct broker_backlog_id id,
+                          struct broker_backlog_op *op) {
+    struct operation *self = operation_new(backlog, op);
+    const struct backlog_key key = backlog_key_of(backlog, id);
+    if (!backlog->topic) return operation_defer(self, closed_run);
+    if (!key.ordinal || backlog_is_acked(backlog, key)) return operation_defer(self, gone_run);
+    self->id = id;
+    self->next = self->last = key.ordinal;
+    backlog_read(backlog, self->next, self->last, on_fetched, self);
+}

@@ -1,0 +1,205 @@
+// Each step stores one thing and looks at the topic afresh, so work that a crash has interrupted is
+// completed in the same way.
+#include "broker/service/backlogs/placing.h"
+
+#include <stdio.h>
+
+#include "broker/parts/queues/shared/queue_settings.h"
+
+// The topic was in use before its queue was declared, and outlives it.
+#define ADOPTED_PROPERTY "geminga.queueAdopted"
+
+enum { LOADS_MAX = 5 };
+
+static void placing_step(struct backlog_placing *self, rt_err err);
+
+static void placing_end(struct backlog_placing *self, rt_err err) {
+    struct broker_topic *topic = self->topic;
+    self->topic = NULL;
+    self->done(self, err);
+    if (topic) broker_topic_drop(topic);
+}
+
+static bool is_adopted(const struct broker_topic *topic) {
+    return managed_ledger_property(topic->log, ADOPTED_PROPERTY).size > 0;
+}
+
+static uint64_t queue_id_of(const struct broker_topic *topic) {
+    const struct rt_bytes digits = managed_ledger_property(topic->log, BROKER_QUEUE_ID_PROPERTY);
+    uint64_t id = 0;
+    for (size_t i = 0; i < digits.size; i++) id = id * 10 + (uint8_t)(digits.data[i] - '0');
+    return id;
+}
+
+// LOADING
+
+static void on_loaded(struct broker_wait *wait, rt_err err) {
+    struct backlog_placing *self = rt_container_of(wait, struct backlog_placing, wait);
+    if (err == RT_EAGAIN) return backlog_placing_start(self);
+    if (err == RT_ENOTFOUND && !self->queue_id) return placing_end(self, RT_OK);
+    if (err) return placing_end(self, err);
+    self->topic = wait->topic;
+    broker_topic_hold(self->topic);
+    placing_step(self, RT_OK);
+}
+
+static void on_topic_ended(struct broker_ending *ending, rt_err err) {
+    struct backlog_placing *self = rt_container_of(ending, struct backlog_placing, ending);
+    (void)err;  // the next load shows what has become of the topic
+    backlog_placing_start(self);
+}
+
+static void load_run(struct rt_task *task) {
+    struct backlog_placing *self = rt_container_of(task, struct backlog_placing, start);
+    struct broker_name name;
+    if (broker_name_parse(rt_buf_bytes(&self->full), &name)) return placing_end(self, RT_EINVAL);
+    if (broker_service_is_stopping(self->service)) return placing_end(self, RT_ECANCELED);
+    if (++self->loads > LOADS_MAX) return placing_end(self, RT_EAGAIN);
+    struct broker_topic *topic = broker_topic_find(self->service->topics, name.full);
+    self->ending.done = on_topic_ended;
+    if (topic && topic->state == BROKER_TOPIC_CLOSING)
+        return broker_topic_end(topic, &self->ending, false);
+    self->wait = (struct broker_wait){.done = on_loaded, .is_explicit = true};
+    broker_topic_get(self->service->topics, &name, &self->wait, self->queue_id != 0);
+}
+
+void backlog_placing_start(struct backlog_placing *self) {
+    rt_task_init(&self->start, load_run, "backlog.placing");
+    rt_defer(self->service->loop, &self->start);
+}
+
+// THE MARK
+
+static void on_marked(struct managed_op *op, rt_err err) {
+    struct backlog_placing *self = rt_container_of(op, struct backlog_placing, op);
+    struct broker_topic *topic = self->topic;
+    if (!err && topic->state == BROKER_TOPIC_READY) {
+        struct broker_settings settings = topic->settings;
+        broker_topic_override(topic, &settings);
+        broker_topic_configure(topic, &settings);
+        if (!broker_topic_is_queue(topic)) broker_topics_overridden(topic->topics, &topic->name);
+    }
+    placing_step(self, err);
+}
+
+static struct proto_ml_property property_if(bool is_set, const char *key, const char *value) {
+    return (struct proto_ml_property){rt_bytes_of(key),
+                                      is_set ? rt_bytes_of(value) : (struct rt_bytes){0}};
+}
+
+static bool mark_has_key(const struct backlog_placing *self, struct rt_bytes key) {
+    for (size_t i = 0; i < BACKLOG_PLACING_PROPERTIES; i++) {
+        if (rt_bytes_equal(self->properties[i].key, key)) return true;
+    }
+    return false;
+}
+
+// A deleted queue and its successor may both be at work, so only the mark that was seen is
+// replaced.
+static bool mark_edit(struct managed_op *op, struct managed_draft *draft) {
+    const struct backlog_placing *self = rt_container_of(op, struct backlog_placing, op);
+    struct proto_ml_info *record = &draft->next;
+    size_t count = 0;
+    if (queue_id_of(self->topic) != self->found_id) return false;
+    struct proto_ml_property *all = rt_arena_zero(
+        draft->arena, record->property_count + BACKLOG_PLACING_PROPERTIES, sizeof(*all));
+    for (size_t i = 0; i < record->property_count; i++) {
+        if (!mark_has_key(self, record->properties[i].key)) all[count++] = record->properties[i];
+    }
+    for (size_t i = 0; i < BACKLOG_PLACING_PROPERTIES; i++) {
+        if (self->properties[i].value.size) all[count++] = self->properties[i];
+    }
+    record->properties = all;
+    record->property_count = count;
+    return true;
+}
+
+// The id 0 removes the mark.
+static void mark_store(struct backlog_placing *self, uint64_t id) {
+    const struct broker_topic *topic = self->topic;
+    bool is_used = topic->subscriptions || broker_topic_is_used(topic) ||
+                   broker_ledger_list_last(managed_ledger_spans(topic->log));
+    bool ranks = id && self->priority_max;
+    snprintf(self->id_text, sizeof(self->id_text), "%llu", (unsigned long long)id);
+    snprintf(self->priority_text, sizeof(self->priority_text), "%u", self->priority_max);
+    self->properties[0] = property_if(id, BROKER_QUEUE_ID_PROPERTY, self->id_text);
+    self->properties[1] = property_if(id && is_used, ADOPTED_PROPERTY, "true");
+    self->properties[2] = property_if(
+        ranks, broker_queue_settings[BROKER_QUEUE_PRIORITY_MAX].property, self->priority_text);
+    self->properties[3] =
+        property_if(ranks, broker_queue_settings[BROKER_QUEUE_PRIORITY_DEFAULT].property, "0");
+    managed_ledger_change(topic->log, &self->op, mark_edit, on_marked);
+}
+
+// CREATING AND DELETING
+
+static void on_subscribed(struct broker_wait *wait, rt_err err) {
+    placing_step(rt_container_of(wait, struct backlog_placing, wait), err);
+}
+
+static void subscription_create(struct backlog_placing *self) {
+    const struct broker_ledger_list *spans = managed_ledger_spans(self->topic->log);
+    self->is_new = true;
+    self->wait = (struct broker_wait){.done = on_subscribed};
+    broker_topic_subscribe(self->topic, RT_BYTES_LITERAL(BROKER_QUEUE_SUBSCRIPTION),
+                           is_adopted(self->topic) ? broker_ledger_list_last(spans)
+                                                   : broker_ledger_list_first(spans),
+                           &self->wait);
+}
+
+static void on_unsubscribed(struct broker_ending *ending, rt_err err) {
+    placing_step(rt_container_of(ending, struct backlog_placing, ending), err);
+}
+
+static void subscription_delete(struct backlog_placing *self) {
+    bool is_durable = self->subscription->cursor != NULL;
+    if (self->subscription->is_fenced) return placing_end(self, RT_EAGAIN);
+    self->ending.done = on_unsubscribed;
+    broker_subscription_disconnect(self->subscription);
+    broker_topic_unsubscribe(self->subscription, is_durable ? &self->ending : NULL);
+    if (!is_durable) placing_end(self, RT_EAGAIN);
+}
+
+static void on_topic_deleted(struct broker_ending *ending, rt_err err) {
+    struct backlog_placing *self = rt_container_of(ending, struct backlog_placing, ending);
+    if (err || !self->queue_id) return placing_end(self, err);
+    backlog_placing_start(self);
+}
+
+static void dead_queue_remove(struct backlog_placing *self) {
+    struct broker_topic *topic = self->topic;
+    if (is_adopted(topic))
+        return self->subscription ? subscription_delete(self) : mark_store(self, 0);
+    self->topic = NULL;
+    self->ending.done = on_topic_deleted;
+    broker_topic_end(topic, &self->ending, true);
+    broker_topic_drop(topic);
+}
+
+static void placing_step(struct backlog_placing *self, rt_err err) {
+    struct broker_topic *topic = self->topic;
+    if (err || topic->state != BROKER_TOPIC_READY) return placing_end(self, RT_EAGAIN);
+    self->found_id = queue_id_of(topic);
+    self->subscription =
+        broker_topic_subscription(topic, RT_BYTES_LITERAL(BROKER_QUEUE_SUBSCRIPTION));
+    if (self->found_id && self->found_id == self->dead_id) return dead_queue_remove(self);
+    if (!self->queue_id) return placing_end(self, RT_OK);
+    if (managed_ledger_is_shadow(topic->log)) return placing_end(self, RT_EUNSUPPORTED);
+    if (!self->found_id) return mark_store(self, self->queue_id);
+    if (self->found_id != self->queue_id) return placing_end(self, RT_EEXIST);
+    if (!self->subscription) return subscription_create(self);
+    if (!self->subscription->cursor) return subscription_delete(self);
+    placing_end(self, RT_OK);
+}
+
+struct backlog_placing *backlog_placing_new(struct broker_service *service, struct rt_bytes topic) {
+    struct backlog_placing *self = RT_NEW(struct backlog_placing);
+    self->service = service;
+    rt_buf_append(&self->full, topic);
+    return self;
+}
+
+void backlog_placing_free(struct backlog_placing *self) {
+    if (self) rt_buf_fini(&self->full);
+    rt_free(self);
+}

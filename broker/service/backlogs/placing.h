@@ -1,0 +1,40 @@
+// Makes a topic that of a queue, and undoes this. Private to this folder.
+//
+// Loop: the topic's.
+#ifndef GEMINGA_BROKER_SERVICE_BACKLOGS_PLACING_H
+#define GEMINGA_BROKER_SERVICE_BACKLOGS_PLACING_H
+
+#include "broker/service/service.h"
+#include "broker/topic/queue_topic.h"
+
+enum { BACKLOG_PLACING_PROPERTIES = 4, BACKLOG_NUMBER_SIZE = 24 };
+
+struct backlog_placing {
+    uint64_t queue_id;  // the queue that is to get the topic; 0: none
+    uint64_t dead_id;   // the queue whose messages are to be deleted; 0: none
+    uint8_t priority_max;
+    // Runs in a later turn. RT_EEXIST: the topic belongs to the queue `found_id`.
+    void (*done)(struct backlog_placing *placing, rt_err err);
+    void *context;
+
+    struct broker_subscription *subscription;  // results
+    uint64_t found_id;
+    bool is_new;
+
+    struct broker_service *service;  // private from here
+    struct rt_buf full;
+    struct broker_topic *topic;  // held, or NULL
+    unsigned loads;
+    struct rt_task start;
+    struct broker_wait wait;
+    struct broker_ending ending;
+    struct managed_op op;
+    struct proto_ml_property properties[BACKLOG_PLACING_PROPERTIES];
+    char id_text[BACKLOG_NUMBER_SIZE], priority_text[BACKLOG_NUMBER_SIZE];
+};
+
+struct backlog_placing *backlog_placing_new(struct broker_service *service, struct rt_bytes topic);
+void backlog_placing_start(struct backlog_placing *self);  // also again, after `done`
+void backlog_placing_free(struct backlog_placing *self);   // NULL is permitted
+
+#endif

@@ -1,0 +1,123 @@
+#include "broker/service/backlogs/removal.h"
+
+#include "broker/service/backlogs/placing.h"
+#include "broker/service/machines/remote.h"
+#include "broker/service/resolve.h"
+
+#define HANDLER "backlogs.unsubscribe"  // a request is the name of the subscription
+
+// AT THE OWNER OF A SOURCE'S PARTITION
+
+struct visit {
+    struct broker_remote_request *request;
+    struct broker_wait wait;
+    struct broker_ending ending;
+};
+
+static void visit_end(struct visit *visit, rt_err err) {
+    const struct broker_refusal refusal = {BROKER_REASON_NOT_READY, rt_err_text(err)};
+    broker_remote_answer(visit->request, err ? &refusal : NULL, RT_BYTES(NULL, 0));
+    rt_free(visit);
+}
+
+static void on_unsubscribed(struct broker_ending *ending, rt_err err) {
+    visit_end(rt_container_of(ending, struct visit, ending), err);
+}
+
+static void on_partition(struct broker_wait *wait, rt_err err) {
+    struct visit *visit = rt_container_of(wait, struct visit, wait);
+    if (err) return visit_end(visit, err == RT_ENOTFOUND ? RT_OK : err);
+    struct broker_subscription *found =
+        broker_topic_subscription(wait->topic, visit->request->bytes);
+    if (!found || !found->cursor || !broker_subscription_feeds_queue(found))
+        return visit_end(visit, RT_OK);
+    // A consumer that is sent away would create the subscription again.
+    if (found->is_fenced || found->consumer_count) return visit_end(visit, RT_EBUSY);
+    visit->ending.done = on_unsubscribed;
+    broker_topic_unsubscribe(found, &visit->ending);
+}
+
+static void request_run(struct broker_remote_request *request) {
+    struct visit *visit = RT_NEW(struct visit);
+    visit->request = request;
+    visit->wait.done = on_partition;
+    broker_topic_get(request->service->topics, request->topic, &visit->wait, false);
+}
+
+void broker_backlog_removals_serve(struct broker_service *service) {
+    broker_remote_handler_add(service,
+                              &(struct broker_remote_handler){.name = HANDLER, .run = request_run});
+}
+
+// AT THE OWNER OF THE QUEUE'S TOPIC
+
+struct removal {
+    struct broker_service *service;
+    struct broker_backlog_removal request;
+    struct rt_arena arena;
+    struct broker_name source;
+    struct broker_partitions_query query;
+    struct broker_remote_call call;
+    int64_t partition;  // it counts down; -1: the source has none
+};
+
+static void removal_end(struct removal *self, rt_err err) {
+    self->request.done(self->request.context, err);
+    broker_service_unref(self->service);
+    rt_arena_fini(&self->arena);
+    rt_free(self);
+}
+
+static void partition_ask(struct removal *self);
+
+static void on_answer(struct broker_remote_call *call, const struct broker_refusal *refusal,
+                      struct rt_bytes answer) {
+    struct removal *self = rt_container_of(call, struct removal, call);
+    (void)answer;
+    if (refusal) return removal_end(self, RT_EAGAIN);
+    if (--self->partition < 0) return removal_end(self, RT_OK);
+    partition_ask(self);
+}
+
+static void partition_ask(struct removal *self) {
+    struct rt_buf full = {0};
+    broker_partition_name(&self->source, self->partition, &full);
+    self->call = (struct broker_remote_call){.handler = HANDLER,
+                                             .topic = rt_buf_bytes(&full),
+                                             .bytes = self->request.source_subscription,
+                                             .done = on_answer};
+    broker_remote_call_start(self->service, &self->call);
+    rt_buf_fini(&full);
+}
+
+static void on_partitions(struct broker_partitions_query *query, rt_err err) {
+    struct removal *self = rt_container_of(query, struct removal, query);
+    if (err) return removal_end(self, err == RT_ENOTFOUND ? RT_OK : err);
+    self->partition = (int64_t)query->partitions - 1;
+    partition_ask(self);
+}
+
+static void on_removed(struct backlog_placing *placing, rt_err err) {
+    struct removal *self = placing->context;
+    const struct rt_bytes source = self->request.source_topic;
+    backlog_placing_free(placing);
+    if (err || !source.size || broker_name_parse(source, &self->source))
+        return removal_end(self, err);
+    self->query.done = on_partitions;
+    broker_resolve_partitions(self->service, &self->source, &self->query);
+}
+
+void broker_backlog_remove(struct broker_service *service,
+                           const struct broker_backlog_removal *removal) {
+    struct removal *self = RT_NEW(struct removal);
+    struct backlog_placing *placing = backlog_placing_new(service, removal->topic);
+    self->service = service;
+    self->request = *removal;
+    self->request.source_topic = rt_arena_copy(&self->arena, removal->source_topic);
+    self->request.source_subscription = rt_arena_copy(&self->arena, removal->source_subscription);
+    broker_service_ref(service);
+    placing->dead_id = removal->queue_id;
+    placing->done = on_removed;
+    placing->context = self;
+    backlog_placing_start(placing);
+}

@@ -1,0 +1,151 @@
+// What the files of a backlog share. Private to this folder.
+#ifndef GEMINGA_BROKER_SERVICE_BACKLOGS_STATE_H
+#define GEMINGA_BROKER_SERVICE_BACKLOGS_STATE_H
+
+#include "broker/parts/watchers.h"
+#include "broker/service/backlogs/publishers.h"
+#include "broker/service/backlogs/taken.h"
+#include "broker/service/backlogs/unpacking.h"
+#include "broker/topic/queue_topic.h"
+
+#define BACKLOG_COPY_PROPERTY "geminga.mayBeCopy"
+
+enum { BACKLOG_READ_COUNT = 1000, BACKLOG_READ_BYTES = 1 << 20, BACKLOG_RETRY_MS = 1000 };
+
+// What the cursor does not tell about the unacknowledged entries up to the ordinal `counted`.
+struct backlog_census {
+    uint64_t counted;
+    int64_t surplus;  // their messages minus their number
+    uint64_t bytes;   // of their ready messages, if has_exact_bytes
+    uint64_t mean_size;
+    bool has_exact_bytes, needs_bytes;
+    bool is_irregular;  // an entry may be a batch or a chunk
+    bool has_delays;
+    bool is_reading;
+    uint64_t withdrawn;  // what census_withdrawn returns unless others have changed the cursor
+    uint64_t restarted_ns;
+    struct rt_timer pause;
+};
+
+// The entries that were read ahead.
+struct backlog_intake {
+    struct rt_list entries;  // by priority, then in the order of their delivery
+    size_t count, bytes;
+    size_t window;                       // the number of entries to read ahead
+    struct rt_buf chunks;                // of the message that is being delivered
+    struct backlog_unpacking unpacking;  // of the first entry
+    struct broker_backlog_message head;
+    bool is_awaited;  // the last peek had no result
+    bool was_used;    // since `review` was armed
+    struct rt_timer review;
+};
+
+struct backlog_appends {
+    struct broker_producer producer;
+    char name[BROKER_BACKLOG_NAME_SIZE];
+    struct rt_list waiting, submitted;
+    size_t submitted_bytes;
+    struct rt_timer pause;
+    // Of the entries that were stored before and after the opening.
+    struct backlog_publisher *former, *present;
+    uint64_t recalled, former_last;  // ordinals: `former` has the entries up to the first
+    bool is_recalling, has_failed;
+};
+
+struct backlog_checkpoint {
+    int64_t note;
+    uint64_t delivered;  // earlier owners may have taken the entries up to this ordinal
+    uint64_t counted;    // that of the census, as last stored
+    struct backlog_failures *failures;
+    bool was_exact;
+    struct rt_timer delay;
+};
+
+struct broker_backlog {
+    struct broker_service *service;
+    struct rt_loop *loop;
+    const struct broker_backlog_events *events;
+    void *context;
+    struct backlog_placing *placing;  // NULL: it has ended
+    // Both are NULL before the backlog has joined its subscription, and after it has left.
+    struct broker_topic *topic;
+    struct broker_subscription *subscription;
+    struct broker_consumer consumer;
+    struct broker_watcher watcher;
+
+    struct backlog_taken taken;
+    struct backlog_census census;
+    struct backlog_intake intake;
+    struct backlog_appends appends;
+    struct backlog_checkpoint checkpoint;
+
+    struct rt_flush advance;
+    struct rt_timer patience;  // limits the time for which opening waits for the census
+    struct broker_backlog_op opening_flush;
+    unsigned operations, purges;  // under way
+    rt_err err;                   // why it is lost
+    bool may_open, is_open, has_changed, has_reported_loss, is_closing;
+};
+
+// These three need the subscription.
+static inline const struct broker_ledger_list *backlog_spans(const struct broker_backlog *self) {
+    return managed_ledger_spans(self->topic->log);
+}
+static inline const struct broker_acks *backlog_acks(const struct broker_backlog *self) {
+    return broker_subscription_acks(self->subscription);
+}
+static inline bool backlog_is_delayed(const struct broker_backlog *self, uint64_t ordinal) {
+    return broker_parts_next(self->subscription, ordinal) != ordinal;
+}
+
+// state.c
+void backlog_wake(struct broker_backlog *self);    // it advances at the end of the turn
+void backlog_change(struct broker_backlog *self);  // the same, with the event `changed`
+void backlog_fail(struct broker_backlog *self, rt_err err);
+void backlog_operation_end(struct broker_backlog *self);
+// Returns a key with the ordinal 0 if the topic has no such message, or the backlog has left it.
+struct backlog_key backlog_key_of(const struct broker_backlog *self, struct broker_backlog_id id);
+bool backlog_is_acked(const struct broker_backlog *self, struct backlog_key key);
+bool backlog_is_ready(const struct broker_backlog *self, struct backlog_key key);
+// Reads entries up to `last`. RT_ECLOSED: the backlog has left its topic meanwhile.
+typedef void backlog_read_fn(void *context, const struct managed_read *read, rt_err err);
+void backlog_read(struct broker_backlog *self, uint64_t first, uint64_t last, backlog_read_fn *done,
+                  void *context);
+
+// census.c
+void backlog_census_init(struct broker_backlog *self);
+// Goes on from the checkpoint. `is_current`: the cursor has not changed since then.
+void backlog_census_begin(struct broker_backlog *self, bool is_current);
+void backlog_census_advance(struct broker_backlog *self);
+void backlog_census_restart(struct broker_backlog *self);
+void backlog_census_check(struct broker_backlog *self);  // notices what others have withdrawn
+void backlog_census_forget_bytes(struct broker_backlog *self);
+void backlog_census_add_own(struct broker_backlog *self, uint64_t ordinal, size_t size,
+                            int64_t deliver_at_ms);
+
+// checkpoint.c
+void backlog_checkpoint_init(struct broker_backlog *self);
+// Returns true if the cursor has to be stored before a message is taken.
+bool backlog_checkpoint_load(struct broker_backlog *self, bool is_new);
+void backlog_checkpoint_advance(struct broker_backlog *self);
+void backlog_checkpoint_end(struct broker_backlog *self);
+uint32_t backlog_failures_of(const struct broker_backlog *self, struct backlog_key key);
+void backlog_failures_forget(struct broker_backlog *self, struct backlog_key key);
+
+// settling.c
+// Acknowledges `count` messages of a batch, from the key's on.
+void backlog_ack_in_batch(struct broker_backlog *self, struct backlog_key key, uint32_t count);
+
+// intake.c
+void backlog_intake_init(struct broker_backlog *self);
+void backlog_intake_add(struct broker_backlog *self, const struct broker_delivery *delivery);
+bool backlog_intake_is_full(const struct broker_backlog *self);
+void backlog_intake_release(struct broker_backlog *self);  // gives its entries back
+void backlog_intake_end(struct broker_backlog *self);
+
+// appending.c
+void backlog_appends_init(struct broker_backlog *self);
+void backlog_appends_advance(struct broker_backlog *self);
+void backlog_appends_end(struct broker_backlog *self);
+
+#endif
