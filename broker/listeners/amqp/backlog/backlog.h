@@ -18,7 +18,7 @@ struct amqp_queue_terms;
 
 struct amqp_backlog_item {
     struct amqp_message_id id;
-    struct amqp_message *message;
+    const struct amqp_message *message;
     uint64_t ready_ms;   // wall time at which it was stored or became due; its TTL starts there
     uint32_t failures;   // from `note_failures` at an earlier owner
     bool was_delivered;  // an earlier owner may have taken it, or it may be a copy
@@ -63,7 +63,7 @@ struct amqp_backlog {
 // Only `close` is called before `opened`.
 struct amqp_backlog_kind {
     // Takes its own reference or copy. A delayed message is not ready before its time.
-    void (*append)(struct amqp_backlog *backlog, struct amqp_message *message,
+    void (*append)(struct amqp_backlog *backlog, const struct amqp_message *message,
                    const struct amqp_publish_origin *origin);
     struct amqp_backlog_counts (*counts)(struct amqp_backlog *backlog);  // called for each message
 

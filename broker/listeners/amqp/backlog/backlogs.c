@@ -1,0 +1,97 @@
+#include "broker/listeners/amqp/backlog/backlogs.h"
+
+#include <ctype.h>
+#include <stdio.h>
+
+#include "broker/listeners/amqp/core/names.h"
+#include "broker/listeners/amqp/topology/topology.h"
+#include "broker/service/backlogs/removal.h"
+#include "runtime/machine.h"
+
+enum { EXACT_LEVELS = 16, FEED_LABEL_MAX = 64 };
+
+// APPENDING
+
+uint8_t amqp_priority_level(uint8_t priority, uint8_t priority_max) {
+    if (priority > priority_max) priority = priority_max;
+    if (priority < EXACT_LEVELS || priority_max <= BROKER_BACKLOG_PRIORITY_MAX) return priority;
+    return (uint8_t)(EXACT_LEVELS + (priority - EXACT_LEVELS) *
+                                        (BROKER_BACKLOG_PRIORITY_MAX - EXACT_LEVELS) /
+                                        (priority_max - EXACT_LEVELS));
+}
+
+void amqp_store_append(const struct amqp_store *store, const struct amqp_message *message,
+                       const struct amqp_append *append) {
+    char name[BROKER_BACKLOG_NAME_SIZE], level[sizeof("255")] = "";
+    if (store->priority_max)
+        snprintf(level, sizeof(level), "%u",
+                 amqp_priority_level(message->priority, store->priority_max));
+    const struct proto_pulsar_property priority = {.key = RT_BYTES_LITERAL("queue.priority"),
+                                                   .value = rt_bytes_of(level)};
+    const struct amqp_entry_options options = {
+        .producer_name = broker_backlog_producer_name(append->publisher, name),
+        .sequence_id = append->sequence,
+        .is_unnumbered = true,
+        .publish_time_ms = rt_machine_wall_ns(rt_loop_machine(store->server->loop)) / RT_NS_PER_MS,
+        .properties = &priority,
+        .property_count = store->priority_max ? 1 : 0};
+    broker_backlog_append(
+        store->backlog,
+        amqp_message_to_entry(&store->server->backlogs->converter, message, &options),
+        append->publisher, append->attempt, append->tag);
+}
+
+// REMOVING
+
+void amqp_store_feed_name(const struct amqp_store *store, char name[AMQP_FEED_NAME_SIZE]) {
+    const struct rt_bytes queue = store->address.name;
+    char label[FEED_LABEL_MAX + 1] = "";
+    for (size_t i = 0; i < queue.size && i < FEED_LABEL_MAX; i++) {
+        uint8_t byte = queue.data[i];
+        label[i] = (char)(isalnum(byte) || byte == '.' || byte == '-' ? byte : '_');
+    }
+    snprintf(name, AMQP_FEED_NAME_SIZE, AMQP_TOPIC_PREFIX "%s.%016llx", label,
+             (unsigned long long)store->address.id);
+}
+
+void amqp_store_remove(const struct amqp_store *store, void (*done)(void *context, rt_err err),
+                       void *context) {
+    char subscription[AMQP_FEED_NAME_SIZE];
+    amqp_store_feed_name(store, subscription);
+    const struct broker_backlog_removal removal = {.topic = store->topic,
+                                                   .queue_id = store->address.id,
+                                                   .source_topic = store->pulsar_topic,
+                                                   .source_subscription = rt_bytes_of(subscription),
+                                                   .done = done,
+                                                   .context = context};
+    broker_backlog_remove(store->server->service, &removal);
+}
+
+static void on_discarded(void *context, rt_err err) {
+    struct amqp_discard *discard = context;
+    discard->done(discard, err);
+}
+
+static void discard_start(struct amqp_server *server, struct amqp_discard *discard) {
+    const struct amqp_store store = {.server = server,
+                                     .address = discard->address,
+                                     .topic = discard->topic,
+                                     .pulsar_topic = discard->pulsar_topic};
+    amqp_store_remove(&store, on_discarded, discard);
+}
+
+// THE LOOP'S STATE
+
+void amqp_backlogs_open(struct amqp_server *server) {
+    server->backlogs = RT_NEW(struct amqp_backlogs);
+    server->backlogs->converter.pool = rt_loop_slabs(server->loop);
+    server->backlogs->log_limit.burst = 1;
+    amqp_topology_set_discard(server, discard_start);
+}
+
+void amqp_backlogs_close(struct amqp_server *server, struct rt_task *closed) {
+    amqp_converter_fini(&server->backlogs->converter);
+    rt_free(server->backlogs);
+    server->backlogs = NULL;
+    rt_defer(server->loop, closed);
+}

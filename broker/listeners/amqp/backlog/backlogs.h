@@ -1,0 +1,46 @@
+// What the backlogs on topics share on one loop.
+#ifndef GEMINGA_BROKER_LISTENERS_AMQP_BACKLOG_BACKLOGS_H
+#define GEMINGA_BROKER_LISTENERS_AMQP_BACKLOG_BACKLOGS_H
+
+#include "broker/listeners/amqp/core/arguments.h"
+#include "broker/listeners/amqp/core/entries.h"
+#include "broker/listeners/amqp/core/server.h"
+#include "broker/service/backlogs/backlog.h"
+
+struct amqp_backlogs {
+    struct amqp_converter converter;
+    struct rt_log_limit log_limit;
+};
+
+void amqp_backlogs_open(struct amqp_server *server);
+void amqp_backlogs_close(struct amqp_server *server, struct rt_task *closed);
+
+// Where the messages of a stored queue are.
+struct amqp_store {
+    struct amqp_server *server;
+    struct amqp_queue_address address;
+    struct rt_bytes topic, pulsar_topic;  // full names; the second may be empty, and a 0 follows it
+    uint8_t priority_max;
+    struct broker_backlog *backlog;  // NULL: it is not open
+};
+
+// A topic has 32 levels. A queue with more priorities keeps the lowest 16 apart, and spreads the
+// others evenly.
+uint8_t amqp_priority_level(uint8_t priority, uint8_t priority_max);
+
+struct amqp_append {
+    uint64_t publisher, sequence;
+    enum broker_backlog_attempt attempt;
+    void *tag;
+};
+void amqp_store_append(const struct amqp_store *store, const struct amqp_message *message,
+                       const struct amqp_append *append);
+
+enum { AMQP_FEED_NAME_SIZE = 96 };
+// The name of the queue's subscription of `pulsar_topic`.
+void amqp_store_feed_name(const struct amqp_store *store, char name[AMQP_FEED_NAME_SIZE]);
+// Deletes the topic and that subscription. `store` is borrowed during the call.
+void amqp_store_remove(const struct amqp_store *store, void (*done)(void *context, rt_err err),
+                       void *context);
+
+#endif

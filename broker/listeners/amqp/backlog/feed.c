@@ -1,0 +1,250 @@
+// A message is acknowledged in the other topic after the queue has stored it. Until that
+// acknowledgement is stored, too, the feed remembers the message and recognises a second delivery.
+#include "broker/listeners/amqp/backlog/pulsar_topic.h"
+#include "broker/service/handles/subscriber.h"
+#include "runtime/hash.h"
+
+// A backlog recalls more entries of its former owner than can be under way.
+enum { TRANSFERS_MAX = 500, TRANSFER_BYTES_MAX = 8 << 20, DOUBTFUL_MAX = 2000 };
+enum { RETRY_MS = 1000, START_MS = 100, START_MAX_MS = 3000, DOUBT_MS = 60000, CLOSE_MS = 2000 };
+
+struct transfer {
+    struct transfer_key {
+        int64_t ledger, entry, index;
+    } key;
+    UT_hash_handle hh;
+    struct rt_list link;  // in `doubtful`
+    struct amqp_feed *feed;
+    struct broker_message_id id;
+    size_t size;
+    struct amqp_append_tag tag;
+    struct broker_handle_call ack;
+};
+
+struct amqp_feed {
+    const struct amqp_store *store;
+    const struct amqp_feed_events *events;
+    void *context;
+    char name[AMQP_FEED_NAME_SIZE];
+    struct broker_subscriber_owner owner;
+    struct broker_subscriber *subscriber;  // NULL: the next one follows the pause
+    struct transfer *transfers;
+    struct rt_list doubtful;  // transfers whose acknowledgements have failed
+    size_t count, bytes;      // of the other transfers
+    struct rt_flush advance;
+    struct rt_timer pause, start, doubt;
+    struct rt_task *closed;
+    bool may_repeat;  // an earlier owner may have stored the next messages
+    bool is_subscribed, has_logged, is_stopped;
+};
+
+static void feed_wake(struct amqp_feed *self) {
+    rt_flush_later(self->store->server->loop, &self->advance);
+}
+
+// TRANSFERS
+
+static void transfer_free(struct amqp_feed *self, struct transfer *transfer) {
+    rt_list_remove(&transfer->link);
+    HASH_DEL(self->transfers, transfer);
+    rt_free(transfer);
+}
+
+static void transfer_end(struct transfer *transfer, bool is_doubtful) {
+    struct amqp_feed *self = transfer->feed;
+    self->count--;
+    feed_wake(self);
+    if (!is_doubtful) return transfer_free(self, transfer);
+    rt_list_push_back(&self->doubtful, &transfer->link);
+    if (HASH_COUNT(self->transfers) - self->count > DOUBTFUL_MAX)
+        transfer_free(self, rt_container_of(self->doubtful.next, struct transfer, link));
+}
+
+static void on_acked(struct broker_handle_call *call, const struct broker_handle_result *result) {
+    transfer_end(rt_container_of(call, struct transfer, ack), result->status != BROKER_HANDLE_OK);
+}
+
+static void on_appended(struct amqp_append_tag *tag, rt_err err) {
+    struct transfer *transfer = rt_container_of(tag, struct transfer, tag);
+    struct amqp_feed *self = transfer->feed;
+    self->bytes -= transfer->size;
+    if (!err && self->is_subscribed)
+        return broker_subscriber_ack(self->subscriber, &transfer->id, &transfer->ack);
+    if (err == RT_EREFUSED && self->is_subscribed)
+        broker_subscriber_give_back(self->subscriber, &transfer->id);
+    if (err) rt_timer_after(&self->pause, RETRY_MS * RT_NS_PER_MS);
+    transfer_end(transfer, !err);
+}
+
+// The messages of one entry count as those of one publisher.
+static void transfer_start(struct amqp_feed *self, const struct broker_message *source,
+                           struct transfer_key key) {
+    const uint64_t golden_ratio = UINT64_C(0x9e3779b97f4a7c15);
+    const struct amqp_store *store = self->store;
+    struct transfer *transfer = RT_NEW(struct transfer);
+    *transfer = (struct transfer){.key = key,
+                                  .feed = self,
+                                  .id = source->id,
+                                  .size = source->payload.size,
+                                  .tag.appended = on_appended,
+                                  .ack.done = on_acked};
+    rt_list_init(&transfer->link);
+    HASH_ADD(hh, self->transfers, key, sizeof(key), transfer);
+    self->count++;
+    self->bytes += transfer->size;
+    const struct amqp_append append = {
+        .publisher = (uint64_t)key.ledger * golden_ratio + (uint64_t)key.entry,
+        .sequence = (uint64_t)(key.index + 1),
+        .attempt = self->may_repeat ? BROKER_BACKLOG_UNSURE : BROKER_BACKLOG_FIRST,
+        .tag = &transfer->tag};
+    const struct amqp_message *message =
+        amqp_message_from_broker(&store->server->backlogs->converter, source, store->address.name);
+    amqp_store_append(store, message, &append);
+    amqp_message_drop(message);
+}
+
+static void trouble_log(struct amqp_feed *self, const char *why) {
+    if (!self->has_logged)
+        rt_log_warn("amqp",
+                    "a queue cannot read its x-pulsar-topic topic=%s subscription=%s why=%s",
+                    (const char *)self->store->pulsar_topic.data, self->name, why);
+    self->has_logged = true;
+}
+
+static void message_move(struct amqp_feed *self, const struct broker_message *source) {
+    const struct broker_message_id id = source->id;
+    const struct transfer_key key = {id.ledger, id.entry, id.batch_index};
+    struct transfer *known = NULL;
+    if (source->is_damaged) return trouble_log(self, "a message is damaged");
+    if (source->is_too_large ||
+        source->payload.size > broker_service_message_size_max(self->store->server->service))
+        return trouble_log(self, "a message above maxMessageSize stays in the subscription");
+    if (rt_bytes_starts_with(source->producer_name, rt_bytes_of(self->name)))
+        return broker_subscriber_ack(self->subscriber, &id, NULL);
+    HASH_FIND(hh, self->transfers, &key, sizeof(key), known);
+    if (!known) return transfer_start(self, source, key);
+    known->id = id;
+    if (!rt_list_is_linked(&known->link)) return;
+    rt_list_remove(&known->link);
+    self->count++;
+    broker_subscriber_ack(self->subscriber, &id, &known->ack);
+}
+
+// THE SUBSCRIBER
+
+static void on_ended(struct broker_subscriber_owner *owner,
+                     const struct broker_handle_result *result) {
+    struct amqp_feed *self = rt_container_of(owner, struct amqp_feed, owner);
+    if (!self->is_stopped) trouble_log(self, result->why);
+    broker_subscriber_close(self->subscriber, NULL);
+    self->subscriber = NULL;
+    self->is_subscribed = false;
+    rt_timer_after(&self->pause, RETRY_MS * RT_NS_PER_MS);
+}
+
+static void on_opened(struct broker_subscriber_owner *owner,
+                      const struct broker_handle_result *result) {
+    struct amqp_feed *self = rt_container_of(owner, struct amqp_feed, owner);
+    if (rt_timer_is_armed(&self->start)) rt_timer_after(&self->start, START_MS * RT_NS_PER_MS);
+    if (result->status) return on_ended(owner, result);
+    self->is_subscribed = true;
+    self->has_logged = false;
+    rt_timer_after(&self->doubt, DOUBT_MS * RT_NS_PER_MS);
+    feed_wake(self);
+}
+
+static void on_arrived(struct broker_subscriber_owner *owner) {
+    feed_wake(rt_container_of(owner, struct amqp_feed, owner));
+}
+
+static void subscriber_open(struct amqp_feed *self) {
+    const char *topic = (const char *)self->store->pulsar_topic.data;
+    const struct broker_handle_user user = {
+        .is_permitted = true, .is_broker = true, .client = "amqp"};
+    const struct broker_subscriber_options options = {.topics = &topic,
+                                                      .topic_count = 1,
+                                                      .subscription = self->name,
+                                                      .type = BROKER_SUB_SHARED,
+                                                      .start = BROKER_START_EARLIEST,
+                                                      .name = "queue",
+                                                      .acks_within_batches = true};
+    self->subscriber =
+        broker_subscriber_open(self->store->server->service, &user, &options, &self->owner);
+}
+
+// THE LIFE OF A FEED
+
+static void feed_free(struct amqp_feed *self) {
+    struct rt_loop *loop = self->store->server->loop;
+    if (self->subscriber)
+        broker_subscriber_close(self->subscriber, self->closed);
+    else
+        rt_defer(loop, self->closed);
+    while (self->transfers) transfer_free(self, self->transfers);
+    rt_flush_forget(loop, &self->advance);
+    rt_timer_cancel(&self->pause);
+    rt_timer_cancel(&self->doubt);
+    rt_free(self);
+}
+
+static void advance_run(struct rt_flush *flush) {
+    struct amqp_feed *self = rt_container_of(flush, struct amqp_feed, advance);
+    bool is_paused = rt_timer_is_armed(&self->pause);
+    if (self->closed && !(self->count && is_paused)) return feed_free(self);
+    if (self->is_stopped || is_paused) return;
+    if (!self->subscriber) subscriber_open(self);
+    while (self->is_subscribed && self->count < TRANSFERS_MAX && self->bytes < TRANSFER_BYTES_MAX) {
+        const struct broker_message *message = broker_subscriber_pop(self->subscriber);
+        if (!message) break;
+        message_move(self, message);
+    }
+    self->events->doubted(self->context, self->may_repeat || self->transfers);
+}
+
+static void on_pause_over(struct rt_timer *timer) {
+    feed_wake(rt_container_of(timer, struct amqp_feed, pause));
+}
+
+static void on_started(struct rt_timer *timer) {
+    const struct amqp_feed *self = rt_container_of(timer, struct amqp_feed, start);
+    self->events->started(self->context);
+}
+
+// A later repeat is an operator's seek.
+static void on_doubt_over(struct rt_timer *timer) {
+    struct amqp_feed *self = rt_container_of(timer, struct amqp_feed, doubt);
+    self->may_repeat = false;
+    feed_wake(self);
+}
+
+struct amqp_feed *amqp_feed_open(const struct amqp_store *store, bool has_doubts,
+                                 const struct amqp_feed_events *events, void *context) {
+    struct amqp_feed *self = RT_NEW(struct amqp_feed);
+    struct rt_loop *loop = store->server->loop;
+    *self =
+        (struct amqp_feed){.store = store,
+                           .events = events,
+                           .context = context,
+                           .owner = {.opened = on_opened, .arrived = on_arrived, .ended = on_ended},
+                           .may_repeat = has_doubts};
+    amqp_store_feed_name(store, self->name);
+    rt_list_init(&self->doubtful);
+    rt_flush_init(&self->advance, advance_run, "amqp.feed");
+    rt_timer_init(&self->pause, loop, on_pause_over, "amqp.feed");
+    rt_timer_init(&self->start, loop, on_started, "amqp.feed");
+    rt_timer_init(&self->doubt, loop, on_doubt_over, "amqp.feed");
+    rt_timer_after(&self->start, START_MAX_MS * RT_NS_PER_MS);
+    feed_wake(self);
+    return self;
+}
+
+void amqp_feed_stop(struct amqp_feed *feed) {
+    feed->is_stopped = true;
+    rt_timer_cancel(&feed->start);
+}
+
+void amqp_feed_close(struct amqp_feed *feed, struct rt_task *closed) {
+    feed->closed = closed;
+    rt_timer_after(&feed->pause, CLOSE_MS * RT_NS_PER_MS);
+    feed_wake(feed);
+}

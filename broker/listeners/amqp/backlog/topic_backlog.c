@@ -1,0 +1,365 @@
+// The backlog of a stored queue: broker/service/backlogs with AMQP's messages.
+#include "broker/listeners/amqp/backlog/backlog.h"
+#include "broker/listeners/amqp/backlog/pulsar_topic.h"
+#include "broker/listeners/amqp/core/names.h"
+#include "broker/listeners/amqp/topology/vhost.h"
+
+// The stored note has these bits, and above them the number of holders.
+enum { NOTE_HAS_HAD_CONSUMER = 1, NOTE_FEED_HAS_DOUBTS = 2, NOTE_HOLDERS_SHIFT = 8 };
+// An id has, from its highest bits on: ledger, entry, index and batch size. The entry's highest
+// bits are in the first number.
+enum { PART_BITS = BROKER_BACKLOG_INDEX_BITS, ENTRY_HIGH_BITS = 15 };
+
+struct topic_backlog {
+    struct amqp_backlog base;
+    struct amqp_store store;
+    const struct amqp_backlog_events *events;
+    void *context;
+    struct rt_buf names;            // that `store` borrows
+    struct amqp_backlog_item head;  // the result of the last peek in this turn
+    struct rt_flush head_release;
+    struct amqp_backlog_notes notes;
+    struct amqp_vhost_hold hold;  // while another queue's topic is in the way
+    struct amqp_vhost_sync sync;
+    struct amqp_feed *feed;  // both are NULL without x-pulsar-topic
+    struct amqp_outlet *outlet;
+    struct rt_task closing;
+    bool is_open, is_exact, has_feed_doubts, deletes;
+};
+
+struct operation {
+    struct broker_backlog_op inner;
+    struct amqp_backlog_op *outer;
+    struct topic_backlog *backlog;
+};
+
+static struct topic_backlog *self_of(struct amqp_backlog *backlog) {
+    return rt_container_of(backlog, struct topic_backlog, base);
+}
+
+static struct broker_backlog *inner_of(struct amqp_backlog *backlog) {
+    return self_of(backlog)->store.backlog;
+}
+
+// MESSAGES
+
+static uint64_t low_bits(uint64_t number, unsigned count) {
+    return number & ((UINT64_C(1) << count) - 1);
+}
+
+static struct amqp_message_id id_pack(struct broker_backlog_id id) {
+    uint64_t ledger = (uint64_t)id.position.ledger, entry = (uint64_t)id.position.entry;
+    uint64_t low =
+        (low_bits(entry, PART_BITS) << PART_BITS | id.index) << PART_BITS | id.batch_size;
+    return (struct amqp_message_id){(int64_t)(ledger << ENTRY_HIGH_BITS | entry >> PART_BITS),
+                                    (int64_t)low};
+}
+
+static struct broker_backlog_id id_unpack(struct amqp_message_id id) {
+    uint64_t high = (uint64_t)id.high, low = (uint64_t)id.low;
+    uint64_t entry = low_bits(high, ENTRY_HIGH_BITS) << PART_BITS | low >> 2 * PART_BITS;
+    return (struct broker_backlog_id){
+        .position = {(int64_t)(high >> ENTRY_HIGH_BITS), (int64_t)entry},
+        .index = (uint32_t)low_bits(low >> PART_BITS, PART_BITS),
+        .batch_size = (uint32_t)low_bits(low, PART_BITS)};
+}
+
+static const struct amqp_message *message_convert(const struct amqp_store *store,
+                                                  const struct broker_backlog_message *source) {
+    struct amqp_converter *converter = &store->server->backlogs->converter;
+    const struct rt_bytes queue = store->address.name, payload = source->parts->payload;
+    if (source->decoded) return amqp_message_from_broker(converter, source->decoded, queue);
+    const struct amqp_message *message =
+        amqp_message_from_entry(converter, source->entry, source->parts, queue);
+    if (message) return message;
+    const struct broker_message raw = {.payload = {source->entry.slab, payload.data, payload.size}};
+    return amqp_message_from_broker(converter, &raw, queue);
+}
+
+static struct amqp_backlog_item item_make(const struct amqp_store *store,
+                                          const struct broker_backlog_message *source) {
+    const struct amqp_message *message = message_convert(store, source);
+    bool was_delayed = message->deliver_at_ms > message->published_ms;
+    return (struct amqp_backlog_item){.id = id_pack(source->id),
+                                      .message = message,
+                                      .ready_ms = was_delayed ? message->deliver_at_ms
+                                                              : message->published_ms,
+                                      .failures = source->failures,
+                                      .was_delivered = source->was_delivered};
+}
+
+static void head_drop(struct topic_backlog *self) {
+    amqp_message_drop(self->head.message);
+    self->head.message = NULL;
+}
+
+static void head_release_run(struct rt_flush *flush) {
+    head_drop(rt_container_of(flush, struct topic_backlog, head_release));
+}
+
+// CALLS OF THE QUEUE
+
+static void topic_append(struct amqp_backlog *backlog, const struct amqp_message *message,
+                         const struct amqp_publish_origin *origin) {
+    const struct topic_backlog *self = self_of(backlog);
+    const struct amqp_append append = {
+        .publisher = origin->publisher,
+        .sequence = origin->sequence,
+        .attempt = origin->is_repeat ? BROKER_BACKLOG_REPEAT : BROKER_BACKLOG_FIRST,
+        .tag = self->outlet ? amqp_outlet_add(self->outlet, message) : NULL};
+    amqp_store_append(&self->store, message, &append);
+}
+
+static struct amqp_backlog_counts topic_counts(struct amqp_backlog *backlog) {
+    const struct broker_backlog_counts counts = broker_backlog_counts(inner_of(backlog));
+    return (struct amqp_backlog_counts){
+        .ready = counts.ready, .ready_bytes = counts.ready_bytes, .delayed = counts.delayed};
+}
+
+static const struct amqp_backlog_item *topic_peek(struct amqp_backlog *backlog) {
+    struct topic_backlog *self = self_of(backlog);
+    const struct broker_backlog_message *first = broker_backlog_peek(self->store.backlog);
+    if (!first) return NULL;
+    const struct amqp_message_id id = id_pack(first->id);
+    if (self->head.message && id.high == self->head.id.high && id.low == self->head.id.low)
+        return &self->head;
+    head_drop(self);
+    self->head = item_make(&self->store, first);
+    rt_flush_later(self->store.server->loop, &self->head_release);
+    return &self->head;
+}
+
+static void topic_take(struct amqp_backlog *backlog) {
+    broker_backlog_take(inner_of(backlog));
+}
+
+static bool topic_claim(struct amqp_backlog *backlog, struct amqp_message_id id) {
+    return broker_backlog_claim(inner_of(backlog), id_unpack(id));
+}
+
+static void topic_ack(struct amqp_backlog *backlog, struct amqp_message_id id) {
+    broker_backlog_ack(inner_of(backlog), id_unpack(id));
+}
+
+static void topic_note_failures(struct amqp_backlog *backlog, struct amqp_message_id id,
+                                uint32_t count) {
+    broker_backlog_set_failures(inner_of(backlog), id_unpack(id), count);
+}
+
+static void topic_note(struct amqp_backlog *backlog, struct amqp_backlog_notes notes) {
+    struct topic_backlog *self = self_of(backlog);
+    self->notes = notes;
+    broker_backlog_set_note(self->store.backlog,
+                            (int64_t)notes.holders << NOTE_HOLDERS_SHIFT |
+                                (notes.has_had_consumer ? NOTE_HAS_HAD_CONSUMER : 0) |
+                                (self->has_feed_doubts ? NOTE_FEED_HAS_DOUBTS : 0));
+}
+
+static void topic_set_terms(struct amqp_backlog *backlog, const struct amqp_queue_terms *terms) {
+    broker_backlog_need_bytes(inner_of(backlog), terms->bytes_max != AMQP_NO_LIMIT);
+}
+
+// OPERATIONS
+
+static void on_operation_done(struct broker_backlog_op *inner, rt_err err) {
+    struct operation *operation = rt_container_of(inner, struct operation, inner);
+    struct amqp_backlog_item item = {0};
+    if (!err && inner->message) item = item_make(&operation->backlog->store, inner->message);
+    operation->outer->item = item.message ? &item : NULL;
+    operation->outer->purged = inner->purged;
+    operation->outer->done(operation->outer, err);
+    amqp_message_drop(item.message);
+    rt_free(operation);
+}
+
+static struct broker_backlog_op *operation_new(struct amqp_backlog *backlog,
+                                               struct amqp_backlog_op *op) {
+    struct operation *operation = RT_NEW(struct operation);
+    *operation = (struct operation){{.done = on_operation_done}, op, self_of(backlog)};
+    return &operation->inner;
+}
+
+static const struct amqp_backlog_item *topic_fetch(struct amqp_backlog *backlog,
+                                                   struct amqp_message_id id,
+                                                   struct amqp_backlog_op *op) {
+    broker_backlog_fetch(inner_of(backlog), id_unpack(id), operation_new(backlog, op));
+    return NULL;
+}
+
+static void topic_flush(struct amqp_backlog *backlog, struct amqp_backlog_op *op) {
+    broker_backlog_flush(inner_of(backlog), operation_new(backlog, op));
+}
+
+static void topic_purge(struct amqp_backlog *backlog, struct amqp_backlog_op *op) {
+    broker_backlog_purge(inner_of(backlog), operation_new(backlog, op));
+}
+
+// CLOSING
+
+// After an error the queue's tombstone leads to another attempt.
+static void on_removed(void *context, rt_err err) {
+    struct topic_backlog *self = context;
+    (void)err;
+    head_drop(self);
+    rt_flush_forget(self->store.server->loop, &self->head_release);
+    self->events->closed(self->context);
+    rt_buf_fini(&self->names);
+    rt_free(self);
+}
+
+static void closing_step(struct rt_task *task) {
+    struct topic_backlog *self = rt_container_of(task, struct topic_backlog, closing);
+    if (self->outlet) {
+        amqp_outlet_close(self->outlet, task);
+        self->outlet = NULL;
+    } else if (self->feed) {
+        amqp_feed_close(self->feed, task);
+        self->feed = NULL;
+    } else if (self->deletes) {
+        amqp_store_remove(&self->store, on_removed, self);
+    } else {
+        on_removed(self, RT_OK);
+    }
+}
+
+static void on_closed(void *context) {
+    struct topic_backlog *self = context;
+    self->store.backlog = NULL;
+    rt_task_init(&self->closing, closing_step, "amqp.backlog_close");
+    closing_step(&self->closing);
+}
+
+static void topic_close(struct amqp_backlog *backlog, bool deletes) {
+    struct topic_backlog *self = self_of(backlog);
+    self->deletes = deletes;
+    amqp_vhost_sync_abandon(&self->sync);
+    amqp_vhost_close(&self->hold);
+    if (self->feed) amqp_feed_stop(self->feed);
+    broker_backlog_close(self->store.backlog);
+}
+
+// EVENTS
+
+static void on_appended(void *context, void *tag, rt_err err) {
+    const struct topic_backlog *self = context;
+    struct amqp_append_tag *own = tag;
+    if (own) return own->appended(own, err);
+    self->events->appended(self->context, err);
+}
+
+static void on_changed(void *context) {
+    const struct topic_backlog *self = context;
+    if (self->is_open) self->events->changed(self->context);
+}
+
+static void on_lost(void *context, rt_err err) {
+    const struct topic_backlog *self = context;
+    if (self->feed) amqp_feed_stop(self->feed);
+    self->events->lost(self->context, err);
+}
+
+static void on_feed_doubted(void *context, bool has_doubts) {
+    struct topic_backlog *self = context;
+    self->has_feed_doubts = has_doubts;
+    topic_note(&self->base, self->notes);
+}
+
+// OPENING
+
+static void opening_end(void *context) {
+    struct topic_backlog *self = context;
+    self->is_open = true;
+    self->events->opened(self->context, self->notes, self->is_exact);
+}
+
+static void on_opened(void *context, int64_t note, bool is_exact) {
+    static const struct amqp_feed_events feed_events = {opening_end, on_feed_doubted};
+    struct topic_backlog *self = context;
+    self->is_exact = is_exact;
+    self->notes = (struct amqp_backlog_notes){.holders = (uint32_t)(note >> NOTE_HOLDERS_SHIFT),
+                                              .has_had_consumer = note & NOTE_HAS_HAD_CONSUMER};
+    if (!self->store.pulsar_topic.size) return opening_end(self);
+    self->has_feed_doubts = !is_exact || (note & NOTE_FEED_HAS_DOUBTS);
+    self->feed = amqp_feed_open(&self->store, self->has_feed_doubts, &feed_events, self);
+    self->outlet = amqp_outlet_open(&self->store, self->events->appended, self->context);
+}
+
+// The other queue existed before the sync. If this one still does, the other is its predecessor.
+static void on_synced(struct amqp_vhost_sync *sync, rt_err err) {
+    struct topic_backlog *self = rt_container_of(sync, struct topic_backlog, sync);
+    const struct amqp_queue_definition *queue =
+        amqp_queue_find(self->hold.vhost, self->store.address.name);
+    if (!err && !(queue && queue->address.id == self->store.address.id)) err = RT_ENOTFOUND;
+    amqp_vhost_close(&self->hold);
+    if (err) return on_lost(self, err);
+    broker_backlog_replace(self->store.backlog);
+}
+
+static void on_vhost_opened(struct amqp_vhost_hold *hold, rt_err err) {
+    struct topic_backlog *self = rt_container_of(hold, struct topic_backlog, hold);
+    if (err) return on_lost(self, err);
+    self->sync = (struct amqp_vhost_sync){.done = on_synced};
+    amqp_vhost_sync_start(&self->sync, hold->vhost);
+}
+
+static void on_occupied(void *context) {
+    struct topic_backlog *self = context;
+    self->hold = (struct amqp_vhost_hold){.opened = on_vhost_opened};
+    amqp_vhost_open(&self->hold, self->store.server, self->store.address.space);
+}
+
+static const struct broker_backlog_events inner_events = {.opened = on_opened,
+                                                          .occupied = on_occupied,
+                                                          .appended = on_appended,
+                                                          .changed = on_changed,
+                                                          .lost = on_lost,
+                                                          .closed = on_closed};
+
+static const struct amqp_backlog_kind topic_kind = {.append = topic_append,
+                                                    .counts = topic_counts,
+                                                    .peek = topic_peek,
+                                                    .take = topic_take,
+                                                    .claim = topic_claim,
+                                                    .fetch = topic_fetch,
+                                                    .ack = topic_ack,
+                                                    .note_failures = topic_note_failures,
+                                                    .note = topic_note,
+                                                    .set_terms = topic_set_terms,
+                                                    .flush = topic_flush,
+                                                    .purge = topic_purge,
+                                                    .close = topic_close};
+
+static void names_copy(struct amqp_store *store, struct rt_buf *memory) {
+    struct rt_bytes *const names[] = {&store->address.space, &store->address.name,
+                                      &store->pulsar_topic, NULL};
+    amqp_queue_topic(store->address.space, store->address.name, memory);
+    store->topic.size = memory->size;
+    for (size_t i = 0; names[i]; i++) rt_buf_append(memory, *names[i]);
+    rt_buf_append(memory, RT_BYTES("", 1));
+    store->topic.data = memory->data;
+    for (size_t i = 0, offset = store->topic.size; names[i]; offset += names[i++]->size)
+        names[i]->data = memory->data + offset;
+}
+
+struct amqp_backlog *amqp_topic_backlog_open(const struct amqp_backlog_options *options) {
+    const struct amqp_queue_terms *terms = options->terms;
+    struct topic_backlog *self = RT_NEW(struct topic_backlog);
+    *self = (struct topic_backlog){.base.kind = &topic_kind,
+                                   .store = {.server = options->server,
+                                             .address = options->address,
+                                             .pulsar_topic = terms->pulsar_topic,
+                                             .priority_max = terms->priority_max},
+                                   .events = options->events,
+                                   .context = options->context};
+    names_copy(&self->store, &self->names);
+    rt_flush_init(&self->head_release, head_release_run, "amqp.backlog_head");
+    const struct broker_backlog_options inner = {
+        .topic = self->store.topic,
+        .queue_id = options->address.id,
+        .priority_max = amqp_priority_level(terms->priority_max, terms->priority_max),
+        .needs_bytes = terms->bytes_max != AMQP_NO_LIMIT,
+        .events = &inner_events,
+        .context = self};
+    self->store.backlog = broker_backlog_open(options->server->service, &inner);
+    return &self->base;
+}
