@@ -4,7 +4,7 @@
 
 struct client_topic_request {
     struct client *client;
-    const char *topic;
+    const char *topic;  // NULL: the caller has named the broker
     const struct client_topic_request_events *events;
     void *owner;
     struct client_lookup lookup;
@@ -26,6 +26,7 @@ static void end(struct client_topic_request *self, const struct client_response 
 static void on_answer(struct client_request *request, const struct client_response *response) {
     struct client_topic_request *self =
         rt_container_of(request, struct client_topic_request, request);
+    if (!self->topic) return end(self, response);
     struct client_topic_place *place = client_place_find(self->client, self->topic);
     if (response->result && place) client_place_forget(self->client, place);
     if (response->result && response->result != CLIENT_TIMED_OUT && self->is_remembered)
@@ -70,6 +71,20 @@ struct client_topic_request *client_topic_request_send(
         ask(self, &(struct client_place){.address = known->address, .target = known->target});
     else
         look_up(self);
+    return self;
+}
+
+struct client_topic_request *client_topic_request_send_to(
+    struct client *client, struct rt_bytes url, const struct client_topic_request_events *events,
+    void *owner) {
+    struct rt_buf address = {0};
+    if (!client_address_of(url, &address)) return NULL;
+    struct client_topic_request *self = RT_NEW(struct client_topic_request);
+    self->client = client;
+    self->events = events;
+    self->owner = owner;
+    ask(self, &(struct client_place){.address = (const char *)address.data});
+    rt_buf_fini(&address);
     return self;
 }
 

@@ -27,6 +27,11 @@ struct client_topic_request_events {
 struct client_topic_request *client_topic_request_send(
     struct client *client, const char *topic, const struct client_topic_request_events *events,
     void *owner);
+// Sends the request once to the broker at `url`, without a lookup. Returns NULL if that is no URL
+// of a broker.
+struct client_topic_request *client_topic_request_send_to(
+    struct client *client, struct rt_bytes url, const struct client_topic_request_events *events,
+    void *owner);
 void client_topic_request_cancel(struct client_topic_request *self);
 
 #endif

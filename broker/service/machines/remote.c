@@ -3,6 +3,7 @@
 #include <assert.h>
 
 #include "broker/parts/replication/cluster_data.h"
+#include "broker/service/machines/brokers.h"
 #include "broker/service/machines/internal.h"
 #include "broker/service/machines/remote_wire.h"
 #include "client/topic_request.h"
@@ -35,6 +36,7 @@ struct broker_remote_route {
     bool stays;  // it is not passed on to another broker
     struct broker_remote_request request;
     struct broker_name topic;
+    struct rt_bytes broker;
     struct broker_machine_call machine_call;
     struct broker_owner_query owner;
     struct client_topic_request *sending;
@@ -125,7 +127,7 @@ static void on_machine(struct broker_machine_call *call, struct broker_machine *
     handler_run(route);
 }
 
-static void on_topic_loop(struct rt_task *task) {
+static void on_handler_loop(struct rt_task *task) {
     handler_run(rt_container_of(task, struct broker_remote_route, task));
 }
 
@@ -181,8 +183,19 @@ static void on_response(void *owner, client_result result, const char *why,
     on_returned(&route->task);
 }
 
-static void route_send(struct broker_remote_route *route) {
+static struct client_topic_request *request_send(const struct broker_remote *remote,
+                                                 struct broker_remote_route *route) {
     static const struct client_topic_request_events events = {command_fill, on_response};
+    if (!route->broker.size)
+        return client_topic_request_send(
+            remote->client, rt_arena_text(&route->arena, route->topic.full), &events, route);
+    bool uses_tls = rt_bytes_starts_with(rt_bytes_of(remote->access.service_url),
+                                         RT_BYTES_LITERAL("pulsar+ssl:"));
+    return client_topic_request_send_to(
+        remote->client, broker_remote_name_url(route->broker, uses_tls), &events, route);
+}
+
+static void route_send(struct broker_remote_route *route) {
     struct broker_remote *remote = route->origin->remote;
     const struct broker_remote_call call = {
         .handler = route->handler, .key = route->request.key, .bytes = route->request.bytes};
@@ -191,9 +204,10 @@ static void route_send(struct broker_remote_route *route) {
     if (!remote) return route_return(route, &unserved);
     if (client_ensure(remote, &why)) return route_fail(route, why.text);
     broker_remote_call_encode(&call, &route->encoded);
+    route->sending = request_send(remote, route);
+    if (!route->sending)
+        return route_fail(route, "The broker has no port that matches brokerClientTlsEnabled");
     rt_list_push_back(&remote->sent, &route->link);
-    route->sending = client_topic_request_send(
-        remote->client, rt_arena_text(&route->arena, route->topic.full), &events, route);
 }
 
 // FINDING THE BROKER
@@ -215,7 +229,7 @@ static void on_machine_done(struct broker_machine_call *call, const struct broke
 static void route_post(struct broker_remote_route *route) {
     route->request.service = broker_service_of_topic(route->origin, &route->topic);
     route->request.topic = &route->topic;
-    rt_task_init(&route->task, on_topic_loop, "broker.remote_call");
+    rt_task_init(&route->task, on_handler_loop, "broker.remote_call");
     rt_post(route->request.service->loop, &route->task);
 }
 
@@ -237,6 +251,17 @@ static void route_to_topic(struct broker_remote_route *route, struct rt_bytes to
     broker_resolve_owner(route->origin, &route->topic, &route->owner);
 }
 
+static void route_to_broker(struct broker_remote_route *route, struct rt_bytes broker) {
+    const struct broker_service *origin = route->origin;
+    const struct rt_bytes key = route->request.key;
+    route->broker = rt_arena_copy(&route->arena, broker);
+    if (!route->stays && !broker_remote_is_own_name(origin, broker)) return route_send(route);
+    route->request.service =
+        origin->all[key.size ? rt_hash(key.data, key.size) % origin->count : 0];
+    rt_task_init(&route->task, on_handler_loop, "broker.remote_call");
+    rt_post(route->request.service->loop, &route->task);
+}
+
 static void route_start(struct broker_service *service, struct broker_remote_call *call,
                         bool stays) {
     const struct broker_remote_handler *handler = handler_find(service, call->handler);
@@ -251,6 +276,7 @@ static void route_start(struct broker_service *service, struct broker_remote_cal
     route->handler = handler->name;
     route->request.key = rt_arena_copy(&route->arena, call->key);
     route->request.bytes = rt_arena_copy(&route->arena, call->bytes);
+    if (handler->is_of_broker) return route_to_broker(route, call->broker);
     if (!handler->machines) return route_to_topic(route, call->topic);
     route->machine_call = (struct broker_machine_call){.key = route->request.key,
                                                        .run = on_machine,

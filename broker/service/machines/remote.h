@@ -36,6 +36,7 @@ struct broker_remote_handler {
     struct broker_machines *machines;
     void (*run)(struct broker_remote_request *request);  // answers at once or later
     void *context;
+    bool is_of_broker;  // calls go to a named broker, and have neither a machine nor a topic
 };
 // Called on every loop of the broker. The handler is copied, and serves until the broker stops.
 void broker_remote_handler_add(struct broker_service *service,
@@ -48,8 +49,8 @@ struct broker_remote_call {
     const char *handler;
     struct rt_bytes key;    // selects the machine
     struct rt_bytes topic;  // for a handler without machines: the full name of a partition or topic
-    // In place of `topic`: the name of a broker (brokers.h), which may be this one. The handler runs
-    // there on a loop that `key` selects.
+    // With `is_of_broker`: the name of a broker (brokers.h), which may be this one. The handler
+    // runs there on a loop that `key` selects.
     struct rt_bytes broker;
     struct rt_bytes bytes;
     // Runs once, in a later turn. The arguments are valid during the call. Failures on the way have
