@@ -1,6 +1,7 @@
 #include "broker/listeners/amqp/listener.h"
 
 #include "broker/listeners/amqp/core/server.h"
+#include "broker/listeners/amqp/link/links.h"
 
 // A step of the broker's stop. It runs on the server's loop, and defers `done` there.
 typedef void step_fn(struct amqp_server *server, struct rt_task *done);
@@ -28,6 +29,7 @@ static const struct module modules[] = {
     // VHOSTS AND THEIR RECORDS
 
     // LINKS
+    {.open = amqp_links_open, .close = amqp_links_close, .destroy = amqp_links_free},
 
     // BACKLOGS
 
@@ -37,6 +39,9 @@ static const struct module modules[] = {
     {.open = NULL},
 
     // MANAGEMENT
+
+    // Links stop first, so that no other module waits for the answer of a queue.
+    {.stop = amqp_links_stop},
 };
 enum { MODULES = sizeof(modules) / sizeof(modules[0]) };
 

@@ -53,7 +53,7 @@ enum amqp_request_kind {
     AMQP_REQUEST_PURGE,    // *
     AMQP_REQUEST_DELETE,   // * `deletion`: removes the record and the messages; ENDED follows
     AMQP_REQUEST_FIGURES,  // *
-    AMQP_REQUEST_CLAIM,    //   `consumer`, `settle.id`; gets and cancelled consumers need no CONSUME
+    AMQP_REQUEST_CLAIM,  //   `consumer`, `settle.id`; gets and cancelled consumers need no CONSUME
     AMQP_REQUEST_CLAIMED,
     AMQP_REQUEST_KIND_COUNT
 };
@@ -89,7 +89,7 @@ struct amqp_queue_request {
     uint64_t consumer;  // chosen by the end at random, since all attachments share these ids
     union {
         struct {
-            struct amqp_message *message;
+            const struct amqp_message *message;
             struct amqp_publish_origin origin;
         } publish;
         struct amqp_consume consume;
@@ -141,7 +141,7 @@ enum amqp_event_kind {
 
 struct amqp_delivery {
     struct amqp_message_id id;
-    struct amqp_message *message;
+    const struct amqp_message *message;
     uint32_t cost;            // in bytes of credit
     uint32_t delivery_count;  // the value of x-delivery-count; 0: no such header
     bool is_redelivered;

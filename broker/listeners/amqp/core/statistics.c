@@ -22,6 +22,9 @@ const struct broker_statistic amqp_statistics[AMQP_STATISTICS] = {
     // VHOSTS AND THEIR RECORDS
 
     // LINKS
+    GAUGE(LINKS, "links", "Queues that this broker's clients use, counted once for each loop."),
+    COUNTER(LINK_BREAKS, "link_breaks",
+            "Links that had to find their queue again, after a move or a failure."),
 
     // BACKLOGS
 

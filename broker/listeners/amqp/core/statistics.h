@@ -21,6 +21,8 @@ enum amqp_statistic {
     // VHOSTS AND THEIR RECORDS
 
     // LINKS
+    AMQP_STATISTIC_LINKS,
+    AMQP_STATISTIC_LINK_BREAKS,
 
     // BACKLOGS
 

@@ -7,6 +7,7 @@
 #ifndef GEMINGA_BROKER_LISTENERS_AMQP_LINK_LINKS_H
 #define GEMINGA_BROKER_LISTENERS_AMQP_LINK_LINKS_H
 
+#include "broker/listeners/amqp/core/arguments.h"
 #include "broker/listeners/amqp/core/queue_events.h"
 #include "broker/listeners/amqp/core/server.h"
 
@@ -20,6 +21,11 @@ struct amqp_destination {
     struct rt_bytes broker;  // of a memory queue (broker/service/machines/brokers.h)
     uint32_t loop;           // of a memory queue
 };
+
+static inline struct amqp_destination amqp_destination_of(
+    const struct amqp_queue_definition *queue) {
+    return (struct amqp_destination){queue->address, queue->topic, queue->broker, queue->loop};
+}
 
 // `done` runs exactly once, and cannot be cancelled: the caller keeps `context` until then. The
 // answer is valid during the call. Any request can have these results:
@@ -44,8 +50,10 @@ void amqp_link_ask(struct amqp_server *server, const struct amqp_destination *qu
 // FOR THE LISTENER, on each loop
 
 void amqp_links_open(struct amqp_server *server);
-// Called first in close_loop(), before anything waits for a completion. Detaches from the queues of
-// this loop. Open and later requests fail. Defers `closed` when no other loop is awaited any more.
+// Called before any other folder waits for a completion in its stop. Detaches from the queues of
+// this loop. Open and later requests fail.
+void amqp_links_stop(struct amqp_server *server, struct rt_task *stopped);
+// Waits until all receivers have closed and all completions have run.
 void amqp_links_close(struct amqp_server *server, struct rt_task *closed);
 // Called in destroy(), also if the links were never opened.
 void amqp_links_free(struct amqp_server *server);

@@ -1,0 +1,152 @@
+// Keeps requests until their answer comes. Publishes have odd serials, and questions even ones.
+#include "broker/listeners/amqp/link/link.h"
+
+struct publish {
+    struct rt_list node;
+    const struct amqp_message *message;
+    struct amqp_completion completion;
+    uint64_t sequence;  // given when it is first sent, since a queue takes a gap for a refusal
+    uint64_t asked_ns;
+};
+
+static uint64_t now_ns(const struct amqp_link *link) {
+    return rt_loop_now(link->links->server->loop);
+}
+
+// PUBLISHES
+
+static struct publish *publish_of(struct rt_list *node) {
+    return rt_container_of(node, struct publish, node);
+}
+
+static void publish_send(const struct amqp_link *link, const struct publish *publish,
+                         bool is_repeat) {
+    const struct amqp_queue_request request = {.kind = AMQP_REQUEST_PUBLISH,
+                                               .serial = publish->sequence * 2 + 1,
+                                               .publish = {.message = publish->message,
+                                                           .origin = {.publisher = link->publisher,
+                                                                      .sequence = publish->sequence,
+                                                                      .is_repeat = is_repeat}}};
+    amqp_link_send(link, &request);
+}
+
+// A publish that was given up no longer counts against its publisher, but the queue still has it in
+// memory. So nothing more is sent until the queue has answered it.
+static void unsent_send(struct amqp_link *link) {
+    if (link->state != AMQP_LINK_ATTACHED || link->overdue_sequence) return;
+    rt_list_each (node, &link->unsent) {
+        publish_of(node)->sequence = ++link->last_sequence;
+        publish_send(link, publish_of(node), false);
+    }
+    rt_list_splice(&link->sent, &link->unsent);
+}
+
+void amqp_requests_publish(struct amqp_link *link, const struct amqp_message *message,
+                           struct amqp_completion completion) {
+    struct publish *publish = rt_alloc(sizeof(*publish));
+    *publish = (struct publish){
+        .message = amqp_message_hold(message), .completion = completion, .asked_ns = now_ns(link)};
+    rt_list_push_back(&link->unsent, &publish->node);
+    unsent_send(link);
+    amqp_link_touch(link);
+}
+
+static void publish_complete(struct publish *publish, const struct amqp_queue_event *answer) {
+    rt_list_remove(&publish->node);
+    amqp_complete(publish->completion, answer);
+    amqp_message_drop(publish->message);
+    rt_free(publish);
+}
+
+// The publish is the oldest one, unless the queue is about to end.
+static void publish_answer(struct amqp_link *link, const struct amqp_queue_event *answer) {
+    uint64_t sequence = answer->serial / 2;
+    if (link->overdue_sequence && sequence >= link->overdue_sequence) {
+        link->overdue_sequence = 0;
+        unsent_send(link);
+    }
+    rt_list_each (node, &link->sent) {
+        if (publish_of(node)->sequence > sequence) return;
+        if (publish_of(node)->sequence == sequence)
+            return publish_complete(publish_of(node), answer);
+    }
+}
+
+static void publishes_give_up(struct amqp_link *link, struct rt_list *list, uint64_t age_ns,
+                              const struct amqp_queue_event *answer) {
+    rt_list_each_safe (node, list) {
+        struct publish *publish = publish_of(node);
+        if (now_ns(link) - publish->asked_ns < age_ns) return;
+        if (list == &link->sent) link->overdue_sequence = publish->sequence;
+        publish_complete(publish, answer);
+    }
+}
+
+// QUESTIONS
+
+struct amqp_question *amqp_requests_ask(struct amqp_link *link,
+                                        const struct amqp_queue_request *request,
+                                        struct amqp_completion completion) {
+    struct amqp_question *question = RT_NEW(struct amqp_question);
+    question->request = *request;
+    question->request.serial = ++link->question_count * 2;
+    question->completion = completion;
+    question->asked_ns = now_ns(link);
+    HASH_ADD(hh, link->questions, request.serial, sizeof(request->serial), question);
+    amqp_link_send(link, &question->request);
+    amqp_link_touch(link);
+    return question;
+}
+
+struct amqp_question *amqp_requests_find(const struct amqp_link *link, uint64_t serial) {
+    struct amqp_question *question;
+    HASH_FIND(hh, link->questions, &serial, sizeof(serial), question);
+    return question;
+}
+
+void amqp_requests_forget(struct amqp_link *link, struct amqp_question *question) {
+    HASH_DEL(link->questions, question);
+    rt_free(question);
+}
+
+static void question_complete(struct amqp_link *link, struct amqp_question *question,
+                              const struct amqp_queue_event *answer) {
+    const struct amqp_completion completion = question->completion;
+    amqp_requests_forget(link, question);
+    amqp_complete(completion, answer);
+}
+
+// ALL REQUESTS
+
+void amqp_requests_answer(struct amqp_link *link, const struct amqp_queue_event *answer) {
+    if (answer->serial % 2) return publish_answer(link, answer);
+    struct amqp_question *question = amqp_requests_find(link, answer->serial);
+    if (question) question_complete(link, question, answer);
+}
+
+// Questions go first, so that a repeated purge does not remove a later publish.
+void amqp_requests_repeat(struct amqp_link *link, uint64_t question_count) {
+    for (const struct amqp_question *at = link->questions; at; at = at->hh.next) {
+        if (at->request.serial / 2 <= question_count) amqp_link_send(link, &at->request);
+    }
+    rt_list_each (node, &link->sent) publish_send(link, publish_of(node), true);
+    link->overdue_sequence = 0;
+    unsent_send(link);
+}
+
+void amqp_requests_give_up(struct amqp_link *link, uint64_t age_ms, enum amqp_queue_result result) {
+    const struct amqp_queue_event answer = {.kind = AMQP_EVENT_ANSWER, .result = result};
+    uint64_t age_ns = age_ms * RT_NS_PER_MS, last_serial = link->question_count * 2;
+    // A memory queue delays its answers for as long as it is full.
+    if (link->state != AMQP_LINK_ATTACHED || link->destination->topic.size) {
+        publishes_give_up(link, &link->sent, age_ns, &answer);
+        publishes_give_up(link, &link->unsent, age_ns, &answer);
+    }
+    while (link->questions && link->questions->request.serial <= last_serial &&
+           now_ns(link) - link->questions->asked_ns >= age_ns)
+        question_complete(link, link->questions, &answer);
+}
+
+bool amqp_requests_are_open(const struct amqp_link *link) {
+    return link->questions || !rt_list_is_empty(&link->sent) || !rt_list_is_empty(&link->unsent);
+}

@@ -1,0 +1,65 @@
+// Keeps the settlements that remove a message until a FLUSH has confirmed them. A requeue is not
+// kept: the queue requeues every message that is not claimed, and a repeated claim could take the
+// message from its next consumer.
+#include "broker/listeners/amqp/link/link.h"
+
+enum {
+    FLUSH_COUNT = 1 << 15,  // so many settlements do not wait for the next tick
+    // Beyond this the oldest are forgotten, and a crash of the owner brings their messages back.
+    KEPT_MAX = 1 << 19,
+};
+
+struct flush {
+    struct amqp_link *link;
+    struct amqp_completion completion;
+};
+
+void amqp_held_send(const struct amqp_link *link, const struct amqp_held *held,
+                    enum amqp_request_kind kind) {
+    const struct amqp_queue_request request = {
+        .kind = kind, .consumer = held->consumer, .settle = {held->id, held->outcome}};
+    amqp_link_send(link, &request);
+}
+
+void amqp_settlements_add(struct amqp_link *link, struct amqp_held *held) {
+    bool removes = held->outcome == AMQP_OUTCOME_ACK || held->outcome == AMQP_OUTCOME_REJECT;
+    amqp_held_send(link, held, AMQP_REQUEST_SETTLE);
+    if (!removes || link->state == AMQP_LINK_ENDED) return rt_free(held);
+    rt_list_push_back(&link->settled, &held->node);
+    if (++link->settled_count % FLUSH_COUNT == 0 && !link->flushes)
+        amqp_settlements_flush(link, (struct amqp_completion){0});
+    if (link->state == AMQP_LINK_ATTACHED && link->settled_count > KEPT_MAX)
+        amqp_settlements_forget(link, link->settled_count - KEPT_MAX);
+    amqp_link_touch(link);
+}
+
+void amqp_settlements_forget(struct amqp_link *link, uint64_t count) {
+    for (; link->confirmed_count < count; link->confirmed_count++)
+        rt_free(rt_container_of(rt_list_pop_front(&link->settled), struct amqp_held, node));
+}
+
+static void on_flushed(void *context, uint64_t count, const struct amqp_queue_event *answer) {
+    struct flush *flush = context;
+    flush->link->flushes--;
+    if (answer->result == AMQP_QUEUE_OK) amqp_settlements_forget(flush->link, count);
+    amqp_complete(flush->completion, answer);
+    rt_free(flush);
+}
+
+void amqp_settlements_flush(struct amqp_link *link, struct amqp_completion completion) {
+    struct flush *flush = RT_NEW(struct flush);
+    *flush = (struct flush){link, completion};
+    link->flushes++;
+    amqp_requests_ask(link, &(struct amqp_queue_request){.kind = AMQP_REQUEST_FLUSH},
+                      (struct amqp_completion){on_flushed, flush, link->settled_count});
+}
+
+static void settled_send(const struct amqp_link *link, enum amqp_request_kind kind) {
+    rt_list_each (node, &link->settled)
+        amqp_held_send(link, rt_container_of(node, struct amqp_held, node), kind);
+}
+
+void amqp_settlements_repeat(const struct amqp_link *link) {
+    settled_send(link, AMQP_REQUEST_CLAIM);
+    settled_send(link, AMQP_REQUEST_SETTLE);
+}

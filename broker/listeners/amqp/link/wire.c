@@ -1,0 +1,326 @@
+#include "broker/listeners/amqp/link/wire.h"
+
+#include "broker/service/machines/remote_wire.h"
+
+enum {
+    VERSION = 1,
+    SIZE_BYTES = 4,
+    PARCEL_SIZE_MAX = 1 << 30,
+    FIGURES = sizeof(struct amqp_queue_figures) / sizeof(uint64_t),
+    FIGURES_MAX = 256,  // a later release may append some
+};
+
+// CALLS
+
+void amqp_stream_call_write(struct rt_writer *w, const struct amqp_stream_call *call) {
+    rt_write_u8(w, VERSION);
+    rt_write_varint(w, call->verb);
+    rt_write_varint(w, call->sequence);
+    rt_write_bytes(w, call->piece);
+}
+
+static uint32_t bounded_read(struct rt_reader *r, uint32_t max) {
+    uint64_t value = rt_read_varint(r);
+    if (value <= max) return (uint32_t)value;
+    rt_reader_fail(r);
+    return 0;
+}
+
+bool amqp_stream_call_read(struct rt_bytes bytes, struct amqp_stream_call *call) {
+    struct rt_reader r = rt_reader_over(bytes);
+    if (rt_read_u8(&r) != VERSION) return false;
+    call->verb = bounded_read(&r, AMQP_STREAM_VERB_COUNT - 1);
+    call->sequence = rt_read_varint(&r);
+    call->piece = rt_read_rest(&r);
+    return !rt_reader_failed(&r);
+}
+
+// FIELDS
+
+static bool flag_read(struct rt_reader *r) {
+    return bounded_read(r, 1);
+}
+
+static void id_write(struct rt_writer *w, struct amqp_message_id id) {
+    rt_write_signed_varint(w, id.high);
+    rt_write_signed_varint(w, id.low);
+}
+
+static void id_read(struct rt_reader *r, struct amqp_message_id *id) {
+    id->high = rt_read_signed_varint(r);
+    id->low = rt_read_signed_varint(r);
+}
+
+static void credit_write(struct rt_writer *w, struct amqp_credit credit) {
+    rt_write_signed_varint(w, credit.messages);
+    rt_write_signed_varint(w, credit.bytes);
+}
+
+static void credit_read(struct rt_reader *r, struct amqp_credit *credit) {
+    credit->messages = rt_read_signed_varint(r);
+    credit->bytes = rt_read_signed_varint(r);
+}
+
+static void destination_write(struct rt_writer *w, const struct amqp_destination *destination) {
+    broker_sized_write(w, destination->address.space);
+    broker_sized_write(w, destination->address.name);
+    rt_write_be64(w, destination->address.id);
+    broker_sized_write(w, destination->topic);
+    rt_write_varint(w, destination->loop);
+}
+
+static void destination_read(struct rt_reader *r, struct amqp_destination *destination) {
+    destination->address.space = rt_read_bytes(r, bounded_read(r, BROKER_NAME_MAX));
+    destination->address.name = rt_read_bytes(r, bounded_read(r, UINT8_MAX));
+    destination->address.id = rt_read_be64(r);
+    destination->topic = rt_read_bytes(r, bounded_read(r, BROKER_NAME_MAX));
+    destination->loop = bounded_read(r, UINT32_MAX);
+}
+
+// REQUESTS
+
+static void consume_write(struct rt_writer *w, const struct amqp_consume *consume) {
+    credit_write(w, consume->credit);
+    rt_write_varint(w, consume->prefetch);
+    rt_write_be32(w, (uint32_t)consume->priority);
+    rt_write_u8(w, consume->is_exclusive);
+    rt_write_u8(w, consume->is_claim);
+    rt_write_u8(w, consume->was_active);
+}
+
+static void consume_read(struct rt_reader *r, struct amqp_consume *consume) {
+    credit_read(r, &consume->credit);
+    consume->prefetch = bounded_read(r, UINT32_MAX);
+    consume->priority = (int32_t)rt_read_be32(r);
+    consume->is_exclusive = flag_read(r);
+    consume->is_claim = flag_read(r);
+    consume->was_active = flag_read(r);
+}
+
+static void request_write(struct rt_writer *w, const struct amqp_queue_request *request) {
+    enum amqp_request_kind kind = request->kind;
+    rt_write_varint(w, kind);
+    rt_write_varint(w, request->serial);
+    rt_write_be64(w, request->consumer);
+    if (kind == AMQP_REQUEST_PUBLISH) {
+        rt_write_be64(w, request->publish.origin.publisher);
+        rt_write_varint(w, request->publish.origin.sequence);
+        rt_write_u8(w, request->publish.origin.is_repeat);
+    } else if (kind == AMQP_REQUEST_CONSUME) {
+        consume_write(w, &request->consume);
+    } else if (kind == AMQP_REQUEST_CREDIT) {
+        credit_write(w, request->credit);
+    } else if (kind == AMQP_REQUEST_SETTLE || kind == AMQP_REQUEST_CLAIM) {
+        id_write(w, request->settle.id);
+        rt_write_varint(w, request->settle.outcome);
+    } else if (kind == AMQP_REQUEST_DELETE) {
+        rt_write_u8(w, request->deletion.if_unused);
+        rt_write_u8(w, request->deletion.if_empty);
+    }
+}
+
+static void request_read(struct rt_reader *r, struct amqp_queue_request *request) {
+    enum amqp_request_kind kind = bounded_read(r, AMQP_REQUEST_KIND_COUNT - 1);
+    *request = (struct amqp_queue_request){.kind = kind};
+    request->serial = rt_read_varint(r);
+    request->consumer = rt_read_be64(r);
+    if (kind == AMQP_REQUEST_PUBLISH) {
+        request->publish.origin.publisher = rt_read_be64(r);
+        request->publish.origin.sequence = rt_read_varint(r);
+        request->publish.origin.is_repeat = flag_read(r);
+    } else if (kind == AMQP_REQUEST_CONSUME) {
+        consume_read(r, &request->consume);
+    } else if (kind == AMQP_REQUEST_CREDIT) {
+        credit_read(r, &request->credit);
+    } else if (kind == AMQP_REQUEST_SETTLE || kind == AMQP_REQUEST_CLAIM) {
+        id_read(r, &request->settle.id);
+        request->settle.outcome = bounded_read(r, AMQP_OUTCOME_COUNT - 1);
+    } else if (kind == AMQP_REQUEST_DELETE) {
+        request->deletion.if_unused = flag_read(r);
+        request->deletion.if_empty = flag_read(r);
+    }
+}
+
+// EVENTS
+
+static void figures_write(struct rt_writer *w, const struct amqp_queue_figures *figures) {
+    uint64_t values[FIGURES];
+    rt_write_varint(w, figures ? FIGURES : 0);
+    if (!figures) return;
+    memcpy(values, figures, sizeof(values));
+    for (size_t i = 0; i < FIGURES; i++) rt_write_varint(w, values[i]);
+}
+
+// Returns false if there are none.
+static bool figures_read(struct rt_reader *r, struct amqp_queue_figures *figures) {
+    size_t count = bounded_read(r, FIGURES_MAX);
+    if (!count) return false;
+    uint64_t values[FIGURES_MAX] = {0};
+    for (size_t i = 0; i < count; i++) values[i] = rt_read_varint(r);
+    memcpy(figures, values, sizeof(*figures));
+    return true;
+}
+
+static void event_write(struct rt_writer *w, const struct amqp_queue_event *event) {
+    rt_write_varint(w, event->kind);
+    rt_write_varint(w, event->result);
+    rt_write_varint(w, event->serial);
+    rt_write_be64(w, event->consumer);
+    rt_write_varint(w, event->messages);
+    rt_write_varint(w, event->consumers);
+    figures_write(w, event->figures);
+    if (event->kind != AMQP_EVENT_DELIVERY) return;
+    id_write(w, event->delivery.id);
+    rt_write_varint(w, event->delivery.cost);
+    rt_write_varint(w, event->delivery.delivery_count);
+    rt_write_u8(w, event->delivery.is_redelivered);
+}
+
+static void event_read(struct rt_reader *r, struct amqp_queue_event *event,
+                       struct amqp_queue_figures *figures) {
+    *event = (struct amqp_queue_event){.kind = bounded_read(r, AMQP_EVENT_KIND_COUNT - 1)};
+    event->result = bounded_read(r, AMQP_QUEUE_RESULT_COUNT - 1);
+    event->serial = rt_read_varint(r);
+    event->consumer = rt_read_be64(r);
+    event->messages = bounded_read(r, UINT32_MAX);
+    event->consumers = bounded_read(r, UINT32_MAX);
+    if (figures_read(r, figures)) event->figures = figures;
+    if (event->kind != AMQP_EVENT_DELIVERY) return;
+    id_read(r, &event->delivery.id);
+    event->delivery.cost = bounded_read(r, UINT32_MAX);
+    event->delivery.delivery_count = bounded_read(r, UINT32_MAX);
+    event->delivery.is_redelivered = flag_read(r);
+}
+
+// ENCODING
+
+// The copies of a fan-out follow each other, so their message travels once.
+static void message_write(struct amqp_encoder *encoder, struct rt_writer *w,
+                          const struct amqp_message *message) {
+    const struct amqp_parcel *next = amqp_parcels_at(&encoder->waiting, 1);
+    bool is_known = encoder->is_message_kept;
+    encoder->is_message_kept = next && amqp_parcel_message(next) == message;
+    rt_write_u8(w, encoder->is_message_kept);
+    if (is_known) return;
+    amqp_message_write_head(w, message);
+    encoder->body = rt_slice_hold(message->body);
+}
+
+static void parcel_encode_next(struct amqp_encoder *encoder) {
+    const struct amqp_parcel *parcel = amqp_parcels_at(&encoder->waiting, 0);
+    const struct amqp_message *message = amqp_parcel_message(parcel);
+    struct rt_writer w = rt_writer_into(&encoder->head);
+    rt_write_be32(&w, 0);
+    rt_write_varint(&w, parcel->kind);
+    rt_write_varint(&w, parcel->pipe);
+    if (parcel->kind == AMQP_PARCEL_ATTACH) destination_write(&w, parcel->destination);
+    if (parcel->kind == AMQP_PARCEL_REQUEST) request_write(&w, &parcel->request);
+    if (parcel->kind == AMQP_PARCEL_DETACH) rt_write_u8(&w, parcel->may_return);
+    if (parcel->kind == AMQP_PARCEL_EVENT) event_write(&w, &parcel->event);
+    if (message) message_write(encoder, &w, message);
+    struct rt_writer size = rt_writer_over(encoder->head.data, SIZE_BYTES);
+    rt_write_be32(&size, (uint32_t)(encoder->head.size - SIZE_BYTES + encoder->body.size));
+    amqp_parcels_pop(&encoder->waiting);
+}
+
+// Appends bytes until the buffer has the size `end`. Returns how many.
+static size_t fill(struct rt_buf *buf, size_t end, struct rt_bytes bytes) {
+    size_t room = end > buf->size ? end - buf->size : 0;
+    if (bytes.size > room) bytes.size = room;
+    rt_buf_append(buf, bytes);
+    return bytes.size;
+}
+
+bool amqp_encoder_is_empty(const struct amqp_encoder *encoder) {
+    return !encoder->head.size && !encoder->waiting.first;
+}
+
+void amqp_encoder_take(struct amqp_encoder *encoder, size_t size_max, struct rt_buf *piece) {
+    size_t end = piece->size + size_max;
+    while (piece->size < end && !amqp_encoder_is_empty(encoder)) {
+        if (!encoder->head.size) parcel_encode_next(encoder);
+        struct rt_bytes head = rt_buf_bytes(&encoder->head), body = rt_slice_bytes(encoder->body);
+        encoder->taken += fill(piece, end, rt_bytes_skip(head, encoder->taken));
+        if (encoder->taken < head.size) return;
+        encoder->taken += fill(piece, end, rt_bytes_skip(body, encoder->taken - head.size));
+        if (encoder->taken < head.size + body.size) return;
+        encoder->taken = 0;
+        rt_buf_clear(&encoder->head);
+        rt_slice_drop(&encoder->body);
+    }
+}
+
+void amqp_encoder_fini(struct amqp_encoder *encoder) {
+    amqp_parcels_clear(&encoder->waiting);
+    rt_buf_fini(&encoder->head);
+    rt_slice_drop(&encoder->body);
+}
+
+// DECODING
+
+// Gives the caller a reference.
+static const struct amqp_message *message_read(struct amqp_decoder *decoder,
+                                               struct rt_slab_pool *pool, struct rt_reader *r) {
+    bool keeps = flag_read(r);
+    const struct amqp_message *message =
+        decoder->kept ? decoder->kept : amqp_message_read(pool, r, NULL);
+    decoder->kept = keeps && message ? amqp_message_hold(message) : NULL;
+    return message;
+}
+
+static bool parcel_decode(struct amqp_decoder *decoder, struct rt_slab_pool *pool,
+                          struct rt_bytes bytes, struct amqp_parcels *parcels) {
+    struct rt_reader r = rt_reader_over(rt_bytes_skip(bytes, SIZE_BYTES));
+    struct amqp_destination destination = {0};
+    struct amqp_queue_figures figures;
+    struct amqp_parcel parcel = {.kind = bounded_read(&r, AMQP_PARCEL_KIND_COUNT - 1)};
+    parcel.pipe = rt_read_varint(&r);
+    if (parcel.kind == AMQP_PARCEL_ATTACH) {
+        destination_read(&r, &destination);
+        parcel.destination = &destination;
+    } else if (parcel.kind == AMQP_PARCEL_REQUEST) {
+        request_read(&r, &parcel.request);
+        if (parcel.request.kind == AMQP_REQUEST_PUBLISH)
+            parcel.request.publish.message = message_read(decoder, pool, &r);
+    } else if (parcel.kind == AMQP_PARCEL_DETACH) {
+        parcel.may_return = flag_read(&r);
+    } else {
+        event_read(&r, &parcel.event, &figures);
+        if (parcel.event.kind == AMQP_EVENT_DELIVERY)
+            parcel.event.delivery.message = message_read(decoder, pool, &r);
+    }
+    if (rt_reader_done(&r)) amqp_parcels_push(parcels, &parcel);
+    amqp_message_drop(amqp_parcel_message(&parcel));
+    return rt_reader_done(&r);
+}
+
+// Returns how many bytes the parcel needs that begins with these, as far as they tell.
+static size_t size_needed(struct rt_bytes bytes) {
+    struct rt_reader r = rt_reader_over(bytes);
+    return SIZE_BYTES + (size_t)rt_read_be32(&r);
+}
+
+bool amqp_decoder_feed(struct amqp_decoder *decoder, struct rt_slab_pool *pool,
+                       struct rt_bytes piece, struct amqp_parcels *parcels) {
+    struct rt_buf *partial = &decoder->partial;
+    while (piece.size) {
+        size_t size = size_needed(partial->size ? rt_buf_bytes(partial) : piece);
+        if (size > PARCEL_SIZE_MAX) return false;
+        if (!partial->size && size <= piece.size) {
+            if (!parcel_decode(decoder, pool, RT_BYTES(piece.data, size), parcels)) return false;
+            piece = rt_bytes_skip(piece, size);
+            continue;
+        }
+        piece = rt_bytes_skip(piece, fill(partial, size, piece));
+        if (partial->size < size_needed(rt_buf_bytes(partial))) continue;
+        if (!parcel_decode(decoder, pool, rt_buf_bytes(partial), parcels)) return false;
+        rt_buf_fini(partial);
+    }
+    return true;
+}
+
+void amqp_decoder_fini(struct amqp_decoder *decoder) {
+    rt_buf_fini(&decoder->partial);
+    amqp_message_drop(decoder->kept);
+    decoder->kept = NULL;
+}

@@ -1,0 +1,45 @@
+// The bytes of streams between brokers; README.md describes them. No I/O.
+#ifndef GEMINGA_BROKER_LISTENERS_AMQP_LINK_WIRE_H
+#define GEMINGA_BROKER_LISTENERS_AMQP_LINK_WIRE_H
+
+#include "broker/listeners/amqp/link/parcels.h"
+
+// CALLS
+
+#define AMQP_STREAM_HANDLER "amqp.stream"
+
+enum amqp_stream_verb { AMQP_STREAM_SEND, AMQP_STREAM_POLL, AMQP_STREAM_VERB_COUNT };
+
+struct amqp_stream_call {
+    enum amqp_stream_verb verb;
+    uint64_t sequence;  // counts the calls with this verb from 0
+    struct rt_bytes piece;
+};
+void amqp_stream_call_write(struct rt_writer *w, const struct amqp_stream_call *call);
+bool amqp_stream_call_read(struct rt_bytes bytes, struct amqp_stream_call *call);
+
+// ONE DIRECTION OF A STREAM. Zeroed structs are ready for use.
+
+// Parcels are encoded only when their piece is taken, so waiting ones share their messages.
+struct amqp_encoder {
+    struct amqp_parcels waiting;
+    struct rt_buf head;  // of the parcel that is being taken; empty: there is none
+    struct rt_slice body;
+    size_t taken;          // bytes of head and body
+    bool is_message_kept;  // by the decoder, for the next parcel
+};
+bool amqp_encoder_is_empty(const struct amqp_encoder *encoder);
+// Appends at most `size_max` bytes to `piece`.
+void amqp_encoder_take(struct amqp_encoder *encoder, size_t size_max, struct rt_buf *piece);
+void amqp_encoder_fini(struct amqp_encoder *encoder);
+
+struct amqp_decoder {
+    struct rt_buf partial;
+    const struct amqp_message *kept;
+};
+// Appends the parcels that this piece completes. Returns false if the stream is invalid.
+bool amqp_decoder_feed(struct amqp_decoder *decoder, struct rt_slab_pool *pool,
+                       struct rt_bytes piece, struct amqp_parcels *parcels);
+void amqp_decoder_fini(struct amqp_decoder *decoder);
+
+#endif
