@@ -1,6 +1,7 @@
 # The seeded simulator tests.
 add_subdirectory(system)
 add_subdirectory(mqtt_link)
+add_subdirectory(amqp_link)
 add_subdirectory(kafka)
 add_subdirectory(mqtt)
 
