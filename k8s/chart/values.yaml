@@ -264,6 +264,10 @@ broker:
   ports: {http: 8080, pulsar: 6650, https: 8443, pulsarssl: 6651}
   # Programs that use nng: the port for REQ sockets, and for PUSH and SUB unless 0. With TLS if the brokers have it
   nng: {enabled: false, port: 5555, pushPort: 0, subPort: 0}
+  # RabbitMQ's clients. amqps replaces amqp if the brokers have TLS. Add the port management, such as 15672, for RabbitMQ's HTTP API.
+  amqp:
+    enabled: false
+    ports: {amqp: 5672, amqps: 5671}
   # MQTT devices. Add the ports ws and wss for WebSocket. mqtts and wss replace the other two if the brokers have TLS
   mqtt:
     enabled: false

@@ -10,6 +10,12 @@
 {{- if (.Values.broker.mqtt).enabled }}
 {{- include "geminga.mqttPorts" (list . "broker" .Values.broker.mqtt.ports) }}
 {{- end }}
+{{- if (.Values.broker.amqp).enabled }}
+{{- include "geminga.amqpPorts" . }}
+{{- with (.Values.broker.amqp.ports).management }}
+- {name: amqp-management, port: {{ . }}}
+{{- end }}
+{{- end }}
 {{- if (.Values.broker.kafka).enabled }}
 - {name: kafka, port: {{ .Values.broker.kafka.port }}}
 {{- end }}
@@ -23,7 +29,7 @@
 {{- range $key, $value := .Values.pulsar_metadata }}
 {{- if hasPrefix "metadataStore" $key }}{{ $_ := set $own $key $value }}{{ end }}
 {{- end }}
-{{- range list "brokerTls" "authenticationSettings" "authorizationSettings" "offloadSettings" "workerAddress" "packageSettings" "kafkaSettings" "mqttSettings" }}
+{{- range list "brokerTls" "authenticationSettings" "authorizationSettings" "offloadSettings" "workerAddress" "packageSettings" "kafkaSettings" "mqttSettings" "amqpSettings" }}
 {{- $_ := mergeOverwrite $own (include (printf "geminga.%s" .) $ | fromYaml) }}
 {{- end }}
 {{- if not (include "geminga.offersPlain" (list . "broker")) }}{{ $_ := set $own "brokerServicePort" "" }}{{ end }}
