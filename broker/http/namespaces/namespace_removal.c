@@ -37,6 +37,7 @@ static const struct record {
     {"/admin/local-policies", "", END_DELETION},
     {"/namespace", "", END_DELETION},
     {"/admin/listener-documents", "", DELETED},
+    {"/admin/listener-records", "", DELETED},
     {"/admin/policies", "", END_DELETION},
     {"/managed-ledgers", "", KEPT},
     {"/side-logs", "", KEPT},

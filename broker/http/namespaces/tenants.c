@@ -161,6 +161,7 @@ static void deletes(struct admin_call *call) {
                                         "/schemas",
                                         "/side-logs",
                                         "/admin/listener-documents",
+                                        "/admin/listener-records",
                                         "/admin/policies"};
     enum { ROOTS = sizeof(roots) / sizeof(roots[0]) };
     char **paths = rt_arena_zero(call->arena, ROOTS, sizeof(*paths));

@@ -1,0 +1,82 @@
+// Many small records of a namespace, which a listener follows and changes. They are the children of
+// BROKER_FOLDERS_PATH/TENANT/NAMESPACE. They belong to one cluster, and are deleted with their
+// namespace. Nothing here checks a permission, or that the namespace exists.
+//
+// Loop: the service's. No callback runs within a function of this header.
+#ifndef GEMINGA_BROKER_SERVICE_DOCUMENTS_FOLDER_H
+#define GEMINGA_BROKER_SERVICE_DOCUMENTS_FOLDER_H
+
+#include "broker/service/service.h"
+
+#define BROKER_FOLDERS_PATH "/admin/listener-records"
+
+struct broker_folder;
+
+// FOLLOWING
+
+struct broker_folder_record {
+    struct rt_bytes key, data;
+    int32_t version;
+    bool exists;
+    // What the key had before was an ephemeral record of an earlier metadata session of this loop.
+    bool was_lost;
+};
+
+struct broker_folder_events {
+    // A record is new, has changed or is gone. The states of one key come in their order, but some
+    // may be skipped. Different keys come in any order.
+    void (*changed)(void *context, const struct broker_folder_record *record);
+    // The syncs up to this ticket are complete.
+    void (*synced)(void *context, uint64_t ticket);
+};
+
+// Follows the records whose keys begin with `prefix`. The prefix and the events are static.
+struct broker_folder *broker_folder_open(struct broker_service *service, struct rt_bytes space,
+                                         const char *prefix,
+                                         const struct broker_folder_events *events, void *context);
+// No event follows, and no write completes. The caller does this before the service closes.
+void broker_folder_close(struct broker_folder *folder);
+// Asks for every change that was committed before this call, and returns a ticket above 0. The sync
+// waits while the metadata service is away.
+uint64_t broker_folder_sync(struct broker_folder *folder);
+
+// CHANGING
+
+enum broker_folder_verb {
+    BROKER_FOLDER_CREATE,
+    BROKER_FOLDER_CREATE_EPHEMERAL,
+    BROKER_FOLDER_REPLACE,
+    BROKER_FOLDER_DELETE,
+    BROKER_FOLDER_CHECK  // The record has to exist.
+};
+enum { BROKER_FOLDER_ANY_VERSION = -1 };
+
+struct broker_folder_edit {
+    enum broker_folder_verb verb;
+    struct rt_bytes key, data;
+    int32_t version;
+};
+
+struct broker_folder_write {
+    const struct broker_folder_edit *edits;  // borrowed until `done`, or until the folder is closed
+    size_t count;
+    // RT_OK: `changed` has reported the edits. RT_EAGAIN: a record was not as expected, or the
+    // connection broke; a sync shows whether the edits were made. Other errors: they were not made.
+    void (*done)(struct broker_folder_write *write, rt_err err);
+};
+// Makes all edits or none, with one round trip. Returns false and does nothing if the metadata
+// service is away, so that no edit is made long after its caller has given up.
+bool broker_folder_write_start(struct broker_folder *folder, struct broker_folder_write *write);
+
+// THE NAMESPACES THAT HAVE A FOLDER
+
+struct broker_folder_list {
+    void (*found)(struct broker_folder_list *list, struct rt_bytes space);
+    // After an error some namespaces may be missing.
+    void (*done)(struct broker_folder_list *list, rt_err err);
+    struct folder_search *search;  // private; NULL: the list is not under way
+};
+void broker_folder_list_start(struct broker_folder_list *list, struct broker_service *service);
+void broker_folder_list_abandon(struct broker_folder_list *list);  // not from `found`
+
+#endif
