@@ -2,6 +2,7 @@
 
 #include "broker/listeners/amqp/core/server.h"
 #include "broker/listeners/amqp/link/links.h"
+#include "broker/listeners/amqp/topology/topology.h"
 
 // A step of the broker's stop. It runs on the server's loop, and defers `done` there.
 typedef void step_fn(struct amqp_server *server, struct rt_task *done);
@@ -27,6 +28,7 @@ struct module {
 // Modules open and listen in this order. The other steps take the opposite order.
 static const struct module modules[] = {
     // VHOSTS AND THEIR RECORDS
+    {.open = amqp_topology_open, .stop = amqp_topology_stop, .close = amqp_topology_close},
 
     // LINKS
     {.open = amqp_links_open, .close = amqp_links_close, .destroy = amqp_links_free},

@@ -26,6 +26,7 @@ rt_err amqp_vhost_settings_check(const struct amqp_settings *settings, struct rt
 // Appends "tenant/namespace". Returns false if the name is empty or too long.
 bool amqp_vhost_namespace(const struct amqp_settings *settings, struct rt_bytes vhost,
                           struct rt_buf *space);
+bool amqp_namespace_is_valid(struct rt_bytes space);
 // Appends the usual name of a namespace's vhost.
 void amqp_namespace_vhost(const struct amqp_settings *settings, struct rt_bytes space,
                           struct rt_buf *vhost);

@@ -1,0 +1,359 @@
+// Every kind of router is a tree, at whose nodes rules are posted:
+//
+//   fanout   at the root
+//   direct   at the root's child for the key
+//   topic    at the end of the path of the key's words
+//   headers  at the root's children for conditions, which are fields in canonical form: a rule with
+//            `any` at each of them, and a rule with `all` at the one that has the fewest rules
+#include "broker/listeners/amqp/routing/router.h"
+
+#include <assert.h>
+
+#include "proto/amqp/tables.h"
+#include "runtime/digest/siphash.h"
+#include "runtime/hash.h"
+#include "runtime/list.h"
+
+struct router_node {
+    UT_hash_handle hh;  // in the parent's `children`, unless the node is a wildcard
+    struct router_node *parent, *children;
+    struct router_node *one_word, *any_words;  // the children for * and #
+    struct rt_list postings;
+    size_t posting_count;
+    uint64_t activated, reported;  // stamps of the router
+    uint8_t word[];
+};
+
+struct posting {
+    struct rt_list link;
+    struct router_node *node;
+    struct amqp_rule *rule;
+};
+
+struct amqp_rule {
+    void *target;
+    struct rt_bytes required;  // the conditions of a rule with `all`
+    size_t posting_count;
+    struct posting postings[];
+};
+
+enum amqp_router_kind amqp_router_kind_of(struct rt_bytes type) {
+    static const char *const names[] = {"direct", "fanout", "topic", "headers"};
+    enum amqp_router_kind kind = AMQP_ROUTER_DIRECT;
+    while (kind < AMQP_ROUTER_UNKNOWN && !rt_bytes_equal(type, rt_bytes_of(names[kind]))) kind++;
+    return kind;
+}
+
+// THE TREE
+
+struct word {
+    struct rt_bytes text;
+    unsigned hash;
+};
+
+static struct word word_of(const struct amqp_router *router, struct rt_bytes text) {
+    if (!text.size) text = RT_BYTES_LITERAL("");
+    return (struct word){text, (unsigned)rt_siphash(router->secret, 0, text)};
+}
+
+static struct router_node *node_new(struct router_node *parent, struct rt_bytes word) {
+    struct router_node *node = rt_alloc_zero(1, sizeof(*node) + word.size);
+    node->parent = parent;
+    rt_list_init(&node->postings);
+    if (word.size) memcpy(node->word, word.data, word.size);
+    return node;
+}
+
+static struct router_node *child_find(const struct router_node *parent, struct word word) {
+    struct router_node *child = NULL;
+    HASH_FIND_BYHASHVALUE(hh, parent->children, word.text.data, word.text.size, word.hash, child);
+    return child;
+}
+
+static struct router_node *child_ensure(struct router_node *parent, struct word word) {
+    struct router_node *child = child_find(parent, word);
+    if (child) return child;
+    child = node_new(parent, word.text);
+    HASH_ADD_KEYPTR_BYHASHVALUE(hh, parent->children, child->word, word.text.size, word.hash,
+                                child);
+    return child;
+}
+
+static void branch_prune(struct amqp_router *router, struct router_node *node) {
+    while (node && !node->posting_count && !node->children && !node->one_word && !node->any_words) {
+        struct router_node *parent = node->parent;
+        if (!parent)
+            router->root = NULL;
+        else if (parent->one_word == node)
+            parent->one_word = NULL;
+        else if (parent->any_words == node)
+            parent->any_words = NULL;
+        else
+            HASH_DEL(parent->children, node);
+        rt_free(node);
+        node = parent;
+    }
+}
+
+// WORDS AND FIELDS
+
+// `at` is 0 at first. The empty key has no word, and "." has two empty ones.
+static bool word_next(struct rt_bytes key, size_t *at, struct rt_bytes *word) {
+    if (!key.size || *at > key.size) return false;
+    size_t end = *at;
+    while (end < key.size && key.data[end] != '.') end++;
+    *word = RT_BYTES(key.data + *at, end - *at);
+    *at = end + 1;
+    return true;
+}
+
+struct field {
+    struct rt_bytes name, encoded;
+    struct proto_amqp_value value;
+};
+
+static bool field_next(struct rt_reader *r, struct field *field) {
+    const uint8_t *start = r->at;
+    if (!proto_amqp_table_next(r, &field->name, &field->value)) return false;
+    field->encoded = RT_BYTES(start, (size_t)(r->at - start));
+    return true;
+}
+
+// ADDING AND REMOVING
+
+static struct amqp_rule *rule_new(size_t postings_max, struct rt_bytes required, void *target) {
+    struct amqp_rule *rule =
+        rt_alloc(sizeof(*rule) + postings_max * sizeof(struct posting) + required.size);
+    void *copy = &rule->postings[postings_max];
+    *rule = (struct amqp_rule){.target = target, .required = RT_BYTES(copy, required.size)};
+    if (required.size) memcpy(copy, required.data, required.size);
+    return rule;
+}
+
+static void rule_post(struct amqp_rule *rule, struct router_node *node) {
+    struct posting *posting = &rule->postings[rule->posting_count++];
+    *posting = (struct posting){.node = node, .rule = rule};
+    rt_list_push_back(&node->postings, &posting->link);
+    node->posting_count++;
+}
+
+static struct router_node *topic_path_ensure(const struct amqp_router *router,
+                                             struct rt_bytes key) {
+    struct router_node *node = router->root;
+    struct rt_bytes text;
+    for (size_t at = 0; word_next(key, &at, &text);) {
+        struct router_node **wildcard = NULL;
+        if (rt_bytes_equal(text, RT_BYTES_LITERAL("*"))) wildcard = &node->one_word;
+        if (rt_bytes_equal(text, RT_BYTES_LITERAL("#"))) wildcard = &node->any_words;
+        if (wildcard && !*wildcard) *wildcard = node_new(node, text);
+        node = wildcard ? *wildcard : child_ensure(node, word_of(router, text));
+    }
+    return node;
+}
+
+// Appends the arguments that are compared with headers, and returns their number.
+static size_t conditions_select(struct rt_bytes arguments, bool includes_x, struct rt_buf *out) {
+    struct rt_buf sorted = {0};
+    struct field field;
+    size_t count = 0;
+    proto_amqp_table_canonicalize(&sorted, arguments);
+    for (struct rt_reader r = rt_reader_over(rt_buf_bytes(&sorted)); field_next(&r, &field);) {
+        if (rt_bytes_equal(field.name, RT_BYTES_LITERAL("x-match"))) continue;
+        if (!includes_x && rt_bytes_starts_with(field.name, RT_BYTES_LITERAL("x-"))) continue;
+        rt_buf_append(out, field.encoded);
+        count++;
+    }
+    rt_buf_fini(&sorted);
+    return count;
+}
+
+static struct router_node *rarest_condition_ensure(const struct amqp_router *router,
+                                                   struct rt_bytes conditions) {
+    struct router_node *rarest = NULL;
+    struct field field;
+    for (struct rt_reader r = rt_reader_over(conditions); field_next(&r, &field);) {
+        struct router_node *node = child_ensure(router->root, word_of(router, field.encoded));
+        if (!node->posting_count) return node;
+        if (!rarest || node->posting_count < rarest->posting_count) rarest = node;
+    }
+    return rarest ? rarest : router->root;
+}
+
+static struct amqp_rule *headers_rule_add(struct amqp_router *router, struct rt_bytes arguments,
+                                          void *target) {
+    struct proto_amqp_value match;
+    struct rt_buf conditions = {0};
+    struct amqp_rule *rule;
+    struct field field;
+    bool has_mode = proto_amqp_table_find(arguments, RT_BYTES_LITERAL("x-match"), &match) &&
+                    match.kind == PROTO_AMQP_STRING;
+    struct rt_bytes mode = has_mode ? match.bytes : RT_BYTES_LITERAL("all");
+    bool includes_x =
+        rt_bytes_equal(rt_bytes_skip(mode, strlen("all")), RT_BYTES_LITERAL("-with-x"));
+    size_t count = conditions_select(arguments, includes_x, &conditions);
+    if (rt_bytes_starts_with(mode, RT_BYTES_LITERAL("any"))) {
+        rule = rule_new(count, RT_BYTES(NULL, 0), target);
+        for (struct rt_reader r = rt_reader_over(rt_buf_bytes(&conditions));
+             field_next(&r, &field);)
+            rule_post(rule, child_ensure(router->root, word_of(router, field.encoded)));
+        branch_prune(router, router->root);
+    } else {
+        rule = rule_new(1, rt_buf_bytes(&conditions), target);
+        rule_post(rule, rarest_condition_ensure(router, rule->required));
+    }
+    rt_buf_fini(&conditions);
+    return rule;
+}
+
+struct amqp_rule *amqp_router_add(struct amqp_router *router, struct rt_bytes key,
+                                  struct rt_bytes arguments, void *target) {
+    assert(router->kind != AMQP_ROUTER_UNKNOWN);
+    if (!router->root) router->root = node_new(NULL, RT_BYTES(NULL, 0));
+    if (router->kind == AMQP_ROUTER_HEADERS) return headers_rule_add(router, arguments, target);
+    struct amqp_rule *rule = rule_new(1, RT_BYTES(NULL, 0), target);
+    struct router_node *node = router->root;
+    if (router->kind == AMQP_ROUTER_DIRECT) node = child_ensure(node, word_of(router, key));
+    if (router->kind == AMQP_ROUTER_TOPIC) node = topic_path_ensure(router, key);
+    rule_post(rule, node);
+    return rule;
+}
+
+void amqp_router_remove(struct amqp_router *router, struct amqp_rule *rule) {
+    for (size_t i = 0; i < rule->posting_count; i++) {
+        struct posting *posting = &rule->postings[i];
+        rt_list_remove(&posting->link);
+        posting->node->posting_count--;
+        branch_prune(router, posting->node);
+    }
+    rt_free(rule);
+}
+
+// MATCHING
+
+struct search {
+    struct amqp_router *router;
+    struct amqp_matches *matches;
+    uint64_t stamp;
+};
+
+static void pointer_push(struct rt_buf *array, void *pointer) {
+    rt_buf_append(array, RT_BYTES(&pointer, sizeof(pointer)));
+}
+
+static void *const *pointers_of(const struct rt_buf *array, size_t *count) {
+    *count = array->size / sizeof(void *);
+    return (void *const *)(const void *)array->data;
+}
+
+// Both tables are canonical, so their names have the same order.
+static bool headers_satisfy(struct rt_bytes headers, struct rt_bytes conditions) {
+    struct rt_reader rest = rt_reader_over(headers);
+    struct field condition, header;
+    for (struct rt_reader r = rt_reader_over(conditions); field_next(&r, &condition);) {
+        do {
+            if (!field_next(&rest, &header)) return false;
+        } while (!rt_bytes_equal(header.name, condition.name));
+        if (condition.value.kind != PROTO_AMQP_VOID &&
+            !rt_bytes_equal(header.encoded, condition.encoded))
+            return false;
+    }
+    return true;
+}
+
+static void node_report(const struct search *search, struct router_node *node) {
+    struct amqp_matches *matches = search->matches;
+    if (!node || node->reported == search->stamp) return;
+    node->reported = search->stamp;
+    rt_list_each (link, &node->postings) {
+        const struct amqp_rule *rule = rt_container_of(link, struct posting, link)->rule;
+        if (!rule->required.size ||
+            headers_satisfy(rt_buf_bytes(&matches->headers), rule->required))
+            pointer_push(&matches->found, rule->target);
+    }
+}
+
+static void child_report(const struct search *search, struct rt_bytes text) {
+    node_report(search, child_find(search->router->root, word_of(search->router, text)));
+}
+
+static void headers_match(const struct search *search, struct rt_bytes headers) {
+    static const struct proto_amqp_value any_value = {.kind = PROTO_AMQP_VOID};
+    struct rt_buf *sorted = &search->matches->headers, *presence = &search->matches->active;
+    struct field header;
+    rt_buf_clear(sorted);
+    proto_amqp_table_canonicalize(sorted, headers);
+    node_report(search, search->router->root);
+    for (struct rt_reader r = rt_reader_over(rt_buf_bytes(sorted)); field_next(&r, &header);) {
+        rt_buf_clear(presence);
+        proto_amqp_put(presence, header.name, &any_value);
+        child_report(search, header.encoded);
+        child_report(search, rt_buf_bytes(presence));
+    }
+}
+
+// A # may stand for no word, so it becomes active with its parent.
+static void node_activate(const struct search *search, struct router_node *node) {
+    for (; node && node->activated != search->router->stamp; node = node->any_words) {
+        node->activated = search->router->stamp;
+        pointer_push(&search->matches->following, node);
+    }
+}
+
+// Returns the nodes that were activated since the last call.
+static void *const *active_nodes_take(const struct search *search, size_t *count) {
+    struct amqp_matches *matches = search->matches;
+    struct rt_buf spare = matches->active;
+    matches->active = matches->following;
+    matches->following = spare;
+    rt_buf_clear(&matches->following);
+    search->router->stamp++;
+    return pointers_of(&matches->active, count);
+}
+
+// Follows all paths at once, so a word visits a node at most once, however many # there are.
+static void topic_match(const struct search *search, struct rt_bytes key) {
+    struct rt_bytes text;
+    size_t count;
+    node_activate(search, search->router->root);
+    void *const *nodes = active_nodes_take(search, &count);
+    for (size_t at = 0; count && word_next(key, &at, &text);) {
+        struct word word = word_of(search->router, text);
+        for (size_t i = 0; i < count; i++) {
+            struct router_node *node = nodes[i];
+            if (node->parent && node->parent->any_words == node) node_activate(search, node);
+            node_activate(search, node->one_word);
+            node_activate(search, child_find(node, word));
+        }
+        nodes = active_nodes_take(search, &count);
+    }
+    for (size_t i = 0; i < count; i++) node_report(search, nodes[i]);
+}
+
+static void search_run(const struct search *search, const struct amqp_message *message) {
+    enum amqp_router_kind kind = search->router->kind;
+    struct rt_bytes key;
+    if (kind == AMQP_ROUTER_FANOUT) return node_report(search, search->router->root);
+    if (kind == AMQP_ROUTER_HEADERS) return headers_match(search, message->headers);
+    for (struct amqp_key_walk keys = amqp_message_keys(message);
+         amqp_message_next_key(&keys, &key);) {
+        if (kind == AMQP_ROUTER_TOPIC)
+            topic_match(search, key);
+        else
+            child_report(search, key);
+    }
+}
+
+void amqp_router_match(struct amqp_router *router, const struct amqp_message *message,
+                       struct amqp_matches *matches) {
+    const struct search search = {router, matches, ++router->stamp};
+    rt_buf_clear(&matches->found);
+    if (router->root) search_run(&search, message);
+    matches->targets = pointers_of(&matches->found, &matches->count);
+}
+
+void amqp_matches_fini(struct amqp_matches *matches) {
+    rt_buf_fini(&matches->found);
+    rt_buf_fini(&matches->active);
+    rt_buf_fini(&matches->following);
+    rt_buf_fini(&matches->headers);
+}

@@ -1,0 +1,41 @@
+// The index of one exchange's bindings. Pure. Adding or removing a rule does not take longer if
+// there are more of them, and a message visits only rules that share a word or a header with it.
+#ifndef GEMINGA_BROKER_LISTENERS_AMQP_ROUTING_ROUTER_H
+#define GEMINGA_BROKER_LISTENERS_AMQP_ROUTING_ROUTER_H
+
+#include "broker/listeners/amqp/core/message.h"
+
+enum amqp_router_kind {
+    AMQP_ROUTER_DIRECT,
+    AMQP_ROUTER_FANOUT,
+    AMQP_ROUTER_TOPIC,
+    AMQP_ROUTER_HEADERS,
+    AMQP_ROUTER_UNKNOWN
+};
+enum amqp_router_kind amqp_router_kind_of(struct rt_bytes type);
+
+// Zeroed at first but for `kind` and `secret`. A router without rules holds no memory.
+struct amqp_router {
+    enum amqp_router_kind kind;
+    uint64_t secret;  // for hash tables
+    struct router_node *root;
+    uint64_t stamp;
+};
+
+struct amqp_rule;
+// The key and the arguments, a valid table, are borrowed during the call.
+struct amqp_rule *amqp_router_add(struct amqp_router *router, struct rt_bytes key,
+                                  struct rt_bytes arguments, void *target);
+void amqp_router_remove(struct amqp_router *router, struct amqp_rule *rule);
+
+// The memory of a search, which all routers of a loop may share. Zeroed at first.
+struct amqp_matches {
+    void *const *targets;  // results: those of the matching rules; a target may repeat
+    size_t count;
+    struct rt_buf found, active, following, headers;  // private
+};
+void amqp_router_match(struct amqp_router *router, const struct amqp_message *message,
+                       struct amqp_matches *matches);
+void amqp_matches_fini(struct amqp_matches *matches);
+
+#endif

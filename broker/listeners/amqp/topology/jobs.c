@@ -1,0 +1,211 @@
+// A job plans its change with the keeper's model and writes it at once. Only after a conflict, or
+// before an answer that no write confirms, it syncs and plans again.
+//
+//   queued -> runnable -> writing -> [cascading] -> finished
+//              ^   |         |
+//              |   v         |
+//             syncing <------+
+#include <assert.h>
+
+#include "broker/listeners/amqp/topology/keeper.h"
+
+enum { WRITES_MAX = 256, PLANS_PER_TURN = 256, JOB_WRITES_MAX = 32, PATIENCE_MS = 60000 };
+
+static struct amqp_job *job_of(struct rt_list *node) {
+    return rt_container_of(node, struct amqp_job, progress.link);
+}
+
+static void job_move(struct amqp_job *job, struct rt_list *list) {
+    rt_list_remove(&job->progress.link);
+    rt_list_push_back(list, &job->progress.link);
+    amqp_keeper_step_soon(job->progress.keeper);
+}
+
+// TURNS
+
+static void turn_take(struct amqp_job *job) {
+    struct amqp_keeper *keeper = job->progress.keeper;
+    job->progress.has_turn = true;
+    HASH_ADD(progress.hh, keeper->subjects, subject, sizeof(job->subject), job);
+    job_move(job, &keeper->runnable);
+}
+
+static void job_finish(struct amqp_job *job, rt_err err) {
+    struct amqp_job_progress *progress = &job->progress;
+    struct amqp_keeper *keeper = progress->keeper;
+    struct amqp_job *next =
+        rt_container_of(progress->rivals.next, struct amqp_job, progress.rivals);
+    job->err = err;
+    amqp_plan_fini(&progress->plan);
+    rt_list_remove(&progress->rivals);
+    job_move(job, &keeper->finished);
+    if (!progress->has_turn) return;
+    assert(keeper->subjects);
+    HASH_DELETE(progress.hh, keeper->subjects, job);
+    if (next != job) turn_take(next);
+}
+
+static void job_sync(struct amqp_job *job) {
+    struct amqp_keeper *keeper = job->progress.keeper;
+    amqp_plan_fini(&job->progress.plan);
+    job->progress.ticket = broker_folder_sync(keeper->folder);
+    job_move(job, &keeper->syncing);
+}
+
+static void job_begin(struct amqp_keeper *keeper, struct amqp_job *job) {
+    struct amqp_job *rival = NULL;
+    job->progress =
+        (struct amqp_job_progress){.keeper = keeper, .since_ns = rt_loop_now(keeper->server->loop)};
+    job->intent.broker = rt_buf_bytes(&keeper->broker);
+    rt_list_init(&job->progress.link);
+    rt_list_init(&job->progress.rivals);
+    // In a long outage an unroutable message must not hold up its channel for seconds each time.
+    keeper->is_cut_off &= broker_service_lacks_metadata(keeper->server->service);
+    if (job->is_sync && keeper->is_cut_off) return job_finish(job, RT_EUNREACHABLE);
+    if (job->is_sync) return job_sync(job);
+    HASH_FIND(progress.hh, keeper->subjects, &job->subject, sizeof(job->subject), rival);
+    if (!rival) return turn_take(job);
+    rt_list_push_back(&rival->progress.rivals, &job->progress.rivals);
+    job_move(job, &keeper->queued);
+}
+
+// RECEIVING AND ANSWERING
+
+static void job_answer(struct amqp_job *job) {
+    if (!job->vhost) return rt_free(job);
+    rt_task_init(&job->task, job->answered, "amqp.job_answered");
+    rt_post(job->vhost->server->loop, &job->task);
+}
+
+void amqp_jobs_answer(struct rt_list *jobs) {
+    while (!rt_list_is_empty(jobs)) job_answer(job_of(rt_list_pop_front(jobs)));
+}
+
+// The namespace may have a new keeper, which does not serve the copies of the former one.
+void amqp_job_receive(struct rt_task *task) {
+    struct amqp_job *job = rt_container_of(task, struct amqp_job, task);
+    const struct amqp_server *caller = job->vhost->server;
+    const struct amqp_vhost *first = amqp_vhost_find(caller->all, job->vhost->model.space);
+    if (first &&
+        (first == job->vhost || first->keeper->copies[caller->service->index].vhost == job->vhost))
+        return job_begin(first->keeper, job);
+    job->err = RT_ECANCELED;
+    job_answer(job);
+}
+
+void amqp_jobs_delete_queue(struct amqp_keeper *keeper, struct rt_bytes name, uint64_t id) {
+    const struct amqp_intent intent = {
+        .request = {.action = AMQP_DELETE_QUEUE, .name = name, .queue_id = id}};
+    job_begin(keeper, amqp_job_new(&intent, keeper->server));
+}
+
+// FAILING
+
+// No client comes back to delete a queue in memory, or a private queue whose declare has failed.
+static void job_fail(struct amqp_job *job, rt_err err) {
+    struct amqp_keeper *keeper = job->progress.keeper;
+    const struct amqp_intent *intent = &job->intent;
+    job_finish(job, err);
+    if (keeper->end || !job->vhost) return;
+    const struct amqp_queue_item *queue =
+        amqp_model_queue(&keeper->vhost->model, intent->request.name);
+    if (intent->request.action == AMQP_DELETE_QUEUE && queue && !queue->topic.size)
+        amqp_jobs_delete_queue(keeper, intent->request.name, intent->request.queue_id);
+    if (job->progress.write_count && amqp_intent_is_private(intent))
+        amqp_jobs_delete_queue(keeper, amqp_intent_name(intent), intent->new_id);
+}
+
+bool amqp_wait_is_over(const struct amqp_server *server, uint64_t since_ns) {
+    uint64_t waited_ms = (rt_loop_now(server->loop) - since_ns) / RT_NS_PER_MS;
+    return waited_ms >= PATIENCE_MS || (waited_ms >= BROKER_METADATA_CHECK_MS &&
+                                        broker_service_lacks_metadata(server->service));
+}
+
+static void list_expire(struct amqp_keeper *keeper, struct rt_list *jobs) {
+    rt_list_each_safe (node, jobs) {
+        struct amqp_job *job = job_of(node);
+        if (!keeper->end &&
+            !(job->vhost && amqp_wait_is_over(keeper->server, job->progress.since_ns)))
+            continue;
+        keeper->is_cut_off = true;
+        if (jobs == &keeper->cascading)
+            job_finish(job, RT_OK);
+        else
+            job_fail(job, keeper->end ? RT_ECANCELED : RT_EUNREACHABLE);
+    }
+}
+
+// A write ends by itself, at the latest with its connection.
+void amqp_jobs_expire(struct amqp_keeper *keeper) {
+    list_expire(keeper, &keeper->queued);
+    list_expire(keeper, &keeper->runnable);
+    list_expire(keeper, &keeper->syncing);
+    list_expire(keeper, &keeper->cascading);
+    if (keeper->end) list_expire(keeper, &keeper->writing);
+}
+
+// RUNNING
+
+static void job_succeed(struct amqp_job *job) {
+    struct amqp_keeper *keeper = job->progress.keeper;
+    const struct amqp_model *model = &keeper->vhost->model;
+    enum amqp_action action = job->intent.request.action;
+    if (action == AMQP_DECLARE_QUEUE) {
+        const struct amqp_queue_item *queue =
+            amqp_model_queue(model, amqp_intent_name(&job->intent));
+        if (!queue) return job_fail(job, RT_ECORRUPT);
+        job->queue_id = queue->end->id;
+        job->has_changed = job->queue_id == job->intent.new_id;
+    }
+    bool unbinds =
+        action == AMQP_DELETE_EXCHANGE || action == AMQP_DELETE_QUEUE || action == AMQP_UNBIND;
+    keeper->sweep.is_wanted |= unbinds;
+    if (!unbinds || rt_list_is_empty(&model->unused)) return job_finish(job, RT_OK);
+    job->progress.clock = model->clock;
+    job_move(job, &keeper->cascading);
+}
+
+void amqp_jobs_end_cascades(struct amqp_keeper *keeper, uint64_t clock) {
+    while (!rt_list_is_empty(&keeper->cascading) &&
+           job_of(keeper->cascading.next)->progress.clock <= clock)
+        job_finish(job_of(keeper->cascading.next), RT_OK);
+}
+
+static void on_written(struct broker_folder_write *write, rt_err err) {
+    struct amqp_job *job = rt_container_of(write, struct amqp_job, progress.write);
+    job->progress.keeper->write_count--;
+    if (err == RT_EAGAIN && job->progress.write_count < JOB_WRITES_MAX) return job_sync(job);
+    if (err) return job_fail(job, err);
+    job->has_changed = true;
+    job_succeed(job);
+}
+
+static void job_plan(struct amqp_job *job) {
+    struct amqp_job_progress *progress = &job->progress;
+    struct amqp_keeper *keeper = progress->keeper;
+    struct amqp_plan *plan = &progress->plan;
+    amqp_plan_make(plan, &keeper->vhost->model, &job->intent, &job->error);
+    bool is_in_force = !job->error.code && !plan->count && amqp_intent_may_repeat(&job->intent);
+    if (!progress->has_synced && !is_in_force && (!plan->count || job->intent.request.if_unused))
+        return job_sync(job);
+    if (job->error.code) return job_finish(job, RT_OK);
+    if (!plan->count) return job_succeed(job);
+    progress->write = (struct broker_folder_write){plan->edits, plan->count, on_written};
+    if (!broker_folder_write_start(keeper->folder, &progress->write)) return job_sync(job);
+    progress->write_count++;
+    keeper->write_count++;
+    job_move(job, &keeper->writing);
+}
+
+void amqp_jobs_run(struct amqp_keeper *keeper) {
+    rt_list_each_safe (node, &keeper->syncing) {
+        struct amqp_job *job = job_of(node);
+        if (job->progress.ticket > keeper->ticket_done) break;
+        job->progress.has_synced = true;
+        job_move(job, job->is_sync ? &keeper->finished : &keeper->runnable);
+    }
+    for (unsigned i = 0; i < PLANS_PER_TURN && keeper->write_count < WRITES_MAX; i++) {
+        if (rt_list_is_empty(&keeper->runnable)) break;
+        job_plan(job_of(keeper->runnable.next));
+    }
+}

@@ -1,0 +1,95 @@
+// The keeper of a vhost is the only one in its broker that talks to the metadata service about it.
+// It applies each change to the first loop's vhost, and passes it on to the copies of other loops.
+//
+// Loop: the broker's first.
+#ifndef GEMINGA_BROKER_LISTENERS_AMQP_TOPOLOGY_KEEPER_H
+#define GEMINGA_BROKER_LISTENERS_AMQP_TOPOLOGY_KEEPER_H
+
+#include "broker/listeners/amqp/topology/state.h"
+#include "broker/service/documents/watch.h"
+
+// The way to the vhost of another loop.
+struct amqp_copy {
+    struct amqp_keeper *keeper;
+    struct amqp_vhost *vhost;  // NULL: that loop has none
+    bool has_snapshot;
+    struct rt_buf unsent;
+
+    // These belong to the other loop during a round.
+    struct rt_task task;
+    struct rt_buf sent;
+    size_t applied_size;
+    rt_err end;
+};
+
+struct amqp_keeper {
+    struct amqp_server *server;
+    struct amqp_vhost *vhost;  // NULL: the keeper has ended
+    rt_err end;
+    struct broker_document_watch space_watch;
+    bool space_exists;
+    struct broker_folder *folder;
+    struct rt_buf broker;  // the name of this broker
+    struct rt_flush step;
+    struct rt_timer tick;
+    uint64_t opened_ns;
+    uint64_t ticket_done;  // of the folder; 0: it is not loaded yet
+    bool is_cut_off;       // A job has waited in vain, and the metadata service is still away.
+
+    // Each job is in one of these lists.
+    struct rt_list queued;  // behind another job with its subject
+    struct rt_list runnable, syncing, writing;
+    struct rt_list cascading;            // until the exchanges that it has left unused are deleted
+    struct rt_list finished, answering;  // before and during the round with its change
+    struct amqp_job *subjects;
+    unsigned write_count;
+
+    struct amqp_sweep {
+        bool is_wanted;
+        // All records that existed when an item was seen, up to this clock, have been seen too.
+        uint64_t settled_clock;
+        uint64_t ticket, ticket_clock;  // of the sync under way
+        unsigned conflicts;
+        struct amqp_plan plan;  // of the write under way
+        struct broker_folder_write write;
+    } sweep;
+    uint64_t walked_clock;  // the model's clock at the last walk
+
+    unsigned copies_awaited;    // in the round under way
+    struct amqp_copy copies[];  // by loop
+};
+
+static inline void amqp_keeper_step_soon(struct amqp_keeper *keeper) {
+    rt_flush_later(keeper->server->loop, &keeper->step);
+}
+
+// keeper.c. Returns the first loop's vhost, with a keeper. `space` is valid.
+struct amqp_vhost *amqp_keeper_ensure(struct amqp_server *server, struct rt_bytes space);
+void amqp_keeper_end(struct amqp_keeper *keeper, rt_err reason);
+
+// jobs.c
+void amqp_job_receive(struct rt_task *task);
+// Deletes a queue with a job that waits through any outage.
+void amqp_jobs_delete_queue(struct amqp_keeper *keeper, struct rt_bytes name, uint64_t id);
+void amqp_jobs_run(struct amqp_keeper *keeper);
+// Finishes the cascading jobs whose changes were made up to this clock.
+void amqp_jobs_end_cascades(struct amqp_keeper *keeper, uint64_t clock);
+// Fails the jobs that have waited too long, or all jobs of a keeper that has ended.
+void amqp_jobs_expire(struct amqp_keeper *keeper);
+// Whether a wait for the metadata service that began then has to end.
+bool amqp_wait_is_over(const struct amqp_server *server, uint64_t since_ns);
+void amqp_jobs_answer(struct rt_list *jobs);
+
+// sweep.c: deletes unused auto-delete exchanges, orphans and discarded tombstones.
+void amqp_sweep_run(struct amqp_keeper *keeper);
+
+// copies.c
+void amqp_copies_note(struct amqp_keeper *keeper, const struct broker_folder_record *change);
+// Begins a round, unless one is under way. It answers the finished jobs at its end.
+void amqp_copies_run(struct amqp_keeper *keeper);
+
+// walk.c
+void amqp_walk_open(struct amqp_server *server);
+void amqp_walk_stop(struct amqp_server *server);
+
+#endif

@@ -1,0 +1,400 @@
+#include "broker/listeners/amqp/topology/model.h"
+
+#include <assert.h>
+
+#include "broker/listeners/amqp/core/names.h"
+#include "broker/listeners/amqp/routing/name_pattern.h"
+#include "proto/amqp/tables.h"
+#include "runtime/digest/siphash.h"
+
+// Stored bindings have these ids.
+static const struct {
+    uint64_t id;
+    const char *name, *type;
+    uint8_t flags;
+} built_in[] = {
+    {1, "", "direct", 0},           {2, "amq.direct", "direct", 0},
+    {3, "amq.fanout", "fanout", 0}, {4, "amq.headers", "headers", 0},
+    {5, "amq.match", "headers", 0}, {6, "amq.rabbitmq.trace", "topic", AMQP_RECORD_INTERNAL},
+    {7, "amq.topic", "topic", 0}};
+
+// LOOKING UP
+
+static unsigned hash_of(const struct amqp_model *model, struct rt_bytes text) {
+    return (unsigned)rt_siphash(model->secret, 0, text);
+}
+
+struct amqp_item *amqp_model_item(const struct amqp_model *model, struct rt_bytes key) {
+    struct amqp_item *item = NULL;
+    unsigned hash = hash_of(model, key);
+    HASH_FIND_BYHASHVALUE(hh, model->items, key.data, key.size, hash, item);
+    return item;
+}
+
+struct amqp_exchange_item *amqp_model_exchange(const struct amqp_model *model,
+                                               struct rt_bytes name) {
+    struct amqp_exchange_item *item = NULL;
+    if (!name.size) return model->exchanges;  // The default exchange was added first.
+    unsigned hash = hash_of(model, name);
+    HASH_FIND_BYHASHVALUE(by_name, model->exchanges, name.data, name.size, hash, item);
+    return item;
+}
+
+struct amqp_queue_item *amqp_model_queue(const struct amqp_model *model, struct rt_bytes name) {
+    struct amqp_queue_item *item = NULL;
+    if (!name.size) return NULL;
+    unsigned hash = hash_of(model, name);
+    HASH_FIND_BYHASHVALUE(by_name, model->queues, name.data, name.size, hash, item);
+    return item;
+}
+
+enum amqp_router_kind amqp_exchange_router_kind(struct rt_bytes type, struct rt_bytes arguments) {
+    struct proto_amqp_value inner;
+    if (rt_bytes_equal(type, RT_BYTES_LITERAL(AMQP_DELAYED_TYPE)) &&
+        proto_amqp_table_find(arguments, RT_BYTES_LITERAL("x-delayed-type"), &inner) &&
+        inner.kind == PROTO_AMQP_STRING)
+        type = inner.bytes;
+    return amqp_router_kind_of(type);
+}
+
+// ENDS AND BINDINGS
+
+static struct amqp_end *end_find(const struct amqp_model *model, uint64_t id) {
+    struct amqp_end *end = NULL;
+    HASH_FIND(hh, model->ends, &id, sizeof(id), end);
+    return end;
+}
+
+static struct amqp_end *end_ensure(struct amqp_model *model, uint64_t id) {
+    struct amqp_end *end = end_find(model, id);
+    if (end) return end;
+    end = RT_NEW(struct amqp_end);
+    end->id = id;
+    rt_list_init(&end->outgoing);
+    rt_list_init(&end->incoming);
+    HASH_ADD(hh, model->ends, id, sizeof(id), end);
+    return end;
+}
+
+static bool end_is_known(const struct amqp_end *end) {
+    return end && (end->exchange || end->queue);
+}
+
+static void end_release(struct amqp_model *model, struct amqp_end *end) {
+    if (end_is_known(end) || !rt_list_is_empty(&end->outgoing) || !rt_list_is_empty(&end->incoming))
+        return;
+    assert(model->ends);
+    HASH_DEL(model->ends, end);
+    rt_free(end);
+}
+
+static void exchange_note_use(struct amqp_model *model, struct amqp_exchange_item *self) {
+    rt_list_remove(&self->item.link);
+    if (self->exchange.is_auto_delete && self->item.version != 0 && !self->active_count)
+        rt_list_push_back(&model->unused, &self->item.link);
+}
+
+static void binding_activate(struct amqp_model *model, struct amqp_binding_item *self) {
+    struct amqp_exchange_item *source = self->source->exchange;
+    struct amqp_end *to = self->destination;
+    struct amqp_binding *binding = &self->binding;
+    if (self->rule || !source || !end_is_known(to)) return;
+    binding->source = source->exchange.name;
+    binding->is_to_exchange = to->exchange != NULL;
+    binding->destination =
+        to->exchange ? to->exchange->exchange.name : to->queue->queue.address.name;
+    self->rule = amqp_router_add(&source->router, binding->key, binding->arguments, to);
+    rt_list_remove(&self->item.link);
+    source->active_count++;
+    exchange_note_use(model, source);
+}
+
+static void binding_deactivate(struct amqp_model *model, struct amqp_binding_item *self) {
+    struct amqp_exchange_item *source = self->source->exchange;
+    if (!self->rule) return;
+    amqp_router_remove(&source->router, self->rule);
+    self->rule = NULL;
+    rt_list_push_back(&model->orphans, &self->item.link);
+    source->active_count--;
+    exchange_note_use(model, source);
+}
+
+static void bindings_visit(struct amqp_model *model, const struct amqp_end *end,
+                           void (*visit)(struct amqp_model *, struct amqp_binding_item *)) {
+    rt_list_each (node, &end->outgoing)
+        visit(model, rt_container_of(node, struct amqp_binding_item, outgoing));
+    rt_list_each (node, &end->incoming)
+        visit(model, rt_container_of(node, struct amqp_binding_item, incoming));
+}
+
+static void end_vacate(struct amqp_model *model, struct amqp_end *end) {
+    bindings_visit(model, end, binding_deactivate);
+    end->exchange = NULL;
+    end->queue = NULL;
+    end_release(model, end);
+}
+
+static void binding_add(struct amqp_model *model, struct amqp_binding_item *self,
+                        const struct amqp_record *record) {
+    self->binding = (struct amqp_binding){.key = record->name, .arguments = record->arguments};
+    self->source = end_ensure(model, record->source_id);
+    self->destination = end_ensure(model, record->destination_id);
+    rt_list_push_back(&self->source->outgoing, &self->outgoing);
+    rt_list_push_back(&self->destination->incoming, &self->incoming);
+    rt_list_push_back(&model->orphans, &self->item.link);
+    binding_activate(model, self);
+}
+
+static void binding_remove(struct amqp_model *model, struct amqp_binding_item *self) {
+    binding_deactivate(model, self);
+    rt_list_remove(&self->outgoing);
+    end_release(model, self->source);
+    rt_list_remove(&self->incoming);
+    end_release(model, self->destination);
+}
+
+// EXCHANGES, QUEUES AND POLICIES
+
+static void exchange_add(struct amqp_model *model, struct amqp_exchange_item *self,
+                         const struct amqp_record *record) {
+    struct rt_bytes name = record->name;
+    self->exchange =
+        (struct amqp_exchange){.name = name,
+                               .type = record->type,
+                               .arguments = record->arguments,
+                               .is_durable = record->flags & AMQP_RECORD_DURABLE,
+                               .is_auto_delete = record->flags & AMQP_RECORD_AUTO_DELETE,
+                               .is_internal = record->flags & AMQP_RECORD_INTERNAL,
+                               .is_built_in = record->id < AMQP_BUILT_IN_IDS};
+    self->router.kind = amqp_exchange_router_kind(record->type, record->arguments);
+    self->router.secret = model->secret;
+    self->delays = rt_bytes_equal(record->type, RT_BYTES_LITERAL(AMQP_DELAYED_TYPE));
+    self->end = end_ensure(model, record->id);
+    self->end->exchange = self;
+    unsigned hash = hash_of(model, name);
+    HASH_ADD_KEYPTR_BYHASHVALUE(by_name, model->exchanges, name.data, name.size, hash, self);
+    amqp_policies_govern_exchange(model, self);
+    bindings_visit(model, self->end, binding_activate);
+    exchange_note_use(model, self);
+}
+
+static void exchange_remove(struct amqp_model *model, struct amqp_exchange_item *self) {
+    HASH_DELETE(by_name, model->exchanges, self);
+    end_vacate(model, self->end);
+    assert(!self->router.root);
+}
+
+static void queue_define(const struct amqp_model *model, struct amqp_queue_item *self,
+                         const struct amqp_record *record) {
+    struct amqp_queue_terms terms =
+        amqp_queue_terms_of(record->arguments, (struct amqp_queue_policies){0});
+    if (!record->broker.size) amqp_queue_topic(model->space, record->name, &self->topic);
+    if (terms.pulsar_topic.size)
+        amqp_pulsar_topic_complete(model->space, terms.pulsar_topic, &self->pulsar_topic);
+    terms.pulsar_topic = rt_buf_bytes(&self->pulsar_topic);
+    self->queue =
+        (struct amqp_queue_definition){.address = {model->space, record->name, record->id},
+                                       .is_durable = record->flags & AMQP_RECORD_DURABLE,
+                                       .is_exclusive = record->flags & AMQP_RECORD_EXCLUSIVE,
+                                       .is_auto_delete = record->flags & AMQP_RECORD_AUTO_DELETE,
+                                       .arguments = record->arguments,
+                                       .owner = record->owner,
+                                       .topic = rt_buf_bytes(&self->topic),
+                                       .broker = record->broker,
+                                       .loop = record->loop,
+                                       .terms = terms};
+    rt_list_init(&self->watches);
+}
+
+static void queue_add(struct amqp_model *model, struct amqp_queue_item *self,
+                      const struct amqp_record *record) {
+    struct rt_bytes name = record->name;
+    queue_define(model, self, record);
+    if (record->kind == AMQP_RECORD_TOMBSTONE)
+        return rt_list_push_back(&model->tombstones, &self->item.link);
+    self->end = end_ensure(model, record->id);
+    self->end->queue = self;
+    unsigned hash = hash_of(model, name);
+    HASH_ADD_KEYPTR_BYHASHVALUE(by_name, model->queues, name.data, name.size, hash, self);
+    amqp_policies_govern_queue(model, self);
+    bindings_visit(model, self->end, binding_activate);
+}
+
+static void queue_remove(struct amqp_model *model, struct amqp_queue_item *self,
+                         enum amqp_queue_news news) {
+    if (self->end) {
+        HASH_DELETE(by_name, model->queues, self);
+        end_vacate(model, self->end);
+        self->end = NULL;
+        amqp_queue_watches_tell(self, news);
+    }
+    rt_buf_fini(&self->topic);
+    rt_buf_fini(&self->pulsar_topic);
+}
+
+static void policy_add(struct amqp_model *model, struct amqp_policy_item *self,
+                       const struct amqp_record *record) {
+    self->policy = (struct amqp_policy){.name = record->name,
+                                        .pattern = record->pattern,
+                                        .apply_to = record->apply_to,
+                                        .definition = record->arguments,
+                                        .priority = record->priority,
+                                        .is_of_operator = record->flags & AMQP_RECORD_OF_OPERATOR};
+    self->pattern = amqp_name_pattern_new(record->pattern, NULL);
+    assert(self->pattern);
+    rt_list_push_back(&model->policies, &self->item.link);
+    model->policy_count++;
+}
+
+// ITEMS
+
+static size_t item_size(unsigned kind) {
+    if (kind == AMQP_RECORD_BINDING) return sizeof(struct amqp_binding_item);
+    if (kind == AMQP_RECORD_EXCHANGE) return sizeof(struct amqp_exchange_item);
+    if (kind == AMQP_RECORD_POLICY) return sizeof(struct amqp_policy_item);
+    return kind ? sizeof(struct amqp_queue_item) : sizeof(struct amqp_item);
+}
+
+// Returns the struct for the kind, with only its item filled in.
+static void *item_new(struct amqp_model *model, const struct broker_folder_record *change,
+                      unsigned kind) {
+    struct amqp_item *item = rt_alloc_zero(1, item_size(kind) + change->data.size);
+    uint8_t *data = (uint8_t *)item + item_size(kind);
+    if (change->data.size) memcpy(data, change->data.data, change->data.size);
+    memcpy(item->key.text, change->key.data, AMQP_KEY_SIZE);
+    item->data = RT_BYTES(data, change->data.size);
+    item->seen_at = model->clock;
+    item->version = change->version;
+    item->kind = (uint8_t)kind;
+    rt_list_init(&item->link);
+    unsigned hash = hash_of(model, change->key);
+    HASH_ADD_KEYPTR_BYHASHVALUE(hh, model->items, item->key.text, AMQP_KEY_SIZE, hash, item);
+    model->data_size += item->data.size;
+    return item;
+}
+
+static void item_add(struct amqp_model *model, struct amqp_item *item) {
+    struct amqp_record record;
+    if (!item->kind || amqp_record_decode(item->data, &record))
+        return rt_list_push_back(&model->unreadable, &item->link);
+    switch (record.kind) {
+    case AMQP_RECORD_EXCHANGE: return exchange_add(model, (void *)item, &record);
+    case AMQP_RECORD_QUEUE:
+    case AMQP_RECORD_TOMBSTONE: return queue_add(model, (void *)item, &record);
+    case AMQP_RECORD_BINDING: return binding_add(model, (void *)item, &record);
+    case AMQP_RECORD_POLICY: return policy_add(model, (void *)item, &record);
+    }
+}
+
+// The caller frees the item.
+static void item_remove(struct amqp_model *model, struct amqp_item *item,
+                        enum amqp_queue_news news) {
+    if (item->key.text[0]) HASH_DEL(model->items, item);
+    model->data_size -= item->data.size;
+    switch ((enum amqp_record_kind)item->kind) {
+    case AMQP_RECORD_EXCHANGE: exchange_remove(model, (void *)item); break;
+    case AMQP_RECORD_QUEUE:
+    case AMQP_RECORD_TOMBSTONE: queue_remove(model, (void *)item, news); break;
+    case AMQP_RECORD_BINDING: binding_remove(model, (void *)item); break;
+    case AMQP_RECORD_POLICY:
+        amqp_name_pattern_free(rt_container_of(item, struct amqp_policy_item, item)->pattern);
+        model->policy_count--;
+        break;
+    }
+    rt_list_remove(&item->link);
+}
+
+// A key that fits its record keeps names unique. An exchange or queue never changes under its id.
+static bool is_acceptable(const struct amqp_model *model, struct rt_bytes key,
+                          const struct amqp_record *record) {
+    if (key.data[strlen(AMQP_RECORD_PREFIX)] != record->kind) return false;
+    if (record->kind == AMQP_RECORD_BINDING) return true;
+    struct amqp_key expected = amqp_record_key(record);
+    if (!record->name.size || !rt_bytes_equal(key, rt_bytes_of(expected.text))) return false;
+    if (record->kind == AMQP_RECORD_TOMBSTONE) return !record->broker.size;
+    if (record->kind == AMQP_RECORD_POLICY) {
+        struct amqp_name_pattern *pattern = amqp_name_pattern_new(record->pattern, NULL);
+        bool is_valid = pattern != NULL;
+        amqp_name_pattern_free(pattern);
+        return is_valid;
+    }
+    if (end_is_known(end_find(model, record->id))) return false;
+    return record->kind == AMQP_RECORD_QUEUE ||
+           (!rt_bytes_starts_with(record->name, RT_BYTES_LITERAL(AMQP_RESERVED_PREFIX)) &&
+            amqp_exchange_router_kind(record->type, record->arguments) != AMQP_ROUTER_UNKNOWN);
+}
+
+static const struct amqp_policy_item *as_policy(struct amqp_item *item) {
+    return item && item->kind == AMQP_RECORD_POLICY ? (void *)item : NULL;
+}
+
+rt_err amqp_model_apply(struct amqp_model *model, const struct broker_folder_record *change) {
+    struct amqp_record record = {0};
+    if (change->key.size != AMQP_KEY_SIZE || !change->key.data[0]) return RT_ECORRUPT;
+    struct amqp_item *former = amqp_model_item(model, change->key), *added = NULL;
+    model->clock++;
+    if (former && change->exists && rt_bytes_equal(former->data, change->data)) {
+        former->version = change->version;
+        former->seen_at = model->clock;
+        if (former->kind == AMQP_RECORD_EXCHANGE) exchange_note_use(model, (void *)former);
+        return RT_OK;
+    }
+    bool is_unreadable = change->exists && (amqp_record_decode(change->data, &record) ||
+                                            !is_acceptable(model, change->key, &record));
+    if (former && is_unreadable) return RT_ECORRUPT;
+    if (former) item_remove(model, former, change->was_lost ? AMQP_NEWS_LOST : AMQP_NEWS_DELETED);
+    if (change->exists) {
+        added = item_new(model, change, is_unreadable ? 0 : record.kind);
+        item_add(model, added);
+    }
+    // A queue must not see the moment between two states of a policy: another one could apply.
+    if (as_policy(former) || as_policy(added))
+        amqp_policies_replace(model, as_policy(former), as_policy(added));
+    rt_free(former);
+    return is_unreadable ? RT_ECORRUPT : RT_OK;
+}
+
+// THE MODEL
+
+void amqp_model_init(struct amqp_model *model, struct rt_bytes space, const char *name,
+                     uint64_t secret) {
+    *model = (struct amqp_model){.space = space, .name = name, .secret = secret};
+    rt_list_init(&model->policies);
+    rt_list_init(&model->orphans);
+    rt_list_init(&model->tombstones);
+    rt_list_init(&model->unreadable);
+    rt_list_init(&model->unused);
+    rt_list_init(&model->discarded);
+    for (size_t i = 0; i < sizeof(built_in) / sizeof(built_in[0]); i++) {
+        struct amqp_exchange_item *exchange = RT_NEW(struct amqp_exchange_item);
+        const struct amqp_record record = {.flags = AMQP_RECORD_DURABLE | built_in[i].flags,
+                                           .name = rt_bytes_of(built_in[i].name),
+                                           .id = built_in[i].id,
+                                           .type = rt_bytes_of(built_in[i].type)};
+        exchange->item.kind = AMQP_RECORD_EXCHANGE;
+        rt_list_init(&exchange->item.link);
+        exchange_add(model, exchange, &record);
+    }
+}
+
+// Queues go first, since they borrow from policies, and their watches may still route.
+static struct amqp_item *item_to_clear(const struct amqp_model *model) {
+    if (model->queues) return &model->queues->item;
+    return model->exchanges ? &model->exchanges->item : model->items;
+}
+
+void amqp_model_clear(struct amqp_model *model) {
+    for (struct amqp_item *item; (item = item_to_clear(model)) != NULL; rt_free(item))
+        item_remove(model, item, AMQP_NEWS_VHOST_GONE);
+    assert(!model->ends && !model->data_size);
+}
+
+void amqp_model_fini(struct amqp_model *model) {
+    for (struct amqp_queue_item *queue = model->queues; queue; queue = queue->by_name.next) {
+        while (!rt_list_is_empty(&queue->watches)) rt_list_pop_front(&queue->watches);
+    }
+    amqp_model_clear(model);
+    amqp_matches_fini(&model->matches);
+    rt_buf_fini(&model->hops);
+    rt_buf_fini(&model->targets);
+}

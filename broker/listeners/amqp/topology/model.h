@@ -1,0 +1,123 @@
+// The records of a vhost in memory, indexed for routing. No I/O.
+//
+// Records may arrive in any order. A binding is active while both of its ends are known, and is
+// otherwise an orphan that nothing outside this folder sees.
+#ifndef GEMINGA_BROKER_LISTENERS_AMQP_TOPOLOGY_MODEL_H
+#define GEMINGA_BROKER_LISTENERS_AMQP_TOPOLOGY_MODEL_H
+
+#include "broker/listeners/amqp/routing/router.h"
+#include "broker/listeners/amqp/topology/record.h"
+#include "broker/listeners/amqp/topology/route.h"
+#include "broker/service/documents/folder.h"
+#include "runtime/hash.h"
+
+#define AMQP_DELAYED_TYPE "x-delayed-message"
+
+// A record. It is the first member of the struct for its kind, which borrows from `data`.
+struct amqp_item {
+    UT_hash_handle hh;
+    struct rt_list link;  // in one of the model's lists, or in none
+    struct rt_bytes data;
+    uint64_t seen_at;  // the model's clock when this version arrived
+    int32_t version;
+    uint8_t kind;  // enum amqp_record_kind; 0: the record cannot be read
+    struct amqp_key key;
+};
+
+// An id that a record has or a binding names.
+struct amqp_end {
+    UT_hash_handle hh;
+    uint64_t id;
+    struct amqp_exchange_item *exchange;  // At most one of these two is set.
+    struct amqp_queue_item *queue;
+    struct rt_list outgoing, incoming;  // bindings, orphans included
+    uint64_t reached_by;                // the number of the last route that led here
+};
+
+struct amqp_policy_item {
+    struct amqp_item item;
+    struct amqp_policy policy;
+    struct amqp_name_pattern *pattern;
+};
+
+struct amqp_exchange_item {
+    struct amqp_item item;  // Each bind raises the version of an auto-delete exchange.
+    UT_hash_handle by_name;
+    struct amqp_exchange exchange;
+    struct amqp_end *end;
+    struct amqp_router router;
+    size_t active_count;  // of its outgoing bindings
+    const struct amqp_policy_item *policy;
+    struct rt_bytes alternate;  // empty: none
+    bool delays;
+};
+
+// A tombstone has this form, too, but no end and no policies.
+struct amqp_queue_item {
+    struct amqp_item item;
+    UT_hash_handle by_name;
+    struct amqp_queue_definition queue;
+    struct amqp_end *end;
+    const struct amqp_policy_item *policy, *operator_policy;
+    struct rt_list watches;
+    struct rt_buf topic, pulsar_topic;
+    bool is_discarding;  // of a tombstone, on the first loop
+};
+
+struct amqp_binding_item {
+    struct amqp_item item;
+    struct amqp_binding binding;
+    struct amqp_end *source, *destination;
+    struct rt_list outgoing, incoming;
+    struct amqp_rule *rule;  // NULL: it is an orphan
+};
+
+struct amqp_model {
+    struct rt_bytes space;
+    const char *name;
+    uint64_t secret;
+    uint64_t clock;  // counts the changes
+    size_t data_size, policy_count;
+    struct amqp_item *items;  // by key; without the built-in exchanges
+    struct amqp_end *ends;
+    struct amqp_exchange_item *exchanges;
+    struct amqp_queue_item *queues;
+
+    struct rt_list policies, orphans, tombstones, unreadable;
+    struct rt_list unused;     // auto-delete exchanges that have lost their last binding
+    struct rt_list discarded;  // tombstones whose topics are known to be gone
+
+    uint64_t route_count;
+    struct amqp_matches matches;
+    struct rt_buf hops, targets;
+};
+
+// model.c. The model borrows `space` and `name`.
+void amqp_model_init(struct amqp_model *model, struct rt_bytes space, const char *name,
+                     uint64_t secret);
+void amqp_model_fini(struct amqp_model *model);  // calls no watch
+// Calls the watches of the queues that the change affects. RT_ECORRUPT: the record cannot be read.
+// Then its former state stays in force, if it had one.
+RT_CHECK
+rt_err amqp_model_apply(struct amqp_model *model, const struct broker_folder_record *change);
+// Removes everything, and tells the watches AMQP_NEWS_VHOST_GONE.
+void amqp_model_clear(struct amqp_model *model);
+struct amqp_item *amqp_model_item(const struct amqp_model *model, struct rt_bytes key);
+struct amqp_exchange_item *amqp_model_exchange(const struct amqp_model *model,
+                                               struct rt_bytes name);
+struct amqp_queue_item *amqp_model_queue(const struct amqp_model *model, struct rt_bytes name);
+// The rule by which an exchange with this type and these arguments routes.
+enum amqp_router_kind amqp_exchange_router_kind(struct rt_bytes type, struct rt_bytes arguments);
+
+// policies.c. These two choose the policies of a new item, and derive what follows from them.
+void amqp_policies_govern_queue(const struct amqp_model *model, struct amqp_queue_item *item);
+void amqp_policies_govern_exchange(const struct amqp_model *model, struct amqp_exchange_item *item);
+// Called when `former` has left the model's list and `added` has joined it. Either may be NULL.
+void amqp_policies_replace(const struct amqp_model *model, const struct amqp_policy_item *former,
+                           const struct amqp_policy_item *added);
+void amqp_queue_watches_tell(struct amqp_queue_item *item, enum amqp_queue_news news);
+
+// route.c
+struct amqp_route amqp_model_route(struct amqp_model *model, const struct amqp_message *message);
+
+#endif

@@ -1,0 +1,121 @@
+// Which policy applies to a queue or an exchange: of the matching ones that with the highest
+// priority, and then that with the first name. Operator policies are chosen separately.
+#include "broker/listeners/amqp/routing/name_pattern.h"
+#include "broker/listeners/amqp/topology/model.h"
+#include "proto/amqp/tables.h"
+
+struct subject {
+    struct rt_bytes name;
+    const char *group, *type;  // the values of apply-to that include it, beside "all"
+    bool is_for_operator;
+};
+
+static struct subject queue_subject(const struct amqp_queue_item *item, bool is_for_operator) {
+    const char *type = item->queue.terms.is_quorum ? "quorum_queues" : "classic_queues";
+    return (struct subject){item->queue.address.name, "queues", type, is_for_operator};
+}
+
+static struct subject exchange_subject(const struct amqp_exchange_item *item) {
+    return (struct subject){item->exchange.name, "exchanges", "exchanges", false};
+}
+
+static bool applies(const struct amqp_policy_item *item, struct subject subject) {
+    struct rt_bytes to = item->policy.apply_to;
+    if (item->policy.is_of_operator != subject.is_for_operator || !subject.name.size) return false;
+    return (rt_bytes_equal(to, RT_BYTES_LITERAL("all")) ||
+            rt_bytes_equal(to, rt_bytes_of(subject.group)) ||
+            rt_bytes_equal(to, rt_bytes_of(subject.type))) &&
+           amqp_name_pattern_matches(item->pattern, subject.name);
+}
+
+static bool outranks(const struct amqp_policy_item *a, const struct amqp_policy_item *b) {
+    if (!b) return true;
+    if (a->policy.priority != b->policy.priority) return a->policy.priority > b->policy.priority;
+    return rt_bytes_compare(a->policy.name, b->policy.name) <= 0;
+}
+
+static const struct amqp_policy_item *policy_choose(const struct amqp_model *model,
+                                                    struct subject subject) {
+    const struct amqp_policy_item *best = NULL;
+    rt_list_each (node, &model->policies) {
+        const struct amqp_policy_item *item =
+            rt_container_of(node, struct amqp_policy_item, item.link);
+        if (outranks(item, best) && applies(item, subject)) best = item;
+    }
+    return best;
+}
+
+static struct rt_bytes definition_of(const struct amqp_policy_item *item) {
+    return item ? item->policy.definition : RT_BYTES(NULL, 0);
+}
+
+static void terms_derive(struct amqp_queue_item *item) {
+    const struct amqp_queue_policies policies = {definition_of(item->policy),
+                                                 definition_of(item->operator_policy)};
+    item->queue.terms = amqp_queue_terms_of(item->queue.arguments, policies);
+    item->queue.terms.pulsar_topic = rt_buf_bytes(&item->pulsar_topic);
+}
+
+static void alternate_derive(struct amqp_exchange_item *item) {
+    const struct rt_bytes name = RT_BYTES_LITERAL("alternate-exchange");
+    struct proto_amqp_value value;
+    bool is_set = proto_amqp_table_find(item->exchange.arguments, name, &value) ||
+                  proto_amqp_table_find(definition_of(item->policy), name, &value);
+    item->alternate = is_set && value.kind == PROTO_AMQP_STRING ? value.bytes : RT_BYTES(NULL, 0);
+}
+
+void amqp_policies_govern_queue(const struct amqp_model *model, struct amqp_queue_item *item) {
+    item->policy = policy_choose(model, queue_subject(item, false));
+    item->operator_policy = policy_choose(model, queue_subject(item, true));
+    if (item->policy || item->operator_policy) terms_derive(item);
+}
+
+void amqp_policies_govern_exchange(const struct amqp_model *model,
+                                   struct amqp_exchange_item *item) {
+    item->policy = policy_choose(model, exchange_subject(item));
+    alternate_derive(item);
+}
+
+// A watch may end any watch, so each leaves the list of the untold before it is called.
+void amqp_queue_watches_tell(struct amqp_queue_item *item, enum amqp_queue_news news) {
+    struct rt_list untold, *node;
+    rt_list_init(&untold);
+    rt_list_splice(&untold, &item->watches);
+    while ((node = rt_list_pop_front(&untold)) != NULL) {
+        struct amqp_queue_watch *watch = rt_container_of(node, struct amqp_queue_watch, link);
+        if (news == AMQP_NEWS_TERMS) rt_list_push_back(&item->watches, node);
+        watch->told(watch, news, &item->queue);
+    }
+}
+
+struct replacement {
+    const struct amqp_model *model;
+    const struct amqp_policy_item *former, *added;
+};
+
+// Returns whether the choice has changed. All patterns are tried only if the chosen policy is gone.
+static bool choice_revise(const struct replacement *change, struct subject subject,
+                          const struct amqp_policy_item **chosen) {
+    if (change->added && outranks(change->added, *chosen) && applies(change->added, subject))
+        *chosen = change->added;
+    else if (change->former && *chosen == change->former)
+        *chosen = policy_choose(change->model, subject);
+    else
+        return false;
+    return true;
+}
+
+void amqp_policies_replace(const struct amqp_model *model, const struct amqp_policy_item *former,
+                           const struct amqp_policy_item *added) {
+    const struct replacement change = {model, former, added};
+    for (struct amqp_exchange_item *item = model->exchanges; item; item = item->by_name.next) {
+        if (choice_revise(&change, exchange_subject(item), &item->policy)) alternate_derive(item);
+    }
+    for (struct amqp_queue_item *item = model->queues; item; item = item->by_name.next) {
+        if (!choice_revise(&change, queue_subject(item, false), &item->policy) &&
+            !choice_revise(&change, queue_subject(item, true), &item->operator_policy))
+            continue;
+        terms_derive(item);
+        amqp_queue_watches_tell(item, AMQP_NEWS_TERMS);
+    }
+}

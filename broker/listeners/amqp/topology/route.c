@@ -1,0 +1,116 @@
+// Follows a message through the exchanges, breadth first. Each exchange and queue is reached once.
+#include "broker/listeners/amqp/core/names.h"
+#include "broker/listeners/amqp/topology/checks.h"
+#include "broker/listeners/amqp/topology/state.h"
+#include "proto/amqp/tables.h"
+
+#define DELAY_MS_MAX UINT32_MAX
+
+struct hop {
+    struct amqp_exchange_item *exchange;
+    uint64_t delay_ms;
+};
+
+// Returns 0 for a text that is no number.
+static uint64_t delay_parse(struct rt_bytes text) {
+    uint64_t delay_ms = 0;
+    for (size_t i = 0; i < text.size && delay_ms <= DELAY_MS_MAX; i++) {
+        if (text.data[i] < '0' || text.data[i] > '9') return 0;
+        delay_ms = delay_ms * 10 + (uint64_t)(text.data[i] - '0');
+    }
+    return delay_ms;
+}
+
+// As in RabbitMQ's plug-in, a message whose delay is invalid or too long is not delayed.
+static uint64_t delay_of(const struct amqp_message *message) {
+    struct proto_amqp_value value;
+    uint64_t delay_ms = 0;
+    if (!proto_amqp_table_find(message->headers, RT_BYTES_LITERAL("x-delay"), &value)) return 0;
+    if (value.kind == PROTO_AMQP_INTEGER) delay_ms = (uint64_t)value.integer;
+    if (value.kind == PROTO_AMQP_STRING) delay_ms = delay_parse(value.bytes);
+    if (value.kind == PROTO_AMQP_REAL && value.real > 0 && value.real <= DELAY_MS_MAX)
+        delay_ms = (uint64_t)value.real;
+    return delay_ms <= DELAY_MS_MAX ? delay_ms : 0;
+}
+
+static void end_reach(struct amqp_model *model, struct amqp_end *end, uint64_t delay_ms) {
+    if (end->reached_by == model->route_count) return;
+    end->reached_by = model->route_count;
+    if (end->queue) {
+        const struct amqp_route_target target = {&end->queue->queue, delay_ms};
+        rt_buf_append(&model->targets, RT_BYTES(&target, sizeof(target)));
+    } else {
+        const struct hop hop = {end->exchange, delay_ms};
+        rt_buf_append(&model->hops, RT_BYTES(&hop, sizeof(hop)));
+    }
+}
+
+static void named_queues_reach(struct amqp_model *model, const struct amqp_message *message,
+                               struct amqp_route *route) {
+    struct rt_bytes key;
+    for (struct amqp_key_walk keys = amqp_message_keys(message);
+         amqp_message_next_key(&keys, &key);) {
+        const struct amqp_queue_item *queue = amqp_model_queue(model, key);
+        if (queue) end_reach(model, queue->end, 0);
+        route->needs_sync |= !queue;
+    }
+}
+
+static void hop_follow(struct amqp_model *model, struct hop hop, const struct amqp_message *message,
+                       struct amqp_route *route) {
+    struct amqp_matches *matches = &model->matches;
+    if (hop.exchange->delays) hop.delay_ms = delay_of(message);
+    amqp_router_match(&hop.exchange->router, message, matches);
+    for (size_t i = 0; i < matches->count; i++) end_reach(model, matches->targets[i], hop.delay_ms);
+    if (matches->count || !hop.exchange->alternate.size) return;
+    const struct amqp_exchange_item *alternate =
+        amqp_model_exchange(model, hop.exchange->alternate);
+    if (alternate) end_reach(model, alternate->end, hop.delay_ms);
+    route->needs_sync = true;
+}
+
+struct amqp_route amqp_model_route(struct amqp_model *model, const struct amqp_message *message) {
+    const struct amqp_exchange_item *first = amqp_model_exchange(model, message->exchange);
+    if (!first) return (struct amqp_route){.needs_sync = true};
+    struct amqp_route route = {.exchange = &first->exchange};
+    model->route_count++;
+    rt_buf_clear(&model->hops);
+    rt_buf_clear(&model->targets);
+    if (message->exchange.size)
+        end_reach(model, first->end, 0);
+    else
+        named_queues_reach(model, message, &route);
+    for (size_t at = 0; at < model->hops.size; at += sizeof(struct hop)) {
+        struct hop hop;
+        memcpy(&hop, model->hops.data + at, sizeof(hop));
+        hop_follow(model, hop, message, &route);
+    }
+    route.targets = (const void *)model->targets.data;
+    route.count = model->targets.size / sizeof(*route.targets);
+    route.needs_sync |= !route.count;
+    return route;
+}
+
+struct amqp_route amqp_route_message(struct amqp_vhost *vhost, const struct amqp_message *message) {
+    return amqp_model_route(&vhost->model, message);
+}
+
+enum proto_amqp_code amqp_route_check(const struct amqp_vhost *vhost,
+                                      const struct amqp_route *route,
+                                      const struct amqp_message *message,
+                                      struct proto_amqp_error *error) {
+    const struct amqp_resource exchange = {"exchange", message->exchange, vhost->model.name, error};
+    if (!route->exchange) return amqp_refuse_missing(&exchange);
+    if (!route->exchange->is_internal) return PROTO_AMQP_OK;
+    return proto_amqp_error_set(error, PROTO_AMQP_ACCESS_REFUSED,
+                                "cannot publish to internal " AMQP_RESOURCE,
+                                AMQP_RESOURCE_OF(&exchange));
+}
+
+void amqp_route_count(const struct amqp_route *route) {
+    if (!route->exchange) return;
+    struct amqp_exchange *exchange =
+        &rt_container_of(route->exchange, struct amqp_exchange_item, exchange)->exchange;
+    exchange->published++;
+    exchange->unroutable += !route->count;
+}

@@ -1,0 +1,71 @@
+// Removes the records that deletions leave behind. The broker that has deleted something sweeps at
+// once. If it has crashed, the walk of any other broker starts a sweep.
+//
+// Records arrive in any order, so a binding may look like an orphan, and an exchange unused, only
+// because other records are still on their way. An item is therefore removed only after a sync that
+// began when it had been seen. Ids never return, and a later bind changes the exchange's version.
+#include "broker/listeners/amqp/topology/keeper.h"
+
+enum { EDITS_MAX = 500, CONFLICTS_MAX = 8 };
+
+static void sweep_sync(struct amqp_keeper *keeper) {
+    keeper->sweep.ticket = broker_folder_sync(keeper->folder);
+    keeper->sweep.ticket_clock = keeper->vhost->model.clock;
+}
+
+// The walk starts another sweep if anything is left.
+static void sweep_end(struct amqp_keeper *keeper) {
+    keeper->sweep.is_wanted = false;
+    keeper->sweep.conflicts = 0;
+    amqp_jobs_end_cascades(keeper, UINT64_MAX);
+}
+
+static void on_written(struct broker_folder_write *write, rt_err err) {
+    struct amqp_keeper *keeper = rt_container_of(write, struct amqp_keeper, sweep.write);
+    struct amqp_sweep *sweep = &keeper->sweep;
+    amqp_plan_fini(&sweep->plan);
+    amqp_keeper_step_soon(keeper);
+    sweep->conflicts = err ? sweep->conflicts + 1 : 0;
+    if (sweep->conflicts == CONFLICTS_MAX) return sweep_end(keeper);
+    if (err) sweep_sync(keeper);
+}
+
+static void settled_items_add(struct amqp_sweep *sweep, const struct rt_list *items) {
+    rt_list_each (node, items) {
+        const struct amqp_item *item = rt_container_of(node, struct amqp_item, link);
+        if (sweep->plan.count >= EDITS_MAX) return;
+        if (item->seen_at <= sweep->settled_clock) amqp_plan_add_removal(&sweep->plan, item);
+    }
+}
+
+// Exchanges have writes of their own, since clients wait for them.
+static void sweep_plan(struct amqp_keeper *keeper) {
+    const struct amqp_model *model = &keeper->vhost->model;
+    struct amqp_sweep *sweep = &keeper->sweep;
+    settled_items_add(sweep, &model->unused);
+    if (sweep->plan.count) return;
+    amqp_jobs_end_cascades(keeper,
+                           rt_list_is_empty(&model->unused) ? UINT64_MAX : sweep->settled_clock);
+    if (!rt_list_is_empty(&keeper->cascading)) return;
+    settled_items_add(sweep, &model->orphans);
+    settled_items_add(sweep, &model->discarded);
+}
+
+// A record that cannot be read may be the missing end of a binding, or the binding of an exchange.
+static bool has_work(const struct amqp_model *model) {
+    return rt_list_is_empty(&model->unreadable) &&
+           !(rt_list_is_empty(&model->unused) && rt_list_is_empty(&model->orphans) &&
+             rt_list_is_empty(&model->discarded));
+}
+
+void amqp_sweep_run(struct amqp_keeper *keeper) {
+    struct amqp_sweep *sweep = &keeper->sweep;
+    if (!sweep->is_wanted || sweep->plan.count || sweep->ticket > keeper->ticket_done) return;
+    if (!has_work(&keeper->vhost->model)) return sweep_end(keeper);
+    sweep->settled_clock = sweep->ticket_clock;
+    sweep_plan(keeper);
+    sweep->write = (struct broker_folder_write){sweep->plan.edits, sweep->plan.count, on_written};
+    if (sweep->plan.count && broker_folder_write_start(keeper->folder, &sweep->write)) return;
+    amqp_plan_fini(&sweep->plan);
+    sweep_sync(keeper);
+}

@@ -1,0 +1,82 @@
+#include <assert.h>
+
+#include "broker/listeners/amqp/topology/keeper.h"
+#include "runtime/machine.h"
+
+// OPENING A VHOST
+
+static void on_join_refused(struct rt_task *task) {
+    amqp_vhost_end(rt_container_of(task, struct amqp_vhost, join), RT_ECANCELED);
+}
+
+// Runs on the first loop, for the vhost of another one.
+static void keeper_join(struct rt_task *task) {
+    struct amqp_vhost *vhost = rt_container_of(task, struct amqp_vhost, join);
+    struct amqp_server *first = vhost->server->all;
+    if (first->topology->is_stopping) {
+        rt_task_init(task, on_join_refused, "amqp.join_refused");
+        return rt_post(vhost->server->loop, task);
+    }
+    struct amqp_keeper *keeper = amqp_keeper_ensure(first, vhost->model.space)->keeper;
+    struct amqp_copy *copy = &keeper->copies[vhost->server->service->index];
+    assert(!copy->vhost);
+    copy->vhost = vhost;
+    amqp_keeper_step_soon(keeper);
+}
+
+static struct amqp_vhost *vhost_start(struct amqp_server *server, struct rt_bytes space) {
+    rt_err refusal = server->topology->is_stopping ? RT_ECANCELED : RT_OK;
+    if (space.size > BROKER_NAME_MAX || !amqp_namespace_is_valid(space)) refusal = RT_ENOTFOUND;
+    if (!refusal && server == server->all) return amqp_keeper_ensure(server, space);
+    struct amqp_vhost *vhost = amqp_vhost_new(server, space);
+    rt_task_init(&vhost->join, keeper_join, "amqp.join");
+    if (refusal)
+        amqp_vhost_end(vhost, refusal);
+    else
+        rt_post(server->all->loop, &vhost->join);
+    return vhost;
+}
+
+void amqp_vhost_open(struct amqp_vhost_hold *hold, struct amqp_server *server,
+                     struct rt_bytes space) {
+    assert(!hold->vhost);
+    hold->vhost = amqp_vhost_find(server, space);
+    if (!hold->vhost) hold->vhost = vhost_start(server, space);
+    rt_list_push_back(&hold->vhost->opening, &hold->link);
+    amqp_vhost_step_soon(hold->vhost);
+}
+
+// THE STATE OF A LOOP
+
+void amqp_topology_open(struct amqp_server *server) {
+    struct amqp_topology *topology = server->topology = RT_NEW(struct amqp_topology);
+    topology->refs = 1;
+    rt_list_init(&topology->ended);
+    rt_machine_entropy(rt_loop_machine(server->loop), &topology->secret, sizeof(topology->secret));
+    if (server == server->all) amqp_walk_open(server);
+}
+
+void amqp_topology_set_discard(struct amqp_server *server, amqp_discard_fn *discard) {
+    server->topology->discard = discard;
+}
+
+void amqp_topology_stop(struct amqp_server *server, struct rt_task *stopped) {
+    struct amqp_topology *topology = server->topology;
+    topology->is_stopping = true;
+    topology->stopped = stopped;
+    if (server == server->all) {
+        amqp_walk_stop(server);
+        while (topology->vhosts) amqp_keeper_end(topology->vhosts->keeper, RT_ECANCELED);
+    }
+    amqp_topology_unref(server);
+}
+
+void amqp_topology_close(struct amqp_server *server, struct rt_task *closed) {
+    struct amqp_topology *topology = server->topology;
+    assert(!topology->refs);
+    rt_list_each_safe (node, &topology->ended)
+        amqp_vhost_free(rt_container_of(node, struct amqp_vhost, link));
+    rt_free(topology);
+    server->topology = NULL;
+    rt_defer(server->loop, closed);
+}
