@@ -1,5 +1,6 @@
 #include "broker/listeners/amqp/listener.h"
 
+#include "broker/listeners/amqp/backlog/backlogs.h"
 #include "broker/listeners/amqp/core/server.h"
 #include "broker/listeners/amqp/link/links.h"
 #include "broker/listeners/amqp/topology/topology.h"
@@ -34,6 +35,7 @@ static const struct module modules[] = {
     {.open = amqp_links_open, .close = amqp_links_close, .destroy = amqp_links_free},
 
     // BACKLOGS
+    {.open = amqp_backlogs_open, .close = amqp_backlogs_close},
 
     // QUEUES
 
