@@ -23,6 +23,7 @@ gem_program(geminga ""
     perf/cmd_perf.c perf/perf_check.c perf/perf_consume.c perf/perf_figures.c perf/perf_produce.c
     perf/perf_payloads.c perf/perf_topics.c perf/perf_transactions.c
     perf/mqtt_device.c perf/mqtt_fleet.c perf/mqtt_run.c perf/mqtt_traffic.c perf/perf_mqtt.c
+    perf/amqp_client.c perf/amqp_replies.c perf/amqp_run.c perf/amqp_traffic.c perf/perf_amqp.c perf/perf_load.c
     perf/canary_brokers.c perf/canary_checks.c perf/canary_count.c perf/canary_lane.c perf/perf_canary.c
     servers/broker_stores.c
     servers/cmd_autorecovery.c servers/cmd_bookie.c servers/cmd_broker.c servers/cmd_meta.c

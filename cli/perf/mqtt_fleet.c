@@ -64,7 +64,7 @@ static void return_message(struct perf_mqtt_device *device, const struct perf_mq
         return;
     }
     device->next_number = stamp->number + 1;
-    perf_mqtt_count(&run->received, rt_loop_now(run->loop), device->since_ns);
+    perf_meter_count(&run->received, rt_loop_now(run->loop), device->since_ns);
     if (device->next_number >= (uint64_t)run->config->messages) perf_mqtt_device_leave(device);
 }
 

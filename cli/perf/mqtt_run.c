@@ -13,44 +13,19 @@ static uint64_t missing_count(const struct perf_mqtt_run *run) {
 
 // REPORTS
 
-static void meter_print(const struct perf_mqtt_meter *meter, const char *name, bool json) {
-    uint64_t passed_ns = meter->last_ns > meter->since_ns ? meter->last_ns - meter->since_ns : 0;
-    double seconds = (double)passed_ns / (double)RT_NS_PER_S;
-    double rate = passed_ns ? (double)meter->count / seconds : 0;
-    if (json)
-        printf(",\"%s\":{\"count\":%" PRIu64 ",\"seconds\":%.3f,\"perSecond\":%.1f,", name,
-               meter->count, seconds, rate);
-    else if (meter->count)
-        printf("%" PRIu64 " %s in %.3f s --- %.1f/s --- ", meter->count, name, seconds, rate);
-    else
-        return;
-    perf_latency_print(&meter->latency, json);
-    putchar(json ? '}' : '\n');
-}
-
 static void report_print(const struct perf_mqtt_run *run, const char *kind) {
     bool json = run->config->json;
-    const struct {
-        const char *name;
-        uint64_t count;
-    } counts[] = {{run->is_closing ? "lost" : "pending", missing_count(run)},
-                  {"repeated", run->repeated},
-                  {"refused", run->refused},
-                  {"unanswered", run->unanswered},
-                  {"resumed", run->resumed},
-                  {"retries", run->retries}};
+    const struct perf_total counts[] = {{run->is_closing ? "lost" : "pending", missing_count(run)},
+                                        {"repeated", run->repeated},
+                                        {"refused", run->refused},
+                                        {"unanswered", run->unanswered},
+                                        {"resumed", run->resumed},
+                                        {"retries", run->retries}};
     printf(json ? "{\"kind\":\"%s\"" : "[%s]\n", kind);
-    meter_print(&run->connected, "connected", json);
-    meter_print(&run->published, "published", json);
-    meter_print(&run->received, "received", json);
-    for (size_t i = 0; i < sizeof(counts) / sizeof(counts[0]); i++) {
-        if (json)
-            printf(",\"%s\":%" PRIu64, counts[i].name, counts[i].count);
-        else
-            printf("%s%" PRIu64 " %s", i ? ", " : "", counts[i].count, counts[i].name);
-    }
-    puts(json ? "}" : "");
-    fflush(stdout);
+    perf_meter_print(&run->connected, "connected", json);
+    perf_meter_print(&run->published, "published", json);
+    perf_meter_print(&run->received, "received", json);
+    perf_totals_print(counts, sizeof(counts) / sizeof(counts[0]), json);
 }
 
 static void on_report(struct rt_timer *timer) {
@@ -123,7 +98,7 @@ static void devices_start(struct perf_mqtt_run *run) {
 
 static void on_ready(struct perf_mqtt_device *device) {
     struct perf_mqtt_run *run = device->run;
-    perf_mqtt_count(&run->connected, rt_loop_now(run->loop), device->since_ns);
+    perf_meter_count(&run->connected, rt_loop_now(run->loop), device->since_ns);
     run->resumed += device->is_resumed;
     if (run->scenario->ready) run->scenario->ready(device);
     devices_start(run);

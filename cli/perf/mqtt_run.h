@@ -2,7 +2,7 @@
 #ifndef GEMINGA_CLI_PERF_MQTT_RUN_H
 #define GEMINGA_CLI_PERF_MQTT_RUN_H
 
-#include "cli/perf/perf_figures.h"
+#include "cli/perf/perf_load.h"
 #include "proto/mqtt/packets.h"
 #include "runtime/address.h"
 #include "runtime/latch.h"
@@ -79,12 +79,6 @@ struct perf_mqtt_scenario {
 extern const struct perf_mqtt_scenario perf_mqtt_traffic, perf_mqtt_fill;  // mqtt_traffic.c
 extern const struct perf_mqtt_scenario perf_mqtt_idle, perf_mqtt_sessions, perf_mqtt_return;
 
-// The rate counts from `since_ns` to the last event.
-struct perf_mqtt_meter {
-    uint64_t count, since_ns, last_ns;
-    struct rt_histogram latency;
-};
-
 // How devices report to their run.
 struct perf_mqtt_device_events {
     void (*ready)(struct perf_mqtt_device *device);
@@ -106,7 +100,7 @@ struct perf_mqtt_run {
     struct perf_mqtt_traffic *traffic;
     struct rt_list devices;
     uint32_t device_count, started_count, gone_count;
-    struct perf_mqtt_meter connected, published, received;
+    struct perf_meter connected, published, received;
     uint64_t expected, repeated, refused, resumed, retries;
     uint64_t unanswered;  // publishes
     uint64_t waiting_since_ns;
@@ -114,13 +108,6 @@ struct perf_mqtt_run {
     struct rt_buf packet;
     bool is_closing, has_failed;
 };
-
-static inline void perf_mqtt_count(struct perf_mqtt_meter *meter, uint64_t now_ns,
-                                   uint64_t began_ns) {
-    meter->count++;
-    meter->last_ns = now_ns;
-    rt_histogram_record(&meter->latency, now_ns > began_ns ? now_ns - began_ns : 0);
-}
 
 // mqtt_run.c
 

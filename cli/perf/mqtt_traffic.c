@@ -66,7 +66,7 @@ static void fill_address(struct publisher *publisher, struct perf_mqtt_stamp *st
 
 static void count_published(const struct publisher *publisher, uint64_t sent_ns) {
     struct perf_mqtt_run *run = publisher->device->run;
-    perf_mqtt_count(&run->published, rt_loop_now(run->loop), sent_ns);
+    perf_meter_count(&run->published, rt_loop_now(run->loop), sent_ns);
     run->expected += publisher->copies;
 }
 
@@ -182,7 +182,7 @@ static void on_message(struct perf_mqtt_device *device, const struct perf_mqtt_s
         run->repeated++;
         return;
     }
-    perf_mqtt_count(&run->received, rt_loop_now(run->loop), stamp->sent_ns);
+    perf_meter_count(&run->received, rt_loop_now(run->loop), stamp->sent_ns);
     publisher->deliveries++;
     enqueue(traffic, publisher);
     advance(traffic);

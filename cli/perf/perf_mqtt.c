@@ -17,113 +17,106 @@ static const char *const protocols[] = {"3.1", "3.1.1", "5", NULL};
 static const struct perf_mqtt_scenario *const scenarios[] = {
     &perf_mqtt_traffic, &perf_mqtt_idle, &perf_mqtt_sessions, &perf_mqtt_fill, &perf_mqtt_return};
 
-#define AT(member) .offset = offsetof(struct perf_mqtt_config, member)
-#define TEXT(member, preset) .type = RT_OPTION_TEXT, AT(member), .fallback = (preset)
-#define SWITCH(member) .type = RT_OPTION_BOOL, AT(member), .fallback = "false"
-#define NUMBER(member, preset, low, high) \
-    .type = RT_OPTION_INT, AT(member), .fallback = (preset), .min = (low), .max = (high)
-#define SECONDS(member, preset, low, high)                                                     \
-    .type = RT_OPTION_DURATION, AT(member), .fallback = (preset), .min = (low), .max = (high), \
-    .unit_ns = RT_NS_PER_S
+#define AT(member) offsetof(struct perf_mqtt_config, member)
 static const struct rt_option options[] = {
     {.name = "mqttUrl",
-     TEXT(servers, "mqtt://localhost:1883"),
+     PERF_TEXT(AT(servers), "mqtt://localhost:1883"),
      .help = "-u: mqtt://HOST:PORT, or mqtt+ssl://HOST:PORT for TLS. Clients are spread over "
              "several addresses with commas between them."},
     {.name = "protocol",
      .type = RT_OPTION_CHOICE,
-     AT(protocol),
+     .offset = AT(protocol),
      .fallback = "3.1.1",
      .choices = protocols,
      .help = "Version of MQTT."},
     {.name = "publishers",
-     NUMBER(publishers, "1", 1, CLIENTS_MAX),
+     PERF_NUMBER(AT(publishers), "1", 1, CLIENTS_MAX),
      .help = "Number of clients that publish, each to a topic of its own."},
     {.name = "subscribers",
-     NUMBER(subscribers, "0", 0, CLIENTS_MAX),
+     PERF_NUMBER(AT(subscribers), "0", 0, CLIENTS_MAX),
      .help = "Number of clients that subscribe. With idle, this many of the devices do."},
     {.name = "groups",
-     NUMBER(groups, "1", 1, CLIENTS_MAX),
+     PERF_NUMBER(AT(groups), "1", 1, CLIENTS_MAX),
      .help = "Publishers and subscribers are dealt into this many groups. A subscriber gets the "
              "messages of its group."},
     {.name = "shared",
-     SWITCH(shared),
+     PERF_SWITCH(AT(shared)),
      .help = "The subscribers of a group share one subscription."},
     {.name = "persistent",
-     SWITCH(persistent),
+     PERF_SWITCH(AT(persistent)),
      .help = "Subscribers and idle devices have persistent sessions, which stay on the server."},
     {.name = "devices",
-     NUMBER(devices, "1000", 1, SESSIONS_MAX),
+     PERF_NUMBER(AT(devices), "1000", 1, SESSIONS_MAX),
      .help = "Number of devices in all scenarios but traffic."},
     {.name = "wave",
-     NUMBER(wave, "500", 1, CLIENTS_MAX),
+     PERF_NUMBER(AT(wave), "500", 1, CLIENTS_MAX),
      .help = "Number of clients that connect at the same time."},
     {.name = "qos",
-     NUMBER(qos, "1", 0, PROTO_MQTT_QOS_MAX),
+     PERF_NUMBER(AT(qos), "1", 0, PROTO_MQTT_QOS_MAX),
      .help = "-q: QoS of messages and subscriptions."},
-    {.name = "retain", SWITCH(retain), .help = "Publish retained messages."},
+    {.name = "retain", PERF_SWITCH(AT(retain)), .help = "Publish retained messages."},
     {.name = "size",
      .type = RT_OPTION_SIZE,
-     AT(size),
+     .offset = AT(size),
      .fallback = "100",
      .min = sizeof(struct perf_mqtt_stamp),
      .max = PAYLOAD_SIZE_MAX,
      .help = "-s: size of a payload. It is random, except for its number and time."},
     {.name = "rate",
-     NUMBER(rate, "100", 0, INT32_MAX),
+     PERF_NUMBER(AT(rate), "100", 0, INT32_MAX),
      .help = "-r: number of messages per second, over all publishers. 0 is no limit. Latencies "
              "count from the time at which a message is due."},
     {.name = "maxOutstanding",
-     NUMBER(window, "10", 1, UINT16_MAX),
+     PERF_NUMBER(AT(window), "10", 1, UINT16_MAX),
      .help = "-o: maximum number of unacknowledged messages per publisher. An MQTT 5 server may "
              "allow fewer."},
     {.name = "maxAhead",
-     NUMBER(ahead, "0", 0, INT32_MAX),
+     PERF_NUMBER(AT(ahead), "0", 0, INT32_MAX),
      .help = "Maximum number of messages that a publisher is ahead of its average subscriber. It "
              "finds the rate that a server delivers without a backlog. 0 is no limit."},
     {.name = "numMessages",
-     NUMBER(messages, "0", 0, INT32_MAX),
+     PERF_NUMBER(AT(messages), "0", 0, INT32_MAX),
      .help = "-m: number of messages after which traffic ends; 0 is no limit. With fill and "
              "return, the number for each session."},
     {.name = "testDuration",
-     SECONDS(duration_s, "0", 0, UINT32_MAX),
+     PERF_SECONDS(AT(duration_s), "0", 0, UINT32_MAX),
      .help = "-time: how long clients publish or idle after all have connected. 0 is no limit."},
     {.name = "timeout",
-     SECONDS(timeout_s, "30", 1, UINT32_MAX),
+     PERF_SECONDS(AT(timeout_s), "30", 1, UINT32_MAX),
      .help =
          "Time without progress after which the test ends, and missing messages count as lost."},
     {.name = "keepAlive",
-     SECONDS(keep_alive_s, "60", 0, UINT16_MAX),
+     PERF_SECONDS(AT(keep_alive_s), "60", 0, UINT16_MAX),
      .help = "Time between two pings of a client. 0 is no pings."},
     {.name = "sessionExpiry",
-     SECONDS(expiry_s, "86400", 1, UINT32_MAX),
+     PERF_SECONDS(AT(expiry_s), "86400", 1, UINT32_MAX),
      .help = "How long a persistent session of MQTT 5 outlives its connection."},
     {.name = "prefix",
-     TEXT(prefix, "perf"),
+     PERF_TEXT(AT(prefix), "perf"),
      .help = "Start of all client ids and topics. Tests that run at the same time need different "
              "ones."},
     {.name = "sourceAddresses",
-     TEXT(sources, ""),
+     PERF_TEXT(AT(sources), ""),
      .help = "IP addresses of this computer from which clients connect, with commas between them. "
              "One address has about 28,000 ports."},
-    {.name = "username", TEXT(user, ""), .help = "User name of all clients."},
+    {.name = "username", PERF_TEXT(AT(user), ""), .help = "User name of all clients."},
     {.name = "password",
-     TEXT(password, ""),
+     PERF_TEXT(AT(password), ""),
      .help = "Password or token of all clients. GEMINGA_PASSWORD keeps it off the command line."},
     {.name = "tlsTrustCertsFilePath",
      .also = "trustCertFile",
-     TEXT(ca_file, "/etc/ssl/certs/ca-certificates.crt"),
+     PERF_TEXT(AT(ca_file), "/etc/ssl/certs/ca-certificates.crt"),
      .help = "File with the CA certificates that the server's certificate is checked against."},
     {.name = "tlsCertificateFilePath",
-     TEXT(cert_file, ""),
+     PERF_TEXT(AT(cert_file), ""),
      .help = "File with the client certificate, for servers that require one."},
     {.name = "tlsKeyFilePath",
-     TEXT(key_file, ""),
+     PERF_TEXT(AT(key_file), ""),
      .help = "File with the private key of the client certificate."},
     {.name = "reportInterval",
-     SECONDS(report_s, "10", 1, UINT32_MAX),
+     PERF_SECONDS(AT(report_s), "10", 1, UINT32_MAX),
      .help = "Time between two reports. Each has the totals so far."},
-    {.name = "json", SWITCH(json), .help = "Print each report as a JSON object."},
+    {.name = "json", PERF_SWITCH(AT(json)), .help = "Print each report as a JSON object."},
 };
 static const struct rt_option_table table = {
     .name = "perf mqtt", .options = options, .count = sizeof(options) / sizeof(options[0])};
@@ -138,10 +131,8 @@ static const struct pulsar_short shorts[] = {
 struct command {
     struct perf_mqtt_config config;
     struct perf_mqtt_run run;
-    struct rt_real_options machine;
+    struct perf_load load;
     struct rt_arena arena;
-    struct rt_signals signals;
-    struct rt_task start;
 };
 
 // FLAGS
@@ -190,7 +181,7 @@ static rt_err servers_read(struct command *command, struct rt_why *why) {
 }
 
 static rt_err sources_read(struct command *command, struct rt_why *why) {
-    struct rt_real_options *machine = &command->machine;
+    struct rt_real_options *machine = &command->load.machine;
     machine->sources = list_split(command->config.sources, &command->arena, &machine->source_count);
     for (size_t i = 0; i < machine->source_count; i++) {
         struct rt_ip ip;
@@ -231,42 +222,23 @@ static const struct perf_mqtt_scenario *scenario_find(const char *const *words, 
 
 // RUNNING
 
-static void on_start(struct rt_task *task) {
-    perf_mqtt_start(&rt_container_of(task, struct command, start)->run);
+static void on_start(struct perf_load *load) {
+    struct perf_mqtt_run *run = &rt_container_of(load, struct command, load)->run;
+    run->loop = load->loop;
+    run->over = load->over;
+    perf_mqtt_start(run);
 }
 
-static void on_stop(struct rt_signals *signals, int signal_number) {
-    (void)signal_number;  // all signals stop the command
-    perf_mqtt_stop(&rt_container_of(signals, struct command, signals)->run);
-}
-
-static void run_to_end(struct command *command, struct rt_machine *machine) {
-    struct perf_mqtt_run *run = &command->run;
-    run->loop = rt_machine_loop(machine, 0);
-    run->over = rt_latch_new();
-    command->signals.on_stop = on_stop;
-    rt_task_init(&command->start, on_start, "perf mqtt start");
-    rt_real_start(machine);
-    rt_post(run->loop, &command->start);
-    rt_signals_start(&command->signals, run->loop);
-    rt_latch_wait(run->over);
-    rt_signals_stop(&command->signals);
-    rt_latch_free(run->over);
-    rt_real_close(machine);
+static void on_stop(struct perf_load *load) {
+    perf_mqtt_stop(&rt_container_of(load, struct command, load)->run);
 }
 
 static int command_run(struct command *command, struct rt_why *why) {
-    struct rt_log_options log = {.level = RT_LOG_ERROR};
-    struct rt_machine *machine;
     if (flags_check(&command->run, why) || sources_read(command, why) || servers_read(command, why))
         return CLI_USAGE;
-    command->machine.loop_count = command->machine.worker_count = 1;
-    rt_signals_block();
-    if (rt_log_open(&log, &command->machine.log, why)) return CLI_FAILED;
-    rt_err err = rt_real_open(&command->machine, &machine, why);
-    if (!err) run_to_end(command, machine);
-    rt_log_close(command->machine.log);
-    return err || command->run.has_failed ? CLI_FAILED : CLI_OK;
+    command->load.start = on_start;
+    command->load.stop = on_stop;
+    return perf_load_run(&command->load, why) || command->run.has_failed ? CLI_FAILED : CLI_OK;
 }
 
 static int run_mqtt(const struct cli_call *call) {

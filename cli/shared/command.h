@@ -61,6 +61,7 @@ extern const struct cli_command cli_command_perf_consume;
 extern const struct cli_command cli_command_perf_read;
 extern const struct cli_command cli_command_perf_canary;
 extern const struct cli_command cli_command_perf_mqtt;
+extern const struct cli_command cli_command_perf_amqp;
 
 const char *cli_version(void);  // "0.1.0 (git description)"
 

@@ -42,7 +42,7 @@ class AmqpBroker(AmqpServer, Broker):
         self.amqp_port, self.management_port = free_ports(2)
         ports = [f"amqpListeners=amqp://127.0.0.1:{self.amqp_port}"]
         if management:
-            ports.append(f"amqpManagementPort={self.management_port}")
+            ports.append(f"amqpAdminPort={self.management_port}")
         super().__init__(cluster, Address(), [*ports, *config], balances)
 
 

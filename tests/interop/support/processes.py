@@ -58,8 +58,12 @@ class RabbitMqProcess(ServerProcess):
 
     mapper = None
 
+    @staticmethod
+    def install():
+        return conda_forge("rabbitmq", "rabbitmq-server=4.2")
+
     def command(self):
-        prefix = conda_forge("rabbitmq", "rabbitmq-server=4.2")
+        prefix = self.install()
         mapper_port, node_port = free_ports(2)
         (self.folder / "enabled_plugins").write_text(f"[{self.plugins}].\n")
         (self.folder / "rabbitmq.conf").write_text("".join(f"{line}\n" for line in (

@@ -1,0 +1,162 @@
+// `geminga perf amqp`: a load for any server of AMQP 0-9-1. This file has the flags and the start.
+#include <string.h>
+
+#include "cli/perf/amqp_run.h"
+
+enum { CLIENTS_MAX = 10000, OUTSTANDING_MAX = 10000000, BODY_SIZE_MAX = 16 << 20 };
+
+#define AT(member) offsetof(struct perf_amqp_config, member)
+static const struct rt_option options[] = {
+    {.name = "amqpUrl",
+     PERF_TEXT(AT(url), "amqp://localhost:5672"),
+     .help = "-u: amqp://HOST:PORT, or amqps://HOST:PORT for TLS."},
+    {.name = "vhost", PERF_TEXT(AT(vhost), "/"), .help = "Virtual host of all clients."},
+    {.name = "publishers",
+     PERF_NUMBER(AT(publishers), "1", 0, CLIENTS_MAX),
+     .help = "Number of connections that publish persistent messages with confirms."},
+    {.name = "consumers",
+     PERF_NUMBER(AT(consumers), "1", 0, CLIENTS_MAX),
+     .help = "Number of connections that consume. With publishers they take as many messages as "
+             "are published, so a backlog keeps its length."},
+    {.name = "queues",
+     PERF_NUMBER(AT(queues), "1", 1, CLIENTS_MAX),
+     .help = "Publishers and consumers are dealt to this many queues, which stay on the server."},
+    {.name = "prefix", PERF_TEXT(AT(prefix), "perf"), .help = "Start of the queues' names."},
+    {.name = "queueType", PERF_TEXT(AT(queue_type), "quorum"), .help = "Value of x-queue-type."},
+    {.name = "size",
+     .type = RT_OPTION_SIZE,
+     .offset = AT(size),
+     .fallback = "1024",
+     .min = sizeof(struct perf_amqp_stamp),
+     .max = BODY_SIZE_MAX,
+     .help = "-s: size of a body. It is random, except for its number and time."},
+    {.name = "rate",
+     PERF_NUMBER(AT(rate), "100", 0, INT32_MAX),
+     .help = "-r: number of messages per second in traffic, over all publishers. 0 is no limit. "
+             "Latencies count from the time at which a message is due."},
+    {.name = "maxOutstanding",
+     PERF_NUMBER(AT(window), "1000", 1, OUTSTANDING_MAX),
+     .help = "-o: maximum number of unconfirmed messages per publisher."},
+    {.name = "prefetch",
+     PERF_NUMBER(AT(prefetch), "1000", 0, UINT16_MAX),
+     .help = "Maximum number of unacknowledged messages per consumer. 0 is no limit."},
+    {.name = "multiAck",
+     PERF_SWITCH(AT(multi_ack)),
+     .help = "Send one acknowledgement for all messages that arrive together."},
+    {.name = "maxAhead",
+     PERF_NUMBER(AT(ahead), "0", 0, INT32_MAX),
+     .help = "Maximum number of messages that a queue's publishers are ahead of its consumers. 0 "
+             "is no limit."},
+    {.name = "numMessages",
+     PERF_NUMBER(AT(messages), "0", 0, INT32_MAX),
+     .help = "-m: number of messages after which the test ends. 0 is no limit."},
+    {.name = "testDuration",
+     PERF_SECONDS(AT(duration_s), "0", 0, UINT32_MAX),
+     .help = "-time: how long the test runs after all clients have connected. 0 is no limit."},
+    {.name = "timeout",
+     PERF_SECONDS(AT(timeout_s), "30", 1, UINT32_MAX),
+     .help =
+         "Time without progress after which the test ends, and missing messages count as lost."},
+    {.name = "username", PERF_TEXT(AT(user), "guest"), .help = "User name of all clients."},
+    {.name = "password",
+     PERF_TEXT(AT(password), "guest"),
+     .help = "Password or token of all clients. GEMINGA_PASSWORD keeps it off the command line."},
+    {.name = "tlsTrustCertsFilePath",
+     .also = "trustCertFile",
+     PERF_TEXT(AT(ca_file), "/etc/ssl/certs/ca-certificates.crt"),
+     .help = "File with the CA certificates that the server's certificate is checked against."},
+    {.name = "reportInterval",
+     PERF_SECONDS(AT(report_s), "10", 1, UINT32_MAX),
+     .help = "Time between two reports. Each has the totals so far."},
+    {.name = "json", PERF_SWITCH(AT(json)), .help = "Print each report as a JSON object."},
+};
+static const struct rt_option_table table = {
+    .name = "perf amqp", .options = options, .count = sizeof(options) / sizeof(options[0])};
+
+static const struct pulsar_short shorts[] = {
+    {"-u", "--amqp-url"},
+    {"--url", "--amqp-url"},
+    {"-s", "--size"},
+    {"-r", "--rate"},
+    {"-o", "--max-outstanding"},
+    {"-m", "--num-messages"},
+    {"-time", "--test-duration"},
+};
+
+static rt_err server_read(struct perf_amqp_run *run, struct rt_why *why) {
+    const char *url = run->config.url;
+    struct rt_tls tls = {.ca_file = run->config.ca_file, .verify_peer = true};
+    bool has_tls = rt_bytes_starts_with(rt_bytes_of(url), RT_BYTES_LITERAL("amqps://"));
+    bool is_amqp = has_tls || rt_bytes_starts_with(rt_bytes_of(url), RT_BYTES_LITERAL("amqp://"));
+    if (!is_amqp || strchr(url, '@') || rt_address_parse(url, &run->server, NULL))
+        return rt_why_set(why, RT_EINVAL,
+                          "expected amqp://HOST:PORT or amqps://HOST:PORT; --username, --password "
+                          "and --vhost take the rest");
+    return has_tls ? rt_tls_context_open(&tls, false, &run->tls, why) : RT_OK;
+}
+
+static rt_err flags_check(const struct perf_amqp_run *run, struct rt_why *why) {
+    const struct perf_amqp_config *config = &run->config;
+    if (!run->scenario) return rt_why_set(why, RT_EINVAL, "expected traffic or replies");
+    if (strlen(config->prefix) > PERF_AMQP_PREFIX_MAX ||
+        strlen(config->vhost) > PROTO_AMQP_SHORT_STRING_MAX)
+        return rt_why_set(why, RT_EINVAL, "--prefix has at most %d bytes, and --vhost %d",
+                          PERF_AMQP_PREFIX_MAX, PROTO_AMQP_SHORT_STRING_MAX);
+    if (!config->consumers && (!config->publishers || run->scenario == &perf_amqp_replies))
+        return rt_why_set(why, RT_EINVAL, "there is no client: raise --consumers");
+    if ((config->consumers && config->consumers < config->queues) ||
+        (config->publishers && config->publishers < config->queues))
+        return rt_why_set(why, RT_EINVAL,
+                          "--publishers and --consumers are 0 or at least --queues");
+    if (config->publishers * config->window > OUTSTANDING_MAX)
+        return rt_why_set(why, RT_EINVAL,
+                          "too much to track: lower --publishers or --max-outstanding");
+    return RT_OK;
+}
+
+static const struct perf_amqp_scenario *scenario_find(const char *const *words, size_t count) {
+    if (count > 1) return NULL;
+    if (!count || strcmp(words[0], perf_amqp_traffic.name) == 0) return &perf_amqp_traffic;
+    return strcmp(words[0], perf_amqp_replies.name) == 0 ? &perf_amqp_replies : NULL;
+}
+
+static int run_to_end(struct perf_amqp_run *run, struct rt_why *why) {
+    if (flags_check(run, why) || server_read(run, why)) return CLI_USAGE;
+    run->load.start = perf_amqp_start;
+    run->load.stop = perf_amqp_stop;
+    return perf_load_run(&run->load, why) || run->has_failed ? CLI_FAILED : CLI_OK;
+}
+
+static int run_amqp(const struct cli_call *call) {
+    struct perf_amqp_run *run = RT_NEW(struct perf_amqp_run);
+    const char **words = rt_alloc_zero((size_t)call->argc + 1, sizeof(*words));
+    struct rt_why why = {{0}};
+    size_t count = 0;
+    int status = pulsar_config_load(call, "perf amqp", shorts, sizeof(shorts) / sizeof(shorts[0]),
+                                    &run->config, words, &count);
+    if (!status) {
+        run->scenario = scenario_find(words, count);
+        status = run_to_end(run, &why);
+        rt_config_fini(&table, &run->config);
+    }
+    if (why.text[0]) pulsar_complain("perf amqp", "%s", why.text);
+    if (run->tls) rt_tls_context_free(run->tls);
+    rt_free(words);
+    rt_free(run);
+    return status;
+}
+
+const struct cli_command cli_command_perf_amqp = {
+    .name = "amqp",
+    .summary = "Put a load on Geminga's AMQP listener or on RabbitMQ.",
+    .usage = "[traffic|replies] [FLAGS]",
+    .about =
+        "  traffic    Publishers send to durable queues, and consumers read. This is the default.\n"
+        "  replies    Consumers declare, bind, use and delete one exclusive queue after another.\n"
+        "The exit status is 1 if a connection fails, or a message is refused or lost.\n"
+        "A loss shows only if the queues were empty at the start.\n"
+        "Example:\n"
+        "  geminga perf amqp --publishers 4 --consumers 4 -r 0 -time 10s",
+    .options = &table,
+    .run = run_amqp,
+};
