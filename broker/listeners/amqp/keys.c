@@ -53,6 +53,10 @@ static const struct rt_option keys[] = {
     // BACKLOGS
 
     // QUEUES
+    {BYTES("geminga.amqpMaxMemoryQueueBytes", memory_queue_bytes_max, "128M", 1024, INT64_MAX,
+           "Size of an exclusive or temporary AMQP queue at which its publishers have to wait.")},
+    {BYTES("geminga.amqpMemoryQueuesBytes", memory_queues_bytes, "256M", 1024, INT64_MAX,
+           "Memory for the messages of all exclusive and temporary AMQP queues of a broker.")},
 
     // MANAGEMENT
     {NUMBER("amqpAdminPort", management_port, "-1", -1, UINT16_MAX,

@@ -3,6 +3,7 @@
 #include "broker/listeners/amqp/backlog/backlogs.h"
 #include "broker/listeners/amqp/core/server.h"
 #include "broker/listeners/amqp/link/links.h"
+#include "broker/listeners/amqp/queue/queues.h"
 #include "broker/listeners/amqp/topology/topology.h"
 
 // A step of the broker's stop. It runs on the server's loop, and defers `done` there.
@@ -38,6 +39,10 @@ static const struct module modules[] = {
     {.open = amqp_backlogs_open, .close = amqp_backlogs_close},
 
     // QUEUES
+    {.open = amqp_queues_open,
+     .stop = amqp_queues_stop,
+     .close = amqp_queues_close,
+     .destroy = amqp_queues_free},
 
     // CONNECTIONS
     {.open = NULL},

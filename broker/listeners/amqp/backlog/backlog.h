@@ -60,7 +60,7 @@ struct amqp_backlog {
     const struct amqp_backlog_kind *kind;
 };
 
-// Only `close` is called before `opened`.
+// Only `close` is called before `opened`. `note_failures`, `note` and `set_terms` may be NULL.
 struct amqp_backlog_kind {
     // Takes its own reference or copy. A delayed message is not ready before its time.
     void (*append)(struct amqp_backlog *backlog, const struct amqp_message *message,
@@ -77,7 +77,7 @@ struct amqp_backlog_kind {
 
     // Returns a taken message if it is in memory, valid until the next call. Otherwise it returns
     // NULL and starts `op`. RT_ENOTFOUND: an operator has removed the message for good. The queue
-    // tries again after other errors, and has about a hundred fetches under way.
+    // opens anew after other errors, and has up to some hundred fetches under way.
     const struct amqp_backlog_item *(*fetch)(struct amqp_backlog *backlog,
                                              struct amqp_message_id id, struct amqp_backlog_op *op);
     void (*ack)(struct amqp_backlog *backlog, struct amqp_message_id id);  // of a taken message

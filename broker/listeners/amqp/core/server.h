@@ -23,6 +23,7 @@ struct amqp_server {
     struct amqp_backlogs *backlogs;
     struct amqp_queues *queues;
     const struct amqp_queue_host *queue_host;  // how links reach `queues`
+    struct rt_budget memory_queues;            // All loops use that of the first server.
     struct amqp_sessions *sessions;
     struct amqp_management *management;
 };

@@ -26,6 +26,8 @@ struct amqp_settings {
     // BACKLOGS
 
     // QUEUES
+    int64_t memory_queue_bytes_max;
+    int64_t memory_queues_bytes;  // of all loops together
 
     // MANAGEMENT
     int64_t management_port;  // -1: none

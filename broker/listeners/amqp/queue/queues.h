@@ -6,9 +6,11 @@
 #include "runtime/loop.h"
 
 void amqp_queues_open(struct amqp_server *server);
-// Ends all queues, and defers `closed` when their operations have completed. Links and topology
-// close afterwards; until then an attachment gets ENDED.
+// Ends all queues. A later attachment gets ENDED.
+void amqp_queues_stop(struct amqp_server *server, struct rt_task *stopped);
+// Waits for the operations of the queues. The links have stopped, and nothing attaches any more.
 void amqp_queues_close(struct amqp_server *server, struct rt_task *closed);
+void amqp_queues_free(struct amqp_server *server);  // also if they were never opened
 
 // Reports each open queue of this loop. `visit` must not send requests.
 typedef void amqp_queue_visit_fn(void *context, const struct amqp_queue_address *address,

@@ -1,0 +1,249 @@
+#include "broker/listeners/amqp/queue/consumers.h"
+
+#include <assert.h>
+
+// THE LINE. It is ordered by priority and turn. As in RabbitMQ, a consumer without room leaves it
+// only when its turn comes. With a single active consumer it is the order of succession instead.
+
+static bool consumer_precedes(const struct amqp_heap_node *a, const struct amqp_heap_node *b) {
+    const struct amqp_queue_consumer *x = rt_container_of(a, struct amqp_queue_consumer, node);
+    const struct amqp_queue_consumer *y = rt_container_of(b, struct amqp_queue_consumer, node);
+    if (x->terms.priority != y->terms.priority) return x->terms.priority > y->terms.priority;
+    return x->turn < y->turn;
+}
+
+static struct amqp_queue_consumer *line_first(const struct amqp_queue *queue) {
+    assert(queue->consumers.line.first);
+    return rt_container_of(queue->consumers.line.first, struct amqp_queue_consumer, node);
+}
+
+static void line_join(struct amqp_queue *queue, struct amqp_queue_consumer *consumer) {
+    if (consumer->is_in_line) return;
+    consumer->is_in_line = true;
+    consumer->turn = ++queue->last_number;
+    amqp_heap_add(&queue->consumers.line, &consumer->node);
+}
+
+static void line_leave(struct amqp_queue *queue, struct amqp_queue_consumer *consumer) {
+    if (consumer->is_in_line) amqp_heap_remove(&queue->consumers.line, &consumer->node);
+    consumer->is_in_line = false;
+}
+
+struct amqp_queue_consumer *amqp_queue_consumers_next(struct amqp_queue *queue) {
+    assert(queue->consumers.with_room);
+    if (queue->consumers.sole) return queue->consumers.sole;
+    struct amqp_queue_consumer *consumer;
+    do {
+        consumer = line_first(queue);
+        line_leave(queue, consumer);
+    } while (!consumer->has_room);
+    line_join(queue, consumer);
+    return consumer;
+}
+
+static bool consumer_is_outranked(const struct amqp_queue *queue,
+                                  const struct amqp_queue_consumer *consumer) {
+    return line_first(queue)->terms.priority > consumer->terms.priority;
+}
+
+static bool consumer_has_room(const struct amqp_queue *queue,
+                              const struct amqp_queue_consumer *consumer) {
+    const struct amqp_consume *terms = &consumer->terms;
+    if (consumer->role != AMQP_ROLE_SUBSCRIBER || !consumer->attachment->on_event) return false;
+    if (terms->is_claim && !consumer->attachment->has_claimed) return false;
+    if (terms->credit.messages <= 0 || terms->credit.bytes <= 0) return false;
+    if (terms->prefetch && consumer->held_count >= terms->prefetch) return false;
+    if (!queue->terms->has_single_active_consumer) return true;
+    return consumer == queue->consumers.sole && !consumer_is_outranked(queue, consumer);
+}
+
+static void room_update(struct amqp_queue *queue, struct amqp_queue_consumer *consumer) {
+    if (consumer->has_room == consumer_has_room(queue, consumer)) return;
+    consumer->has_room = !consumer->has_room;
+    if (!consumer->has_room) {
+        queue->consumers.with_room--;
+        return;
+    }
+    if (queue->consumers.with_room++ == 0)
+        queue->consumers.room_since_ms = amqp_queue_wall_ms(queue);
+    line_join(queue, consumer);
+}
+
+// THE TABLE
+
+void amqp_queue_consumers_init(struct amqp_queue *queue) {
+    queue->consumers.line.precedes = consumer_precedes;
+    rt_list_init(&queue->consumers.applicants);
+}
+
+void amqp_queue_consumers_fini(struct amqp_queue *queue) {
+    struct amqp_queue_consumer *consumer = queue->consumers.by_id;
+    HASH_CLEAR(hh, queue->consumers.by_id);
+    for (struct amqp_queue_consumer *next; consumer; consumer = next) {
+        next = consumer->hh.next;
+        rt_list_remove(&consumer->link);
+        rt_free(consumer);
+    }
+}
+
+struct amqp_queue_consumer *amqp_queue_consumer_find(const struct amqp_queue *queue, uint64_t id) {
+    struct amqp_queue_consumer *consumer;
+    HASH_FIND(hh, queue->consumers.by_id, &id, sizeof(id), consumer);
+    return consumer;
+}
+
+struct amqp_queue_consumer *amqp_queue_consumer_add(struct amqp_attachment *attachment,
+                                                    uint64_t id) {
+    struct amqp_queue_consumer *consumer = RT_NEW(struct amqp_queue_consumer);
+    consumer->id = id;
+    consumer->attachment = attachment;
+    rt_list_init(&consumer->application);
+    rt_list_init(&consumer->held);
+    rt_list_init(&consumer->unclaimed);
+    rt_list_push_back(&attachment->consumers, &consumer->link);
+    HASH_ADD(hh, attachment->queue->consumers.by_id, id, sizeof(id), consumer);
+    return consumer;
+}
+
+void amqp_queue_consumer_review(struct amqp_queue_consumer *consumer) {
+    struct amqp_queue *queue = consumer->attachment->queue;
+    room_update(queue, consumer);
+    if (consumer->role != AMQP_ROLE_HOLDER || consumer->held_count || consumer->open_gets) return;
+    assert(queue->consumers.by_id);
+    HASH_DEL(queue->consumers.by_id, consumer);
+    rt_list_remove(&consumer->link);
+    rt_free(consumer);
+}
+
+// SUBSCRIBING
+
+static void activation_tell(const struct amqp_queue_consumer *consumer) {
+    const struct amqp_queue_event event = {.kind = AMQP_EVENT_ACTIVATED, .consumer = consumer->id};
+    amqp_attachment_tell(consumer->attachment, &event);
+}
+
+// An outranked consumer gets no more messages, and stays active until it has settled all.
+static void active_elect(struct amqp_queue *queue) {
+    struct amqp_queue_consumer *former = queue->consumers.sole;
+    if (former) room_update(queue, former);
+    if (former && (former->held_count || !consumer_is_outranked(queue, former))) return;
+    queue->consumers.sole = line_first(queue);
+    activation_tell(queue->consumers.sole);
+    room_update(queue, queue->consumers.sole);
+}
+
+static bool exclusive_use_forbids(const struct amqp_queue *queue,
+                                  const struct amqp_consume *terms) {
+    if (queue->terms->has_single_active_consumer) return terms->is_exclusive;
+    return queue->consumers.sole || (terms->is_exclusive && queue->consumers.count);
+}
+
+static void application_answer(struct amqp_queue_consumer *consumer,
+                               enum amqp_queue_result result) {
+    rt_list_remove(&consumer->application);
+    consumer->role = result == AMQP_QUEUE_OK ? AMQP_ROLE_SUBSCRIBER : AMQP_ROLE_HOLDER;
+    amqp_asker_answer(amqp_asker_of(consumer->attachment, consumer->serial), result);
+}
+
+static void application_decide(struct amqp_queue *queue, struct amqp_queue_consumer *consumer) {
+    const struct amqp_consume *terms = &consumer->terms;
+    if (exclusive_use_forbids(queue, terms))
+        return application_answer(consumer, AMQP_QUEUE_EXCLUSIVE_USE);
+    application_answer(consumer, AMQP_QUEUE_OK);
+    queue->consumers.count++;
+    queue->consumers.has_had_one = true;
+    line_join(queue, consumer);
+
+    // A consumer that was outranked still says that it was active.
+    struct amqp_queue_consumer *rival = queue->consumers.sole;
+    bool is_active = queue->terms->has_single_active_consumer && terms->was_active &&
+                     (!rival || (queue->grace.end_ns && terms->priority > rival->terms.priority));
+    if (terms->is_exclusive || is_active) queue->consumers.sole = consumer;
+    if (rival) room_update(queue, rival);
+}
+
+void amqp_queue_consumers_admit(struct amqp_queue *queue) {
+    if (queue->grace.end_ns || queue->deletion) return;
+    rt_list_each_safe (node, &queue->consumers.applicants) {
+        struct amqp_queue_consumer *consumer =
+            rt_container_of(node, struct amqp_queue_consumer, application);
+        application_decide(queue, consumer);
+        amqp_queue_consumer_review(consumer);
+    }
+    if (queue->terms->has_single_active_consumer && queue->consumers.count) active_elect(queue);
+}
+
+void amqp_queue_consumer_apply(struct amqp_queue_consumer *consumer,
+                               const struct amqp_queue_request *consume) {
+    struct amqp_queue *queue = consumer->attachment->queue;
+    bool is_single = queue->terms->has_single_active_consumer;
+    consumer->serial = consume->serial;
+    if (consumer->role == AMQP_ROLE_SUBSCRIBER) {  // Its link was broken.
+        consumer->terms.credit = consume->consume.credit;
+        consumer->terms.is_claim = consume->consume.is_claim;
+        application_answer(consumer, AMQP_QUEUE_OK);
+        if (is_single && consumer == queue->consumers.sole) activation_tell(consumer);
+        return;
+    }
+    consumer->terms = consume->consume;
+    if (is_single && !queue->terms->is_quorum) consumer->terms.priority = 0;
+    if (consumer->terms.is_claim || (!queue->grace.end_ns && !queue->deletion))
+        return application_decide(queue, consumer);
+    consumer->role = AMQP_ROLE_APPLICANT;
+    rt_list_remove(&consumer->application);
+    rt_list_push_back(&queue->consumers.applicants, &consumer->application);
+}
+
+void amqp_queue_consumer_cancel(struct amqp_queue_consumer *consumer) {
+    struct amqp_queue *queue = consumer->attachment->queue;
+    if (consumer->role == AMQP_ROLE_APPLICANT) {
+        application_answer(consumer, AMQP_QUEUE_OK);
+    } else if (consumer->role == AMQP_ROLE_SUBSCRIBER) {
+        line_leave(queue, consumer);
+        if (queue->consumers.sole == consumer) queue->consumers.sole = NULL;
+        queue->consumers.count--;
+        queue->used_ns = amqp_queue_now_ns(queue);
+    }
+    consumer->role = AMQP_ROLE_HOLDER;
+}
+
+// HELD MESSAGES
+
+void amqp_queue_consumer_hold(struct amqp_queue_consumer *consumer, struct amqp_taken *taken) {
+    if (taken->place == AMQP_PLACE_HELD) taken->holder->held_count--;
+    amqp_taken_move(consumer->attachment->queue, taken, AMQP_PLACE_HELD);
+    amqp_taken_drop_body(taken);
+    taken->holder = consumer;
+    rt_list_push_back(&consumer->held, &taken->link);
+    consumer->held_count++;
+}
+
+static void held_settle(struct amqp_taken *taken, enum amqp_outcome outcome) {
+    taken->holder->held_count--;
+    amqp_taken_settle(taken->holder->attachment->queue, taken, outcome);
+}
+
+void amqp_queue_consumer_settle(struct amqp_queue_consumer *consumer, struct amqp_message_id id,
+                                enum amqp_outcome outcome) {
+    struct amqp_taken *taken = amqp_taken_find(consumer->attachment->queue, id);
+    if (taken && taken->place == AMQP_PLACE_HELD && taken->holder == consumer)
+        held_settle(taken, outcome);
+}
+
+// The link has lost either the delivery or the requeue of such a message.
+void amqp_queue_consumer_release_unclaimed(struct amqp_queue_consumer *consumer) {
+    rt_list_each_safe (node, &consumer->unclaimed) {
+        struct amqp_taken *taken = rt_container_of(node, struct amqp_taken, link);
+        taken->traits.is_redelivered = true;
+        held_settle(taken, AMQP_OUTCOME_RELEASE);
+    }
+}
+
+void amqp_queue_consumer_close(struct amqp_queue_consumer *consumer) {
+    amqp_queue_consumer_cancel(consumer);
+    amqp_queue_consumer_release_unclaimed(consumer);
+    rt_list_each_safe (node, &consumer->held) {
+        held_settle(rt_container_of(node, struct amqp_taken, link), AMQP_OUTCOME_FAIL);
+    }
+    consumer->open_gets = 0;
+}

@@ -1,0 +1,58 @@
+// The consumers of a queue, the messages that they hold, and the choice of the next one to serve.
+#ifndef GEMINGA_BROKER_LISTENERS_AMQP_QUEUE_CONSUMERS_H
+#define GEMINGA_BROKER_LISTENERS_AMQP_QUEUE_CONSUMERS_H
+
+#include "broker/listeners/amqp/queue/taken.h"
+
+enum amqp_role {
+    AMQP_ROLE_HOLDER,     // It was cancelled or stands for gets, and ends with its last message.
+    AMQP_ROLE_APPLICANT,  // Its CONSUME waits for the end of the grace time or of a deletion.
+    AMQP_ROLE_SUBSCRIBER
+};
+
+struct amqp_queue_consumer {
+    uint64_t id;
+    UT_hash_handle hh;
+    struct amqp_attachment *attachment;
+    struct rt_list link;  // in the attachment
+    enum amqp_role role;
+    struct amqp_consume terms;  // with the credit that is left
+    struct rt_list application;
+    uint64_t serial;  // of an applicant's request
+
+    struct rt_list held;       // in the order of delivery
+    struct rt_list unclaimed;  // held since an earlier attachment
+    uint64_t held_count;       // of both lists
+    uint32_t open_gets;
+
+    struct amqp_heap_node node;
+    uint64_t turn;
+    bool is_in_line, has_room;
+    bool is_back;  // The grace time does not wait for it any longer.
+};
+
+void amqp_queue_consumers_init(struct amqp_queue *queue);
+void amqp_queue_consumers_fini(struct amqp_queue *queue);  // requeues nothing
+// Decides about applicants and the single active consumer, unless they have to wait.
+void amqp_queue_consumers_admit(struct amqp_queue *queue);
+// Returns the consumer whose turn it is, and ends that turn. Some consumer has room.
+struct amqp_queue_consumer *amqp_queue_consumers_next(struct amqp_queue *queue);
+
+struct amqp_queue_consumer *amqp_queue_consumer_find(const struct amqp_queue *queue, uint64_t id);
+struct amqp_queue_consumer *amqp_queue_consumer_add(struct amqp_attachment *attachment,
+                                                    uint64_t id);
+// The caller reviews a consumer after it has changed it or used the functions below. This frees a
+// holder without messages.
+void amqp_queue_consumer_review(struct amqp_queue_consumer *consumer);
+
+void amqp_queue_consumer_apply(struct amqp_queue_consumer *consumer,
+                               const struct amqp_queue_request *consume);
+void amqp_queue_consumer_cancel(struct amqp_queue_consumer *consumer);
+void amqp_queue_consumer_close(struct amqp_queue_consumer *consumer);  // cancels and requeues
+void amqp_queue_consumer_hold(struct amqp_queue_consumer *consumer, struct amqp_taken *taken);
+// Ignores a message that the consumer does not hold.
+void amqp_queue_consumer_settle(struct amqp_queue_consumer *consumer, struct amqp_message_id id,
+                                enum amqp_outcome outcome);
+void amqp_queue_consumer_release_unclaimed(struct amqp_queue_consumer *consumer);
+
+#endif

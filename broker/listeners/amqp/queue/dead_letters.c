@@ -1,0 +1,275 @@
+#include "broker/listeners/amqp/queue/dead_letters.h"
+
+#include <stdlib.h>
+
+#include "broker/listeners/amqp/core/names.h"
+#include "broker/listeners/amqp/link/links.h"
+#include "broker/listeners/amqp/topology/route.h"
+
+enum {
+    LETTERS_MAX = 512,  // under way
+    LETTER_BYTES_MAX = 4 << 20,
+    // Refused publishes cannot wait in the backlog, so they may exceed the limits above.
+    REFUSED_BYTES_MAX = 16 << 20,
+    RETRY_MS = 1000,
+    // So many failed messages are tried in each round, and two more for each success among them.
+    RETRY_PROBES = 32,
+    WARNING_INTERVAL_S = 60
+};
+
+// The queues that have stored a dead message.
+struct amqp_copies {
+    size_t count;
+    uint64_t queues[];  // ids, ascending between two attempts
+};
+
+// One attempt.
+struct letter {
+    struct rt_list link;
+    struct amqp_dead_letters *letters;
+    struct amqp_taken *taken;            // NULL for a refused publish
+    const struct amqp_message *refused;  // NULL for a taken message
+    uint64_t number;
+    size_t size, answers_missing;
+    bool is_retry, has_failed;
+};
+
+struct amqp_dead_letters {
+    struct amqp_queue *queue;
+    struct rt_list unrouted;  // struct letter
+    struct rt_list failed;    // struct amqp_taken
+    size_t count, bytes;      // of all letters
+    uint64_t last_number, ended_total;
+    struct amqp_vhost_sync sync;
+    uint64_t syncing_number, synced_number;  // the last letter before a sync; equal if none runs
+    uint64_t sync_retry_ns, retry_ns, warning_ns;
+};
+
+static void on_synced(struct amqp_vhost_sync *sync, rt_err err) {
+    struct amqp_dead_letters *letters = rt_container_of(sync, struct amqp_dead_letters, sync);
+    if (err) {
+        letters->syncing_number = letters->synced_number;
+        letters->sync_retry_ns = amqp_queue_now_ns(letters->queue) + RETRY_MS * RT_NS_PER_MS;
+    }
+    letters->synced_number = letters->syncing_number;
+    amqp_queue_wake(letters->queue);
+}
+
+static void sync_request(struct amqp_dead_letters *letters) {
+    if (!amqp_queue_await(letters->queue, letters->sync_retry_ns)) return;
+    letters->syncing_number = letters->last_number;
+    amqp_vhost_sync_start(&letters->sync, letters->queue->hold.vhost);
+}
+
+static struct amqp_dead_letters *letters_of(struct amqp_queue *queue) {
+    if (queue->dead_letters) return queue->dead_letters;
+    struct amqp_dead_letters *letters = queue->dead_letters = RT_NEW(struct amqp_dead_letters);
+    letters->queue = queue;
+    letters->sync.done = on_synced;
+    rt_list_init(&letters->unrouted);
+    rt_list_init(&letters->failed);
+    return letters;
+}
+
+static bool window_has_room(const struct amqp_dead_letters *letters) {
+    return letters->count < LETTERS_MAX && letters->bytes < LETTER_BYTES_MAX;
+}
+
+// COPIES
+
+static int ids_compare(const void *a, const void *b) {
+    uint64_t x = *(const uint64_t *)a, y = *(const uint64_t *)b;
+    return (x > y) - (x < y);
+}
+
+static void copies_reserve(struct amqp_taken *taken, size_t more) {
+    size_t count = taken->copies ? taken->copies->count : 0;
+    taken->copies =
+        rt_realloc(taken->copies, sizeof(struct amqp_copies) + (count + more) * sizeof(uint64_t));
+    taken->copies->count = count;
+}
+
+static bool copies_include(const struct amqp_copies *copies, uint64_t queue) {
+    return bsearch(&queue, copies->queues, copies->count, sizeof(queue), ids_compare) != NULL;
+}
+
+// FAILURES
+
+static void failed_retry(struct amqp_dead_letters *letters, unsigned count) {
+    for (; count && !rt_list_is_empty(&letters->failed); count--) {
+        rt_list_push_back(&letters->queue->taken.unsent, rt_list_pop_front(&letters->failed));
+        letters->queue->taken.unsent_total++;
+    }
+}
+
+static void failed_add(struct amqp_dead_letters *letters, struct amqp_taken *taken) {
+    const struct amqp_queue *queue = letters->queue;
+    const struct amqp_queue_address *address = &queue->definition->address;
+    uint64_t now_ns = amqp_queue_now_ns(queue);
+    qsort(taken->copies->queues, taken->copies->count, sizeof(uint64_t), ids_compare);
+    if (rt_list_is_empty(&letters->failed)) letters->retry_ns = now_ns + RETRY_MS * RT_NS_PER_MS;
+    rt_list_push_back(&letters->failed, &taken->link);
+
+    if (now_ns < letters->warning_ns) return;
+    letters->warning_ns = now_ns + WARNING_INTERVAL_S * RT_NS_PER_S;
+    if (!rt_log_allows(&queue->server->queues->log_limit, "amqp")) return;
+    rt_log_warn("amqp",
+                "dead letters wait for a full or unreachable target namespace=%.*s queue=%.*s",
+                AMQP_TEXT(address->space), AMQP_TEXT(address->name));
+}
+
+// LETTERS
+
+static struct letter *letter_new(struct amqp_dead_letters *letters, size_t size) {
+    struct letter *letter = RT_NEW(struct letter);
+    letter->letters = letters;
+    letter->number = ++letters->last_number;
+    letter->size = size;
+    letters->count++;
+    letters->bytes += size;
+    rt_list_push_back(&letters->unrouted, &letter->link);
+    return letter;
+}
+
+static void letter_end(struct letter *letter) {
+    struct amqp_dead_letters *letters = letter->letters;
+    if (letter->taken && letters->queue->state == AMQP_STATE_OPEN) {
+        letters->ended_total++;
+        if (letter->has_failed) {
+            failed_add(letters, letter->taken);
+        } else {
+            amqp_taken_ack(letters->queue, letter->taken);
+            if (letter->is_retry) failed_retry(letters, 2);
+        }
+    }
+    letters->count--;
+    letters->bytes -= letter->size;
+    amqp_message_drop(letter->refused);
+    rt_free(letter);
+    amqp_queue_wake(letters->queue);
+}
+
+static void on_copy_answered(void *context, uint64_t target,
+                             const struct amqp_queue_event *answer) {
+    struct letter *letter = context;
+    if (answer->result != AMQP_QUEUE_OK && answer->result != AMQP_QUEUE_DELETED) {
+        letter->has_failed = true;
+    } else if (letter->taken && letter->letters->queue->state == AMQP_STATE_OPEN) {
+        struct amqp_copies *copies = letter->taken->copies;
+        copies->queues[copies->count++] = target;
+    }
+    if (--letter->answers_missing == 0) letter_end(letter);
+}
+
+static void copy_publish(struct letter *letter, const struct amqp_message *message,
+                         const struct amqp_route_target *target) {
+    struct amqp_server *server = letter->letters->queue->server;
+    const struct amqp_destination destination = amqp_destination_of(target->queue);
+    if (amqp_message_would_cycle(message, destination.address.name)) return;
+    if (letter->taken && copies_include(letter->taken->copies, destination.address.id)) return;
+
+    const struct amqp_message *delayed = NULL;
+    if (target->delay_ms) {
+        struct amqp_message draft = *message;
+        draft.deliver_at_ms = message->published_ms + target->delay_ms;
+        message = delayed = amqp_message_new(rt_loop_slabs(server->loop), &draft);
+    }
+    letter->answers_missing++;
+    amqp_link_publish(server, &destination, message,
+                      (struct amqp_completion){on_copy_answered, letter, destination.address.id});
+    amqp_message_drop(delayed);
+}
+
+static const struct amqp_message *letter_compose(const struct letter *letter) {
+    const struct amqp_queue *queue = letter->letters->queue;
+    const struct amqp_death death = {.reason =
+                                         letter->taken ? letter->taken->reason : AMQP_DEATH_MAXLEN,
+                                     .queue = queue->definition->address.name,
+                                     .exchange = queue->terms->dead_letter_exchange,
+                                     .routing_key = queue->terms->dead_letter_key,
+                                     .has_routing_key = queue->terms->has_dead_letter_key,
+                                     .now_ms = amqp_queue_wall_ms(queue)};
+    return amqp_message_dead_letter(rt_loop_slabs(queue->server->loop),
+                                    letter->taken ? letter->taken->message : letter->refused,
+                                    &death);
+}
+
+// Publishes the copies, if there are any. False: the letter waits for its body or for a sync.
+static bool letter_route(struct letter *letter) {
+    struct amqp_dead_letters *letters = letter->letters;
+    struct amqp_taken *taken = letter->taken;
+    if (!letters->queue->terms->has_dead_letter_exchange) return true;
+    if (taken && !taken->message) return taken->is_missing;
+    if (letters->syncing_number != letters->synced_number) return false;
+
+    const struct amqp_message *message = letter_compose(letter);
+    struct amqp_route route = amqp_route_message(letters->queue->hold.vhost, message);
+    bool is_final = letter->number <= letters->synced_number || (route.count && !route.needs_sync);
+    if (is_final) {
+        if (taken) copies_reserve(taken, route.count);
+        for (size_t i = 0; i < route.count; i++) copy_publish(letter, message, &route.targets[i]);
+        if (taken) amqp_taken_drop_body(taken);
+    } else {
+        sync_request(letters);
+    }
+    amqp_message_drop(message);
+    return is_final;
+}
+
+void amqp_dead_letters_send(struct amqp_queue *queue) {
+    if (!queue->taken.dead && !queue->dead_letters) return;
+    struct amqp_dead_letters *letters = letters_of(queue);
+    if (!rt_list_is_empty(&letters->failed) && amqp_queue_await(queue, letters->retry_ns)) {
+        letters->retry_ns = amqp_queue_now_ns(queue) + RETRY_MS * RT_NS_PER_MS;
+        failed_retry(letters, RETRY_PROBES);
+    }
+    while (window_has_room(letters) && !rt_list_is_empty(&queue->taken.unsent)) {
+        struct amqp_taken *taken =
+            rt_container_of(rt_list_pop_front(&queue->taken.unsent), struct amqp_taken, link);
+        struct letter *letter = letter_new(letters, taken->traits.size);
+        letter->taken = taken;
+        letter->is_retry = taken->copies != NULL;
+        amqp_taken_fetch(queue, taken);
+    }
+    rt_list_each_safe (node, &letters->unrouted) {
+        struct letter *letter = rt_container_of(node, struct letter, link);
+        if (!letter_route(letter)) break;
+        rt_list_remove(node);
+        if (!letter->answers_missing) letter_end(letter);
+    }
+}
+
+bool amqp_dead_letters_have_room(const struct amqp_queue *queue) {
+    return rt_list_is_empty(&queue->taken.unsent) &&
+           (!queue->dead_letters || window_has_room(queue->dead_letters));
+}
+
+bool amqp_dead_letters_add_refused(struct amqp_queue *queue, const struct amqp_message *message) {
+    struct amqp_dead_letters *letters = letters_of(queue);
+    if (letters->bytes >= REFUSED_BYTES_MAX) return false;
+    letter_new(letters, amqp_message_footprint(message))->refused =
+        amqp_message_compact(rt_loop_slabs(queue->server->loop), message);
+    queue->totals.overflowed++;
+    amqp_dead_letters_send(queue);
+    return true;
+}
+
+bool amqp_dead_letters_have_reached(const struct amqp_queue *queue, uint64_t total) {
+    return total <= (queue->dead_letters ? queue->dead_letters->ended_total : 0);
+}
+
+void amqp_dead_letters_stop(struct amqp_queue *queue) {
+    struct amqp_dead_letters *letters = queue->dead_letters;
+    if (!letters) return;
+    amqp_vhost_sync_abandon(&letters->sync);
+    rt_list_each_safe (node, &letters->unrouted)
+        letter_end(rt_container_of(node, struct letter, link));
+    rt_list_init(&letters->unrouted);
+}
+
+bool amqp_dead_letters_free(struct amqp_queue *queue) {
+    if (queue->dead_letters && queue->dead_letters->count) return false;
+    rt_free(queue->dead_letters);
+    queue->dead_letters = NULL;
+    return true;
+}

@@ -1,0 +1,21 @@
+// Publishes dead messages to the dead-letter exchange, in the order of their deaths. A message is
+// acknowledged when each target has stored its copy or is gone. If a target refuses it or does not
+// answer, the message waits aside and is sent again later, to the targets that still lack it.
+#ifndef GEMINGA_BROKER_LISTENERS_AMQP_QUEUE_DEAD_LETTERS_H
+#define GEMINGA_BROKER_LISTENERS_AMQP_QUEUE_DEAD_LETTERS_H
+
+#include "broker/listeners/amqp/queue/taken.h"
+
+void amqp_dead_letters_send(struct amqp_queue *queue);
+// Whether one more message would be sent at once, so that its body is worth keeping.
+bool amqp_dead_letters_have_room(const struct amqp_queue *queue);
+// Makes one attempt for a publish that the queue has refused. False: too many are under way.
+bool amqp_dead_letters_add_refused(struct amqp_queue *queue, const struct amqp_message *message);
+// Whether as many attempts have ended as `taken.unsent_total` once counted.
+bool amqp_dead_letters_have_reached(const struct amqp_queue *queue, uint64_t total);
+
+void amqp_dead_letters_stop(struct amqp_queue *queue);
+// Returns false while answers are missing; each of them wakes the queue.
+bool amqp_dead_letters_free(struct amqp_queue *queue);
+
+#endif

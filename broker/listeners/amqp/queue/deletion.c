@@ -1,0 +1,122 @@
+#include "broker/listeners/amqp/queue/deletion.h"
+
+#include "broker/listeners/amqp/queue/dead_letters.h"
+#include "broker/listeners/amqp/topology/change.h"
+
+enum { DEAD_LETTERS_PATIENCE_MS = 5000, RETRY_MS = 1000 };
+
+struct waiter {
+    struct rt_list link;
+    struct amqp_asker asker;
+    bool is_cancel;  // It has succeeded even if the deletion fails.
+};
+
+struct amqp_deletion {
+    struct amqp_queue *queue;
+    struct rt_list waiters;
+    uint32_t messages;
+    uint64_t dead_total, patience_end_ns;
+    struct amqp_change change;
+    bool is_removing_record;
+};
+
+static void deletion_finish(struct amqp_queue *queue, enum amqp_queue_result result) {
+    struct amqp_deletion *deletion = queue->deletion;
+    rt_list_each_safe (node, &deletion->waiters) {
+        struct waiter *waiter = rt_container_of(node, struct waiter, link);
+        const struct amqp_queue_event answer = {
+            .result = waiter->is_cancel ? AMQP_QUEUE_OK : result, .messages = deletion->messages};
+        if (result == AMQP_QUEUE_MOVED) waiter->asker.serial = 0;
+        amqp_asker_answer_with(waiter->asker, answer);
+        rt_free(waiter);
+    }
+    amqp_change_abandon(&deletion->change);
+    rt_free(deletion);
+    queue->deletion = NULL;
+}
+
+static void on_record_removed(struct amqp_change *change) {
+    struct amqp_deletion *deletion = rt_container_of(change, struct amqp_deletion, change);
+    struct amqp_queue *queue = deletion->queue;
+    deletion->is_removing_record = false;
+    if (!change->error.code) {
+        queue->is_record_gone = true;
+        amqp_queue_end(queue, AMQP_QUEUE_DELETED);
+    } else if (queue->state == AMQP_STATE_OPEN) {
+        queue->spared_until_ns = amqp_queue_now_ns(queue) + RETRY_MS * RT_NS_PER_MS;
+        deletion_finish(queue, AMQP_QUEUE_FAILED);
+    }
+    amqp_queue_wake(queue);
+}
+
+static void deletion_begin(struct amqp_queue *queue) {
+    if (queue->deletion) return;
+    struct amqp_deletion *deletion = queue->deletion = RT_NEW(struct amqp_deletion);
+    deletion->queue = queue;
+    deletion->messages = amqp_count_for_client(amqp_queue_counts(queue).ready);
+    deletion->dead_total = queue->taken.unsent_total;
+    deletion->patience_end_ns = amqp_queue_now_ns(queue) + DEAD_LETTERS_PATIENCE_MS * RT_NS_PER_MS;
+    deletion->change.done = on_record_removed;
+    rt_list_init(&deletion->waiters);
+}
+
+static void deletion_join(struct amqp_queue *queue, struct amqp_asker asker, bool is_cancel) {
+    struct waiter *waiter = rt_alloc(sizeof(*waiter));
+    *waiter = (struct waiter){.asker = asker, .is_cancel = is_cancel};
+    deletion_begin(queue);
+    rt_list_push_back(&queue->deletion->waiters, &waiter->link);
+}
+
+static bool queue_is_unused(const struct amqp_queue *queue) {
+    return !queue->consumers.count && !queue->grace.end_ns;
+}
+
+static bool queue_is_abandoned(const struct amqp_queue *queue) {
+    return queue->definition->is_auto_delete && queue->consumers.has_had_one &&
+           queue_is_unused(queue);
+}
+
+static bool queue_has_expired(struct amqp_queue *queue) {
+    uint64_t expires_ms = queue->terms->expires_ms;
+    return expires_ms <= AMQP_EXPIRATION_MS_MAX && queue_is_unused(queue) &&
+           rt_list_is_empty(&queue->gets) &&
+           amqp_queue_await(queue, queue->used_ns + expires_ms * RT_NS_PER_MS);
+}
+
+void amqp_deletion_request(struct amqp_queue *queue, struct amqp_asker asker) {
+    deletion_join(queue, asker, false);
+}
+
+void amqp_deletion_follow_cancel(struct amqp_queue *queue, struct amqp_asker asker) {
+    if (queue_is_abandoned(queue))
+        deletion_join(queue, asker, true);
+    else
+        amqp_asker_answer(asker, AMQP_QUEUE_OK);
+}
+
+void amqp_deletion_check(struct amqp_queue *queue) {
+    if ((queue_is_abandoned(queue) || queue_has_expired(queue)) &&
+        amqp_queue_await(queue, queue->spared_until_ns))
+        deletion_begin(queue);
+
+    struct amqp_deletion *deletion = queue->deletion;
+    if (!deletion || deletion->is_removing_record) return;
+    if (!amqp_dead_letters_have_reached(queue, deletion->dead_total) &&
+        !amqp_queue_await(queue, deletion->patience_end_ns))
+        return;
+    const struct amqp_change_request request = {.action = AMQP_DELETE_QUEUE,
+                                                .name = queue->definition->address.name,
+                                                .queue_id = queue->id};
+    deletion->is_removing_record = true;
+    if (amqp_change_start(&deletion->change, queue->hold.vhost, &request))
+        on_record_removed(&deletion->change);
+}
+
+bool amqp_deletion_is_removing_record(const struct amqp_queue *queue) {
+    return queue->deletion && queue->deletion->is_removing_record;
+}
+
+void amqp_deletion_fini(struct amqp_queue *queue) {
+    if (!queue->deletion) return;
+    deletion_finish(queue, queue->end == AMQP_QUEUE_DELETED ? AMQP_QUEUE_OK : AMQP_QUEUE_MOVED);
+}

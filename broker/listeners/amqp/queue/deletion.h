@@ -1,0 +1,18 @@
+// Deleting a queue: on request, after its last consumer, or by x-expires. The queue pauses, lets
+// its dead letters leave, and removes its record. If that fails, it goes on as before.
+#ifndef GEMINGA_BROKER_LISTENERS_AMQP_QUEUE_DELETION_H
+#define GEMINGA_BROKER_LISTENERS_AMQP_QUEUE_DELETION_H
+
+#include "broker/listeners/amqp/queue/queue.h"
+
+// Begins the deletion unless it is under way. The asker is answered at its end.
+void amqp_deletion_request(struct amqp_queue *queue, struct amqp_asker asker);
+// Answers a CANCEL or CLOSE, after the auto-delete that it may cause.
+void amqp_deletion_follow_cancel(struct amqp_queue *queue, struct amqp_asker asker);
+// Begins a deletion that is due, and goes on with one that is under way.
+void amqp_deletion_check(struct amqp_queue *queue);
+bool amqp_deletion_is_removing_record(const struct amqp_queue *queue);
+// Answers if the queue was deleted. Otherwise the links repeat their requests at the next owner.
+void amqp_deletion_fini(struct amqp_queue *queue);
+
+#endif

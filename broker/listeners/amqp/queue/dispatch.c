@@ -1,0 +1,154 @@
+#include "broker/listeners/amqp/queue/dispatch.h"
+
+#include "broker/listeners/amqp/queue/consumers.h"
+#include "broker/listeners/amqp/queue/dead_letters.h"
+#include "broker/listeners/amqp/queue/head.h"
+#include "broker/listeners/amqp/queue/inquiries.h"
+
+enum {
+    STEPS_MAX = 1024,  // in one turn
+    // Storing and reading a message may take so long without making it expire for a consumer that
+    // was waiting for it. This is what gives a TTL of 0 its meaning.
+    STORAGE_ALLOWANCE_MS = 2000,
+    DEAD_MAX = 100000,  // With so many dead letters waiting, no more messages die at the head.
+    FRAMING_BYTES = 64  // of a delivery, roughly
+};
+
+enum step { STEP_DONE, STEP_CALM, STEP_BLOCKED };
+
+// DEATHS
+
+static uint64_t expiry_ms_of(const struct amqp_queue *queue, const struct amqp_traits *traits) {
+    uint64_t ttl_ms = queue->terms->message_ttl_ms;
+    if (traits->expiration_ms < ttl_ms) ttl_ms = traits->expiration_ms;
+    return ttl_ms > AMQP_NEVER - traits->ready_ms ? AMQP_NEVER : traits->ready_ms + ttl_ms;
+}
+
+// Whether consumers have had room for this new message ever since `time_ms`.
+static bool head_is_awaited(const struct amqp_queue *queue, const struct amqp_head *head,
+                            uint64_t time_ms) {
+    return !head->returned && queue->consumers.with_room &&
+           queue->consumers.room_since_ms <= time_ms;
+}
+
+static bool head_has_expired(const struct amqp_queue *queue, const struct amqp_head *head,
+                             uint64_t now_ms) {
+    uint64_t expiry_ms = expiry_ms_of(queue, &head->traits);
+    if (expiry_ms > now_ms) return false;
+    return now_ms - expiry_ms > STORAGE_ALLOWANCE_MS || !head_is_awaited(queue, head, expiry_ms);
+}
+
+static bool head_overflows(const struct amqp_queue *queue, const struct amqp_head *head) {
+    const struct amqp_queue_terms *terms = queue->terms;
+    if (terms->length_max == AMQP_NO_LIMIT && terms->bytes_max == AMQP_NO_LIMIT) return false;
+    if (terms->overflow != AMQP_OVERFLOW_DROP_HEAD || queue->taken.dead >= DEAD_MAX) return false;
+    if (head_is_awaited(queue, head, head->traits.ready_ms)) return false;
+    struct amqp_backlog_counts counts = amqp_queue_counts(queue);
+    return counts.ready > terms->length_max || counts.ready_bytes > terms->bytes_max;
+}
+
+// Messages die only as fast as their copies are stored, unless a client waits behind them.
+static enum step head_kill(struct amqp_queue *queue, const struct amqp_head *head,
+                           enum amqp_death_reason reason) {
+    bool has_room = amqp_dead_letters_have_room(queue);
+    bool is_in_the_way = queue->consumers.with_room || !rt_list_is_empty(&queue->gets);
+    if (queue->taken.dead >= DEAD_MAX || (!has_room && !is_in_the_way)) return STEP_BLOCKED;
+    struct amqp_taken *taken = amqp_head_take(queue, head);
+    if (!has_room) amqp_taken_drop_body(taken);
+    amqp_taken_kill(queue, taken, reason);
+    amqp_dead_letters_send(queue);
+    return STEP_DONE;
+}
+
+// DELIVERIES
+
+static void head_deliver(struct amqp_queue *queue, const struct amqp_head *head,
+                         struct amqp_queue_consumer *consumer, const struct amqp_inquiry *get) {
+    struct amqp_taken *taken = amqp_head_take(queue, head);
+    const struct amqp_message *message = taken->message;
+    size_t cost = FRAMING_BYTES + message->exchange.size + message->routing_key.size +
+                  message->properties.size + message->deaths.size + message->body.size;
+    struct amqp_queue_event event = {.kind = AMQP_EVENT_DELIVERY,
+                                     .consumer = consumer->id,
+                                     .delivery = {.id = head->traits.id,
+                                                  .message = message,
+                                                  .cost = (uint32_t)cost,
+                                                  .delivery_count = head->traits.failures,
+                                                  .is_redelivered = head->traits.is_redelivered}};
+    amqp_taken_move(queue, taken, AMQP_PLACE_NONE);
+    if (get) {
+        event.serial = get->asker.serial;
+        event.messages = amqp_count_for_client(amqp_queue_counts(queue).ready);
+        consumer->open_gets--;
+        queue->totals.gotten++;
+    } else {
+        consumer->terms.credit.messages--;
+        consumer->terms.credit.bytes -= event.delivery.cost;
+        queue->totals.delivered++;
+    }
+    queue->totals.redelivered += head->traits.is_redelivered;
+    amqp_attachment_tell(consumer->attachment, &event);
+    amqp_queue_consumer_hold(consumer, taken);
+    amqp_queue_consumer_review(consumer);
+}
+
+// `head` is NULL if the queue is empty. The get's channel may have closed, or its link broken.
+static void get_serve(struct amqp_queue *queue, struct amqp_inquiry *get,
+                      const struct amqp_head *head) {
+    struct amqp_queue_consumer *consumer = amqp_queue_consumer_find(queue, get->request.consumer);
+    bool is_open = consumer && consumer->open_gets && consumer->attachment == get->asker.attachment;
+    if (is_open && head && consumer->attachment->on_event) {
+        head_deliver(queue, head, consumer, get);
+        return amqp_inquiry_forget(get);
+    }
+    if (is_open) {
+        consumer->open_gets--;
+        amqp_queue_consumer_review(consumer);
+    }
+    amqp_inquiry_answer(get, (struct amqp_queue_event){.result = AMQP_QUEUE_EMPTY});
+}
+
+static enum step dispatch_step(struct amqp_queue *queue, uint64_t now_ms) {
+    struct amqp_inquiry *get = rt_list_is_empty(&queue->gets)
+                                   ? NULL
+                                   : rt_container_of(queue->gets.next, struct amqp_inquiry, link);
+    bool is_wanted = get || queue->consumers.with_room;
+    struct amqp_head head;
+    enum amqp_head_state state = amqp_head_find(queue, is_wanted, &head);
+    if (state == AMQP_HEAD_UNREAD) return STEP_BLOCKED;
+    if (state == AMQP_HEAD_NONE) {
+        if (!get) return STEP_CALM;
+        get_serve(queue, get, NULL);
+        return STEP_DONE;
+    }
+
+    if (head.traits.failures > queue->terms->delivery_limit)
+        return head_kill(queue, &head, AMQP_DEATH_DELIVERY_LIMIT);
+    if (head_has_expired(queue, &head, now_ms)) return head_kill(queue, &head, AMQP_DEATH_EXPIRED);
+    if (head_overflows(queue, &head)) return head_kill(queue, &head, AMQP_DEATH_MAXLEN);
+    if (!is_wanted) {
+        uint64_t expiry_ms = expiry_ms_of(queue, &head.traits);
+        if (expiry_ms != AMQP_NEVER) amqp_queue_wake_after(queue, expiry_ms - now_ms);
+        return STEP_CALM;
+    }
+
+    if (!head.message) return STEP_BLOCKED;
+    if (get && (!queue->consumers.with_room || get->patience_end_ns <= amqp_queue_now_ns(queue)))
+        get_serve(queue, get, &head);
+    else
+        head_deliver(queue, &head, amqp_queue_consumers_next(queue), NULL);
+    return STEP_DONE;
+}
+
+bool amqp_queue_dispatch(struct amqp_queue *queue) {
+    // After an orderly move the claims, which change the counts, are only a moment away.
+    if (queue->grace.end_ns) return queue->grace.missing > queue->grace.noted.holders;
+    if (amqp_queue_is_paused(queue)) return !queue->is_purging;
+    uint64_t now_ms = amqp_queue_wall_ms(queue);
+    for (unsigned i = 0; i < STEPS_MAX; i++) {
+        enum step step = dispatch_step(queue, now_ms);
+        if (step != STEP_DONE) return step == STEP_CALM;
+    }
+    amqp_queue_wake(queue);
+    return false;
+}

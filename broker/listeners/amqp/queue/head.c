@@ -1,0 +1,63 @@
+#include "broker/listeners/amqp/queue/head.h"
+
+enum { PREFETCHED_MAX = 64, PREFETCHED_BYTES_MAX = 1 << 20 };
+
+static void returned_prefetch(struct amqp_queue *queue, struct amqp_taken *taken) {
+    amqp_taken_move(queue, taken, AMQP_PLACE_PREFETCHED);
+    amqp_taken_fetch(queue, taken);
+}
+
+// Waits until half of the bodies are used, so that the backlog gets its reads in batches.
+static void prefetched_refill(struct amqp_queue *queue) {
+    if (queue->taken.prefetched.count > PREFETCHED_MAX / 2) return;
+    while (queue->taken.returned.count && queue->taken.prefetched.count < PREFETCHED_MAX &&
+           queue->taken.prefetched_bytes < PREFETCHED_BYTES_MAX)
+        returned_prefetch(queue, amqp_taken_first(&queue->taken.returned));
+}
+
+static struct amqp_taken *returned_first(struct amqp_queue *queue, bool wants_bodies) {
+    const struct amqp_heap *returned = &queue->taken.returned;
+    const struct amqp_heap *prefetched = &queue->taken.prefetched;
+    if (wants_bodies) prefetched_refill(queue);
+    while (returned->count || prefetched->count) {
+        bool is_prefetched =
+            !returned->count ||
+            (prefetched->count && returned->precedes(prefetched->first, returned->first));
+        struct amqp_taken *first = amqp_taken_first(is_prefetched ? prefetched : returned);
+        if (first->is_missing)
+            amqp_taken_ack(queue, first);
+        else if (!is_prefetched && (wants_bodies || first->is_unread))
+            returned_prefetch(queue, first);
+        else
+            return first;
+    }
+    return NULL;
+}
+
+enum amqp_head_state amqp_head_find(struct amqp_queue *queue, bool wants_bodies,
+                                    struct amqp_head *head) {
+    struct amqp_backlog *backlog = queue->backlog;
+    struct amqp_taken *returned = returned_first(queue, wants_bodies);
+    if (returned && returned->is_unread) return AMQP_HEAD_UNREAD;
+    bool is_returned_first = returned && queue->terms->is_quorum;
+
+    const struct amqp_backlog_item *item = backlog->kind->peek(backlog);
+    if (item && !is_returned_first) {
+        *head = (struct amqp_head){.traits = amqp_traits_of(queue, item), .message = item->message};
+        if (!returned || amqp_traits_precede(&head->traits, &returned->traits))
+            return AMQP_HEAD_FOUND;
+    } else if (!is_returned_first && backlog->kind->counts(backlog).ready) {
+        return AMQP_HEAD_UNREAD;
+    }
+    if (!returned) return AMQP_HEAD_NONE;
+    *head = (struct amqp_head){returned->traits, returned, returned->message};
+    return AMQP_HEAD_FOUND;
+}
+
+struct amqp_taken *amqp_head_take(struct amqp_queue *queue, const struct amqp_head *head) {
+    if (head->returned) return head->returned;
+    struct amqp_taken *taken = amqp_taken_add(queue, &head->traits);
+    taken->message = amqp_message_hold(head->message);
+    queue->backlog->kind->take(queue->backlog);
+    return taken;
+}

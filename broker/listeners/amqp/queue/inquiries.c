@@ -1,0 +1,132 @@
+#include "broker/listeners/amqp/queue/inquiries.h"
+
+#include "broker/listeners/amqp/queue/consumers.h"
+#include "broker/listeners/amqp/queue/dead_letters.h"
+#include "broker/listeners/amqp/queue/deletion.h"
+
+enum { PATIENCE_MS = 1000 };
+
+void amqp_inquiry_add(struct amqp_attachment *attachment,
+                      const struct amqp_queue_request *request) {
+    struct amqp_queue *queue = attachment->queue;
+    struct amqp_inquiry *inquiry = rt_alloc(sizeof(*inquiry));
+    uint64_t now_ns = amqp_queue_now_ns(queue);
+    *inquiry = (struct amqp_inquiry){.queue = queue,
+                                     .asker = amqp_asker_of(attachment, request->serial),
+                                     .request = *request,
+                                     .patience_end_ns = now_ns + PATIENCE_MS * RT_NS_PER_MS,
+                                     .dead_total = queue->taken.unsent_total};
+    bool is_get = request->kind == AMQP_REQUEST_GET;
+    if (is_get || request->kind == AMQP_REQUEST_DECLARE) queue->used_ns = now_ns;
+    rt_list_push_back(is_get ? &queue->gets : &queue->inquiries, &inquiry->link);
+}
+
+void amqp_inquiry_answer(struct amqp_inquiry *inquiry, struct amqp_queue_event answer) {
+    amqp_asker_answer_with(inquiry->asker, answer);
+    rt_list_remove(&inquiry->link);
+    rt_free(inquiry);
+}
+
+void amqp_inquiry_forget(struct amqp_inquiry *inquiry) {
+    amqp_attachment_drop(inquiry->asker.attachment);
+    rt_list_remove(&inquiry->link);
+    rt_free(inquiry);
+}
+
+struct amqp_queue_figures amqp_queue_figures_of(const struct amqp_queue *queue) {
+    struct amqp_backlog_counts counts = amqp_queue_counts(queue);
+    struct amqp_queue_figures figures = queue->totals;
+    figures.ready = counts.ready;
+    figures.ready_bytes = counts.ready_bytes;
+    figures.delayed = counts.delayed;
+    figures.unacked = queue->taken.held;
+    figures.unacked_bytes = queue->taken.held_bytes;
+    figures.dead_waiting = queue->taken.dead;
+    figures.consumers = queue->consumers.count;
+    figures.active_consumer = queue->consumers.sole ? queue->consumers.sole->id : 0;
+    return figures;
+}
+
+// After an error the queue opens anew, here or elsewhere, and the link repeats the request.
+static void on_stored(struct amqp_backlog_op *op, rt_err err) {
+    struct amqp_inquiry *inquiry = rt_container_of(op, struct amqp_inquiry, op);
+    struct amqp_queue *queue = inquiry->queue;
+    if (inquiry->request.kind == AMQP_REQUEST_PURGE) queue->is_purging = false;
+    amqp_queue_wake(queue);
+    if (err) {
+        amqp_queue_end(queue, AMQP_QUEUE_MOVED);
+        return amqp_inquiry_forget(inquiry);
+    }
+    uint32_t purged = amqp_count_for_client(inquiry->purged + op->purged);
+    amqp_inquiry_answer(inquiry, (struct amqp_queue_event){.messages = purged});
+}
+
+// A rejected message is acknowledged only when its copies are stored, so the flush waits for them.
+static void flush_serve(struct amqp_queue *queue, struct amqp_inquiry *inquiry) {
+    if (!amqp_dead_letters_have_reached(queue, inquiry->dead_total) &&
+        !amqp_queue_await(queue, inquiry->patience_end_ns))
+        return;
+    rt_list_remove(&inquiry->link);
+    inquiry->op.done = on_stored;
+    queue->backlog->kind->flush(queue->backlog, &inquiry->op);
+}
+
+static void purge_serve(struct amqp_queue *queue, struct amqp_inquiry *inquiry) {
+    if (amqp_queue_is_paused(queue)) return;
+    rt_list_remove(&inquiry->link);
+    queue->is_purging = true;
+    inquiry->purged = amqp_taken_purge(queue);
+    inquiry->op.done = on_stored;
+    queue->backlog->kind->purge(queue->backlog, &inquiry->op);
+}
+
+static void delete_serve(struct amqp_queue *queue, struct amqp_inquiry *inquiry) {
+    bool if_unused = inquiry->request.deletion.if_unused;
+    bool if_empty = inquiry->request.deletion.if_empty;
+    if ((if_unused || if_empty) && (queue->grace.end_ns || queue->is_purging)) return;
+    struct amqp_backlog_counts counts = amqp_queue_counts(queue);
+    if (if_empty && (counts.ready || counts.delayed || queue->publishes.appending))
+        return amqp_inquiry_answer(inquiry,
+                                   (struct amqp_queue_event){.result = AMQP_QUEUE_NOT_EMPTY});
+    if (if_unused && queue->consumers.count)
+        return amqp_inquiry_answer(inquiry, (struct amqp_queue_event){.result = AMQP_QUEUE_IN_USE});
+    amqp_deletion_request(queue, amqp_asker_of(inquiry->asker.attachment, inquiry->asker.serial));
+    amqp_inquiry_forget(inquiry);
+}
+
+// A declare must not succeed for a queue that is about to vanish.
+static void counts_serve(struct amqp_queue *queue, struct amqp_inquiry *inquiry) {
+    bool is_declare = inquiry->request.kind == AMQP_REQUEST_DECLARE;
+    if (is_declare && queue->deletion) return;
+    const struct amqp_queue_figures figures = amqp_queue_figures_of(queue);
+    amqp_inquiry_answer(inquiry,
+                        (struct amqp_queue_event){.messages = amqp_count_for_client(figures.ready),
+                                                  .consumers = queue->consumers.count,
+                                                  .figures = is_declare ? NULL : &figures});
+}
+
+void amqp_inquiries_serve(struct amqp_queue *queue, bool is_calm) {
+    rt_list_each_safe (node, &queue->inquiries) {
+        struct amqp_inquiry *inquiry = rt_container_of(node, struct amqp_inquiry, link);
+        enum amqp_request_kind kind = inquiry->request.kind;
+        if (!inquiry->asker.attachment->on_event)
+            amqp_inquiry_forget(inquiry);
+        else if (kind == AMQP_REQUEST_FLUSH)
+            flush_serve(queue, inquiry);
+        else if (!is_calm && !amqp_queue_await(queue, inquiry->patience_end_ns))
+            continue;
+        else if (kind == AMQP_REQUEST_PURGE)
+            purge_serve(queue, inquiry);
+        else if (kind == AMQP_REQUEST_DELETE)
+            delete_serve(queue, inquiry);
+        else
+            counts_serve(queue, inquiry);
+    }
+}
+
+void amqp_inquiries_fini(struct amqp_queue *queue) {
+    rt_list_splice(&queue->inquiries, &queue->gets);
+    rt_list_each_safe (node, &queue->inquiries) {
+        amqp_inquiry_forget(rt_container_of(node, struct amqp_inquiry, link));
+    }
+}

@@ -1,0 +1,225 @@
+#include "broker/listeners/amqp/queue/life.h"
+
+#include <assert.h>
+
+#include "broker/listeners/amqp/queue/claims.h"
+#include "broker/listeners/amqp/queue/dead_letters.h"
+#include "broker/listeners/amqp/queue/deletion.h"
+#include "broker/listeners/amqp/queue/dispatch.h"
+#include "broker/listeners/amqp/queue/inquiries.h"
+#include "broker/listeners/amqp/queue/publishes.h"
+
+// Even with the shortest x-expires a queue lives until the declare that created it has arrived.
+enum { FIRST_REQUEST_MS = 100 };
+
+// ENDING
+
+void amqp_attachment_leave(struct amqp_attachment *attachment) {
+    assert(rt_list_is_empty(&attachment->consumers));
+    rt_timer_cancel(&attachment->grace);
+    rt_list_remove(&attachment->link);
+    attachment->queue = NULL;
+    attachment->on_event = NULL;
+    amqp_attachment_drop(attachment);
+}
+
+// ENDED comes only now, so that each stored publish has been answered before it.
+static void queue_finish(struct amqp_queue *queue) {
+    queue->state = AMQP_STATE_ENDED;
+    HASH_DEL(queue->server->queues->by_id, queue);
+    amqp_queue_publishes_fini(queue);
+    amqp_deletion_fini(queue);
+    amqp_inquiries_fini(queue);
+    amqp_dead_letters_stop(queue);
+    amqp_queue_consumers_fini(queue);
+    amqp_taken_fini(queue);
+    amqp_vhost_sync_abandon(&queue->sync);
+    amqp_queue_watch_end(&queue->watch);
+    amqp_vhost_close(&queue->hold);
+
+    const struct amqp_queue_event ended = {.kind = AMQP_EVENT_ENDED, .result = queue->end};
+    rt_list_splice(&queue->attachments, &queue->newcomers);
+    rt_list_each_safe (node, &queue->attachments) {
+        struct amqp_attachment *attachment = rt_container_of(node, struct amqp_attachment, link);
+        amqp_attachment_tell(attachment, &ended);
+        amqp_attachment_leave(attachment);
+    }
+}
+
+static void queue_free(struct amqp_queue *queue) {
+    struct amqp_server *server = queue->server;
+    rt_timer_cancel(&queue->alarm);
+    rt_flush_forget(server->loop, &queue->work);
+    rt_free(queue->definition);
+    rt_free(queue);
+    if (--server->queues->count == 0 && server->queues->closed)
+        rt_defer(server->loop, server->queues->closed);
+}
+
+static void queue_wind_up(struct amqp_queue *queue) {
+    if (queue->state == AMQP_STATE_ENDING) {
+        if (amqp_deletion_is_removing_record(queue) && !queue->server->is_stopping) return;
+        queue->state = AMQP_STATE_CLOSING;
+        if (queue->backlog) queue->backlog->kind->close(queue->backlog, queue->is_record_gone);
+    }
+    if (queue->backlog) return;
+    if (queue->state == AMQP_STATE_CLOSING) queue_finish(queue);
+    if (amqp_dead_letters_free(queue)) queue_free(queue);
+}
+
+// THE WORK OF A TURN
+
+static void newcomers_welcome(struct amqp_queue *queue) {
+    rt_list_each (node, &queue->newcomers) {
+        amqp_attachment_tell(rt_container_of(node, struct amqp_attachment, link),
+                             &(struct amqp_queue_event){.kind = AMQP_EVENT_ATTACHED});
+    }
+    rt_list_splice(&queue->attachments, &queue->newcomers);
+}
+
+static void on_work(struct rt_flush *flush) {
+    struct amqp_queue *queue = rt_container_of(flush, struct amqp_queue, work);
+    if (queue->state == AMQP_STATE_OPENING) return;
+    if (queue->state != AMQP_STATE_OPEN) return queue_wind_up(queue);
+    if (queue->has_new_terms && queue->backlog->kind->set_terms)
+        queue->backlog->kind->set_terms(queue->backlog, queue->terms);
+    queue->has_new_terms = false;
+    newcomers_welcome(queue);
+    amqp_grace_check(queue);
+    amqp_queue_consumers_admit(queue);
+    amqp_taken_retry_due(queue);
+    amqp_dead_letters_send(queue);
+    bool is_calm = amqp_queue_dispatch(queue);
+    amqp_inquiries_serve(queue, is_calm);
+    amqp_queue_publishes_decide(queue);
+    amqp_grace_note(queue);
+    amqp_deletion_check(queue);
+}
+
+static void on_alarm(struct rt_timer *timer) {
+    amqp_queue_wake(rt_container_of(timer, struct amqp_queue, alarm));
+}
+
+// EVENTS OF THE BACKLOG
+
+static void on_backlog_opened(void *context, struct amqp_backlog_notes notes, bool is_exact) {
+    struct amqp_queue *queue = context;
+    if (queue->state != AMQP_STATE_OPENING) return;
+    queue->state = AMQP_STATE_OPEN;
+    queue->used_ns = amqp_queue_now_ns(queue);
+    queue->spared_until_ns = queue->used_ns + FIRST_REQUEST_MS * RT_NS_PER_MS;
+    amqp_grace_begin(queue, notes, is_exact);
+    amqp_queue_wake(queue);
+}
+
+static void on_backlog_changed(void *context) {
+    amqp_queue_wake(context);
+}
+
+static void on_backlog_lost(void *context, rt_err err) {
+    (void)err;
+    amqp_queue_end(context, AMQP_QUEUE_MOVED);
+}
+
+static void on_backlog_closed(void *context) {
+    struct amqp_queue *queue = context;
+    queue->backlog = NULL;
+    amqp_queue_wake(queue);
+}
+
+static const struct amqp_backlog_events backlog_events = {.opened = on_backlog_opened,
+                                                          .appended = amqp_queue_on_appended,
+                                                          .changed = on_backlog_changed,
+                                                          .lost = on_backlog_lost,
+                                                          .closed = on_backlog_closed};
+
+// THE RECORD
+
+static void definition_set(struct amqp_queue *queue, const struct amqp_queue_definition *record) {
+    rt_free(queue->definition);
+    queue->definition = amqp_queue_definition_copy(record);
+    queue->terms = &queue->definition->terms;
+}
+
+static void on_news(struct amqp_queue_watch *watch, enum amqp_queue_news news,
+                    const struct amqp_queue_definition *record) {
+    struct amqp_queue *queue = rt_container_of(watch, struct amqp_queue, watch);
+    if (news != AMQP_NEWS_TERMS) {
+        queue->is_record_gone |= news == AMQP_NEWS_DELETED;
+        return amqp_queue_end(queue, AMQP_QUEUE_DELETED);
+    }
+    if (record->terms.expires_ms != queue->terms->expires_ms)
+        queue->used_ns = amqp_queue_now_ns(queue);
+    definition_set(queue, record);
+    queue->has_new_terms = true;
+    amqp_queue_wake(queue);
+}
+
+static const struct amqp_queue_definition *record_find(const struct amqp_queue *queue) {
+    const struct amqp_queue_definition *record =
+        amqp_queue_find(queue->hold.vhost, queue->definition->address.name);
+    return record && record->address.id == queue->id ? record : NULL;
+}
+
+static void backlog_open(struct amqp_queue *queue, const struct amqp_queue_definition *record) {
+    definition_set(queue, record);
+    amqp_queue_watch_start(&queue->watch, record);
+    const struct amqp_backlog_options options = {.server = queue->server,
+                                                 .address = queue->definition->address,
+                                                 .terms = queue->terms,
+                                                 .events = &backlog_events,
+                                                 .context = queue};
+    queue->backlog =
+        record->topic.size ? amqp_topic_backlog_open(&options) : amqp_memory_backlog_open(&options);
+}
+
+static void on_synced(struct amqp_vhost_sync *sync, rt_err err) {
+    struct amqp_queue *queue = rt_container_of(sync, struct amqp_queue, sync);
+    if (queue->state != AMQP_STATE_OPENING) return;
+    if (err) return amqp_queue_end(queue, AMQP_QUEUE_FAILED);
+    const struct amqp_queue_definition *record = record_find(queue);
+    if (!record) return amqp_queue_end(queue, AMQP_QUEUE_DELETED);
+    backlog_open(queue, record);
+}
+
+// A stored queue always syncs: an outdated record would create the topic of a deleted queue.
+static void on_vhost_opened(struct amqp_vhost_hold *hold, rt_err err) {
+    struct amqp_queue *queue = rt_container_of(hold, struct amqp_queue, hold);
+    if (queue->state != AMQP_STATE_OPENING) return;
+    if (err)
+        return amqp_queue_end(queue, err == RT_ENOTFOUND ? AMQP_QUEUE_DELETED : AMQP_QUEUE_FAILED);
+    const struct amqp_queue_definition *record = record_find(queue);
+    if (record && !record->topic.size)
+        backlog_open(queue, record);
+    else
+        amqp_vhost_sync_start(&queue->sync, hold->vhost);
+}
+
+struct amqp_queue *amqp_queue_start(struct amqp_server *server,
+                                    const struct amqp_queue_address *address) {
+    struct amqp_queue *queue = RT_NEW(struct amqp_queue);
+    queue->id = address->id;
+    queue->server = server;
+    queue->hold.opened = on_vhost_opened;
+    queue->sync.done = on_synced;
+    queue->watch.told = on_news;
+    definition_set(queue, &(struct amqp_queue_definition){.address = *address});
+    rt_flush_init(&queue->work, on_work, "amqp.queue");
+    rt_timer_init(&queue->alarm, server->loop, on_alarm, "amqp.queue.alarm");
+    rt_list_init(&queue->newcomers);
+    rt_list_init(&queue->attachments);
+    rt_list_init(&queue->publishes.undecided);
+    rt_list_init(&queue->publishes.unanswered);
+    rt_list_init(&queue->gets);
+    rt_list_init(&queue->inquiries);
+    amqp_taken_init(queue);
+    amqp_queue_consumers_init(queue);
+    HASH_ADD(hh, server->queues->by_id, id, sizeof(queue->id), queue);
+    server->queues->count++;
+
+    if (server->is_stopping)
+        amqp_queue_end(queue, AMQP_QUEUE_MOVED);
+    else
+        amqp_vhost_open(&queue->hold, server, address->space);
+    return queue;
+}

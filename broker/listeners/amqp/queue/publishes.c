@@ -1,0 +1,119 @@
+#include "broker/listeners/amqp/queue/publishes.h"
+
+#include <assert.h>
+
+#include "broker/listeners/amqp/queue/dead_letters.h"
+
+struct publish {
+    struct rt_list link;
+    struct amqp_asker asker;
+    const struct amqp_message *message;  // held while the publish is undecided
+    struct amqp_publish_origin origin;
+    size_t size;
+    bool is_appending;
+    enum amqp_queue_result result;  // AMQP_QUEUE_FAILED gets no answer, so the link repeats it
+};
+
+enum verdict { VERDICT_APPEND, VERDICT_REFUSE, VERDICT_WAIT };
+
+// Messages on their way to a consumer with room must not make the queue look full.
+static enum verdict verdict_of(const struct amqp_queue *queue, size_t size) {
+    const struct amqp_queue_terms *terms = queue->terms;
+    if (terms->overflow == AMQP_OVERFLOW_DROP_HEAD) return VERDICT_APPEND;
+    struct amqp_backlog_counts counts = amqp_queue_counts(queue);
+    uint64_t length = counts.ready + queue->publishes.appending;
+    uint64_t bytes = counts.ready_bytes + queue->publishes.appending_bytes;
+    if (length < terms->length_max && bytes + size <= terms->bytes_max) return VERDICT_APPEND;
+    bool may_shrink = queue->consumers.with_room || amqp_queue_is_paused(queue);
+    return length && may_shrink ? VERDICT_WAIT : VERDICT_REFUSE;
+}
+
+static void answers_send(struct amqp_queue *queue) {
+    rt_list_each_safe (node, &queue->publishes.unanswered) {
+        struct publish *publish = rt_container_of(node, struct publish, link);
+        if (publish->is_appending) return;
+        queue->totals.published += publish->result == AMQP_QUEUE_OK;
+        queue->totals.refused += publish->result == AMQP_QUEUE_REFUSED;
+        queue->publishes.has_gap |= publish->result == AMQP_QUEUE_FAILED;
+        if (queue->publishes.has_gap) publish->asker.serial = 0;
+        amqp_asker_answer(publish->asker, publish->result);
+        rt_list_remove(node);
+        rt_free(publish);
+    }
+}
+
+// A dead letter that is passed on counts as accepted. Otherwise its queue would send it again and
+// again, and each attempt would leave a copy.
+static enum amqp_queue_result publish_refuse(struct amqp_queue *queue,
+                                             const struct amqp_message *message) {
+    bool is_passed_on = queue->terms->overflow == AMQP_OVERFLOW_REJECT_PUBLISH_DLX &&
+                        queue->terms->has_dead_letter_exchange &&
+                        amqp_dead_letters_add_refused(queue, message);
+    return is_passed_on && message->deaths.size ? AMQP_QUEUE_OK : AMQP_QUEUE_REFUSED;
+}
+
+// Returns false if the publish has to wait.
+static bool publish_decide(struct amqp_queue *queue, struct publish *publish) {
+    enum verdict verdict = verdict_of(queue, publish->size);
+    if (verdict == VERDICT_WAIT) return false;
+    rt_list_remove(&publish->link);
+    rt_list_push_back(&queue->publishes.unanswered, &publish->link);
+    if (verdict == VERDICT_REFUSE) {
+        publish->result = publish_refuse(queue, publish->message);
+        amqp_queue_wake(queue);
+        return true;
+    }
+    publish->is_appending = true;
+    queue->publishes.appending++;
+    queue->publishes.appending_bytes += publish->size;
+    queue->backlog->kind->append(queue->backlog, publish->message, &publish->origin);
+    return true;
+}
+
+void amqp_queue_publish(struct amqp_attachment *attachment,
+                        const struct amqp_queue_request *request) {
+    struct amqp_queue *queue = attachment->queue;
+    struct publish *publish = rt_alloc(sizeof(*publish));
+    *publish = (struct publish){.asker = amqp_asker_of(attachment, request->serial),
+                                .message = request->publish.message,
+                                .origin = request->publish.origin,
+                                .size = request->publish.message->body.size};
+    bool is_first = rt_list_is_empty(&queue->publishes.undecided);
+    rt_list_push_back(&queue->publishes.undecided, &publish->link);
+    if (!is_first || !publish_decide(queue, publish)) amqp_message_hold(publish->message);
+}
+
+void amqp_queue_publishes_decide(struct amqp_queue *queue) {
+    rt_list_each_safe (node, &queue->publishes.undecided) {
+        struct publish *publish = rt_container_of(node, struct publish, link);
+        if (!publish_decide(queue, publish)) break;
+        amqp_message_drop(publish->message);
+    }
+    answers_send(queue);
+}
+
+void amqp_queue_on_appended(void *context, rt_err err) {
+    struct amqp_queue *queue = context;
+    assert(queue->publishes.appending);
+    answers_send(queue);
+    struct publish *publish =
+        rt_container_of(queue->publishes.unanswered.next, struct publish, link);
+    publish->is_appending = false;
+    queue->publishes.appending--;
+    queue->publishes.appending_bytes -= publish->size;
+    if (err) publish->result = err == RT_EREFUSED ? AMQP_QUEUE_REFUSED : AMQP_QUEUE_FAILED;
+    if (publish->result == AMQP_QUEUE_FAILED) amqp_queue_end(queue, AMQP_QUEUE_MOVED);
+    answers_send(queue);
+    amqp_queue_wake(queue);
+}
+
+void amqp_queue_publishes_fini(struct amqp_queue *queue) {
+    assert(!queue->publishes.appending);
+    answers_send(queue);
+    rt_list_each_safe (node, &queue->publishes.undecided) {
+        struct publish *publish = rt_container_of(node, struct publish, link);
+        amqp_attachment_drop(publish->asker.attachment);
+        amqp_message_drop(publish->message);
+        rt_free(publish);
+    }
+}

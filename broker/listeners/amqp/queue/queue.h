@@ -1,0 +1,142 @@
+// The state of a running queue. Private to the folder.
+//
+//   OPENING -> OPEN -> ENDING -> CLOSING -> ENDED
+//       \----------------^
+//
+// Requests and completions change the state and wake the queue. It does the resulting work at the
+// end of the turn (life.c), and only there is it closed or freed.
+#ifndef GEMINGA_BROKER_LISTENERS_AMQP_QUEUE_QUEUE_H
+#define GEMINGA_BROKER_LISTENERS_AMQP_QUEUE_QUEUE_H
+
+#include "broker/listeners/amqp/backlog/backlog.h"
+#include "broker/listeners/amqp/core/heap.h"
+#include "broker/listeners/amqp/topology/vhost.h"
+#include "runtime/hash.h"
+
+#define AMQP_NEVER UINT64_MAX
+
+struct amqp_queues {
+    struct amqp_queue *by_id;  // uthash of the queues that have not ENDED
+    size_t count;              // includes the others
+    struct rt_log_limit log_limit;
+    struct rt_task *closed;
+};
+
+struct amqp_attachment {
+    struct amqp_queue *queue;       // NULL: the attachment has left it
+    amqp_queue_event_fn *on_event;  // NULL after ENDED or the detach
+    void *context;
+    uint64_t number;  // A later attachment of the queue has a larger one.
+    size_t refs;      // of the link, the queue, and each open request
+    struct rt_list link, consumers;
+    struct rt_timer grace;
+    bool has_claimed;
+};
+
+// Where the answer to a request goes.
+struct amqp_asker {
+    struct amqp_attachment *attachment;  // held
+    uint64_t serial;
+};
+
+enum amqp_queue_state {
+    AMQP_STATE_OPENING,
+    AMQP_STATE_OPEN,
+    AMQP_STATE_ENDING,   // It ignores requests, and waits for the removal of its record.
+    AMQP_STATE_CLOSING,  // It waits for the backlog.
+    AMQP_STATE_ENDED     // It waits for the answers to its dead letters.
+};
+
+struct amqp_queue {
+    uint64_t id;
+    UT_hash_handle hh;
+    struct amqp_server *server;
+    struct amqp_queue_definition *definition;  // a copy; at first it has only the address
+    const struct amqp_queue_terms *terms;      // of `definition`
+    struct amqp_backlog *backlog;
+    enum amqp_queue_state state;
+    enum amqp_queue_result end;
+    bool is_record_gone, has_new_terms;
+    struct amqp_vhost_hold hold;
+    struct amqp_vhost_sync sync;
+    struct amqp_queue_watch watch;
+    struct rt_flush work;
+    struct rt_timer alarm;
+    uint64_t alarm_ns;
+    struct rt_list newcomers, attachments;  // before and after ATTACHED
+    uint64_t last_number;                   // orders attachments, turns of consumers and requeues
+    struct amqp_queue_figures totals;
+
+    struct {  // taken.h
+        struct amqp_taken *by_id;
+        struct amqp_heap returned, prefetched, resting;
+        uint64_t returned_bytes;  // includes the prefetched messages
+        uint64_t prefetched_bytes, held, held_bytes, dead;
+        struct rt_list unsent;  // dead messages for dead_letters.c to begin with
+        uint64_t unsent_total;  // ever added there
+    } taken;
+
+    struct {  // consumers.h
+        struct amqp_queue_consumer *by_id;
+        struct amqp_queue_consumer *sole;  // the exclusive or single active consumer
+        struct amqp_heap line;
+        struct rt_list applicants;
+        uint32_t count, with_room;  // of subscribed consumers
+        uint64_t room_since_ms;     // wall time since which `with_room` is above 0
+        bool has_had_one;
+    } consumers;
+
+    struct {              // claims.h
+        uint64_t end_ns;  // 0: the grace time is over
+        uint32_t missing;
+        struct amqp_backlog_notes noted;
+    } grace;
+
+    struct {  // publishes.h
+        struct rt_list undecided, unanswered;
+        uint64_t appending, appending_bytes;
+        bool has_gap;  // A publish got no answer, so no later one gets any.
+    } publishes;
+
+    struct rt_list gets, inquiries;  // inquiries.h
+    bool is_purging;
+    struct amqp_dead_letters *dead_letters;  // NULL until the first one
+    struct amqp_deletion *deletion;          // NULL unless the queue is being deleted
+    uint64_t used_ns;                        // x-expires counts from here
+    uint64_t spared_until_ns;                // The queue does not delete itself before.
+};
+
+static inline uint64_t amqp_queue_now_ns(const struct amqp_queue *queue) {
+    return rt_loop_now(queue->server->loop);
+}
+
+static inline void amqp_queue_wake(struct amqp_queue *queue) {
+    rt_flush_later(queue->server->loop, &queue->work);
+}
+
+// While it is paused, no message leaves the head of the queue.
+static inline bool amqp_queue_is_paused(const struct amqp_queue *queue) {
+    return queue->grace.end_ns || queue->is_purging || queue->deletion;
+}
+
+uint64_t amqp_queue_wall_ms(const struct amqp_queue *queue);
+// The queue keeps only its earliest alarm, so each run of its work asks again.
+void amqp_queue_wake_after(struct amqp_queue *queue, uint64_t delay_ms);
+// Returns whether the loop's time has reached the deadline, and sets the alarm if it has not.
+bool amqp_queue_await(struct amqp_queue *queue, uint64_t deadline_ns);
+// Begins the end. The first result counts, except that AMQP_QUEUE_DELETED replaces any other.
+void amqp_queue_end(struct amqp_queue *queue, enum amqp_queue_result result);
+// The counts of the backlog together with the requeued messages.
+struct amqp_backlog_counts amqp_queue_counts(const struct amqp_queue *queue);
+uint32_t amqp_count_for_client(uint64_t count);
+
+void amqp_attachment_tell(const struct amqp_attachment *attachment,
+                          const struct amqp_queue_event *event);
+void amqp_attachment_drop(struct amqp_attachment *attachment);
+
+struct amqp_asker amqp_asker_of(struct amqp_attachment *attachment, uint64_t serial);
+// These two send ANSWER and drop the attachment.
+void amqp_asker_answer_with(struct amqp_asker asker, struct amqp_queue_event answer);
+void amqp_asker_answer(struct amqp_asker asker, enum amqp_queue_result result);
+
+#endif

@@ -1,0 +1,200 @@
+#include "broker/listeners/amqp/queue/queues.h"
+
+#include <assert.h>
+
+#include "broker/listeners/amqp/queue/claims.h"
+#include "broker/listeners/amqp/queue/deletion.h"
+#include "broker/listeners/amqp/queue/inquiries.h"
+#include "broker/listeners/amqp/queue/life.h"
+#include "broker/listeners/amqp/queue/publishes.h"
+
+enum { LOG_LINES_PER_S = 10 };
+
+static struct amqp_queue *queue_find(const struct amqp_server *server, uint64_t id) {
+    struct amqp_queue *queue;
+    HASH_FIND(hh, server->queues->by_id, &id, sizeof(id), queue);
+    return queue;
+}
+
+// REQUESTS
+
+static void credit_add(int64_t *credit, int64_t more) {
+    if (__builtin_add_overflow(*credit, more, credit)) *credit = more > 0 ? INT64_MAX : INT64_MIN;
+}
+
+static void on_credit(struct amqp_queue_consumer *consumer,
+                      const struct amqp_queue_request *request) {
+    credit_add(&consumer->terms.credit.messages, request->credit.messages);
+    credit_add(&consumer->terms.credit.bytes, request->credit.bytes);
+}
+
+static void on_get(struct amqp_queue_consumer *consumer, const struct amqp_queue_request *request) {
+    consumer->open_gets++;
+    amqp_inquiry_add(consumer->attachment, request);
+}
+
+static void on_settle(struct amqp_queue_consumer *consumer,
+                      const struct amqp_queue_request *request) {
+    amqp_queue_consumer_settle(consumer, request->settle.id, request->settle.outcome);
+}
+
+static void on_cancel(struct amqp_queue_consumer *consumer,
+                      const struct amqp_queue_request *request) {
+    struct amqp_attachment *attachment = consumer->attachment;
+    amqp_queue_consumer_cancel(consumer);
+    amqp_deletion_follow_cancel(attachment->queue, amqp_asker_of(attachment, request->serial));
+}
+
+static void on_close(struct amqp_queue_consumer *consumer,
+                     const struct amqp_queue_request *request) {
+    amqp_queue_consumer_close(consumer);
+    on_cancel(consumer, request);
+}
+
+static void on_claim(struct amqp_queue_consumer *consumer,
+                     const struct amqp_queue_request *request) {
+    amqp_claim_message(consumer, request->settle.id);
+}
+
+static void on_claimed(struct amqp_attachment *attachment,
+                       const struct amqp_queue_request *request) {
+    (void)request;
+    amqp_claims_finish(attachment);
+}
+
+// Each kind of request has one of the two functions.
+static const struct handler {
+    void (*of_queue)(struct amqp_attachment *, const struct amqp_queue_request *);
+    void (*of_consumer)(struct amqp_queue_consumer *, const struct amqp_queue_request *);
+} handlers[AMQP_REQUEST_KIND_COUNT] = {
+    [AMQP_REQUEST_PUBLISH] = {.of_queue = amqp_queue_publish},
+    [AMQP_REQUEST_CONSUME] = {.of_consumer = amqp_queue_consumer_apply},
+    [AMQP_REQUEST_CREDIT] = {.of_consumer = on_credit},
+    [AMQP_REQUEST_GET] = {.of_consumer = on_get},
+    [AMQP_REQUEST_SETTLE] = {.of_consumer = on_settle},
+    [AMQP_REQUEST_CANCEL] = {.of_consumer = on_cancel},
+    [AMQP_REQUEST_CLOSE] = {.of_consumer = on_close},
+    [AMQP_REQUEST_FLUSH] = {.of_queue = amqp_inquiry_add},
+    [AMQP_REQUEST_DECLARE] = {.of_queue = amqp_inquiry_add},
+    [AMQP_REQUEST_PURGE] = {.of_queue = amqp_inquiry_add},
+    [AMQP_REQUEST_DELETE] = {.of_queue = amqp_inquiry_add},
+    [AMQP_REQUEST_FIGURES] = {.of_queue = amqp_inquiry_add},
+    [AMQP_REQUEST_CLAIM] = {.of_consumer = on_claim},
+    [AMQP_REQUEST_CLAIMED] = {.of_queue = on_claimed},
+};
+
+static void host_request(struct amqp_attachment *attachment,
+                         const struct amqp_queue_request *request) {
+    struct amqp_queue *queue = attachment->queue;
+    assert(request->kind < AMQP_REQUEST_KIND_COUNT);
+    if (!queue || queue->state != AMQP_STATE_OPEN) return;
+    amqp_queue_wake(queue);
+    const struct handler *handler = &handlers[request->kind];
+    if (handler->of_queue) return handler->of_queue(attachment, request);
+    struct amqp_queue_consumer *consumer = amqp_claim_consumer(attachment, request->consumer);
+    if (!consumer) return;
+    handler->of_consumer(consumer, request);
+    amqp_queue_consumer_review(consumer);
+}
+
+// ATTACHMENTS
+
+// A queue that is ending removes its attachments itself.
+static void attachment_close(struct amqp_attachment *attachment) {
+    if (attachment->queue->state > AMQP_STATE_OPEN) return;
+    rt_list_each_safe (node, &attachment->consumers) {
+        struct amqp_queue_consumer *consumer =
+            rt_container_of(node, struct amqp_queue_consumer, link);
+        amqp_queue_consumer_close(consumer);
+        amqp_queue_consumer_review(consumer);
+    }
+    amqp_queue_wake(attachment->queue);
+    amqp_attachment_leave(attachment);
+}
+
+static void on_grace_over(struct rt_timer *timer) {
+    attachment_close(rt_container_of(timer, struct amqp_attachment, grace));
+}
+
+// Its consumers keep their places and their messages, and get no more.
+static void attachment_suspend(struct amqp_attachment *attachment) {
+    rt_list_each_safe (node, &attachment->consumers) {
+        amqp_queue_consumer_review(rt_container_of(node, struct amqp_queue_consumer, link));
+    }
+    rt_timer_after(&attachment->grace, AMQP_GRACE_MS * RT_NS_PER_MS);
+    amqp_queue_wake(attachment->queue);
+}
+
+static struct amqp_attachment *host_attach(struct amqp_server *server,
+                                           const struct amqp_queue_address *address,
+                                           amqp_queue_event_fn *on_event, void *context) {
+    assert(!server->queues->closed);
+    struct amqp_queue *queue = queue_find(server, address->id);
+    if (!queue) queue = amqp_queue_start(server, address);
+    struct amqp_attachment *attachment = rt_alloc(sizeof(*attachment));
+    *attachment = (struct amqp_attachment){.queue = queue,
+                                           .on_event = on_event,
+                                           .context = context,
+                                           .number = ++queue->last_number,
+                                           .refs = 2};
+    rt_list_init(&attachment->consumers);
+    rt_timer_init(&attachment->grace, server->loop, on_grace_over, "amqp.queue.grace");
+    rt_list_push_back(&queue->newcomers, &attachment->link);
+    amqp_queue_wake(queue);
+    return attachment;
+}
+
+static void host_detach(struct amqp_attachment *attachment, bool may_return) {
+    attachment->on_event = NULL;
+    if (may_return && !rt_list_is_empty(&attachment->consumers))
+        attachment_suspend(attachment);
+    else if (attachment->queue)
+        attachment_close(attachment);
+    amqp_attachment_drop(attachment);
+}
+
+static const struct amqp_queue_host host = {
+    .attach = host_attach, .request = host_request, .detach = host_detach};
+
+// THE LOOP
+
+void amqp_queues_open(struct amqp_server *server) {
+    server->queues = RT_NEW(struct amqp_queues);
+    server->queues->log_limit.burst = LOG_LINES_PER_S;
+    server->queue_host = &host;
+    if (server != server->all) return;
+    rt_budget_init(&server->memory_queues, "amqp.memory_queues",
+                   (size_t)server->settings->memory_queues_bytes);
+}
+
+void amqp_queues_stop(struct amqp_server *server, struct rt_task *stopped) {
+    assert(server->is_stopping);
+    for (struct amqp_queue *queue = server->queues->by_id; queue; queue = queue->hh.next)
+        amqp_queue_end(queue, AMQP_QUEUE_MOVED);
+    rt_defer(server->loop, stopped);
+}
+
+void amqp_queues_close(struct amqp_server *server, struct rt_task *closed) {
+    server->queues->closed = closed;
+    if (!server->queues->count) rt_defer(server->loop, closed);
+}
+
+void amqp_queues_free(struct amqp_server *server) {
+    rt_free(server->queues);
+}
+
+void amqp_queues_visit(struct amqp_server *server, amqp_queue_visit_fn *visit, void *context) {
+    for (const struct amqp_queue *queue = server->queues->by_id; queue; queue = queue->hh.next) {
+        if (queue->state != AMQP_STATE_OPEN) continue;
+        const struct amqp_queue_figures figures = amqp_queue_figures_of(queue);
+        visit(context, &queue->definition->address, &figures);
+    }
+}
+
+bool amqp_queues_figures(struct amqp_server *server, uint64_t id,
+                         struct amqp_queue_figures *figures) {
+    const struct amqp_queue *queue = queue_find(server, id);
+    if (!queue || queue->state != AMQP_STATE_OPEN) return false;
+    *figures = amqp_queue_figures_of(queue);
+    return true;
+}

@@ -1,0 +1,263 @@
+#include "broker/listeners/amqp/queue/taken.h"
+
+#include <assert.h>
+
+struct fetch {
+    struct amqp_backlog_op op;
+    struct amqp_queue *queue;
+    struct amqp_message_id id;
+};
+
+struct amqp_traits amqp_traits_of(const struct amqp_queue *queue,
+                                  const struct amqp_backlog_item *item) {
+    const struct amqp_message *message = item->message;
+    uint8_t priority_max = queue->terms->priority_max;
+    return (struct amqp_traits){.id = item->id,
+                                .ready_ms = item->ready_ms,
+                                .expiration_ms = message->expiration_ms,
+                                .size = (uint32_t)message->body.size,
+                                .failures = queue->terms->is_quorum ? item->failures : 0,
+                                .priority = message->priority < priority_max ? message->priority
+                                                                             : priority_max,
+                                .is_redelivered = item->was_delivered || item->failures};
+}
+
+bool amqp_traits_precede(const struct amqp_traits *a, const struct amqp_traits *b) {
+    if (a->priority != b->priority) return a->priority > b->priority;
+    return a->id.high != b->id.high ? a->id.high < b->id.high : a->id.low < b->id.low;
+}
+
+static bool taken_precedes(const struct amqp_heap_node *a, const struct amqp_heap_node *b) {
+    const struct amqp_taken *x = rt_container_of(a, struct amqp_taken, node);
+    const struct amqp_taken *y = rt_container_of(b, struct amqp_taken, node);
+    return x->order != y->order ? x->order < y->order : amqp_traits_precede(&x->traits, &y->traits);
+}
+
+// THE TABLE
+
+void amqp_taken_init(struct amqp_queue *queue) {
+    const struct amqp_heap empty = {.precedes = taken_precedes};
+    queue->taken.returned = queue->taken.prefetched = queue->taken.resting = empty;
+    rt_list_init(&queue->taken.unsent);
+}
+
+void amqp_taken_fini(struct amqp_queue *queue) {
+    struct amqp_taken *taken = queue->taken.by_id;
+    HASH_CLEAR(hh, queue->taken.by_id);
+    for (struct amqp_taken *next; taken; taken = next) {
+        next = taken->hh.next;
+        if (taken->place == AMQP_PLACE_DEAD) rt_free(taken->copies);
+        amqp_message_drop(taken->message);
+        rt_free(taken);
+    }
+}
+
+struct amqp_taken *amqp_taken_add(struct amqp_queue *queue, const struct amqp_traits *traits) {
+    struct amqp_taken *taken = rt_alloc(sizeof(*taken));
+    *taken = (struct amqp_taken){.traits = *traits};
+    HASH_ADD(hh, queue->taken.by_id, traits.id, sizeof(traits->id), taken);
+    return taken;
+}
+
+struct amqp_taken *amqp_taken_find(const struct amqp_queue *queue, struct amqp_message_id id) {
+    struct amqp_taken *taken;
+    HASH_FIND(hh, queue->taken.by_id, &id, sizeof(id), taken);
+    return taken;
+}
+
+// With the highest priority the message is read before any that it might have to precede.
+struct amqp_taken *amqp_taken_claim(struct amqp_queue *queue, struct amqp_message_id id) {
+    if (!queue->backlog->kind->claim(queue->backlog, id)) return NULL;
+    const struct amqp_traits traits = {
+        .id = id, .priority = queue->terms->priority_max, .is_redelivered = true};
+    struct amqp_taken *taken = amqp_taken_add(queue, &traits);
+    taken->is_unread = true;
+    return taken;
+}
+
+// PLACES
+
+static struct amqp_heap *place_heap(struct amqp_queue *queue, enum amqp_place place) {
+    if (place == AMQP_PLACE_RESTING) return &queue->taken.resting;
+    if (place == AMQP_PLACE_RETURNED) return &queue->taken.returned;
+    return place == AMQP_PLACE_PREFETCHED ? &queue->taken.prefetched : NULL;
+}
+
+// Adds the message to the sums of its place if `sign` is 1, and subtracts it if that is -1.
+static void place_count(struct amqp_queue *queue, const struct amqp_taken *taken, int sign) {
+    uint64_t count = (uint64_t)sign, bytes = count * taken->traits.size;
+    switch ((enum amqp_place)taken->place) {
+    case AMQP_PLACE_HELD:
+        queue->taken.held += count;
+        queue->taken.held_bytes += bytes;
+        break;
+    case AMQP_PLACE_PREFETCHED:
+        queue->taken.prefetched_bytes += bytes;
+        queue->taken.returned_bytes += bytes;
+        break;
+    case AMQP_PLACE_RETURNED: queue->taken.returned_bytes += bytes; break;
+    case AMQP_PLACE_DEAD: queue->taken.dead += count; break;
+    case AMQP_PLACE_RESTING:
+    case AMQP_PLACE_NONE: break;
+    }
+}
+
+void amqp_taken_move(struct amqp_queue *queue, struct amqp_taken *taken, enum amqp_place place) {
+    struct amqp_heap *from = place_heap(queue, taken->place), *to = place_heap(queue, place);
+    if (from)
+        amqp_heap_remove(from, &taken->node);
+    else if (taken->place != AMQP_PLACE_NONE)
+        rt_list_remove(&taken->link);
+    if (taken->place == AMQP_PLACE_DEAD) rt_free(taken->copies);
+    place_count(queue, taken, -1);
+    taken->place = (uint8_t)place;
+    place_count(queue, taken, 1);
+    if (to) amqp_heap_add(to, &taken->node);
+}
+
+// BODIES
+
+static void failures_note(struct amqp_queue *queue, const struct amqp_traits *traits) {
+    struct amqp_backlog *backlog = queue->backlog;
+    if (backlog->kind->note_failures)
+        backlog->kind->note_failures(backlog, traits->id, traits->failures);
+}
+
+static void body_keep(struct amqp_queue *queue, struct amqp_taken *taken,
+                      const struct amqp_backlog_item *item) {
+    assert(!taken->message);
+    taken->message = amqp_message_compact(rt_loop_slabs(queue->server->loop), item->message);
+    if (!taken->is_unread || taken->place == AMQP_PLACE_DEAD) return;
+    uint32_t failures_here = taken->traits.failures;
+    amqp_taken_move(queue, taken, AMQP_PLACE_NONE);
+    taken->traits = amqp_traits_of(queue, item);
+    taken->traits.failures += failures_here;
+    taken->traits.is_redelivered = true;
+    taken->is_unread = false;
+    amqp_taken_move(queue, taken, AMQP_PLACE_PREFETCHED);
+}
+
+static void on_fetched(struct amqp_backlog_op *op, rt_err err) {
+    struct fetch *fetch = rt_container_of(op, struct fetch, op);
+    struct amqp_queue *queue = fetch->queue;
+    struct amqp_taken *taken = amqp_taken_find(queue, fetch->id);
+    if (taken) {
+        taken->is_fetching = false;
+        if (err == RT_ENOTFOUND)
+            taken->is_missing = true;
+        else if (err)
+            amqp_queue_end(queue, AMQP_QUEUE_MOVED);
+        else if (taken->place == AMQP_PLACE_PREFETCHED || taken->place == AMQP_PLACE_DEAD)
+            body_keep(queue, taken, op->item);
+    }
+    amqp_queue_wake(queue);
+    rt_free(fetch);
+}
+
+void amqp_taken_fetch(struct amqp_queue *queue, struct amqp_taken *taken) {
+    assert(taken->place == AMQP_PLACE_PREFETCHED || taken->place == AMQP_PLACE_DEAD);
+    if (taken->message || taken->is_fetching || taken->is_missing) return;
+    struct fetch *fetch = rt_alloc(sizeof(*fetch));
+    *fetch = (struct fetch){.op.done = on_fetched, .queue = queue, .id = taken->traits.id};
+    const struct amqp_backlog_item *item =
+        queue->backlog->kind->fetch(queue->backlog, fetch->id, &fetch->op);
+    taken->is_fetching = !item;
+    if (!item) return;
+    body_keep(queue, taken, item);
+    rt_free(fetch);
+}
+
+void amqp_taken_drop_body(struct amqp_taken *taken) {
+    amqp_message_drop(taken->message);
+    taken->message = NULL;
+}
+
+// OUTCOMES
+
+void amqp_taken_ack(struct amqp_queue *queue, struct amqp_taken *taken) {
+    assert(queue->state == AMQP_STATE_OPEN);
+    queue->backlog->kind->ack(queue->backlog, taken->traits.id);
+    amqp_taken_move(queue, taken, AMQP_PLACE_NONE);
+    assert(queue->taken.by_id);
+    HASH_DEL(queue->taken.by_id, taken);
+    amqp_message_drop(taken->message);
+    rt_free(taken);
+}
+
+void amqp_taken_kill(struct amqp_queue *queue, struct amqp_taken *taken,
+                     enum amqp_death_reason reason) {
+    uint64_t *const totals[] = {[AMQP_DEATH_REJECTED] = &queue->totals.rejected,
+                                [AMQP_DEATH_EXPIRED] = &queue->totals.expired,
+                                [AMQP_DEATH_MAXLEN] = &queue->totals.overflowed,
+                                [AMQP_DEATH_DELIVERY_LIMIT] = &queue->totals.exhausted};
+    ++*totals[reason];
+    if (!queue->terms->has_dead_letter_exchange) return amqp_taken_ack(queue, taken);
+    amqp_taken_move(queue, taken, AMQP_PLACE_DEAD);
+    taken->reason = (uint8_t)reason;
+    taken->copies = NULL;
+    rt_list_push_back(&queue->taken.unsent, &taken->link);
+    queue->taken.unsent_total++;
+}
+
+static uint64_t retry_delay_ms(const struct amqp_queue_terms *terms, enum amqp_outcome outcome,
+                               uint32_t failures) {
+    unsigned kind = outcome == AMQP_OUTCOME_FAIL ? AMQP_RETRY_FAILED : AMQP_RETRY_RETURNED;
+    if (!(terms->retries & kind)) return 0;
+    uint64_t max_ms =
+        terms->retry_max_ms < AMQP_EXPIRATION_MS_MAX ? terms->retry_max_ms : AMQP_EXPIRATION_MS_MAX;
+    return terms->retry_min_ms > max_ms / failures ? max_ms : terms->retry_min_ms * failures;
+}
+
+// A classic queue puts the message back to its old place. A quorum queue counts the failure, and
+// delivers returned messages in the order of their return.
+static void taken_requeue(struct amqp_queue *queue, struct amqp_taken *taken,
+                          enum amqp_outcome outcome) {
+    struct amqp_traits *traits = &taken->traits;
+    traits->is_redelivered = true;
+    if (!queue->terms->is_quorum) return amqp_taken_move(queue, taken, AMQP_PLACE_RETURNED);
+
+    if (traits->failures < INT32_MAX) traits->failures++;
+    if (!taken->is_unread) failures_note(queue, traits);
+    if (traits->failures > queue->terms->delivery_limit)
+        return amqp_taken_kill(queue, taken, AMQP_DEATH_DELIVERY_LIMIT);
+    uint64_t delay_ms = retry_delay_ms(queue->terms, outcome, traits->failures);
+    taken->order =
+        delay_ms ? amqp_queue_now_ns(queue) / RT_NS_PER_MS + 1 + delay_ms : ++queue->last_number;
+    amqp_taken_move(queue, taken, delay_ms ? AMQP_PLACE_RESTING : AMQP_PLACE_RETURNED);
+}
+
+void amqp_taken_settle(struct amqp_queue *queue, struct amqp_taken *taken,
+                       enum amqp_outcome outcome) {
+    assert(taken->place == AMQP_PLACE_HELD);
+    switch (outcome) {
+    case AMQP_OUTCOME_ACK: queue->totals.acked++; return amqp_taken_ack(queue, taken);
+    case AMQP_OUTCOME_REQUEUE:
+    case AMQP_OUTCOME_FAIL: return taken_requeue(queue, taken, outcome);
+    case AMQP_OUTCOME_REJECT: return amqp_taken_kill(queue, taken, AMQP_DEATH_REJECTED);
+    case AMQP_OUTCOME_RELEASE: return amqp_taken_move(queue, taken, AMQP_PLACE_RETURNED);
+    case AMQP_OUTCOME_COUNT: break;
+    }
+    rt_panic("a settlement has the unknown outcome %d", (int)outcome);
+}
+
+void amqp_taken_retry_due(struct amqp_queue *queue) {
+    struct amqp_taken *taken;
+    while ((taken = amqp_taken_first(&queue->taken.resting)) &&
+           amqp_queue_await(queue, taken->order * RT_NS_PER_MS)) {
+        amqp_taken_move(queue, taken, AMQP_PLACE_NONE);
+        taken->order = ++queue->last_number;
+        amqp_taken_move(queue, taken, AMQP_PLACE_RETURNED);
+    }
+}
+
+static uint64_t heap_purge(struct amqp_queue *queue, const struct amqp_heap *heap) {
+    uint64_t count = heap->count;
+    while (heap->first) amqp_taken_ack(queue, amqp_taken_first(heap));
+    return count;
+}
+
+uint64_t amqp_taken_purge(struct amqp_queue *queue) {
+    uint64_t count = heap_purge(queue, &queue->taken.prefetched);
+    count += heap_purge(queue, &queue->taken.returned);
+    return count + heap_purge(queue, &queue->taken.resting);
+}

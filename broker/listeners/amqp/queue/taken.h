@@ -1,0 +1,82 @@
+// The messages that a queue has taken from its backlog and not acknowledged there. Such a message
+// has a body only shortly before it is delivered again or dead-lettered.
+#ifndef GEMINGA_BROKER_LISTENERS_AMQP_QUEUE_TAKEN_H
+#define GEMINGA_BROKER_LISTENERS_AMQP_QUEUE_TAKEN_H
+
+#include "broker/listeners/amqp/core/deaths.h"
+#include "broker/listeners/amqp/queue/queue.h"
+
+// What a queue has to know of a message to decide about it.
+struct amqp_traits {
+    struct amqp_message_id id;
+    uint64_t ready_ms, expiration_ms;
+    uint32_t size;      // of the body
+    uint32_t failures;  // deliveries that came back; only quorum queues count them
+    uint8_t priority;
+    bool is_redelivered;
+};
+
+enum amqp_place {
+    AMQP_PLACE_NONE,        // between two of the others
+    AMQP_PLACE_HELD,        // by a consumer
+    AMQP_PLACE_RESTING,     // until its retry
+    AMQP_PLACE_RETURNED,    // ready again
+    AMQP_PLACE_PREFETCHED,  // ready again, and its body was asked for
+    AMQP_PLACE_DEAD
+};
+
+struct amqp_taken {
+    struct amqp_traits traits;
+    UT_hash_handle hh;
+    const struct amqp_message *message;  // NULL: it has to be fetched
+    uint64_t order;  // while it rests, the end in ms of the loop; else the rank among the returned
+    uint8_t place;   // enum amqp_place
+    uint8_t reason;  // enum amqp_death_reason
+    bool is_unread;  // It was claimed, and its traits are unknown until a fetch.
+    bool is_fetching;
+    bool is_missing;  // An operator has removed its entry.
+    union {
+        struct amqp_heap_node node;  // resting, returned or prefetched
+        struct {                     // held or dead
+            struct rt_list link;
+            union {
+                struct amqp_queue_consumer *holder;
+                struct amqp_copies *copies;  // dead_letters.c; one allocation, or NULL
+            };
+        };
+    };
+};
+
+static inline struct amqp_taken *amqp_taken_first(const struct amqp_heap *heap) {
+    return heap->first ? rt_container_of(heap->first, struct amqp_taken, node) : NULL;
+}
+
+struct amqp_traits amqp_traits_of(const struct amqp_queue *queue,
+                                  const struct amqp_backlog_item *item);
+bool amqp_traits_precede(const struct amqp_traits *a, const struct amqp_traits *b);
+
+void amqp_taken_init(struct amqp_queue *queue);
+void amqp_taken_fini(struct amqp_queue *queue);  // acknowledges nothing
+
+struct amqp_taken *amqp_taken_add(struct amqp_queue *queue, const struct amqp_traits *traits);
+struct amqp_taken *amqp_taken_find(const struct amqp_queue *queue, struct amqp_message_id id);
+// Takes a message from the backlog by its id. Returns NULL if the backlog lacks it.
+struct amqp_taken *amqp_taken_claim(struct amqp_queue *queue, struct amqp_message_id id);
+// The caller links a held or dead message into a list.
+void amqp_taken_move(struct amqp_queue *queue, struct amqp_taken *taken, enum amqp_place place);
+// Sets `message`: at once, or later, when the queue is woken.
+void amqp_taken_fetch(struct amqp_queue *queue, struct amqp_taken *taken);
+void amqp_taken_drop_body(struct amqp_taken *taken);
+
+// These three may free the message.
+void amqp_taken_ack(struct amqp_queue *queue, struct amqp_taken *taken);
+void amqp_taken_kill(struct amqp_queue *queue, struct amqp_taken *taken,
+                     enum amqp_death_reason reason);
+void amqp_taken_settle(struct amqp_queue *queue, struct amqp_taken *taken,
+                       enum amqp_outcome outcome);
+
+void amqp_taken_retry_due(struct amqp_queue *queue);
+// Acknowledges all requeued messages, and returns their number.
+uint64_t amqp_taken_purge(struct amqp_queue *queue);
+
+#endif
