@@ -5,6 +5,7 @@
 #include "broker/catalog/schemas/schemas.h"
 #include "broker/http/call/bundle_calls.h"
 #include "broker/http/topics/topic_call.h"
+#include "broker/service/documents/folder.h"
 
 #define SPACE_CALL sizeof(struct namespace_call)
 
@@ -29,6 +30,7 @@ struct namespace_call {
     char **children;         // children of a record that is being removed
     size_t child_count;
     struct broker_schema_erasing schema;
+    struct broker_folder_erasing folder;
     struct admin_bundle_calls shares;
 };
 static inline struct namespace_call *namespace_call_of(struct admin_call *call) {

@@ -13,6 +13,7 @@ enum children {
     END_DELETION,         // end the deletion; if the call deletes topics, these are deleted again
     DELETED_WITH_TOPICS,  // are deleted if the call deletes topics, otherwise they end the deletion
     DELETED,              // are deleted
+    FOLDER,               // are deleted many at a time, since there may be a million
     SCHEMAS,              // are schemas, whose ledgers are deleted first
     KEPT,                 // belong to other namespaces of the same cluster, so the record is kept
 };
@@ -37,7 +38,7 @@ static const struct record {
     {"/admin/local-policies", "", END_DELETION},
     {"/namespace", "", END_DELETION},
     {"/admin/listener-documents", "", DELETED},
-    {"/admin/listener-records", "", DELETED},
+    {BROKER_FOLDERS_PATH, "", FOLDER},
     {"/admin/policies", "", END_DELETION},
     {"/managed-ledgers", "", KEPT},
     {"/side-logs", "", KEPT},
@@ -159,6 +160,10 @@ static void children_deleted(struct admin_call *call, rt_err err) {
     record_delete(self);
 }
 
+static void on_folder_erased(struct broker_folder_erasing *erasing, rt_err err) {
+    children_deleted(&rt_container_of(erasing, struct namespace_call, folder)->topic.call, err);
+}
+
 static void on_children(struct admin_call *call, rt_err err) {
     struct namespace_call *self = namespace_call_of(call);
     bool are_schemas = records[self->at].children == SCHEMAS;
@@ -173,7 +178,10 @@ static void on_children(struct admin_call *call, rt_err err) {
                                            (const char *)name.data);
     }
     if (are_schemas) return schema_next(self);
-    admin_delete_all(call, self->children, count, children_deleted);
+    if (records[self->at].children != FOLDER)
+        return admin_delete_all(call, self->children, count, children_deleted);
+    self->folder = (struct broker_folder_erasing){self->children, count, on_folder_erased};
+    broker_folder_erase(&self->folder, call->steps.service);
 }
 
 static void records_delete(struct namespace_call *self) {

@@ -254,6 +254,13 @@ uint64_t broker_folder_sync(struct broker_folder *self) {
     return ++self->ticket_wanted;
 }
 
+bool broker_folder_is_shared(const struct broker_folder *self) {
+    assert(self->service->index == 0);
+    if (broker_service_is_stopping(self->service)) return true;
+    const struct broker_peers *peers = broker_owners_peers(self->service->topics->owners);
+    return !peers || HASH_COUNT(peers->items) != 1 || !broker_peer_is_self(peers->items);
+}
+
 // WRITING
 
 static struct proto_zk_op operation_of(const struct broker_folder_edit *edit,

@@ -39,6 +39,8 @@ void broker_folder_close(struct broker_folder *folder);
 // Asks for every change that was committed before this call, and returns a ticket above 0. The sync
 // waits while the metadata service is away.
 uint64_t broker_folder_sync(struct broker_folder *folder);
+// Whether another broker, which could change the records, may be registered. First loop only.
+bool broker_folder_is_shared(const struct broker_folder *folder);
 
 // CHANGING
 
@@ -78,5 +80,15 @@ struct broker_folder_list {
 };
 void broker_folder_list_start(struct broker_folder_list *list, struct broker_service *service);
 void broker_folder_list_abandon(struct broker_folder_list *list);  // not from `found`
+
+// DELETING A NAMESPACE'S RECORDS
+
+struct broker_folder_erasing {
+    char *const *paths;  // borrowed; they are deleted from the last to the first, many at a time
+    size_t count;        // above 0
+    // RT_ETIMEDOUT: the metadata service did not answer. RT_ECANCELED: the broker is stopping.
+    void (*done)(struct broker_folder_erasing *erasing, rt_err err);
+};
+void broker_folder_erase(struct broker_folder_erasing *erasing, struct broker_service *service);
 
 #endif
