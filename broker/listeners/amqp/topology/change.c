@@ -4,6 +4,8 @@
 #include "broker/listeners/amqp/topology/keeper.h"
 #include "runtime/machine.h"
 
+enum { TRUST_MS = 100 };  // too short for another broker to start and change something
+
 static void job_send(struct amqp_job *job, struct amqp_vhost *vhost,
                      void (*answered)(struct rt_task *task)) {
     assert(vhost->is_ready && !vhost->end);
@@ -103,6 +105,8 @@ static void change_complete(struct amqp_change *change, const struct amqp_job *j
 static void on_changed(struct rt_task *task) {
     struct amqp_job *job = rt_container_of(task, struct amqp_job, task);
     job->vhost->changes[job->subject % AMQP_SUBJECT_BUCKETS]--;
+    if (job->is_model_trusted)
+        job->vhost->trusted_until_ns = job->progress.since_ns + TRUST_MS * RT_NS_PER_MS;
     if (job->change) {
         change_complete(job->change, job);
     } else if (job->has_changed && amqp_intent_is_private(&job->intent) && !job->vhost->end) {
@@ -118,6 +122,7 @@ static void on_changed(struct rt_task *task) {
 static bool is_in_force(const struct amqp_vhost *vhost, const struct amqp_intent *intent) {
     struct amqp_plan plan = {0};
     struct proto_amqp_error error;
+    if (rt_loop_now(vhost->server->loop) >= vhost->trusted_until_ns) return false;
     if (!amqp_intent_may_repeat(intent) || intent->generated_name.size) return false;
     if (vhost->changes[amqp_intent_subject(intent, vhost->server) % AMQP_SUBJECT_BUCKETS])
         return false;

@@ -56,7 +56,7 @@ struct amqp_change {
     struct amqp_job *job;  // private
 };
 
-// Returns true if the results are there at once, as for a repeated declare. Otherwise `done` is
+// Returns true if the results are there at once, as for most repeated declares. Otherwise `done` is
 // called, when all loops have the change. The request is copied. With `change` NULL nobody is told,
 // and the caller need not hold the vhost any longer.
 bool amqp_change_start(struct amqp_change *change, struct amqp_vhost *vhost,

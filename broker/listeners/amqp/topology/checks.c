@@ -66,10 +66,11 @@ static const struct setting {
 
 static const struct setting alternate_setting = {"alternate-exchange", NAME, .uses = POLICY};
 
-// Exported definitions have these keys. They need no effect, since bookies replicate every queue.
-static const char replication_keys[] =
+// Exported definitions have these keys. They are stored, and have no effect.
+static const char ignored_keys[] =
     "ha-mode,ha-params,ha-sync-mode,ha-sync-batch-size,ha-promote-on-shutdown,"
-    "ha-promote-on-failure,target-group-size";
+    "ha-promote-on-failure,target-group-size,federation-upstream,federation-upstream-set,"
+    "stream-filter-size-bytes";
 
 static rt_err number_check(enum form form, int64_t number, struct rt_why *why) {
     const char *fault = NULL;
@@ -348,7 +349,7 @@ static rt_err definition_check(struct rt_bytes definition, enum use use, struct 
     for (struct rt_reader r = rt_reader_over(definition);
          proto_amqp_table_next(&r, &key, &value);) {
         const struct setting *setting = policy_setting_find(key);
-        if (rt_comma_list_has(replication_keys, key)) continue;
+        if (rt_comma_list_has(ignored_keys, key)) continue;
         if (!setting || !(setting->uses & use))
             return rt_why_set(why, RT_EINVAL, "[%.*s] are not recognised policy settings",
                               AMQP_TEXT(key));

@@ -10,6 +10,8 @@
 #include "broker/listeners/amqp/topology/keeper.h"
 
 enum { WRITES_MAX = 256, PLANS_PER_TURN = 256, JOB_WRITES_MAX = 32, PATIENCE_MS = 60000 };
+// A repeated declare or bind is answered from the model if its sync takes longer.
+enum { REPEAT_PATIENCE_MS = 3000 };
 
 static struct amqp_job *job_of(struct rt_list *node) {
     return rt_container_of(node, struct amqp_job, progress.link);
@@ -63,8 +65,13 @@ static void job_begin(struct amqp_keeper *keeper, struct amqp_job *job) {
     keeper->is_cut_off &= broker_service_lacks_metadata(keeper->server->service);
     if (job->is_sync && keeper->is_cut_off) return job_finish(job, RT_EUNREACHABLE);
     if (job->is_sync) return job_sync(job);
+    // Otherwise another broker may just have deleted what a client declares or binds again.
+    job->is_model_trusted = !broker_folder_is_shared(keeper->folder) ||
+                            broker_service_lacks_metadata(keeper->server->service);
     HASH_FIND(progress.hh, keeper->subjects, &job->subject, sizeof(job->subject), rival);
     if (!rival) return turn_take(job);
+    // Many clients declare the same queue at once, and one sync serves them all.
+    if (!job->is_model_trusted) job->progress.ticket = broker_folder_sync(keeper->folder);
     rt_list_push_back(&rival->progress.rivals, &job->progress.rivals);
     job_move(job, &keeper->queued);
 }
@@ -135,6 +142,16 @@ static void list_expire(struct amqp_keeper *keeper, struct rt_list *jobs) {
     }
 }
 
+static void repeats_release(struct amqp_keeper *keeper) {
+    rt_list_each_safe (node, &keeper->syncing) {
+        struct amqp_job *job = job_of(node);
+        uint64_t waited_ns = rt_loop_now(keeper->server->loop) - job->progress.since_ns;
+        if (!job->progress.is_in_force || waited_ns < REPEAT_PATIENCE_MS * RT_NS_PER_MS) continue;
+        job->is_model_trusted = true;
+        job_move(job, &keeper->runnable);
+    }
+}
+
 // A write ends by itself, at the latest with its connection.
 void amqp_jobs_expire(struct amqp_keeper *keeper) {
     list_expire(keeper, &keeper->queued);
@@ -142,6 +159,7 @@ void amqp_jobs_expire(struct amqp_keeper *keeper) {
     list_expire(keeper, &keeper->syncing);
     list_expire(keeper, &keeper->cascading);
     if (keeper->end) list_expire(keeper, &keeper->writing);
+    repeats_release(keeper);
 }
 
 // RUNNING
@@ -185,9 +203,11 @@ static void job_plan(struct amqp_job *job) {
     struct amqp_keeper *keeper = progress->keeper;
     struct amqp_plan *plan = &progress->plan;
     amqp_plan_make(plan, &keeper->vhost->model, &job->intent, &job->error);
-    bool is_in_force = !job->error.code && !plan->count && amqp_intent_may_repeat(&job->intent);
-    if (!progress->has_synced && !is_in_force && (!plan->count || job->intent.request.if_unused))
-        return job_sync(job);
+    progress->is_in_force =
+        !job->error.code && !plan->count && amqp_intent_may_repeat(&job->intent);
+    if (progress->is_in_force && job->is_model_trusted) return job_succeed(job);
+    bool has_synced = progress->ticket && progress->ticket <= keeper->ticket_done;
+    if (!has_synced && (!plan->count || job->intent.request.if_unused)) return job_sync(job);
     if (job->error.code) return job_finish(job, RT_OK);
     if (!plan->count) return job_succeed(job);
     progress->write = (struct broker_folder_write){plan->edits, plan->count, on_written};
@@ -201,7 +221,6 @@ void amqp_jobs_run(struct amqp_keeper *keeper) {
     rt_list_each_safe (node, &keeper->syncing) {
         struct amqp_job *job = job_of(node);
         if (job->progress.ticket > keeper->ticket_done) break;
-        job->progress.has_synced = true;
         job_move(job, job->is_sync ? &keeper->finished : &keeper->runnable);
     }
     for (unsigned i = 0; i < PLANS_PER_TURN && keeper->write_count < WRITES_MAX; i++) {

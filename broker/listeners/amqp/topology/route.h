@@ -23,7 +23,8 @@ struct amqp_route {
 // Uses the message's exchange, its keys with CC and BCC, and its headers.
 struct amqp_route amqp_route_message(struct amqp_vhost *vhost, const struct amqp_message *message);
 // For the publish of a client: sets 404 for a missing exchange, and 403 for an internal one.
-enum proto_amqp_code amqp_route_check(const struct amqp_vhost *vhost, const struct amqp_route *route,
+enum proto_amqp_code amqp_route_check(const struct amqp_vhost *vhost,
+                                      const struct amqp_route *route,
                                       const struct amqp_message *message,
                                       struct proto_amqp_error *error);
 // Counts the final route of a publish for its exchange.

@@ -33,6 +33,7 @@ struct amqp_vhost {
     struct rt_list opening, holds, told;  // holds: before `opened`, after it, and after `gone`
     struct rt_list next_syncs, syncs;     // before their job is sent, and afterwards
     bool is_syncing;
+    uint64_t trusted_until_ns;  // so long the copy answers repeated declares and binds by itself
     size_t job_count;
     uint32_t changes[AMQP_SUBJECT_BUCKETS];  // under way, by their subjects
     struct rt_task join;
@@ -53,7 +54,8 @@ struct amqp_job {
     rt_err err;  // The job could not be decided.
     struct proto_amqp_error error;
     bool has_changed;
-    uint64_t queue_id;  // of the declared queue
+    uint64_t queue_id;      // of the declared queue
+    bool is_model_trusted;  // No other broker runs, or the metadata service cannot be asked.
 
     struct amqp_job_progress {
         struct amqp_keeper *keeper;
@@ -62,7 +64,8 @@ struct amqp_job {
         struct rt_list rivals;  // the ring of the jobs with its subject, in their order
         uint64_t since_ns, ticket, clock;
         unsigned write_count;
-        bool has_turn, has_synced;
+        bool has_turn;
+        bool is_in_force;  // By the last plan, the job repeats a declare or bind.
         struct amqp_plan plan;
         struct broker_folder_write write;
     } progress;
@@ -83,7 +86,7 @@ void amqp_syncs_complete(struct rt_list *syncs, rt_err err);
 uint64_t amqp_intent_subject(const struct amqp_intent *intent, const struct amqp_server *server);
 // Whether the request declares a queue that only its sender knows or may use.
 bool amqp_intent_is_private(const struct amqp_intent *intent);
-// Whether the request is a declare or bind, which is answered without a sync if it changes nothing.
+// Whether the request is a declare or a bind.
 bool amqp_intent_may_repeat(const struct amqp_intent *intent);
 // Copies the intent. The job is freed with rt_free.
 struct amqp_job *amqp_job_new(const struct amqp_intent *intent, const struct amqp_server *server);
