@@ -1,6 +1,8 @@
 // The listener's row, with its keys of broker.conf.
+#include "broker/listeners/amqp/core/names.h"
 #include "broker/listeners/amqp/core/server.h"
 #include "broker/listeners/amqp/listener.h"
+#include "broker/listeners/amqp/session/ports.h"
 #include "runtime/text/comma_list.h"
 
 #define KEY(key, field, kind, standard, text)                                       \
@@ -35,6 +37,10 @@ static const struct rt_option keys[] = {
     {MILLISECONDS("geminga.amqpConsumerTimeoutMs", consumer_timeout_ms, "1800000", 0,
                   "An AMQP channel is closed if a delivery stays unacknowledged for this time, "
                   "unless x-consumer-timeout gives another. 0: no limit.")},
+    {MILLISECONDS(
+        "geminga.amqpDeadlockTimeoutMs", deadlock_ms, "10000", 0,
+        "If an AMQP connection holds messages of a queue in memory and is blocked for this time, "
+        "its publishes are refused so that its acknowledgements can be read.")},
     {BYTES("geminga.amqpBufferBytes", buffer_bytes, "256M", 1 << 20, INT64_MAX,
            "Memory for the messages that all AMQP clients are publishing, and again for their "
            "sockets. Publishers are slowed when it runs short.")},
@@ -69,6 +75,17 @@ static bool settings_are_enabled(const void *values) {
     return list && rt_comma_list_next(&list).size;
 }
 
+static rt_err settings_check(const struct broker_config *config, const void *values,
+                             struct rt_why *why) {
+    const struct amqp_settings *settings = values;
+    if (strlen(settings->product) > AMQP_NAME_MAX || strlen(settings->version) > AMQP_NAME_MAX)
+        return rt_why_set(why, RT_EINVAL,
+                          "geminga.amqpProduct and geminga.amqpVersion may have %d bytes",
+                          AMQP_NAME_MAX);
+    rt_err err = amqp_ports_check(config, settings, why);
+    return err ? err : amqp_vhost_settings_check(settings, why);
+}
+
 const struct broker_listener_kind broker_amqp_listener = {
     .name = AMQP_LISTENER,
     .keys = keys,
@@ -77,6 +94,7 @@ const struct broker_listener_kind broker_amqp_listener = {
     .statistics = amqp_statistics,
     .statistic_count = AMQP_STATISTICS,
     .is_enabled = settings_are_enabled,
+    .check = settings_check,
     .open = amqp_listener_open,
     .open_loop = amqp_listener_open_loop,
     .listen = amqp_listener_listen,

@@ -4,6 +4,8 @@
 #include "broker/listeners/amqp/core/server.h"
 #include "broker/listeners/amqp/link/links.h"
 #include "broker/listeners/amqp/queue/queues.h"
+#include "broker/listeners/amqp/session/ports.h"
+#include "broker/listeners/amqp/session/sessions.h"
 #include "broker/listeners/amqp/topology/topology.h"
 
 // A step of the broker's stop. It runs on the server's loop, and defers `done` there.
@@ -45,7 +47,14 @@ static const struct module modules[] = {
      .destroy = amqp_queues_free},
 
     // CONNECTIONS
-    {.open = NULL},
+    {.open = amqp_sessions_open,
+     .drain = amqp_sessions_drain,
+     .stop = amqp_sessions_stop,
+     .close = amqp_sessions_close},
+    {.listen = amqp_ports_listen,
+     .drain = amqp_ports_stop,
+     .stop = amqp_ports_stop,
+     .destroy = amqp_ports_free},
 
     // MANAGEMENT
 

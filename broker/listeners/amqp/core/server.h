@@ -25,6 +25,7 @@ struct amqp_server {
     const struct amqp_queue_host *queue_host;  // how links reach `queues`
     struct rt_budget memory_queues;            // All loops use that of the first server.
     struct amqp_sessions *sessions;
+    struct amqp_ports *ports;  // only on the first loop
     struct amqp_management *management;
 };
 

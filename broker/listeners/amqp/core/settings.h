@@ -11,7 +11,7 @@ struct amqp_settings {
     char *product, *version;
     int64_t channels_max, frame_bytes_max, heartbeat_s;
     int64_t consumers_max;  // of one connection
-    int64_t handshake_ms;
+    int64_t handshake_ms, deadlock_ms;
     int64_t consumer_timeout_ms;    // 0: no limit
     int64_t buffer_bytes;           // of all loops together
     int64_t publish_bytes_max;      // of one connection

@@ -1,0 +1,216 @@
+#include "broker/listeners/amqp/session/confirms.h"
+
+#include <stdlib.h>
+
+#include "broker/listeners/amqp/session/pressure.h"
+
+enum { TARGET_BYTES = 192, MEMORY_QUEUE_WAIT_MS = 1000 };
+
+// The lower half of a completion's cookie is the hash of the queue's name.
+#define COOKIE_STORED (UINT64_C(1) << 32)
+#define COOKIE_REPLY (UINT64_C(1) << 33)
+
+struct publish {
+    struct rt_list link;
+    struct amqp_conn *conn;
+    struct amqp_channel *channel;  // NULL: abandoned
+    const struct amqp_message *message;
+    uint64_t number;  // 0: it gets no confirm
+    uint64_t began_ns;
+    size_t awaited, charged_bytes;
+    enum amqp_queue_result result;
+    bool is_committed;
+    struct rt_buf deleted;  // the hashes of the targets that were deleted, as uint32_t
+    struct amqp_vhost_sync sync;
+};
+
+static void publish_free(struct publish *publish) {
+    amqp_pressure_release(publish->conn, AMQP_MEMORY_UNSTORED, publish->charged_bytes);
+    amqp_message_drop(publish->message);
+    rt_buf_fini(&publish->deleted);
+    rt_free(publish);
+}
+
+static void publish_count_down(struct publish *publish) {
+    if (--publish->awaited) return;
+    if (publish->channel) return amqp_channel_wake(publish->channel);
+    amqp_conn_wake(publish->conn);
+    publish_free(publish);
+}
+
+// DELETED QUEUES count as confirmed. But another broker may have declared the name again before
+// the publish, which has then missed that queue.
+
+static int hash_compare(const void *a, const void *b) {
+    return memcmp(a, b, sizeof(uint32_t));
+}
+
+static uint32_t name_hash(const struct amqp_queue_definition *queue) {
+    return rt_hash(queue->address.name.data, queue->address.name.size);
+}
+
+static bool publish_has_missed_queue(const struct publish *publish) {
+    const struct amqp_route route = amqp_route_message(publish->conn->hold.vhost, publish->message);
+    size_t count = publish->deleted.size / sizeof(uint32_t);
+    qsort(publish->deleted.data, count, sizeof(uint32_t), hash_compare);
+    for (size_t i = 0; i < route.count; i++) {
+        uint32_t hash = name_hash(route.targets[i].queue);
+        if (bsearch(&hash, publish->deleted.data, count, sizeof(hash), hash_compare)) return true;
+    }
+    return false;
+}
+
+static void on_synced(struct amqp_vhost_sync *sync, rt_err err) {
+    struct publish *publish = rt_container_of(sync, struct publish, sync);
+    if (err || publish_has_missed_queue(publish)) publish->result = AMQP_QUEUE_REFUSED;
+    publish_count_down(publish);
+}
+
+// SENDING
+
+static void on_answer(void *context, uint64_t cookie, const struct amqp_queue_event *answer) {
+    struct publish *publish = context;
+    const uint32_t hash = (uint32_t)cookie;
+    enum amqp_queue_result result = cookie & COOKIE_REPLY ? AMQP_QUEUE_OK : answer->result;
+    if (cookie & COOKIE_STORED) {
+        publish->conn->appends--;
+        if (publish->channel && --publish->channel->appends == 0)
+            amqp_channel_wake(publish->channel);
+    }
+    if (result == AMQP_QUEUE_DELETED) {
+        if (publish->number || publish->is_committed)
+            rt_buf_append(&publish->deleted, RT_BYTES(&hash, sizeof(hash)));
+    } else if (result != AMQP_QUEUE_OK && publish->result != AMQP_QUEUE_FAILED) {
+        publish->result = result;
+    }
+    if (publish->awaited > 1 || !publish->deleted.size) return publish_count_down(publish);
+    amqp_vhost_sync_start(&publish->sync, publish->conn->hold.vhost);
+}
+
+static void target_send(struct publish *publish, const struct amqp_route_target *target) {
+    struct amqp_server *server = publish->conn->server;
+    const struct amqp_destination queue = amqp_destination_of(target->queue);
+    struct amqp_completion completion = {on_answer, publish, name_hash(target->queue)};
+    if (queue.topic.size) {
+        completion.cookie |= COOKIE_STORED;
+        publish->conn->appends++;
+        publish->channel->appends++;
+    }
+    if (!target->delay_ms) return amqp_link_publish(server, &queue, publish->message, completion);
+    struct amqp_message draft = *publish->message;
+    draft.deliver_at_ms = draft.published_ms + target->delay_ms;
+    const struct amqp_message *delayed = amqp_message_new(rt_loop_slabs(server->loop), &draft);
+    amqp_link_publish(server, &queue, delayed, completion);
+    amqp_message_drop(delayed);
+}
+
+bool amqp_confirms_is_reply(const struct amqp_message *message) {
+    return !message->exchange.size && amqp_reply_is_address(message->routing_key);
+}
+
+void amqp_confirms_send(struct amqp_channel *channel, const struct amqp_message *message,
+                        const struct amqp_route_target *targets, size_t count) {
+    struct amqp_conn *conn = channel->conn;
+    struct publish *publish = rt_alloc(sizeof(*publish));
+    bool is_reply = amqp_confirms_is_reply(message);
+    *publish = (struct publish){
+        .conn = conn,
+        .channel = channel,
+        .message = amqp_message_hold(message),
+        .number = channel->use.confirms ? ++channel->use.publish_number : 0,
+        .began_ns = amqp_conn_now(conn),
+        .awaited = count + is_reply,
+        .charged_bytes = sizeof(*publish) + amqp_message_footprint(message) + count * TARGET_BYTES,
+        .is_committed = channel->use.is_transactional,
+        .sync.done = on_synced};
+    amqp_pressure_charge(conn, AMQP_MEMORY_UNSTORED, publish->charged_bytes);
+    rt_list_push_back(&channel->publishes, &publish->link);
+    channel->publish_count++;
+    for (size_t i = 0; i < count; i++) target_send(publish, &targets[i]);
+    if (is_reply)
+        amqp_reply_send(conn->server, rt_buf_bytes(&conn->space), message->routing_key, message,
+                        (struct amqp_completion){on_answer, publish, COOKIE_REPLY});
+    if (!publish->awaited) amqp_channel_wake(channel);
+}
+
+// ANSWERING
+
+void amqp_confirms_return(struct amqp_channel *channel, const struct amqp_message *message) {
+    const struct proto_amqp_method method = {.id = PROTO_AMQP_BASIC_RETURN,
+                                             .code = PROTO_AMQP_NO_ROUTE,
+                                             .text = RT_BYTES_LITERAL("NO_ROUTE"),
+                                             .exchange = message->exchange,
+                                             .routing_key = message->routing_key};
+    amqp_output_message(channel, &method, message, 0);
+}
+
+static void confirm_write(struct amqp_channel *channel, uint32_t id, uint64_t last, size_t count) {
+    if (!count || !amqp_channel_is_open(channel)) return;
+    amqp_output_method(channel->conn, channel->number,
+                       AMQP_METHOD(id, .delivery_tag = last, .multiple = count > 1));
+}
+
+// Some clients would let a later ack with `multiple` cover this nack.
+void amqp_confirms_refuse(struct amqp_channel *channel) {
+    if (channel->publish_count) channel->use.confirms_singly = true;
+    amqp_count(channel->conn->server, AMQP_STATISTIC_REFUSED, 1);
+    confirm_write(channel, PROTO_AMQP_BASIC_NACK, ++channel->use.publish_number, 1);
+}
+
+// Without confirms only an error tells a publisher that storage has failed.
+static void failure_report(struct amqp_channel *channel, const struct publish *publish) {
+    amqp_count(channel->conn->server, AMQP_STATISTIC_REFUSED, 1);
+    if (publish->number)
+        confirm_write(channel, PROTO_AMQP_BASIC_NACK, publish->number, 1);
+    else if (publish->is_committed)
+        channel->answer.result = publish->result;
+    else if (publish->result == AMQP_QUEUE_FAILED)
+        amqp_conn_fail(channel->conn, PROTO_AMQP_BASIC_PUBLISH, PROTO_AMQP_INTERNAL_ERROR,
+                       "a published message could not be stored");
+}
+
+void amqp_confirms_flush(struct amqp_channel *channel) {
+    uint64_t last = 0;
+    size_t count = 0;
+    rt_list_each_safe (node, &channel->publishes) {
+        struct publish *publish = rt_container_of(node, struct publish, link);
+        if (publish->awaited) break;
+        if (publish->result != AMQP_QUEUE_OK || channel->use.confirms_singly) {
+            confirm_write(channel, PROTO_AMQP_BASIC_ACK, last, count);
+            count = 0;
+        }
+        if (publish->result != AMQP_QUEUE_OK) {
+            failure_report(channel, publish);
+        } else if (publish->number) {
+            last = publish->number;
+            count++;
+        }
+        rt_list_remove(node);
+        channel->publish_count--;
+        publish_free(publish);
+    }
+    confirm_write(channel, PROTO_AMQP_BASIC_ACK, last, count);
+    if (!channel->publish_count) channel->use.confirms_singly = false;
+}
+
+bool amqp_confirms_have_arrived(struct amqp_channel *channel, amqp_step_fn *again) {
+    if (!channel->publish_count) return true;
+    const struct publish *oldest = rt_container_of(channel->publishes.next, struct publish, link);
+    uint64_t limit_ns = oldest->began_ns + MEMORY_QUEUE_WAIT_MS * RT_NS_PER_MS;
+    if (!channel->appends && oldest->awaited) {
+        if (amqp_conn_now(channel->conn) >= limit_ns) return true;
+        amqp_conn_check_by(channel->conn, limit_ns);
+    }
+    channel->next = again;
+    return false;
+}
+
+void amqp_confirms_abandon(struct amqp_channel *channel) {
+    rt_list_each_safe (node, &channel->publishes) {
+        struct publish *publish = rt_container_of(node, struct publish, link);
+        publish->channel = NULL;
+        if (!publish->awaited) publish_free(publish);
+    }
+    rt_list_init(&channel->publishes);
+    channel->publish_count = channel->appends = 0;
+}

@@ -1,0 +1,28 @@
+// Wakes and ends connections. Nothing is freed here: that happens in the turn of the sessions.
+#ifndef GEMINGA_BROKER_LISTENERS_AMQP_SESSION_CONN_H
+#define GEMINGA_BROKER_LISTENERS_AMQP_SESSION_CONN_H
+
+#include "broker/listeners/amqp/session/output.h"
+
+// The next turn of the sessions looks at the connection or the channel.
+void amqp_sessions_wake(struct amqp_sessions *sessions);
+void amqp_conn_wake(struct amqp_conn *conn);
+void amqp_channel_wake(struct amqp_channel *channel);
+// The connection's timer fires no later than this.
+void amqp_conn_check_by(struct amqp_conn *conn, uint64_t deadline_ns);
+// `limit_ms` is the time that the state may last, or AMQP_NEVER.
+void amqp_conn_become(struct amqp_conn *conn, enum amqp_conn_state state, uint64_t limit_ms);
+// The value of a client's key for uthash.
+unsigned amqp_conn_hash(const struct amqp_conn *conn, struct rt_bytes key);
+
+void amqp_conn_log(struct amqp_conn *conn, const char *event, const char *reason);
+// Sends connection.close, unless the connection is closing already. `cause` is a method's id or 0.
+void amqp_conn_refuse(struct amqp_conn *conn, uint32_t cause, const struct proto_amqp_error *error);
+void amqp_conn_fail(struct amqp_conn *conn, uint32_t cause, enum proto_amqp_code code,
+                    const char *format, ...) RT_PRINTF(4, 5);
+// Closes the socket after its output, without a further method. `reason` is for the log, or NULL.
+void amqp_conn_hang_up(struct amqp_conn *conn, const char *reason);
+// Ends AMQP_CONN_FINISHING with close-ok, or with 320 if the client has not asked for the end.
+void amqp_conn_conclude(struct amqp_conn *conn);
+
+#endif

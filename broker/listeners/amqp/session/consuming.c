@@ -1,0 +1,232 @@
+// basic.qos, consume, cancel, get, ack, nack, reject and recover.
+#include <inttypes.h>
+
+#include "broker/listeners/amqp/session/methods.h"
+#include "broker/listeners/amqp/session/permits.h"
+#include "broker/listeners/amqp/session/subscribers.h"
+
+enum { ARGUMENT_BYTES_MAX = 4096 };
+
+void amqp_do_qos(struct amqp_channel *channel, const struct proto_amqp_method *method) {
+    uint16_t former = channel->use.global_prefetch;
+    if (method->prefetch_size)
+        return amqp_channel_fail(channel, PROTO_AMQP_NOT_IMPLEMENTED,
+                                 "prefetch_size!=0 (%" PRIu32 ")", method->prefetch_size);
+    if (!method->global) channel->use.prefetch = method->prefetch_count;
+    channel->use.global_prefetch = method->global ? method->prefetch_count : 0;
+    amqp_channel_reply(channel, method, AMQP_METHOD(PROTO_AMQP_BASIC_QOS_OK));
+    if (former != channel->use.global_prefetch) amqp_subscribers_give_credit(channel);
+}
+
+// Awaits an answer for the subscriber. `done` ends with answer_take.
+static struct amqp_completion answer_await(struct amqp_subscriber *subscriber,
+                                           void (*done)(void *, uint64_t,
+                                                        const struct amqp_queue_event *),
+                                           amqp_step_fn *next) {
+    subscriber->refs++;
+    amqp_channel_await(subscriber->channel, next);
+    return (struct amqp_completion){.done = done, .context = subscriber};
+}
+
+static void answer_take(struct amqp_subscriber *subscriber, const struct amqp_queue_event *answer) {
+    subscriber->channel->answer.result = answer->result;
+    amqp_channel_resume(subscriber->channel);
+    amqp_subscriber_unref(subscriber);
+}
+
+// CONSUME
+
+static void consume_ok_write(const struct amqp_subscriber *subscriber) {
+    const struct amqp_channel *channel = subscriber->channel;
+    amqp_output_method(channel->conn, channel->number,
+                       AMQP_METHOD(PROTO_AMQP_BASIC_CONSUME_OK, .consumer_tag = subscriber->tag));
+}
+
+// The first delivery may follow in this turn, so the reply cannot wait for the next step.
+static void on_consuming(void *context, uint64_t nowait, const struct amqp_queue_event *answer) {
+    struct amqp_subscriber *subscriber = context;
+    if (answer->result != AMQP_QUEUE_OK)
+        amqp_subscriber_retire(subscriber);
+    else if (!nowait && amqp_channel_is_open(subscriber->channel))
+        consume_ok_write(subscriber);
+    answer_take(subscriber, answer);
+}
+
+static void consume_answered(struct amqp_channel *channel, const struct proto_amqp_method *method) {
+    struct amqp_name room;
+    if (!amqp_channel_has_answer(channel, amqp_do_consume) ||
+        channel->answer.result == AMQP_QUEUE_OK)
+        return;
+    struct rt_bytes name = amqp_channel_queue_name(channel, method, &room);
+    amqp_channel_fail(channel, PROTO_AMQP_ACCESS_REFUSED, "queue " AMQP_NAMED " in exclusive use",
+                      AMQP_NAME_IN(channel, name));
+}
+
+// Returns the name of an argument that is not valid, or NULL.
+static const char *arguments_read(struct rt_bytes arguments, struct amqp_consume *consume) {
+    struct proto_amqp_value value;
+    if (proto_amqp_table_find(arguments, RT_BYTES_LITERAL("x-stream-offset"), &value))
+        return "x-stream-offset";
+    if (!proto_amqp_table_find(arguments, RT_BYTES_LITERAL("x-priority"), &value)) return NULL;
+    if (value.kind != PROTO_AMQP_INTEGER) return "x-priority";
+    if (value.integer < INT32_MIN) value.integer = INT32_MIN;
+    consume->priority = value.integer > INT32_MAX ? INT32_MAX : (int32_t)value.integer;
+    return NULL;
+}
+
+static void queue_consume(struct amqp_channel *channel, const struct proto_amqp_method *method,
+                          struct rt_bytes tag) {
+    const struct amqp_queue_definition *queue =
+        amqp_permits_readable_queue(channel, method, amqp_do_consume);
+    struct amqp_consume consume = {.is_exclusive = method->exclusive};
+    if (!queue) return;
+    const char *invalid = arguments_read(method->arguments, &consume);
+    if (invalid)
+        return amqp_channel_fail(channel, PROTO_AMQP_PRECONDITION_FAILED,
+                                 "invalid arg '%s' for queue " AMQP_NAMED, invalid,
+                                 AMQP_NAME_IN(channel, queue->address.name));
+    if (queue->terms.is_quorum && channel->use.global_prefetch)
+        return amqp_channel_fail(channel, PROTO_AMQP_NOT_IMPLEMENTED,
+                                 "queue " AMQP_NAMED " does not support global qos",
+                                 AMQP_NAME_IN(channel, queue->address.name));
+    struct amqp_subscriber *subscriber = amqp_subscriber_for_consume(channel, queue, method, tag);
+    struct amqp_completion completion = answer_await(subscriber, on_consuming, consume_answered);
+    completion.cookie = method->nowait;
+    consume.prefetch = subscriber->prefetch;
+    consume.credit = amqp_subscriber_take_credit(subscriber);
+    amqp_receiver_consume(subscriber->receiver, &consume, completion);
+}
+
+static void replies_consume(struct amqp_channel *channel, const struct proto_amqp_method *method,
+                            struct rt_bytes tag) {
+    if (channel->reply_box)
+        return amqp_channel_fail(channel, PROTO_AMQP_PRECONDITION_FAILED,
+                                 "reply consumer already set");
+    if (!method->no_ack)
+        return amqp_channel_fail(channel, PROTO_AMQP_PRECONDITION_FAILED,
+                                 "reply consumer cannot acknowledge");
+    const struct amqp_subscriber *subscriber =
+        amqp_subscriber_for_consume(channel, NULL, method, tag);
+    if (!method->nowait) consume_ok_write(subscriber);
+}
+
+void amqp_do_consume(struct amqp_channel *channel, const struct proto_amqp_method *method) {
+    const struct amqp_server *server = channel->conn->server;
+    struct rt_bytes tag = method->consumer_tag;
+    struct amqp_name room;
+    if (!amqp_confirms_have_arrived(channel, amqp_do_consume)) return;
+    if (!tag.size) tag = amqp_name_generate(rt_loop_machine(server->loop), "amq.ctag-", &room);
+    if (amqp_subscriber_find(channel, tag))
+        amqp_channel_fail(channel, PROTO_AMQP_NOT_ALLOWED, "attempt to reuse consumer tag '%.*s'",
+                          AMQP_TEXT(tag));
+    else if (channel->conn->consumers >= (size_t)server->settings->consumers_max)
+        amqp_channel_fail(channel, PROTO_AMQP_NOT_ALLOWED,
+                          "reached maximum (%zu) of consumers per connection",
+                          channel->conn->consumers);
+    else if (method->arguments.size > ARGUMENT_BYTES_MAX)
+        amqp_channel_fail(channel, PROTO_AMQP_PRECONDITION_FAILED,
+                          "the arguments of a consumer may have %d bytes", ARGUMENT_BYTES_MAX);
+    else if (rt_bytes_equal(method->queue, RT_BYTES_LITERAL(AMQP_REPLY_TO)))
+        replies_consume(channel, method, tag);
+    else
+        queue_consume(channel, method, tag);
+}
+
+// CANCEL
+
+static void cancel_answered(struct amqp_channel *channel, const struct proto_amqp_method *method) {
+    if (channel->has_left_auto_delete) {
+        channel->has_left_auto_delete = false;
+        return amqp_channel_sync(channel, cancel_answered);
+    }
+    amqp_channel_reply(
+        channel, method,
+        AMQP_METHOD(PROTO_AMQP_BASIC_CANCEL_OK, .consumer_tag = method->consumer_tag));
+}
+
+static void on_cancelled(void *context, uint64_t cookie, const struct amqp_queue_event *answer) {
+    struct amqp_subscriber *subscriber = context;
+    struct amqp_channel *channel = subscriber->channel;
+    (void)cookie;
+    channel->has_left_auto_delete |=
+        subscriber->queue->is_auto_delete &&
+        amqp_queue_find(channel->conn->hold.vhost, subscriber->queue->address.name);
+    amqp_subscriber_retire(subscriber);
+    answer_take(subscriber, answer);
+}
+
+void amqp_do_cancel(struct amqp_channel *channel, const struct proto_amqp_method *method) {
+    if (!amqp_confirms_have_arrived(channel, amqp_do_cancel)) return;
+    struct amqp_subscriber *subscriber = amqp_subscriber_find(channel, method->consumer_tag);
+    if (subscriber && subscriber->receiver)
+        return amqp_receiver_cancel(subscriber->receiver,
+                                    answer_await(subscriber, on_cancelled, cancel_answered));
+    if (subscriber) amqp_subscriber_retire(subscriber);
+    cancel_answered(channel, method);
+}
+
+// GET
+
+static void on_gotten(void *context, uint64_t cookie, const struct amqp_queue_event *answer) {
+    (void)cookie;
+    (answer->result == AMQP_QUEUE_DELETED ? amqp_subscriber_retire : amqp_subscriber_tidy)(context);
+    answer_take(context, answer);
+}
+
+static void get_answered(struct amqp_channel *channel, const struct proto_amqp_method *method) {
+    if (!amqp_channel_has_answer(channel, amqp_do_get) || channel->answer.result == AMQP_QUEUE_OK)
+        return;
+    amqp_channel_reply(channel, method, AMQP_METHOD(PROTO_AMQP_BASIC_GET_EMPTY));
+}
+
+void amqp_do_get(struct amqp_channel *channel, const struct proto_amqp_method *method) {
+    if (!channel->conn->has_socket || !amqp_confirms_have_arrived(channel, amqp_do_get)) return;
+    if (amqp_output_overflows(channel->conn)) {
+        channel->next = amqp_do_get;
+        return;
+    }
+    const struct amqp_queue_definition *queue =
+        amqp_permits_readable_queue(channel, method, amqp_do_get);
+    if (!queue) return;
+    struct amqp_subscriber *subscriber = amqp_subscriber_for_get(channel, queue);
+    subscriber->no_ack = method->no_ack;
+    amqp_receiver_get(subscriber->receiver, answer_await(subscriber, on_gotten, get_answered));
+}
+
+// SETTLING
+
+static void delivery_settle(struct amqp_channel *channel, struct amqp_unacked *item,
+                            enum amqp_outcome outcome, bool awaits_commit) {
+    const struct amqp_settlement settlement = {amqp_tags_take(&channel->tags, item), outcome};
+    if (awaits_commit)
+        return rt_buf_append(&channel->uncommitted_acks, RT_BYTES(&settlement, sizeof(settlement)));
+    amqp_subscriber_settle(&settlement);
+    amqp_subscriber_tidy(settlement.delivery.subscriber);
+}
+
+static enum amqp_outcome outcome_of(const struct proto_amqp_method *method) {
+    if (method->id == PROTO_AMQP_BASIC_ACK) return AMQP_OUTCOME_ACK;
+    if (!method->requeue) return AMQP_OUTCOME_REJECT;
+    return method->id == PROTO_AMQP_BASIC_REJECT ? AMQP_OUTCOME_FAIL : AMQP_OUTCOME_REQUEUE;
+}
+
+void amqp_do_settle(struct amqp_channel *channel, const struct proto_amqp_method *method) {
+    const uint64_t tag = method->delivery_tag;
+    const bool is_all = method->multiple && !tag, awaits_commit = channel->use.is_transactional;
+    struct amqp_unacked *item = amqp_tags_find(&channel->tags, tag);
+    if (!item && !is_all)
+        return amqp_channel_fail(channel, PROTO_AMQP_PRECONDITION_FAILED,
+                                 "unknown delivery tag %" PRIu64, tag);
+    if (!method->multiple) return delivery_settle(channel, item, outcome_of(method), awaits_commit);
+    while ((item = amqp_tags_oldest(&channel->tags)) && (is_all || item->tag <= tag))
+        delivery_settle(channel, item, outcome_of(method), awaits_commit);
+}
+
+void amqp_do_recover(struct amqp_channel *channel, const struct proto_amqp_method *method) {
+    if (!method->requeue)
+        return amqp_channel_fail(channel, PROTO_AMQP_NOT_IMPLEMENTED, "requeue=false");
+    for (struct amqp_unacked *item; (item = amqp_tags_oldest(&channel->tags));)
+        delivery_settle(channel, item, AMQP_OUTCOME_REQUEUE, false);
+    if (method->id == PROTO_AMQP_BASIC_RECOVER)
+        amqp_channel_reply(channel, method, AMQP_METHOD(PROTO_AMQP_BASIC_RECOVER_OK));
+}

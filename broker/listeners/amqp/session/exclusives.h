@@ -1,0 +1,12 @@
+// The exclusive queues of a connection, which end with it.
+#ifndef GEMINGA_BROKER_LISTENERS_AMQP_SESSION_EXCLUSIVES_H
+#define GEMINGA_BROKER_LISTENERS_AMQP_SESSION_EXCLUSIVES_H
+
+#include "broker/listeners/amqp/session/conn.h"
+
+// `queue` is the vhost's own. Harmless if the connection has it already.
+void amqp_exclusives_add(struct amqp_conn *conn, const struct amqp_queue_definition *queue);
+// Deletes them all. The connection is woken when its `deletions` fall.
+void amqp_exclusives_delete(struct amqp_conn *conn);
+
+#endif

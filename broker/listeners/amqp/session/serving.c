@@ -1,0 +1,215 @@
+#include "broker/listeners/amqp/session/serving.h"
+
+#include <assert.h>
+#include <inttypes.h>
+
+#include "broker/listeners/amqp/session/commands.h"
+#include "broker/listeners/amqp/session/exclusives.h"
+#include "broker/listeners/amqp/session/input.h"
+#include "broker/listeners/amqp/session/permits.h"
+#include "broker/listeners/amqp/session/pressure.h"
+
+enum {
+    HANDSHAKE_FRAME_MAX = 64 << 10,  // with room for a large token
+    OUTPUT_HIGH_BYTES = 1 << 20,
+    STALL_MS = 30 * 60 * 1000,
+    LOST_FINISH_MS = 5000,  // for the commands that a lost client has left
+    PROBE_S = 10,           // the heartbeat of a blocked connection that has none
+    SILENT_HALVES = 5       // A client may be silent for so many halves of its heartbeat.
+};
+
+// TIME
+
+// Returns whether the deadline has passed. Otherwise the timer is armed for it.
+static bool is_due(struct amqp_conn *conn, uint64_t deadline_ns) {
+    if (amqp_conn_now(conn) >= deadline_ns) return true;
+    amqp_conn_check_by(conn, deadline_ns);
+    return false;
+}
+
+static void state_time_out(struct amqp_conn *conn) {
+    conn->state_deadline_ns = AMQP_NEVER;
+    if (conn->state == AMQP_CONN_FINISHING) return amqp_conn_conclude(conn);
+    if (conn->state < AMQP_CONN_OPEN)
+        amqp_conn_log(conn, "closed a connection", "the handshake took too long");
+    if (conn->has_socket) rt_conn_close(&conn->stream, RT_OK);
+}
+
+// While a socket is not read, only a write shows that its client has gone.
+static void heartbeat_send(struct amqp_conn *conn) {
+    if (!conn->heartbeat_s && !conn->is_blocked) return;
+    uint64_t half_ns = (conn->heartbeat_s ? conn->heartbeat_s : PROBE_S) * RT_NS_PER_S / 2;
+    if (!is_due(conn, conn->spoke_ns + half_ns)) return;
+    amqp_output_heartbeat(conn);
+    amqp_conn_check_by(conn, amqp_conn_now(conn) + half_ns);
+}
+
+static void silence_check(struct amqp_conn *conn) {
+    const struct rt_budget *budget = &conn->sessions->stream_budget;
+    bool is_unread = conn->is_paused || rt_budget_used(budget) >= budget->limit_bytes;
+    if (is_unread || conn->heard_bytes != conn->stream.stats.in_bytes)
+        conn->heard_ns = amqp_conn_now(conn);
+    conn->heard_bytes = conn->stream.stats.in_bytes;
+    if (!conn->heartbeat_s ||
+        !is_due(conn, conn->heard_ns + conn->heartbeat_s * RT_NS_PER_S / 2 * SILENT_HALVES))
+        return;
+    amqp_count(conn->server, AMQP_STATISTIC_HEARTBEAT_TIMEOUTS, 1);
+    amqp_conn_log(conn, "closed a connection", "missed heartbeats from client");
+    rt_conn_close(&conn->stream, RT_OK);
+}
+
+// The deliveries are searched at most once a second. A blocked client cannot acknowledge.
+static void consumer_timeout_check(struct amqp_channel *channel) {
+    struct amqp_conn *conn = channel->conn;
+    if (!is_due(conn, channel->timeout_ns)) return;
+    const struct amqp_unacked *urgent = amqp_tags_most_urgent(&channel->tags);
+    const uint64_t now_ns = amqp_conn_now(conn),
+                   deadline_ns = urgent ? urgent->deadline_ns : AMQP_NEVER;
+    channel->timeout_ns = deadline_ns > now_ns + RT_NS_PER_S ? deadline_ns : now_ns + RT_NS_PER_S;
+    amqp_conn_check_by(conn, channel->timeout_ns);
+    if (!urgent || deadline_ns > now_ns || conn->is_blocked) return;
+    amqp_channel_fail(
+        channel, PROTO_AMQP_PRECONDITION_FAILED,
+        "delivery acknowledgement on channel %u timed out. Timeout value used: %" PRIu64 " ms",
+        channel->number, urgent->subscriber->timeout_ms);
+}
+
+static void on_timer(struct rt_timer *timer) {
+    struct amqp_conn *conn = rt_container_of(timer, struct amqp_conn, timer);
+    conn->timer_ns = AMQP_NEVER;
+    if (is_due(conn, conn->state_deadline_ns)) state_time_out(conn);
+    if (conn->state == AMQP_CONN_CLOSING) return;
+    for (struct amqp_channel *channel = conn->channels; channel; channel = channel->hh.next) {
+        consumer_timeout_check(channel);
+        if (channel->publish_count) amqp_channel_wake(channel);
+    }
+    if (!conn->has_socket) return;
+    amqp_pressure_check(conn);
+    heartbeat_send(conn);
+    if (conn->state > AMQP_CONN_OPEN) return;
+    silence_check(conn);
+    if (is_due(conn, conn->expires_ns))
+        amqp_conn_fail(conn, 0, PROTO_AMQP_CONNECTION_FORCED, "the token has expired");
+}
+
+// THE END
+
+static void conn_free(struct amqp_conn *conn) {
+    for (size_t i = 0; i < AMQP_MEMORY_KINDS; i++) assert(!conn->held_bytes[i]);
+    assert(!conn->consumers && !conn->open_channels && !conn->login);
+    amqp_permits_end(conn);
+    amqp_vhost_close(&conn->hold);
+    if (conn->principal.is_known) broker_principal_fini(&conn->principal);
+    rt_buf_fini(&conn->client_properties);
+    rt_buf_fini(&conn->login_name);
+    rt_buf_fini(&conn->vhost_name);
+    rt_buf_fini(&conn->space);
+    rt_timer_cancel(&conn->timer);
+    rt_list_remove(&conn->wake_link);
+    rt_list_remove(&conn->link);
+    rt_free(conn);
+}
+
+void amqp_serving_continue(struct amqp_conn *conn) {
+    struct rt_list woken;
+    rt_list_init(&woken);
+    rt_list_splice(&woken, &conn->woken_channels);
+    for (struct rt_list *node; (node = rt_list_pop_front(&woken));)
+        amqp_commands_continue(rt_container_of(node, struct amqp_channel, wake_link));
+    amqp_pressure_steer(conn);
+    if (conn->state == AMQP_CONN_CLOSING || (conn->state == AMQP_CONN_FINISHING && !conn->channels))
+        amqp_exclusives_delete(conn);
+    if (conn->channels || conn->deletions) return;
+    if (conn->state == AMQP_CONN_FINISHING) amqp_conn_conclude(conn);
+    if (!conn->has_socket && !conn->held_bytes[AMQP_MEMORY_UNSTORED]) conn_free(conn);
+}
+
+// THE SOCKET
+
+static struct amqp_conn *conn_of(struct rt_conn *stream) {
+    return rt_container_of(stream, struct amqp_conn, stream);
+}
+
+static rt_err on_measure(struct rt_conn *stream, struct rt_bytes have, size_t *size) {
+    *size = amqp_input_measure(conn_of(stream), have);
+    return RT_OK;
+}
+
+static void on_frame(struct rt_conn *stream, const struct rt_frame *frame) {
+    amqp_input_take(conn_of(stream), rt_frame_bytes(frame, 0, frame->size));
+    amqp_pressure_steer(conn_of(stream));
+}
+
+static void on_drained(struct rt_conn *stream) {
+    struct amqp_conn *conn = conn_of(stream);
+    conn->unread_bytes = 0;
+    amqp_conn_wake(conn);
+    for (struct amqp_channel *channel = conn->channels; channel; channel = channel->hh.next) {
+        channel->needs_credit = true;
+        if (channel->consumers || channel->next) amqp_channel_wake(channel);
+    }
+}
+
+static void on_closed(struct rt_conn *stream, rt_err why) {
+    struct amqp_conn *conn = conn_of(stream);
+    bool has_commands = conn->state == AMQP_CONN_OPEN || conn->state == AMQP_CONN_FINISHING;
+    if (why == RT_ETIMEDOUT && has_commands)
+        amqp_conn_log(conn, "closed a connection",
+                      "the client has stopped reading, or within a frame");
+    conn->has_socket = false;
+    conn->sessions->sockets--;
+    broker_connection_end(&conn->admission);
+    amqp_conn_become(conn, has_commands ? AMQP_CONN_FINISHING : AMQP_CONN_CLOSING, LOST_FINISH_MS);
+}
+
+static void on_admission(struct broker_connection *admission) {
+    amqp_conn_wake(rt_container_of(admission, struct amqp_conn, admission));
+}
+
+static void on_peer(struct rt_conn *stream) {
+    struct amqp_conn *conn = conn_of(stream);
+    conn->admission.decided = on_admission;
+    (void)broker_connection_admit(&conn->admission, conn->server->listener, conn->server->loop,
+                                  rt_conn_peer(stream));
+    amqp_pressure_steer(conn);
+}
+
+void amqp_serving_accept(struct amqp_sessions *sessions, struct rt_incoming *incoming,
+                         uint16_t port, bool has_tls) {
+    static const struct rt_conn_events events = {.name = AMQP_LISTENER,
+                                                 .on_frame = on_frame,
+                                                 .on_closed = on_closed,
+                                                 .on_drained = on_drained,
+                                                 .on_peer = on_peer};
+    // input.c limits the frames, and output.c the output.
+    const struct rt_stream_options options = {.framing = RT_FRAMES_MEASURED,
+                                              .measure = on_measure,
+                                              .frame_size_max = UINT32_MAX,
+                                              .out_high_bytes = OUTPUT_HIGH_BYTES,
+                                              .out_bytes_max = SIZE_MAX,
+                                              .open_timeout_ms = RT_NO_TIMEOUT,
+                                              .frame_timeout_ms = STALL_MS,
+                                              .stall_timeout_ms = STALL_MS,
+                                              .budget = &sessions->stream_budget};
+    struct amqp_server *server = sessions->server;
+    struct amqp_conn *conn = rt_alloc(sizeof(*conn));
+    *conn = (struct amqp_conn){.server = server,
+                               .sessions = sessions,
+                               .port = port,
+                               .has_tls = has_tls,
+                               .has_socket = true,
+                               .frame_max = HANDSHAKE_FRAME_MAX,
+                               .timer_ns = AMQP_NEVER,
+                               .expires_ns = AMQP_NEVER};
+    rt_machine_entropy(rt_loop_machine(server->loop), &conn->id, sizeof(conn->id));
+    conn->id = conn->id >> 1 | 1;  // positive as an int64_t
+    conn->connected_ms = amqp_conn_wall_ms(conn);
+    rt_list_init(&conn->wake_link);
+    rt_list_init(&conn->woken_channels);
+    rt_list_push_back(&sessions->conns, &conn->link);
+    sessions->sockets++;
+    rt_timer_init(&conn->timer, server->loop, on_timer, "amqp.connection");
+    rt_conn_accept(&conn->stream, server->loop, incoming, &events, &options);
+    amqp_conn_become(conn, AMQP_CONN_AWAITS_HEADER, (uint64_t)server->settings->handshake_ms);
+    if (!rt_conn_awaits_peer(&conn->stream)) on_peer(&conn->stream);
+}

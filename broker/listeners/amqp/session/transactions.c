@@ -1,0 +1,165 @@
+// The class tx. A commit stores the publishes first and the settlements afterwards, so a crash in
+// between repeats messages and loses none. It is not atomic, as in RabbitMQ.
+#include "broker/listeners/amqp/session/methods.h"
+#include "broker/listeners/amqp/session/permits.h"
+#include "broker/listeners/amqp/session/pressure.h"
+#include "broker/listeners/amqp/session/subscribers.h"
+
+struct uncommitted {
+    struct rt_list link;
+    const struct amqp_message *message;
+    struct rt_buf targets;  // for each the delay (8) and the queue's name as a short string
+    size_t charged_bytes;
+    bool is_returned;
+};
+
+void amqp_do_tx_select(struct amqp_channel *channel, const struct proto_amqp_method *method) {
+    if (channel->use.confirms)
+        return amqp_channel_fail(channel, PROTO_AMQP_PRECONDITION_FAILED,
+                                 "cannot switch from confirm to tx mode");
+    channel->use.is_transactional = true;
+    amqp_channel_reply(channel, method, AMQP_METHOD(PROTO_AMQP_TX_SELECT_OK));
+}
+
+void amqp_transaction_add(struct amqp_channel *channel, const struct amqp_message *message,
+                          const struct amqp_route *route, bool is_returned) {
+    struct amqp_conn *conn = channel->conn;
+    struct uncommitted *publish = RT_NEW(struct uncommitted);
+    struct rt_writer w = rt_writer_into(&publish->targets);
+    for (size_t i = 0; i < route->count; i++) {
+        rt_write_be64(&w, route->targets[i].delay_ms);
+        proto_amqp_write_short(&w, route->targets[i].queue->address.name);
+    }
+    publish->message = amqp_message_hold(message);
+    publish->is_returned = is_returned;
+    publish->charged_bytes =
+        sizeof(*publish) + amqp_message_footprint(message) + publish->targets.capacity;
+    rt_list_push_back(&channel->uncommitted, &publish->link);
+    channel->uncommitted_count++;
+    amqp_pressure_charge(conn, AMQP_MEMORY_UNCOMMITTED, publish->charged_bytes);
+    if (conn->held_bytes[AMQP_MEMORY_UNCOMMITTED] >
+        (size_t)conn->server->settings->transaction_bytes_max)
+        amqp_channel_fail(
+            channel, PROTO_AMQP_PRECONDITION_FAILED,
+            "the transactions of this connection exceed geminga.amqpMaxTransactionBytes");
+    else if (channel->uncommitted_count > 1 && amqp_pressure_is_exhausted(conn))
+        amqp_channel_fail(channel, PROTO_AMQP_PRECONDITION_FAILED,
+                          "the broker has no memory for this transaction now");
+}
+
+static void publishes_clear(struct amqp_channel *channel) {
+    rt_list_each_safe (node, &channel->uncommitted) {
+        struct uncommitted *publish = rt_container_of(node, struct uncommitted, link);
+        amqp_pressure_release(channel->conn, AMQP_MEMORY_UNCOMMITTED, publish->charged_bytes);
+        amqp_message_drop(publish->message);
+        rt_buf_fini(&publish->targets);
+        rt_free(publish);
+    }
+    rt_list_init(&channel->uncommitted);
+    channel->uncommitted_count = 0;
+}
+
+void amqp_transaction_clear(struct amqp_channel *channel) {
+    publishes_clear(channel);
+    rt_buf_fini(&channel->uncommitted_acks);
+}
+
+static const struct amqp_settlement *settlements_of(const struct amqp_channel *channel,
+                                                    size_t *count) {
+    *count = channel->uncommitted_acks.size / sizeof(struct amqp_settlement);
+    return (const void *)channel->uncommitted_acks.data;
+}
+
+static bool channel_has_transaction(struct amqp_channel *channel) {
+    if (!channel->use.is_transactional)
+        amqp_channel_fail(channel, PROTO_AMQP_PRECONDITION_FAILED, "channel is not transactional");
+    return channel->use.is_transactional;
+}
+
+void amqp_do_tx_rollback(struct amqp_channel *channel, const struct proto_amqp_method *method) {
+    size_t count;
+    const struct amqp_settlement *settlements = settlements_of(channel, &count);
+    if (!channel_has_transaction(channel)) return;
+    for (size_t i = 0; i < count; i++) {
+        const struct amqp_unacked delivery = settlements[i].delivery;
+        amqp_tags_add(&channel->tags, delivery);
+        if (delivery.deadline_ns < channel->timeout_ns) channel->timeout_ns = delivery.deadline_ns;
+    }
+    if (count) amqp_tags_sort(&channel->tags);
+    amqp_conn_check_by(channel->conn, channel->timeout_ns);
+    amqp_transaction_clear(channel);
+    amqp_channel_reply(channel, method, AMQP_METHOD(PROTO_AMQP_TX_ROLLBACK_OK));
+}
+
+// COMMIT
+
+static void commit_end(struct amqp_channel *channel, const struct proto_amqp_method *method) {
+    if (channel->answer.result != AMQP_QUEUE_OK && channel->answer.result != AMQP_QUEUE_DELETED)
+        return amqp_channel_fail(channel, PROTO_AMQP_PRECONDITION_FAILED, "partial tx completion");
+    amqp_channel_reply(channel, method, AMQP_METHOD(PROTO_AMQP_TX_COMMIT_OK));
+}
+
+static void commit_settle(struct amqp_channel *channel, const struct proto_amqp_method *method) {
+    size_t count;
+    const struct amqp_settlement *settlements = settlements_of(channel, &count);
+    if (channel->publish_count) {
+        channel->next = commit_settle;
+        return;
+    }
+    if (!count || channel->answer.result != AMQP_QUEUE_OK) return commit_end(channel, method);
+    for (size_t i = 0; i < count; i++) settlements[i].delivery.subscriber->committing++;
+    for (size_t i = 0; i < count; i++) {
+        struct amqp_subscriber *subscriber = settlements[i].delivery.subscriber;
+        amqp_subscriber_settle(&settlements[i]);
+        if (--subscriber->committing) continue;
+        amqp_receiver_flush(subscriber->receiver, amqp_channel_await_answer(channel, commit_end));
+        amqp_subscriber_tidy(subscriber);
+    }
+    rt_buf_fini(&channel->uncommitted_acks);
+}
+
+// Reads the next target whose queue still exists.
+static bool target_next(const struct amqp_channel *channel, struct rt_reader *r,
+                        struct amqp_route_target *target) {
+    while (rt_reader_left(r)) {
+        target->delay_ms = rt_read_be64(r);
+        target->queue = amqp_queue_find(channel->conn->hold.vhost, proto_amqp_read_short(r));
+        if (target->queue) return true;
+    }
+    return false;
+}
+
+// A right may have been revoked since the publish.
+static bool publish_is_allowed(struct amqp_channel *channel, const struct uncommitted *publish) {
+    struct rt_reader r = rt_reader_over(rt_buf_bytes(&publish->targets));
+    for (struct amqp_route_target at; target_next(channel, &r, &at);) {
+        if (!amqp_permits_allow_topic(channel, BROKER_PRODUCE, at.queue->terms.pulsar_topic,
+                                      at.queue->address.name, amqp_do_tx_commit))
+            return false;
+    }
+    return amqp_permits_allow(channel, AMQP_RIGHT_WRITE, "exchange", publish->message->exchange,
+                              amqp_do_tx_commit);
+}
+
+static void publish_send(struct amqp_channel *channel, const struct uncommitted *publish) {
+    struct rt_reader r = rt_reader_over(rt_buf_bytes(&publish->targets));
+    struct rt_buf targets = {0};
+    struct amqp_route_target target;
+    if (publish->is_returned) return amqp_confirms_return(channel, publish->message);
+    while (target_next(channel, &r, &target))
+        rt_buf_append(&targets, RT_BYTES(&target, sizeof(target)));
+    amqp_confirms_send(channel, publish->message, (const void *)targets.data,
+                       targets.size / sizeof(target));
+    rt_buf_fini(&targets);
+}
+
+void amqp_do_tx_commit(struct amqp_channel *channel, const struct proto_amqp_method *method) {
+    if (!channel_has_transaction(channel)) return;
+    rt_list_each (node, &channel->uncommitted) {
+        if (!publish_is_allowed(channel, rt_container_of(node, struct uncommitted, link))) return;
+    }
+    rt_list_each (node, &channel->uncommitted)
+        publish_send(channel, rt_container_of(node, struct uncommitted, link));
+    publishes_clear(channel);
+    commit_settle(channel, method);
+}
