@@ -269,7 +269,7 @@ static struct proto_zk_op operation_of(const struct broker_folder_edit *edit,
     static const struct proto_zk_acl anyone = {
         PROTO_ZK_PERM_ALL, {{(const uint8_t *)"world", 5}, {(const uint8_t *)"anyone", 6}}};
     struct proto_zk_op op = {.opcode = PROTO_ZK_OP_CREATE,
-                             .create = {path, edit->data, {.items = &anyone, .count = 1}}};
+                             .create = {path, edit->data, .acl = {.items = &anyone, .count = 1}}};
     switch (edit->verb) {
     case BROKER_FOLDER_CREATE: break;
     case BROKER_FOLDER_CREATE_EPHEMERAL: op.create.flags = PROTO_ZK_MODE_EPHEMERAL; break;

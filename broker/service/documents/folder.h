@@ -35,12 +35,12 @@ struct broker_folder *broker_folder_open(struct broker_service *service, struct 
                                          const char *prefix,
                                          const struct broker_folder_events *events, void *context);
 // No event follows, and no write completes. The caller does this before the service closes.
-void broker_folder_close(struct broker_folder *folder);
+void broker_folder_close(struct broker_folder *self);
 // Asks for every change that was committed before this call, and returns a ticket above 0. The sync
 // waits while the metadata service is away.
-uint64_t broker_folder_sync(struct broker_folder *folder);
+uint64_t broker_folder_sync(struct broker_folder *self);
 // Whether another broker, which could change the records, may be registered. First loop only.
-bool broker_folder_is_shared(const struct broker_folder *folder);
+bool broker_folder_is_shared(const struct broker_folder *self);
 
 // CHANGING
 
@@ -68,7 +68,7 @@ struct broker_folder_write {
 };
 // Makes all edits or none, with one round trip. Returns false and does nothing if the metadata
 // service is away, so that no edit is made long after its caller has given up.
-bool broker_folder_write_start(struct broker_folder *folder, struct broker_folder_write *write);
+bool broker_folder_write_start(struct broker_folder *self, struct broker_folder_write *write);
 
 // THE NAMESPACES THAT HAVE A FOLDER
 
