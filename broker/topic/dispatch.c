@@ -7,6 +7,7 @@
 #include "broker/topic/blocked_reason.h"
 #include "broker/topic/delivery.h"
 #include "broker/topic/pulsar_form.h"
+#include "broker/topic/queue_topic.h"
 #include "broker/topic/topic.h"
 #include "runtime/log.h"
 
@@ -14,8 +15,8 @@
 // cached for the others.
 enum { READ_COUNT_MAX = 100, GAP_MAX = 8, LONERS_MAX = 8 };
 // Most entries of a filtered subscription may need no permit, and each turn costs a write to the
-// consumer's connection.
-enum { FILTERED_COUNT_MAX = 1000 };
+// consumer's connection. The one consumer of a queue has to keep up with many producers.
+enum { FAR_COUNT_MAX = 1000 };
 
 // MEMORY. Consumers that take no entries must not use up the memory that others need. Read entries
 // that no consumer takes for HOLD_MS are released and read again later.
@@ -383,8 +384,8 @@ static struct managed_read *reading_new(struct broker_subscription *subscription
     return &reading->read;
 }
 
-// A filter reads far ahead by itself, so the log's cache is only of use to other subscriptions. Its
-// reads also become small when memory is scarce.
+// A filter or a queue reads far ahead by itself, so the log's cache is only of use to other
+// subscriptions. Its reads also become small when memory is scarce.
 static bool needs_cache(const struct broker_subscription *subscription) {
     const struct broker_topic *topic = subscription->topic;
     const struct rt_budget *budget = &rt_loop_machine(topic->loop)->budget;
@@ -403,10 +404,11 @@ static void read_start(struct broker_subscription *subscription, enum broker_rea
     uint64_t last = last_readable(subscription);
     if (first <= last && last - first < count) count = last - first + 1;
     read->first = first;
-    bool sifts = subscription->is_filtered && reads == BROKER_READS_NEW;
-    unsigned max = sifts ? FILTERED_COUNT_MAX : READ_COUNT_MAX;
+    bool reads_far = reads == BROKER_READS_NEW &&
+                     (subscription->is_filtered || broker_subscription_is_queue(subscription));
+    unsigned max = reads_far ? FAR_COUNT_MAX : READ_COUNT_MAX;
     read->count_max = count < max ? (unsigned)count : max;
-    read->is_shared = !sifts || needs_cache(subscription);
+    read->is_shared = !reads_far || needs_cache(subscription);
     for (struct broker_part *part = subscription->topic->parts; part; part = part->next) {
         bool is_new = reads == BROKER_READS_NEW && part->kind->reads;
         subscription->reading->is_from_part =
@@ -482,7 +484,7 @@ static void read_more(struct broker_subscription *subscription, int64_t permits)
     if (!ordinal) ordinal = parts_feed(subscription, (uint64_t)permits);
     if (parts_rank(subscription)) ordinal = next_again(subscription);
     if (ordinal && ordinal <= last) return again_start(subscription, ordinal, (uint64_t)permits);
-    if (subscription->is_filtered) permits = FILTERED_COUNT_MAX;
+    if (subscription->is_filtered) permits = FAR_COUNT_MAX;
     if (has_keys(subscription)) {
         uint64_t max = broker_subscription_waiting_max(subscription),
                  waiting = subscription->keys.waiting;

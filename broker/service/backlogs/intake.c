@@ -1,5 +1,5 @@
-// Reading ahead. The window grows with each message that is taken, and entries that are not asked
-// for go back to the subscription, so an idle backlog holds no payload.
+// Reading ahead. The window grows with each message that is taken, and shrinks with time. Entries
+// that are not asked for go back to the subscription, so an idle backlog holds no payload.
 #include <assert.h>
 
 #include "broker/parts/queues/priorities/priorities.h"
@@ -8,7 +8,7 @@
 #include "broker/topic/delivery.h"
 #include "broker/topic/entry_properties.h"
 
-enum { WINDOW_MIN = 32, WINDOW_MAX = 1024, BYTES_MAX = 2 << 20 };
+enum { WINDOW_MIN = 32, WINDOW_MAX = 4096, BYTES_MAX = 6 << 20 };
 // The short time applies while other consumers could use the entries, or a message is overdue.
 enum { REVIEW_MS = 1000, SHORT_REVIEW_MS = 20 };
 
@@ -73,6 +73,7 @@ static void on_review(struct rt_timer *timer) {
     struct backlog_intake *intake = &self->intake;
     bool was_used = intake->was_used;
     intake->was_used = false;
+    intake->window = (intake->window + WINDOW_MIN) / 2;
     if (intake->is_awaited) backlog_change(self);
     intake->is_awaited = false;
     if (!intake->count) return;
