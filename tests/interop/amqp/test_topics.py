@@ -1,0 +1,294 @@
+"""Stored queues as topics: Pulsar's and Kafka's clients, policies and tools, unloads and restarts."""
+
+import datetime
+import os
+import random
+import signal
+import urllib.error
+
+import confluent_kafka
+import pulsar
+
+from tests.interop.support.amqp_servers import AmqpCase, AmqpStandalone
+from tests.interop.support.amqp_wire import PATIENCE_S, unique
+from tests.interop.support.servers import free_ports, wait_until
+
+SPACE = "persistent/public/default"
+EARLIEST = pulsar.InitialPosition.Earliest
+PATIENCE_MS = PATIENCE_S * 1000
+
+
+def numbered(count, first=0):
+    return [b"%06d" % number for number in range(first, first + count)]
+
+
+def bodies_of(messages):
+    return [message.body for message in messages]
+
+
+class TopicCase(AmqpCase):
+    @classmethod
+    def setUpClass(cls):
+        (port,) = free_ports(1)
+        cls.kafka = {"bootstrap.servers": f"127.0.0.1:{port}", "log_level": 0, "retry.backoff.ms": 10}
+        cls.server = cls.enterClassContext(AmqpStandalone(cls.config, flags=[f"--kafka-port={port}"]))
+
+    def setUp(self):
+        super().setUp()
+        self.topic = f"amqp.{self.queue}"
+        self.amqp = self.channel(confirms=True)
+        self.pulsar = pulsar.Client(self.server.url, logger=pulsar.ConsoleLogger(pulsar.LoggerLevel.Error))
+        self.addCleanup(self.pulsar.close)
+
+    def admin(self, method, path="", body=None):
+        return self.server.ask(method, f"{SPACE}/{self.topic}{path}", body)
+
+    def exists(self, topic):
+        return f"persistent://public/default/{topic}" in self.server.ask("GET", SPACE)
+
+    def publish(self, bodies, **properties):
+        for body in bodies:
+            self.amqp.publish("", self.queue, body, **properties)
+        self.assertEqual(self.amqp.wait_confirms(), [])
+
+    def send_by_pulsar(self, topic, bodies, **options):
+        producer = self.pulsar.create_producer(topic, batching_enabled=True, block_if_queue_full=True, **options)
+        for body in bodies:
+            producer.send_async(body, None)
+        producer.flush()
+        producer.close()
+
+    def kafka_producer(self, **options):
+        """The batches of an idempotent producer are stored whole."""
+        producer = confluent_kafka.Producer(self.kafka | {"enable.idempotence": True, "compression.type": "lz4"} | options)
+        producer.list_topics(self.topic, PATIENCE_S)
+        return producer
+
+    def send_by_kafka(self, producer, bodies):
+        errors = []
+        for body in bodies:
+            producer.produce(self.topic, body, on_delivery=lambda error, _: errors.append(error))
+        producer.flush(PATIENCE_S)
+        self.assertEqual(errors, [None] * len(bodies))
+
+    def await_count(self, count):
+        wait_until(f"the queue has {count} messages", lambda: self.amqp.count(self.queue) == count)
+
+    def drain(self):
+        return bodies_of(self.amqp.drain(self.queue))
+
+
+class OtherClients(TopicCase):
+    config = ("transactionCoordinatorEnabled=true",)
+
+    def test_pulsar_and_kafka_read_copies(self):
+        self.amqp.declare(self.queue)
+        self.publish([b"body"], headers={"color": "red"})
+        copy = self.pulsar.subscribe(self.topic, "audit", initial_position=EARLIEST).receive(PATIENCE_MS)
+        self.assertEqual((copy.data(), copy.partition_key(), copy.properties()["color"]), (b"body", self.queue, "red"))
+        reader = confluent_kafka.Consumer(self.kafka | {"group.id": unique(), "enable.auto.commit": False})
+        self.addCleanup(reader.close)
+        reader.assign([confluent_kafka.TopicPartition(self.topic, 0, 0)])
+        self.assertEqual(reader.poll(PATIENCE_S).value(), b"body")
+        self.assertEqual(self.drain(), [b"body"])
+
+    def test_a_pulsar_consumer_competes_and_cannot_unsubscribe(self):
+        self.amqp.declare(self.queue)
+        self.publish(numbered(100))
+        held = self.amqp.get(self.queue)
+        rival = self.pulsar.subscribe(self.topic, "amqp", pulsar.ConsumerType.Shared)
+        taken = [rival.receive(PATIENCE_MS) for _ in range(99)]
+        self.assertEqual(sorted([held.body, *(message.data() for message in taken)]), numbered(100))
+        self.assertIsNone(self.amqp.get(self.queue))
+        self.assertRaises(pulsar.PulsarException, rival.unsubscribe)
+        rival.close()
+        self.await_count(99)
+
+    def test_compressed_batches_and_chunks_are_single_messages(self):
+        self.amqp.declare(self.queue)
+        large = os.urandom(6 << 20)
+        self.send_by_pulsar(self.topic, numbered(50), compression_type=pulsar.CompressionType.ZSTD)
+        self.pulsar.create_producer(self.topic, chunking_enabled=True).send(large)
+        self.await_count(51)
+        messages = [self.amqp.get(self.queue) for _ in range(51)]
+        self.assertTrue(bodies_of(messages) == [*numbered(50), large])
+        self.amqp.nack(messages[-1].tag, multiple=True)
+        self.assertTrue(self.drain() == [*numbered(50), large])
+        wait_until("all entries are acknowledged",
+                   lambda: self.admin("GET", "/stats")["subscriptions"]["amqp"]["msgBacklog"] == 0)
+
+    def test_only_committed_messages_count(self):
+        self.amqp.declare(self.queue)
+        producer = self.kafka_producer(**{"transactional.id": unique()})
+        producer.init_transactions(PATIENCE_S)
+        for first, end in ((0, producer.abort_transaction), (10, producer.commit_transaction)):
+            producer.begin_transaction()
+            self.send_by_kafka(producer, numbered(5, first))
+            self.assertIsNone(self.amqp.get(self.queue))
+            end(PATIENCE_S)
+        self.await_count(5)
+        self.assertEqual(self.drain(), numbered(5, 10))
+
+    def test_a_delayed_message_is_neither_ready_nor_purged(self):
+        self.amqp.declare(self.queue)
+        self.publish(numbered(100))
+        producer = self.pulsar.create_producer(self.topic)
+        producer.send(b"later", deliver_after=datetime.timedelta(hours=1))
+        producer.close()
+        self.admin("PUT", "/unload")
+        self.await_count(100)
+        self.assertEqual(self.amqp.call("queue.purge", queue=self.queue).messages, 100)
+        self.assertEqual(self.admin("GET", "/stats")["subscriptions"]["amqp"]["msgBacklog"], 1)
+        self.pulsar.create_producer(self.topic).send(b"soon", deliver_after=datetime.timedelta(milliseconds=50))
+        self.amqp.consume(self.queue)
+        self.assertEqual(self.amqp.receive().body, b"soon")
+
+    def test_a_topic_that_was_in_use_outlives_the_queue(self):
+        self.send_by_pulsar(self.topic, [b"earlier"])
+        self.assertEqual(self.amqp.declare(self.queue).messages, 0)
+        self.publish([b"x"])
+        self.amqp.call("queue.delete", queue=self.queue)
+        wait_until("the subscription is gone", lambda: self.admin("GET", "/subscriptions") == [])
+        reader = self.pulsar.create_reader(self.topic, pulsar.MessageId.earliest)
+        self.assertEqual(reader.read_next(PATIENCE_MS).data(), b"earlier")
+
+    def test_a_queue_consumes_and_feeds_a_partitioned_topic(self):
+        source = unique("t")
+        self.server.ask("PUT", f"{SPACE}/{source}/partitions", 3)
+        self.send_by_pulsar(source, numbered(2000), batching_max_messages=70)
+        self.amqp.declare(self.queue, {"x-pulsar-topic": source})
+        self.await_count(2000)
+        self.admin("PUT", "/unload")
+        watcher = self.pulsar.subscribe(source, "watcher")
+        self.publish(numbered(1, 2000))
+        self.assertEqual(watcher.receive(PATIENCE_MS).data(), b"002000")
+        self.send_by_pulsar(source, numbered(9, 2001))
+        self.await_count(2010)
+        self.amqp.consume(self.queue, no_ack=True)
+        self.assertEqual(sorted(self.amqp.receive().body for _ in range(2010)), numbered(2010))
+        self.amqp.call("queue.delete", queue=self.queue)
+        wait_until("the queue's subscription is gone",
+                   lambda: self.server.ask("GET", f"{SPACE}/{source}/subscriptions") == ["watcher"])
+        self.assertFalse(self.exists(self.topic))
+
+    def run_model(self, seed, add):
+        """Random steps on the queue and on a sorted list. `add` publishes, and returns pairs of rank and body."""
+        dice, ready, held = random.Random(seed), [], {}
+        for step in range(150):
+            act = dice.choices(["add", "get", "ack", "requeue", "purge", "unload"], [12, 16, 8, 5, 1, 1])[0]
+            if act == "add":
+                ready += add(dice, numbered(dice.choice([1, 3, 70]), step * 100))
+            elif act == "get":
+                for _ in range(min(len(ready), dice.choice([1, 5, 40]))):
+                    message = self.amqp.get(self.queue)
+                    self.assertEqual(message.body, ready[0][1], f"step {step}")
+                    held[message.tag] = ready.pop(0)
+            elif act == "purge":
+                self.assertEqual(self.amqp.call("queue.purge", queue=self.queue).messages, len(ready))
+                ready.clear()
+            elif act == "unload":
+                self.admin("PUT", "/unload")
+            for tag in dice.sample(list(held), len(held) // 2) if act in ("ack", "requeue") else ():
+                (self.amqp.ack if act == "ack" else self.amqp.nack)(tag)
+                item = held.pop(tag)
+                ready += [item] if act == "requeue" else []
+            ready.sort()
+            self.await_count(len(ready))
+
+    def test_priorities_are_strict_in_random_use(self):
+        def add(dice, bodies):
+            items = [(-dice.randrange(6), body) for body in bodies]
+            for rank, body in items:
+                self.amqp.publish("", self.queue, body, priority=-rank)
+            self.assertEqual(self.amqp.wait_confirms(), [])
+            return items
+        self.amqp.declare(self.queue, {"x-max-priority": 5})
+        self.run_model(int(os.environ.get("SEED", 1)), add)
+
+    def test_whole_batches_keep_order_and_count_in_random_use(self):
+        def add(dice, bodies):
+            if dice.random() < 0.5:
+                self.publish(bodies)
+            else:
+                self.send_by_kafka(producer, bodies)
+            return [(0, body) for body in bodies]
+        self.amqp.declare(self.queue)
+        producer = self.kafka_producer()
+        self.run_model(int(os.environ.get("SEED", 2)), add)
+
+
+class Operating(TopicCase):
+    config = ("allowAutoTopicCreation=false", "allowAutoSubscriptionCreation=false", "ttlDurationDefaultInSeconds=1",
+              "backlogQuotaCheckIntervalInSeconds=1", "retentionCheckIntervalInSeconds=1",
+              "brokerDeleteInactiveTopicsFrequencySeconds=1",
+              "brokerDeleteInactiveTopicsMode=delete_when_subscriptions_caught_up",
+              "maxUnackedMessagesPerConsumer=10")
+
+    def restart(self, number):
+        self.server.restart(number)
+        self.amqp = self.channel(confirms=True)
+
+    def test_defaults_and_tools_spare_a_queue_also_without_the_listener(self):
+        self.amqp.declare(self.queue)
+        self.publish(numbered(3))
+        self.server.listens = False
+        self.server.restart(signal.SIGTERM)
+        self.server.listens = True
+        for path in ("", "/subscription/amqp?force=true"):
+            with self.assertRaises(urllib.error.HTTPError) as caught:
+                self.admin("DELETE", path)
+            self.assertIn(b"AMQP queue", caught.exception.read())
+        self.server.ask("PUT", f"{SPACE}/witness")
+        self.server.ask("PUT", f"{SPACE}/witness/subscription/s")
+        self.send_by_pulsar("witness", [b"x"])
+        wait_until("an ordinary topic has expired", lambda: not self.exists("witness"))
+        self.restart(signal.SIGTERM)
+        self.assertEqual(self.drain(), numbered(3))
+
+    def test_a_quota_refuses_instead_of_evicting(self):
+        self.amqp.declare(self.queue)
+        self.publish([bytes(5000)] * 4)
+        self.admin("POST", "/backlogQuota", {"limitSize": 1000, "policy": "consumer_backlog_eviction"})
+        wait_until("a publish is refused", lambda: self.amqp.publish("", self.queue) and self.amqp.wait_confirms())
+        self.assertEqual(len(self.drain()), self.amqp.published - 1)
+        wait_until("a publish is stored", lambda: self.amqp.publish("", self.queue) and not self.amqp.wait_confirms())
+
+    def test_redelivered_is_exact_after_a_stop_and_cautious_after_a_crash(self):
+        self.amqp.declare(self.queue, {"x-queue-type": "quorum"})
+        self.publish(numbered(30))
+        self.amqp.reject([self.amqp.get(self.queue) for _ in range(20)][0].tag)
+        self.amqp.close()
+        self.restart(signal.SIGTERM)
+        messages = [self.amqp.get(self.queue) for _ in range(30)]
+        self.assertEqual([message.redelivered for message in messages], [True] * 20 + [False] * 10)
+        self.assertEqual(messages[0].headers["x-delivery-count"], 1)
+        self.restart(signal.SIGKILL)
+        self.assertEqual([message.redelivered for message in self.amqp.drain(self.queue)], [True] * 30)
+
+    def test_the_limit_of_bytes_holds_after_an_unload_with_a_running_task(self):
+        self.amqp.declare(self.queue, {"x-max-length-bytes": 60})
+        self.publish([bytes(50)])
+        running = self.amqp.get(self.queue)
+        self.publish(numbered(10))
+        self.admin("PUT", "/unload")
+        self.amqp.ack(running.tag)
+        self.publish(numbered(2, 10))
+        self.await_count(10)
+        self.assertEqual(self.drain(), numbered(10, 2))
+
+    def test_the_largest_body(self):
+        body = os.urandom(5 << 20)
+        self.amqp.declare(self.queue)
+        self.publish([body])
+        self.admin("PUT", "/unload")
+        self.assertTrue(self.drain() == [body])
+
+    def test_an_operator_empties_a_queue(self):
+        self.amqp.declare(self.queue)
+        for method, path in (("POST", "/subscription/amqp/skip_all"), ("DELETE", "?force=true")):
+            self.publish(numbered(50))
+            running = self.amqp.get(self.queue)
+            self.admin(method, path)
+            self.amqp.nack(running.tag)
+            self.publish([b"new"])
+            self.assertEqual(self.drain(), [b"new"])
