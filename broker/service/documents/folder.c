@@ -10,7 +10,7 @@
 #include "runtime/digest/siphash.h"
 #include "runtime/hash.h"
 
-enum { READS_MAX = 256, CHECK_MS = 1000, RETRY_MS = 100 };
+enum { READS_MAX = 256, MARKS_PER_TURN = 2000, CHECK_MS = 1000, RETRY_MS = 100 };
 
 struct entry {
     UT_hash_handle hh;
@@ -23,8 +23,8 @@ struct entry {
     char key[];
 };
 
-// A load is WATCHING and LISTING. A sync is SYNCING and then CATCHING_UP with the stale keys.
-enum phase { IDLE, WATCHING, LISTING, SYNCING, CATCHING_UP };
+// A load is WATCHING, LISTING and MARKING. A sync is SYNCING, then CATCHING_UP with the stale keys.
+enum phase { IDLE, WATCHING, LISTING, MARKING, SYNCING, CATCHING_UP };
 
 struct connection {
     int64_t session;
@@ -43,7 +43,8 @@ struct broker_folder {
     struct entry *entries;
     struct rt_list stale;
     uint64_t reads_queued, reads_ended, reads_awaited;  // totals
-    unsigned reads, requests;                           // under way; reads are requests, too
+    unsigned reads;                                     // under way
+    struct rt_list requests;
 
     enum phase phase;
     struct connection loaded;  // on which the last load began
@@ -56,9 +57,17 @@ struct broker_folder {
     struct rt_timer check;
 };
 
+struct request;
+typedef void request_fn(const struct request *request, rt_err err);
+
+// A request may outlive its folder, so that a silent metadata server cannot delay the broker's
+// stop.
 struct request {
     struct meta_client_op op;
-    struct broker_folder *folder;
+    struct broker_folder *folder;  // NULL: it has ended
+    struct rt_list link;
+    request_fn *answered;  // may be NULL
+    const struct proto_zk_reply *reply;
     int64_t session;
     struct entry *entry;                // of a read
     struct broker_folder_write *write;  // of a write
@@ -91,22 +100,24 @@ static struct rt_bytes key_path(struct broker_folder *self, struct rt_bytes key)
     return rt_buf_bytes(&self->path);
 }
 
-static struct request *request_new(struct broker_folder *self) {
+static struct request *request_new(struct broker_folder *self, request_fn *answered) {
     struct request *request = RT_NEW(struct request);
     request->folder = self;
+    request->answered = answered;
     request->session = meta_client_session_id(client_of(self));
-    self->requests++;
+    rt_list_push_back(&self->requests, &request->link);
     return request;
 }
 
-// Frees the request and returns a copy. Translates the error of a server.
-static struct request request_end(struct meta_client_op *op, rt_err *err) {
-    struct request *request = rt_container_of(op, struct request, op), copy = *request;
-    if (*err == RT_EREFUSED && op->zk_err == PROTO_ZK_ERR_NONODE) *err = RT_ENOTFOUND;
+static void on_reply(struct meta_client_op *op, rt_err err, const struct proto_zk_reply *reply) {
+    struct request *request = rt_container_of(op, struct request, op);
+    if (err == RT_EREFUSED && op->zk_err == PROTO_ZK_ERR_NONODE) err = RT_ENOTFOUND;
+    rt_list_remove(&request->link);
+    request->reply = reply;
+    if (request->folder) step_soon(request->folder);
+    if (request->folder && request->folder->events && request->answered)
+        request->answered(request, err);
     rt_free(request);
-    copy.folder->requests--;
-    step_soon(copy.folder);
-    return copy;
 }
 
 // Nothing is concluded from an error. Everything is read again after a pause.
@@ -166,23 +177,22 @@ static void entry_update(const struct request *request, struct entry *entry, str
     rt_free(entry);
 }
 
-static void on_read(struct meta_client_op *op, rt_err err, const struct proto_zk_reply *reply) {
-    const struct request request = request_end(op, &err);
-    request.folder->reads--;
-    request.folder->reads_ended++;
-    request.entry->reads--;
-    if (err == RT_ENOTFOUND) return entry_update(&request, request.entry, RT_BYTES(NULL, 0), NULL);
-    if (err) return load_again(request.folder, err);
-    entry_update(&request, request.entry, reply->body.data, &reply->body.stat);
+static void on_read(const struct request *request, rt_err err) {
+    request->folder->reads--;
+    request->folder->reads_ended++;
+    request->entry->reads--;
+    if (err == RT_ENOTFOUND) return entry_update(request, request->entry, RT_BYTES(NULL, 0), NULL);
+    if (err) return load_again(request->folder, err);
+    entry_update(request, request->entry, request->reply->body.data, &request->reply->body.stat);
 }
 
 static void stale_entries_read(struct broker_folder *self) {
     for (; self->reads < READS_MAX && !rt_list_is_empty(&self->stale); self->reads++) {
-        struct request *request = request_new(self);
+        struct request *request = request_new(self, on_read);
         request->entry = rt_container_of(rt_list_pop_front(&self->stale), struct entry, stale);
         request->entry->reads++;
         meta_client_get(client_of(self), &request->op,
-                        key_path(self, rt_bytes_of(request->entry->key)), NULL, on_read);
+                        key_path(self, rt_bytes_of(request->entry->key)), NULL, on_reply);
     }
 }
 
@@ -196,23 +206,30 @@ static void on_event(struct meta_client_watch *watch, const struct proto_zk_even
 // LOADING AND SYNCING
 
 // The listed keys are read first, so that a record is not missed before its replacement is known.
-static void on_listed(struct meta_record_op *op, rt_err err) {
-    struct broker_folder *self = rt_container_of(op, struct broker_folder, listing);
-    for (size_t i = 0; !err && i < op->name_count; i++)
-        entry_mark_stale(self, entry_ensure(self, op->names[i]));
+static void listed_keys_mark(struct broker_folder *self) {
+    struct meta_record_op *list = &self->listing;
+    for (unsigned i = 0; i < MARKS_PER_TURN && list->name_count; i++, list->name_count--)
+        entry_mark_stale(self, entry_ensure(self, *list->names++));
+    step_soon(self);
+    if (list->name_count) return;
     for (struct entry *entry = self->entries; entry; entry = entry->hh.next)
         entry_mark_stale(self, entry);
-    if (err && err != RT_ENOTFOUND) load_again(self, err);
     rt_arena_fini(&self->names);
     self->phase = IDLE;
+}
+
+static void on_listed(struct meta_record_op *op, rt_err err) {
+    struct broker_folder *self = rt_container_of(op, struct broker_folder, listing);
+    if (err) op->name_count = 0;
+    if (err && err != RT_ENOTFOUND) load_again(self, err);
+    self->phase = MARKING;
     step_soon(self);
 }
 
-static void on_watching(struct meta_client_op *op, rt_err err, const struct proto_zk_reply *reply) {
-    struct broker_folder *self = request_end(op, &err).folder;
-    (void)reply;
+static void on_watching(const struct request *request, rt_err err) {
+    struct broker_folder *self = request->folder;
     self->phase = IDLE;
-    if (err || !self->events) return load_again(self, err);
+    if (err) return load_again(self, err);
     self->phase = LISTING;
     meta_record_list(broker_service_records(self->service), &self->listing, folder_path(self),
                      &self->names, NULL, on_listed);
@@ -222,19 +239,16 @@ static void load_begin(struct broker_folder *self, struct connection connection)
     self->loaded = connection;
     self->needs_load = false;
     self->phase = WATCHING;
-    meta_client_add_watch(client_of(self), &request_new(self)->op, folder_path(self),
-                          PROTO_ZK_ADD_PERSISTENT_RECURSIVE, &self->watch, on_watching);
+    meta_client_add_watch(client_of(self), &request_new(self, on_watching)->op, folder_path(self),
+                          PROTO_ZK_ADD_PERSISTENT_RECURSIVE, &self->watch, on_reply);
 }
 
-static void on_synced(struct meta_client_op *op, rt_err err, const struct proto_zk_reply *reply) {
-    struct broker_folder *self = request_end(op, &err).folder;
-    (void)reply;
-    if (err) load_again(self, err);
+static void on_synced(const struct request *request, rt_err err) {
+    if (err) load_again(request->folder, err);
 }
 
-static void on_probed(struct meta_client_op *op, rt_err err, const struct proto_zk_reply *reply) {
-    struct broker_folder *self = request_end(op, &err).folder;
-    (void)reply;
+static void on_probed(const struct request *request, rt_err err) {
+    struct broker_folder *self = request->folder;
     if (err && err != RT_ENOTFOUND) load_again(self, err);
     self->exists = !err;
     self->reads_awaited = self->reads_queued;
@@ -245,8 +259,10 @@ static void on_probed(struct meta_client_op *op, rt_err err, const struct proto_
 static void sync_begin(struct broker_folder *self) {
     self->ticket_started = self->ticket_wanted;
     self->phase = SYNCING;
-    meta_client_sync(client_of(self), &request_new(self)->op, folder_path(self), on_synced);
-    meta_client_exists(client_of(self), &request_new(self)->op, folder_path(self), NULL, on_probed);
+    meta_client_sync(client_of(self), &request_new(self, on_synced)->op, folder_path(self),
+                     on_reply);
+    meta_client_exists(client_of(self), &request_new(self, on_probed)->op, folder_path(self), NULL,
+                       on_reply);
 }
 
 uint64_t broker_folder_sync(struct broker_folder *self) {
@@ -295,30 +311,24 @@ static void edit_report(const struct request *request, const struct broker_folde
         entry_update(request, entry, edit->data, edit->verb == BROKER_FOLDER_DELETE ? NULL : &stat);
 }
 
-static void on_written(struct meta_client_op *op, rt_err err, const struct proto_zk_reply *reply) {
-    const struct request request = request_end(op, &err);
-    struct broker_folder *self = request.folder;
-    struct broker_folder_write *write = request.write;
-    if (!self->events) return;
-    if (request.op.zk_err == PROTO_ZK_ERR_NOAUTH) return write->done(write, RT_EACCESS);
+static void on_written(const struct request *request, rt_err err) {
+    struct broker_folder *self = request->folder;
+    struct broker_folder_write *write = request->write;
+    if (request->op.zk_err == PROTO_ZK_ERR_NOAUTH) return write->done(write, RT_EACCESS);
     if (err == RT_ETOOBIG) return write->done(write, err);
-    if (err || reply->result_count != write->count) return write->done(write, RT_EAGAIN);
+    if (err || request->reply->result_count != write->count) return write->done(write, RT_EAGAIN);
     for (size_t i = 0; self->events && i < write->count; i++)
-        edit_report(&request, &write->edits[i], &reply->results[i]);
+        edit_report(request, &write->edits[i], &request->reply->results[i]);
     if (self->events) write->done(write, RT_OK);
 }
 
 // If the folder is still missing, the write that follows fails, and its sync notices that.
-static void on_created(struct meta_client_op *op, rt_err err, const struct proto_zk_reply *reply) {
-    (void)reply;
-    request_end(op, &err);
-}
-
 static void folder_create(struct broker_folder *self) {
     for (size_t size = 1; size <= self->path_size; size++) {
         if (self->path.data[size] != '/') continue;
-        meta_client_create(client_of(self), &request_new(self)->op, RT_BYTES(self->path.data, size),
-                           RT_BYTES_LITERAL(""), PROTO_ZK_MODE_PERSISTENT, NULL, on_created);
+        meta_client_create(client_of(self), &request_new(self, NULL)->op,
+                           RT_BYTES(self->path.data, size), RT_BYTES_LITERAL(""),
+                           PROTO_ZK_MODE_PERSISTENT, NULL, on_reply);
     }
     self->exists = true;
 }
@@ -334,9 +344,9 @@ bool broker_folder_write_start(struct broker_folder *self, struct broker_folder_
         const struct broker_folder_edit *edit = &write->edits[i];
         ops[i] = operation_of(edit, rt_arena_copy(&arena, key_path(self, edit->key)));
     }
-    struct request *request = request_new(self);
+    struct request *request = request_new(self, on_written);
     request->write = write;
-    meta_client_multi(client_of(self), &request->op, ops, write->count, on_written);
+    meta_client_multi(client_of(self), &request->op, ops, write->count, on_reply);
     rt_arena_fini(&arena);
     return true;
 }
@@ -349,9 +359,11 @@ static void folder_end(struct broker_folder *self) {
     const struct rt_list *registrations = &self->watch.registrations;
     meta_records_unwatch(broker_service_records(service), &self->watch);
     if (self->phase == LISTING) return meta_record_cancel(&self->listing);
-    if (self->requests) return;
-    if (registrations->next && !rt_list_is_empty(registrations))
+    if ((registrations->next && !rt_list_is_empty(registrations)) ||
+        (!client_of(self) && !rt_list_is_empty(&self->requests)))
         return rt_timer_after(&self->check, RETRY_MS * RT_NS_PER_MS);
+    while (!rt_list_is_empty(&self->requests))
+        rt_container_of(rt_list_pop_front(&self->requests), struct request, link)->folder = NULL;
     struct entry *entry = self->entries;
     HASH_CLEAR(hh, self->entries);
     for (struct entry *next; entry; entry = next) {
@@ -359,6 +371,7 @@ static void folder_end(struct broker_folder *self) {
         rt_free(entry);
     }
     rt_timer_cancel(&self->check);
+    rt_arena_fini(&self->names);
     rt_buf_fini(&self->path);
     rt_free(self);
     broker_service_unref(service);
@@ -368,6 +381,7 @@ static void on_step(struct rt_flush *flush) {
     struct broker_folder *self = rt_container_of(flush, struct broker_folder, step);
     struct connection now;
     if (!self->events) return folder_end(self);
+    if (self->phase == MARKING) return listed_keys_mark(self);
     if (self->is_pausing) return;
     if (!connection_find(self, &now)) {
         self->is_pausing = true;
@@ -410,6 +424,7 @@ struct broker_folder *broker_folder_open(struct broker_service *service, struct 
                  (const char *)space.data);
     self->path_size = self->path.size - 1;
     rt_list_init(&self->stale);
+    rt_list_init(&self->requests);
     rt_flush_init(&self->step, on_step, "broker.folder");
     rt_timer_init(&self->check, service->loop, on_check, "broker.folder_check");
     broker_service_ref(service);
