@@ -172,7 +172,10 @@ static enum proto_amqp_code queue_delete(const struct planner *self) {
                                           .id = current->end->id};
     rt_list_each (node, &current->end->incoming) {
         if (self->plan->count == BINDINGS_WITH_QUEUE_MAX) break;
-        item_delete(self->plan, &rt_container_of(node, struct amqp_binding_item, incoming)->item);
+        const struct amqp_binding_item *binding =
+            rt_container_of(node, struct amqp_binding_item, incoming);
+        // An orphan is left to the sweep, whose writes would make this one fail again and again.
+        if (binding->rule) item_delete(self->plan, &binding->item);
     }
     item_delete(self->plan, &current->item);
     marker_edit(self->plan, BROKER_FOLDER_DELETE, current->end->id);
