@@ -2,6 +2,7 @@
 add_subdirectory(system)
 add_subdirectory(mqtt_link)
 add_subdirectory(amqp_link)
+add_subdirectory(amqp_queue)
 add_subdirectory(kafka)
 add_subdirectory(mqtt)
 

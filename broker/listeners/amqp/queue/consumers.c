@@ -41,9 +41,10 @@ struct amqp_queue_consumer *amqp_queue_consumers_next(struct amqp_queue *queue) 
     return consumer;
 }
 
+// Only a quorum queue replaces its active consumer by one with a higher priority.
 static bool consumer_is_outranked(const struct amqp_queue *queue,
                                   const struct amqp_queue_consumer *consumer) {
-    return line_first(queue)->terms.priority > consumer->terms.priority;
+    return queue->terms->is_quorum && line_first(queue)->terms.priority > consumer->terms.priority;
 }
 
 static bool consumer_has_room(const struct amqp_queue *queue,
@@ -186,7 +187,7 @@ void amqp_queue_consumer_apply(struct amqp_queue_consumer *consumer,
         return;
     }
     consumer->terms = consume->consume;
-    if (is_single && !queue->terms->is_quorum) consumer->terms.priority = 0;
+    if (queue->terms->is_quorum) consumer->terms.is_exclusive = false;  // RabbitMQ ignores it, too.
     if (consumer->terms.is_claim || (!queue->grace.end_ns && !queue->deletion))
         return application_decide(queue, consumer);
     consumer->role = AMQP_ROLE_APPLICANT;

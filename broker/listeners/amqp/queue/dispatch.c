@@ -21,7 +21,9 @@ enum step { STEP_DONE, STEP_CALM, STEP_BLOCKED };
 static uint64_t expiry_ms_of(const struct amqp_queue *queue, const struct amqp_traits *traits) {
     uint64_t ttl_ms = queue->terms->message_ttl_ms;
     if (traits->expiration_ms < ttl_ms) ttl_ms = traits->expiration_ms;
-    return ttl_ms > AMQP_NEVER - traits->ready_ms ? AMQP_NEVER : traits->ready_ms + ttl_ms;
+    if (ttl_ms >= AMQP_NEVER - traits->ready_ms) return AMQP_NEVER;
+    // The time of the publish was rounded down, and a message must not expire early.
+    return traits->ready_ms + (ttl_ms ? ttl_ms + 1 : 0);
 }
 
 // Whether consumers have had room for this new message ever since `time_ms`.
@@ -43,6 +45,7 @@ static bool head_overflows(const struct amqp_queue *queue, const struct amqp_hea
     if (terms->length_max == AMQP_NO_LIMIT && terms->bytes_max == AMQP_NO_LIMIT) return false;
     if (terms->overflow != AMQP_OVERFLOW_DROP_HEAD || queue->taken.dead >= DEAD_MAX) return false;
     if (head_is_awaited(queue, head, head->traits.ready_ms)) return false;
+    if (head->returned && terms->is_quorum && queue->consumers.with_room) return false;
     struct amqp_backlog_counts counts = amqp_queue_counts(queue);
     return counts.ready > terms->length_max || counts.ready_bytes > terms->bytes_max;
 }

@@ -23,7 +23,10 @@ static enum verdict verdict_of(const struct amqp_queue *queue, size_t size) {
     struct amqp_backlog_counts counts = amqp_queue_counts(queue);
     uint64_t length = counts.ready + queue->publishes.appending;
     uint64_t bytes = counts.ready_bytes + queue->publishes.appending_bytes;
-    if (length < terms->length_max && bytes + size <= terms->bytes_max) return VERDICT_APPEND;
+    // As in RabbitMQ, a quorum queue still accepts the message that takes it over its limit.
+    bool fits = terms->is_quorum ? length <= terms->length_max && bytes <= terms->bytes_max
+                                 : length < terms->length_max && bytes + size <= terms->bytes_max;
+    if (fits) return VERDICT_APPEND;
     bool may_shrink = queue->consumers.with_room || amqp_queue_is_paused(queue);
     return length && may_shrink ? VERDICT_WAIT : VERDICT_REFUSE;
 }

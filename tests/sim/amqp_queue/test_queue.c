@@ -1,0 +1,309 @@
+// What depends on time and faults. tests/interop/amqp/test_amqp_queues.py has the rest.
+#include <criterion/criterion.h>
+
+#include "tests/lib/seeds.h"
+#include "tests/sim/amqp_queue/rig.h"
+
+#define REQUEST(name, ...) ((struct amqp_queue_request){.kind = AMQP_REQUEST_##name, __VA_ARGS__})
+#define TERMS(...) ((struct amqp_consume){.credit = {INT32_MAX, INT32_MAX}, __VA_ARGS__})
+
+static struct amqp_queue_terms *const terms = &rig.record.terms;
+
+static void join(unsigned end) {
+    rig_attach(end);
+    rig_send(end, REQUEST(CLAIMED, .consumer = 0));
+}
+
+// Unless a test says otherwise, a consumer has the number of its end.
+static void consume(unsigned end, struct amqp_consume options) {
+    rig_send(end, REQUEST(CONSUME, .consumer = end, .consume = options));
+}
+
+static void settle(unsigned end, int64_t number, enum amqp_outcome outcome) {
+    rig_send(end, REQUEST(SETTLE, .consumer = end, .settle = {{0, number}, outcome}));
+}
+
+static void come_back(unsigned end, uint64_t consumer, struct amqp_consume options,
+                      int64_t number) {
+    options.is_claim = true;
+    rig_attach(end);
+    rig_send(end, REQUEST(CONSUME, .consumer = consumer, .consume = options));
+    rig_send(end, REQUEST(CLAIM, .consumer = consumer, .settle.id.low = number));
+    rig_send(end, REQUEST(CLAIMED, .consumer = 0));
+}
+
+static void open_after_move(unsigned backlog, uint32_t holders) {
+    rig_open(1);
+    rig.backlog = backlog;
+    rig.notes = (struct amqp_backlog_notes){.holders = holders, .has_had_consumer = true};
+}
+
+// MOVES AND BROKEN LINKS
+
+Test(amqp_queue, a_new_owner_waits_only_until_all_consumers_are_back) {
+    open_after_move(3, 2);
+    come_back(0, 0, TERMS(.prefetch = 9), 1);
+    rig_wait_ms(100);
+    cr_assert_eq(rig.ends[0].deliveries, 0);
+    come_back(1, 1, TERMS(.prefetch = 1), 2);
+    cr_assert(rig.ends[0].deliveries == 1 && rig.ends[0].delivery.delivery.id.low == 3);
+    rig_detach(1, false);
+    cr_assert(rig.ends[0].deliveries == 2 && rig.ends[0].delivery.delivery.is_redelivered);
+    cr_assert_eq(rig.notes.holders, 1);
+    rig_close();
+}
+
+Test(amqp_queue, exclusive_and_active_consumers_keep_their_place) {
+    for (int is_single = 0; is_single < 2; is_single++) {
+        open_after_move(2, 1);
+        rig.has_crashed = true;
+        terms->has_single_active_consumer = is_single;
+        join(0);
+        consume(0, TERMS(.priority = 1));
+        come_back(1, 1, TERMS(.is_exclusive = !is_single, .was_active = is_single), 1);
+        rig_wait_ms(AMQP_GRACE_MS);
+        cr_assert_eq(rig.ends[0].answer.result,
+                     is_single ? AMQP_QUEUE_OK : AMQP_QUEUE_EXCLUSIVE_USE);
+        cr_assert(rig.ends[0].deliveries == 0 && rig.ends[1].deliveries == 1);
+        rig_close();
+    }
+}
+
+Test(amqp_queue, an_auto_delete_queue_ends_if_no_consumer_comes_back) {
+    open_after_move(1, 1);
+    rig.record.is_auto_delete = true;
+    join(0);
+    rig_wait_ms(AMQP_GRACE_MS - 10);
+    cr_assert_eq(rig.ends[0].end, AMQP_QUEUE_OK);
+    rig_wait_ms(20);
+    cr_assert_eq(rig.ends[0].end, AMQP_QUEUE_DELETED);
+    rig_close();
+}
+
+Test(amqp_queue, a_new_attachment_takes_a_consumer_over) {
+    open_after_move(2, 0);
+    join(0);
+    consume(0, TERMS(.prefetch = 2));
+    come_back(1, 0, TERMS(.prefetch = 2), 1);
+    cr_assert(rig.ends[1].deliveries == 1 && rig.ends[1].delivery.delivery.id.low == 2);
+    settle(0, 2, AMQP_OUTCOME_ACK);
+    rig_detach(0, false);
+    rig_detach(1, true);
+    rig_wait_ms(AMQP_GRACE_MS - 10);
+    cr_assert_eq(rig_figures().unacked, 2);
+    rig_wait_ms(20);
+    cr_assert(rig_figures().ready == 2 && rig_figures().consumers == 0);
+    rig_close();
+}
+
+// TIME
+
+Test(amqp_queue, a_policy_acts_on_waiting_messages_and_its_ttl_may_be_years) {
+    open_after_move(5, 0);
+    join(0);
+    cr_assert_eq(rt_loop_stats(rig.server.loop).timers_armed, 0);
+    terms->length_max = 3;
+    terms->message_ttl_ms = UINT64_C(1000) << 27;
+    rig_change_terms();
+    rt_sim_clock_jump(rig.node, (int64_t)((terms->message_ttl_ms - 100000) * RT_NS_PER_MS));
+    rig_wait_ms(99990);
+    cr_assert(rig_figures().overflowed == 2 && rig_figures().expired == 0);
+    rig_wait_ms(10);
+    cr_assert(rig_figures().expired == 3 && rig.copies[0][5] == 1);
+    rig_close();
+}
+
+Test(amqp_queue, retries_wait_longer_each_time) {
+    open_after_move(1, 0);
+    terms->is_quorum = true;
+    terms->retries = AMQP_RETRY_FAILED;
+    terms->retry_min_ms = 100;
+    terms->retry_max_ms = 250;
+    join(0);
+    consume(0, TERMS(.prefetch = 1));
+    const uint64_t delays_ms[] = {100, 200, 250};
+    for (unsigned i = 0; i < 3; i++) {
+        settle(0, 1, AMQP_OUTCOME_FAIL);
+        rig_wait_ms(delays_ms[i] - 2);
+        cr_assert_eq(rig_figures().delayed, 1);
+        rig_wait_ms(4);
+        cr_assert_eq(rig.ends[0].delivery.delivery.delivery_count, i + 1);
+    }
+    settle(0, 1, AMQP_OUTCOME_REQUEUE);
+    cr_assert_eq(rig.ends[0].deliveries, 5);
+    rig_close();
+}
+
+Test(amqp_queue, declares_gets_and_consumers_keep_a_queue_from_expiring) {
+    const enum amqp_request_kind kinds[] = {AMQP_REQUEST_DECLARE, AMQP_REQUEST_GET,
+                                            AMQP_REQUEST_CONSUME, AMQP_REQUEST_PUBLISH,
+                                            AMQP_REQUEST_CANCEL,  AMQP_REQUEST_FIGURES};
+    rig_open(1);
+    terms->expires_ms = 1000;
+    join(0);
+    for (size_t i = 0; i < sizeof(kinds) / sizeof(kinds[0]); i++) {
+        rig_wait_ms(990);
+        rig_send(0, (struct amqp_queue_request){.kind = kinds[i]});
+        cr_assert_eq(rig.ends[0].end, AMQP_QUEUE_OK);
+    }
+    rig_wait_ms(20);
+    cr_assert_eq(rig.ends[0].end, AMQP_QUEUE_DELETED);
+    rig_close();
+}
+
+// FAULTS AND LIMITS
+
+Test(amqp_queue, a_queue_goes_on_if_its_record_cannot_be_removed) {
+    open_after_move(1, 0);
+    join(0);
+    rig.lacks_metadata = true;
+    rig_send(0, REQUEST(DELETE, .consumer = 0));
+    cr_assert_eq(rig.ends[0].answer.result, AMQP_QUEUE_FAILED);
+    consume(0, TERMS(.prefetch = 1));
+    cr_assert_eq(rig.ends[0].deliveries, 1);
+    rig_close();
+}
+
+Test(amqp_queue, a_dead_letter_without_a_target_is_dropped_only_after_a_sync) {
+    rig_open(1);
+    terms->length_max = 0;
+    rig.target_count = 0;
+    join(0);
+    rig.lacks_metadata = true;
+    rig_publish(1);
+    rig_wait_ms(60000);
+    cr_assert(!rig.is_acked[1]);
+    rig.lacks_metadata = false;
+    rig_wait_ms(2000);
+    cr_assert(rig.is_acked[1]);
+    rig_close();
+}
+
+Test(amqp_queue, a_full_memory_queue_delays_publishes_and_later_refuses_them) {
+    for (int is_of_broker = 0; is_of_broker < 2; is_of_broker++) {
+        rig_open(1);
+        if (is_of_broker)
+            rig.server.memory_queues.limit_bytes = 1;
+        else
+            rig.settings.memory_queue_bytes_max = 1;
+        join(0);
+        rig_publish(2);
+        rig_wait_ms(29000);
+        cr_assert_eq(rig.ends[0].answers, 1);
+        rig_wait_ms(2000);
+        rig_publish(1);
+        cr_assert_eq(rig_figures().refused, 2);
+        rig_send(0, REQUEST(PURGE, .consumer = 0));
+        rig_publish(1);
+        cr_assert_eq(rig_figures().ready, 1);
+        rig_close();
+    }
+}
+
+// RANDOM ACTS
+
+#define CHECK(claim) cr_assert(claim, "seed %llu: %s", model.seed, #claim)
+
+enum { PREFETCH = 40, ACTS = 1500, NOBODY = 0 };
+
+static struct model {
+    unsigned long long seed;
+    unsigned holder[RIG_MESSAGES + 1];  // an end, or NOBODY
+    bool was_seen[RIG_MESSAGES + 1], is_done[RIG_MESSAGES + 1];
+    unsigned held[RIG_ENDS];
+} model;
+
+static unsigned below(unsigned bound) {
+    return (unsigned)rt_random_below(rt_sim_random(rig.sim), bound);
+}
+
+static void delivery_check(const struct amqp_queue_event *event) {
+    int64_t number = event->delivery.id.low;
+    CHECK(model.holder[number] == NOBODY && !model.is_done[number] && !rig.copies[0][number]);
+    CHECK(event->delivery.is_redelivered == model.was_seen[number]);
+    CHECK(event->delivery.delivery_count <= terms->delivery_limit);
+    model.holder[number] = (unsigned)event->consumer;
+    model.held[event->consumer]++;
+    CHECK(event->serial || model.held[event->consumer] <= PREFETCH);
+}
+
+static void held_forget(unsigned number, enum amqp_outcome outcome) {
+    model.held[model.holder[number]]--;
+    model.holder[number] = NOBODY;
+    model.was_seen[number] |= outcome != AMQP_OUTCOME_RELEASE;
+    model.is_done[number] = outcome == AMQP_OUTCOME_ACK;
+}
+
+static void any_settle(void) {
+    for (unsigned number = below(rig.published + 1); number; number--) {
+        unsigned end = model.holder[number];
+        if (end == NOBODY) continue;
+        enum amqp_outcome outcome = below(AMQP_OUTCOME_COUNT);
+        held_forget(number, outcome);
+        return settle(end, number, outcome);
+    }
+}
+
+// The deliveries end first, so that the model knows what is requeued.
+static void end_replace(unsigned end) {
+    rig_detach(end, true);
+    rig_attach(end);
+    rig_send(end, REQUEST(CLAIMED, .consumer = 0));
+    for (unsigned number = 1; number <= rig.published; number++) {
+        if (model.holder[number] == end) held_forget(number, AMQP_OUTCOME_REQUEUE);
+    }
+    rig_send(end, REQUEST(CLOSE, .consumer = end));
+}
+
+static void terms_shuffle(void) {
+    terms->length_max = below(2) ? below(100) : AMQP_NO_LIMIT;
+    terms->message_ttl_ms = below(3) ? AMQP_NO_LIMIT : below(20);
+    terms->delivery_limit = terms->is_quorum ? 3 : AMQP_NO_LIMIT;
+    terms->retries = below(4);
+    terms->retry_min_ms = terms->retry_max_ms = 2;
+    rig.target_results[below(RIG_TARGETS)] = below(3) ? AMQP_QUEUE_OK : AMQP_QUEUE_REFUSED;
+    rig_change_terms();
+}
+
+static void any_act(void) {
+    unsigned end = 1 + below(RIG_ENDS - 1), percent = below(100);
+    if (percent < 45) return rig_publish(1);
+    if (percent < 88) return any_settle();
+    if (percent < 93) return rig_send(end, REQUEST(GET, .consumer = end));
+    if (percent < 96) return consume(end, TERMS(.prefetch = PREFETCH, .priority = (int)below(2)));
+    if (percent < 98) return rig_send(end, REQUEST(CANCEL, .consumer = end));
+    if (percent < 99) return end_replace(end);
+    terms_shuffle();
+}
+
+static void all_expire_and_check(void) {
+    for (unsigned end = 1; end < RIG_ENDS; end++) end_replace(end);
+    rig.target_results[0] = rig.target_results[1] = AMQP_QUEUE_OK;
+    terms->message_ttl_ms = 0;
+    rig_change_terms();
+    rig_wait_ms(3000);
+    for (unsigned number = 1; number <= rig.published; number++) {
+        unsigned copies = !model.is_done[number];
+        CHECK(rig.is_acked[number]);
+        CHECK(rig.copies[0][number] == copies && rig.copies[1][number] == copies);
+    }
+    const struct amqp_queue_figures left = rig_figures();
+    CHECK(!left.ready_bytes && !left.unacked_bytes && !left.dead_waiting && !rig.notes.holders);
+}
+
+Test(amqp_queue, each_message_is_consumed_or_copied_once_to_each_target,
+     .description = TEST_SEEDED) {
+    struct test_seeds seeds = test_seeds_begin(100, NULL, 0);
+    for (uint64_t seed; test_seeds_next(&seeds, &seed);) {
+        model = (struct model){.seed = seed};
+        rig_open(seed);
+        terms->is_quorum = below(2);
+        terms->has_single_active_consumer = !below(4);
+        for (unsigned end = 0; end < RIG_ENDS; end++) join(end);
+        rig.on_delivery = delivery_check;
+        rig.step_ns = 30 * RT_NS_PER_US;
+        for (unsigned i = 0; i < ACTS; i++) any_act();
+        if (below(4)) all_expire_and_check();  // Otherwise the broker stops in the middle.
+        rig_close();
+    }
+}
