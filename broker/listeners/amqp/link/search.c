@@ -9,7 +9,7 @@ enum {
     // A broker listens a moment before the others see its registration.
     UNLISTED_MS = 3000,
     // A reply may be lost, and its publisher should not wait for a broker that has crashed.
-    REPLY_ATTEMPTS = 5,
+    REPLY_ATTEMPTS = 7,
 };
 
 struct amqp_broker_query {
