@@ -126,5 +126,6 @@ void node_owners_start(struct broker_node *node) {
         .listeners = broker_config_listeners(node->config),
         .protocols = pulsar + 1,
         .alone_since_ms = node->options.is_alone ? wall_ms(node) : 0};
+    node->management.own_urls = site.urls;
     broker_owners_start(node->owners, &site);
 }

@@ -11,6 +11,7 @@ gem_library(gem_broker_manage
         listing.c
         manage.c
         management.c
+        namespaces.c
         new_topics.c
         owner.c
         peer_credentials.c

@@ -77,6 +77,11 @@ enum broker_manage_action {
     BROKER_MANAGE_READ_USERS,
     BROKER_MANAGE_CHANGE_USER,  // `key` (its name), `value` (such an object; null deletes)
 
+    // -> `value`: an array of all "tenant/namespace". It needs a superuser or `is_permitted`.
+    BROKER_MANAGE_LIST_NAMESPACES,
+    BROKER_MANAGE_CREATE_NAMESPACE,  // `tenant`, `space`
+    BROKER_MANAGE_DELETE_NAMESPACE,  // the same; BROKER_MANAGE_IN_USE: it has topics
+
     BROKER_MANAGE_ACTIONS
 };
 

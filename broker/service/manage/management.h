@@ -11,6 +11,7 @@
 struct broker_management {
     struct broker_service *service;  // of the first loop; NULL: the broker does not serve yet
     struct broker_peer_client peers;
+    struct broker_urls own_urls;  // borrowed; NULL until the broker registers
     bool is_stopping;
 
     struct rt_list jobs;     // private from here

@@ -57,6 +57,9 @@ const char *manage_encode_subscription(const struct manage_job *job, const char 
 // The path is made from the parsed name, since requests have this broker's credentials. A name with
 // a cluster in it belongs to Pulsar's first API.
 const char *manage_admin_path(const struct manage_job *job) {
+    if (!job->name.local.size)
+        return rt_arena_print(job->arena, "/admin/v2/namespaces/%s/%s",
+                              manage_encode(job, job->tenant), manage_encode(job, job->space));
     return rt_arena_print(job->arena, "/admin/%s%s/%s/%s/%s", strchr(job->space, '/') ? "" : "v2/",
                           job->domain, job->tenant, job->space,
                           manage_encode(job, rt_arena_text(job->arena, job->name.local)));
@@ -109,6 +112,8 @@ static enum broker_manage_error error_of(const struct manage_job *job, int statu
                    action == BROKER_MANAGE_DELETE_PARTITIONED;
     if (status == 412 && deletes) return BROKER_MANAGE_IN_USE;
     if (status == 409 && action == BROKER_MANAGE_CREATE) return BROKER_MANAGE_EXISTS;
+    if (status == 409 && action == BROKER_MANAGE_CREATE_NAMESPACE) return BROKER_MANAGE_EXISTS;
+    if (status == 409 && action == BROKER_MANAGE_DELETE_NAMESPACE) return BROKER_MANAGE_IN_USE;
     if (status == 403 && strncmp(why, "Unauthorized", 12) == 0) return BROKER_MANAGE_DENIED;
     return broker_manage_error_of_status(status);
 }

@@ -36,7 +36,7 @@ bool manage_owner_stats(struct manage_job *job, json_t **answer);
 void manage_owner_hand_over(struct manage_job *job, const char *method, const char *rest,
                             const json_t *body);
 
-// Returns the path of the job's topic in the admin API.
+// Returns the path of the job's topic or namespace in the admin API.
 const char *manage_admin_path(const struct manage_job *job);
 // Encodes a text for a query.
 const char *manage_encode(const struct manage_job *job, const char *text);

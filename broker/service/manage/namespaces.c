@@ -1,0 +1,63 @@
+// Lists, creates and deletes namespaces. The admin API has the rules for the last two, so this
+// broker asks its own.
+#include "broker/service/manage/operations.h"
+#include "broker/service/manage/owner.h"
+
+// LISTING. `scratch` has the tenants.
+
+static void next_tenant_list(struct manage_job *job);
+
+static void on_namespaces(struct broker_steps *steps, rt_err err) {
+    struct manage_job *job = manage_job_of(steps);
+    if (err && err != RT_ENOTFOUND) return broker_steps_refuse_err(steps, err, NULL);
+    json_t *names = err ? NULL : broker_steps_names(steps);
+    for (size_t i = 0; i < json_array_size(names); i++)
+        json_array_append_new(
+            job->result->value,
+            json_sprintf("%s/%s", job->tenant, json_string_value(json_array_get(names, i))));
+    json_decref(names);
+    next_tenant_list(job);
+}
+
+static void next_tenant_list(struct manage_job *job) {
+    if (job->at == json_array_size(job->scratch)) return manage_finish(job);
+    job->tenant = json_string_value(json_array_get(job->scratch, job->at++));
+    if (manage_tenant_path(job)) broker_steps_list(&job->steps, on_namespaces);
+}
+
+static void on_tenants(struct broker_steps *steps, rt_err err) {
+    struct manage_job *job = manage_job_of(steps);
+    if (err && err != RT_ENOTFOUND) return broker_steps_refuse_err(steps, err, NULL);
+    job->scratch = err ? NULL : broker_steps_names(steps);
+    job->result->value = json_array();
+    next_tenant_list(job);
+}
+
+static void list_run(struct manage_job *job) {
+    if (!job->is_superuser && !job->request->is_permitted) return manage_refuse_non_superuser(job);
+    if (broker_steps_path(&job->steps, "/admin/policies"))
+        broker_steps_list(&job->steps, on_tenants);
+}
+
+const struct manage_operation manage_list_namespaces = {.run = list_run};
+
+// CREATING AND DELETING
+
+static void on_answer(struct manage_job *job) {
+    if (broker_peer_is_ok(&job->peer)) return manage_finish(job);
+    manage_owner_refuse(job);
+}
+
+static void change_run(struct manage_job *job) {
+    const struct manage_peer_call call = {
+        .method = job->request->action == BROKER_MANAGE_CREATE_NAMESPACE ? "PUT" : "DELETE",
+        .partition = -1,
+        .rest = "",
+        .is_for_caller = true};
+    job->owner_urls = job->management->own_urls;
+    if (!job->owner_urls.web)
+        return manage_refuse(job, BROKER_MANAGE_UNAVAILABLE, "The broker is starting");
+    if (manage_namespace_path(job)) manage_owner_ask(job, &call, on_answer);
+}
+
+const struct manage_operation manage_change_namespace = {.run = change_run};
