@@ -12,20 +12,31 @@ enum { BODY_SIZE_MAX = 4 << 20 };
 // For so long after the port has opened, requests wait for the broker instead of getting 503.
 #define START_PATIENCE_NS (10 * RT_NS_PER_S)
 
-static const struct admin_table *const tables[] = {
-    &admin_plain,         &admin_lookup,           &admin_clusters,      &admin_tenants,
-    &admin_namespaces,    &admin_bundle_routes,    &admin_local,         &admin_policies,
-    &admin_permissions,   &admin_brokers,          &admin_bookies,       &admin_resource_groups,
-    &admin_topics,        &admin_partitions,       &admin_inspecting,    &admin_subscriptions,
-    &admin_positions,     &admin_messages,         &admin_metrics,       &admin_topic_policies,
-    &admin_schemas,       &admin_topic_properties, &admin_spaces,        &admin_heartbeat,
-    &admin_broker_stats,  &admin_backlog,          &admin_dead_letters,  &admin_publishing,
-    &admin_load_reports,  &admin_hash_positions,   &admin_bundle_split,  &admin_isolation,
-    &admin_compaction,    &admin_tracing,          &admin_halves,        &admin_offload,
-    &admin_offload_scan,  &admin_console,          &admin_console_files, &admin_topic_summaries,
-    &admin_bookie_status, &admin_metadata_servers, &admin_websocket,     &admin_topic_transactions,
-    &admin_transactions,  &admin_workers,          &admin_packages,      &admin_package_uploads,
-    &admin_mqtt};
+static const struct admin_table *const tables[] = {&admin_plain,         &admin_lookup,
+                                                   &admin_clusters,      &admin_tenants,
+                                                   &admin_namespaces,    &admin_bundle_routes,
+                                                   &admin_local,         &admin_policies,
+                                                   &admin_permissions,   &admin_brokers,
+                                                   &admin_bookies,       &admin_resource_groups,
+                                                   &admin_topics,        &admin_partitions,
+                                                   &admin_inspecting,    &admin_subscriptions,
+                                                   &admin_positions,     &admin_messages,
+                                                   &admin_metrics,       &admin_topic_policies,
+                                                   &admin_schemas,       &admin_topic_properties,
+                                                   &admin_spaces,        &admin_heartbeat,
+                                                   &admin_broker_stats,  &admin_backlog,
+                                                   &admin_dead_letters,  &admin_publishing,
+                                                   &admin_load_reports,  &admin_hash_positions,
+                                                   &admin_bundle_split,  &admin_isolation,
+                                                   &admin_compaction,    &admin_tracing,
+                                                   &admin_halves,        &admin_offload,
+                                                   &admin_offload_scan,  &admin_console,
+                                                   &admin_console_files, &admin_topic_summaries,
+                                                   &admin_bookie_status, &admin_metadata_servers,
+                                                   &admin_websocket,     &admin_topic_transactions,
+                                                   &admin_transactions,  &admin_workers,
+                                                   &admin_packages,      &admin_package_uploads,
+                                                   &admin_mqtt,          &admin_amqp};
 enum { TABLES = sizeof(tables) / sizeof(tables[0]) };
 
 const struct admin_table *const *admin_tables(size_t *count) {

@@ -11,9 +11,11 @@
 // Owned by the caller. What it points to is borrowed until `done` or the abandonment.
 struct broker_operator_call {
     const char *operation;
-    const char *space;        // an existing "tenant/namespace"; NULL: the whole cluster
-    const json_t *arguments;  // an object of texts
-    json_t *body;             // NULL: none
+    const char *space;          // an existing "tenant/namespace"; NULL: the whole cluster
+    const json_t *arguments;    // an object of texts
+    json_t *body;               // NULL: none
+    struct rt_bytes text;       // the body as it came
+    const char *authorization;  // that header of the request; NULL: none
     const struct broker_principal *principal;
     // Called once, perhaps before the start has returned. Takes `answer`, which may be NULL.
     void (*done)(struct broker_operator_call *call, enum broker_manage_error error, const char *why,

@@ -242,7 +242,7 @@ extern const struct admin_table admin_topics, admin_partitions, admin_inspecting
     admin_isolation, admin_compaction, admin_offload, admin_offload_scan, admin_console,
     admin_console_files, admin_topic_summaries, admin_bookie_status, admin_metadata_servers,
     admin_websocket, admin_topic_transactions, admin_transactions, admin_packages;
-extern const struct admin_table admin_halves, admin_mqtt;
+extern const struct admin_table admin_halves, admin_mqtt, admin_amqp;
 extern const struct admin_table admin_tracing;
 extern const struct admin_table admin_dead_letters;
 // The handlers of these tables run at the end of a request's head: runtime/http/http_body.h.

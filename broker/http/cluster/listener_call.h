@@ -1,0 +1,29 @@
+// Passes a request to a listener (broker/service/operator_call.h). The operation is the method and
+// the last segment of the path: "GET/stats".
+#ifndef GEMINGA_BROKER_HTTP_CLUSTER_LISTENER_CALL_H
+#define GEMINGA_BROKER_HTTP_CLUSTER_LISTENER_CALL_H
+
+#include "broker/http/call/call.h"
+#include "broker/service/operator_call.h"
+
+struct admin_listener {
+    const char *name;
+    const char *const *arguments;  // of the query; ends with NULL
+    const char *if_absent;         // the refusal of a broker that does not run the listener
+    bool parses_bodies;            // It gets only their text.
+};
+
+// The `call_size` of such a route.
+struct admin_listener_call {
+    struct admin_call call;
+    const struct admin_listener *listener;
+    struct broker_operator_call passed;
+    struct broker_principal principal;
+    json_t *arguments;
+    struct rt_task canceled;
+};
+
+// A namespace in the path has to exist.
+void admin_listener_ask(struct admin_call *call, const struct admin_listener *listener);
+
+#endif
