@@ -2,6 +2,7 @@
 #include "broker/listeners/amqp/core/names.h"
 #include "broker/listeners/amqp/core/server.h"
 #include "broker/listeners/amqp/listener.h"
+#include "broker/listeners/amqp/management/management.h"
 #include "broker/listeners/amqp/session/ports.h"
 #include "runtime/text/comma_list.h"
 
@@ -68,6 +69,12 @@ static const struct rt_option keys[] = {
     {NUMBER("amqpAdminPort", management_port, "-1", -1, UINT16_MAX,
             "Port of RabbitMQ's management API, such as 15672. It needs amqpListeners. 0 takes a "
             "free port, -1 none.")},
+    {NUMBER("geminga.amqpAdminPortTls", management_port_tls, "-1", -1, UINT16_MAX,
+            "Port of RabbitMQ's management API with TLS, such as 15671.")},
+    {MILLISECONDS("geminga.amqpStatisticsIntervalMs", sample_ms, "5000", 100,
+                  "Interval of the rates and metrics of AMQP queues and exchanges.")},
+    {NUMBER("geminga.amqpMaxMeteredObjects", metered_max, "10000", 0, INT32_MAX,
+            "Most AMQP queues and exchanges of a broker that have metrics of their own.")},
 };
 
 static bool settings_are_enabled(const void *values) {
@@ -83,6 +90,7 @@ static rt_err settings_check(const struct broker_config *config, const void *val
                           "geminga.amqpProduct and geminga.amqpVersion may have %d bytes",
                           AMQP_NAME_MAX);
     rt_err err = amqp_ports_check(config, settings, why);
+    if (!err) err = amqp_management_check(config, settings, why);
     return err ? err : amqp_vhost_settings_check(settings, why);
 }
 

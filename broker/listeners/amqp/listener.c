@@ -3,6 +3,7 @@
 #include "broker/listeners/amqp/backlog/backlogs.h"
 #include "broker/listeners/amqp/core/server.h"
 #include "broker/listeners/amqp/link/links.h"
+#include "broker/listeners/amqp/management/management.h"
 #include "broker/listeners/amqp/queue/queues.h"
 #include "broker/listeners/amqp/session/ports.h"
 #include "broker/listeners/amqp/session/sessions.h"
@@ -57,6 +58,11 @@ static const struct module modules[] = {
      .destroy = amqp_ports_free},
 
     // MANAGEMENT
+    {.open = amqp_management_open,
+     .listen = amqp_management_listen,
+     .stop = amqp_management_stop,
+     .close = amqp_management_close,
+     .destroy = amqp_management_destroy},
 
     // Links stop first, so that no other module waits for the answer of a queue.
     {.stop = amqp_links_stop},

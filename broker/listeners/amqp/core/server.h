@@ -27,6 +27,7 @@ struct amqp_server {
     struct amqp_sessions *sessions;
     struct amqp_ports *ports;  // only on the first loop
     struct amqp_management *management;
+    struct amqp_meters *meters;
 };
 
 static inline void amqp_count(const struct amqp_server *server, enum amqp_statistic statistic,

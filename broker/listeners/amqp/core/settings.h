@@ -30,7 +30,8 @@ struct amqp_settings {
     int64_t memory_queues_bytes;  // of all loops together
 
     // MANAGEMENT
-    int64_t management_port;  // -1: none
+    int64_t management_port, management_port_tls;  // -1: none
+    int64_t sample_ms, metered_max;
 };
 
 #endif

@@ -1,0 +1,185 @@
+#include "broker/listeners/amqp/management/call.h"
+
+#include <assert.h>
+#include <stdarg.h>
+#include <stdio.h>
+
+#include "broker/json_size.h"
+#include "broker/listeners/amqp/core/names.h"
+#include "broker/listeners/amqp/management/values.h"
+
+enum { ROLE_CALLS_MAX = 256, BODIES_BYTES_MAX = 2 * AMQP_CALL_BODY_BYTES_MAX, REASON_SIZE = 4096 };
+
+// ENDING
+
+static void on_released(struct rt_work *work) {
+    struct amqp_call *call = rt_container_of(work, struct amqp_call, work);
+    struct amqp_calls *calls = call->calls;
+    if (!call->status) call->status = call->answer || call->printed.size ? 200 : 204;
+    if (call->reply) call->reply(call);
+    for (size_t i = 0; i < call->scope_count; i++) amqp_vhost_close(&call->scopes[i].hold);
+    rt_list_remove(&call->link);
+    broker_principal_fini(&call->principal);
+    json_decref(call->answer);
+    rt_buf_fini(&call->printed);
+    rt_arena_fini(&call->arena);
+    rt_free(call);
+    if (calls->ended) amqp_calls_close(calls, calls->ended);
+}
+
+// Printing and freeing long lists would stall the loop.
+static void values_release(struct rt_work *work) {
+    struct amqp_call *call = rt_container_of(work, struct amqp_call, work);
+    if (call->is_of_port && call->answer) {
+        broker_json_print(call->answer, &call->printed);
+        json_decref(call->answer);
+        call->answer = NULL;
+    }
+    json_decref(call->kept);
+}
+
+void amqp_calls_close(struct amqp_calls *calls, struct rt_task *ended) {
+    calls->ended = ended;
+    if (rt_list_is_empty(&calls->all)) rt_defer(calls->server->loop, ended);
+}
+
+// STEPS
+
+static void step_run(struct rt_task *task) {
+    struct amqp_call *call = rt_container_of(task, struct amqp_call, task);
+    amqp_step *step = call->next;
+    call->next = NULL;
+    if (!step && call->step < AMQP_CALL_STEPS_MAX) step = call->operation->steps[call->step++];
+    if (step && call->server->is_stopping) amqp_call_refuse(call, 503, "the broker is stopping");
+    if (!step || call->reason)
+        return rt_work_submit(&call->work, call->server->loop, values_release, on_released,
+                              "amqp.answer");
+    amqp_call_await(call);
+    step(call);
+    amqp_call_arrive(call);
+}
+
+void amqp_call_await(struct amqp_call *call) {
+    call->awaited++;
+}
+
+void amqp_call_arrive(struct amqp_call *call) {
+    assert(call->awaited > 0);
+    if (--call->awaited == 0) rt_defer(call->server->loop, &call->task);
+}
+
+static void job_run(struct rt_work *work) {
+    struct amqp_call *call = rt_container_of(work, struct amqp_call, work);
+    call->job(call);
+}
+
+static void on_job_done(struct rt_work *work) {
+    amqp_call_arrive(rt_container_of(work, struct amqp_call, work));
+}
+
+void amqp_call_work(struct amqp_call *call, amqp_step *job) {
+    assert(call->awaited == 1);
+    call->job = job;
+    amqp_call_await(call);
+    rt_work_submit(&call->work, call->server->loop, job_run, on_job_done, "amqp.management");
+}
+
+json_t *amqp_call_keep(struct amqp_call *call, json_t *value) {
+    json_array_append_new(call->kept, value);
+    return value;
+}
+
+// STARTING
+
+struct amqp_call *amqp_call_new(struct amqp_calls *calls, const struct amqp_operation *operation) {
+    struct amqp_call *call = RT_NEW(struct amqp_call);
+    call->calls = calls;
+    call->server = calls->server;
+    call->operation = operation;
+    call->kept = json_array();
+    call->arguments = amqp_call_keep(call, json_object());
+    call->rows = amqp_call_keep(call, json_array());
+    rt_task_init(&call->task, step_run, "amqp.management");
+    return call;
+}
+
+static bool is_over_limits(const struct amqp_call *call) {
+    size_t bytes = 0, of_role = 0;
+    const char *role = call->principal.role;
+    rt_list_each (node, &call->calls->all) {
+        const struct amqp_call *other = rt_container_of(node, struct amqp_call, link);
+        bytes += other->text.size;
+        of_role += role && other->principal.role && strcmp(role, other->principal.role) == 0;
+    }
+    return (call->text.size && bytes > BODIES_BYTES_MAX) || of_role > ROLE_CALLS_MAX;
+}
+
+void amqp_call_start(struct amqp_call *call) {
+    assert(!call->calls->ended);
+    rt_list_push_back(&call->calls->all, &call->link);
+    if (is_over_limits(call))
+        amqp_call_refuse(call, 429, "too many requests are under way; retry later");
+    rt_defer(call->server->loop, &call->task);
+}
+
+// REFUSALS
+
+void amqp_call_refuse(struct amqp_call *call, int status, const char *format, ...) {
+    char reason[REASON_SIZE];
+    va_list args;
+    if (call->reason) return;
+    va_start(args, format);
+    vsnprintf(reason, sizeof(reason), format, args);
+    va_end(args);
+    call->status = status;
+    call->reason = rt_arena_optional_text(&call->arena, reason);
+}
+
+void amqp_call_refuse_error(struct amqp_call *call, const struct proto_amqp_error *error) {
+    int status = 400;
+    if (error->code == PROTO_AMQP_ACCESS_REFUSED) status = 401;
+    if (error->code == PROTO_AMQP_NOT_FOUND) status = 404;
+    if (error->code == PROTO_AMQP_INTERNAL_ERROR) status = 503;
+    amqp_call_refuse(call, status, "%s", amqp_error_explanation(error));
+}
+
+void amqp_call_refuse_missing(struct amqp_call *call, const char *kind) {
+    struct rt_bytes name = amqp_call_name(call);
+    if (call->is_of_all_vhosts)
+        return amqp_call_refuse(call, 404, "no %s '%.*s'", kind, AMQP_TEXT(name));
+    amqp_call_refuse(call, 404, "no %s '%.*s' in vhost '%s'", kind, AMQP_TEXT(name),
+                     call->scopes->name);
+}
+
+// THE REQUEST
+
+const char *amqp_call_argument(const struct amqp_call *call, const char *name) {
+    return json_string_value(json_object_get(call->arguments, name));
+}
+
+bool amqp_call_flag(const struct amqp_call *call, const char *name) {
+    return amqp_member_is(call->arguments, name, "true");
+}
+
+struct rt_bytes amqp_call_name(const struct amqp_call *call) {
+    return amqp_member_bytes(call->arguments, "name");
+}
+
+struct rt_bytes amqp_call_exchange(const struct amqp_call *call, const char *argument) {
+    if (amqp_member_is(call->arguments, argument, "amq.default")) return RT_BYTES_LITERAL("");
+    return amqp_member_bytes(call->arguments, argument);
+}
+
+static void body_parse(struct amqp_call *call) {
+    struct rt_why why;
+    if (broker_json_is_too_large(call->text))
+        return amqp_call_refuse(call, 400, "the body has more than %d JSON values",
+                                BROKER_JSON_VALUES_MAX);
+    call->body =
+        amqp_call_keep(call, call->text.size ? amqp_object_parse(call->text, &why) : json_object());
+    if (!call->body) amqp_call_refuse(call, 400, "%s", why.text);
+}
+
+void amqp_step_parse_body(struct amqp_call *call) {
+    amqp_call_work(call, body_parse);
+}

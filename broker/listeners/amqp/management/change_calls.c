@@ -1,0 +1,180 @@
+// Declares queues, and creates and deletes exchanges, bindings and policies.
+#include "broker/listeners/amqp/core/names.h"
+#include "broker/listeners/amqp/management/objects.h"
+#include "broker/listeners/amqp/management/operations.h"
+#include "broker/listeners/amqp/management/scopes.h"
+#include "proto/amqp/tables.h"
+#include "runtime/text/form.h"
+
+static bool administers_topic(const struct amqp_scope *scope, struct rt_bytes topic) {
+    struct rt_buf full = {0};
+    struct broker_name name;
+    amqp_pulsar_topic_complete(rt_bytes_of(scope->space), topic, &full);
+    bool is_of_tenant =
+        !broker_name_parse(rt_buf_bytes(&full), &name) &&
+        rt_bytes_equal(name.tenant, RT_BYTES(scope->space, strcspn(scope->space, "/")));
+    rt_buf_fini(&full);
+    return is_of_tenant && (scope->rights & AMQP_RIGHT_MANAGE);
+}
+
+const char *amqp_change_denial(const struct amqp_scope *scope,
+                               const struct amqp_change_request *request) {
+    const unsigned both = AMQP_RIGHT_READ | AMQP_RIGHT_WRITE;
+    struct proto_amqp_value value;
+    if (broker_principal_is_superuser(&scope->call->principal)) return NULL;
+    if (request->is_of_operator) return "only a superuser may change operator policies";
+    if (request->action != AMQP_DECLARE_QUEUE) return NULL;
+    if (proto_amqp_table_find(request->arguments, RT_BYTES_LITERAL("x-pulsar-topic"), &value) &&
+        (value.kind != PROTO_AMQP_STRING || !administers_topic(scope, value.bytes)))
+        return "over HTTP, x-pulsar-topic needs an administrator of the tenant and a topic of that "
+               "tenant";
+    if (proto_amqp_table_find(request->arguments, RT_BYTES_LITERAL("x-dead-letter-exchange"),
+                              &value) &&
+        (scope->rights & both) != both)
+        return "a dead-letter exchange needs the permissions to produce and to consume";
+    return NULL;
+}
+
+struct changing {
+    struct amqp_change change;
+    struct amqp_call *call;
+    enum amqp_action action;
+};
+
+static void on_changed(struct amqp_change *change) {
+    const struct changing *changing = rt_container_of(change, struct changing, change);
+    struct amqp_call *call = changing->call;
+    bool declares =
+        changing->action == AMQP_DECLARE_QUEUE || changing->action == AMQP_DECLARE_EXCHANGE;
+    if (declares && change->has_changed) call->status = 201;
+    if (change->error.code)
+        amqp_call_refuse_error(call, &change->error);
+    else if (changing->action == AMQP_DECLARE_QUEUE)
+        amqp_call_ask_queue(call, change->queue,
+                            (struct amqp_queue_request){.kind = AMQP_REQUEST_DECLARE});
+    amqp_call_arrive(call);
+}
+
+static void change_start(struct amqp_call *call, const struct amqp_change_request *request) {
+    if (call->reason) return;
+    const char *denial = amqp_change_denial(call->scopes, request);
+    if (denial) return amqp_call_refuse(call, 401, "%s", denial);
+    struct changing *changing = rt_arena_alloc(&call->arena, sizeof(*changing));
+    *changing =
+        (struct changing){.change.done = on_changed, .call = call, .action = request->action};
+    amqp_call_await(call);
+    if (amqp_change_start(&changing->change, call->scopes->vhost, request))
+        on_changed(&changing->change);
+}
+
+static struct amqp_change_request body_read(struct amqp_call *call, enum amqp_action action) {
+    struct amqp_members members = {.object = call->body, .arena = &call->arena};
+    json_object_set_new(call->body, "name", broker_json_text(amqp_call_name(call)));
+    struct amqp_change_request request = amqp_object_read(&members, action);
+    if (members.fault) amqp_call_refuse(call, 400, "%s", members.fault);
+    return request;
+}
+
+// QUEUES AND EXCHANGES
+
+static void queue_put(struct amqp_call *call) {
+    const struct amqp_change_request request = body_read(call, AMQP_DECLARE_QUEUE);
+    change_start(call, &request);
+}
+
+static void exchange_put(struct amqp_call *call) {
+    const struct amqp_change_request request = body_read(call, AMQP_DECLARE_EXCHANGE);
+    change_start(call, &request);
+}
+
+static void exchange_delete(struct amqp_call *call) {
+    const struct amqp_change_request request = {.action = AMQP_DELETE_EXCHANGE,
+                                                .name = amqp_call_exchange(call, "name"),
+                                                .if_unused = amqp_call_flag(call, "if-unused")};
+    if (!amqp_exchange_find(call->scopes->vhost, request.name))
+        return amqp_call_refuse_missing(call, "exchange");
+    change_start(call, &request);
+}
+
+const struct amqp_operation amqp_put_queue = {
+    .steps = {amqp_step_open_vhosts, amqp_step_parse_body, queue_put}};
+const struct amqp_operation amqp_put_exchange = {
+    .steps = {amqp_step_open_vhosts, amqp_step_parse_body, exchange_put}};
+const struct amqp_operation amqp_delete_exchange = {AMQP_RIGHT_READ,
+                                                    {amqp_step_open_vhosts, exchange_delete}};
+
+// BINDINGS
+
+static struct amqp_change_request binding_read(struct amqp_call *call) {
+    const char *kind = amqp_call_argument(call, "exchange") ? "exchange" : "queue";
+    json_object_set_new(call->body, "source", broker_json_text(amqp_call_exchange(call, "source")));
+    json_object_set_new(call->body, "destination",
+                        broker_json_text(amqp_call_exchange(call, kind)));
+    json_object_set_new(call->body, "destination_type", json_string(kind));
+    return body_read(call, AMQP_BIND);
+}
+
+static void binding_post(struct amqp_call *call) {
+    const struct amqp_change_request request = binding_read(call);
+    struct rt_buf location = {0};
+    if (call->reason) return;
+    const json_t *key =
+        amqp_call_keep(call, amqp_binding_properties_key(request.key, request.arguments));
+    rt_form_encode(request.name, &location);
+    rt_buf_print(&location, "/");
+    rt_form_encode(rt_bytes_of(json_string_value(key)), &location);
+    call->location = rt_arena_text(&call->arena, rt_buf_bytes(&location));
+    rt_buf_fini(&location);
+    call->status = 201;
+    change_start(call, &request);
+}
+
+// Without a properties key, the body has the routing key and the arguments.
+static void binding_delete(struct amqp_call *call) {
+    struct amqp_change_request request = binding_read(call);
+    if (!amqp_call_argument(call, "properties_key"))
+        json_object_set_new(call->arguments, "properties_key",
+                            amqp_binding_properties_key(request.key, request.arguments));
+    const struct amqp_binding *binding = amqp_call_binding(call);
+    if (!binding) return amqp_call_refuse(call, 404, "no such binding");
+    request.action = AMQP_UNBIND;
+    request.key = binding->key;
+    request.arguments = binding->arguments;
+    change_start(call, &request);
+}
+
+const struct amqp_operation amqp_post_binding = {
+    AMQP_RIGHT_READ, {amqp_step_open_vhosts, amqp_step_parse_body, binding_post}};
+const struct amqp_operation amqp_delete_binding = {
+    AMQP_RIGHT_READ, {amqp_step_open_vhosts, amqp_step_parse_body, binding_delete}};
+
+// POLICIES
+
+static bool policy_exists(const struct amqp_call *call, const struct amqp_change_request *request) {
+    for (const struct amqp_policy *at = NULL; (at = amqp_policy_next(call->scopes->vhost, at));) {
+        if (at->is_of_operator == request->is_of_operator &&
+            rt_bytes_equal(at->name, request->name))
+            return true;
+    }
+    return false;
+}
+
+static void policy_put(struct amqp_call *call) {
+    struct amqp_change_request request = body_read(call, AMQP_PUT_POLICY);
+    request.is_of_operator = amqp_call_flag(call, "operator");
+    if (!call->reason && !policy_exists(call, &request)) call->status = 201;
+    change_start(call, &request);
+}
+
+static void policy_delete(struct amqp_call *call) {
+    const struct amqp_change_request request = {.action = AMQP_DELETE_POLICY,
+                                                .name = amqp_call_name(call),
+                                                .is_of_operator = amqp_call_flag(call, "operator")};
+    if (!policy_exists(call, &request)) return amqp_call_refuse_missing(call, "policy");
+    change_start(call, &request);
+}
+
+const struct amqp_operation amqp_put_policy = {
+    AMQP_RIGHT_MANAGE, {amqp_step_open_vhosts, amqp_step_parse_body, policy_put}};
+const struct amqp_operation amqp_delete_policy = {AMQP_RIGHT_MANAGE,
+                                                  {amqp_step_open_vhosts, policy_delete}};

@@ -1,0 +1,310 @@
+#include "broker/listeners/amqp/management/definitions.h"
+
+#include "broker/listeners/amqp/core/names.h"
+
+// A value takes about 100 bytes of memory, and a binding has eight.
+enum { VALUES_MAX = 2000000, OBJECTS_MAX = 250000, VHOSTS_MAX = 10000 };
+
+static void sentence_add(json_t *list, const struct amqp_definition *item, const char *reason) {
+    struct rt_buf text = {0};
+    rt_buf_print(&text, "%s[%zu] '%.*s': %s", item->section, item->position,
+                 AMQP_TEXT(item->request.name), reason);
+    json_array_append_new(list, broker_json_text(rt_buf_bytes(&text)));
+    rt_buf_fini(&text);
+}
+
+void amqp_definition_leave_out(struct amqp_definition *item, json_t *list, const char *reason) {
+    sentence_add(list, item, reason);
+    item->is_left_out = true;
+}
+
+// VHOSTS
+
+static size_t space_index(struct amqp_definitions *file, struct amqp_members *members,
+                          const char *member) {
+    struct rt_bytes vhost = amqp_members_short(members, member, "");
+    if (file->only_space) {
+        if (!file->first_vhost.size) file->first_vhost = vhost;
+        if (vhost.size && !rt_bytes_equal(vhost, file->first_vhost))
+            amqp_members_fail(members, member,
+                              "is the file's second vhost; import it without naming a vhost");
+        return 0;
+    }
+    struct rt_buf space = {0};
+    json_t *index = NULL;
+    if (!vhost.size) {
+        amqp_members_fail(members, member,
+                          "is missing; name the vhost or namespace to import into");
+    } else if (!amqp_vhost_namespace(file->settings, vhost, &space)) {
+        amqp_members_fail(members, member, "is too long");
+    } else {
+        index = json_object_getn(file->space_indexes, (const char *)space.data, space.size);
+        if (!index) {
+            index = json_integer((json_int_t)json_array_size(file->spaces));
+            json_object_setn_new_nocheck(file->space_indexes, (const char *)space.data, space.size,
+                                         index);
+            json_array_append_new(file->spaces, broker_json_text(rt_buf_bytes(&space)));
+        }
+    }
+    rt_buf_fini(&space);
+    return (size_t)json_integer_value(index);
+}
+
+static void vhost_read(struct amqp_definitions *file, struct amqp_definition *item,
+                       json_t *object) {
+    struct amqp_members members = {.object = object, .arena = file->arena};
+    const json_t *metadata = json_object_get(object, "metadata");
+    item->is_left_out = true;
+    item->request.name = amqp_members_short(&members, "name", NULL);
+    if (!file->only_space) space_index(file, &members, "name");
+    if (members.fault) return sentence_add(file->faults, item, members.fault);
+    if (amqp_member_is(metadata, "default_queue_type", "quorum") ||
+        amqp_member_is(object, "default_queue_type", "quorum"))
+        sentence_add(file->notes, item,
+                     "the default queue type is not imported; clients must declare its quorum "
+                     "queues with x-queue-type");
+}
+
+// OBJECTS
+
+// Returns false after a fault.
+static bool item_read(struct amqp_definitions *file, struct amqp_definition *item,
+                      const json_t *object, enum amqp_action action) {
+    struct amqp_members members = {.object = object, .arena = file->arena};
+    item->request = amqp_object_read(&members, action);
+    item->space = space_index(file, &members, "vhost");
+    if (members.fault) amqp_definition_leave_out(item, file->faults, members.fault);
+    return !members.fault;
+}
+
+static bool item_check(struct amqp_definitions *file, struct amqp_definition *item,
+                       const json_t *object) {
+    const char *space = json_string_value(json_array_get(file->spaces, item->space));
+    const char *vhost = json_string_value(json_object_get(object, "vhost"));
+    struct proto_amqp_error error;
+    if (!amqp_change_check(&item->request, rt_bytes_of(space), vhost ? vhost : space, &error))
+        return true;
+    amqp_definition_leave_out(item, file->faults, amqp_error_explanation(&error));
+    return false;
+}
+
+static const char *declared_key(struct amqp_definitions *file, size_t space, bool is_exchange,
+                                struct rt_bytes name) {
+    return rt_arena_print(file->arena, "%zu%c%.*s", space, is_exchange ? 'e' : 'q',
+                          AMQP_TEXT(name));
+}
+
+static void declaration_check(struct amqp_definitions *file, struct amqp_definition *item,
+                              json_t *object) {
+    const char *key = declared_key(file, item->space, item->request.action == AMQP_DECLARE_EXCHANGE,
+                                   item->request.name);
+    const json_t *former = json_object_get(file->declared, key);
+    if (former && !json_equal(former, object))
+        return amqp_definition_leave_out(item, file->faults,
+                                         "the file declares it twice, with different values");
+    if (item_check(file, item, object)) json_object_set(file->declared, key, object);
+}
+
+static bool is_reserved(struct rt_bytes name) {
+    return rt_bytes_starts_with(name, RT_BYTES_LITERAL(AMQP_RESERVED_PREFIX));
+}
+
+static bool is_built_in(struct rt_bytes name) {
+    static const char *const names[] = {
+        "",          "amq.direct",        "amq.fanout", "amq.topic", "amq.headers",
+        "amq.match", "amq.rabbitmq.trace"};
+    for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
+        if (rt_bytes_equal(name, rt_bytes_of(names[i]))) return true;
+    }
+    return false;
+}
+
+static bool has_exchange(struct amqp_definitions *file, size_t space, struct rt_bytes name) {
+    return is_built_in(name) ||
+           json_object_get(file->declared, declared_key(file, space, true, name));
+}
+
+static void exchange_read(struct amqp_definitions *file, struct amqp_definition *item,
+                          json_t *object) {
+    if (!item_read(file, item, object, AMQP_DECLARE_EXCHANGE)) return;
+    if (is_built_in(item->request.name))
+        item->is_left_out = true;
+    else if (is_reserved(item->request.name))
+        amqp_definition_leave_out(item, file->notes, "RabbitMQ's own exchange is not imported");
+    else
+        declaration_check(file, item, object);
+}
+
+// rabbitmqctl exports the type beside the arguments, in some releases as the name of a module.
+static void queue_type_complete(json_t *object) {
+    const char *given = (const char *)amqp_member_bytes(object, "type").data;
+    const char *type = strstr(given, "quorum")   ? "quorum"
+                       : strstr(given, "stream") ? "stream"
+                                                 : NULL;
+    json_t *arguments = json_object_get(object, "arguments");
+    if (amqp_member_is(arguments, "x-queue-type", "undefined"))
+        json_object_del(arguments, "x-queue-type");
+    if (!type || json_object_get(arguments, "x-queue-type")) return;
+    if (arguments)
+        json_object_set_new(arguments, "x-queue-type", json_string(type));
+    else
+        json_object_set_new(object, "arguments", json_pack("{s:s}", "x-queue-type", type));
+}
+
+static void queue_read(struct amqp_definitions *file, struct amqp_definition *item,
+                       json_t *object) {
+    queue_type_complete(object);
+    if (!item_read(file, item, object, AMQP_DECLARE_QUEUE)) return;
+    if (is_reserved(item->request.name))
+        return amqp_definition_leave_out(item, file->notes, "a server-named queue is not imported");
+    declaration_check(file, item, object);
+}
+
+static void binding_read(struct amqp_definitions *file, struct amqp_definition *item,
+                         json_t *object) {
+    const struct amqp_change_request *request = &item->request;
+    if (!item_read(file, item, object, AMQP_BIND)) return;
+    item->needs_source = !has_exchange(file, item->space, request->source);
+    item->needs_destination =
+        request->is_to_exchange
+            ? !has_exchange(file, item->space, request->name)
+            : !json_object_get(file->declared,
+                               declared_key(file, item->space, false, request->name));
+    if (!request->source.size && rt_bytes_equal(request->name, request->key))
+        item->is_left_out = true;
+    else if ((item->needs_source && is_reserved(request->source)) ||
+             (item->needs_destination && is_reserved(request->name)))
+        amqp_definition_leave_out(item, file->notes, "one end of the binding is not imported");
+    else
+        item_check(file, item, object);
+}
+
+static void policy_read(struct amqp_definitions *file, struct amqp_definition *item,
+                        json_t *object) {
+    const json_t *definition = json_object_get(object, "definition");
+    if (!item_read(file, item, object, AMQP_PUT_POLICY) || !item_check(file, item, object)) return;
+    if (json_object_get(definition, "ha-mode"))
+        sentence_add(file->notes, item, "ha-mode has no effect; every stored queue is replicated");
+    if (json_object_get(definition, "federation-upstream") ||
+        json_object_get(definition, "federation-upstream-set"))
+        sentence_add(file->notes, item, "federation is not supported, and its keys have no effect");
+}
+
+// rabbitmqctl may export an object as a list of pairs.
+static void pairs_convert(json_t *parent, const char *member) {
+    const json_t *pairs = json_object_get(parent, member);
+    if (!json_is_array(pairs)) return;
+    json_t *object = json_object();
+    for (size_t i = 0; i < json_array_size(pairs); i++) {
+        const json_t *pair = json_array_get(pairs, i);
+        json_object_set(object, json_string_value(json_array_get(pair, 0)),
+                        json_array_get(pair, 1));
+    }
+    json_object_set_new(parent, member, object);
+}
+
+static void parameter_read(struct amqp_definitions *file, struct amqp_definition *item,
+                           json_t *object) {
+    if (!amqp_member_is(object, "component", "operator_policy")) {
+        struct rt_bytes component = amqp_member_bytes(object, "component");
+        item->request.name = amqp_member_bytes(object, "name");
+        return amqp_definition_leave_out(item, file->notes,
+                                         rt_arena_print(file->arena,
+                                                        "the component '%.*s' is not supported",
+                                                        AMQP_TEXT(component)));
+    }
+    pairs_convert(object, "value");
+    json_object_update_missing(object, json_object_get(object, "value"));
+    pairs_convert(object, "definition");
+    if (!item_read(file, item, object, AMQP_PUT_POLICY)) return;
+    item->request.is_of_operator = true;
+    item_check(file, item, object);
+}
+
+// THE FILE
+
+static const struct section {
+    const char *name;
+    void (*read)(struct amqp_definitions *file, struct amqp_definition *item, json_t *object);
+    const char *advice;  // for a section that is not imported
+} sections[] = {
+    {"users", .advice = "logins come from the broker's authentication providers"},
+    {"permissions", .advice = "grant produce and consume on the namespaces"},
+    {"topic_permissions", .advice = "there are no permissions for routing keys"},
+    {"global_parameters", .advice = "they describe the RabbitMQ cluster"},
+    {"vhosts", .read = vhost_read},
+    {"parameters", .read = parameter_read},
+    {"policies", .read = policy_read},
+    {"exchanges", .read = exchange_read},
+    {"queues", .read = queue_read},
+    {"bindings", .read = binding_read},
+    {0},
+};
+
+static void section_read(struct amqp_definitions *file, const struct section *section,
+                         const json_t *list) {
+    size_t count = json_array_size(list);
+    if (count && !section->read)
+        json_array_append_new(file->notes, json_sprintf("%s: %zu not imported; %s", section->name,
+                                                        count, section->advice));
+    for (size_t i = 0; section->read && i < count; i++) {
+        struct amqp_definition *item = &file->items[file->count];
+        *item = (struct amqp_definition){.section = section->name, .position = i};
+        section->read(file, item, json_array_get(list, i));
+        if (!item->is_left_out) file->count++;
+    }
+}
+
+// Counts the objects, and notes lists with unknown names, which may be misspelt.
+static rt_err sections_check(struct amqp_definitions *file, json_t *root, size_t *objects,
+                             struct rt_why *why) {
+    const char *name;
+    const json_t *list;
+    bool has_section = false;
+    json_object_foreach(root, name, list) {
+        const struct section *section = sections;
+        while (section->name && strcmp(section->name, name) != 0) section++;
+        if (section->name && !json_is_array(list) && !json_is_null(list))
+            return rt_why_set(why, RT_EINVAL, "'%s' must be a list", name);
+        if (!section->name && json_array_size(list))
+            json_array_append_new(file->notes,
+                                  json_sprintf("%s: not imported; the name is unknown", name));
+        has_section |= section->name != NULL;
+        *objects += json_array_size(list);
+    }
+    if (!has_section)
+        return rt_why_set(why, RT_EINVAL, "the file has no list such as 'queues' or 'exchanges'");
+    if (*objects > OBJECTS_MAX)
+        return rt_why_set(why, RT_EINVAL, "the file has more than %d objects; split it",
+                          OBJECTS_MAX);
+    return RT_OK;
+}
+
+static json_t *value_own(struct amqp_definitions *file, json_t *value) {
+    json_array_append_new(file->owner, value);
+    return value;
+}
+
+rt_err amqp_definitions_read(struct amqp_definitions *file, struct rt_bytes text,
+                             struct rt_why *why) {
+    size_t values = 0, objects = 0;
+    file->owner = json_array();
+    file->spaces = value_own(file, json_pack("[s*]", file->only_space));
+    file->faults = value_own(file, json_array());
+    file->notes = value_own(file, json_array());
+    file->space_indexes = value_own(file, json_object());
+    file->declared = value_own(file, json_object());
+    for (size_t i = 0; i < text.size; i++)
+        values += text.data[i] == ',' || text.data[i] == '[' || text.data[i] == '{';
+    if (values > VALUES_MAX)
+        return rt_why_set(why, RT_EINVAL, "the file has more than %d JSON values; split it",
+                          VALUES_MAX);
+    json_t *root = value_own(file, amqp_object_parse(text, why));
+    if (!root || sections_check(file, root, &objects, why)) return RT_EINVAL;
+    file->items = rt_arena_zero(file->arena, objects + 1, sizeof(*file->items));
+    for (const struct section *section = sections; section->name; section++)
+        section_read(file, section, json_object_get(root, section->name));
+    if (json_array_size(file->spaces) > VHOSTS_MAX)
+        return rt_why_set(why, RT_EINVAL, "the file has more than %d vhosts; split it", VHOSTS_MAX);
+    return RT_OK;
+}

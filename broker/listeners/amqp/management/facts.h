@@ -1,0 +1,28 @@
+// What one loop knows about its queues, exchanges and connections, as rows of JSON.
+//
+// Question: {"about": "queues", "vhosts": {NAMESPACE: VHOST}, "node": NAME, "loop": 0, "skip": 0},
+//           perhaps with "name", and for "closing" with "reason"
+// Answer:   {"rows": [...], "more": false, "loops": 2}
+//
+// Loop: the server's.
+#ifndef GEMINGA_BROKER_LISTENERS_AMQP_MANAGEMENT_FACTS_H
+#define GEMINGA_BROKER_LISTENERS_AMQP_MANAGEMENT_FACTS_H
+
+#include "broker/json.h"
+#include "broker/listeners/amqp/core/server.h"
+
+// What a question can be about. "name" selects a queue, an exchange or a connection.
+#define AMQP_ABOUT_QUEUES "queues"
+#define AMQP_ABOUT_EXCHANGES "exchanges"
+#define AMQP_ABOUT_CONNECTIONS "connections"
+#define AMQP_ABOUT_CHANNELS "channels"
+#define AMQP_ABOUT_CONSUMERS "consumers"  // of a queue
+#define AMQP_ABOUT_TOTALS "totals"        // one row with the numbers of connections and channels
+#define AMQP_ABOUT_CLOSING "closing"      // closes connections; one row if there were any
+
+// The question may be any JSON object.
+void amqp_facts_answer(struct amqp_server *server, const json_t *question, struct rt_buf *answer);
+// The member "id" of a queue's row.
+json_t *amqp_queue_id_json(uint64_t id);
+
+#endif

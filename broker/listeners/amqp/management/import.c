@@ -1,0 +1,176 @@
+// Imports definitions. The file and the caller's rights are checked before the first change. An
+// import deletes nothing, so one that was interrupted can be repeated.
+#include "broker/listeners/amqp/core/names.h"
+#include "broker/listeners/amqp/management/definitions.h"
+#include "broker/listeners/amqp/management/operations.h"
+#include "broker/listeners/amqp/management/scopes.h"
+
+enum { FAULTS_SHOWN = 10, NOTES_LOGGED = 20 };
+
+struct slot {
+    struct amqp_change change;
+    struct amqp_call *call;
+    struct amqp_definition *item;
+};
+
+struct import {
+    struct amqp_definitions file;
+    size_t begun, changed;
+    struct slot slots[AMQP_CALL_BATCH];
+};
+
+// CHECKING
+
+static void file_parse(struct amqp_call *call) {
+    struct import *import = call->state;
+    struct rt_why why;
+    if (amqp_definitions_read(&import->file, call->text, &why))
+        amqp_call_refuse(call, 400, "%s", why.text);
+    amqp_call_keep(call, import->file.owner);
+}
+
+// Only an administrator may make the broker parse a large file.
+static void file_read(struct amqp_call *call) {
+    if (!amqp_scope_next(call, NULL) && !broker_principal_is_superuser(&call->principal))
+        return amqp_call_refuse(call, 401, "user '%s' administers no vhost", call->user);
+    struct import *import = call->state = rt_arena_zero(&call->arena, 1, sizeof(*import));
+    import->file = (struct amqp_definitions){
+        .settings = call->server->settings,
+        .arena = &call->arena,
+        .only_space = call->is_of_all_vhosts ? NULL : call->scopes->space};
+    amqp_call_work(call, file_parse);
+}
+
+static void file_vhosts_open(struct amqp_call *call) {
+    const struct import *import = call->state;
+    if (import->file.only_space) return;
+    call->is_of_all_vhosts = false;
+    call->accepts_missing_vhosts = true;
+    amqp_scopes_open(call, import->file.spaces);
+}
+
+static bool end_exists(const struct amqp_vhost *vhost, bool is_exchange, struct rt_bytes name) {
+    if (!vhost) return false;
+    return is_exchange ? amqp_exchange_find(vhost, name) != NULL
+                       : amqp_queue_find(vhost, name) != NULL;
+}
+
+static const char *item_fault(struct amqp_call *call, const struct amqp_definition *item) {
+    const struct amqp_scope *scope = &call->scopes[item->space];
+    const struct amqp_change_request *request = &item->request;
+    if (item->needs_source && !end_exists(scope->vhost, true, request->source))
+        return rt_arena_print(&call->arena,
+                              "its source '%.*s' is neither imported nor in the vhost",
+                              AMQP_TEXT(request->source));
+    if (item->needs_destination &&
+        !end_exists(scope->vhost, request->is_to_exchange, request->name))
+        return "this destination is neither imported nor in the vhost";
+    return amqp_change_denial(scope, request);
+}
+
+static void faults_refuse(struct amqp_call *call, const json_t *faults) {
+    struct rt_buf text = {0};
+    size_t count = json_array_size(faults);
+    for (size_t i = 0; i < count && i < FAULTS_SHOWN; i++)
+        rt_buf_print(&text, "\n%s", json_string_value(json_array_get(faults, i)));
+    if (count > FAULTS_SHOWN) rt_buf_print(&text, "\nand %zu more", count - FAULTS_SHOWN);
+    amqp_call_refuse(
+        call, 400,
+        "nothing was imported. Correct these objects, or leave them out with skip-invalid:%.*s",
+        AMQP_TEXT(text));
+    rt_buf_fini(&text);
+}
+
+static void file_check(struct amqp_call *call) {
+    struct amqp_definitions *file = &((struct import *)call->state)->file;
+    for (size_t i = 0; i < file->count; i++) {
+        const char *fault = item_fault(call, &file->items[i]);
+        if (fault) amqp_definition_leave_out(&file->items[i], file->faults, fault);
+    }
+    if (json_array_size(file->faults) && !amqp_call_flag(call, "skip-invalid"))
+        return faults_refuse(call, file->faults);
+    json_array_extend(file->notes, file->faults);
+    if (!amqp_call_flag(call, "dry-run")) amqp_step_create_vhosts(call);
+}
+
+// CHANGING
+
+// As in RabbitMQ, an exchange or queue that exists with other values stays as it is.
+static bool is_kept(const struct slot *slot) {
+    const struct amqp_change_request *request = &slot->item->request;
+    enum proto_amqp_code code = slot->change.error.code;
+    bool is_exchange = request->action == AMQP_DECLARE_EXCHANGE;
+    if (code == PROTO_AMQP_RESOURCE_LOCKED) return true;
+    return code == PROTO_AMQP_PRECONDITION_FAILED &&
+           (is_exchange || request->action == AMQP_DECLARE_QUEUE) &&
+           end_exists(slot->call->scopes[slot->item->space].vhost, is_exchange, request->name);
+}
+
+static void on_changed(struct amqp_change *change) {
+    const struct slot *slot = rt_container_of(change, struct slot, change);
+    struct amqp_call *call = slot->call;
+    struct import *import = call->state;
+    import->changed += change->has_changed;
+    if (is_kept(slot))
+        amqp_definition_leave_out(slot->item, import->file.notes,
+                                  rt_arena_print(&call->arena, "it exists and was not changed: %s",
+                                                 amqp_error_explanation(&change->error)));
+    else if (change->error.code)
+        amqp_call_refuse(call, change->error.code == PROTO_AMQP_INTERNAL_ERROR ? 503 : 400,
+                         "the import is incomplete, and may be repeated. %s[%zu]: %s",
+                         slot->item->section, slot->item->position,
+                         amqp_error_explanation(&change->error));
+    amqp_call_arrive(call);
+}
+
+// A batch has changes of one kind, so that no binding overtakes its ends.
+static void batch_change(struct amqp_call *call) {
+    struct import *import = call->state;
+    const struct amqp_definitions *file = &import->file;
+    if (import->begun == file->count || amqp_call_flag(call, "dry-run")) return;
+    enum amqp_action action = file->items[import->begun].request.action;
+    for (size_t i = 0; i < AMQP_CALL_BATCH && import->begun < file->count; i++, import->begun++) {
+        struct amqp_definition *item = &file->items[import->begun];
+        struct slot *slot = &import->slots[i];
+        if (item->request.action != action) break;
+        if (item->is_left_out) continue;
+        *slot = (struct slot){.change.done = on_changed, .call = call, .item = item};
+        amqp_call_await(call);
+        if (amqp_change_start(&slot->change, call->scopes[item->space].vhost, &item->request))
+            on_changed(&slot->change);
+    }
+    call->next = batch_change;
+}
+
+// REPORTING
+
+// rabbitmqadmin does not show the answer, so the notes also go to the log.
+static void report_log(const struct import *import) {
+    const json_t *notes = import->file.notes;
+    rt_log_info(AMQP_LISTENER, "definitions imported changed=%zu notes=%zu", import->changed,
+                json_array_size(notes));
+    for (size_t i = 0; i < json_array_size(notes) && i < NOTES_LOGGED; i++)
+        rt_log_info(AMQP_LISTENER, "definition not taken over note=\"%.400s\"",
+                    json_string_value(json_array_get(notes, i)));
+}
+
+static void report_answer(struct amqp_call *call) {
+    const struct import *import = call->state;
+    const struct amqp_definitions *file = &import->file;
+    bool is_dry = amqp_call_flag(call, "dry-run");
+    size_t counts[AMQP_ACTION_COUNT] = {0};
+    if (!is_dry) report_log(import);
+    if (call->is_of_port && !is_dry && !json_array_size(file->notes)) return;
+    for (size_t i = 0; i < file->count; i++)
+        counts[file->items[i].request.action] += !file->items[i].is_left_out;
+    call->answer = json_pack("{s:O, s:O}", "namespaces", file->spaces, "notes", file->notes);
+    amqp_member_set_count(call->answer, "policies", counts[AMQP_PUT_POLICY]);
+    amqp_member_set_count(call->answer, "exchanges", counts[AMQP_DECLARE_EXCHANGE]);
+    amqp_member_set_count(call->answer, "queues", counts[AMQP_DECLARE_QUEUE]);
+    amqp_member_set_count(call->answer, "bindings", counts[AMQP_BIND]);
+    amqp_member_set_count(call->answer, "changed", import->changed);
+}
+
+const struct amqp_operation amqp_import = {
+    AMQP_RIGHT_MANAGE,
+    {amqp_step_open_vhosts, file_read, file_vhosts_open, file_check, batch_change, report_answer}};

@@ -1,0 +1,309 @@
+#include "broker/listeners/amqp/management/meters.h"
+
+#include "broker/listeners/amqp/management/values.h"
+#include "broker/listeners/amqp/queue/queues.h"
+#include "runtime/digest/siphash.h"
+#include "runtime/hash.h"
+#include "runtime/machine.h"
+#include "runtime/metrics/metrics.h"
+#include "runtime/random.h"
+#include "runtime/utf8.h"
+
+struct figure {
+    const char *member, *details;  // in JSON. Only a total has details, which hold its rate.
+    const char *metric, *help;     // NULL: none
+};
+#define LEVEL(member) member, NULL
+#define TOTAL(member) member, member "_details"
+
+enum {
+    MESSAGES,
+    READY,
+    UNACKED,
+    DELAYED,
+    DEAD_WAITING,
+    BYTES,
+    READY_BYTES,
+    UNACKED_BYTES,
+    CONSUMERS,
+    PUBLISHED,
+    REFUSED,
+    DELIVERED,
+    PUSHED,
+    GOTTEN,
+    REDELIVERED,
+    ACKED,
+    DIED,
+    QUEUE_FIGURES
+};
+static const struct figure queue_figures[QUEUE_FIGURES] = {
+    [MESSAGES] = {LEVEL("messages"), NULL, NULL},
+    [READY] = {LEVEL("messages_ready"), "geminga_amqp_queue_messages_ready",
+               "Messages that wait for a consumer."},
+    [UNACKED] = {LEVEL("messages_unacknowledged"), "geminga_amqp_queue_messages_unacked",
+                 "Delivered messages that are not acknowledged."},
+    [DELAYED] = {LEVEL("messages_delayed"), "geminga_amqp_queue_messages_delayed",
+                 "Messages that wait for their time or for a retry."},
+    [DEAD_WAITING] = {LEVEL("messages_dlx"), "geminga_amqp_queue_dead_letters_waiting",
+                      "Dead letters whose copies are not stored yet."},
+    [BYTES] = {LEVEL("message_bytes"), NULL, NULL},
+    [READY_BYTES] = {LEVEL("message_bytes_ready"), NULL, NULL},
+    [UNACKED_BYTES] = {LEVEL("message_bytes_unacknowledged"), NULL, NULL},
+    [CONSUMERS] = {LEVEL("consumers"), "geminga_amqp_queue_consumers", "Consumers of the queue."},
+    [PUBLISHED] = {TOTAL("publish"), "geminga_amqp_queue_published_total",
+                   "Messages that the queue has taken."},
+    [REFUSED] = {TOTAL("refuse"), "geminga_amqp_queue_refused_total",
+                 "Messages that the queue has refused."},
+    [DELIVERED] = {TOTAL("deliver_get"), "geminga_amqp_queue_delivered_total",
+                   "Deliveries to consumers and by basic.get."},
+    [PUSHED] = {TOTAL("deliver"), NULL, NULL},
+    [GOTTEN] = {TOTAL("get"), NULL, NULL},
+    [REDELIVERED] = {TOTAL("redeliver"), "geminga_amqp_queue_redelivered_total",
+                     "Deliveries with the flag redelivered."},
+    [ACKED] = {TOTAL("ack"), "geminga_amqp_queue_acked_total", "Acknowledged messages."},
+    [DIED] = {TOTAL("discard"), "geminga_amqp_queue_discarded_total",
+              "Messages that were rejected, have expired or have exceeded a limit."},
+};
+
+enum { ARRIVED, ROUTED, UNROUTABLE, EXCHANGE_FIGURES };
+static const struct figure exchange_figures[EXCHANGE_FIGURES] = {
+    [ARRIVED] = {TOTAL("publish_in"), "geminga_amqp_exchange_published_total",
+                 "Messages that were published to the exchange."},
+    [ROUTED] = {TOTAL("publish_out"), NULL, NULL},
+    [UNROUTABLE] = {TOTAL("unroutable"), "geminga_amqp_exchange_unroutable_total",
+                    "Messages of the exchange that matched no queue."},
+};
+
+// The figures of a queue or an exchange at one time.
+struct sample {
+    const struct figure *figures;
+    size_t count;
+    struct rt_bytes space, name;
+    uint64_t values[QUEUE_FIGURES];
+};
+
+union series {
+    struct rt_counter counter;
+    struct rt_gauge gauge;
+};
+
+struct meter {
+    UT_hash_handle hh;
+    uint64_t key, sampled_ns;
+    uint64_t values[QUEUE_FIGURES];
+    double rates[QUEUE_FIGURES];
+    union series *series;  // one for each figure; NULL: it has no metrics
+    size_t series_count;
+};
+
+struct amqp_meters {
+    struct amqp_server *server;
+    struct meter *table;
+    uint64_t seed;
+    struct rt_timer timer;
+    uint64_t sampled_ns;
+    int64_t metrics_left;  // so many more queues and exchanges may get metrics
+};
+
+static struct sample queue_sample(const struct amqp_queue_address *address,
+                                  const struct amqp_queue_figures *f) {
+    return (struct sample){queue_figures,
+                           QUEUE_FIGURES,
+                           address->space,
+                           address->name,
+                           {[MESSAGES] = f->ready + f->unacked,
+                            [READY] = f->ready,
+                            [UNACKED] = f->unacked,
+                            [DELAYED] = f->delayed,
+                            [DEAD_WAITING] = f->dead_waiting,
+                            [BYTES] = f->ready_bytes + f->unacked_bytes,
+                            [READY_BYTES] = f->ready_bytes,
+                            [UNACKED_BYTES] = f->unacked_bytes,
+                            [CONSUMERS] = f->consumers,
+                            [PUBLISHED] = f->published,
+                            [REFUSED] = f->refused,
+                            [DELIVERED] = f->delivered + f->gotten,
+                            [PUSHED] = f->delivered,
+                            [GOTTEN] = f->gotten,
+                            [REDELIVERED] = f->redelivered,
+                            [ACKED] = f->acked,
+                            [DIED] = f->rejected + f->expired + f->overflowed + f->exhausted}};
+}
+
+static struct sample exchange_sample(struct rt_bytes space, const struct amqp_exchange *exchange) {
+    return (struct sample){exchange_figures,
+                           EXCHANGE_FIGURES,
+                           space,
+                           exchange->name,
+                           {[ARRIVED] = exchange->published,
+                            [ROUTED] = exchange->published - exchange->unroutable,
+                            [UNROUTABLE] = exchange->unroutable}};
+}
+
+static struct meter *meter_find(const struct amqp_meters *meters, const struct sample *sample,
+                                uint64_t *key) {
+    uint64_t scope = rt_siphash(meters->seed, sample->figures == queue_figures, sample->space);
+    struct meter *meter;
+    *key = rt_siphash(meters->seed, scope, sample->name);
+    HASH_FIND(hh, meters->table, key, sizeof(*key), meter);
+    return meter;
+}
+
+// SAMPLING
+
+static void series_register(struct amqp_meters *meters, struct meter *meter,
+                            const struct sample *sample) {
+    const struct amqp_server *server = meters->server;
+    struct rt_metrics *metrics = rt_loop_machine(server->loop)->metrics;
+    struct rt_buf labels = {0};
+    bool is_queue = sample->figures == queue_figures;
+    if (!is_queue) rt_buf_print(&labels, "loop=\"%u\"", server->service->index);
+    rt_metric_label(&labels, "namespace", sample->space);
+    rt_metric_label(&labels, is_queue ? "queue" : "exchange",
+                    sample->name.size ? sample->name : RT_BYTES_LITERAL("amq.default"));
+    meters->metrics_left--;
+    meter->series = rt_alloc_zero(sample->count, sizeof(*meter->series));
+    meter->series_count = sample->count;
+    for (size_t i = 0; i < sample->count; i++) {
+        const struct figure *figure = &sample->figures[i];
+        if (figure->metric && figure->details)
+            rt_counter_register(&meter->series[i].counter, metrics, figure->metric, figure->help,
+                                (const char *)labels.data);
+        else if (figure->metric)
+            rt_gauge_register(&meter->series[i].gauge, metrics, figure->metric, figure->help,
+                              (const char *)labels.data);
+    }
+    rt_buf_fini(&labels);
+}
+
+static void sample_take(struct amqp_meters *meters, const struct sample *sample, bool is_lasting) {
+    uint64_t key, now_ns = rt_loop_now(meters->server->loop);
+    struct meter *meter = meter_find(meters, sample, &key);
+    if (!meter) {
+        meter = RT_NEW(struct meter);
+        meter->key = key;
+        HASH_ADD(hh, meters->table, key, sizeof(key), meter);
+    }
+    // Two names that are not UTF-8 could get the same label.
+    if (is_lasting && !meter->series && meters->metrics_left > 0 &&
+        rt_utf8_valid_size(sample->name) == sample->name.size)
+        series_register(meters, meter, sample);
+    meter->sampled_ns = now_ns;
+    for (size_t i = 0; i < sample->count; i++) {
+        // A total that has fallen has begun again at 0.
+        uint64_t value = sample->values[i];
+        uint64_t more = value < meter->values[i] ? value : value - meter->values[i];
+        meter->values[i] = value;
+        meter->rates[i] = (double)more * RT_NS_PER_S / (double)(now_ns - meters->sampled_ns);
+        if (meter->series && sample->figures[i].details)
+            rt_counter_add(&meter->series[i].counter, more);
+        else if (meter->series)
+            rt_gauge_set(&meter->series[i].gauge, (int64_t)value);
+    }
+}
+
+static void vhost_sample(struct amqp_meters *meters, const struct amqp_vhost *vhost) {
+    for (const struct amqp_queue_definition *at = NULL; (at = amqp_queue_next(vhost, at));) {
+        struct amqp_queue_figures figures;
+        if (!amqp_queues_figures(meters->server, at->address.id, &figures)) continue;
+        const struct sample sample = queue_sample(&at->address, &figures);
+        sample_take(meters, &sample, at->topic.size && !at->is_auto_delete);
+    }
+    for (const struct amqp_exchange *at = NULL; (at = amqp_exchange_next(vhost, at));) {
+        if (!at->published) continue;
+        const struct sample sample = exchange_sample(amqp_vhost_space(vhost), at);
+        sample_take(meters, &sample, !at->is_auto_delete);
+    }
+}
+
+static void meters_drop_older(struct amqp_meters *meters, uint64_t time_ns) {
+    struct meter *meter, *next;
+    HASH_ITER (hh, meters->table, meter, next) {
+        if (meter->sampled_ns >= time_ns) continue;
+        HASH_DEL(meters->table, meter);
+        for (size_t i = 0; i < meter->series_count; i++)
+            rt_metric_unregister(&meter->series[i].counter.metric);
+        if (meter->series) meters->metrics_left++;
+        rt_free(meter->series);
+        rt_free(meter);
+    }
+}
+
+static void interval_begin(struct amqp_meters *meters) {
+    meters->sampled_ns = rt_loop_now(meters->server->loop);
+    rt_timer_after(&meters->timer, (uint64_t)meters->server->settings->sample_ms * RT_NS_PER_MS);
+}
+
+static void on_interval(struct rt_timer *timer) {
+    struct amqp_meters *meters = rt_container_of(timer, struct amqp_meters, timer);
+    for (const struct amqp_vhost *vhost = NULL; (vhost = amqp_vhost_next(meters->server, vhost));)
+        vhost_sample(meters, vhost);
+    interval_begin(meters);
+    meters_drop_older(meters, meters->sampled_ns);
+}
+
+void amqp_meters_open(struct amqp_server *server) {
+    struct amqp_meters *meters = server->meters = RT_NEW(struct amqp_meters);
+    int64_t loops = server->service->count;
+    meters->server = server;
+    meters->metrics_left = (server->settings->metered_max + loops - 1) / loops;
+    meters->seed = rt_random_u64(rt_loop_random(server->loop));
+    rt_timer_init(&meters->timer, server->loop, on_interval, "amqp.meters");
+    interval_begin(meters);
+}
+
+void amqp_meters_close(struct amqp_server *server) {
+    rt_timer_cancel(&server->meters->timer);
+    meters_drop_older(server->meters, UINT64_MAX);
+    rt_free(server->meters);
+    server->meters = NULL;
+}
+
+// JSON
+
+static json_t *sample_json(const struct amqp_meters *meters, const struct sample *sample) {
+    uint64_t key;
+    const struct meter *meter = meters ? meter_find(meters, sample, &key) : NULL;
+    json_t *levels = json_object(), *totals = json_object();
+    for (size_t i = 0; i < sample->count; i++) {
+        const struct figure *figure = &sample->figures[i];
+        amqp_member_set_count(figure->details ? totals : levels, figure->member, sample->values[i]);
+        if (figure->details)
+            json_object_set_new(totals, figure->details,
+                                json_pack("{s:f}", "rate", meter ? meter->rates[i] : 0.0));
+    }
+    json_object_set_new(levels, "message_stats", totals);
+    return levels;
+}
+
+json_t *amqp_meters_queue_json(const struct amqp_server *server,
+                               const struct amqp_queue_address *address,
+                               const struct amqp_queue_figures *figures) {
+    const struct sample sample = queue_sample(address, figures);
+    return sample_json(server->meters, &sample);
+}
+
+json_t *amqp_meters_exchange_json(const struct amqp_server *server, struct rt_bytes space,
+                                  const struct amqp_exchange *exchange) {
+    const struct sample sample = exchange_sample(space, exchange);
+    return sample_json(server->meters, &sample);
+}
+
+void amqp_figures_add(json_t *sum, json_t *more) {
+    const char *name;
+    json_t *value;
+    json_object_foreach(more, name, value) {
+        const json_t *former = json_object_get(sum, name);
+        if (json_is_integer(value)) {
+            amqp_member_set_count(
+                sum, name,
+                (uint64_t)json_integer_value(former) + (uint64_t)json_integer_value(value));
+        } else if (json_is_real(value)) {
+            json_object_set_new(sum, name,
+                                json_real(json_real_value(former) + json_real_value(value)));
+        } else if (json_is_object(value)) {
+            if (!former) json_object_set_new(sum, name, json_object());
+            amqp_figures_add(json_object_get(sum, name), value);
+        }
+    }
+}

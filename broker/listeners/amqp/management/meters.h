@@ -1,0 +1,23 @@
+// Samples the queues and exchanges of a loop at intervals, for their rates and their metrics.
+//
+// Loop: the server's.
+#ifndef GEMINGA_BROKER_LISTENERS_AMQP_MANAGEMENT_METERS_H
+#define GEMINGA_BROKER_LISTENERS_AMQP_MANAGEMENT_METERS_H
+
+#include "broker/json.h"
+#include "broker/listeners/amqp/topology/vhost.h"
+
+void amqp_meters_open(struct amqp_server *server);
+void amqp_meters_close(struct amqp_server *server);
+
+// These return the members that RabbitMQ's API has for counts and rates. Rates are 0 until the
+// first sample on this loop.
+json_t *amqp_meters_queue_json(const struct amqp_server *server,
+                               const struct amqp_queue_address *address,
+                               const struct amqp_queue_figures *figures);
+json_t *amqp_meters_exchange_json(const struct amqp_server *server, struct rt_bytes space,
+                                  const struct amqp_exchange *exchange);
+// Adds each number in `more`, on all levels, to the same member of `sum`.
+void amqp_figures_add(json_t *sum, json_t *more);
+
+#endif

@@ -1,0 +1,52 @@
+// The operations, for the table in routes.c, and the steps that several of them share.
+#ifndef GEMINGA_BROKER_LISTENERS_AMQP_MANAGEMENT_OPERATIONS_H
+#define GEMINGA_BROKER_LISTENERS_AMQP_MANAGEMENT_OPERATIONS_H
+
+#include "broker/listeners/amqp/link/links.h"
+#include "broker/listeners/amqp/management/call.h"
+#include "broker/listeners/amqp/topology/change.h"
+
+// queue_calls.c
+extern const struct amqp_operation amqp_list_queues, amqp_show_queue, amqp_purge_queue,
+    amqp_delete_queue;
+void amqp_step_collect_queues(struct amqp_call *call);
+// Adds counts and rates to the rows of queues. It starts the queues that do not run.
+void amqp_step_count_queues(struct amqp_call *call);
+// Returns the queue that the request names, unless it is missing or exclusive; the call is then
+// refused.
+const struct amqp_queue_definition *amqp_call_queue(struct amqp_call *call);
+// The call waits for the answer, and is refused unless the request succeeds.
+void amqp_call_ask_queue(struct amqp_call *call, const struct amqp_queue_definition *queue,
+                         struct amqp_queue_request request);
+void amqp_call_refuse_result(struct amqp_call *call, enum amqp_queue_result result);
+
+// list_calls.c
+extern const struct amqp_operation amqp_list_exchanges, amqp_show_exchange, amqp_list_bindings,
+    amqp_show_binding, amqp_list_policies, amqp_show_policy, amqp_export;
+// Adds a row for each binding of the request's destination that fits its other arguments. Returns
+// the first, or NULL.
+const struct amqp_binding *amqp_call_binding(struct amqp_call *call);
+
+// change_calls.c
+extern const struct amqp_operation amqp_put_queue, amqp_put_exchange, amqp_delete_exchange,
+    amqp_post_binding, amqp_delete_binding, amqp_put_policy, amqp_delete_policy;
+// Returns why the caller may not make this change although it has the operation's rights, or NULL.
+const char *amqp_change_denial(const struct amqp_scope *scope,
+                               const struct amqp_change_request *request);
+
+// message_calls.c
+extern const struct amqp_operation amqp_publish_message, amqp_get_messages;
+
+// connection_calls.c
+extern const struct amqp_operation amqp_list_connections, amqp_show_connection,
+    amqp_close_connection, amqp_list_channels, amqp_show_channel, amqp_list_consumers,
+    amqp_list_nodes;
+
+// vhost_calls.c
+extern const struct amqp_operation amqp_list_vhosts, amqp_show_vhost, amqp_put_vhost,
+    amqp_delete_vhost, amqp_show_overview, amqp_show_user, amqp_show_cluster, amqp_check_health;
+
+// import.c
+extern const struct amqp_operation amqp_import;
+
+#endif

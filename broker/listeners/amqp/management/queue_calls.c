@@ -1,0 +1,271 @@
+// Lists, purges and deletes queues.
+#include "broker/listeners/amqp/management/listing.h"
+#include "broker/listeners/amqp/management/meters.h"
+#include "broker/listeners/amqp/management/objects.h"
+#include "broker/listeners/amqp/management/operations.h"
+#include "broker/listeners/amqp/management/scopes.h"
+#include "broker/listeners/amqp/management/survey.h"
+
+// REQUESTS TO A QUEUE
+
+const struct amqp_queue_definition *amqp_call_queue(struct amqp_call *call) {
+    struct proto_amqp_error error;
+    const struct amqp_queue_definition *queue =
+        amqp_queue_access(call->scopes->vhost, amqp_call_name(call), 0, &error);
+    if (!queue) amqp_call_refuse_error(call, &error);
+    return queue;
+}
+
+void amqp_call_refuse_result(struct amqp_call *call, enum amqp_queue_result result) {
+    if (result == AMQP_QUEUE_DELETED) return amqp_call_refuse_missing(call, "queue");
+    if (result != AMQP_QUEUE_IN_USE && result != AMQP_QUEUE_NOT_EMPTY)
+        return amqp_call_refuse(call, 503,
+                                "a queue did not answer; the request may have taken effect");
+    amqp_call_refuse(call, 400, "queue '%s' in vhost '%s' %s", amqp_call_argument(call, "name"),
+                     call->scopes->name, result == AMQP_QUEUE_IN_USE ? "in use" : "not empty");
+}
+
+// A queue that has been deleted meanwhile needs no more work.
+static void on_answer(void *context, uint64_t cookie, const struct amqp_queue_event *answer) {
+    (void)cookie;
+    if (answer->result && answer->result != AMQP_QUEUE_DELETED)
+        amqp_call_refuse_result(context, answer->result);
+    amqp_call_arrive(context);
+}
+
+void amqp_call_ask_queue(struct amqp_call *call, const struct amqp_queue_definition *queue,
+                         struct amqp_queue_request request) {
+    const struct amqp_destination destination = amqp_destination_of(queue);
+    amqp_call_await(call);
+    amqp_link_ask(call->server, &destination, &request,
+                  (struct amqp_completion){.done = on_answer, .context = call});
+}
+
+static void queue_purge(struct amqp_call *call) {
+    const struct amqp_queue_definition *queue = amqp_call_queue(call);
+    if (queue)
+        amqp_call_ask_queue(call, queue, (struct amqp_queue_request){.kind = AMQP_REQUEST_PURGE});
+}
+
+static void queue_delete(struct amqp_call *call) {
+    const struct amqp_queue_definition *queue = amqp_call_queue(call);
+    const struct amqp_queue_request request = {
+        .kind = AMQP_REQUEST_DELETE,
+        .deletion = {.if_unused = amqp_call_flag(call, "if-unused"),
+                     .if_empty = amqp_call_flag(call, "if-empty")}};
+    if (queue) amqp_call_ask_queue(call, queue, request);
+}
+
+const struct amqp_operation amqp_purge_queue = {AMQP_RIGHT_READ,
+                                                {amqp_step_open_vhosts, queue_purge}};
+const struct amqp_operation amqp_delete_queue = {AMQP_RIGHT_READ,
+                                                 {amqp_step_open_vhosts, queue_delete}};
+
+// ROWS
+
+static void policies_add(json_t *row, const struct amqp_queue_definition *queue) {
+    const struct amqp_policy *of_user = amqp_queue_policy(queue, false);
+    const struct amqp_policy *of_operator = amqp_queue_policy(queue, true);
+    json_t *effective = of_user ? amqp_table_json(of_user->definition) : json_object();
+    json_t *limits = of_operator ? amqp_table_json(of_operator->definition) : NULL, *limit;
+    const char *key;
+    json_object_foreach(limits, key, limit) {
+        const json_t *given = json_object_get(effective, key);
+        if (!json_is_integer(given) || json_integer_value(limit) < json_integer_value(given))
+            json_object_set(effective, key, limit);
+    }
+    json_decref(limits);
+    json_object_set_new(row, "effective_policy_definition", effective);
+    json_object_set_new(row, "policy", of_user ? broker_json_text(of_user->name) : json_null());
+    json_object_set_new(row, "operator_policy",
+                        of_operator ? broker_json_text(of_operator->name) : json_null());
+}
+
+static void row_add(const struct amqp_scope *scope, const struct amqp_queue_definition *queue) {
+    json_t *row = amqp_queue_json(queue, scope->name);
+    json_object_set_new(row, "type", json_string(queue->terms.is_quorum ? "quorum" : "classic"));
+    json_object_set_new(row, "exclusive", json_boolean(queue->is_exclusive));
+    json_object_set_new(row, "id", amqp_queue_id_json(queue->address.id));
+    if (queue->topic.size) json_object_set_new(row, "topic", broker_json_text(queue->topic));
+    policies_add(row, queue);
+    json_array_append_new(scope->call->rows, row);
+}
+
+void amqp_step_collect_queues(struct amqp_call *call) {
+    amqp_scopes_each (scope, call) {
+        for (const struct amqp_queue_definition *at = NULL;
+             (at = amqp_queue_next(scope->vhost, at));)
+            row_add(scope, at);
+    }
+}
+
+// COUNTING. A survey finds the queues that run. Each other queue is asked over a link, which starts
+// it, and a second survey finds its broker.
+
+struct idle_queue {
+    struct idle_queue *next;
+    struct amqp_scope *scope;
+    struct amqp_queue_address address;
+    json_t *row;
+};
+
+struct counting {
+    json_t *rows_by_id;
+    const char *name;  // of the only queue, or NULL
+    struct idle_queue *idle;
+    bool has_failed;
+};
+
+static void figures_take(json_t *row, json_t *figures) {
+    json_object_update(row, figures);
+    json_object_set_new(row, "state", json_string("running"));
+}
+
+static void facts_take(struct amqp_call *call) {
+    const struct counting *counting = call->state;
+    for (size_t i = 0; i < json_array_size(call->facts); i++) {
+        json_t *fact = json_array_get(call->facts, i);
+        json_t *row =
+            json_object_get(counting->rows_by_id, json_string_value(json_object_get(fact, "id")));
+        if (row) figures_take(row, fact);
+    }
+}
+
+static void survey_start(struct amqp_call *call, amqp_step *next) {
+    const struct counting *counting = call->state;
+    amqp_survey_start(
+        call, (struct amqp_survey){AMQP_ABOUT_QUEUES, counting->name, .accepts_gaps = true});
+    call->next = next;
+}
+
+// Rows without a state are those of queues that were deleted meanwhile. An autoscaler would take a
+// missing count for 0, so its two kinds of request fail instead.
+static void counting_end(struct amqp_call *call) {
+    const struct counting *counting = call->state;
+    json_t *rows = amqp_call_keep(call, json_array());
+    facts_take(call);
+    for (size_t i = 0; i < json_array_size(call->rows); i++) {
+        json_t *row = json_array_get(call->rows, i);
+        if (json_object_get(row, "state")) json_array_append(rows, row);
+        if (amqp_member_is(row, "state", "down") &&
+            (counting->name || amqp_call_flag(call, "use_regex")))
+            amqp_call_refuse(call, 503, "queue '%s' does not answer",
+                             json_string_value(json_object_get(row, "name")));
+    }
+    call->rows = rows;
+}
+
+static void on_figures(void *context, uint64_t cookie, const struct amqp_queue_event *answer) {
+    const struct idle_queue *idle = context;
+    struct amqp_call *call = idle->scope->call;
+    struct counting *counting = call->state;
+    (void)cookie;
+    if (answer->result == AMQP_QUEUE_DELETED)
+        json_object_del(idle->row, "state");
+    else if (answer->result || !answer->figures)
+        counting->has_failed = true;
+    else
+        figures_take(idle->row,
+                     amqp_call_keep(call, amqp_meters_queue_json(call->server, &idle->address,
+                                                                 answer->figures)));
+    amqp_call_arrive(call);
+}
+
+// A failure takes long, so no further batch follows it.
+static void idle_queues_ask(struct amqp_call *call) {
+    static const struct amqp_queue_request request = {.kind = AMQP_REQUEST_FIGURES};
+    struct counting *counting = call->state;
+    if (!counting->idle || counting->has_failed) return survey_start(call, counting_end);
+    for (size_t i = 0; i < AMQP_CALL_BATCH && counting->idle; i++) {
+        struct idle_queue *idle = counting->idle;
+        const struct amqp_queue_definition *queue =
+            amqp_queue_find(idle->scope->vhost, idle->address.name);
+        counting->idle = idle->next;
+        if (!queue || queue->address.id != idle->address.id) {
+            json_object_del(idle->row, "state");
+            continue;
+        }
+        amqp_call_await(call);
+        const struct amqp_destination destination = amqp_destination_of(queue);
+        amqp_link_ask(call->server, &destination, &request,
+                      (struct amqp_completion){.done = on_figures, .context = idle});
+    }
+    call->next = idle_queues_ask;
+}
+
+static void idle_queue_note(struct amqp_scope *scope, const struct amqp_queue_definition *queue) {
+    struct amqp_call *call = scope->call;
+    struct counting *counting = call->state;
+    json_t *id = amqp_queue_id_json(queue->address.id);
+    json_t *row = json_object_get(counting->rows_by_id, json_string_value(id));
+    json_decref(id);
+    if (!row || json_object_get(row, "state")) return;
+    struct idle_queue *idle = rt_arena_alloc(&call->arena, sizeof(*idle));
+    *idle = (struct idle_queue){.next = counting->idle,
+                                .scope = scope,
+                                .row = row,
+                                .address = {rt_bytes_of(scope->space),
+                                            rt_arena_copy(&call->arena, queue->address.name),
+                                            queue->address.id}};
+    counting->idle = idle;
+    json_object_set_new(row, "state", json_string("down"));
+}
+
+static bool rows_are_counted(const json_t *rows) {
+    for (size_t i = 0; i < json_array_size(rows); i++) {
+        if (!json_object_get(json_array_get(rows, i), "state")) return false;
+    }
+    return true;
+}
+
+static void idle_queues_find(struct amqp_call *call) {
+    facts_take(call);
+    if (rows_are_counted(call->rows)) return;
+    amqp_scopes_each (scope, call) {
+        for (const struct amqp_queue_definition *at = NULL;
+             (at = amqp_queue_next(scope->vhost, at));)
+            idle_queue_note(scope, at);
+    }
+    idle_queues_ask(call);
+}
+
+static void counting_begin(struct amqp_call *call, const char *name) {
+    if (amqp_call_flag(call, "disable_stats") && !amqp_call_flag(call, "enable_queue_totals"))
+        return;
+    struct counting *counting = call->state = rt_arena_zero(&call->arena, 1, sizeof(*counting));
+    counting->name = name;
+    counting->rows_by_id = amqp_call_keep(call, json_object());
+    for (size_t i = 0; i < json_array_size(call->rows); i++) {
+        json_t *row = json_array_get(call->rows, i);
+        json_object_set(counting->rows_by_id, json_string_value(json_object_get(row, "id")), row);
+    }
+    survey_start(call, idle_queues_find);
+}
+
+void amqp_step_count_queues(struct amqp_call *call) {
+    counting_begin(call, NULL);
+}
+
+const struct amqp_operation amqp_list_queues = {
+    .steps = {amqp_step_open_vhosts, amqp_step_collect_queues, amqp_step_filter_rows,
+              amqp_step_count_queues, amqp_step_answer_rows}};
+
+// ONE QUEUE
+
+static void queue_count(struct amqp_call *call) {
+    const struct amqp_queue_definition *queue =
+        amqp_queue_find(call->scopes->vhost, amqp_call_name(call));
+    if (!queue) return amqp_call_refuse_missing(call, "queue");
+    row_add(call->scopes, queue);
+    counting_begin(call, amqp_call_argument(call, "name"));
+}
+
+static void consumers_add(struct amqp_call *call) {
+    amqp_survey_start(call,
+                      (struct amqp_survey){AMQP_ABOUT_CONSUMERS, amqp_call_argument(call, "name"),
+                                           .rights = AMQP_RIGHT_MANAGE, .accepts_gaps = true});
+    json_object_set(json_array_get(call->rows, 0), "consumer_details", call->facts);
+}
+
+const struct amqp_operation amqp_show_queue = {
+    .steps = {amqp_step_open_vhosts, queue_count, consumers_add, amqp_step_answer_row}};

@@ -1,0 +1,29 @@
+// Finds the vhosts of a call, checks the caller's rights in them, and opens them.
+#ifndef GEMINGA_BROKER_LISTENERS_AMQP_MANAGEMENT_SCOPES_H
+#define GEMINGA_BROKER_LISTENERS_AMQP_MANAGEMENT_SCOPES_H
+
+#include "broker/listeners/amqp/management/call.h"
+#include "broker/service/manage/manage.h"
+
+#define amqp_scopes_each(scope, call)                                     \
+    for (struct amqp_scope *scope = amqp_scope_next(call, NULL); (scope); \
+         (scope) = amqp_scope_next(call, scope))
+// Walks through the scopes that have a vhost, from NULL to NULL.
+struct amqp_scope *amqp_scope_next(const struct amqp_call *call, struct amqp_scope *after);
+
+// Opens the vhost that the request names. If it names none, opens all in which the caller has the
+// operation's rights.
+void amqp_step_open_vhosts(struct amqp_call *call);
+// Opens the namespaces in an array of texts, as scopes in the same order. They replace the former
+// scopes.
+void amqp_scopes_open(struct amqp_call *call, const json_t *spaces);
+// Creates the namespaces of the scopes without a vhost, and opens them.
+void amqp_step_create_vhosts(struct amqp_call *call);
+
+// Runs a request about the scope's namespace with the caller's rights. The call waits for `done`.
+typedef void amqp_managed_fn(struct amqp_scope *scope, const struct broker_manage_result *result);
+void amqp_scope_manage(struct amqp_scope *scope, enum broker_manage_action action,
+                       amqp_managed_fn *done);
+void amqp_scope_refuse(struct amqp_scope *scope, const struct broker_manage_result *result);
+
+#endif
