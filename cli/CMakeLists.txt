@@ -8,6 +8,7 @@ gem_program(geminga ""
     admin/admin_policy_commands.c admin/admin_session.c admin/admin_topic_commands.c admin/admin_words.c
     admin/admin_trace.c
     admin/admin_choice.c admin/admin_help.c admin/admin_help_texts.c admin/cmd_admin.c
+    admin/admin_amqp.c admin/admin_amqp_commands.c
     admin/admin_mqtt.c admin/admin_mqtt_commands.c
     admin/admin_half_commands.c admin/admin_dead_letters.c admin/admin_queue_commands.c admin/admin_queue_settings.c
     bookie/bookie_cluster.c bookie/bookie_commands.c bookie/bookie_cookie.c bookie/bookie_decommission.c

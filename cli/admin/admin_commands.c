@@ -398,6 +398,7 @@ static const struct {
     {admin_queue_verbs, &admin_queue_verb_count},
     {admin_half_verbs, &admin_half_verb_count},
     {admin_mqtt_verbs, &admin_mqtt_verb_count},
+    {admin_amqp_verbs, &admin_amqp_verb_count},
 };
 
 const struct admin_verb *admin_verb_at(size_t index) {

@@ -23,4 +23,8 @@ extern const size_t admin_half_verb_count;
 extern const struct admin_verb admin_mqtt_verbs[];
 extern const size_t admin_mqtt_verb_count;
 
+// admin_amqp_commands.c
+extern const struct admin_verb admin_amqp_verbs[];
+extern const size_t admin_amqp_verb_count;
+
 #endif

@@ -21,6 +21,7 @@ static const struct {
     {"topicPolicies", "Retention, quotas, rates and other policies of one topic."},
     {"queues", "Filters, retries, times to live, priorities, half messages and trace."},
     {"mqtt", "Sessions of devices, retained messages, mapping rules and permissions."},
+    {"amqp", "Queues, exchanges, bindings, policies and connections of RabbitMQ's clients."},
     {"namespaces", "Namespaces, their permissions, and the policies of all their topics."},
     {"tenants", "Tenants, their administrators and their clusters."},
     {"schemas", "Schemas of topics."},

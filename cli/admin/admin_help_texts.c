@@ -25,6 +25,28 @@ static const struct admin_parameter_text texts[] = {
      "Name of a topic: NAME for one of public/default, TENANT/NAMESPACE/NAME, or either domain in "
      "front, as in non-persistent://TENANT/NAMESPACE/NAME."},
 
+    // AMQP
+    {"--apply-to", "amqp", "KIND", 0, "all, queues, classic_queues, quorum_queues or exchanges."},
+    {"--arguments", "amqp", "JSON", 0, "Arguments, as a JSON object."},
+    {"--connection", "amqp", "NAME", "NAME", "Name of a connection, from list-connections."},
+    {"--definition", "amqp", "JSON", "{\"max-length\":1000}", "Settings, as a JSON object."},
+    {"--dry-run", "amqp", 0, 0, "Check the file and change nothing."},
+    {"--exchange", "amqp", "NAME", "my-other-exchange", "Exchange that gets the messages."},
+    {"--filename", "amqp", "FILE", "definitions.json", "Definitions as RabbitMQ exports them."},
+    {"--if-empty", "amqp", 0, 0, "Refuse if the queue has messages."},
+    {"--if-unused", "amqp", 0, 0,
+     "Refuse if the queue has consumers, or the exchange has bindings."},
+    {"--json", "amqp", 0, 0, "Print the answer as JSON."},
+    {"--key", "amqp", "KEY", 0, "Routing key of the binding."},
+    {"--name", "amqp", "NAME", "orders", "Name of the queue, exchange or policy."},
+    {"--operator", "amqp", 0, 0, "Operator policies, which only superusers change."},
+    {"--pattern", "amqp", "REGEX", "^orders", "Names to which the policy applies."},
+    {"--priority", "amqp", "N", 0, "Of the matching policies, the highest priority applies."},
+    {"--queue", "amqp", "NAME", "my-queue", "Queue that gets the messages."},
+    {"--skip-invalid", "amqp", 0, 0, "Leave out objects that cannot be created, and list them."},
+    {"--source", "amqp", "NAME", "my-exchange", "Exchange that routes the messages."},
+    {"--type", "amqp", "TYPE", 0, "direct, fanout, topic, headers or x-delayed-message."},
+
     // MQTT
     {"--client-id", "mqtt", "ID", "my-device", "Client id of the device."},
     {"--connected", "mqtt", 0, 0, "Only sessions whose device is connected."},

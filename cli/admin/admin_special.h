@@ -41,6 +41,10 @@ int admin_mqtt_shards(struct admin_session *session, struct admin_words *words);
 int admin_mqtt_why(struct admin_session *session, struct admin_words *words);
 int admin_mqtt_list(struct admin_session *session, struct admin_words *words);
 
+// admin_amqp.c
+int admin_amqp_list(struct admin_session *session, struct admin_words *words);
+int admin_amqp_import(struct admin_session *session, struct admin_words *words);
+
 // admin_complete.c
 void admin_complete(struct admin_session *session, const char *group, const char *name,
                     const char *word);

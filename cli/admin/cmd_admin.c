@@ -170,6 +170,8 @@ static const struct {
     {"mqtt-shards", admin_mqtt_shards},
     {"mqtt-why", admin_mqtt_why},
     {"mqtt-list", admin_mqtt_list},
+    {"amqp-list", admin_amqp_list},
+    {"amqp-import", admin_amqp_import},
 };
 
 static int special_run(struct admin_session *session, const char *name, struct admin_words *words) {

@@ -1,0 +1,127 @@
+// The commands of `geminga admin amqp` that print tables, and the import.
+#include <stdio.h>
+
+#include "cli/admin/admin_special.h"
+#include "cli/shared/pulsar_run.h"
+#include "runtime/escape.h"
+
+enum { COLUMNS_MAX = 6, WIDTH_MAX = 48 };
+
+static const struct table {
+    const char *command;
+    const char *headings[COLUMNS_MAX + 1], *keys[COLUMNS_MAX + 1];
+} tables[] = {
+    {"list-vhosts", {"VHOST", "NAMESPACE", "MESSAGES"}, {"name", "namespace", "messages"}},
+    {"list-queues",
+     {"NAME", "TYPE", "READY", "UNACKED", "CONSUMERS", "POLICY"},
+     {"name", "type", "messages_ready", "messages_unacknowledged", "consumers", "policy"}},
+    {"list-exchanges",
+     {"NAME", "TYPE", "POLICY", "ARGUMENTS"},
+     {"name", "type", "policy", "arguments"}},
+    {"list-bindings",
+     {"SOURCE", "KEY", "KIND", "DESTINATION", "ARGUMENTS"},
+     {"source", "routing_key", "destination_type", "destination", "arguments"}},
+    {"list-policies",
+     {"NAME", "PATTERN", "APPLIES TO", "PRIORITY", "DEFINITION"},
+     {"name", "pattern", "apply-to", "priority", "definition"}},
+    {"list-connections",
+     {"NAME", "USER", "STATE", "CHANNELS", "CLIENT"},
+     {"name", "user", "state", "channels", "user_provided_name"}},
+};
+
+// Clients choose the names, so texts are escaped also in a pipe.
+static const char *cell_text(const json_t *value, struct rt_buf *text) {
+    struct rt_buf raw = {0};
+    if (!value || json_is_null(value)) return "-";
+    if (json_string_length(value))
+        rt_buf_append(&raw, RT_BYTES(json_string_value(value), json_string_length(value)));
+    else
+        broker_json_print(value, &raw);
+    rt_buf_clear(text);
+    rt_escape_text(text, rt_buf_bytes(&raw), false);
+    rt_buf_append(text, RT_BYTES("", 1));
+    rt_buf_fini(&raw);
+    return (const char *)text->data;
+}
+
+static void table_print(const struct table *table, const json_t *rows) {
+    struct rt_buf text = {0};
+    size_t widths[COLUMNS_MAX] = {0};
+    for (size_t c = 0; table->keys[c + 1]; c++) {
+        widths[c] = strlen(table->headings[c]);
+        for (size_t i = 0; i < json_array_size(rows); i++) {
+            size_t width =
+                strlen(cell_text(json_object_get(json_array_get(rows, i), table->keys[c]), &text));
+            if (width > widths[c] && width <= WIDTH_MAX) widths[c] = width;
+        }
+    }
+    for (size_t line = 0; line <= json_array_size(rows); line++) {
+        const json_t *row = line ? json_array_get(rows, line - 1) : NULL;
+        for (size_t c = 0; table->keys[c]; c++)
+            printf("%-*s%s", (int)widths[c],
+                   row ? cell_text(json_object_get(row, table->keys[c]), &text)
+                       : table->headings[c],
+                   widths[c] ? "  " : "\n");
+    }
+    rt_buf_fini(&text);
+}
+
+// Returns the exit status. `answer` is set with CLI_OK.
+static int answer_get(struct admin_session *session, struct admin_words *words, const char *method,
+                      struct rt_bytes body, json_t **answer) {
+    struct rt_buf path = {0};
+    bool is_valid = admin_text_fill(session, words->verb->body, words, &path);
+    bool is_answered = is_valid && admin_ask(session, method, (const char *)path.data, body);
+    rt_buf_fini(&path);
+    if (!is_answered) return is_valid ? CLI_FAILED : CLI_USAGE;
+    *answer = session->status == 200 ? json_loads(session->body, JSON_ALLOW_NUL, NULL) : NULL;
+    if (*answer) return CLI_OK;
+    admin_answer_show(session, method);
+    return CLI_FAILED;
+}
+
+int admin_amqp_list(struct admin_session *session, struct admin_words *words) {
+    const struct table *table = tables;
+    json_t *rows = NULL;
+    int status = answer_get(session, words, "GET", RT_BYTES("", 0), &rows);
+    if (status) return status;
+    while (strcmp(table->command, words->verb->name) != 0) table++;
+    if (admin_words_has(words, "json"))
+        admin_value_print(rows);
+    else
+        table_print(table, rows);
+    json_decref(rows);
+    return CLI_OK;
+}
+
+static void report_print(const json_t *report, bool is_dry) {
+    static const char *const kinds[] = {"exchanges", "queues", "bindings", "policies", NULL};
+    const json_t *notes = json_object_get(report, "notes");
+    struct rt_buf text = {0};
+    printf("%s: vhosts %zu", is_dry ? "Checked" : "Imported",
+           json_array_size(json_object_get(report, "namespaces")));
+    for (const char *const *kind = kinds; *kind; kind++)
+        printf(", %s %s", *kind, cell_text(json_object_get(report, *kind), &text));
+    printf(". Created or replaced: %s.\n", cell_text(json_object_get(report, "changed"), &text));
+    if (json_array_size(notes)) printf("Not taken over:\n");
+    for (size_t i = 0; i < json_array_size(notes); i++)
+        printf("  %s\n", cell_text(json_array_get(notes, i), &text));
+    rt_buf_fini(&text);
+}
+
+int admin_amqp_import(struct admin_session *session, struct admin_words *words) {
+    struct rt_buf name = {0}, content = {0};
+    json_t *report = NULL;
+    int status = CLI_FAILED;
+    if (admin_text_fill(session, "{filename|raw}", words, &name) &&
+        pulsar_file_read(session->command, (const char *)name.data, &content))
+        status = answer_get(session, words, "POST", rt_buf_bytes(&content), &report);
+    if (report) report_print(report, admin_words_has(words, "dry-run"));
+    if (session->status == 413)
+        pulsar_complain(session->command,
+                        "POST /api/definitions on amqpAdminPort takes files of up to 32 MiB");
+    json_decref(report);
+    rt_buf_fini(&name);
+    rt_buf_fini(&content);
+    return status;
+}
