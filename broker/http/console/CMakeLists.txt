@@ -2,7 +2,7 @@
 set(page index.html api.js avro.js blocked.js chart.js cluster.js decode.js dialog.js dom.js format.js icon.svg
     ledgers.js live.js main.js messages.js namespaces.js notice.js permissions.js policies.js schema.js send.js session.js sign_in.js style.css
     subscription_actions.js subscriptions.js table.js topic.js topic_names.js topic_policies.js
-    mqtt.js queue_figures.js topics.js trace.js transactions.js)
+    amqp.js mqtt.js queue_figures.js topics.js trace.js transactions.js)
 list(TRANSFORM page PREPEND "${CMAKE_CURRENT_SOURCE_DIR}/page/" OUTPUT_VARIABLE page_paths)
 set(page_source "${CMAKE_CURRENT_BINARY_DIR}/page_files.c")
 add_custom_command(OUTPUT "${page_source}"

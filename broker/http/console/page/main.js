@@ -1,4 +1,5 @@
 // The frame of the console: header, sign-in, and the page that the address names.
+import { amqpPage } from "./amqp.js";
 import { ApiError, get, getIfAllowed, whenSignedOut } from "./api.js";
 import { clusterPage } from "./cluster.js";
 import { h, render } from "./dom.js";
@@ -20,6 +21,7 @@ const pages = {
     transactions: { title: "Transactions", open: transactionsPage, isInMenu: true },
     mqtt: { title: "MQTT", open: mqttPage, isInMenu: true },
     device: { title: "Device", open: devicePage, menu: "mqtt" },
+    amqp: { title: "AMQP", open: amqpPage, isInMenu: true },
     cluster: { title: "Cluster", open: clusterPage, isInMenu: true },
 };
 const FIRST = "topics";

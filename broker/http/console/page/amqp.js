@@ -1,0 +1,139 @@
+// AMQP: the queues, exchanges, bindings, policies and connections of a vhost.
+import { ask, get, getIfAllowed, path } from "./api.js";
+import { openDialog } from "./dialog.js";
+import { h, render } from "./dom.js";
+import * as format from "./format.js";
+import { live } from "./live.js";
+import { table } from "./table.js";
+import { addressOf } from "./topic_names.js";
+
+const ROOT = "../v3/amqp", INTERVAL_MS = 5000, NO_LISTENER = 405;
+
+const link = (query) => `#/amqp?${new URLSearchParams(query)}`;
+const tag = (text, color = "") => h("span", { class: `tag ${color}` }, text);
+const exchangeName = (name) => name || "(default)";
+const rateOf = (row, key) => format.rate(row.message_stats?.[`${key}_details`]?.rate);
+const countColumn = (title, key, minor) => ({ title, minor, sort: key, isNumber: true, cell: (row) => format.count(row[key]) });
+const rateColumn = (title, key, minor) => ({ title, minor, sort: `message_stats.${key}_details.rate`, isNumber: true, cell: (row) => rateOf(row, key) });
+
+function routeOf(namespace, last, query = {}) {
+    const [tenant, ...rest] = namespace.split("/");
+    const pairs = Object.entries(query).map(([name, value]) => path`${name}=${value}`);
+    return `${ROOT}/${path`${tenant}/${rest.join("/")}`}/${last}?${pairs.join("&")}`;
+}
+
+function settingsDraw(settings, policy) {
+    const pairs = Object.entries(settings).filter(([name]) => name !== "x-queue-type");
+    if (policy) pairs.push(["policy", policy]);
+    return pairs.length ? pairs.map(([name, value]) => h("div", null, `${name}: ${JSON.stringify(value)}`)) : "–";
+}
+
+const settingsColumn = { title: "Arguments", name: "name", minor: true, cell: (one) => settingsDraw(one.arguments, one.policy) };
+
+function queueNameDraw(queue) {
+    return [
+        queue.topic ? h("a", { href: addressOf(queue.topic) }, queue.name) : queue.name,
+        queue.topic ? null : tag(queue.exclusive ? "exclusive" : "in memory"),
+        queue.state === "down" ? tag("does not answer", "bad") : null,
+    ];
+}
+
+// An action is a DELETE request about one row.
+const PURGE = { verb: "Purge", last: "contents", argument: "name", needsName: true, done: "The queue was purged.",
+                warning: "Its ready messages are deleted. Unacknowledged ones stay. This cannot be undone." };
+const DELETE = { verb: "Delete", last: "queue", argument: "name", needsName: true, done: "The queue was deleted.",
+                 warning: "Its messages and bindings are deleted, and its consumers are cancelled. This cannot be undone." };
+const CLOSE = { verb: "Close", last: "connection", argument: "connection", done: "The connection was closed.",
+                warning: "Its unacknowledged messages are requeued, and its exclusive queues are deleted. The client may connect again." };
+
+const tabs = {
+    queues: { title: "Queues", noun: "queue", actions: [PURGE, DELETE], columns: [
+        { title: "Name", name: "name", sort: "name", cell: queueNameDraw }, settingsColumn,
+        countColumn("Ready", "messages_ready"), countColumn("Unacked", "messages_unacknowledged", true), countColumn("Consumers", "consumers", true),
+        rateColumn("In/s", "publish", true), rateColumn("Out/s", "deliver_get", true),
+    ] },
+    exchanges: { title: "Exchanges", noun: "exchange", columns: [
+        { title: "Name", name: "name", sort: "name", cell: (one) => [exchangeName(one.name), one.internal ? tag("internal") : null] },
+        { title: "Type", cell: (one) => one.type }, settingsColumn, rateColumn("In/s", "publish_in"), rateColumn("Unroutable/s", "unroutable", true),
+    ] },
+    bindings: { title: "Bindings", noun: "binding", search: "Destination contains", columns: [
+        { title: "Source", name: "name", cell: (one) => exchangeName(one.source) },
+        { title: "Key", name: "name", cell: (one) => one.routing_key || "–" },
+        { title: "Destination", name: "name", cell: (one) => [one.destination, one.destination_type === "exchange" ? tag("exchange") : null] },
+        settingsColumn,
+    ] },
+    policies: { title: "Policies", noun: "policy", columns: [
+        { title: "Name", sort: "name", cell: (one) => one.name }, { title: "Pattern", cell: (one) => h("code", null, one.pattern) },
+        { title: "Applies to", minor: true, cell: (one) => one["apply-to"] },
+        { title: "Definition", name: "name", cell: (one) => settingsDraw(one.definition) }, countColumn("Priority", "priority", true),
+    ] },
+    connections: { title: "Connections", noun: "connection", actions: [CLOSE], columns: [
+        { title: "Name", name: "name", sort: "name", cell: (one) => one.name },
+        { title: "Client", minor: true, cell: (one) => [one.user_provided_name, one.client_properties.product].find((text) => typeof text === "string") ?? "–" },
+        { title: "User", minor: true, cell: (one) => one.user },
+        { title: "State", cell: (one) => tag(one.state, one.state === "running" ? "good" : "warn") },
+        { title: "Connected", minor: true, cell: (one) => format.ago(one.connected_at) }, countColumn("Channels", "channels", true),
+    ] },
+};
+
+function actionsColumn(tab, namespace, refresh) {
+    const open = (action, name) => openDialog(() => ({
+        title: `${action.verb} the ${tab.noun}`, action: action.verb, isDanger: true, confirm: action.needsName ? name : null,
+        body: [h("p", null, h("code", null, name)), h("p", null, action.warning)],
+        run: () => ask("DELETE", routeOf(namespace, action.last, { [action.argument]: name })).then(() => action.done),
+    }), refresh);
+    const button = (action, row) => h("button", { class: "quiet", onclick: () => open(action, row.name) }, `${action.verb}…`);
+    return { title: "", isNumber: true, cell: (row) => (row.exclusive ? null : tab.actions.map((action) => button(action, row))) };
+}
+
+function listDraw(tab, { items, page, page_count: pages }, query, refresh) {
+    const columns = tab.actions ? [...tab.columns, actionsColumn(tab, query.namespace, refresh)] : tab.columns;
+    const order = { sort: query.sort, onSort: (sort) => { location.hash = link({ ...query, sort, page: 1 }); } };
+    const pageLink = (to, title) => (to >= 1 && to <= pages ? [" ", h("a", { href: link({ ...query, page: to }) }, title)] : null);
+    return [
+        table(columns, items, (one) => one.name || null, order, `No ${tab.noun} was found.`),
+        pages > 1 ? h("p", { class: "hint" }, `Page ${page} of ${pages}.`, pageLink(page - 1, "Previous"), pageLink(page + 1, "Next")) : null,
+    ];
+}
+
+function totalsDraw(overview) {
+    const { object_totals: objects, queue_totals: messages } = overview;
+    const figures = [
+        ["Queues", format.count(objects.queues)], ["Ready", format.count(messages.messages_ready)], ["Unacknowledged", format.count(messages.messages_unacknowledged)],
+        ["Messages in/s", rateOf(overview, "publish")], ["Connections", format.count(objects.connections)], ["Consumers", format.count(objects.consumers)],
+    ];
+    return h("dl", { class: "figures" }, figures.map(([title, value]) => h("div", null, h("dt", null, title), h("dd", null, value))));
+}
+
+function fieldDraw(query, name, label, list) {
+    return h("input", { type: "search", "data-key": name, list, value: query[name], placeholder: label, "aria-label": label, spellcheck: "false", onchange(event) {
+        location.hash = link({ ...query, [name]: event.target.value, page: 1 });
+    } });
+}
+
+export function amqpPage(root, address) {
+    const query = { name: "", sort: "name", page: 1, ...Object.fromEntries(address) };
+    query.namespace ||= "public/default";
+    const { namespace, name, sort, page } = query, shown = Object.hasOwn(tabs, query.tab) ? query.tab : "queues", tab = tabs[shown];
+    let vhosts = null;
+    async function load() {
+        try {
+            const [overview, list] = await Promise.all([get(routeOf(namespace, "overview")), get(routeOf(namespace, shown, { name, page, sort, sort_reverse: sort !== "name" }))]);
+            vhosts ??= await getIfAllowed(`${ROOT}/vhosts?disable_stats=true`, []);
+            return { overview, list };
+        } catch (error) {
+            if (error.status === NO_LISTENER) return { fault: error };
+            throw error;
+        }
+    }
+    const draw = (result, error) => render(root, h("h1", null, "AMQP"),
+        h("div", { class: "filters" }, fieldDraw(query, "namespace", "Namespace", "vhosts"), fieldDraw(query, "name", tab.search ?? "Name contains"),
+            h("datalist", { id: "vhosts" }, vhosts?.map((one) => h("option", { value: one.namespace }, `vhost ${one.name}`)))),
+        h("div", null, result?.overview ? totalsDraw(result.overview) : null),
+        h("div", { class: "tabs" }, Object.entries(tabs).map(([key, one]) =>
+            h("a", { href: link({ namespace, tab: key }), "aria-current": one === tab ? "page" : null }, one.title))),
+        result?.list ? listDraw(tab, result.list, query, () => updates.now()) : h("div", { class: "empty" }, (result?.fault ?? error)?.message ?? "Asking the broker…"));
+    const updates = live(load, draw, INTERVAL_MS);
+    draw(null);
+    return updates.stop;
+}
