@@ -16,7 +16,8 @@ void amqp_channel_become(struct amqp_channel *channel, enum amqp_channel_state s
 
 void amqp_channel_reply(struct amqp_channel *channel, const struct proto_amqp_method *request,
                         const struct proto_amqp_method *reply) {
-    if (!request->nowait) amqp_output_method(channel->conn, channel->number, reply);
+    if (!request->nowait && channel->conn->state != AMQP_CONN_CLOSING)
+        amqp_output_method(channel->conn, channel->number, reply);
 }
 
 void amqp_channel_refuse(struct amqp_channel *channel, const struct proto_amqp_error *error) {

@@ -31,6 +31,22 @@ static void publish_free(struct publish *publish) {
     rt_free(publish);
 }
 
+// Appends and syncs end within a time limit, unlike publishes to a full queue in memory.
+static void append_begin(struct publish *publish) {
+    publish->conn->appends++;
+    if (publish->channel) publish->channel->appends++;
+}
+
+static void append_end(struct publish *publish) {
+    publish->conn->appends--;
+    if (publish->channel && --publish->channel->appends == 0) amqp_channel_wake(publish->channel);
+}
+
+static void publish_fail(struct publish *publish, enum amqp_queue_result result) {
+    if (publish->result != AMQP_QUEUE_FAILED) publish->result = result;
+    if (publish->channel && publish->is_committed) publish->channel->answer.result = result;
+}
+
 static void publish_count_down(struct publish *publish) {
     if (--publish->awaited) return;
     if (publish->channel) return amqp_channel_wake(publish->channel);
@@ -62,7 +78,8 @@ static bool publish_has_missed_queue(const struct publish *publish) {
 
 static void on_synced(struct amqp_vhost_sync *sync, rt_err err) {
     struct publish *publish = rt_container_of(sync, struct publish, sync);
-    if (err || publish_has_missed_queue(publish)) publish->result = AMQP_QUEUE_REFUSED;
+    if (err || publish_has_missed_queue(publish)) publish_fail(publish, AMQP_QUEUE_REFUSED);
+    append_end(publish);
     publish_count_down(publish);
 }
 
@@ -72,18 +89,15 @@ static void on_answer(void *context, uint64_t cookie, const struct amqp_queue_ev
     struct publish *publish = context;
     const uint32_t hash = (uint32_t)cookie;
     enum amqp_queue_result result = cookie & COOKIE_REPLY ? AMQP_QUEUE_OK : answer->result;
-    if (cookie & COOKIE_STORED) {
-        publish->conn->appends--;
-        if (publish->channel && --publish->channel->appends == 0)
-            amqp_channel_wake(publish->channel);
-    }
+    if (cookie & COOKIE_STORED) append_end(publish);
     if (result == AMQP_QUEUE_DELETED) {
         if (publish->number || publish->is_committed)
             rt_buf_append(&publish->deleted, RT_BYTES(&hash, sizeof(hash)));
-    } else if (result != AMQP_QUEUE_OK && publish->result != AMQP_QUEUE_FAILED) {
-        publish->result = result;
+    } else if (result != AMQP_QUEUE_OK) {
+        publish_fail(publish, result);
     }
     if (publish->awaited > 1 || !publish->deleted.size) return publish_count_down(publish);
+    append_begin(publish);
     amqp_vhost_sync_start(&publish->sync, publish->conn->hold.vhost);
 }
 
@@ -93,8 +107,7 @@ static void target_send(struct publish *publish, const struct amqp_route_target 
     struct amqp_completion completion = {on_answer, publish, name_hash(target->queue)};
     if (queue.topic.size) {
         completion.cookie |= COOKIE_STORED;
-        publish->conn->appends++;
-        publish->channel->appends++;
+        append_begin(publish);
     }
     if (!target->delay_ms) return amqp_link_publish(server, &queue, publish->message, completion);
     struct amqp_message draft = *publish->message;
@@ -162,9 +175,7 @@ static void failure_report(struct amqp_channel *channel, const struct publish *p
     amqp_count(channel->conn->server, AMQP_STATISTIC_REFUSED, 1);
     if (publish->number)
         confirm_write(channel, PROTO_AMQP_BASIC_NACK, publish->number, 1);
-    else if (publish->is_committed)
-        channel->answer.result = publish->result;
-    else if (publish->result == AMQP_QUEUE_FAILED)
+    else if (!publish->is_committed && publish->result == AMQP_QUEUE_FAILED)
         amqp_conn_fail(channel->conn, PROTO_AMQP_BASIC_PUBLISH, PROTO_AMQP_INTERNAL_ERROR,
                        "a published message could not be stored");
 }
@@ -208,6 +219,7 @@ bool amqp_confirms_have_arrived(struct amqp_channel *channel, amqp_step_fn *agai
 void amqp_confirms_abandon(struct amqp_channel *channel) {
     rt_list_each_safe (node, &channel->publishes) {
         struct publish *publish = rt_container_of(node, struct publish, link);
+        if (publish->result != AMQP_QUEUE_OK) failure_report(channel, publish);
         publish->channel = NULL;
         if (!publish->awaited) publish_free(publish);
     }

@@ -7,14 +7,14 @@
 
 // Whether the message is for a requester's address of direct reply-to.
 bool amqp_confirms_is_reply(const struct amqp_message *message);
-// Holds the message. It goes to the targets, and to its requester if it is a reply.
+// Holds the message. It goes to the targets, and to its requester if it is a reply. In a
+// transaction a failure sets the channel's `answer`.
 void amqp_confirms_send(struct amqp_channel *channel, const struct amqp_message *message,
                         const struct amqp_route_target *targets, size_t count);
 // Answers the next publish with a nack at once.
 void amqp_confirms_refuse(struct amqp_channel *channel);
 void amqp_confirms_return(struct amqp_channel *channel, const struct amqp_message *message);
-// Answers the publishes whose turn has come. In a transaction a failure sets the channel's
-// `answer`.
+// Answers the publishes whose turn has come.
 void amqp_confirms_flush(struct amqp_channel *channel);
 // Whether the channel's publishes are in their queues; if not, it is woken when they are. A full
 // queue in memory is not awaited for long, since the next command may be the one that empties it.

@@ -5,7 +5,10 @@
 #include "broker/listeners/amqp/session/permits.h"
 #include "broker/listeners/amqp/session/subscribers.h"
 
-enum { ARGUMENT_BYTES_MAX = 4096 };
+enum {
+    ARGUMENT_BYTES_MAX = 4096,
+    ROLE_SPARE_BYTES = 64 << 10  // Consumers leave their role this much to publish.
+};
 
 void amqp_do_qos(struct amqp_channel *channel, const struct proto_amqp_method *method) {
     uint16_t former = channel->use.global_prefetch;
@@ -123,6 +126,10 @@ void amqp_do_consume(struct amqp_channel *channel, const struct proto_amqp_metho
         amqp_channel_fail(channel, PROTO_AMQP_NOT_ALLOWED,
                           "reached maximum (%zu) of consumers per connection",
                           channel->conn->consumers);
+    else if (!broker_principal_admits(&channel->conn->principal, ROLE_SPARE_BYTES,
+                                      rt_conn_peer(&channel->conn->stream)))
+        amqp_channel_fail(channel, PROTO_AMQP_PRECONDITION_FAILED, "%s",
+                          broker_role_memory_used_up);
     else if (method->arguments.size > ARGUMENT_BYTES_MAX)
         amqp_channel_fail(channel, PROTO_AMQP_PRECONDITION_FAILED,
                           "the arguments of a consumer may have %d bytes", ARGUMENT_BYTES_MAX);

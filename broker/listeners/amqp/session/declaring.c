@@ -128,27 +128,18 @@ static void reply_queue_answered(struct amqp_channel *channel,
     declare_ok_write(channel, method, (struct amqp_answer){.consumers = 1});
 }
 
-// Dead letters reach a topic without a publisher whose rights could be checked. So a new queue on a
-// topic of another namespace also needs the right to produce there.
 static bool topic_is_allowed(struct amqp_channel *channel, const struct proto_amqp_method *method) {
     const struct rt_bytes space = rt_buf_bytes(&channel->conn->space);
     struct proto_amqp_value given;
     struct amqp_name room;
     struct rt_buf full = {0};
-    struct broker_name parsed;
     if (method->passive ||
         !proto_amqp_table_find(method->arguments, RT_BYTES_LITERAL("x-pulsar-topic"), &given) ||
         given.kind != PROTO_AMQP_STRING)
         return true;
     amqp_pulsar_topic_complete(space, given.bytes, &full);
-    const struct rt_bytes topic = rt_buf_bytes(&full), name = amqp_name_strip(method->queue, &room);
-    bool is_own =
-        !broker_name_parse(topic, &parsed) &&
-        rt_bytes_equal(space, broker_access_space(&(struct broker_access){.topic = &parsed}));
-    bool is_allowed =
-        amqp_permits_allow_topic(channel, BROKER_CONSUME, topic, name, amqp_do_queue_declare) &&
-        (is_own ||
-         amqp_permits_allow_topic(channel, BROKER_PRODUCE, topic, name, amqp_do_queue_declare));
+    bool is_allowed = amqp_permits_allow_topic(
+        channel, rt_buf_bytes(&full), amqp_name_strip(method->queue, &room), amqp_do_queue_declare);
     rt_buf_fini(&full);
     return is_allowed;
 }
@@ -168,7 +159,10 @@ void amqp_do_queue_declare(struct amqp_channel *channel, const struct proto_amqp
         return amqp_reply_send(conn->server, rt_buf_bytes(&conn->space), method->queue, NULL,
                                amqp_channel_await_answer(channel, reply_queue_answered));
     if (!amqp_confirms_have_arrived(channel, amqp_do_queue_declare)) return;
-    if (has_argument(method, "x-dead-letter-exchange") &&
+    // Such a queue writes messages to other places.
+    bool forwards =
+        has_argument(method, "x-dead-letter-exchange") || has_argument(method, "x-pulsar-topic");
+    if (forwards &&
         !amqp_permits_allow(channel, BOTH_RIGHTS, "queue", method->queue, amqp_do_queue_declare))
         return;
     if (topic_is_allowed(channel, method))

@@ -5,19 +5,30 @@
 #include "broker/listeners/amqp/session/confirms.h"
 
 // declaring.c
-amqp_step_fn amqp_do_exchange_declare, amqp_do_exchange_delete, amqp_do_exchange_binding;
-amqp_step_fn amqp_do_queue_declare, amqp_do_queue_binding, amqp_do_queue_purge,
-    amqp_do_queue_delete;
+void amqp_do_exchange_declare(struct amqp_channel *channel, const struct proto_amqp_method *method);
+void amqp_do_exchange_delete(struct amqp_channel *channel, const struct proto_amqp_method *method);
+void amqp_do_exchange_binding(struct amqp_channel *channel, const struct proto_amqp_method *method);
+void amqp_do_queue_declare(struct amqp_channel *channel, const struct proto_amqp_method *method);
+void amqp_do_queue_binding(struct amqp_channel *channel, const struct proto_amqp_method *method);
+void amqp_do_queue_purge(struct amqp_channel *channel, const struct proto_amqp_method *method);
+void amqp_do_queue_delete(struct amqp_channel *channel, const struct proto_amqp_method *method);
 
 // publishing.c
-amqp_step_fn amqp_do_publish, amqp_do_confirm_select;
+void amqp_do_publish(struct amqp_channel *channel, const struct proto_amqp_method *method);
+void amqp_do_confirm_select(struct amqp_channel *channel, const struct proto_amqp_method *method);
 
 // consuming.c
-amqp_step_fn amqp_do_qos, amqp_do_consume, amqp_do_cancel, amqp_do_get, amqp_do_settle,
-    amqp_do_recover;
+void amqp_do_qos(struct amqp_channel *channel, const struct proto_amqp_method *method);
+void amqp_do_consume(struct amqp_channel *channel, const struct proto_amqp_method *method);
+void amqp_do_cancel(struct amqp_channel *channel, const struct proto_amqp_method *method);
+void amqp_do_get(struct amqp_channel *channel, const struct proto_amqp_method *method);
+void amqp_do_settle(struct amqp_channel *channel, const struct proto_amqp_method *method);
+void amqp_do_recover(struct amqp_channel *channel, const struct proto_amqp_method *method);
 
 // transactions.c
-amqp_step_fn amqp_do_tx_select, amqp_do_tx_commit, amqp_do_tx_rollback;
+void amqp_do_tx_select(struct amqp_channel *channel, const struct proto_amqp_method *method);
+void amqp_do_tx_commit(struct amqp_channel *channel, const struct proto_amqp_method *method);
+void amqp_do_tx_rollback(struct amqp_channel *channel, const struct proto_amqp_method *method);
 // Keeps a routed message until the commit. `is_returned`: it then goes back to the publisher.
 void amqp_transaction_add(struct amqp_channel *channel, const struct amqp_message *message,
                           const struct amqp_route *route, bool is_returned);

@@ -2,14 +2,14 @@
 
 enum { PERMITS_MAX = 65536 };
 
-// The permission for one action on a topic of x-pulsar-topic.
+// The permission for the subscription of a queue with x-pulsar-topic.
 struct amqp_permit {
     UT_hash_handle hh;
     struct amqp_conn *conn;
     struct broker_name topic;
     struct broker_access access;
     struct broker_grant grant;
-    struct rt_buf key;  // the action (1), the subscription as a short string, the topic
+    struct rt_buf key;  // the subscription as a short string, the topic
 
     // While it is checked.
     struct broker_permission check;
@@ -118,8 +118,8 @@ static void permit_free(struct amqp_permit *permit) {
 
 static void on_permit_revoked(struct broker_grant *grant) {
     struct amqp_permit *permit = rt_container_of(grant, struct amqp_permit, grant);
-    if (permit->access.action == BROKER_CONSUME)
-        readers_refuse(permit->conn, permit->access.subscription);
+
+    readers_refuse(permit->conn, permit->access.subscription);
     HASH_DEL(permit->conn->permits, permit);
     permit_free(permit);
 }
@@ -131,8 +131,7 @@ static void on_permit_checked(struct broker_permission *check, rt_err err) {
     const struct rt_bytes key = rt_buf_bytes(&permit->key);
     channel->method_id = permit->method_id;
     if (err == RT_EACCESS || err == RT_ENOTFOUND)
-        access_refuse(channel, permit->access.action == BROKER_PRODUCE, "topic",
-                      permit->topic.full);
+        access_refuse(channel, false, "topic", permit->topic.full);
     else if (err)
         amqp_channel_fail(channel, PROTO_AMQP_INTERNAL_ERROR, "%s", broker_no_metadata);
     else if (HASH_COUNT(conn->permits) >= PERMITS_MAX)
@@ -155,7 +154,7 @@ static void permit_check(struct amqp_channel *channel, struct rt_bytes key, amqp
                                    .method_id = channel->method_id};
     rt_buf_append(&permit->key, key);
     struct rt_reader r = rt_reader_over(rt_buf_bytes(&permit->key));
-    permit->access.action = rt_read_u8(&r);
+    permit->access.action = BROKER_CONSUME;
     permit->access.subscription = proto_amqp_read_short(&r);
     if (broker_name_parse(rt_read_rest(&r), &permit->topic)) {
         amqp_channel_fail(channel, PROTO_AMQP_PRECONDITION_FAILED,
@@ -167,15 +166,14 @@ static void permit_check(struct amqp_channel *channel, struct rt_bytes key, amqp
                             on_permit_checked);
 }
 
-bool amqp_permits_allow_topic(struct amqp_channel *channel, enum broker_action action,
-                              struct rt_bytes topic, struct rt_bytes queue, amqp_step_fn *again) {
+bool amqp_permits_allow_topic(struct amqp_channel *channel, struct rt_bytes topic,
+                              struct rt_bytes queue, amqp_step_fn *again) {
     struct amqp_conn *conn = channel->conn;
     struct rt_buf *key = &conn->sessions->scratch;
     if (!topic.size || broker_principal_is_superuser(&conn->principal)) return true;
     rt_buf_clear(key);
     struct rt_writer w = rt_writer_into(key);
-    rt_write_u8(&w, (uint8_t)action);
-    proto_amqp_write_short(&w, action == BROKER_CONSUME ? queue : RT_BYTES(NULL, 0));
+    proto_amqp_write_short(&w, queue);
     rt_write_bytes(&w, topic);
     if (permit_find(conn, rt_buf_bytes(key))) return true;
     permit_check(channel, rt_buf_bytes(key), again);
@@ -189,8 +187,7 @@ const struct amqp_queue_definition *amqp_permits_readable_queue(
     if (!name.size || !amqp_permits_allow(channel, AMQP_RIGHT_READ, "queue", name, again))
         return NULL;
     const struct amqp_queue_definition *queue = amqp_channel_find_queue(channel, name, again);
-    if (!queue ||
-        !amqp_permits_allow_topic(channel, BROKER_CONSUME, queue->terms.pulsar_topic, name, again))
+    if (!queue || !amqp_permits_allow_topic(channel, queue->terms.pulsar_topic, name, again))
         return NULL;
     return queue;
 }

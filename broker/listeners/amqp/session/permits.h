@@ -11,10 +11,9 @@ void amqp_permits_end(struct amqp_conn *conn);
 // Whether the connection has all these rights. `kind` is "queue" or "exchange".
 bool amqp_permits_allow(struct amqp_channel *channel, unsigned rights, const char *kind,
                         struct rt_bytes name, amqp_step_fn *again);
-// Whether it may produce on the topic of x-pulsar-topic, or consume it by the queue's subscription.
-// An empty topic is always allowed.
-bool amqp_permits_allow_topic(struct amqp_channel *channel, enum broker_action action,
-                              struct rt_bytes topic, struct rt_bytes queue, amqp_step_fn *again);
+// Whether it may use the queue's subscription on the topic of x-pulsar-topic, which may be empty.
+bool amqp_permits_allow_topic(struct amqp_channel *channel, struct rt_bytes topic,
+                              struct rt_bytes queue, amqp_step_fn *again);
 // Returns the method's queue if it exists and the connection may take its messages.
 const struct amqp_queue_definition *amqp_permits_readable_queue(
     struct amqp_channel *channel, const struct proto_amqp_method *method, amqp_step_fn *again);

@@ -67,16 +67,6 @@ static void message_refuse(struct amqp_channel *channel, struct rt_bytes exchang
         amqp_channel_refuse(channel, error);
 }
 
-static bool targets_are_allowed(struct amqp_channel *channel, const struct amqp_route *route) {
-    for (size_t i = 0; i < route->count; i++) {
-        const struct amqp_queue_definition *queue = route->targets[i].queue;
-        if (!amqp_permits_allow_topic(channel, BROKER_PRODUCE, queue->terms.pulsar_topic,
-                                      queue->address.name, amqp_do_publish))
-            return false;
-    }
-    return true;
-}
-
 static void publish_count(struct amqp_channel *channel, const struct amqp_route *route,
                           bool is_unroutable) {
     struct amqp_sessions *sessions = channel->conn->sessions;
@@ -100,7 +90,6 @@ static void message_route(struct amqp_channel *channel, const struct amqp_messag
         bool is_told = is_unroutable && (is_mandatory || channel->use.is_transactional);
         if (is_told && !amqp_channel_knows_vhost(channel, amqp_do_publish)) return;
     }
-    if (!targets_are_allowed(channel, &route)) return;
     publish_count(channel, &route, is_unroutable);
     if (channel->use.is_transactional)
         return amqp_transaction_add(channel, message, &route, is_unroutable && is_mandatory);

@@ -11,7 +11,7 @@
 
 enum {
     HANDSHAKE_FRAME_MAX = 64 << 10,  // with room for a large token
-    OUTPUT_HIGH_BYTES = 1 << 20,
+    OUTPUT_HIGH_BYTES = 512 << 10,
     STALL_MS = 30 * 60 * 1000,
     LOST_FINISH_MS = 5000,  // for the commands that a lost client has left
     PROBE_S = 10,           // the heartbeat of a blocked connection that has none

@@ -3,7 +3,8 @@
 #include <assert.h>
 
 enum {
-    WINDOW_BYTES = 1 << 20,  // on their way to one consumer
+    WINDOW_BYTES = 512 << 10,  // on their way to one consumer
+    SUBSCRIBER_BYTES = 1024,   // with its receiver and its state at the queue
     IDLE_GETTERS_MAX = 16
 };
 #define UNLIMITED_CREDIT (INT64_C(1) << 60)
@@ -15,6 +16,8 @@ void amqp_subscriber_unref(struct amqp_subscriber *subscriber) {
     if (--subscriber->refs) return;
     subscriber->channel->closing_subscribers--;
     amqp_channel_wake(subscriber->channel);
+    broker_principal_release(&subscriber->channel->conn->principal,
+                             SUBSCRIBER_BYTES + subscriber->arguments.size);
     rt_free(subscriber->queue);
     rt_free(subscriber);
 }
@@ -254,6 +257,7 @@ static struct amqp_subscriber *subscriber_new(struct amqp_channel *channel, stru
     struct rt_writer w = rt_writer_over(subscriber->memory, tag.size + arguments.size);
     rt_write_bytes(&w, tag);
     rt_write_bytes(&w, arguments);
+    broker_principal_charge(&channel->conn->principal, SUBSCRIBER_BYTES + arguments.size);
     rt_list_push_back(&channel->subscribers, &subscriber->link);
     return subscriber;
 }

@@ -102,10 +102,8 @@ static void commit_end(struct amqp_channel *channel, const struct proto_amqp_met
 static void commit_settle(struct amqp_channel *channel, const struct proto_amqp_method *method) {
     size_t count;
     const struct amqp_settlement *settlements = settlements_of(channel, &count);
-    if (channel->publish_count) {
-        channel->next = commit_settle;
-        return;
-    }
+    if (!amqp_confirms_have_arrived(channel, commit_settle)) return;
+    amqp_confirms_abandon(channel);
     if (!count || channel->answer.result != AMQP_QUEUE_OK) return commit_end(channel, method);
     for (size_t i = 0; i < count; i++) settlements[i].delivery.subscriber->committing++;
     for (size_t i = 0; i < count; i++) {
@@ -129,18 +127,6 @@ static bool target_next(const struct amqp_channel *channel, struct rt_reader *r,
     return false;
 }
 
-// A right may have been revoked since the publish.
-static bool publish_is_allowed(struct amqp_channel *channel, const struct uncommitted *publish) {
-    struct rt_reader r = rt_reader_over(rt_buf_bytes(&publish->targets));
-    for (struct amqp_route_target at; target_next(channel, &r, &at);) {
-        if (!amqp_permits_allow_topic(channel, BROKER_PRODUCE, at.queue->terms.pulsar_topic,
-                                      at.queue->address.name, amqp_do_tx_commit))
-            return false;
-    }
-    return amqp_permits_allow(channel, AMQP_RIGHT_WRITE, "exchange", publish->message->exchange,
-                              amqp_do_tx_commit);
-}
-
 static void publish_send(struct amqp_channel *channel, const struct uncommitted *publish) {
     struct rt_reader r = rt_reader_over(rt_buf_bytes(&publish->targets));
     struct rt_buf targets = {0};
@@ -156,7 +142,12 @@ static void publish_send(struct amqp_channel *channel, const struct uncommitted 
 void amqp_do_tx_commit(struct amqp_channel *channel, const struct proto_amqp_method *method) {
     if (!channel_has_transaction(channel)) return;
     rt_list_each (node, &channel->uncommitted) {
-        if (!publish_is_allowed(channel, rt_container_of(node, struct uncommitted, link))) return;
+        // The right may have been revoked since the publish.
+        const struct amqp_message *message =
+            rt_container_of(node, struct uncommitted, link)->message;
+        if (!amqp_permits_allow(channel, AMQP_RIGHT_WRITE, "exchange", message->exchange,
+                                amqp_do_tx_commit))
+            return;
     }
     rt_list_each (node, &channel->uncommitted)
         publish_send(channel, rt_container_of(node, struct uncommitted, link));
