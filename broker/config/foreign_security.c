@@ -117,7 +117,7 @@ static const struct rt_foreign_key keys[] = {
              "Directory with the Java classes of additional servlets."),
     WARNED("messagingProtocols", "|kafka|mqtt|kafka,mqtt|mqtt,kafka",
            "Further protocols that the broker speaks. kafkaListeners and mqttListeners suffice.",
-           "clients of other protocols than Kafka's and MQTT cannot connect"),
+           "no protocol handler is loaded; amqpListeners serves AMQP, without the queues of AoP"),
     HARMLESS("protocolHandlerDirectory", "./protocols",
              "Directory with the handlers of messagingProtocols."),
     HARMLESS("useSeparateThreadPoolForProtocolHandlers", "true",

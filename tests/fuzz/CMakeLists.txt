@@ -97,6 +97,11 @@ gem_fuzz_target(mqtt_connection
     SOURCES mqtt/fuzz_mqtt_connection.c ../unit/mqtt_front/echo_session.c ../unit/mqtt_front/rig.c
     DEPENDS gem_broker_mqtt gem_sim gem::jansson gem_proto gem_runtime RUNS 5000)
 
+gem_fuzz_target(amqp_connection RUNS 100
+    SOURCES amqp/connection/fuzz_connection.c amqp/connection/script.c
+        ../sim/ledger/founder.c ../sim/ledger/nodes.c ../sim/ledger/stack.c
+    DEPENDS gem_broker_node gem_broker_config gem_client gem_bookie_repairer gem_ledger gem_bookie_node
+        gem_meta_node gem_meta_client gem_sim gem_proto gem_runtime)
 file(GLOB amqp_targets CONFIGURE_DEPENDS amqp/fuzz_*.c)
 foreach(source IN LISTS amqp_targets)
     string(REGEX REPLACE ".*/fuzz_(amqp_)?(.*)\\.c" "amqp_\\2" name "${source}")
