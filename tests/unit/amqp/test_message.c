@@ -140,6 +140,7 @@ Test(amqp_message, a_repeated_death_is_counted_and_moves_to_the_front) {
     cr_expect(rt_bytes_equal(field(wait.bytes, "reason").bytes, B("expired")));
     cr_expect(rt_bytes_equal(field(headers, "x-first-death-exchange").bytes, B("x")));
     cr_expect(rt_bytes_equal(field(headers, "x-last-death-exchange").bytes, B("dlx")));
+    cr_expect(has_keys("again") && field(headers, "CC").bytes.size);
     cr_expect_eq(field(headers, "x-delivery-count").integer, 3);
 }
 
@@ -186,7 +187,7 @@ Test(amqp_message, the_stored_envelope_has_its_golden_bytes) {
     cr_assert_eq(rt_base64_decode(metadata.properties[1].value, &scratch), RT_OK);
     cr_expect(rt_bytes_equal(rt_buf_bytes(&scratch),
                              B("\1\3dlx\1k\10\x20\x10\0\0\0\0\1u\6S\0\0\0\1b"
-                               "\35\1\1q\1x\1\1q\1x\1\1q\1x\1\2\1\65\0\0\0\6S\0\0\0\1k")));
+                               "\36\0\1\1q\1x\1\1q\1x\1\1q\1x\1\2\1\65\0\0\0\6S\0\0\0\1k")));
     cr_expect(metadata.sequence_id == 300 && rt_bytes_equal(metadata.partition_key, B("k")));
     cr_expect(message->published_ms == 9000 && has_keys("kb") && delivered(0).user_id.size);
 }

@@ -32,21 +32,8 @@ static void letter_history_write(struct rt_buf *out, const struct amqp_message *
         .time_s = death->now_ms / 1000,
         .expiration = expiration,
         .keys = rt_buf_bytes(&keys)};
-    amqp_history_extend(out, message->deaths, &record);
+    amqp_history_extend(out, message->deaths, &record, death->has_routing_key);
     rt_buf_fini(&keys);
-}
-
-static void letter_properties_write(struct rt_buf *out, struct proto_amqp_properties properties,
-                                    bool keeps_cc) {
-    struct rt_writer w = rt_writer_into(out);
-    struct rt_buf headers = {0};
-    if (!keeps_cc) {
-        amqp_headers_copy_without(&headers, properties.headers, (const char *[]){"CC"}, 1);
-        properties.headers = rt_buf_bytes(&headers);
-    }
-    properties.flags &= (uint16_t)~PROTO_AMQP_HAS_EXPIRATION;
-    proto_amqp_properties_encode(&w, &properties);
-    rt_buf_fini(&headers);
 }
 
 const struct amqp_message *amqp_message_dead_letter(struct rt_slab_pool *pool,
@@ -54,9 +41,11 @@ const struct amqp_message *amqp_message_dead_letter(struct rt_slab_pool *pool,
                                                     const struct amqp_death *death) {
     struct proto_amqp_properties properties;
     struct rt_buf history = {0}, encoded = {0};
+    struct rt_writer w = rt_writer_into(&encoded);
     proto_amqp_properties_read(message->properties, &properties);
     letter_history_write(&history, message, death, properties.expiration);
-    letter_properties_write(&encoded, properties, !death->has_routing_key);
+    properties.flags &= (uint16_t)~PROTO_AMQP_HAS_EXPIRATION;
+    proto_amqp_properties_encode(&w, &properties);
     const struct amqp_message draft = {
         .exchange = death->exchange,
         .routing_key = death->has_routing_key ? death->routing_key : message->routing_key,

@@ -19,6 +19,7 @@ static void site_write(struct rt_writer *w, const struct amqp_death_site *site) 
 struct amqp_history amqp_history_open(struct rt_bytes encoded) {
     struct amqp_history history = {.records = rt_reader_over(encoded)};
     if (!encoded.size) return history;
+    history.has_new_key = rt_read_u8(&history.records);
     site_read(&history.records, &history.first);
     site_read(&history.records, &history.last);
     return history;
@@ -67,7 +68,7 @@ static bool is_repeated_by(const struct amqp_death_record *record,
 }
 
 void amqp_history_extend(struct rt_buf *out, struct rt_bytes encoded,
-                         const struct amqp_death_record *death) {
+                         const struct amqp_death_record *death, bool has_new_key) {
     struct rt_writer w = rt_writer_into(out);
     struct amqp_history history = amqp_history_open(encoded), search = history;
     struct amqp_death_record latest = *death, record;
@@ -76,6 +77,7 @@ void amqp_history_extend(struct rt_buf *out, struct rt_bytes encoded,
         latest = record;
         latest.count++;
     }
+    rt_write_u8(&w, has_new_key || history.has_new_key);
     site_write(&w, encoded.size ? &history.first : &death->site);
     site_write(&w, &death->site);
     record_write(&w, &latest);

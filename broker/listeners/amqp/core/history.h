@@ -19,6 +19,7 @@ struct amqp_death_record {
 };
 
 struct amqp_history {
+    bool has_new_key;  // a queue has replaced the keys, so the header CC does not route any more
     struct amqp_death_site first, last;
     struct rt_reader records;  // the latest first
 };
@@ -28,6 +29,6 @@ struct amqp_history amqp_history_open(struct rt_bytes encoded);  // no bytes: no
 bool amqp_history_next(struct amqp_history *history, struct amqp_death_record *record);
 // Appends the history that `encoded` becomes by one more death, whose count is 1.
 void amqp_history_extend(struct rt_buf *out, struct rt_bytes encoded,
-                         const struct amqp_death_record *death);
+                         const struct amqp_death_record *death, bool has_new_key);
 
 #endif

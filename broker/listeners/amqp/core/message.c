@@ -5,6 +5,7 @@
 #include <assert.h>
 
 #include "broker/listeners/amqp/core/envelope.h"
+#include "broker/listeners/amqp/core/history.h"
 #include "proto/amqp/tables.h"
 #include "runtime/exact_slab.h"
 #include "runtime/mem.h"
@@ -63,7 +64,8 @@ static void members_derive(struct amqp_message *message) {
     struct proto_amqp_value cc;
     proto_amqp_properties_read(message->properties, &properties);
     const bool has_cc = proto_amqp_table_find(properties.headers, RT_BYTES_LITERAL("CC"), &cc) &&
-                        cc.kind == PROTO_AMQP_ARRAY;
+                        cc.kind == PROTO_AMQP_ARRAY &&
+                        !amqp_history_open(message->deaths).has_new_key;
     message->headers = properties.headers;
     message->cc = has_cc ? cc.bytes : RT_BYTES(NULL, 0);
     message->priority = properties.priority;
