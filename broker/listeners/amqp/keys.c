@@ -77,14 +77,23 @@ static const struct rt_option keys[] = {
             "Most AMQP queues and exchanges of a broker that have metrics of their own.")},
 };
 
-static bool settings_are_enabled(const void *values) {
-    const char *list = ((const struct amqp_settings *)values)->listeners;
+static bool settings_have_ports(const struct amqp_settings *settings) {
+    const char *list = settings->listeners;
     return list && rt_comma_list_next(&list).size;
+}
+
+static bool settings_are_enabled(const void *values) {
+    const struct amqp_settings *settings = values;
+    return settings_have_ports(settings) || settings->management_port >= 0;
 }
 
 static rt_err settings_check(const struct broker_config *config, const void *values,
                              struct rt_why *why) {
     const struct amqp_settings *settings = values;
+    if (!settings_have_ports(settings))
+        return rt_why_set(
+            why, RT_EINVAL,
+            "amqpAdminPort needs amqpListeners, and --amqp-management-port needs --amqp-port");
     if (strlen(settings->product) > AMQP_NAME_MAX || strlen(settings->version) > AMQP_NAME_MAX)
         return rt_why_set(why, RT_EINVAL,
                           "geminga.amqpProduct and geminga.amqpVersion may have %d bytes",

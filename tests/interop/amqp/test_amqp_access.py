@@ -54,7 +54,8 @@ class AccessTest(AmqpCase):
         urllib.request.urlopen(request, timeout=PATIENCE_S).close()
 
     def permit(self, role, *actions):
-        self.administer("POST" if actions else "DELETE", f"namespaces/public/default/permissions/{role}", actions or None)
+        self.administer("POST" if actions else "DELETE", f"namespaces/public/default/permissions/{role}",
+                        actions or None)
 
     def member(self, role, *actions):
         self.permit(role, *actions)

@@ -38,7 +38,8 @@ class ChannelsTest(AmqpCase):
             (504, method_frame(1, "channel.open")), (504, method_frame(2, "tx.select")),
             (504, method_frame(0, "channel.open")), (505, frame(HEARTBEAT, 1)), (505, header_frame(1, 0)),
             (505, PUBLISH * 2), (505, PUBLISH + frame(BODY, 1)), (505, PUBLISH + header_frame(1, 1) + PUBLISH),
-            (530, method_frame(1, "queue.declare", exclusive=True) + method_frame(1, "basic.consume", consumer="a") * 2),
+            (530, method_frame(1, "queue.declare", exclusive=True)
+             + method_frame(1, "basic.consume", consumer="a") * 2),
             (540, method_frame(1, "basic.publish", immediate=True) + header_frame(1, 0)),
             (540, method_frame(1, "basic.qos", size=1)), (540, method_frame(1, "channel.flow")),
             (540, method_frame(1, "basic.recover")))
@@ -125,7 +126,8 @@ class ChannelsTest(AmqpCase):
 
     def test_frames_of_channels_may_be_interleaved(self):
         channel = self.filled(0)
-        parts = [(method_frame(n, "basic.publish", key=self.queue), header_frame(n, 2), *[frame(BODY, n, b"%d" % n)] * 2)
+        parts = [(method_frame(n, "basic.publish", key=self.queue), header_frame(n, 2),
+                  *[frame(BODY, n, b"%d" % n)] * 2)
                  for n in (channel.number, channel.connection.channel().number)]
         channel.connection.send(b"".join(a + b for a, b in zip(*parts, strict=True)))
         channel.consume(self.queue)
