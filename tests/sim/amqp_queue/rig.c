@@ -161,6 +161,11 @@ void amqp_link_publish(struct amqp_server *server, const struct amqp_destination
     later->item.message = amqp_message_hold(message);
 }
 
+void amqp_link_publish_copy(struct amqp_server *server, const struct amqp_destination *queue,
+                            const struct amqp_message *message, struct amqp_completion completion) {
+    amqp_link_publish(server, queue, message, completion);
+}
+
 // THE TOPIC
 
 static void fetch_complete(const struct later *later) {

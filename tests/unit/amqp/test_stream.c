@@ -16,7 +16,7 @@ static const char golden[] =
     "00000012000103742f6e017100000000000000070002"
     "0000003801010003000000000000000000000000000000080101010100016b02000000000000000000000000"
     "000000000000000000000004626f6479"
-    "000000170101000500000000000000000000000000000008020000"
+    "000000170101000500000000000000000000000000000008020200"
     "0000001601010102000000000000000914160cffffffff010001"
     "0000000f01010200000000000000000901d804"
     "0000000f010104000000000000000009080a04"
@@ -40,8 +40,8 @@ static void all_push(struct amqp_parcels *parcels, const struct amqp_message *me
     const struct amqp_queue_figures figures = {.ready = 1, .consumers = 2, .exhausted = 3};
     const struct amqp_parcel all[] = {
         {AMQP_PARCEL_ATTACH, 1, .destination = &queue},
-        REQUEST(AMQP_REQUEST_PUBLISH, 3, .publish = {message, {8, 1, true}}),
-        REQUEST(AMQP_REQUEST_PUBLISH, 5, .publish = {message, {8, 2, false}}),
+        REQUEST(AMQP_REQUEST_PUBLISH, 3, .publish = {message, {8, 1, true, false}}),
+        REQUEST(AMQP_REQUEST_PUBLISH, 5, .publish = {message, {8, 2, false, true}}),
         REQUEST(AMQP_REQUEST_CONSUME, 2, 9, .consume = {{10, 11}, 12, -1, true, false, true}),
         REQUEST(AMQP_REQUEST_CREDIT, 0, 9, .credit = {-1, 300}),
         REQUEST(AMQP_REQUEST_SETTLE, 0, 9, .settle = {{4, 5}, AMQP_OUTCOME_RELEASE}),

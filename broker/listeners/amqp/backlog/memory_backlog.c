@@ -238,7 +238,7 @@ static void memory_append(struct amqp_backlog *backlog, const struct amqp_messag
     struct memory_backlog *memory = memory_of(backlog);
     struct kept_message *kept = RT_NEW(struct kept_message);
     kept->item.message = amqp_message_compact(rt_loop_slabs(memory->server->loop), message);
-    kept->item.was_delivered = origin->is_repeat;
+    kept->item.was_delivered = origin->is_repeat || origin->is_copy;
     rt_list_push_back(&memory->arriving, &kept->link);
     step_request(memory);
 }

@@ -12,7 +12,13 @@ enum { LOG_BURST = 2 };
 void amqp_link_publish(struct amqp_server *server, const struct amqp_destination *queue,
                        const struct amqp_message *message, struct amqp_completion completion) {
     struct amqp_link *link = amqp_link_get(server->links, queue->address.id, queue);
-    amqp_requests_publish(link, message, completion);
+    amqp_requests_publish(link, message, false, completion);
+}
+
+void amqp_link_publish_copy(struct amqp_server *server, const struct amqp_destination *queue,
+                            const struct amqp_message *message, struct amqp_completion completion) {
+    struct amqp_link *link = amqp_link_get(server->links, queue->address.id, queue);
+    amqp_requests_publish(link, message, true, completion);
 }
 
 void amqp_link_ask(struct amqp_server *server, const struct amqp_destination *queue,

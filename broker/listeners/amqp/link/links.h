@@ -42,6 +42,9 @@ struct amqp_completion {
 // caller limits how many are under way.
 void amqp_link_publish(struct amqp_server *server, const struct amqp_destination *queue,
                        const struct amqp_message *message, struct amqp_completion completion);
+// The same for a message that the queue may have already. It is delivered with `redelivered`.
+void amqp_link_publish_copy(struct amqp_server *server, const struct amqp_destination *queue,
+                            const struct amqp_message *message, struct amqp_completion completion);
 // Sends DECLARE, PURGE, DELETE or FIGURES, and reads only `kind` and `deletion`. After any answer
 // but the two above the queue runs, and its topic exists.
 void amqp_link_ask(struct amqp_server *server, const struct amqp_destination *queue,

@@ -79,6 +79,22 @@ static void destination_read(struct rt_reader *r, struct amqp_destination *desti
 
 // REQUESTS
 
+enum { ORIGIN_REPEAT = 1, ORIGIN_COPY = 2 };
+
+static void origin_write(struct rt_writer *w, const struct amqp_publish_origin *origin) {
+    rt_write_be64(w, origin->publisher);
+    rt_write_varint(w, origin->sequence);
+    rt_write_u8(w, (origin->is_repeat ? ORIGIN_REPEAT : 0) | (origin->is_copy ? ORIGIN_COPY : 0));
+}
+
+static void origin_read(struct rt_reader *r, struct amqp_publish_origin *origin) {
+    origin->publisher = rt_read_be64(r);
+    origin->sequence = rt_read_varint(r);
+    uint32_t flags = bounded_read(r, ORIGIN_REPEAT | ORIGIN_COPY);
+    origin->is_repeat = flags & ORIGIN_REPEAT;
+    origin->is_copy = flags & ORIGIN_COPY;
+}
+
 static void consume_write(struct rt_writer *w, const struct amqp_consume *consume) {
     credit_write(w, consume->credit);
     rt_write_varint(w, consume->prefetch);
@@ -103,9 +119,7 @@ static void request_write(struct rt_writer *w, const struct amqp_queue_request *
     rt_write_varint(w, request->serial);
     rt_write_be64(w, request->consumer);
     if (kind == AMQP_REQUEST_PUBLISH) {
-        rt_write_be64(w, request->publish.origin.publisher);
-        rt_write_varint(w, request->publish.origin.sequence);
-        rt_write_u8(w, request->publish.origin.is_repeat);
+        origin_write(w, &request->publish.origin);
     } else if (kind == AMQP_REQUEST_CONSUME) {
         consume_write(w, &request->consume);
     } else if (kind == AMQP_REQUEST_CREDIT) {
@@ -125,9 +139,7 @@ static void request_read(struct rt_reader *r, struct amqp_queue_request *request
     request->serial = rt_read_varint(r);
     request->consumer = rt_read_be64(r);
     if (kind == AMQP_REQUEST_PUBLISH) {
-        request->publish.origin.publisher = rt_read_be64(r);
-        request->publish.origin.sequence = rt_read_varint(r);
-        request->publish.origin.is_repeat = flag_read(r);
+        origin_read(r, &request->publish.origin);
     } else if (kind == AMQP_REQUEST_CONSUME) {
         consume_read(r, &request->consume);
     } else if (kind == AMQP_REQUEST_CREDIT) {

@@ -32,6 +32,7 @@ struct letter {
     uint64_t number;
     size_t size, answers_missing;
     bool is_retry, has_failed;
+    bool is_in_doubt;  // a copy that has failed may be stored
 };
 
 struct amqp_dead_letters {
@@ -136,6 +137,7 @@ static void letter_end(struct letter *letter) {
     if (letter->taken && letters->queue->state == AMQP_STATE_OPEN) {
         letters->ended_total++;
         if (letter->has_failed) {
+            letter->taken->traits.may_have_copies |= letter->is_in_doubt;
             failed_add(letters, letter->taken);
         } else {
             amqp_taken_ack(letters->queue, letter->taken);
@@ -154,6 +156,7 @@ static void on_copy_answered(void *context, uint64_t target,
     struct letter *letter = context;
     if (answer->result != AMQP_QUEUE_OK && answer->result != AMQP_QUEUE_DELETED) {
         letter->has_failed = true;
+        letter->is_in_doubt |= answer->result == AMQP_QUEUE_FAILED;
     } else if (letter->taken && letter->letters->queue->state == AMQP_STATE_OPEN) {
         struct amqp_copies *copies = letter->taken->copies;
         copies->queues[copies->count++] = target;
@@ -175,8 +178,11 @@ static void copy_publish(struct letter *letter, const struct amqp_message *messa
         message = delayed = amqp_message_new(rt_loop_slabs(server->loop), &draft);
     }
     letter->answers_missing++;
-    amqp_link_publish(server, &destination, message,
-                      (struct amqp_completion){on_copy_answered, letter, destination.address.id});
+    const struct amqp_completion completion = {on_copy_answered, letter, destination.address.id};
+    if (letter->taken && letter->taken->traits.may_have_copies)
+        amqp_link_publish_copy(server, &destination, message, completion);
+    else
+        amqp_link_publish(server, &destination, message, completion);
     amqp_message_drop(delayed);
 }
 

@@ -19,7 +19,8 @@ struct amqp_traits amqp_traits_of(const struct amqp_queue *queue,
                                 .failures = queue->terms->is_quorum ? item->failures : 0,
                                 .priority = message->priority < priority_max ? message->priority
                                                                              : priority_max,
-                                .is_redelivered = item->was_delivered || item->failures};
+                                .is_redelivered = item->was_delivered || item->failures,
+                                .may_have_copies = item->was_delivered};
 }
 
 bool amqp_traits_precede(const struct amqp_traits *a, const struct amqp_traits *b) {
@@ -68,8 +69,10 @@ struct amqp_taken *amqp_taken_find(const struct amqp_queue *queue, struct amqp_m
 // With the highest priority the message is read before any that it might have to precede.
 struct amqp_taken *amqp_taken_claim(struct amqp_queue *queue, struct amqp_message_id id) {
     if (!queue->backlog->kind->claim(queue->backlog, id)) return NULL;
-    const struct amqp_traits traits = {
-        .id = id, .priority = queue->terms->priority_max, .is_redelivered = true};
+    const struct amqp_traits traits = {.id = id,
+                                       .priority = queue->terms->priority_max,
+                                       .is_redelivered = true,
+                                       .may_have_copies = true};
     struct amqp_taken *taken = amqp_taken_add(queue, &traits);
     taken->is_unread = true;
     return taken;

@@ -14,6 +14,7 @@ struct amqp_traits {
     uint32_t failures;  // deliveries that came back; only quorum queues count them
     uint8_t priority;
     bool is_redelivered;
+    bool may_have_copies;  // a former owner or a failed attempt may have stored its dead letter
 };
 
 enum amqp_place {
