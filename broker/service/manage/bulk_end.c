@@ -7,7 +7,7 @@
 #include "broker/service/manage/management.h"
 #include "broker/topic/topic.h"
 
-enum { SIDE_BY_SIDE = 64 };
+enum { SIDE_BY_SIDE = 64, FENCINGS_MAX = 8 };
 
 struct worker {
     struct bulk_end *bulk;
@@ -18,10 +18,12 @@ struct worker {
     struct broker_ending ending;
     struct rt_task travel;
     rt_err err;
+    unsigned fencings;  // of the current topic
     bool is_replicated;
 };
 
 static void next(struct worker *worker);
+static void owner_find(struct worker *worker);
 
 bool bulk_topic_is_replicated(const struct broker_topic *topic) {
     for (const struct broker_subscription *at = topic->cursors; at; at = at->hh.next) {
@@ -35,6 +37,10 @@ bool bulk_topic_is_replicated(const struct broker_topic *topic) {
 static void on_back(struct rt_task *task) {
     struct worker *worker = rt_container_of(task, struct worker, travel);
     struct bulk_end *bulk = worker->bulk;
+    // A namespace that is being deleted has no owners, but a topic's former owner may still be
+    // storing its cursors.
+    if (worker->err == RT_ELOCKED && bulk->deletes && ++worker->fencings < FENCINGS_MAX)
+        return owner_find(worker);
     bulk->is_done[worker->index] = !worker->err;
     bulk->has_replicated |= worker->is_replicated;
     if (worker->err && !bulk->err) bulk->err = worker->err;
@@ -114,13 +120,19 @@ static void on_owner(struct broker_ask *ask, rt_err err) {
 
 static void next(struct worker *worker) {
     struct bulk_end *bulk = worker->bulk;
-    struct rt_loop *loop = bulk->service->loop;
     if (bulk->service->management->is_stopping && !bulk->err) bulk->err = RT_ECANCELED;
     if (bulk->at == bulk->count || bulk->err) {
         if (--bulk->workers == 0) bulk->done(bulk);
         return;
     }
     worker->index = bulk->at++;
+    worker->fencings = 0;
+    owner_find(worker);
+}
+
+static void owner_find(struct worker *worker) {
+    const struct bulk_end *bulk = worker->bulk;
+    struct rt_loop *loop = bulk->service->loop;
     const struct broker_name *name = &bulk->names[worker->index];
     if (!broker_owner_matters(name)) return go(worker);
     worker->ask = (struct broker_ask){.done = on_owner};
