@@ -67,10 +67,13 @@ class Channel:
             if method.name == "basic.nack":
                 self.nacked.append(number)
 
-    def wait(self, timeout=PATIENCE_S):
-        """Reads one more frame of the connection."""
+    def raise_if_closed(self):
         if closed := self.closed or self.connection.control.closed:
             raise closed
+
+    def wait(self, timeout=PATIENCE_S):
+        """Reads one more frame of the connection."""
+        self.raise_if_closed()
         self.connection.pump(timeout)
 
     def expect(self, *names, timeout=PATIENCE_S):

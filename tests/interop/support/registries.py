@@ -6,7 +6,7 @@ import shutil
 import subprocess
 import unittest
 
-from tests.interop.support.servers import WORK
+from tests.interop.support.servers import JAVA_SHORT, MAVEN_PLUGIN, WORK
 
 FETCH_TIMEOUT_S = 240
 BUILD_TIMEOUT_S = 420
@@ -47,6 +47,16 @@ def npm_packages(source, name, finish=lambda folder: None):
               cwd=folder)
         finish(folder)
     return kept(name, (source / "package.json").read_text(), make)
+
+
+def java_command(name, source, main):
+    """The command that runs a class of source/*.java with the jars of source/pom.xml."""
+    pom, sources = source / "pom.xml", sorted(source.glob("*.java"))
+    jars = kept(f"{name}-jars", pom.read_text(), lambda folder: fetch(
+        "mvn", "-q", "-B", "-f", str(pom), f"{MAVEN_PLUGIN}:copy-dependencies", f"-DoutputDirectory={folder}"))
+    classes = kept(f"{name}-classes", "".join(path.read_text() for path in sources), lambda folder: subprocess.run(
+        ["javac", *(f"-J{flag}" for flag in JAVA_SHORT), "-cp", f"{jars}/*", "-d", folder, *sources], check=True))
+    return ["java", *JAVA_SHORT, "-cp", f"{classes}:{jars}/*", main]
 
 
 def conda_forge(name, *packages):

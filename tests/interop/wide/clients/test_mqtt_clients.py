@@ -13,8 +13,8 @@ from tests.interop.support.browser import Browser
 from tests.interop.support.mqtt_processes import mosquitto_program
 from tests.interop.support.mqtt_servers import MqttStandalone
 from tests.interop.support.mqtt_wire import PATIENCE_S, unique
-from tests.interop.support.registries import fetch, kept, npm_packages
-from tests.interop.support.servers import JAVA_SHORT, MAVEN_PLUGIN, ROOT, free_ports
+from tests.interop.support.registries import java_command, npm_packages
+from tests.interop.support.servers import ROOT, free_ports
 
 DEVICES = ROOT / "tests/interop/mqtt_devices"
 PAYLOADS = [b"", os.urandom(200_000), *(b"%d" % number for number in range(10))]
@@ -22,12 +22,7 @@ FORWARDED = {"correlation": b"\0\xff", "user": [("b", "2"), ("b", "1"), ("a", "Ã
 
 
 def java(main):
-    pom, sources = DEVICES / "pom.xml", sorted(DEVICES.glob("*.java"))
-    jars = kept("mqtt-jars", pom.read_text(), lambda folder: fetch(
-        "mvn", "-q", "-B", "-f", str(pom), f"{MAVEN_PLUGIN}:copy-dependencies", f"-DoutputDirectory={folder}"))
-    classes = kept("mqtt-classes", "".join(path.read_text() for path in sources), lambda folder: subprocess.run(
-        ["javac", *(f"-J{flag}" for flag in JAVA_SHORT), "-cp", f"{jars}/*", "-d", folder, *sources], check=True))
-    return ["java", *JAVA_SHORT, "-cp", f"{classes}:{jars}/*", main]
+    return java_command("mqtt", DEVICES, main)
 
 
 class Page(http.server.BaseHTTPRequestHandler):
