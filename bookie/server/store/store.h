@@ -199,7 +199,7 @@ uint64_t bookie_store_pace_add(struct bookie_store *store, uint64_t took_ns, boo
 RT_CHECK
 rt_err bookie_store_try_read(struct bookie_store *store, struct bookie_ledger *ledger,
                              int64_t entry, struct rt_slice *body);
-enum { BOOKIE_SMALL_BYTES = 1024, BOOKIE_SMALL_COUNT = 64 };
+enum { BOOKIE_SMALL_BYTES = 2048, BOOKIE_SMALL_COUNT = 64 };
 // The same for up to BOOKIE_SMALL_COUNT consecutive entries, which share one copy. It ends before
 // an entry that is not cached or has more than BOOKIE_SMALL_BYTES, and returns their number.
 unsigned bookie_store_try_read_small(struct bookie_store *store, struct bookie_ledger *ledger,
