@@ -142,6 +142,7 @@ static void copy_mark(struct broker_backlog *self, struct rt_slice *entry,
     rt_slice_drop(entry);
     *entry = rt_slice_copy(rt_loop_slabs(self->loop), NULL, rt_buf_bytes(&marked));
     rt_buf_fini(&marked);
+    self->appends.has_marked_copy = true;
     err = broker_entry_facts(rt_slice_bytes(*entry), facts);
     assert(!err);
 }

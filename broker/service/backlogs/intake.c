@@ -141,24 +141,30 @@ static void entry_insert(struct broker_backlog *self, struct read_entry *entry) 
     intake->bytes += entry->size;
 }
 
+static bool may_be_repeated(const struct broker_backlog *self,
+                            const struct broker_delivery *delivery) {
+    uint64_t ordinal = delivery->entry->ordinal;
+    struct rt_bytes value;
+    if (ordinal <= self->checkpoint.delivered || delivery->redeliveries) return true;
+    return (ordinal <= self->appends.former_last || self->appends.has_marked_copy) &&
+           broker_property_find(broker_entry_properties(&delivery->facts->parts),
+                                RT_BYTES_LITERAL(BACKLOG_COPY_PROPERTY), &value);
+}
+
 void backlog_intake_add(struct broker_backlog *self, const struct broker_delivery *delivery) {
     const struct broker_entry_facts *facts = delivery->facts;
     const struct managed_entry *stored = delivery->entry;
-    struct rt_bytes value;
     backlog_change(self);
     if (facts->is_chunk && !chunk_collect(self, delivery)) return;
     struct read_entry *entry = rt_alloc(sizeof(*entry));
-    *entry = (struct read_entry){
-        .ordinal = stored->ordinal,
-        .id = {stored->position, 0, backlog_entry_batch_size(facts)},
-        .payload = rt_slice_hold(stored->payload),
-        .parts = facts->parts,
-        .size = stored->payload.size,
-        .is_plain = backlog_entry_is_plain(facts),
-        .was_delayed = facts->deliver_at_ms > 0,
-        .was_delivered = stored->ordinal <= self->checkpoint.delivered || delivery->redeliveries ||
-                         broker_property_find(broker_entry_properties(&facts->parts),
-                                              RT_BYTES_LITERAL(BACKLOG_COPY_PROPERTY), &value)};
+    *entry = (struct read_entry){.ordinal = stored->ordinal,
+                                 .id = {stored->position, 0, backlog_entry_batch_size(facts)},
+                                 .payload = rt_slice_hold(stored->payload),
+                                 .parts = facts->parts,
+                                 .size = stored->payload.size,
+                                 .is_plain = backlog_entry_is_plain(facts),
+                                 .was_delayed = facts->deliver_at_ms > 0,
+                                 .was_delivered = may_be_repeated(self, delivery)};
     if (facts->is_chunk) chunks_attach(self, entry);
     entry_insert(self, entry);
     self->intake.was_used = true;
@@ -240,6 +246,14 @@ const struct broker_backlog_message *broker_backlog_peek(struct broker_backlog *
     return &intake->head;
 }
 
+// The next entry is loaded into the processor's cache while the caller sends this one.
+static void next_prefetch(const struct broker_backlog *self) {
+    enum { LINE = 64, BYTES = 2048 };
+    const struct read_entry *next = first_entry(self);
+    for (size_t at = 0; next && at < next->payload.size && at < BYTES; at += LINE)
+        __builtin_prefetch(next->payload.data + at);
+}
+
 void broker_backlog_take(struct broker_backlog *backlog) {
     struct backlog_intake *intake = &backlog->intake;
     struct backlog_census *census = &backlog->census;
@@ -252,4 +266,5 @@ void broker_backlog_take(struct broker_backlog *backlog) {
     if (intake->window < WINDOW_MAX) intake->window++;
     intake->was_used = true;
     if (!entry->id.batch_size || !ready_message_find(backlog, entry)) first_entry_drop(backlog);
+    next_prefetch(backlog);
 }

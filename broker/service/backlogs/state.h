@@ -49,7 +49,7 @@ struct backlog_appends {
     // Of the entries that were stored before and after the opening.
     struct backlog_publisher *former, *present;
     uint64_t recalled, former_last;  // ordinals: `former` has the entries up to the first
-    bool is_recalling, has_failed;
+    bool is_recalling, has_failed, has_marked_copy;
 };
 
 struct backlog_checkpoint {

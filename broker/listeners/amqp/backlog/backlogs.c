@@ -8,7 +8,7 @@
 #include "broker/service/backlogs/removal.h"
 #include "runtime/machine.h"
 
-enum { EXACT_LEVELS = 16, FEED_LABEL_MAX = 64 };
+enum { EXACT_LEVELS = 16, FEED_LABEL_MAX = 64, LONG_BURST = 8 };
 
 // APPENDING
 
@@ -20,8 +20,21 @@ uint8_t amqp_priority_level(uint8_t priority, uint8_t priority_max) {
                                         (priority_max - EXACT_LEVELS));
 }
 
+static const struct amqp_burst *burst_extend(const struct amqp_store *store) {
+    const struct rt_loop *loop = store->server->loop;
+    struct amqp_burst *burst = &store->server->backlogs->burst;
+    if (burst->queue_id != store->address.id || burst->turn_ns != rt_loop_now(loop))
+        *burst = (struct amqp_burst){.queue_id = store->address.id,
+                                     .turn_ns = rt_loop_now(loop),
+                                     .wall_ms =
+                                         rt_machine_wall_ns(rt_loop_machine(loop)) / RT_NS_PER_MS};
+    burst->count++;
+    return burst;
+}
+
 void amqp_store_append(const struct amqp_store *store, const struct amqp_message *message,
                        const struct amqp_append *append) {
+    const struct amqp_burst *burst = burst_extend(store);
     char name[BROKER_BACKLOG_NAME_SIZE], level[sizeof("255")] = "";
     if (store->priority_max)
         snprintf(level, sizeof(level), "%u",
@@ -32,7 +45,8 @@ void amqp_store_append(const struct amqp_store *store, const struct amqp_message
         .producer_name = broker_backlog_producer_name(append->publisher, name),
         .sequence_id = append->sequence,
         .is_unnumbered = true,
-        .publish_time_ms = rt_machine_wall_ns(rt_loop_machine(store->server->loop)) / RT_NS_PER_MS,
+        .publish_time_ms = burst->wall_ms,
+        .shares_slab = burst->count > LONG_BURST,
         .properties = &priority,
         .property_count = store->priority_max ? 1 : 0};
     broker_backlog_append(

@@ -9,6 +9,10 @@
 
 struct amqp_backlogs {
     struct amqp_converter converter;
+    // The appends in a row to one queue within one turn.
+    struct amqp_burst {
+        uint64_t queue_id, turn_ns, wall_ms, count;
+    } burst;
     struct rt_log_limit log_limit;
 };
 

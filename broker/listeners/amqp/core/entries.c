@@ -66,6 +66,7 @@ static void converter_clear(struct amqp_converter *converter) {
 }
 
 void amqp_converter_fini(struct amqp_converter *converter) {
+    rt_slice_drop(&converter->unused);
     rt_arena_fini(&converter->arena);
     rt_buf_fini(&converter->header);
     rt_buf_fini(&converter->text);
@@ -209,6 +210,23 @@ static struct rt_bytes metadata_encode(struct rt_buf *memory, const struct broke
     return RT_BYTES(memory->data, w.written);
 }
 
+static struct rt_slice entry_allocate(struct amqp_converter *converter, size_t size, bool shares) {
+    struct rt_slice *unused = &converter->unused;
+    if (!shares || size > RT_SLAB_4K) {
+        struct rt_slab *slab = rt_slab_get_exact(converter->pool, size);
+        return (struct rt_slice){slab, slab->data, size};
+    }
+    if (unused->size < size) {
+        rt_slice_drop(unused);
+        struct rt_slab *slab = rt_slab_get(converter->pool, RT_SLAB_64K, NULL);
+        *unused = (struct rt_slice){slab, slab->data, slab->capacity};
+    }
+    const struct rt_slice entry = rt_slice_sub(*unused, 0, size);
+    unused->data += size;
+    unused->size -= size;
+    return entry;
+}
+
 struct rt_slice amqp_message_to_entry(struct amqp_converter *converter,
                                       const struct amqp_message *message,
                                       const struct amqp_entry_options *options) {
@@ -220,12 +238,12 @@ struct rt_slice amqp_message_to_entry(struct amqp_converter *converter,
 
     const struct rt_bytes metadata = metadata_encode(&converter->metadata, &converted, options);
     const size_t size = ENTRY_HEAD_SIZE + metadata.size + message->body.size;
-    struct rt_slab *slab = rt_slab_get_exact(converter->pool, size);
-    struct rt_writer w = rt_writer_over(slab->data, size);
+    const struct rt_slice entry = entry_allocate(converter, size, options->shares_slab);
+    struct rt_writer w = rt_writer_over(entry.slab->data + (entry.data - entry.slab->data), size);
     proto_pulsar_entry_head_encode(metadata, rt_slice_bytes(message->body), &w);
     rt_write_bytes(&w, rt_slice_bytes(message->body));
     assert(w.written == size);
-    return (struct rt_slice){slab, slab->data, size};
+    return entry;
 }
 
 // FROM A TOPIC

@@ -15,6 +15,7 @@ struct amqp_converter {
     struct rt_slab_pool *pool;
     struct rt_arena arena;  // private from here on
     struct rt_buf header, text, properties, metadata;
+    struct rt_slice unused;  // the rest of the slab that entries share
 };
 void amqp_converter_fini(struct amqp_converter *converter);
 
@@ -25,6 +26,7 @@ struct amqp_entry_options {
     uint64_t sequence_id;
     bool is_unnumbered;        // deduplication does not count the entry
     uint64_t publish_time_ms;  // is `published_ms` when the entry is read
+    bool shares_slab;          // with the entries before and after it, which live about as long
     // Further properties, such as `queue.priority`. Their names begin with `queue.`, `geminga.` or
     // `amqp.`, which a publisher's headers cannot set.
     const struct proto_pulsar_property *properties;
