@@ -43,6 +43,7 @@ static const struct module modules[] = {
 
     // QUEUES
     {.open = amqp_queues_open,
+     .drain = amqp_queues_drain,
      .stop = amqp_queues_stop,
      .close = amqp_queues_close,
      .destroy = amqp_queues_free},

@@ -255,6 +255,12 @@ class MemoryQueues(StoredQueues):
     in_memory = True
     config = ("geminga.amqpMaxMemoryQueueBytes=4M",)
 
+    def test_a_get_does_not_count_the_expired_messages_that_it_uncovers(self):
+        self.declare()
+        self.publish("a")
+        self.publish("bc", expiration="0")
+        self.assertEqual(self.main.get(self.queue).messages, 0)
+
     @rabbitmq_differs("it has no such limit")
     def test_a_full_queue_lets_its_publisher_wait(self):
         self.declare()

@@ -2,7 +2,7 @@
 
 #include <assert.h>
 
-#include "broker/listeners/amqp/link/links.h"
+#include "broker/listeners/amqp/link/receiver.h"
 #include "broker/listeners/amqp/queue/queues.h"
 #include "broker/listeners/amqp/topology/change.h"
 #include "broker/listeners/amqp/topology/route.h"
@@ -166,6 +166,38 @@ void amqp_link_publish_copy(struct amqp_server *server, const struct amqp_destin
     amqp_link_publish(server, queue, message, completion);
 }
 
+// THE NEXT OWNER. A held message is the address of its flag in `is_acked`.
+
+struct amqp_receiver *amqp_receiver_open(struct amqp_server *server,
+                                         const struct amqp_destination *queue,
+                                         const struct amqp_receiver_events *events, void *context) {
+    (void)server, (void)queue, (void)events, (void)context;
+    return NULL;
+}
+
+struct amqp_held *amqp_receiver_adopt(struct amqp_receiver *receiver, struct amqp_message_id id) {
+    (void)receiver;
+    return (void *)&rig.is_acked[id.low];
+}
+
+void amqp_receiver_settle(struct amqp_receiver *receiver, struct amqp_held *held,
+                          enum amqp_outcome outcome) {
+    (void)receiver;
+    *(bool *)held = outcome == AMQP_OUTCOME_ACK;
+}
+
+static void flush_complete(const struct later *later) {
+    later->completion.done(later->completion.context, 0, &(struct amqp_queue_event){0});
+}
+
+void amqp_receiver_flush(struct amqp_receiver *receiver, struct amqp_completion completion) {
+    later_new(flush_complete, receiver)->completion = completion;
+}
+
+void amqp_receiver_close(struct amqp_receiver *receiver, struct amqp_completion completion) {
+    (void)receiver, (void)completion;
+}
+
 // THE TOPIC
 
 static void fetch_complete(const struct later *later) {
@@ -322,6 +354,15 @@ static void terms_run(struct rt_task *task) {
 
 void rig_change_terms(void) {
     act_perform(terms_run, 0);
+}
+
+static void unload_run(struct rt_task *task) {
+    (void)task;
+    stage.events.lost(stage.options.context, RT_ECLOSED);
+}
+
+void rig_unload(void) {
+    act_perform(unload_run, 0);
 }
 
 struct amqp_queue_figures rig_figures(void) {

@@ -50,6 +50,7 @@ void rig_detach(unsigned end, bool may_return);
 void rig_send(unsigned end, struct amqp_queue_request request);
 void rig_publish(unsigned count);  // from the first end
 void rig_change_terms(void);
+void rig_unload(void);
 struct amqp_queue_figures rig_figures(void);
 
 #endif

@@ -96,6 +96,23 @@ Test(amqp_queue, a_new_attachment_takes_a_consumer_over) {
     rig_close();
 }
 
+Test(amqp_queue, the_former_owner_acknowledges_the_dead_letters_that_it_has_stored) {
+    for (int is_refused = 0; is_refused < 2; is_refused++) {
+        open_after_move(50, 0);
+        join(0);
+        rig.target_results[1] = is_refused ? AMQP_QUEUE_REFUSED : AMQP_QUEUE_OK;
+        rig.step_ns = 30 * RT_NS_PER_US;
+        terms->length_max = 0;
+        rig_change_terms();
+        rig_unload();
+        rig_wait_ms(1);
+        cr_assert(rig.ends[0].end == AMQP_QUEUE_MOVED && rig.notes.holders == 1);
+        for (unsigned number = 1; number <= 50; number++)
+            cr_assert_eq(rig.is_acked[number], !is_refused);
+        rig_close();
+    }
+}
+
 // TIME
 
 Test(amqp_queue, a_policy_acts_on_waiting_messages_and_its_ttl_may_be_years) {

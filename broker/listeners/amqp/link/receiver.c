@@ -209,6 +209,14 @@ static void receiver_claim(struct amqp_receiver *receiver) {
     }
 }
 
+struct amqp_held *amqp_receiver_adopt(struct amqp_receiver *receiver, struct amqp_message_id id) {
+    struct amqp_held *held = rt_alloc(sizeof(*held));
+    *held = (struct amqp_held){.id = id, .consumer = receiver->id};
+    rt_list_push_back(&receiver->held, &held->node);
+    amqp_held_send(receiver->link, held, AMQP_REQUEST_CLAIM);
+    return held;
+}
+
 void amqp_receivers_claim(struct amqp_link *link) {
     for (struct amqp_receiver *at = link->receivers; at; at = at->hh.next) receiver_claim(at);
 }

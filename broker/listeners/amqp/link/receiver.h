@@ -37,6 +37,8 @@ void amqp_receiver_credit(struct amqp_receiver *receiver, struct amqp_credit cre
 void amqp_receiver_cancel(struct amqp_receiver *receiver, struct amqp_completion completion);
 void amqp_receiver_get(struct amqp_receiver *receiver, struct amqp_completion completion);
 
+// Claims a message that the caller has taken as the former owner of the queue.
+struct amqp_held *amqp_receiver_adopt(struct amqp_receiver *receiver, struct amqp_message_id id);
 void amqp_receiver_settle(struct amqp_receiver *receiver, struct amqp_held *held,
                           enum amqp_outcome outcome);
 // Completes when the acknowledgements so far are stored.

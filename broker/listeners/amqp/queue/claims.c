@@ -1,5 +1,7 @@
 #include "broker/listeners/amqp/queue/claims.h"
 
+#include "broker/listeners/amqp/queue/dead_letters.h"
+
 #define GRACE_NS (AMQP_GRACE_MS * RT_NS_PER_MS)
 
 // After a crash the notes may lack the latest consumers.
@@ -25,7 +27,7 @@ void amqp_grace_note(struct amqp_queue *queue) {
     struct amqp_backlog_notes *noted = &queue->grace.noted;
     if (!queue->backlog->kind->note) return;
     if (queue->grace.end_ns && !amqp_queue_await(queue, queue->grace.end_ns - GRACE_NS / 2)) return;
-    uint32_t holders = HASH_COUNT(queue->consumers.by_id);
+    uint32_t holders = HASH_COUNT(queue->consumers.by_id) + amqp_dead_letters_are_under_way(queue);
     if (noted->holders == holders && noted->has_had_consumer == queue->consumers.has_had_one)
         return;
     noted->holders = holders;
@@ -54,7 +56,11 @@ void amqp_claim_message(struct amqp_queue_consumer *consumer, struct amqp_messag
     struct amqp_queue *queue = consumer->attachment->queue;
     struct amqp_taken *taken = amqp_taken_find(queue, id);
     if (!taken && !queue->is_purging) taken = amqp_taken_claim(queue, id);
-    if (!taken || taken->place == AMQP_PLACE_DEAD) return;
+    if (!taken) return;
+    if (taken->place == AMQP_PLACE_DEAD) {  // A repeated rejection may precede the handover.
+        if (!queue->grace.end_ns) return;
+        queue->taken.ended_total++;
+    }
     if (taken->place == AMQP_PLACE_HELD && taken->holder != consumer) return;
     amqp_queue_consumer_hold(consumer, taken);
 }

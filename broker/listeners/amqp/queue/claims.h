@@ -13,7 +13,7 @@ void amqp_grace_note(struct amqp_queue *queue);
 // Returns the consumer for a request, which is created or taken from an earlier attachment if
 // necessary. NULL: a later attachment has it.
 struct amqp_queue_consumer *amqp_claim_consumer(struct amqp_attachment *attachment, uint64_t id);
-// Does nothing if the message is gone or dead, or if another consumer holds it.
+// Does nothing if the message is gone or being dead-lettered, or if another consumer holds it.
 void amqp_claim_message(struct amqp_queue_consumer *consumer, struct amqp_message_id id);
 void amqp_claims_finish(struct amqp_attachment *attachment);
 

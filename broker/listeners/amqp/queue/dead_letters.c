@@ -4,6 +4,7 @@
 
 #include "broker/listeners/amqp/core/names.h"
 #include "broker/listeners/amqp/link/links.h"
+#include "broker/listeners/amqp/queue/handover.h"
 #include "broker/listeners/amqp/topology/route.h"
 
 enum {
@@ -30,6 +31,8 @@ struct letter {
     struct amqp_taken *taken;            // NULL for a refused publish
     const struct amqp_message *refused;  // NULL for a taken message
     uint64_t number;
+    struct amqp_handover *handover;  // NULL unless the queue has moved
+    size_t handover_index;
     size_t size, answers_missing;
     bool is_retry, has_failed;
     bool is_in_doubt;  // a copy that has failed may be stored
@@ -38,9 +41,10 @@ struct letter {
 struct amqp_dead_letters {
     struct amqp_queue *queue;
     struct rt_list unrouted;  // struct letter
+    struct rt_list sent;      // struct letter; those of taken messages that await answers
     struct rt_list failed;    // struct amqp_taken
     size_t count, bytes;      // of all letters
-    uint64_t last_number, ended_total;
+    uint64_t last_number;
     struct amqp_vhost_sync sync;
     uint64_t syncing_number, synced_number;  // the last letter before a sync; equal if none runs
     uint64_t sync_retry_ns, retry_ns, warning_ns;
@@ -68,12 +72,18 @@ static struct amqp_dead_letters *letters_of(struct amqp_queue *queue) {
     letters->queue = queue;
     letters->sync.done = on_synced;
     rt_list_init(&letters->unrouted);
+    rt_list_init(&letters->sent);
     rt_list_init(&letters->failed);
     return letters;
 }
 
 static bool window_has_room(const struct amqp_dead_letters *letters) {
     return letters->count < LETTERS_MAX && letters->bytes < LETTER_BYTES_MAX;
+}
+
+// In the grace time the former owner may still claim a message whose copies it has sent.
+static bool letters_may_begin(const struct amqp_queue *queue) {
+    return !queue->grace.end_ns && !queue->server->queues->drain_end_ns;
 }
 
 // COPIES
@@ -132,10 +142,29 @@ static struct letter *letter_new(struct amqp_dead_letters *letters, size_t size)
     return letter;
 }
 
+static void sent_hand_over(struct amqp_dead_letters *letters) {
+    const struct amqp_queue *queue = letters->queue;
+    size_t count = 0;
+    if (queue->end != AMQP_QUEUE_MOVED || queue->server->is_stopping) return;
+    rt_list_each (node, &letters->sent) count++;
+    if (!count) return;
+    struct amqp_handover *handover = amqp_handover_start(queue, count);
+    while (count--) {
+        struct letter *letter =
+            rt_container_of(rt_list_pop_front(&letters->sent), struct letter, link);
+        letter->handover = handover;
+        letter->handover_index = amqp_handover_add(handover, letter->taken->traits.id);
+    }
+}
+
 static void letter_end(struct letter *letter) {
     struct amqp_dead_letters *letters = letter->letters;
+    sent_hand_over(letters);
+    rt_list_remove(&letter->link);
+    if (letter->handover)
+        amqp_handover_resolve(letter->handover, letter->handover_index, !letter->has_failed);
     if (letter->taken && letters->queue->state == AMQP_STATE_OPEN) {
-        letters->ended_total++;
+        letters->queue->taken.ended_total++;
         if (letter->has_failed) {
             letter->taken->traits.may_have_copies |= letter->is_in_doubt;
             failed_add(letters, letter->taken);
@@ -205,6 +234,7 @@ static bool letter_route(struct letter *letter) {
     struct amqp_dead_letters *letters = letter->letters;
     struct amqp_taken *taken = letter->taken;
     if (!letters->queue->terms->has_dead_letter_exchange) return true;
+    if (taken && !letters_may_begin(letters->queue)) return false;
     if (taken && !taken->message) return taken->is_missing;
     if (letters->syncing_number != letters->synced_number) return false;
 
@@ -229,7 +259,8 @@ void amqp_dead_letters_send(struct amqp_queue *queue) {
         letters->retry_ns = amqp_queue_now_ns(queue) + RETRY_MS * RT_NS_PER_MS;
         failed_retry(letters, RETRY_PROBES);
     }
-    while (window_has_room(letters) && !rt_list_is_empty(&queue->taken.unsent)) {
+    while (letters_may_begin(queue) && window_has_room(letters) &&
+           !rt_list_is_empty(&queue->taken.unsent)) {
         struct amqp_taken *taken =
             rt_container_of(rt_list_pop_front(&queue->taken.unsent), struct amqp_taken, link);
         struct letter *letter = letter_new(letters, taken->traits.size);
@@ -241,7 +272,10 @@ void amqp_dead_letters_send(struct amqp_queue *queue) {
         struct letter *letter = rt_container_of(node, struct letter, link);
         if (!letter_route(letter)) break;
         rt_list_remove(node);
-        if (!letter->answers_missing) letter_end(letter);
+        if (!letter->answers_missing)
+            letter_end(letter);
+        else if (letter->taken)
+            rt_list_push_back(&letters->sent, node);
     }
 }
 
@@ -261,16 +295,20 @@ bool amqp_dead_letters_add_refused(struct amqp_queue *queue, const struct amqp_m
 }
 
 bool amqp_dead_letters_have_reached(const struct amqp_queue *queue, uint64_t total) {
-    return total <= (queue->dead_letters ? queue->dead_letters->ended_total : 0);
+    return total <= queue->taken.ended_total;
+}
+
+bool amqp_dead_letters_are_under_way(const struct amqp_queue *queue) {
+    return queue->dead_letters && !rt_list_is_empty(&queue->dead_letters->sent);
 }
 
 void amqp_dead_letters_stop(struct amqp_queue *queue) {
     struct amqp_dead_letters *letters = queue->dead_letters;
     if (!letters) return;
     amqp_vhost_sync_abandon(&letters->sync);
+    sent_hand_over(letters);
     rt_list_each_safe (node, &letters->unrouted)
         letter_end(rt_container_of(node, struct letter, link));
-    rt_list_init(&letters->unrouted);
 }
 
 bool amqp_dead_letters_free(struct amqp_queue *queue) {

@@ -13,6 +13,8 @@ bool amqp_dead_letters_have_room(const struct amqp_queue *queue);
 bool amqp_dead_letters_add_refused(struct amqp_queue *queue, const struct amqp_message *message);
 // Whether as many attempts have ended as `taken.unsent_total` once counted.
 bool amqp_dead_letters_have_reached(const struct amqp_queue *queue, uint64_t total);
+// Whether copies await answers, so that a move would need a handover.
+bool amqp_dead_letters_are_under_way(const struct amqp_queue *queue);
 
 void amqp_dead_letters_stop(struct amqp_queue *queue);
 // Returns false while answers are missing; each of them wakes the queue.

@@ -63,6 +63,17 @@ static enum step head_kill(struct amqp_queue *queue, const struct amqp_head *hea
     return STEP_DONE;
 }
 
+// The answer to a get does not count the expired messages that its message has uncovered.
+static void uncovered_expire(struct amqp_queue *queue) {
+    uint64_t now_ms = amqp_queue_wall_ms(queue);
+    struct amqp_head head;
+    for (unsigned i = 0; i < STEPS_MAX; i++) {
+        if (amqp_head_find(queue, false, &head) != AMQP_HEAD_FOUND) return;
+        if (!head_has_expired(queue, &head, now_ms)) return;
+        if (head_kill(queue, &head, AMQP_DEATH_EXPIRED) != STEP_DONE) return;
+    }
+}
+
 // DELIVERIES
 
 static void head_deliver(struct amqp_queue *queue, const struct amqp_head *head,
@@ -80,6 +91,7 @@ static void head_deliver(struct amqp_queue *queue, const struct amqp_head *head,
                                                   .is_redelivered = head->traits.is_redelivered}};
     amqp_taken_move(queue, taken, AMQP_PLACE_NONE);
     if (get) {
+        uncovered_expire(queue);
         event.serial = get->asker.serial;
         event.messages = amqp_count_for_client(amqp_queue_counts(queue).ready);
         consumer->open_gets--;

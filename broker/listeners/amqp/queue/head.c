@@ -39,6 +39,7 @@ enum amqp_head_state amqp_head_find(struct amqp_queue *queue, bool wants_bodies,
     struct amqp_backlog *backlog = queue->backlog;
     struct amqp_taken *returned = returned_first(queue, wants_bodies);
     if (returned && returned->is_unread) return AMQP_HEAD_UNREAD;
+    if (returned) amqp_taken_note_failures(queue, returned);
     bool is_returned_first = returned && queue->terms->is_quorum;
 
     const struct amqp_backlog_item *item = backlog->kind->peek(backlog);

@@ -19,7 +19,9 @@ struct amqp_queues {
     struct amqp_queue *by_id;  // uthash of the queues that have not ENDED
     size_t count;              // includes the others
     struct rt_log_limit log_limit;
-    struct rt_task *closed;
+    struct rt_timer drain;
+    uint64_t drain_end_ns;  // 0: the broker has not begun to drain
+    struct rt_task *drained, *closed;
 };
 
 struct amqp_attachment {
@@ -74,6 +76,7 @@ struct amqp_queue {
         uint64_t prefetched_bytes, held, held_bytes, dead;
         struct rt_list unsent;  // dead messages for dead_letters.c to begin with
         uint64_t unsent_total;  // ever added there
+        uint64_t ended_total;   // how many of these attempts have ended
     } taken;
 
     struct {  // consumers.h

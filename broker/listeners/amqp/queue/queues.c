@@ -3,12 +3,13 @@
 #include <assert.h>
 
 #include "broker/listeners/amqp/queue/claims.h"
+#include "broker/listeners/amqp/queue/dead_letters.h"
 #include "broker/listeners/amqp/queue/deletion.h"
 #include "broker/listeners/amqp/queue/inquiries.h"
 #include "broker/listeners/amqp/queue/life.h"
 #include "broker/listeners/amqp/queue/publishes.h"
 
-enum { LOG_LINES_PER_S = 10 };
+enum { LOG_LINES_PER_S = 10, DRAIN_MS = 2000, DRAIN_CHECK_MS = 5 };
 
 static struct amqp_queue *queue_find(const struct amqp_server *server, uint64_t id) {
     struct amqp_queue *queue;
@@ -165,6 +166,24 @@ void amqp_queues_open(struct amqp_server *server) {
     if (server != server->all) return;
     rt_budget_init(&server->memory_queues, "amqp.memory_queues",
                    (size_t)server->settings->memory_queues_bytes);
+}
+
+static void on_drain_check(struct rt_timer *timer) {
+    const struct amqp_queues *queues = rt_container_of(timer, struct amqp_queues, drain);
+    const struct amqp_queue *busy = queues->by_id;
+    while (busy && !amqp_dead_letters_are_under_way(busy)) busy = busy->hh.next;
+    if (busy && rt_loop_now(timer->loop) < queues->drain_end_ns)
+        rt_timer_after(timer, DRAIN_CHECK_MS * RT_NS_PER_MS);
+    else
+        rt_defer(timer->loop, queues->drained);
+}
+
+void amqp_queues_drain(struct amqp_server *server, struct rt_task *drained) {
+    struct amqp_queues *queues = server->queues;
+    queues->drained = drained;
+    queues->drain_end_ns = rt_loop_now(server->loop) + DRAIN_MS * RT_NS_PER_MS;
+    rt_timer_init(&queues->drain, server->loop, on_drain_check, "amqp.queues.drain");
+    on_drain_check(&queues->drain);
 }
 
 void amqp_queues_stop(struct amqp_server *server, struct rt_task *stopped) {

@@ -6,6 +6,8 @@
 #include "runtime/loop.h"
 
 void amqp_queues_open(struct amqp_server *server);
+// Sends no more dead letters, and waits a short time for the answers to those under way.
+void amqp_queues_drain(struct amqp_server *server, struct rt_task *drained);
 // Ends all queues. A later attachment gets ENDED.
 void amqp_queues_stop(struct amqp_server *server, struct rt_task *stopped);
 // Waits for the operations of the queues. The links have stopped, and nothing attaches any more.

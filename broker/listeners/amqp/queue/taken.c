@@ -120,10 +120,12 @@ void amqp_taken_move(struct amqp_queue *queue, struct amqp_taken *taken, enum am
 
 // BODIES
 
-static void failures_note(struct amqp_queue *queue, const struct amqp_traits *traits) {
+void amqp_taken_note_failures(struct amqp_queue *queue, struct amqp_taken *taken) {
     struct amqp_backlog *backlog = queue->backlog;
+    if (!taken->has_unnoted_failure || taken->is_unread) return;
+    taken->has_unnoted_failure = false;
     if (backlog->kind->note_failures)
-        backlog->kind->note_failures(backlog, traits->id, traits->failures);
+        backlog->kind->note_failures(backlog, taken->traits.id, taken->traits.failures);
 }
 
 static void body_keep(struct amqp_queue *queue, struct amqp_taken *taken,
@@ -220,7 +222,8 @@ static void taken_requeue(struct amqp_queue *queue, struct amqp_taken *taken,
     if (!queue->terms->is_quorum) return amqp_taken_move(queue, taken, AMQP_PLACE_RETURNED);
 
     if (traits->failures < INT32_MAX) traits->failures++;
-    if (!taken->is_unread) failures_note(queue, traits);
+    taken->has_unnoted_failure = true;
+    amqp_taken_note_failures(queue, taken);
     if (traits->failures > queue->terms->delivery_limit)
         return amqp_taken_kill(queue, taken, AMQP_DEATH_DELIVERY_LIMIT);
     uint64_t delay_ms = retry_delay_ms(queue->terms, outcome, traits->failures);

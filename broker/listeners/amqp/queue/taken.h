@@ -34,7 +34,7 @@ struct amqp_taken {
     uint8_t place;   // enum amqp_place
     uint8_t reason;  // enum amqp_death_reason
     bool is_unread;  // It was claimed, and its traits are unknown until a fetch.
-    bool is_fetching;
+    bool is_fetching, has_unnoted_failure;
     bool is_missing;  // An operator has removed its entry.
     union {
         struct amqp_heap_node node;  // resting, returned or prefetched
@@ -68,6 +68,8 @@ void amqp_taken_move(struct amqp_queue *queue, struct amqp_taken *taken, enum am
 // Sets `message`: at once, or later, when the queue is woken.
 void amqp_taken_fetch(struct amqp_queue *queue, struct amqp_taken *taken);
 void amqp_taken_drop_body(struct amqp_taken *taken);
+// Stores a new count of failures. That of a claimed message is known only after a fetch.
+void amqp_taken_note_failures(struct amqp_queue *queue, struct amqp_taken *taken);
 
 // These three may free the message.
 void amqp_taken_ack(struct amqp_queue *queue, struct amqp_taken *taken);
