@@ -6,6 +6,7 @@
 #include "broker/parts/replication/reloading.h"
 #include "broker/parts/replication/replicated_subscriptions.h"
 #include "broker/storage/log/ledger_dates.h"
+#include "broker/topic/queue_topic.h"
 #include "runtime/log.h"
 
 extern const struct broker_part_kind broker_part_replication;  // declared in broker/parts/parts.h
@@ -384,8 +385,10 @@ static void replicators_update(struct broker_topic *topic) {
         broker_part_add(topic, &self->part, &broker_part_replication);
     }
     policy_of(topic, &policy);
-    if (is_shadow(topic)) {
-        removed_end(self, &(struct replication_policy){0});  // cursors of earlier releases
+    // These topics have cursors from earlier releases, or from the moment before they became
+    // queues.
+    if (is_shadow(topic) || broker_topic_is_queue(topic)) {
+        removed_end(self, &(struct replication_policy){0});
     } else if (replication_policy_is_known(&policy, topic->topics->spaces.cluster)) {
         removed_end(self, &policy);
         list_follow(self, &policy);

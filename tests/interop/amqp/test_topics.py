@@ -276,6 +276,26 @@ class Operating(TopicCase):
         self.await_count(10)
         self.assertEqual(self.drain(), numbered(10, 2))
 
+    def test_a_queue_of_a_replicated_namespace_is_not_replicated(self):
+        (port,) = free_ports(1)
+        clusters = ["standalone", "far"]
+        self.server.ask("PUT", "clusters/far", {"serviceUrl": f"http://127.0.0.1:{port}",
+                                                "brokerServiceUrl": f"pulsar://127.0.0.1:{port}"})
+        self.server.ask("PUT", "tenants/both", {"allowedClusters": clusters})
+        self.server.ask("PUT", "namespaces/both/n", {"replication_clusters": clusters})
+        self.channel(vhost="both/n").declare(self.queue)
+        path = f"persistent/both/n/{self.topic}/internalStats"
+        wait_until("no replicator is left", lambda: list(self.server.ask("GET", path)["cursors"]) == ["amqp"])
+
+    def test_publishes_during_unloads_are_stored_once(self):
+        self.amqp.declare(self.queue)
+        for first in range(0, 1500, 500):
+            for body in numbered(500, first):
+                self.amqp.publish("", self.queue, body)
+            self.admin("PUT", "/unload")
+            self.assertEqual(self.amqp.wait_confirms(), [])
+        self.assertEqual(self.amqp.count(self.queue), 1500)
+
     def test_the_largest_body(self):
         body = os.urandom(5 << 20)
         self.amqp.declare(self.queue)
