@@ -1,5 +1,6 @@
 """Stored queues as topics: Pulsar's and Kafka's clients, policies and tools, unloads and restarts."""
 
+import contextlib
 import datetime
 import os
 import random
@@ -60,7 +61,8 @@ class TopicCase(AmqpCase):
 
     def kafka_producer(self, **options):
         """The batches of an idempotent producer are stored whole."""
-        producer = confluent_kafka.Producer(self.kafka | {"enable.idempotence": True, "compression.type": "lz4"} | options)
+        options |= {"enable.idempotence": True, "compression.type": "lz4"}
+        producer = confluent_kafka.Producer(self.kafka | options)
         producer.list_topics(self.topic, PATIENCE_S)
         return producer
 
@@ -228,6 +230,15 @@ class Operating(TopicCase):
         self.server.restart(number)
         self.amqp = self.channel(confirms=True)
 
+    def make_witness(self):
+        """Fails if the broker deletes the unused topic in between."""
+        with contextlib.suppress(urllib.error.HTTPError, pulsar.PulsarException):
+            self.server.ask("PUT", f"{SPACE}/witness")
+            self.server.ask("PUT", f"{SPACE}/witness/subscription/s")
+            self.send_by_pulsar("witness", [b"x"])
+            return True
+        return False
+
     def test_defaults_and_tools_spare_a_queue_also_without_the_listener(self):
         self.amqp.declare(self.queue)
         self.publish(numbered(3))
@@ -238,10 +249,8 @@ class Operating(TopicCase):
             with self.assertRaises(urllib.error.HTTPError) as caught:
                 self.admin("DELETE", path)
             self.assertIn(b"AMQP queue", caught.exception.read())
-        self.server.ask("PUT", f"{SPACE}/witness")
-        self.server.ask("PUT", f"{SPACE}/witness/subscription/s")
-        self.send_by_pulsar("witness", [b"x"])
-        wait_until("an ordinary topic has expired", lambda: not self.exists("witness"))
+        wait_until("an ordinary topic has a backlog", self.make_witness)
+        wait_until("that topic has expired", lambda: not self.exists("witness"))
         self.restart(signal.SIGTERM)
         self.assertEqual(self.drain(), numbered(3))
 
