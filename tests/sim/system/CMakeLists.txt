@@ -9,7 +9,9 @@ gem_sim_test(system
         kafka/sharers.c ../kafka/link.c ../kafka/requests.c
         mqtt/acts.c mqtt/bugs.c mqtt/delivery_rules.c mqtt/ending.c mqtt/fleet.c mqtt/history.c mqtt/pulsar_clients.c
         mqtt/setup.c mqtt/stored_rules.c mqtt/test_mqtt.c ../mqtt/device.c ../mqtt/device_session.c
-    DEPENDS gem_broker_node gem_broker_mqtt gem_broker_fetch gem_broker_machines gem_broker_proxy
+        amqp/acts.c amqp/applications.c amqp/connection.c amqp/ending.c amqp/flows.c amqp/probes.c amqp/rules.c
+        amqp/setup.c amqp/test_amqp.c
+    DEPENDS gem_broker_node gem_broker_amqp gem_broker_mqtt gem_broker_fetch gem_broker_machines gem_broker_proxy
         gem_broker_config gem_client gem_autorecovery gem_bookie_repairer gem_ledger
         gem_bookie_node gem_meta_node gem_meta_client gem_sim gem_proto gem_runtime
     TIMEOUT 900)
@@ -17,4 +19,8 @@ if(TARGET sim_system)
     foreach(name image_of_session record_add_id record_remove_id record_deliver record_clear_will record_connect record_scan)
         target_link_options(sim_system PRIVATE -Wl,--wrap=mqtt_${name})
     endforeach()
+    foreach(name publish new compact read hold drop would_cycle)
+        target_link_options(sim_system PRIVATE -Wl,--wrap=amqp_message_${name})
+    endforeach()
+    target_link_options(sim_system PRIVATE -Wl,--wrap=proto_amqp_method_decode)
 endif()

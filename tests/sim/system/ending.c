@@ -147,7 +147,7 @@ static const char *leftover_find(void) {
     return found;
 }
 
-static void everything_delete(void) {
+void everything_delete(void) {
     for (unsigned r = 0; r < run.regions; r++) {
         for (unsigned t = 0; t < TOPICS; t++) clients_stop(r, t);
         if (uses(REPLICATION)) replication_end(r);

@@ -1,7 +1,6 @@
 // Faults. Each begins up to 20 ms after its step, so that it can hit the next one half-way, and is
 // repaired after its duration. None of them excuses the loss of a message.
 #include "tests/sim/system/clients.h"
-#include "tests/sim/system/mqtt/fleet.h"
 #include "tests/sim/system/nng_clients.h"
 
 enum {
@@ -82,13 +81,13 @@ static void metadata_heal(const struct step *step) {
     link_set(region_broker(step->region, step->number), region_metadata(step->region), false);
 }
 
-// The peer is the other broker, a bookie or MQTT's devices.
+// The peer is the other broker, a bookie or the clients of MQTT or AMQP.
 static void peer_link_set(const struct step *step, bool is_cut) {
     struct rt_sim_node *broker = region_broker(step->region, step->number);
     unsigned kind = step->number / BROKERS_MAX % 4;
     if (kind >= 2 && uses(TWO_BROKERS))
         return link_set(broker, region_broker(step->region, step->number + 1), is_cut);
-    if (kind % 2) return link_set(broker, fleet_node(), is_cut);
+    if (kind % 2) return link_set(broker, run.peer_node, is_cut);
     for (unsigned i = 0; i < region_bookie_count(step->region); i++)
         link_set(broker, region_bookie(step->region, i), is_cut);
 }
@@ -109,7 +108,8 @@ static void brokers_reset(const struct step *step) {
 
 static void connections_reset(const struct step *step) {
     clients_disconnect(step->region);
-    fleet_disconnect(step->region);
+    for (unsigned i = 0; run.peer_node && i < region_broker_count(); i++)
+        rt_sim_reset_connections(run.sim, run.peer_node, region_broker(step->region, i));
 }
 
 static void nothing_repair(const struct step *step) {
@@ -145,6 +145,7 @@ static void regions_reset(const struct step *step) {
 
 static void store_refuse(const struct step *step) {
     (void)step;
+    run.has_refusing_store = true;
     store_set(STORE_REFUSES);
 }
 
@@ -156,6 +157,7 @@ static void store_hang(const struct step *step) {
 
 static void store_hide(const struct step *step) {
     (void)step;
+    run.has_missing_objects = true;
     store_set(STORE_HIDES_OBJECTS);
 }
 
@@ -185,17 +187,17 @@ const struct act fault_rows[] = {
      .repair = store_repair},
     {"the store hangs", store_hang, WITH(OFFLOAD), .weight = 2, .repair = store_repair},
     {"objects are missing", store_hide, WITH(OFFLOAD), .weight = 2, .repair = store_repair},
-    {"cut a broker from a peer", peer_cut, WITH(MQTT), .weight = 3, .repair = peer_heal,
+    {"cut a broker from a peer", peer_cut, WITH(LINKS), .weight = 3, .repair = peer_heal,
      .is_local = true},
-    {"reset the connections between brokers", brokers_reset, WITH(MQTT) | WITH(TWO_BROKERS),
+    {"reset the connections between brokers", brokers_reset, WITH(LINKS) | WITH(TWO_BROKERS),
      .weight = 2, .repair = nothing_repair, .is_local = true},
 };
 const unsigned fault_row_count = COUNT_OF(fault_rows);
 
 const struct act *fault_draw_local(struct rt_random *random, uint64_t features) {
-    // The faults of MQTT are the last rows, and do not change what other plans draw.
+    // The faults of links are the last rows, and do not change what other plans draw.
     unsigned count = fault_row_count;
-    while (fault_rows[count - 1].needs & ~features & WITH(MQTT)) count--;
+    while (fault_rows[count - 1].needs & ~features & WITH(LINKS)) count--;
     for (;;) {
         const struct act *fault = &fault_rows[rt_random_below(random, count)];
         if (fault->is_local && !(fault->needs & ~features)) return fault;

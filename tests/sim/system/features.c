@@ -222,6 +222,8 @@ const struct feature_row feature_rows[FEATURES] = {
                           .flag = "--geminga.mqttCheckpointBytes=1024"},
     [MQTT_SMALL_CACHE] = {"a small cache of payloads", .percent = 40, .needs = WITH(MQTT),
                           .flag = "--geminga.mqttCacheBytes=1024"},
+    [AMQP] = {.name = "AMQP"},
+    [LINKS] = {.name = "faults of links"},
     [QUEUES] = {"queues", .prepare_space = queues_prepare_space},
     [QUEUES_BY_NAMESPACE] = {"settings in the namespace", .percent = 35, .needs = WITH(QUEUES)},
     [SPLIT] = {"split", .percent = 80, .needs = WITH(QUEUES)},

@@ -95,6 +95,8 @@ void plan_print(const struct plan *plan, FILE *out) {
         fprintf(out, "  %2u. %s: %s (", i + 1, region_names[region], step->act->name);
         if (step->act->repair)
             fprintf(out, "for %u ms", step->duration_ms);
+        else if (plan->features & WITH(AMQP))
+            fprintf(out, "flow %u", step->topic);
         else
             fprintf(out, "%s", plan->features & WITH(MQTT) ? "mqtt" : topic_names[step->topic]);
         fprintf(out, ", number %u)", step->number);

@@ -57,6 +57,8 @@ enum feature {
     MQTT_RULES,
     MQTT_CHECKPOINTS,
     MQTT_SMALL_CACHE,
+    AMQP,    // never drawn: one test gives it to all its seeds
+    LINKS,   // never drawn: the tests of MQTT and AMQP have it
     QUEUES,  // never drawn: one test gives it to all its seeds
     QUEUES_BY_NAMESPACE,
     SPLIT,
@@ -164,6 +166,29 @@ enum mqtt_reached {
     MQTT_REACHED_KINDS
 };
 
+// The same for the rules of AMQP.
+enum amqp_reached {
+    AMQP_REACHED_CONFIRM,
+    AMQP_REACHED_CONFIRM_IN_MOVE,
+    AMQP_REACHED_REFUSAL,
+    AMQP_REACHED_RETURN,
+    AMQP_REACHED_COMMIT,
+    AMQP_REACHED_REDELIVERY,
+    AMQP_REACHED_TASK_IN_MOVE,
+    AMQP_REACHED_ORDER,
+    AMQP_REACHED_PRIORITY,
+    AMQP_REACHED_REJECTED,
+    AMQP_REACHED_EXPIRED,
+    AMQP_REACHED_MAXLEN,
+    AMQP_REACHED_EXHAUSTED,
+    AMQP_REACHED_RETRY,
+    AMQP_REACHED_DELAY,
+    AMQP_REACHED_MEMORY,
+    AMQP_REACHED_PURGE,
+    AMQP_REACHED_TAP,
+    AMQP_REACHED_KINDS
+};
+
 // The outcome of a run. Two failures are the same if they have broken the same rule.
 struct verdict {
     char rule[48];  // empty: all rules hold
@@ -172,7 +197,7 @@ struct verdict {
     unsigned deliveries;
     unsigned direct_entries;  // that the bookies have written directly since their last start
     unsigned reached[REACHED_KINDS], kafka_reached[KAFKA_REACHED_KINDS];
-    unsigned mqtt_reached[MQTT_REACHED_KINDS];
+    unsigned mqtt_reached[MQTT_REACHED_KINDS], amqp_reached[AMQP_REACHED_KINDS];
 };
 
 // plan.c

@@ -2,6 +2,7 @@
 #include <stdarg.h>
 #include <unistd.h>
 
+#include "tests/sim/system/amqp/acts.h"
 #include "tests/sim/system/clients.h"
 #include "tests/sim/system/mqtt/acts.h"
 
@@ -19,6 +20,15 @@ void rule_broken(const char *rule, const char *format, ...) {
     snprintf(run.verdict->rule, sizeof(run.verdict->rule), "%s", rule);
     trace("BROKEN: %s: %s", rule, run.verdict->text);
     _exit(0);
+}
+
+void lack_note(struct lack *lack, const char *rule, const char *format, ...) {
+    if (lack->rule) return;
+    lack->rule = rule;
+    va_list args;
+    va_start(args, format);
+    vsnprintf(lack->text, sizeof(lack->text), format, args);
+    va_end(args);
 }
 
 void trace(const char *format, ...) {
@@ -93,6 +103,7 @@ static void system_build(void) {
     for (unsigned r = 0; r < run.regions; r++) region_create(r);
     for (unsigned r = 0; r < run.regions; r++) region_found(r);
     for (unsigned r = 0; r < run.regions; r++) space_prepare(r);
+    if (uses(AMQP)) return amqp_prepare();
     if (uses(MQTT)) return mqtt_prepare();
     for (unsigned t = 0; t < TOPICS; t++) {
         run.partitions[t] =
@@ -123,7 +134,7 @@ void run_plan(const struct run *options) {
         .seed = run.plan->seed, .log_to_stderr = run.is_tracing, .skips_file_hashes = true});
     system_build();
     for (unsigned i = 0; i < run.plan->step_count; i++) step_run(&run.plan->steps[i]);
-    (uses(MQTT) ? mqtt_ending_run : ending_run)();
+    (uses(MQTT) ? mqtt_ending_run : uses(AMQP) ? amqp_ending_run : ending_run)();
     trace("END after %llu events", (unsigned long long)rt_sim_events(run.sim));
     _exit(0);
 }

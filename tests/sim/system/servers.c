@@ -6,6 +6,7 @@
 #include "broker/node/listener_table.h"
 #include "broker/node/node.h"
 #include "tests/sim/ledger/world.h"
+#include "tests/sim/system/amqp/acts.h"
 #include "tests/sim/system/kafka/acts.h"
 #include "tests/sim/system/listener.h"
 #include "tests/sim/system/mqtt/acts.h"
@@ -78,6 +79,11 @@ void region_broker_stop(unsigned region, unsigned number) {
     rt_post(self->loop, &self->stop);
 }
 
+bool region_broker_is_serving(unsigned region, unsigned number) {
+    const struct broker *self = &regions[region].brokers[number % region_broker_count()];
+    return self->is_serving && !self->is_stopping && !self->is_over;
+}
+
 static void config_load(struct broker *self) {
     static const char *const usual[] = {"--metadataStoreSessionTimeoutMillis=6000",
                                         "--keepAliveIntervalSeconds=5",
@@ -116,6 +122,7 @@ static void config_load(struct broker *self) {
     for (unsigned i = 0; uses(OFFLOAD) && !uses(OFFLOAD_BY_POLICY) && i < COUNT_OF(store); i++)
         flags[count++] = store[i];
     for (unsigned i = 0; kafka_is_on() && i < COUNT_OF(kafka); i++) flags[count++] = kafka[i];
+    count += amqp_flags_add(self->region, flags + count);
     count += mqtt_flags_add(self->region, flags + count);
     for (unsigned f = 0; f < FEATURES; f++) {
         if (uses((enum feature)f) && feature_rows[f].flag) flags[count++] = feature_rows[f].flag;

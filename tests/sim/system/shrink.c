@@ -88,7 +88,7 @@ static bool steps_remove(struct shrinking *self, unsigned count) {
 static bool features_remove(struct shrinking *self) {
     bool has_shrunk = false;
     for (unsigned f = FEATURES; f-- > 0;) {
-        if (f == MQTT) continue;  // All steps of such a plan need it.
+        if (f == MQTT || f == AMQP) continue;  // All steps of such a plan need it.
         struct plan candidate = *self->plan;
         plan_remove_feature(&candidate, (enum feature)f);
         if (candidate.features != self->plan->features)

@@ -15,6 +15,10 @@
 #define MILLISECONDS(count) ((uint64_t)(count)*RT_NS_PER_MS)
 #define COUNT_OF(array) ((unsigned)(sizeof(array) / sizeof((array)[0])))
 
+// Declares real_NAME and wrap_NAME for a function that the linker wraps.
+#define WRAPPED(name) \
+    __typeof__(name) real_##name __asm__("__real_" #name), wrap_##name __asm__("__wrap_" #name)
+
 #define SPACE "shop/main"
 #define SPACE_PATH "/admin/v2/namespaces/" SPACE
 #define TOPIC_PATH "/admin/v2/persistent/" SPACE "/%s"
@@ -33,7 +37,8 @@ struct run {
     bool is_tracing;
     bool has_lost_server;              // for a while, by a fault or an act
     uint64_t first_drain_ns[REGIONS];  // of a bookie; 0: none has begun
-    bool has_slow_metadata, has_hanging_store;
+    bool has_slow_metadata, has_hanging_store, has_refusing_store, has_missing_objects;
+    struct rt_sim_node *peer_node;  // of MQTT's devices or AMQP's clients
     unsigned regions;
     unsigned partitions[TOPICS];  // 0: not partitioned
 };
@@ -54,6 +59,14 @@ void trace(const char *format, ...) RT_PRINTF(1, 2);  // printed with GEMINGA_TE
 // The name of a partition, or of the topic if it has none. Valid until the next call.
 const char *partition_name(unsigned topic, unsigned partition);
 unsigned partition_count(unsigned topic);  // at least 1
+
+// Something that is owed and has not happened yet.
+struct lack {
+    const char *rule;  // NULL: nothing
+    char text[400];
+};
+// Keeps the first one.
+void lack_note(struct lack *lack, const char *rule, const char *format, ...) RT_PRINTF(3, 4);
 
 // features.c
 
@@ -105,7 +118,8 @@ enum disk_job { DISKS_BACK_UP, DISKS_RESTORE, DISKS_ERASE };
 void region_disks(unsigned region, enum disk_job job);  // kills the region first
 unsigned region_broker_count(void);
 struct rt_sim_node *region_broker(unsigned region, unsigned number);
-void region_broker_stop(unsigned region, unsigned number);  // orderly; it then starts again
+void region_broker_stop(unsigned region, unsigned number);        // orderly; it then starts again
+bool region_broker_is_serving(unsigned region, unsigned number);  // and is not stopping
 struct rt_sim_node *region_metadata(unsigned region);
 struct rt_sim_node *region_bookie(unsigned region, unsigned number);  // one that is in service
 void region_bookie_retire(unsigned region, struct rt_sim_node *bookie);
@@ -130,7 +144,8 @@ void tool_found(unsigned region);
 bool tool_drain(unsigned region, const char *bookie);  // whether it is drained
 // Returns a record of SPACE, or a ledger if `with_ledgers`; NULL: there is none.
 const char *tool_find_leftover(unsigned region, bool with_ledgers);
-unsigned tool_count_records(unsigned region);  // except those of ledgers, which come and go
+// Counts the records whose paths contain `text`, except those of ledgers, which come and go.
+unsigned tool_count_records(unsigned region, const char *text);
 
 // rest.c
 
@@ -183,5 +198,6 @@ bool is_excluded(enum exclusion exclusion);
 
 // ending.c
 void ending_run(void);
+void everything_delete(void);  // the namespace, which must leave nothing behind
 
 #endif

@@ -13,8 +13,8 @@ static struct tool {
     struct rt_sim_node *node;
     unsigned region;
     void (*begin)(struct rt_machine *machine);
-    const char *bookie;
-    bool with_ledgers, only_counts, is_done;
+    const char *bookie, *counted;
+    bool with_ledgers, is_done;
     char found[400];
 } tool;
 
@@ -132,8 +132,9 @@ static void walk_next(void) {
     if (tool.is_done) return;
     process.path = process.paths[--process.path_count];
     struct rt_bytes path = rt_bytes_of(process.path);
-    process.record_count += !contains(path, "/ledgers/");
-    if (!tool.only_counts && (contains(path, SPACE) || contains(path, "shop%2Fmain")))
+    process.record_count +=
+        tool.counted && contains(path, tool.counted) && !contains(path, "/ledgers/");
+    if (!tool.counted && (contains(path, SPACE) || contains(path, "shop%2Fmain")))
         return leftover_report(RT_BYTES("", 0));
     if (tool.with_ledgers && contains(path, "/ledgers/0") && contains(path, "/L"))
         meta_record_read(process.access.records, &process.op, path, &process.arena, NULL,
@@ -156,9 +157,9 @@ const char *tool_find_leftover(unsigned region, bool with_ledgers) {
     return tool.found[0] ? tool.found : NULL;
 }
 
-unsigned tool_count_records(unsigned region) {
-    tool.only_counts = true;
+unsigned tool_count_records(unsigned region, const char *text) {
+    tool.counted = text;
     tool_find_leftover(region, false);
-    tool.only_counts = false;
+    tool.counted = NULL;
     return process.record_count;
 }

@@ -4,9 +4,6 @@
 #include "broker/listeners/mqtt/sessions/records.h"
 #include "tests/sim/system/system.h"
 
-#define WRAPPED(name) \
-    __typeof__(name) real_##name __asm__("__real_" #name), wrap_##name __asm__("__wrap_" #name)
-
 WRAPPED(mqtt_image_of_session);
 WRAPPED(mqtt_record_add_id);
 WRAPPED(mqtt_record_remove_id);

@@ -43,7 +43,7 @@ static unsigned crowd_add(unsigned first) {
         fleet_publish(LATECOMER, message, false);
         settle();
     }
-    return tool_count_records(EAST);
+    return tool_count_records(EAST, "/");
 }
 
 // The first crowd makes each shard use each partition.

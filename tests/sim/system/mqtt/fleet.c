@@ -261,7 +261,7 @@ void fleet_open(void) {
                                           .received = on_received};
     if (run.is_tracing) events.traced = on_traced;
     host.program.boot = host_boot;
-    host.node = rt_sim_node_add(run.sim, "fleet", 1, &host.program);
+    run.peer_node = host.node = rt_sim_node_add(run.sim, "fleet", 1, &host.program);
     rt_sim_start(host.node);
     flag_await(&host.is_up, SECONDS(1));
     for (enum role role = 0; role < ROLES; role++) {
@@ -278,10 +278,6 @@ void fleet_open(void) {
                                    : role == EXPIRING ? SESSION_EXPIRY_S
                                                       : PROTO_MQTT_NEVER_EXPIRES;
     }
-}
-
-struct rt_sim_node *fleet_node(void) {
-    return host.node;
 }
 
 struct device *fleet_device(enum role role) {
@@ -322,11 +318,6 @@ void fleet_return_all(void) {
         device_hold_acks(&self->device, false);
         if (self->visit || !device_is_idle(&self->device)) device_connect(&self->device);
     }
-}
-
-void fleet_disconnect(unsigned region) {
-    for (unsigned i = 0; host.node && i < region_broker_count(); i++)
-        rt_sim_reset_connections(run.sim, host.node, region_broker(region, i));
 }
 
 void fleet_find_lack(struct lack *lack) {

@@ -20,7 +20,6 @@ enum role {
 };
 
 void fleet_open(void);
-struct rt_sim_node *fleet_node(void);
 struct device *fleet_device(enum role role);
 // These connect the device unless it is connected, and return at once.
 void fleet_publish(enum role role, struct device_message message, bool deletes);
@@ -29,7 +28,6 @@ void fleet_take_over(enum role role, bool starts_clean);
 void fleet_replace(enum role role);  // by a device with another client id
 void fleet_return_all(void);
 
-void fleet_disconnect(unsigned region);  // resets the connections
 void fleet_find_lack(struct lack *lack);
 
 #endif

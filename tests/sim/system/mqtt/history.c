@@ -1,6 +1,5 @@
 #include "tests/sim/system/mqtt/history.h"
 
-#include <stdarg.h>
 #include <stdlib.h>
 
 struct history history;
@@ -49,13 +48,4 @@ bool is_state_topic(const char *topic) {
 
 void mqtt_reach(enum mqtt_reached situation) {
     run.verdict->mqtt_reached[situation]++;
-}
-
-void lack_note(struct lack *lack, const char *rule, const char *format, ...) {
-    if (lack->rule) return;
-    lack->rule = rule;
-    va_list args;
-    va_start(args, format);
-    vsnprintf(lack->text, sizeof(lack->text), format, args);
-    va_end(args);
 }

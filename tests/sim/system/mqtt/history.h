@@ -101,12 +101,4 @@ const char *publication_text(const struct publication *publication);  // valid f
 bool is_state_topic(const char *topic);
 void mqtt_reach(enum mqtt_reached situation);
 
-// Something that is owed and has not happened yet.
-struct lack {
-    const char *rule;  // NULL: nothing
-    char text[400];
-};
-// Keeps the first one.
-void lack_note(struct lack *lack, const char *rule, const char *format, ...) RT_PRINTF(3, 4);
-
 #endif

@@ -13,7 +13,7 @@ void mqtt_plan_draw(struct plan *plan, uint64_t seed) {
         GLOBAL_POLICIES, SHADOWS,    TIME_TO_LIVE,
         QUOTAS,          KEY_SHARED, NNG,
         FETCHES,         MACHINES};
-    plan_draw_features(plan, seed, WITH(MQTT) | (seed % 2 ? WITH(TWO_BROKERS) : 0));
+    plan_draw_features(plan, seed, WITH(MQTT) | WITH(LINKS) | (seed % 2 ? WITH(TWO_BROKERS) : 0));
     for (unsigned i = 0; i < COUNT_OF(of_other_clients); i++)
         plan_remove_feature(plan, of_other_clients[i]);
     if (seed % REPLICATION_ONE_IN) plan_remove_feature(plan, REPLICATION);

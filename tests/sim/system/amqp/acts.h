@@ -1,0 +1,22 @@
+// The plans, the steps and the end of a run with AMQP.
+#ifndef GEMINGA_TESTS_SIM_SYSTEM_AMQP_ACTS_H
+#define GEMINGA_TESTS_SIM_SYSTEM_AMQP_ACTS_H
+
+#include "tests/sim/system/system.h"
+
+// setup.c
+void amqp_plan_draw(struct plan *plan, uint64_t seed);
+int amqp_flags_add(unsigned region, const char **flags);  // returns their number
+void amqp_prepare(void);
+// Waits until `find` notes no lack.
+void amqp_await(void (*find)(struct lack *lack));
+void amqp_records_find_lack(struct lack *lack);  // there are more than after the preparation
+
+// acts.c
+extern const struct act amqp_act_rows[];
+extern const unsigned amqp_act_row_count;
+
+// ending.c
+void amqp_ending_run(void);
+
+#endif

@@ -1,0 +1,107 @@
+// The end of a run with AMQP: faults are repaired, workers empty the queues, and nothing is left.
+#include "tests/sim/system/amqp/acts.h"
+#include "tests/sim/system/amqp/applications.h"
+#include "tests/sim/system/amqp/probes.h"
+
+static unsigned rounds;  // varies the broker and the prefetch of new applications
+
+static struct application *application_of(const struct flow *flow, enum part part) {
+    return application_need(flow, part, (unsigned)run.plan->seed + rounds);
+}
+
+static void all_close(const struct step *step) {
+    (void)step;
+    for (unsigned i = 0; i < chronicle.application_count; i++) {
+        if (!chronicle.applications[i]->leaving_ns) application_close(chronicle.applications[i]);
+    }
+}
+
+// Workers that have seen all faults must still be served, so no new one joins them. No client
+// wakes a queue with a time to live, whose messages have to expire all the same.
+static void workers_finish(const struct step *step) {
+    (void)step;
+    for (const struct flow *flow = flows; flow < flows + FLOWS; flow++) {
+        for (enum part part = WORKER; part <= SECOND_WORKER; part++) {
+            struct application *worker = application_find(flow, part);
+            if (worker) worker_finish_all(worker);
+            if (worker && worker->is_cancelling) application_close(worker);
+        }
+        if (!flow->ttl_ms && !application_find(flow, OTHER_WORKER))
+            worker_finish_all(application_of(flow, WORKER));
+        if (flow_is_consumed(flow, SECOND)) worker_finish_all(application_of(flow, SECOND_WORKER));
+    }
+}
+
+static void deliveries_find_lack(struct lack *lack) {
+    rounds++;
+    applications_run(workers_finish, NULL);
+    applications_find_lack(lack);
+    rules_find_lack(lack);
+}
+
+static void queues_count(const struct step *step) {
+    struct application *counter = application_of(&flows[step->topic], OPERATING);
+    counter->counted = 0;
+    flow_declare(counter->flow, &counter->connection);
+}
+
+// Each flow is asked on one connection. Returns NULL if that has ended without the answers.
+static const struct application *flow_ask(unsigned flow, void (*ask)(const struct step *step),
+                                          struct lack *lack) {
+    applications_run(ask, &(struct step){.topic = flow});
+    amqp_await(applications_find_lack);
+    const struct application *asker = application_find(&flows[flow], OPERATING);
+    if (!asker)
+        lack_note(lack, "clients get answers", "the operator of %s is disconnected",
+                  flows[flow].queues[FIRST]);
+    return asker;
+}
+
+static void counts_find_lack(struct lack *lack) {
+    deliveries_find_lack(lack);
+    for (unsigned f = 0; f < FLOWS; f++) {
+        const struct application *counter = flow_ask(f, queues_count, lack);
+        if (counter && counter->counted)
+            lack_note(lack, "queues become empty", "the flow %s keeps %u messages",
+                      flows[f].queues[FIRST], counter->counted);
+    }
+}
+
+static void memory_queue_delete(const struct step *step) {
+    const struct flow *flow = &flows[step->topic];
+    connection_request(&application_of(flow, OPERATING)->connection,
+                       METHOD(QUEUE_DELETE, .queue = rt_bytes_of(flow->queues[FIRST])));
+}
+
+static void leftovers_find_lack(struct lack *lack) {
+    for (unsigned f = 0; f < FLOWS; f++) {
+        if (flows[f].is_in_memory) flow_ask(f, memory_queue_delete, lack);
+    }
+    amqp_records_find_lack(lack);
+}
+
+static void references_find_lack(struct lack *lack) {
+    if (probes_count_references())
+        lack_note(lack, "no message stays in memory", "%lld references",
+                  (long long)probes_count_references());
+}
+
+static void all_leave(void) {
+    applications_run(all_close, NULL);
+    amqp_await(applications_find_lack);
+}
+
+void amqp_ending_run(void) {
+    trace("ENDING");
+    faults_repair_all();
+    if (chronicle.has_quota) rest_insist(EAST, "DELETE", NULL, SPACE_PATH "/backlogQuota");
+    amqp_await(applications_find_lack);
+    if (run.plan->seed / 2 % 2) all_leave();
+    amqp_await(deliveries_find_lack);
+    amqp_await(counts_find_lack);
+    all_leave();
+    amqp_await(leftovers_find_lack);
+    all_leave();
+    everything_delete();
+    if (!run.has_lost_server) amqp_await(references_find_lack);
+}
