@@ -3,7 +3,7 @@
     ./bench amqp [--quick] [--only traffic,replies,backlog] [--data DIRECTORY]
 
 Each server is one node with its defaults, and one runs at a time. `geminga perf amqp` drives both with persistent
-messages of 1 KiB of random bytes, confirms, and one acknowledgement for each message. Figures are medians of the rounds.
+messages of 1 KiB of random bytes, confirms, and one acknowledgement for each message. Figures are medians of rounds.
 
 traffic   4 publishers and 4 consumers on one quorum queue. The rate is that of the deliveries.
 replies   One client, and 16, declare an exclusive queue, bind it, consume, send it a message and delete it.

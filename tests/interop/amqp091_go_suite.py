@@ -23,7 +23,7 @@ from tests.interop.support.servers import WORK
 
 PACKAGE, VERSION = "github.com/rabbitmq/amqp091-go", "v1.17.0"
 AMQP_PORT, MANAGEMENT_PORT = 5672, 15672
-CONFIG = ["amqpProduct=RabbitMQ"]  # with another name, three tests check nothing and leak their connection
+CONFIG = ["geminga.amqpProduct=RabbitMQ"]  # otherwise three tests check nothing and leak their connection
 LOGS = WORK / "amqp091-go-logs"
 TEST = re.compile(r"^func (Test\w+)\(\w+ \*testing\.T\)", re.MULTILINE)
 
