@@ -157,7 +157,7 @@ class StoredQueues(QueueCase):
         self.assertEqual(dead.receive().body, b"a")
 
     def test_publishes_do_not_keep_a_queue_from_expiring(self):
-        self.declare({"x-expires": 100})
+        self.declare({"x-expires": 500})
         wait_until("a return", lambda: self.publish("a", mandatory=True) or self.main.inbox)
         self.assertEqual(self.main.expect().name, "basic.return")
 
