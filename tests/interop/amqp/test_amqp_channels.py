@@ -96,6 +96,11 @@ class ChannelsTest(AmqpCase):
         with self.refused(530, "channel_max"):
             client.channel(1)
 
+    def test_the_socket_outlasts_close_ok(self):
+        client = self.connect()
+        for _ in range(2):
+            self.assertEqual(client.control.call("connection.close").name, "connection.close-ok")
+
     def test_closes_may_cross(self):
         channel = self.channel()
         channel.connection.send(method_frame(1, "tx.commit") + method_frame(1, "channel.close"))

@@ -62,11 +62,13 @@ void amqp_conn_log(struct amqp_conn *conn, const char *event, const char *reason
 }
 
 void amqp_conn_hang_up(struct amqp_conn *conn, const char *reason) {
+    // After an orderly close the client closes the socket. Go's client reports an error otherwise.
+    bool lingers = conn->state == AMQP_CONN_FINISHING && !conn->sessions->is_draining;
     if (reason) amqp_conn_log(conn, "closed a connection", reason);
     if (conn->owes_close_ok)
         amqp_output_method(conn, 0, AMQP_METHOD(PROTO_AMQP_CONNECTION_CLOSE_OK));
     conn->owes_close_ok = false;
-    if (conn->has_socket) rt_conn_finish(&conn->stream);
+    if (conn->has_socket && !lingers) rt_conn_finish(&conn->stream);
     amqp_conn_become(conn, AMQP_CONN_CLOSING, CLOSE_MS);
 }
 

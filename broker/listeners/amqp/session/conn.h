@@ -20,7 +20,7 @@ void amqp_conn_log(struct amqp_conn *conn, const char *event, const char *reason
 void amqp_conn_refuse(struct amqp_conn *conn, uint32_t cause, const struct proto_amqp_error *error);
 void amqp_conn_fail(struct amqp_conn *conn, uint32_t cause, enum proto_amqp_code code,
                     const char *format, ...) RT_PRINTF(4, 5);
-// Closes the socket after its output, without a further method. `reason` is for the log, or NULL.
+// Ends the connection with no method but a close-ok that it owes. `reason` is for the log, or NULL.
 void amqp_conn_hang_up(struct amqp_conn *conn, const char *reason);
 // Ends AMQP_CONN_FINISHING with close-ok, or with 320 if the client has not asked for the end.
 void amqp_conn_conclude(struct amqp_conn *conn);
