@@ -50,6 +50,12 @@ class Pika(AmqpCase):
         self.assertRaisesRegex(pika.exceptions.ChannelClosedByBroker, "404.*no exchange", channel.basic_publish,
                                self.exchange, "", b"")
 
+    def test_a_declare_with_another_delivery_limit_is_refused(self):
+        channel, quorum = self.open(), {"x-queue-type": "quorum"}
+        channel.queue_declare(self.exchange, durable=True, arguments=quorum | {"x-delivery-limit": 1})
+        with self.assertRaisesRegex(pika.exceptions.ChannelClosedByBroker, "inequivalent arg 'x-delivery-limit'"):
+            channel.queue_declare(self.exchange, durable=True, arguments=quorum | {"x-delivery-limit": 2})
+
     def test_a_second_worker_gets_the_task_that_the_first_has_left(self):
         first, second = self.open(), self.open()
         first.basic_qos(prefetch_count=1)
