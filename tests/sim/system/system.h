@@ -37,6 +37,7 @@ struct run {
     bool is_tracing;
     bool has_lost_server;              // for a while, by a fault or an act
     uint64_t first_drain_ns[REGIONS];  // of a bookie; 0: none has begun
+    bool has_amqp_quota;               // it may refuse publishes, but evicts none
     bool has_slow_metadata, has_hanging_store, has_refusing_store, has_missing_objects;
     struct rt_sim_node *peer_node;  // of MQTT's devices or AMQP's clients
     unsigned regions;
@@ -192,6 +193,9 @@ enum exclusion {
     // A namespace that is being deleted has no owners, so two brokers may both write its
     // system topics. A ledger of these, or a record of their schemas, may stay behind.
     LEFTOVERS_OF_TWO_OWNERS,
+    // An AMQP queue does not store that a message is dead. If the dead letter still waits for a
+    // target that refuses it, the next owner delivers the message again.
+    WAITING_LETTERS_REVIVE,
     EXCLUSIONS
 };
 bool is_excluded(enum exclusion exclusion);

@@ -155,7 +155,7 @@ static void ttl_set(const struct step *step) {
 
 static void quota_set(const struct step *step) {
     (void)step;
-    chronicle.has_quota = true;
+    run.has_amqp_quota = true;
     rest(EAST, "POST", "{\"limitSize\":1500,\"policy\":\"consumer_backlog_eviction\"}",
          SPACE_PATH "/backlogQuota");
 }

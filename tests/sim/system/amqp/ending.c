@@ -94,7 +94,7 @@ static void all_leave(void) {
 void amqp_ending_run(void) {
     trace("ENDING");
     faults_repair_all();
-    if (chronicle.has_quota) rest_insist(EAST, "DELETE", NULL, SPACE_PATH "/backlogQuota");
+    if (run.has_amqp_quota) rest_insist(EAST, "DELETE", NULL, SPACE_PATH "/backlogQuota");
     amqp_await(applications_find_lack);
     if (run.plan->seed / 2 % 2) all_leave();
     amqp_await(deliveries_find_lack);

@@ -3,6 +3,8 @@
 #include "proto/amqp/tables.h"
 
 enum {
+    // A move does not make a message expire for a consumer that had room for it.
+    MOVE_ALLOWANCE_MS = 2000,
     STORED_S = 5,     // an acknowledgement is stored within this time, also during a move
     TRAVEL_MS = 100,  // from a queue to its client, or back
     CLOCK_MS = 101    // the simulated clocks of two brokers differ by less
@@ -68,6 +70,13 @@ static bool is_letter(const struct task *task, enum stage stage) {
     return stage == SECOND && task->publisher->flow->second >= LETTERS;
 }
 
+static bool may_have_revived(const struct task *task) {
+    const struct flow *flow = task->publisher->flow;
+    const bool may_be_dead = task->courses[FIRST].was_rejected || flow->length_max;
+    return flow->second >= LETTERS && may_be_dead && !is_calm(task->sent_ns) &&
+           is_excluded(WAITING_LETTERS_REVIVE);
+}
+
 // After a fault, a publish or a dead letter that was under way may be stored twice.
 static bool is_stored_once(const struct task *task, enum stage stage) {
     if (is_letter(task, stage) || !task->answered_ns) return is_faultless(task->sent_ns);
@@ -98,7 +107,7 @@ void rules_check_answer(struct task *task, bool is_refused) {
     task->answered_ns = now_ns();
     task->was_refused = is_refused;
     if (is_refused) {
-        task_check(publisher->flow->refuses || may_wait_for_store() || chronicle.has_quota ||
+        task_check(publisher->flow->refuses || may_wait_for_store() || run.has_amqp_quota ||
                        !is_faultless(task->sent_ns) || has_lost_broker(publisher) ||
                        may_have_lost_queue(publisher),
                    "nothing is refused without a reason", task, FIRST);
@@ -132,7 +141,7 @@ void rules_check_count(const struct application *application,
 void rules_check_end(const struct application *application, const char *why) {
     const struct connection *connection = &application->connection;
     if (may_have_lost_queue(application)) return;
-    if (chronicle.has_quota && application->part == TRANSACTING &&
+    if (run.has_amqp_quota && application->part == TRANSACTING &&
         connection->channel_code == PROTO_AMQP_PRECONDITION_FAILED)
         return;
     if (may_wait_for_store() && connection_open_request(connection) && !connection->channel_code)
@@ -173,7 +182,8 @@ static void repetition_check(const struct task *task, enum stage stage, bool is_
                "a repeated message has redelivered", task, stage);
     if (!is_stored_once(task, stage)) return;
     task_check(!is_running(course), "a running task gets no second worker", task, stage);
-    task_check(!is_settled(course), "acknowledgements last", task, stage);
+    task_check(!is_settled(course) || (!course->was_acked && may_have_revived(task)),
+               "acknowledgements last", task, stage);
     task_check(!limit || course->deliveries <= limit || !is_calm(course->first_ns),
                "the delivery limit holds", task, stage);
 }
@@ -185,6 +195,7 @@ static void order_check(const struct application *worker, const struct task *tas
         task->was_refused)
         return;
     if (run.has_missing_objects) return;  // a subscription goes on, and reads these entries later
+    if (may_have_revived(task)) return;
     const bool was_waiting = task->answered_ns && task->answered_ns < worker->began_ns;
     EACH_TASK (other) {
         const struct course *course = &other->courses[stage];
@@ -213,7 +224,8 @@ static unsigned lifetime_ms(const struct task *task) {
 }
 
 static void times_check(const struct task *task) {
-    const uint64_t deadline_ns = task->answered_ns + MILLISECONDS(lifetime_ms(task));
+    const unsigned allowance_ms = is_calm(task->sent_ns) ? 0 : MOVE_ALLOWANCE_MS;
+    const uint64_t deadline_ns = task->answered_ns + MILLISECONDS(lifetime_ms(task) + allowance_ms);
     task_check(has_waited(task, task->delay_ms), "a delayed message waits", task, FIRST);
     if (task->delay_ms) amqp_reach(AMQP_REACHED_DELAY);
     if (lifetime_ms(task) && task->answered_ns && is_faultless(task->sent_ns) &&
@@ -277,7 +289,7 @@ static void origin_check(const struct application *worker, const struct task *ta
                "messages follow the bindings", task, stage);
     task_check(!task->was_rolled_back, "a rollback stores nothing", task, stage);
     // A quota may refuse a message in one queue while another one stores it.
-    task_check(!task->was_refused || chronicle.has_quota || may_wait_for_store() ||
+    task_check(!task->was_refused || run.has_amqp_quota || may_wait_for_store() ||
                    !is_faultless(task->sent_ns) || has_lost_broker(task->publisher) ||
                    may_have_lost_queue(task->publisher),
                "a refused message is not stored", task, stage);
@@ -333,7 +345,7 @@ static bool is_promised(const struct task *task) {
     const struct application *publisher = task->publisher;
     if (task->is_unbound || task->was_refused) return false;
     if (publisher->part != UNCONFIRMED) return task->answered_ns;
-    return publisher->closed_ns && !publisher->flow->refuses && !chronicle.has_quota &&
+    return publisher->closed_ns && !publisher->flow->refuses && !run.has_amqp_quota &&
            region_was_faultless(EAST, task->sent_ns, publisher->closed_ns);
 }
 

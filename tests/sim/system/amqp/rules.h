@@ -71,7 +71,6 @@ extern struct chronicle {
     struct application *applications[APPLICATIONS_MAX];
     unsigned task_count, application_count;
     uint64_t restarted_ns[BROKERS_MAX];  // the end of the last orderly restart
-    bool has_quota;                      // it may refuse publishes, but evicts none
 } chronicle;
 
 #define EACH_TASK(t) \
