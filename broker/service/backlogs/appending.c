@@ -157,7 +157,8 @@ static void append_submit(struct broker_backlog *self, struct append *append) {
         return append_end(self, append, RT_EREFUSED);
     enum backlog_verdict verdict = repeat_judge(appends, head, facts.sequence);
     if (verdict == BACKLOG_STORED) return append_end(self, append, RT_OK);
-    if (verdict == BACKLOG_UNKNOWN) copy_mark(self, &head->entry, &facts);
+    if (verdict == BACKLOG_UNKNOWN || head->attempt == BROKER_BACKLOG_COPY)
+        copy_mark(self, &head->entry, &facts);
     facts.is_intact = true;
     head->payload_size = facts.parts.payload.size;
     head->deliver_at_ms = facts.deliver_at_ms;

@@ -99,14 +99,19 @@ static void head_release_run(struct rt_flush *flush) {
 
 // CALLS OF THE QUEUE
 
+static enum broker_backlog_attempt attempt_of(const struct amqp_publish_origin *origin) {
+    if (origin->is_copy) return BROKER_BACKLOG_COPY;
+    return origin->is_repeat ? BROKER_BACKLOG_REPEAT : BROKER_BACKLOG_FIRST;
+}
+
 static void topic_append(struct amqp_backlog *backlog, const struct amqp_message *message,
                          const struct amqp_publish_origin *origin) {
     const struct topic_backlog *self = self_of(backlog);
-    const struct amqp_append append = {
-        .publisher = origin->publisher,
-        .sequence = origin->sequence,
-        .attempt = origin->is_repeat ? BROKER_BACKLOG_REPEAT : BROKER_BACKLOG_FIRST,
-        .tag = self->outlet ? amqp_outlet_add(self->outlet, message) : NULL};
+    const struct amqp_append append = {.publisher = origin->publisher,
+                                       .sequence = origin->sequence,
+                                       .attempt = attempt_of(origin),
+                                       .tag = self->outlet ? amqp_outlet_add(self->outlet, message)
+                                                           : NULL};
     amqp_store_append(&self->store, message, &append);
 }
 
