@@ -157,6 +157,7 @@ static void append_submit(struct broker_backlog *self, struct append *append) {
         return append_end(self, append, RT_EREFUSED);
     enum backlog_verdict verdict = repeat_judge(appends, head, facts.sequence);
     if (verdict == BACKLOG_STORED) return append_end(self, append, RT_OK);
+    if (head->attempt == BROKER_BACKLOG_PROBE) return append_end(self, append, RT_EREFUSED);
     if (verdict == BACKLOG_UNKNOWN || head->attempt == BROKER_BACKLOG_COPY)
         copy_mark(self, &head->entry, &facts);
     facts.is_intact = true;

@@ -79,6 +79,7 @@ enum broker_backlog_attempt {
     // The entry is dropped if it is stored already, and marked as a copy if that is not known.
     BROKER_BACKLOG_REPEAT,
     BROKER_BACKLOG_COPY,   // the same, but always marked: another publisher may have stored it
+    BROKER_BACKLOG_PROBE,  // it succeeds if it is known to be stored, and is refused otherwise
     BROKER_BACKLOG_UNSURE  // it is dropped if an earlier owner is known to have stored it
 };
 

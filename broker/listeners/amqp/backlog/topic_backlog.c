@@ -100,6 +100,7 @@ static void head_release_run(struct rt_flush *flush) {
 // CALLS OF THE QUEUE
 
 static enum broker_backlog_attempt attempt_of(const struct amqp_publish_origin *origin) {
+    if (origin->is_probe) return BROKER_BACKLOG_PROBE;
     if (origin->is_copy) return BROKER_BACKLOG_COPY;
     return origin->is_repeat ? BROKER_BACKLOG_REPEAT : BROKER_BACKLOG_FIRST;
 }

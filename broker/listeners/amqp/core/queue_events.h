@@ -31,6 +31,7 @@ struct amqp_publish_origin {
     uint64_t sequence;   // rises with each new publish
     bool is_repeat;      // it was sent before and may be stored
     bool is_copy;        // another publisher may have stored it, so it is marked as redelivered
+    bool is_probe;       // set by a full queue: the repeat is refused unless it is stored already
 };
 
 // REQUESTS. Kinds with a star get one ANSWER, unless their `serial` is 0 or ENDED comes first.

@@ -7,7 +7,7 @@
 struct publish {
     struct rt_list link;
     struct amqp_asker asker;
-    const struct amqp_message *message;  // held while the publish is undecided
+    const struct amqp_message *message;  // held while the publish is undecided, or a probe
     struct amqp_publish_origin origin;
     size_t size;
     bool is_appending;
@@ -55,10 +55,27 @@ static enum amqp_queue_result publish_refuse(struct amqp_queue *queue,
     return is_passed_on && message->deaths.size ? AMQP_QUEUE_OK : AMQP_QUEUE_REFUSED;
 }
 
+static bool is_probing(const struct amqp_queue *queue) {
+    assert(queue->publishes.appending);
+    return rt_container_of(queue->publishes.unanswered.prev, struct publish, link)->origin.is_probe;
+}
+
+// A repeat may be one of the messages that fill the queue, which only a topic can tell.
+static bool needs_probe(const struct amqp_queue *queue, const struct publish *publish) {
+    return publish->origin.is_repeat && queue->definition->topic.size;
+}
+
 // Returns false if the publish has to wait.
 static bool publish_decide(struct amqp_queue *queue, struct publish *publish) {
     enum verdict verdict = verdict_of(queue, publish->size);
     if (verdict == VERDICT_WAIT) return false;
+    if (verdict == VERDICT_REFUSE && needs_probe(queue, publish)) {
+        // Repeats under way may count twice. Probes show that the queue is full without them.
+        if (queue->publishes.appending && !is_probing(queue)) return false;
+        publish->origin.is_probe = true;
+        amqp_message_hold(publish->message);
+        verdict = VERDICT_APPEND;
+    }
     rt_list_remove(&publish->link);
     rt_list_push_back(&queue->publishes.unanswered, &publish->link);
     if (verdict == VERDICT_REFUSE) {
@@ -105,6 +122,11 @@ void amqp_queue_on_appended(void *context, rt_err err) {
     queue->publishes.appending--;
     queue->publishes.appending_bytes -= publish->size;
     if (err) publish->result = err == RT_EREFUSED ? AMQP_QUEUE_REFUSED : AMQP_QUEUE_FAILED;
+    if (publish->origin.is_probe) {
+        if (err == RT_EREFUSED && queue->state == AMQP_STATE_OPEN)
+            publish->result = publish_refuse(queue, publish->message);
+        amqp_message_drop(publish->message);
+    }
     if (publish->result == AMQP_QUEUE_FAILED) amqp_queue_end(queue, AMQP_QUEUE_MOVED);
     answers_send(queue);
     amqp_queue_wake(queue);

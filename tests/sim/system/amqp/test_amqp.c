@@ -33,6 +33,7 @@ Test(sim_system, amqp_keeps_its_rules_where_features_meet, .timeout = 100000,
     static const uint64_t known[] = {
         664,   // a queue moves while the messages that its limit has dropped are under way
         1687,  // a broker dies between a dead letter and the acknowledgement of its original
+        4150,  // publishes are repeated at a queue that they have filled
     };
     struct test_seeds seeds = test_seeds_begin(SEEDS, known, COUNT_OF(known));
     for (uint64_t seed = 0; test_seeds_next(&seeds, &seed);) {
