@@ -42,6 +42,7 @@ static bool (*const rows[EXCLUSIONS])(void) = {
     [LOAD_WAITS_FOR_THE_STORE] = has_lost_a_server_and_the_store,
     [LEFTOVERS_OF_TWO_OWNERS] = has_two_brokers,
     [WAITING_LETTERS_REVIVE] = has_amqp_quota,
+    [HANDOVERS_END_WITH_THEIR_BROKER] = has_lost_a_server,
 };
 
 bool is_excluded(enum exclusion exclusion) {

@@ -196,6 +196,9 @@ enum exclusion {
     // An AMQP queue does not store that a message is dead. If the dead letter still waits for a
     // target that refuses it, the next owner delivers the message again.
     WAITING_LETTERS_REVIVE,
+    // The former owner of an AMQP queue hands over the dead letters that are under way. If it stops
+    // meanwhile, the next owner has their originals again, and marks the copies as redelivered.
+    HANDOVERS_END_WITH_THEIR_BROKER,
     EXCLUSIONS
 };
 bool is_excluded(enum exclusion exclusion);

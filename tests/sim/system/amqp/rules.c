@@ -57,28 +57,39 @@ static bool has_lost_broker(const struct application *application) {
            !application->closed_ns;
 }
 
+static bool has_restarted(uint64_t since_ns) {
+    for (unsigned i = 0; i < BROKERS_MAX; i++) {
+        if (chronicle.restarted_ns[i] >= since_ns) return true;
+    }
+    return false;
+}
+
 // Each application declares a queue in memory when it connects.
 static bool may_have_lost_queue(const struct application *application) {
     if (!application->flow->is_in_memory) return false;
-    for (unsigned i = 0; i < BROKERS_MAX; i++) {
-        if (chronicle.restarted_ns[i] >= application->began_ns) return true;
-    }
-    return !is_faultless(application->began_ns);
+    return has_restarted(application->began_ns) || !is_faultless(application->began_ns);
 }
 
 static bool is_letter(const struct task *task, enum stage stage) {
     return stage == SECOND && task->publisher->flow->second >= LETTERS;
 }
 
+static bool may_have_lost_handover(const struct task *task) {
+    return has_restarted(task->sent_ns) && is_excluded(HANDOVERS_END_WITH_THEIR_BROKER);
+}
+
 static bool may_have_revived(const struct task *task) {
     const struct flow *flow = task->publisher->flow;
     const bool may_be_dead = task->courses[FIRST].was_rejected || flow->length_max;
     return flow->second >= LETTERS && may_be_dead && !is_calm(task->sent_ns) &&
-           is_excluded(WAITING_LETTERS_REVIVE);
+           (is_excluded(WAITING_LETTERS_REVIVE) || may_have_lost_handover(task));
 }
 
-// After a fault, a publish or a dead letter that was under way may be stored twice.
+// After a fault, a publish or a dead letter that was under way may be stored twice. A new owner
+// recognises repeats by reading the log, for which it may need the object store.
 static bool is_stored_once(const struct task *task, enum stage stage) {
+    if (may_wait_for_store() && !is_calm(task->sent_ns)) return false;
+    if (is_letter(task, stage) && may_have_lost_handover(task)) return false;
     if (is_letter(task, stage) || !task->answered_ns) return is_faultless(task->sent_ns);
     return region_was_faultless(EAST, task->sent_ns, task->answered_ns);
 }
@@ -253,7 +264,7 @@ static void letter_check(const struct task *task, struct rt_bytes reason) {
     task_check(i < COUNT_OF(reasons) && reasons[i].applies, "a dead letter has its reason", task,
                SECOND);
     amqp_reach(reasons[i].situation);
-    if (is_stored_once(task, FIRST) && !before->was_rejected)
+    if (is_stored_once(task, FIRST) && !before->was_rejected && !may_have_revived(task))
         task_check(!is_running(before) && !is_settled(before),
                    "a running or finished task does not die", task, SECOND);
 }
