@@ -47,22 +47,28 @@ struct amqp_queue_consumer *amqp_claim_consumer(struct amqp_attachment *attachme
     rt_list_push_back(&attachment->consumers, &consumer->link);
     consumer->terms.credit = (struct amqp_credit){0};
     consumer->open_gets = 0;
+    consumer->lost_count = 0;
     rt_list_splice(&consumer->unclaimed, &consumer->held);
     if (attachment->has_claimed) amqp_queue_consumer_release_unclaimed(consumer);
     return consumer;
 }
 
-void amqp_claim_message(struct amqp_queue_consumer *consumer, struct amqp_message_id id) {
+static bool claim_grant(struct amqp_queue_consumer *consumer, struct amqp_message_id id) {
     struct amqp_queue *queue = consumer->attachment->queue;
     struct amqp_taken *taken = amqp_taken_find(queue, id);
     if (!taken && !queue->is_purging) taken = amqp_taken_claim(queue, id);
-    if (!taken) return;
+    if (!taken) return false;
     if (taken->place == AMQP_PLACE_DEAD) {  // A repeated rejection may precede the handover.
-        if (!queue->grace.end_ns) return;
+        if (!queue->grace.end_ns) return false;
         queue->taken.ended_total++;
     }
-    if (taken->place == AMQP_PLACE_HELD && taken->holder != consumer) return;
+    if (taken->place == AMQP_PLACE_HELD && taken->holder != consumer) return false;
     amqp_queue_consumer_hold(consumer, taken);
+    return true;
+}
+
+void amqp_claim_message(struct amqp_queue_consumer *consumer, struct amqp_message_id id) {
+    if (!claim_grant(consumer, id)) consumer->lost_count++;
 }
 
 void amqp_claims_finish(struct amqp_attachment *attachment) {

@@ -53,7 +53,8 @@ static bool consumer_has_room(const struct amqp_queue *queue,
     if (consumer->role != AMQP_ROLE_SUBSCRIBER || !consumer->attachment->on_event) return false;
     if (terms->is_claim && !consumer->attachment->has_claimed) return false;
     if (terms->credit.messages <= 0 || terms->credit.bytes <= 0) return false;
-    if (terms->prefetch && consumer->held_count >= terms->prefetch) return false;
+    if (terms->prefetch && consumer->held_count + consumer->lost_count >= terms->prefetch)
+        return false;
     if (!queue->terms->has_single_active_consumer) return true;
     return consumer == queue->consumers.sole && !consumer_is_outranked(queue, consumer);
 }
@@ -229,6 +230,8 @@ void amqp_queue_consumer_settle(struct amqp_queue_consumer *consumer, struct amq
     struct amqp_taken *taken = amqp_taken_find(consumer->attachment->queue, id);
     if (taken && taken->place == AMQP_PLACE_HELD && taken->holder == consumer)
         held_settle(taken, outcome);
+    else if (consumer->lost_count)
+        consumer->lost_count--;
 }
 
 // The link has lost either the delivery or the requeue of such a message.

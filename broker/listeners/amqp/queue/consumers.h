@@ -23,6 +23,8 @@ struct amqp_queue_consumer {
     struct rt_list held;       // in the order of delivery
     struct rt_list unclaimed;  // held since an earlier attachment
     uint64_t held_count;       // of both lists
+    // Messages that it has claimed too late. They use its prefetch until the client settles them.
+    uint64_t lost_count;
     uint32_t open_gets;
 
     struct amqp_heap_node node;
