@@ -137,13 +137,19 @@ void rules_check_return(struct task *task) {
     amqp_reach(AMQP_REACHED_RETURN);
 }
 
+// A new owner drops no message while it waits for the claims of workers.
+static bool may_await_claims(void) {
+    const uint64_t wait_ns = MILLISECONDS(MOVE_ALLOWANCE_MS);
+    return !is_calm(now_ns() > wait_ns ? now_ns() - wait_ns : 0);
+}
+
 // Requeued messages may exceed the limit of a queue that refuses publishes.
 void rules_check_count(const struct application *application,
                        const struct proto_amqp_method *reply) {
     const struct flow *flow = application->flow;
     if (!flow->length_max || !rt_bytes_equal(reply->queue, rt_bytes_of(flow->queues[FIRST])))
         return;
-    if (flow->refuses ? !is_sole_worker(application, 0) : !is_calm(now_ns())) return;
+    if (flow->refuses ? !is_sole_worker(application, 0) : may_await_claims()) return;
     if (reply->message_count > flow->length_max)
         rule_broken("a queue keeps its length", "%s has %u messages", flow->queues[FIRST],
                     reply->message_count);
