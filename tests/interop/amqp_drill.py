@@ -6,8 +6,8 @@ Publishers send to a topic exchange, and never send a message twice. Workers con
 for a while. Two more queues keep their backlog until the end, as does the target of a queue whose messages expire.
 
 Each confirmed message must come out of each queue that its bindings named, from a backlog in its publisher's order.
-A repeated message must have `redelivered`, unless it is a dead letter. While there are only unloads, no message may be
-repeated or refused, and no client may be disconnected.
+A repeated message must have `redelivered`. While there are only unloads, no message but a dead letter may be repeated,
+none may be refused, and no client may be disconnected.
 """
 
 import argparse
@@ -218,10 +218,8 @@ class Drill:
         self.complain(queue, "lost", self.wait_for_messages(queue, owed))
         self.complain(queue, "misrouted", [body for body in self.received[queue] if not body.startswith(prefix)])
         print(f"{queue}: {len(owed)} owed, {len(self.repeated(queue))} repeated", flush=True)
-        if queue == "dead":
-            return
         self.complain(queue, "repeated without a mark", self.repeated(queue, counts_marked=False))
-        if queue in KEPT:
+        if queue in KEPT and queue != "dead":
             self.complain(queue, "copied by unloads", self.repeated(queue) & self.undisturbed)
             self.complain(queue, "out of order", list(self.overtaken(queue, owed)))
 
