@@ -1,0 +1,263 @@
+"""RabbitMQ's management API, the import of definitions, `geminga admin amqp` and the metrics of queues."""
+
+import base64
+import contextlib
+import http.client
+import json
+import signal
+import ssl
+import tempfile
+import unittest
+from pathlib import Path
+from urllib.parse import quote
+
+from tests.interop.support.amqp_servers import AmqpBrokers, AmqpCase, AmqpStandalone
+from tests.interop.support.amqp_wire import Closed
+from tests.interop.support.certificates import Certificates
+from tests.interop.support.mqtt_admin import GUARDED, Operator, login
+from tests.interop.support.servers import START_TIMEOUT_S, free_ports, wait_until
+
+DEFINITIONS = Path(__file__).with_name("definitions.json")
+DURABLE = {"durable": True}
+PEEK = {"count": 9, "ackmode": "ack_requeue_true", "encoding": "auto"}
+
+
+def message(key, payload="x", **properties):
+    return {"routing_key": key, "payload": payload, "payload_encoding": "string", "properties": properties}
+
+
+def names(rows):
+    return [row["name"] for row in rows]
+
+
+class Api:
+    def __init__(self, port, password="guest", tls=None):
+        self.port, self.tls = port, tls
+        self.headers = {"Authorization": "Basic " + base64.b64encode(f"guest:{password}".encode()).decode()}
+
+    def __call__(self, status, method, path, body=None, headers=()):
+        """Asserts the status, and returns the decoded answer."""
+        if self.tls:
+            connection = http.client.HTTPSConnection("localhost", self.port, timeout=START_TIMEOUT_S, context=self.tls)
+        else:
+            connection = http.client.HTTPConnection("127.0.0.1", self.port, timeout=START_TIMEOUT_S)
+        with contextlib.closing(connection):
+            text = json.dumps(body) if isinstance(body, dict) else body
+            connection.request(method, f"/api/{path}", text, self.headers | dict(headers))
+            answer = connection.getresponse()
+            text = answer.read()
+        assert answer.status == status, f"{method} {path}: {answer.status} {text!r}"
+        return json.loads(text or "null")
+
+    def get(self, path):
+        return self(200, "GET", path)
+
+
+class Management(AmqpCase):
+    @classmethod
+    def setUpClass(cls):
+        cls.server = cls.enterClassContext(
+            AmqpStandalone(["geminga.amqpStatisticsIntervalMs=200"], flags=["--loops=2"], management=True))
+        cls.api = Api(cls.server.management_port)
+
+    def test_a_queue_is_declared_counted_purged_and_deleted(self):
+        name = self.queue + " /ä%+"
+        path = f"queues/%2F/{quote(name, safe='')}"
+        self.api(201, "PUT", path, DURABLE)
+        self.api(204, "PUT", path, {"durable": "true", "arguments": []})
+        self.assertIn("inequivalent arg 'durable'", self.api(400, "PUT", path, {})["reason"])
+        for _ in range(3):
+            self.api(200, "POST", "exchanges/%2F//publish", message(name))
+        channel = self.channel()
+        channel.qos(1)
+        tag = channel.consume(name)
+        channel.receive()
+        queue = self.api.get(path)
+        self.assertEqual([queue[key] for key in ("messages", "messages_ready", "messages_unacknowledged", "consumers")],
+                         [3, 2, 1, 1])
+        self.assertEqual(queue["consumer_details"][0]["consumer_tag"], tag)
+        self.assertIn(name, names(self.api.get("queues//")))
+        self.assertIn("not empty", self.api(400, "DELETE", f"{path}?if-empty=true")["reason"])
+        self.api(204, "DELETE", f"{path}/contents")
+        self.assertEqual(self.api.get(f"{path}?columns=messages,message_stats.publish"),
+                         {"messages": 1, "message_stats": {"publish": 3}})
+        self.api(204, "DELETE", path)
+        self.api(404, "GET", path)
+
+    def test_messages_follow_bindings_and_keep_their_properties(self):
+        queue, exchange = f"queues/%2F/{self.queue}", f"exchanges/%2F/{self.exchange}"
+        binding = f"bindings/%2F/e/{self.exchange}/q/{self.queue}"
+        self.api(201, "PUT", exchange, {"type": "topic"})
+        self.api(404, "POST", binding, {})
+        self.api(201, "PUT", queue, DURABLE)
+        for arguments in ({}, {"a": 1}):
+            self.api(201, "POST", binding, {"routing_key": "a.*", "arguments": arguments})
+        sent = message("a.b", "/wA=", headers={"a": [1, 2.5, {"b": True}]}, priority=3, type="t")
+        sent["payload_encoding"] = "base64"
+        self.assertEqual(self.api(200, "POST", f"{exchange}/publish", sent), {"routed": True})
+        for mode, redelivered in (("ack_requeue_true", False), ("ack_requeue_false", True)):
+            self.assertEqual(self.api(200, "POST", f"{queue}/get", PEEK | {"ackmode": mode}), [
+                sent | {"exchange": self.exchange, "redelivered": redelivered, "payload_bytes": 2, "message_count": 0}])
+        self.assertEqual(self.api(200, "POST", f"{queue}/get", PEEK), [])
+        keys = [row["properties_key"] for row in self.api.get(f"{queue}/bindings")]
+        self.assertEqual(keys[:2], [self.queue, "a.%2A"])
+        for key in keys[1:]:
+            self.api(204, "DELETE", f"{binding}/{quote(key)}")
+        self.assertEqual(self.api(200, "POST", f"{exchange}/publish", sent), {"routed": False})
+        self.assertEqual(self.api.get(exchange)["message_stats"]["publish_in"], 2)
+
+    def test_an_autoscaler_gets_pages_rates_and_metrics(self):
+        channel = self.channel(confirms=True)
+        for suffix in ("a1", "A2", "a3", "b"):
+            channel.declare(f"scaled.{suffix}")
+        path = "queues/%2F?use_regex=true&pagination=false&page_size=2&name=" + quote(r"^scaled\.a\d$")
+        page = self.api.get(f"{path}&page=2")
+        self.assertEqual((names(page["items"]), page["page_count"], page["filtered_count"]), (["scaled.a3"], 2, 3))
+        self.api(400, "GET", f"{path}&page=3")
+
+        def rate():
+            return self.api.get(f"{path}&page=2")["items"][0]["message_stats"]["publish_details"]["rate"]
+
+        wait_until("the rate rises", lambda: channel.publish("", "scaled.a3") and rate() > 0)
+        channel.wait_confirms()
+        wait_until("the rate falls", lambda: rate() == 0)
+        metric = 'geminga_amqp_queue_messages_ready.namespace="public/default",queue="scaled.a3'
+        wait_until("the metric has all", lambda: self.server.metric(metric) == channel.published)
+        self.assertGreater(self.server.metric("geminga_amqp_exchange_published_total"), 0)
+
+    def test_bad_requests_are_refused_with_a_reason(self):
+        publish, deep = "exchanges/%2F/amq.topic/publish", '{"arguments":' * 100 + "1" + "}" * 100
+        for status, method, path, body, words in (
+                (400, "PUT", "queues/%2F/bad", "{", "line 1"), (400, "PUT", "queues/%2F/bad", deep, "64 levels"),
+                (400, "PUT", "queues/%2F/bad", {"durable": 1}, "true or false"),
+                (400, "PUT", "queues/%2F/" + "x" * 256, {}, "255"), (400, "GET", "queues/%2F/%FF", None, "UTF-8"),
+                (404, "DELETE", "queues/%2F/" + "x" * 999, None, "no queue"),
+                (401, "PUT", "queues/%2F/amq.x", {}, "amq."), (404, "GET", "queues/none", None, "no vhost"),
+                (400, "GET", "queues?page=0", None, "'page'"), (404, "GET", "users", None, "does not serve"),
+                (400, "GET", "queues?page=1&use_regex=true&name=(", None, "regular expression"),
+                (400, "POST", publish, message("k", user_id="other"), "user_id"),
+                (400, "POST", publish, message("k", expiration="soon"), "expiration"),
+                (400, "PUT", "policies/%2F/p", {"pattern": "", "definition": {"colour": 1}}, "colour"),
+                (400, "POST", "definitions", {"queue": []}, "no list")):
+            with self.subTest(words):
+                self.assertIn(words, self.api(status, method, path, body)["reason"])
+        self.api(403, "POST", publish, message("k"), {"Origin": "https://other.example"})
+
+    def test_a_vhost_is_deleted_with_its_queues_but_not_with_other_topics(self):
+        operator = Operator(self.server.http_port)
+        self.api(201, "PUT", "vhosts/brief")
+        self.api(201, "PUT", "exchanges/brief/x", DURABLE)
+        self.api(201, "PUT", "queues/brief/q", DURABLE)
+        operator.pulsar("PUT", "persistent/public/brief/other")
+        self.api(409, "DELETE", "vhosts/brief")
+        self.api.get("queues/brief/q")
+        operator.pulsar("DELETE", "persistent/public/brief/other")
+        self.api(204, "DELETE", "vhosts/brief")
+        self.api(404, "GET", "vhosts/brief")
+        self.api(201, "PUT", "vhosts/brief")
+        exported = self.api.get("definitions/brief")
+        self.assertEqual(exported["queues"] + exported["exchanges"], [])
+
+    def test_definitions_are_checked_whole_imported_and_exported(self):
+        text = DEFINITIONS.read_text(encoding="utf-8")
+        faulty = text.replace('"quorum"', '"stream"').encode()
+        self.assertIn("queues[0] 'orders'", self.api(400, "POST", "definitions", faulty)["reason"])
+        self.assertEqual(self.api(200, "POST", "definitions?dry-run=true&skip-invalid=true", faulty)["queues"], 2)
+        self.api(404, "GET", "vhosts/shop")
+
+        report = self.api(200, "POST", "definitions", text.encode("utf-16"))
+        self.assertEqual(report["changed"], 9)
+        self.assertEqual([note.split()[0] for note in report["notes"]],
+                         ["users:", "permissions:", "parameters[0]", "policies[0]", "queues[2]", "bindings[2]"])
+        self.assertEqual(self.api(200, "POST", "definitions", text.encode("utf-8-sig"))["changed"], 0)
+        report = self.api(200, "POST", "definitions", text.replace("60000", "5").encode())
+        self.assertIn("it exists and was not changed", report["notes"][-1])
+        self.assertEqual(names(self.api.get("queues/" + quote("/büro", safe=""))), ["post 📮"])
+        for number in range(3):
+            self.api(200, "POST", "exchanges/shop/amq.topic/publish", message("order.new", str(number)))
+        wait_until("both policies act", lambda: self.api.get("queues/shop/dead")["messages"] == 1)
+
+        self.api(201, "PUT", "vhosts/copy")
+        self.api(200, "POST", "definitions/copy", original := self.api.get("definitions/shop"))
+        for section, items in self.api.get("definitions/copy").items():
+            self.assertCountEqual(items, original[section])
+
+    def test_the_command_line_changes_and_lists(self):
+        operator = Operator(self.server.http_port)
+        operator.pulsar("PUT", "namespaces/public/typed")
+
+        def run(name, *words, status=0):
+            return operator.run("admin", "amqp", name, "public/typed", *words, status=status)
+
+        run("create-queue", "-n", "a \x1b[2J")
+        run("create-exchange", "-n", "x", "--type", "topic")
+        run("set-policy", "-n", "short", "--pattern", "^a", "--definition", '{"max-length":1}')
+        self.assertRegex(run("list-queues"), r"\na [^\x1b]+ classic +0 +0 +0 +short\n")
+        binding = ("--source", "amq.topic", "--exchange", "x", "--key", "k.#")
+        run("bind", *binding)
+        with tempfile.NamedTemporaryFile("w") as file:
+            print(run("export"), file=file, flush=True)
+            run("unbind", *binding)
+            self.assertIn("Created or replaced: 1.", run("import", "-f", file.name))
+        self.assertRegex(run("list-bindings"), r"amq.topic +k.# +exchange +x")
+        self.assertIn("no queue 'b'", run("purge-queue", "-n", "b", status=1))
+
+
+class Deployments(unittest.TestCase):
+    def test_each_tenant_sees_only_its_own_over_tls(self):
+        files = Certificates(self.enterContext(tempfile.TemporaryDirectory()))
+        port, = free_ports(1)
+        server = self.enterContext(AmqpStandalone([
+            *GUARDED, f"geminga.amqpAdminPortTls={port}", f"tlsCertificateFilePath={files.path('server.pem')}",
+            f"tlsKeyFilePath={files.path('server.key')}"]))
+        tls, operator = ssl.create_default_context(cafile=files.path("ca.pem")), Operator(server.http_port)
+        admin, owner, writer = (Api(port, login(role)["password"], tls) for role in ("admin", "owner", "writer"))
+        operator.pulsar("PUT", "tenants/acme", {"adminRoles": ["owner"],
+                                                "allowedClusters": operator.pulsar("GET", "clusters")})
+        Api(port, "wrong", tls)(401, "GET", "overview")
+        admin(201, "PUT", "queues/%2F/secret", DURABLE)
+        self.enterContext(server.connect(password=operator.token))
+        owner(201, "PUT", "vhosts/acme%2Fa")
+        owner(201, "PUT", "queues/acme%2Fa/own", DURABLE)
+        self.assertEqual(names(owner.get("queues")), ["own"])
+        self.assertEqual(names(owner.get("definitions")["vhosts"]), ["acme/a"])
+        self.assertEqual(owner.get("connections"), [])
+        owner(404, "DELETE", "connections/" + quote(admin.get("connections")[0]["name"]))
+        owner(401, "GET", "queues/%2F/secret")
+        owner(401, "PUT", "vhosts/new")
+        owner(401, "POST", "definitions", {"queues": [{"name": "q", "vhost": "/"}]})
+        owner(401, "PUT", "operator-policies/acme%2Fa/p", {"pattern": "", "definition": {"max-length": 1}})
+        owner(401, "PUT", "queues/acme%2Fa/tap", DURABLE | {"arguments": {"x-pulsar-topic": "public/default/t"}})
+
+        self.assertEqual(writer.get("vhosts"), [])
+        operator.pulsar("POST", "namespaces/acme/a/permissions/writer", ["produce"])
+        writer(200, "POST", "exchanges/acme%2Fa/amq.default/publish", message("own"))
+        writer(401, "POST", "queues/acme%2Fa/own/get", PEEK)
+        writer(401, "DELETE", "queues/acme%2Fa/own")
+        writer(401, "DELETE", "vhosts/acme%2Fa")
+
+        server.restart(signal.SIGTERM)
+        self.assertEqual([(row["name"], row["messages"]) for row in writer.get("queues")], [("own", 1)])
+
+    def test_one_broker_answers_for_the_cluster(self):
+        cluster = self.enterContext(AmqpBrokers(2, management=True))
+        api = Api(cluster.management_port)
+        wait_until("both brokers are known", lambda: len(api.get("nodes")) == 2)
+        client = self.enterContext(cluster.brokers[1].connect())
+        channel = client.channel(confirms=True)
+        for number in range(4):
+            channel.declare(f"q{number}", exclusive=number == 0)
+            channel.publish("", f"q{number}")
+        channel.wait_confirms()
+        queues, (connection,), overview = api.get("queues"), api.get("connections"), api.get("overview")
+        self.assertEqual([queue["messages"] for queue in queues], [1] * 4)
+        self.assertEqual(queues[0]["node"], connection["node"])
+        self.assertNotEqual(overview["node"], connection["node"])
+        self.assertEqual((overview["queue_totals"]["messages"], overview["object_totals"]["channels"]), (4, 1))
+
+        for _ in range(700):  # more than one page of a survey
+            client.channel()
+        self.assertEqual(sorted(row["number"] for row in api.get("channels")), list(range(1, 702)))
+        api(204, "DELETE", "connections/" + quote(connection["name"]), headers={"X-Reason": "enough"})
+        with self.assertRaisesRegex(Closed, "CONNECTION_FORCED - enough"):
+            channel.receive()
