@@ -28,7 +28,7 @@ function settingsDraw(settings, policy) {
     return pairs.length ? pairs.map(([name, value]) => h("div", null, `${name}: ${JSON.stringify(value)}`)) : "–";
 }
 
-const settingsColumn = { title: "Arguments", name: "name", minor: true, cell: (one) => settingsDraw(one.arguments, one.policy) };
+const settingsColumn = { title: "Arguments", minor: true, cell: (one) => settingsDraw(one.arguments, one.policy) };
 
 function queueNameDraw(queue) {
     return [
