@@ -239,6 +239,26 @@ class Deployments(unittest.TestCase):
         server.restart(signal.SIGTERM)
         self.assertEqual([(row["name"], row["messages"]) for row in writer.get("queues")], [("own", 1)])
 
+    def test_an_import_that_a_stop_has_interrupted_can_be_repeated(self):
+        server = self.enterContext(AmqpStandalone(flags=["--loops=2"], management=True))
+        api = Api(server.management_port)
+        file = {"queues": [{"name": f"q{number}"} | DURABLE for number in range(20)], "bindings": [
+            {"source": "amq.direct", "destination": "q0", "destination_type": "queue", "routing_key": str(number)}
+            for number in range(3000)]}
+
+        def begin(*request):
+            connection = http.client.HTTPConnection("127.0.0.1", server.management_port, timeout=START_TIMEOUT_S)
+            self.enterContext(contextlib.closing(connection)).request(*request)
+
+        begin("POST", "/api/definitions/%2F", json.dumps(file))
+        wait_until("the import has begun", lambda: api.get("queues?disable_stats=true"))
+        for path in ("overview", "queues", "connections", "definitions"):
+            begin("GET", f"/api/{path}")
+        self.assertEqual(server.end(signal.SIGTERM), 0, server.whole_log()[-4000:])
+        server.start()
+        api(204, "POST", "definitions/%2F", file)
+        self.assertEqual(len(api.get("definitions")["bindings"]), 3000)
+
     def test_one_broker_answers_for_the_cluster(self):
         cluster = self.enterContext(AmqpBrokers(2, management=True))
         api = Api(cluster.management_port)

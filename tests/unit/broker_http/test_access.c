@@ -13,6 +13,9 @@
 #define C "/admin/v2/clusters/:cluster"
 
 static const char *const superuser_routes[] = {
+    "GET /admin/v3/amqp/vhosts",
+    "GET /admin/v3/amqp/definitions",
+    "POST /admin/v3/amqp/definitions",
     "GET /admin/v3/mqtt/shards",
     "POST /admin/v3/transactions/abortTransaction/:most/:least",
     "POST /admin/v3/transactions/abortTransactionOnTopic/:tenant/:namespace/:topic/:most/:least",
@@ -93,6 +96,25 @@ static const char *const superuser_routes[] = {
     NULL};
 
 static const char *const manage_routes[] = {
+    "GET /admin/v3/amqp/:tenant/:namespace/definitions",
+    "POST /admin/v3/amqp/:tenant/:namespace/definitions",
+    "GET /admin/v3/amqp/:tenant/:namespace/overview",
+    "GET /admin/v3/amqp/:tenant/:namespace/queues",
+    "GET /admin/v3/amqp/:tenant/:namespace/queue",
+    "PUT /admin/v3/amqp/:tenant/:namespace/queue",
+    "DELETE /admin/v3/amqp/:tenant/:namespace/queue",
+    "DELETE /admin/v3/amqp/:tenant/:namespace/contents",
+    "GET /admin/v3/amqp/:tenant/:namespace/exchanges",
+    "PUT /admin/v3/amqp/:tenant/:namespace/exchange",
+    "DELETE /admin/v3/amqp/:tenant/:namespace/exchange",
+    "GET /admin/v3/amqp/:tenant/:namespace/bindings",
+    "POST /admin/v3/amqp/:tenant/:namespace/binding",
+    "DELETE /admin/v3/amqp/:tenant/:namespace/binding",
+    "GET /admin/v3/amqp/:tenant/:namespace/policies",
+    "PUT /admin/v3/amqp/:tenant/:namespace/policy",
+    "DELETE /admin/v3/amqp/:tenant/:namespace/policy",
+    "GET /admin/v3/amqp/:tenant/:namespace/connections",
+    "DELETE /admin/v3/amqp/:tenant/:namespace/connection",
     "GET /admin/v3/mqtt/:tenant/:namespace/stats",
     "GET /admin/v3/mqtt/:tenant/:namespace/why",
     "GET /admin/v3/mqtt/:tenant/:namespace/rules",
