@@ -227,7 +227,7 @@ class Deployments(unittest.TestCase):
         owner(401, "PUT", "vhosts/new")
         owner(401, "POST", "definitions", {"queues": [{"name": "q", "vhost": "/"}]})
         owner(401, "PUT", "operator-policies/acme%2Fa/p", {"pattern": "", "definition": {"max-length": 1}})
-        owner(401, "PUT", "queues/acme%2Fa/tap", DURABLE | {"arguments": {"x-pulsar-topic": "public/default/t"}})
+        owner(400, "PUT", "queues/acme%2Fa/tap", DURABLE | {"arguments": {"x-pulsar-topic": "public/default/t"}})
 
         self.assertEqual(writer.get("vhosts"), [])
         operator.pulsar("POST", "namespaces/acme/a/permissions/writer", ["produce"])
@@ -235,6 +235,14 @@ class Deployments(unittest.TestCase):
         writer(401, "POST", "queues/acme%2Fa/own/get", PEEK)
         writer(401, "DELETE", "queues/acme%2Fa/own")
         writer(401, "DELETE", "vhosts/acme%2Fa")
+
+        tap = DURABLE | {"arguments": {"x-pulsar-topic": "t"}}
+        operator.pulsar("PUT", "persistent/acme/a/t")
+        operator.pulsar("POST", "namespaces/acme/a/permissions/writer", ["produce", "consume"])
+        writer(401, "PUT", "queues/acme%2Fa/tap", tap)
+        owner(201, "PUT", "queues/acme%2Fa/tap", tap)
+        writer(401, "POST", "queues/acme%2Fa/tap/get", PEEK)
+        owner(204, "DELETE", "queues/acme%2Fa/tap")
 
         server.restart(signal.SIGTERM)
         self.assertEqual([(row["name"], row["messages"]) for row in writer.get("queues")], [("own", 1)])

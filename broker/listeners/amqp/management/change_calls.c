@@ -6,17 +6,6 @@
 #include "proto/amqp/tables.h"
 #include "runtime/text/form.h"
 
-static bool administers_topic(const struct amqp_scope *scope, struct rt_bytes topic) {
-    struct rt_buf full = {0};
-    struct broker_name name;
-    amqp_pulsar_topic_complete(rt_bytes_of(scope->space), topic, &full);
-    bool is_of_tenant =
-        !broker_name_parse(rt_buf_bytes(&full), &name) &&
-        rt_bytes_equal(name.tenant, RT_BYTES(scope->space, strcspn(scope->space, "/")));
-    rt_buf_fini(&full);
-    return is_of_tenant && (scope->rights & AMQP_RIGHT_MANAGE);
-}
-
 const char *amqp_change_denial(const struct amqp_scope *scope,
                                const struct amqp_change_request *request) {
     const unsigned both = AMQP_RIGHT_READ | AMQP_RIGHT_WRITE;
@@ -25,9 +14,8 @@ const char *amqp_change_denial(const struct amqp_scope *scope,
     if (request->is_of_operator) return "only a superuser may change operator policies";
     if (request->action != AMQP_DECLARE_QUEUE) return NULL;
     if (proto_amqp_table_find(request->arguments, RT_BYTES_LITERAL("x-pulsar-topic"), &value) &&
-        (value.kind != PROTO_AMQP_STRING || !administers_topic(scope, value.bytes)))
-        return "over HTTP, x-pulsar-topic needs an administrator of the tenant and a topic of that "
-               "tenant";
+        !(scope->rights & AMQP_RIGHT_MANAGE))
+        return "over HTTP, x-pulsar-topic needs an administrator of the tenant";
     if (proto_amqp_table_find(request->arguments, RT_BYTES_LITERAL("x-dead-letter-exchange"),
                               &value) &&
         (scope->rights & both) != both)

@@ -12,8 +12,8 @@ extern const struct amqp_operation amqp_list_queues, amqp_show_queue, amqp_purge
 void amqp_step_collect_queues(struct amqp_call *call);
 // Adds counts and rates to the rows of queues. It starts the queues that do not run.
 void amqp_step_count_queues(struct amqp_call *call);
-// Returns the queue that the request names, unless it is missing or exclusive; the call is then
-// refused.
+// Returns the queue that the request names, unless it is missing, exclusive or not permitted; the
+// call is then refused.
 const struct amqp_queue_definition *amqp_call_queue(struct amqp_call *call);
 // The call waits for the answer, and is refused unless the request succeeds.
 void amqp_call_ask_queue(struct amqp_call *call, const struct amqp_queue_definition *queue,

@@ -12,8 +12,12 @@ const struct amqp_queue_definition *amqp_call_queue(struct amqp_call *call) {
     struct proto_amqp_error error;
     const struct amqp_queue_definition *queue =
         amqp_queue_access(call->scopes->vhost, amqp_call_name(call), 0, &error);
-    if (!queue) amqp_call_refuse_error(call, &error);
-    return queue;
+    if (!queue)
+        amqp_call_refuse_error(call, &error);
+    else if (queue->terms.pulsar_topic.size && !(call->scopes->rights & AMQP_RIGHT_MANAGE))
+        amqp_call_refuse(call, 401,
+                         "over HTTP, x-pulsar-topic needs an administrator of the tenant");
+    return call->reason ? NULL : queue;
 }
 
 void amqp_call_refuse_result(struct amqp_call *call, enum amqp_queue_result result) {
