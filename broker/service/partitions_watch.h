@@ -25,6 +25,8 @@ struct broker_partitions_watch {
 // reports `closed`.
 void broker_partitions_watch_start(struct broker_partitions_watch *watch,
                                    struct broker_service *service, const struct broker_name *name);
+// Whether the record has a higher number that is not reported yet.
+bool broker_partitions_watch_is_growing(const struct broker_partitions_watch *watch);
 void broker_partitions_watch_end(struct broker_partitions_watch *watch);  // harmless if not started
 
 #endif

@@ -19,7 +19,7 @@ struct partitions_follower {
     struct meta_client_watch change;
     struct rt_arena arena;  // of one round
     struct rt_timer again;
-    uint32_t found;        // the number in the record
+    uint32_t found;        // a new number in the record, or 0
     size_t subscriptions;  // of the first partition
     unsigned waited_rounds;
     bool is_busy, has_changed;  // a round is under way; the record has changed during it
@@ -98,8 +98,10 @@ static void on_first_cursors(struct meta_record_op *op, rt_err err) {
 
 static void on_record(struct meta_record_op *op, rt_err err) {
     struct partitions_follower *self = rt_container_of(op, struct partitions_follower, op);
+    self->found = 0;
     if (!self->watch || err) return round_end(self, err == RT_ENOTFOUND ? 0 : RETRY_MS);
     const struct broker_partitions record = broker_partitions_read(op->data);
+    if (record.count == self->watch->partitions) self->waited_rounds = 0;
     if (!record.count || record.is_deleted || record.count == self->watch->partitions)
         return round_end(self, 0);
     self->found = record.count;
@@ -136,6 +138,10 @@ void broker_partitions_watch_start(struct broker_partitions_watch *watch,
     rt_timer_init(&self->again, service->loop, round_begin, "broker.partitions_watch");
     broker_service_ref(service);
     round_begin(&self->again);
+}
+
+bool broker_partitions_watch_is_growing(const struct broker_partitions_watch *watch) {
+    return watch->follower && watch->follower->found > watch->partitions;
 }
 
 void broker_partitions_watch_end(struct broker_partitions_watch *watch) {

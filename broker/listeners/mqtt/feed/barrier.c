@@ -86,7 +86,7 @@ static void round_begin(struct mqtt_feed_topic *topic) {
     topic->round++;
     topic->round_version = topic->feed->dependents_version;
     rt_list_splice(&topic->in_round, &topic->before_round);
-    if (topic->is_read && topic->partitions.state == MQTT_TOPIC_MISSING)
+    if (topic->is_read && mqtt_partitions_may_be_more(&topic->partitions))
         mqtt_partitions_refresh(&topic->partitions);
     for (struct mqtt_tap *tap = topic->taps; tap; tap = tap->hh.next) mqtt_tap_step_later(tap);
 }

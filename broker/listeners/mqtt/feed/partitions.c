@@ -92,6 +92,11 @@ void mqtt_partitions_refresh(struct mqtt_partitions *partitions) {
         rt_timer_at(&partitions->timer, partitions->next_ns);
 }
 
+bool mqtt_partitions_may_be_more(const struct mqtt_partitions *partitions) {
+    if (partitions->state != MQTT_TOPIC_FOUND) return partitions->state == MQTT_TOPIC_MISSING;
+    return broker_partitions_watch_is_growing(&partitions->watch);
+}
+
 bool mqtt_partitions_init(struct mqtt_partitions *partitions, struct broker_service *service,
                           struct rt_bytes topic, void (*changed)(struct mqtt_partitions *)) {
     const char *why;

@@ -28,7 +28,8 @@ Test(sim_system, mqtt_keeps_its_rules_where_features_meet, .timeout = 100000,
         [MQTT_RECORDS_COUNTED] = "counts of the metadata"};
     unsigned long long reached[MQTT_REACHED_KINDS] = {0}, failures = 0;
     static const uint64_t known[] = {
-        8036,  // a new owner publishes before its feed has found the end of the partition
+        8036,   // a new owner publishes before its feed has found the end of the partition
+        14778,  // SUBSCRIBE comes before the watch has reported a new partition
     };
     struct test_seeds seeds = test_seeds_begin(SEEDS, known, COUNT_OF(known));
     for (uint64_t seed = 0; test_seeds_next(&seeds, &seed);) {
