@@ -1,4 +1,5 @@
 // What the data topic must have, what it must not have, and in which order.
+#include "broker/service/handles/writer.h"
 #include "tests/sim/system/mqtt/rules.h"
 
 enum { NOTICED_MS = 500 };  // until the end of a connection is stored, if nothing is disturbed
@@ -45,6 +46,18 @@ static void will_check(const struct publication *will) {
 
 // ORDER
 
+static uint32_t partition_before_growth(const struct publication *p) {
+    return broker_key_hash_java(rt_bytes_of(p->message.topic)) % PARTITIONS_AT_FIRST;
+}
+
+// Two messages that set out for different partitions have no order. If the topic grows and a fault
+// makes the first one start again, it may get into the partition that already has the second.
+static bool may_have_joined(const struct publication *a, const struct publication *b) {
+    return history.has_grown && (uint32_t)a->partition != partition_before_growth(a) &&
+           (uint32_t)b->partition == partition_before_growth(b) &&
+           !region_was_calm(EAST, a->sent_ns, a->confirmed_ns);
+}
+
 static bool must_precede(const struct publication *a, const struct publication *b) {
     if (!a->visit || !b->visit || !a->visit->session || !b->visit->session) return false;
     if (strcmp(a->visit->client, b->visit->client) != 0) return false;
@@ -57,6 +70,7 @@ static bool must_precede(const struct publication *a, const struct publication *
     if ((a->message.qos < b->message.qos || may_move) &&
         !region_was_calm(EAST, a->sent_ns, a->confirmed_ns))
         return false;
+    if (may_have_joined(a, b)) return false;
     return a < b && a->visit->session == b->visit->session && a->message.qos;
 }
 
