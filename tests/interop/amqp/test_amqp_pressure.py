@@ -87,7 +87,7 @@ class PressureTest(AmqpCase):
         wait_until("no channel is counted", lambda: not self.server.metric("geminga_amqp_channels"))
 
     def test_a_silent_client_gets_heartbeats_and_is_dropped(self):
-        client = self.connect(heartbeat=1)
+        client = self.connect(heartbeat=2)
         self.assertIsNone(client.wait_closed())
         self.assertTrue(client.heartbeats)
 

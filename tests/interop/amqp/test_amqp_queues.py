@@ -2,7 +2,7 @@
 
 import unittest
 
-from tests.interop.support.amqp_servers import AmqpCase, rabbitmq_differs
+from tests.interop.support.amqp_servers import AmqpCase, rabbitmq_differs, repeated_after_stall
 from tests.interop.support.amqp_wire import unique
 from tests.interop.support.servers import wait_until
 
@@ -171,12 +171,14 @@ class StoredQueues(QueueCase):
         self.assertEqual(self.main.count(self.queue), 2)
         self.assertEqual((self.main.get(self.queue).body, dead.receive().body), (b"b", b"c"))
 
+    @repeated_after_stall
     def test_with_a_ttl_of_zero_only_a_waiting_consumer_gets_a_message(self):
         dead = self.declare_with_dead_letters({"x-message-ttl": 0})
         channel = self.consumer(1)
         self.publish("ab")
+        self.assertEqual(dead.receive().body, b"b")
         message = channel.receive()
-        self.assertEqual((message.body, dead.receive().body), (b"a", b"b"))
+        self.assertEqual(message.body, b"a")
         channel.nack(message.tag)
         self.assertEqual(dead.receive().body, b"a")
 

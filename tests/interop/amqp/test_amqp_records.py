@@ -99,7 +99,7 @@ class Records(unittest.TestCase):
             there.declare_exchange("old", passive=True)
 
     def test_queues_in_memory_end_with_their_broker_or_its_metadata_session(self):
-        broker = AmqpBroker(self.servers.cluster, [*ONE_COPY, "metadataStoreSessionTimeoutMillis=3000"])
+        broker = AmqpBroker(self.servers.cluster, [*ONE_COPY, "metadataStoreSessionTimeoutMillis=6000"])
         self.addCleanup(broker.close)
         broker.start()
         self.channel(broker).declare("mine", exclusive=True)

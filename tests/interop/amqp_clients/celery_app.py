@@ -5,11 +5,15 @@ import time
 
 from celery import Celery
 
+PATIENCE_S = 60
+SHORT_LIMITS = ("broker_connection_timeout", "worker_proc_alive_timeout", "event_queue_ttl", "control_queue_expires")
+
 
 def make_app(url, queue_type):
     app = Celery(queue_type, broker=url, backend="rpc://")
     app.conf.update(task_default_queue=queue_type, task_default_queue_type=queue_type, task_acks_late=True,
                     broker_transport_options={"confirm_publish": True})
+    app.conf.update(dict.fromkeys(SHORT_LIMITS, PATIENCE_S))  # A busy machine can exceed their defaults.
     if queue_type == "quorum":  # Celery delays tasks in the broker only behind a topic exchange
         app.conf.task_default_exchange_type = "topic"
 
