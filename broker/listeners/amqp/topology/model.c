@@ -329,7 +329,7 @@ static const struct amqp_policy_item *as_policy(struct amqp_item *item) {
 }
 
 rt_err amqp_model_apply(struct amqp_model *model, const struct broker_folder_record *change) {
-    struct amqp_record record = {0};
+    struct amqp_record record = {.flags = 0};
     if (change->key.size != AMQP_KEY_SIZE || !change->key.data[0]) return RT_ECORRUPT;
     struct amqp_item *former = amqp_model_item(model, change->key), *added = NULL;
     model->clock++;
