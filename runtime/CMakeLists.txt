@@ -23,6 +23,7 @@ gem_library(gem_runtime
         tls/tls_context.c tls/tls_jks.c tls/tls_jwk.c tls/tls_keys.c tls/tls_renew.c tls/tls_rules.c tls/tls_store.c
         tls/tls_stream.c tls/tls_subject.c tls/tls_verify.c
         compression/framing.c compression/gunzip.c
+        damage/damage.c damage/damage_log.c
     DEPENDS gem::lz4 gem::snappy gem::zlib gem::zstd gem::ssl gem::crypto)
 
 # The client library is made of these objects, too.

@@ -70,6 +70,18 @@ static void racks_open(struct ledger_access *access, const char *path) {
     rt_buf_fini(&beside);
 }
 
+static struct meta_client *damage_client(struct meta_damage_sender *sender) {
+    struct ledger_access *access = rt_container_of(sender, struct ledger_access, damage_sender);
+    return access->ledger_records ? access->ledger_sessions.client : access->meta;
+}
+
+static void damage_log_open(struct ledger_access *access, const char *reporter) {
+    access->damage = rt_damage_log_open_now(rt_loop_machine(access->loop), access->loop,
+                                            reporter ? reporter : "ledger client", NULL);
+    access->damage_sender.client = damage_client;
+    meta_damage_sender_start(&access->damage_sender, access->loop, access->damage, access->root);
+}
+
 static void settings_free(struct ledger_access *access) {
     rt_free(access->root);
     if (access->bookie_tls) rt_tls_context_free(access->bookie_tls);
@@ -100,6 +112,7 @@ rt_err ledger_access_open(struct ledger_access *access, struct rt_loop *loop,
     access->registry = bookie_registry_open(loop, access->root, of_ledgers);
     access->store = ledger_store_open(loop, access->root, of_ledgers);
     racks_open(access, options->racks_path);
+    damage_log_open(access, options->reporter);
     struct bookies_options bookies = options->bookies;
     bookies.registry = access->registry;
     bookies.tls = access->bookie_tls;
@@ -136,6 +149,8 @@ static struct rt_task *part_of(struct ledger_access *access) {
 static void end_rest(struct ledger_access *access) {
     access->is_ending = true;
     bookie_racks_stop(&access->racks, access->meta);
+    meta_damage_sender_stop(&access->damage_sender);
+    rt_damage_log_close(access->damage, part_of(access));
     ledger_store_close(access->store, part_of(access));
     bookie_registry_close(access->registry, part_of(access));
     meta_records_close(access->records, part_of(access));

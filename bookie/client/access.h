@@ -9,6 +9,7 @@
 
 #include "bookie/client/ledger.h"
 #include "bookie/client/racks.h"
+#include "meta/client/damage_record.h"
 #include "meta/client/records.h"
 #include "meta/client/session.h"
 
@@ -16,6 +17,7 @@ struct ledger_access_options {
     const char *servers, *root;  // "h1:2181,h2:2181", "/ledgers"
     // Path of the record with the racks of bookies [beside the root: "/bookies"].
     const char *racks_path;
+    const char *reporter;  // names the process in damage reports ["ledger client"]
     uint64_t session_timeout_ms;
     const struct meta_security *security;  // borrowed until closed; NULL: none
     // A list of other servers, which the caller has checked, that have `root`. They get a session
@@ -37,6 +39,7 @@ struct ledger_access {
     struct bookie_racks racks;
     struct bookies *bookies;
     struct ledger_client *ledgers;
+    struct rt_damage_log *damage;  // has no file; its reports go to the damage record
     // Called when the session has changed: the ephemeral nodes and watches of the old one are gone.
     // `meta` is the new session's client, connected or not, or NULL until the next call. Set by the
     // owner before ledger_access_open; may be NULL.
@@ -47,10 +50,11 @@ struct ledger_access {
     struct rt_tls_context *bookie_tls;
     struct meta_session_chain ledger_sessions;
     struct meta_records *ledger_records;  // NULL: there are no ledger_servers
+    struct meta_damage_sender damage_sender;
     struct ledger_access_part {
         struct rt_task closed;
         struct ledger_access *access;
-    } parts[6];  // being closed
+    } parts[7];  // being closed
     unsigned part_count;
     bool is_ending;
     struct rt_task *closed;

@@ -16,6 +16,7 @@ rt_err broker_storage_open(struct broker_storage *storage, struct rt_loop *loop,
                            const struct ledger_access_options *options, struct rt_why *why) {
     struct ledger_access_options access = *options;
     access.racks_path = "/bookies";  // as in Pulsar
+    access.reporter = "broker";
     *storage = (struct broker_storage){.tails.bytes_max = tails_bytes_max(loop)};
     rt_err err = ledger_access_open(&storage->access, loop, &access, why);
     if (err) return err;

@@ -28,7 +28,9 @@ static void migration_told(struct meta_migration *migration, const char *problem
 rt_err autorecovery_open(struct autorecovery *self, struct rt_loop *loop,
                          const struct autorecovery_options *options, struct rt_why *why) {
     *self = (struct autorecovery){.access.session = session_changed};
-    rt_err err = ledger_access_open(&self->access, loop, &options->access, why);
+    struct ledger_access_options access = options->access;
+    access.reporter = "auto-recovery";
+    rt_err err = ledger_access_open(&self->access, loop, &access, why);
     if (err) return err;
     self->refused = options->refused;
     self->migration.told = migration_told;

@@ -1,6 +1,7 @@
 #include "bookie/server/node/node.h"
 
 #include <assert.h>
+#include <stdio.h>
 #include <string.h>
 
 #include "bookie/server/node/node_internal.h"
@@ -90,6 +91,13 @@ static rt_err directories_lock(struct bookie_node *node, struct rt_why *why) {
     return err;
 }
 
+static void damage_log_open(struct bookie_node *node) {
+    char name[RT_DAMAGE_SERVER_SIZE];
+    snprintf(name, sizeof(name), "bookie %s", node->id);
+    node->damage = rt_damage_log_open_now(node->machine, node->loop, name,
+                                          node->options.config->journal_dirs[0]);
+}
+
 static void parts_free(struct bookie_node *node) {
     for (unsigned i = 0; i < node->shard_count; i++) bookie_shard_free(node->shards[i]);
     bookie_metrics_free(node->metrics);
@@ -120,6 +128,7 @@ rt_err bookie_node_open_now(struct rt_machine *machine, const struct bookie_node
     rt_task_init(&self->part_closed, part_closed, "bookie.close");
     rt_err err = bookie_node_identify(self, why);
     if (!err) err = directories_lock(self, why);
+    if (!err) damage_log_open(self);
     self->shards_wanted = bookie_node_shards_wanted(self);
     self->reserve = bookie_disk_reserve_new(machine, self->loop, options->config,
                                             self->shards_wanted, &self->reserve_events);
@@ -192,6 +201,10 @@ static void part_closed(struct rt_task *task) {
     node->awaits_visits = node->visits > 0;
     if (node->awaits_visits) return;  // the last one runs this task again
     if (front_close(node) || bookie_node_shards_close(node)) return;
+    if (node->damage) {
+        struct rt_damage_log *damage = TAKE(damage);
+        return rt_damage_log_close(damage, task);
+    }
     rt_defer(node->loop, node->closed);
     parts_free(node);
 }
@@ -202,6 +215,7 @@ void bookie_node_close(struct bookie_node *node, struct rt_task *closed) {
     node->phase = BOOKIE_CLOSING;
     bookie_node_mode_changes_reply(node);
     if (node->metrics) bookie_metrics_stop(node->metrics);
+    meta_damage_sender_stop(&node->damage_sender);
     bookie_node_shards_stop(node);
     if (node->cookie_check)
         bookie_cookie_check_stop(node->cookie_check);

@@ -9,6 +9,7 @@
 #include "bookie/server/node/node.h"
 #include "bookie/server/node/registrar.h"
 #include "bookie/server/node/shard_visit.h"
+#include "meta/client/damage_record.h"
 #include "runtime/http/http_gate.h"
 
 enum bookie_phase { BOOKIE_CHECKING_COOKIES, BOOKIE_OPENING, BOOKIE_RUNNING, BOOKIE_CLOSING };
@@ -43,6 +44,8 @@ struct bookie_node {
     struct bookie_disk_reserve_events reserve_events;
     struct bookie_registrar *registrar;
     struct bookie_registrar_events registrar_events;
+    struct rt_damage_log *damage;
+    struct meta_damage_sender damage_sender;
     struct bookie_metrics *metrics;
     struct rt_http_server *http;
     struct rt_http_owner http_owner;

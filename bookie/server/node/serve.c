@@ -133,6 +133,11 @@ static rt_err register_start(struct bookie_node *node, struct rt_why *why) {
     return err;
 }
 
+static struct meta_client *damage_client(struct meta_damage_sender *sender) {
+    struct bookie_node *node = rt_container_of(sender, struct bookie_node, damage_sender);
+    return bookie_registrar_client(node->registrar);
+}
+
 // STARTING
 
 static void upkeep_open(struct bookie_visit *visit, struct bookie_shard *shard) {
@@ -149,6 +154,9 @@ static void upkeep_opened(struct bookie_visit *visit) {
     if (!err) err = register_start(node, &why);
     if (err) return bookie_node_fail(node, err, why.text);
     node->phase = BOOKIE_RUNNING;
+    node->damage_sender.client = damage_client;
+    meta_damage_sender_start(&node->damage_sender, node->loop, node->damage,
+                             node->options.config->root);
     node->metrics =
         bookie_metrics_new(node, node->options.metric_labels ? node->options.metric_labels : "");
     bookie_node_apply_read_only(node);

@@ -15,6 +15,7 @@
 #include "bookie/server/node/shard_repair.h"
 #include "bookie/server/protocol/server.h"
 #include "bookie/server/upkeep/upkeep.h"
+#include "runtime/damage/damage_log.h"
 
 // Ledger ids from here on are never given to clients. The sanity check uses them.
 #define BOOKIE_SANITY_FIRST_ID (INT64_MAX - UINT32_MAX)
@@ -45,6 +46,7 @@ struct bookie_shard_options {
     bool finds_last_ledger;
     unsigned planted_bugs;
     struct bookie_repair_queue *repairs;  // NULL: lost entries are not restored
+    struct rt_damage_log *damage;
     struct bookie_shard_events *events;
 };
 

@@ -63,6 +63,7 @@ static void missing_open(struct bookie_node *node, bool are_added) {
                                            .planted_bugs = node->options.planted_bugs,
                                            .repairs =
                                                node->options.repairer ? &node->repairs : NULL,
+                                           .damage = node->damage,
                                            .events = &node->shard_events};
     while (node->shard_count < count) {
         options.index = node->shard_count;

@@ -25,6 +25,7 @@ struct meta_node {
     struct rt_loop *loop;
     struct meta_node_options options;
     struct meta_replica_events events;
+    struct rt_damage_log *damage;
     struct meta_replica *replica;
     struct meta_server *server;
     struct meta_metrics *metrics;

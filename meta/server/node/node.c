@@ -85,6 +85,13 @@ static uint32_t founding_ms(const struct meta_zoo_values *values) {
     return ms < UINT32_MAX ? (uint32_t)ms : UINT32_MAX;
 }
 
+static void damage_log_open(struct meta_node *node) {
+    const struct meta_zoo_config *config = node->options.config;
+    char name[RT_DAMAGE_SERVER_SIZE];
+    snprintf(name, sizeof(name), "metadata server %llu", (unsigned long long)config->node_id);
+    node->damage = rt_damage_log_open_now(node->machine, node->loop, name, config->values.data_dir);
+}
+
 static rt_err replica_open(struct meta_node *node, struct rt_why *why) {
     const struct meta_zoo_config *config = node->options.config;
     const struct meta_zoo_values *values = &config->values;
@@ -116,6 +123,7 @@ static rt_err replica_open(struct meta_node *node, struct rt_why *why) {
         .planted_bugs = node->options.planted_bugs,
         .log_segment_bytes = node->options.log_segment_bytes,
         .log_entries_kept = node->options.log_entries_kept,
+        .damage = node->damage,
         .events = &node->events};
     return meta_replica_open_now(node->machine, node->loop, &options, &node->replica, why);
 }
@@ -228,6 +236,7 @@ rt_err meta_node_open_now(struct rt_machine *machine, const struct meta_node_opt
                                                 .failed = on_failed};
     rt_task_init(&self->part_closed, part_closed, "meta.close");
     *node = NULL;
+    damage_log_open(self);
     rt_err err = replica_open(self, why);
     if (!err) err = server_open(self, why);
     if (err) {
@@ -302,6 +311,10 @@ static void part_closed(struct rt_task *task) {
         struct meta_replica *replica = node->replica;
         node->replica = NULL;
         meta_replica_close(replica, task);
+    } else if (node->damage) {
+        struct rt_damage_log *damage = node->damage;
+        node->damage = NULL;
+        rt_damage_log_close(damage, task);
     } else {
         if (node->closed) rt_defer(node->loop, node->closed);
         rt_free(node);

@@ -12,6 +12,7 @@
 
 #include "meta/server/replica/member_step.h"
 #include "meta/server/tree/apply.h"
+#include "runtime/damage/damage_log.h"
 #include "runtime/stream.h"
 
 struct meta_replica;
@@ -82,10 +83,11 @@ struct meta_replica_options {
     uint64_t log_entries_kept;         // [10000] before a snapshot; ten times for lagging members
     size_t cache_bytes, node_bytes;
     size_t uncommitted_bytes_max;
-    size_t command_bytes_max;  // [31 MiB] larger ones are refused
-    size_t queue_bytes_max;    // [256 MiB] of forwarded commands; above it they are refused
-    bool sync;                 // forceSync
-    unsigned planted_bugs;     // tests only
+    size_t command_bytes_max;      // [31 MiB] larger ones are refused
+    size_t queue_bytes_max;        // [256 MiB] of forwarded commands; above it they are refused
+    bool sync;                     // forceSync
+    unsigned planted_bugs;         // tests only
+    struct rt_damage_log *damage;  // borrowed until closed; may be NULL
     struct meta_replica_events *events;
 };
 
