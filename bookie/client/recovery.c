@@ -73,10 +73,12 @@ void ledger_recovery_fenced(struct ledger_recovery *recovery, rt_err err, unsign
     } else {
         recovery->err = err;
     }
+    if (err == RT_ETIMEDOUT) recovery->timed_out |= ledger_slot_bit(slot);
+    if (recovery->fence_answers < recovery->shape.ensemble_size) return;
     if (ledger_is_covered(&recovery->shape, recovery->known)) {
         recovery->err = RT_OK;
         start_reads(recovery);
-    } else if (recovery->fence_answers == recovery->shape.ensemble_size) {
+    } else {
         fail(recovery, recovery->err);
     }
 }
@@ -93,7 +95,8 @@ static bool next_fence(struct ledger_recovery *recovery, struct ledger_recovery_
 static void begin_searches(struct ledger_recovery *recovery) {
     while (recovery->begun < recovery->next + recovery->window && recovery->begun < recovery->end) {
         int64_t entry = recovery->begun++;
-        ledger_search_init(search_of(recovery, entry), &recovery->shape, entry, 0, true);
+        ledger_search_init(search_of(recovery, entry), &recovery->shape, entry, recovery->timed_out,
+                           true);
         want_ask(recovery, entry);
     }
 }

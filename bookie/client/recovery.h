@@ -7,9 +7,13 @@
 // Each entry found has to be written again (ledger_writer_add_again), in order, before the ledger
 // is closed.
 //
-// The reads fence, too. The first phase ends as soon as enough bookies have answered, so some may
-// not be fenced yet. If such a bookie answered "no such entry" and accepted the entry afterwards,
-// the old writer could acknowledge an entry that the recovery has cut off.
+// Both phases wait for every bookie, although a quorum would do among sound ones: a bookie may have
+// lost the end of the ledger without knowing it. A bookie that let the fencing request time out is
+// not waited for again, unless the answers of the others do not decide.
+//
+// The reads fence, too, because the fencing request may have failed on some bookies. If such a
+// bookie answered "no such entry" and accepted the entry afterwards, the old writer could
+// acknowledge an entry that the recovery has cut off.
 #ifndef GEMINGA_BOOKIE_CLIENT_RECOVERY_H
 #define GEMINGA_BOOKIE_CLIENT_RECOVERY_H
 
@@ -42,7 +46,7 @@ struct ledger_recovery {
     unsigned planted_bugs;
     enum ledger_recovery_state state;
     rt_err err;
-    uint64_t unasked, known;
+    uint64_t unasked, known, timed_out;  // sets of slots, by their fencing requests
     unsigned fence_answers;
     int64_t lac;    // the highest LAC found; the reads start behind it
     int64_t last;   // the highest entry that a fenced bookie has; -1: none

@@ -39,6 +39,13 @@ static unsigned weight(rt_err err) {
     }
 }
 
+static bool is_absent(const struct ledger_search *search) {
+    const struct ledger_shape *shape = &search->shape;
+    bool awaits_answer = search->answers + ledger_slot_count(search->unasked) < shape->write_quorum;
+    return search->absent > shape->write_quorum - shape->ack_quorum && !awaits_answer &&
+           !(search->unasked & ~search->avoided);
+}
+
 enum ledger_search_state ledger_search_answered(struct ledger_search *search, rt_err err) {
     const struct ledger_shape *shape = &search->shape;
     if (search->state != LEDGER_SEARCHING) return search->state;
@@ -47,8 +54,7 @@ enum ledger_search_state ledger_search_answered(struct ledger_search *search, rt
     if (!err) return search->state = LEDGER_FOUND;
     if (err == RT_ENOTFOUND) search->absent++;
     if (weight(err) > weight(search->err)) search->err = err;
-    if (search->recovers && search->absent > shape->write_quorum - shape->ack_quorum)
-        return search->state = LEDGER_ABSENT;
+    if (search->recovers && is_absent(search)) return search->state = LEDGER_ABSENT;
     if (search->answers == shape->write_quorum) search->state = LEDGER_LOST;
     return search->state;
 }

@@ -3,7 +3,8 @@
 //
 // A recovery cuts the ledger off at an entry that does not exist. It therefore needs "no such
 // entry" from so many replicas that the others are too few for an ack quorum. Errors and missing
-// answers never count as "no such entry".
+// answers never count as "no such entry". A replica may deny an entry because its disk has lost it,
+// so the recovery also waits for the answer, error or time-out of every other replica.
 #ifndef GEMINGA_BOOKIE_CLIENT_SEARCH_H
 #define GEMINGA_BOOKIE_CLIENT_SEARCH_H
 
@@ -26,7 +27,8 @@ struct ledger_search {
     rt_err err;
 };
 
-// Replicas in `avoided` (slow or recently failed) are asked last.
+// Replicas in `avoided` (slow or recently failed) are asked last, and by a recovery only if the
+// answers of the others do not decide.
 void ledger_search_init(struct ledger_search *search, const struct ledger_shape *shape,
                         int64_t entry, uint64_t avoided, bool recovers);
 // The replica to ask now. To be called at the start, after a failed answer, and when an answer

@@ -11,7 +11,7 @@
 #include "tests/lib/seeds.h"
 #include "tests/sim/ledger/world.h"
 
-enum { SEEDS = 500, SEEDS_PLANTED = 500 };
+enum { SEEDS = 500, SEEDS_PLANTED = 1000 };
 enum { TROUBLE_S = 8, PATIENCE_S = 200, CLIENTS = WORLD_WRITERS + WORLD_AUDITORS };
 
 static const char replay[] = "GEMINGA_SEED=%llu build/tests/sim/sim_ledger_cluster";
@@ -155,8 +155,7 @@ Test(ledger_cluster, a_recovery_that_ends_a_ledger_because_one_bookie_lacks_an_e
     assert_detected((struct world_options){.recovery_bugs = LEDGER_BUG_STOP_AT_MISSING});
 }
 
-// About one seed in forty finds this bug, because a fencing request has to be lost while a later
-// read arrives.
+// Few seeds find this bug, because a fencing request has to be lost while a later read arrives.
 Test(ledger_cluster, recovery_reads_that_do_not_fence_are_detected, .timeout = 600) {
     assert_detected((struct world_options){.recovery_bugs = LEDGER_BUG_READ_UNFENCED});
 }

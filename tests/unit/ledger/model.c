@@ -83,6 +83,16 @@ static void forget(struct model *model, unsigned index) {
     model->messages[index] = model->messages[--model->message_count];
 }
 
+static bool is_read(const struct model_message *message) {
+    return message->kind == MESSAGE_FENCE || message->kind == MESSAGE_READ;
+}
+
+// Lets a whole recovery overtake the writer's adds and the requests that were given up.
+static bool is_held_back(struct model *model, const struct model_message *message) {
+    return model->options.loses_reads && model->metadata.state == IN_RECOVERY &&
+           (!message->recoverer || message->is_given_up) && rt_random_below(&model->random, 30);
+}
+
 // Delivers a random request to its bookie, delivers its answer to the client, or loses it. A
 // request that the client has given up may still arrive much later.
 bool model_network_step(struct model *model) {
@@ -90,7 +100,9 @@ bool model_network_step(struct model *model) {
     unsigned index = (unsigned)rt_random_below(&model->random, model->message_count);
     struct model_message *message = &model->messages[index];
     struct model_bookie *bookie = &model->bookies[message->bookie];
-    bool is_lost = rt_random_below(&model->random, 100) < model->loss_percent;
+    bool is_risky = model->options.loses_reads && is_read(message);
+    if (is_held_back(model, message)) return true;
+    bool is_lost = rt_random_below(&model->random, 100) < (is_risky ? 33 : model->loss_percent);
     if (message->is_answer || (!message->is_given_up && (bookie->is_dead || is_lost))) {
         struct model_message copy = *message;
         if (!message->is_answer) copy.err = is_lost ? RT_ETIMEDOUT : RT_EUNREACHABLE;

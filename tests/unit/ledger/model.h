@@ -77,6 +77,7 @@ struct model_options {
     struct ledger_shape shape;
     unsigned writer_bugs, recovery_bugs;
     bool closes_blindly;  // planted bug: a recovery overwrites the last entry that another has set
+    bool loses_reads;     // a third of the fencing requests and reads of recoveries time out
     bool delays_changes;
     bool writer_closes;  // sometimes the writer closes the ledger instead of crashing
 };

@@ -20,6 +20,7 @@ Test(ledger_model, acknowledged_entries_survive_crashes_of_writers_recoveries_an
     for (uint64_t seed = 1; seed <= SEEDS; seed++) {
         const struct model_options options = {.shape = shapes[seed % SHAPES],
                                               .delays_changes = seed % 3 == 0,
+                                              .loses_reads = seed % 5 == 0,
                                               .writer_closes = seed % 4 == 0};
         struct model *model = model_run(seed, &options);
         cr_assert(!model->failure[0], "seed %llu: %s", (unsigned long long)seed, model->failure);
@@ -68,7 +69,9 @@ Test(ledger_model, a_recovery_that_ends_a_ledger_because_one_bookie_lacks_an_ent
 }
 
 Test(ledger_model, recovery_reads_that_do_not_fence_are_detected) {
-    assert_found((struct model_options){.recovery_bugs = LEDGER_BUG_READ_UNFENCED}, "unfenced");
+    assert_found(
+        (struct model_options){.recovery_bugs = LEDGER_BUG_READ_UNFENCED, .loses_reads = true},
+        "unfenced");
 }
 
 Test(ledger_model, a_recovery_that_begins_before_the_last_segment_is_detected) {

@@ -63,17 +63,38 @@ Test(ledger_search, a_search_asks_replicas_in_turn_and_avoided_bookies_last) {
                  "answers after the entry was found change nothing");
 }
 
+static enum ledger_search_state ask(struct ledger_search *search, rt_err answer) {
+    unsigned slot;
+    cr_assert(ledger_search_next(search, &slot));
+    return ledger_search_answered(search, answer);
+}
+
 Test(ledger_search, errors_are_no_evidence_that_an_entry_is_absent) {
     struct ledger_search search;
     ledger_search_init(&search, &triple, 0, 0, true);
-    cr_assert_eq(ledger_search_answered(&search, RT_ENOTFOUND), LEDGER_SEARCHING);
-    cr_assert_eq(ledger_search_answered(&search, RT_ETIMEDOUT), LEDGER_SEARCHING);
-    cr_assert_eq(ledger_search_answered(&search, RT_ENOTFOUND), LEDGER_ABSENT);
+    cr_assert_eq(ask(&search, RT_ENOTFOUND), LEDGER_SEARCHING);
+    cr_assert_eq(ask(&search, RT_ETIMEDOUT), LEDGER_SEARCHING);
+    cr_assert_eq(ask(&search, RT_ENOTFOUND), LEDGER_ABSENT);
     ledger_search_init(&search, &triple, 0, 0, true);
-    ledger_search_answered(&search, RT_ENOTFOUND);
-    ledger_search_answered(&search, RT_ETIMEDOUT);
-    cr_assert_eq(ledger_search_answered(&search, RT_EUNREACHABLE), LEDGER_LOST);
+    ask(&search, RT_ENOTFOUND);
+    ask(&search, RT_ETIMEDOUT);
+    cr_assert_eq(ask(&search, RT_EUNREACHABLE), LEDGER_LOST);
     cr_assert_eq(search.err, RT_ETIMEDOUT, "the error is never RT_ENOTFOUND");
+}
+
+Test(ledger_search, a_recovery_hears_every_replica_that_is_not_avoided) {
+    const struct ledger_shape pair = {2, 2, 2};
+    struct ledger_search search;
+    unsigned slot;
+    ledger_search_init(&search, &pair, 0, 0, true);
+    cr_assert_eq(ask(&search, RT_ENOTFOUND), LEDGER_SEARCHING);
+    cr_assert_eq(ask(&search, RT_OK), LEDGER_FOUND);
+    ledger_search_init(&search, &pair, 0, 0, true);
+    cr_assert(ledger_search_next(&search, &slot));
+    cr_assert_eq(ask(&search, RT_ENOTFOUND), LEDGER_SEARCHING, "the first has not answered");
+    cr_assert_eq(ledger_search_answered(&search, RT_EUNREACHABLE), LEDGER_ABSENT);
+    ledger_search_init(&search, &pair, 0, 1, true);
+    cr_assert_eq(ask(&search, RT_ENOTFOUND), LEDGER_ABSENT);
 }
 
 static rt_err search_result(rt_err first, rt_err second, rt_err third) {
