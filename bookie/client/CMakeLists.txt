@@ -1,6 +1,6 @@
 # What ledger handles stand on: connections to bookies, and the metadata of ledgers.
 gem_library(gem_bookie_client
-    SOURCES bookies.c calls.c channel.c ledger_store.c packets.c peers.c registry.c start_tls.c store_change.c
+    SOURCES bookies.c calls.c channel.c ledger_store.c packets.c peers.c registry.c slow.c start_tls.c store_change.c
         store_ids.c store_list.c store_paths.c
     DEPENDS gem_meta_client gem_proto gem_runtime)
 
@@ -13,7 +13,7 @@ gem_library(gem_ledger_core
 gem_library(gem_ledger
     SOURCES access.c ledger_await.c ledger_change.c ledger_client.c ledger_close.c ledger_force.c ledger_handle.c
         ledger_lac.c ledger_metadata.c ledger_open.c ledger_place.c ledger_read.c ledger_recover.c ledger_space.c
-        ledger_write.c racks.c
+        ledger_slow.c ledger_write.c racks.c
     DEPENDS gem_ledger_core gem_bookie_client gem_proto gem_runtime)
 
 gem_folders(autorecovery)

@@ -85,6 +85,12 @@ struct bookies_peer {
     size_t pending_bytes;
     unsigned errors;  // counted since errors_ns
     uint64_t errors_ns, quarantined_until_ns;
+    struct bookies_latency {     // of adds (slow.c)
+        uint64_t period_ns;      // when the current period began
+        uint64_t sum_ns, count;  // in the current period
+        uint64_t mean_ns;        // in the period before; 0: unknown
+        uint64_t slow_until_ns;
+    } latency;
     size_t id_size;
     char id[];
 };
@@ -103,6 +109,7 @@ struct bookies {
     struct rt_task *closed;
     struct rt_log_limit log_limit;
     struct bookies_stats stats;
+    uint64_t slow_until_ns;  // the latest of any peer
 };
 
 // bookies.c
@@ -119,6 +126,9 @@ void bookies_peer_charge(struct bookies_peer *peer, size_t bytes);
 void bookies_peer_release(struct bookies_peer *peer, size_t bytes);
 // Counts failures, for the quarantine
 void bookies_peer_ended(struct bookies_peer *peer, enum bookies_result result);
+
+// slow.c
+void bookies_peer_added(struct bookies_peer *peer, uint64_t started_ns);
 
 // calls.c
 struct bookies_call *bookies_calls_find(const struct bookies_calls *calls,

@@ -108,6 +108,7 @@ void ledger_change_start(struct ledger *ledger, const struct ledger_change *chan
     bool has_moved = changes->change.first_entry != change->first_entry;
     changes->in_a_row = has_moved ? 1 : changes->in_a_row + 1;
     changes->change = *change;
+    changes->started_ns = rt_loop_now(ledger->client->loop);
     changes->update.done = written;
     if (changes->in_a_row <= CHANGES_WITHOUT_PAUSE) return change_run(ledger);
     ledger_hold(ledger);

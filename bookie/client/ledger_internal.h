@@ -52,6 +52,7 @@ struct ledger_places {
 // Ensemble changes of a writer.
 struct ledger_changes {
     struct ledger_change change;  // the one under way, or the last one
+    uint64_t started_ns;          // of that change
     struct ledger_update update;
     unsigned in_a_row;      // changes with the same first entry
     struct rt_timer pause;  // before the next one
@@ -123,6 +124,7 @@ rt_err ledger_write_again(struct ledger *ledger, struct rt_slice payload, int64_
 void ledger_change_start(struct ledger *ledger, const struct ledger_change *change,
                          void (*written)(struct ledger_update *update, rt_err err));
 void ledger_change_finish(struct ledger *ledger, rt_err err);
+void ledger_slow_bookies_replace(struct ledger_client *client);  // ledger_slow.c, with each tick
 void ledger_pump_later(struct ledger *ledger);
 void ledger_lacs_init(struct ledger_client *client);  // starts the timer of explicit LACs
 

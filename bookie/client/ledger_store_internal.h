@@ -1,4 +1,4 @@
-// Operations on ledger metadata. Private to ledger_store.c and store_*.c.
+// Operations on ledger metadata. Private to the ledger client.
 //
 // An operation runs as a request: a sequence of steps, each of which sends one request to the
 // metadata service (meta/client/retry.h). Requests are allocated apart from the caller's operation,

@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "bookie/client/bookies_internal.h"
+#include "bookie/client/slow.h"
 
 // Upper estimate of what an add has besides its payload.
 enum { REQUEST_OVERHEAD = 512 };
@@ -93,4 +94,13 @@ void bookies_blame(struct bookies *bookies, struct rt_bytes bookie) {
 bool bookies_is_quarantined(const struct bookies *bookies, struct rt_bytes bookie) {
     const struct bookies_peer *peer = bookies_peer_of(bookies, bookie);
     return peer && rt_loop_now(bookies->loop) < peer->quarantined_until_ns;
+}
+
+bool bookies_is_slow(const struct bookies *bookies, struct rt_bytes bookie) {
+    const struct bookies_peer *peer = bookies_peer_of(bookies, bookie);
+    return peer && rt_loop_now(bookies->loop) < peer->latency.slow_until_ns;
+}
+
+bool bookies_any_is_slow(const struct bookies *bookies) {
+    return rt_loop_now(bookies->loop) < bookies->slow_until_ns;
 }

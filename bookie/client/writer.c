@@ -260,6 +260,11 @@ void ledger_writer_retry_changes(struct ledger_writer *writer) {
     if (!writer->err && writer->kept) want_change(writer, writer->kept);
 }
 
+void ledger_writer_replace(struct ledger_writer *writer, uint64_t slots) {
+    assert(!writer->err && !writer->options.defers_sync);
+    want_change(writer, slots);
+}
+
 // FORCE AND TIME-OUTS
 
 void ledger_writer_forced(struct ledger_writer *writer, struct ledger_end end) {

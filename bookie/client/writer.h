@@ -122,6 +122,8 @@ void ledger_writer_changed(struct ledger_writer *writer, uint64_t replaced);
 // To be called when new bookies are available: failed bookies that had no successor are tried
 // again. Does nothing if there are none.
 void ledger_writer_retry_changes(struct ledger_writer *writer);
+// Asks for successors of bookies that have not failed. Not with deferred sync.
+void ledger_writer_replace(struct ledger_writer *writer, uint64_t slots);
 // Reports that all bookies have synced the entries up to `end`, which was writer->acked when the
 // force began.
 void ledger_writer_forced(struct ledger_writer *writer, struct ledger_end end);
