@@ -7,6 +7,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "bookie/client/features.h"
+#include "proto/bookkeeper/features.h"
 #include "proto/bookkeeper/ledger_metadata.h"
 #include "runtime/address.h"
 #include "runtime/hash.h"
@@ -20,7 +22,7 @@ struct entry {
     struct bookie_registration public;  // uthash, by id
     UT_hash_handle hh;
     struct bookie_registry *registry;
-    bool is_listed[LISTS], is_read;
+    bool is_listed[LISTS], is_read, lists_entries;
     struct meta_client_op op;
     struct meta_client_watch watch;
     char id[];
@@ -105,16 +107,20 @@ static void publish(struct bookie_registry *registry) {
 
 // REGISTRATIONS
 
-// Takes the address of the endpoint that speaks BookKeeper's protocol. If the registration is
-// empty, the id is the address.
-static void address_set(struct entry *entry, struct rt_bytes data) {
+// Takes the features, and the address of the endpoint that speaks BookKeeper's protocol. If the
+// registration is empty, the id is the address.
+static void registration_take(struct entry *entry, struct rt_bytes data) {
     char *address = entry->public.address;
     struct rt_arena arena = {0};
     struct proto_bookie_info info;
     int length = 0;
+    entry->lists_entries = false;
     if (data.size == 0) {
         length = rt_address_print_id(address, BOOKIE_ADDRESS_SIZE, rt_bytes_of(entry->id));
     } else if (!proto_bookie_info_decode(data, &arena, &info)) {
+        for (size_t i = 0; i < info.property_count; i++)
+            entry->lists_entries |= rt_bytes_equal(info.properties[i].key,
+                                                   RT_BYTES_LITERAL(PROTO_BOOKIE_LISTS_ENTRIES));
         for (size_t i = 0; i < info.endpoint_count && length == 0; i++) {
             const struct proto_bookie_endpoint *endpoint = &info.endpoints[i];
             if (!rt_bytes_equal(endpoint->protocol, RT_BYTES_LITERAL("bookie-rpc"))) continue;
@@ -134,7 +140,7 @@ static void entry_done(struct meta_client_op *op, rt_err err, const struct proto
     struct entry *entry = rt_container_of(op, struct entry, op);
     if (!err) {
         entry->is_read = true;
-        address_set(entry, reply->body.data);
+        registration_take(entry, reply->body.data);
     } else if (err == RT_EREFUSED && op->zk_err == PROTO_ZK_ERR_NONODE) {
         entry->registry->scans_again = true;  // deregistered since, or moved to the other list
     } else {
@@ -351,4 +357,8 @@ const struct bookie_registration *bookie_registry_find(const struct bookie_regis
     struct entry *entry = NULL;
     if (registry->entries) HASH_FIND(hh, registry->entries, id.data, id.size, entry);
     return entry ? &entry->public : NULL;
+}
+
+bool bookie_lists_entries(const struct bookie_registration *registration) {
+    return rt_container_of(registration, const struct entry, public)->lists_entries;
 }

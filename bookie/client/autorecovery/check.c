@@ -1,6 +1,57 @@
 #include "bookie/client/autorecovery/check.h"
 
+#include "bookie/client/features.h"
 #include "runtime/log.h"
+
+static void lacking_note(const struct segment_probe *probe, int64_t entry, const char *result) {
+    struct segment_check *check = probe->check;
+    const struct rt_bytes *bookie = &check->ensemble[probe->slot];
+    if (check->lacking & ledger_slot_bit(probe->slot)) return;
+    check->lacking |= ledger_slot_bit(probe->slot);
+    rt_log_warn("autorecovery",
+                "a bookie did not return an entry that it should have ledger=%lld entry=%lld "
+                "bookie=%.*s result=%s",
+                (long long)check->ledger, (long long)entry, (int)bookie->size,
+                (const char *)bookie->data, result);
+}
+
+// The first entry from `entry` on that the bookie should have. An entry is in write_quorum
+// consecutive slots, one further with each entry, so the loop ends within ensemble_size steps.
+static int64_t expected_from(const struct segment_check *check, unsigned slot, int64_t entry) {
+    while (!(ledger_write_set(&check->shape, entry) & ledger_slot_bit(slot))) entry++;
+    return entry;
+}
+
+// The first entry that the bookie should have and has not listed; above last_listed if there is
+// none.
+static int64_t first_unlisted(const struct segment_probe *probe, const struct rt_buf *groups) {
+    const struct segment_check *check = probe->check;
+    const struct proto_bk_entry_group *group = (const void *)groups->data;
+    int64_t next = probe->entry;
+    for (size_t i = 0; i < groups->size / sizeof(*group); i++) {
+        for (int64_t start = group[i].first;; start += group[i].period) {
+            if (next < start || next > check->last_listed) return next;
+            if (next - start < group[i].size)
+                next = expected_from(check, probe->slot, start + group[i].size);
+            if (start >= group[i].last) break;
+        }
+    }
+    return next;
+}
+
+static void listed(struct bookies_op *op, enum bookies_result result,
+                   const struct bookies_answer *answer) {
+    const struct segment_probe *probe = rt_container_of(op, struct segment_probe, op);
+    struct segment_check *check = probe->check;
+    struct rt_buf groups = {0};
+    if (result == BOOKIES_OK && proto_bk_entry_groups_decode(answer->entries, &groups))
+        result = BOOKIES_FAILED;
+    int64_t entry = result == BOOKIES_OK ? first_unlisted(probe, &groups) : probe->entry;
+    if (entry <= check->last_listed)
+        lacking_note(probe, entry, result == BOOKIES_OK ? "unlisted" : bookies_result_name(result));
+    rt_buf_fini(&groups);
+    if (--check->unanswered == 0) check->done(check);
+}
 
 static void probed(struct bookies_op *op, enum bookies_result result,
                    const struct bookies_answer *answer) {
@@ -12,41 +63,37 @@ static void probed(struct bookies_op *op, enum bookies_result result,
                                                  check->ledger, probe->entry, &entry) == RT_OK;
     if (result == BOOKIES_OK && !is_seen)
         bookies_blame(check->access->bookies, check->ensemble[probe->slot]);
-    if (!is_seen) {
-        const struct rt_bytes *bookie = &check->ensemble[probe->slot];
-        check->lacking |= ledger_slot_bit(probe->slot);
-        rt_log_warn("autorecovery",
-                    "a bookie did not return an entry that it should have ledger=%lld entry=%lld "
-                    "bookie=%.*s result=%s",
-                    (long long)check->ledger, (long long)probe->entry, (int)bookie->size,
-                    (const char *)bookie->data,
-                    result == BOOKIES_OK ? "damaged" : bookies_result_name(result));
-    }
+    if (!is_seen)
+        lacking_note(probe, probe->entry,
+                     result == BOOKIES_OK ? "damaged" : bookies_result_name(result));
     if (--check->unanswered == 0) check->done(check);
 }
 
-static void probe(struct segment_check *check, unsigned slot, int64_t entry) {
+static void probe(struct segment_check *check, enum proto_bk_kind kind, unsigned slot,
+                  int64_t entry) {
     struct segment_probe *one = &check->probes[check->unanswered++];
+    bool reads = kind == PROTO_BK_READ;
     *one = (struct segment_probe){.check = check, .slot = slot, .entry = entry};
-    bookies_send(
-        check->access->bookies, &one->op, check->ensemble[slot],
-        &(struct bookies_request){.kind = PROTO_BK_READ, .ledger = check->ledger, .entry = entry},
-        probed);
+    bookies_send(check->access->bookies, &one->op, check->ensemble[slot],
+                 &(struct bookies_request){
+                     .kind = kind, .ledger = check->ledger, .entry = reads ? entry : 0},
+                 reads ? probed : listed);
 }
 
-// Finds the first and the last entry that the bookie should have. An entry is in write_quorum
-// consecutive slots, one further with each entry, so each loop ends within ensemble_size steps.
 static void slot_probe(struct segment_check *check, unsigned slot) {
-    int64_t first = check->first, last = check->last;
+    const struct bookie_registration *bookie =
+        bookie_registry_find(check->access->registry, check->ensemble[slot]);
+    int64_t first = expected_from(check, slot, check->first), last = check->last;
     uint64_t bit = ledger_slot_bit(slot);
-    if (!bookie_registry_find(check->access->registry, check->ensemble[slot])) {
+    if (!bookie) {
         check->lacking |= bit;
         return;
     }
-    while (first <= last && !(ledger_write_set(&check->shape, first) & bit)) first++;
     while (first <= last && !(ledger_write_set(&check->shape, last) & bit)) last--;
-    if (first <= last) probe(check, slot, first);
-    if (first < last && !check->is_open) probe(check, slot, last);
+    if (first <= last) probe(check, PROTO_BK_READ, slot, first);
+    if (first < last && !check->is_open) probe(check, PROTO_BK_READ, slot, last);
+    if (first < check->last_listed && bookie_lists_entries(bookie))
+        probe(check, PROTO_BK_LIST_ENTRIES, slot, first);
 }
 
 static void slots_probe(struct segment_check *check) {
@@ -72,6 +119,11 @@ static void lac_known(struct ledger_open *open, rt_err err) {
     check->is_inconclusive = err != RT_OK;
     if (err) return check->done(check);
     check->last = ledger_last_confirmed(open->ledger);
+    // The writer may have begun another segment since the metadata were read.
+    const struct proto_ledger_metadata *now = ledger_metadata(open->ledger);
+    bool is_same = now->segments[now->segment_count - 1].first_entry == check->first;
+    if (is_same && check->shape.write_quorum == check->shape.ack_quorum)
+        check->last_listed = check->last;
     if (ledger_metadata(open->ledger)->state == PROTO_LEDGER_CLOSED) {
         ledger_free(open->ledger);
         return slots_probe(check);
@@ -83,6 +135,7 @@ static void lac_known(struct ledger_open *open, rt_err err) {
 
 static void start_fire(struct rt_timer *timer) {
     struct segment_check *check = rt_container_of(timer, struct segment_check, start);
+    check->last_listed = check->is_open ? -1 : check->last;
     if (!check->is_open) return slots_probe(check);
     ledger_open(check->access->ledgers, &check->open, check->ledger, check->password, LEDGER_FOLLOW,
                 lac_known);

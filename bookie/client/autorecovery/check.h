@@ -1,11 +1,11 @@
-// Checks whether the bookies of a segment still have their entries, by reading the first and the
-// last entry that each should have, as BookKeeper's checks do. Only an entry that was read counts
-// as stored: a bookie that times out, is unreachable or answers with an error counts as lacking its
-// copies.
+// Checks whether the bookies of a segment still have their entries. It reads the first and the last
+// entry that each should have, as BookKeeper's checks do, and compares all entries with the list
+// that the bookie gives of its own, if it can. A bookie that times out, is unreachable or answers
+// with an error counts as lacking its copies.
 //
-// The last segment of an open ledger is checked up to the last entry that its bookies know, and
-// only by each bookie's first entry, because the last ones may still be on their way to some
-// bookies.
+// The last segment of an open ledger is checked up to the last entry that its bookies know. The
+// last ones may still be on their way to some bookies, so only each bookie's first entry is read,
+// and the list is compared only if every replica had to store an entry before it was confirmed.
 //
 // Loop: that of the access.
 #ifndef GEMINGA_BOOKIE_CLIENT_AUTORECOVERY_CHECK_H
@@ -28,6 +28,7 @@ struct segment_check {
 
     struct ledger_access *access;  // private, as are all below
     int64_t ledger, first, last;
+    int64_t last_listed;  // up to this entry, each replica has to be in its bookie's list
     struct ledger_shape shape;
     struct proto_ledger_keys keys;
     const struct rt_bytes *ensemble;
@@ -41,7 +42,7 @@ struct segment_check {
         struct segment_check *check;
         unsigned slot;
         int64_t entry;
-    } probes[2 * LEDGER_ENSEMBLE_MAX];
+    } probes[3 * LEDGER_ENSEMBLE_MAX];
     unsigned unanswered;
 };
 

@@ -101,8 +101,8 @@ static uint64_t slots_registered(const struct ledger_repair *repair, size_t segm
 }
 
 // Copies the entries of `slot` to another bookie. `lacking`: slots whose bookies lack entries. They
-// are the last ones to be read from, because they may have others. If `slot` is not among them, its
-// replica is moved.
+// are the last ones to be read from, because they may have others. That holds for the bookie in
+// `slot`, too: two replicas may each lack entries that the other has.
 static void copy_begin(struct ledger_repair *repair, size_t segment, unsigned slot,
                        struct rt_bytes target, uint64_t lacking) {
     const struct proto_ledger_metadata *metadata = repair->metadata;
@@ -121,7 +121,7 @@ static void copy_begin(struct ledger_repair *repair, size_t segment, unsigned sl
         .sources = slots_registered(repair, segment),
         .doubtful = lacking,
         .slot = slot,
-        .is_moved = !(lacking & ledger_slot_bit(slot)),
+        .is_moved = slots_registered(repair, segment) & ledger_slot_bit(slot),
         .target = target,
         .pace = repair->pace,
         .done = copied};

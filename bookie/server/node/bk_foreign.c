@@ -204,7 +204,7 @@ const struct rt_foreign_key bookie_foreign_keys[BOOKIE_FOREIGN_KEYS] = {
     HARMLESS("underreplicatedLedgerRecoveryGracePeriod", RECOVERY),
     WARNED("auditorLedgerVerificationPercentage", "0",
            "Share of a ledger's entries that the periodic check reads.",
-           "only the first and the last entry of each fragment are checked"),
+           "only the first and the last entry are read; all are compared with the bookies' lists"),
     HARMLESS("auditorMaxNumberOfConcurrentOpenLedgerOperations", RECOVERY),
     HARMLESS("auditorAcquireConcurrentOpenLedgerOperationsTimeOutMSec", RECOVERY),
     HARMLESS("inFlightReadEntryNumInLedgerChecker", RECOVERY),

@@ -5,6 +5,7 @@
 
 #include "bookie/server/node/node_internal.h"
 #include "proto/bookkeeper/bookkeeper_local.h"
+#include "proto/bookkeeper/features.h"
 #include "runtime/address.h"
 
 void bookie_node_address(char address[BOOKIE_NODE_ADDRESS_SIZE], const char *host, int64_t port) {
@@ -104,7 +105,11 @@ static void info_make(const struct bookie_node *node, struct rt_buf *out) {
          .host = rt_bytes_of(node->host),
          .protocol = RT_BYTES_LITERAL("http"),
          .port = node->http ? rt_http_server_port(node->http) : 0}};
-    const struct proto_bookie_info info = {.endpoints = endpoints,
+    const struct proto_ledger_custom feature = {.key =
+                                                    RT_BYTES_LITERAL(PROTO_BOOKIE_LISTS_ENTRIES)};
+    const struct proto_bookie_info info = {.properties = &feature,
+                                           .property_count = 1,
+                                           .endpoints = endpoints,
                                            .endpoint_count =
                                                node->options.config->values.http_enabled ? 2 : 1};
     proto_bookie_info_encode(&info, out);
