@@ -92,9 +92,6 @@ static void world_build(const struct broker_world_options *options) {
     world.delays_long = rt_random_below(random, 5) == 0;
     world.send_max = SENDS_MAX;
     world.base.options.disks_fail = true;
-    // With the journal's wait, seed 148 kills the broker while it stores entries in two ledgers.
-    // They then get other positions (docs/status.md), which only sim/system can allow for.
-    world.base.options.syncs_at_once = true;
     world_service_init(&world.base);
     cr_assert(world_found(&world.base), "%s", rt_sim_failure(world.base.sim));
     for (unsigned i = 0; i < BOOKIES; i++) {

@@ -123,20 +123,34 @@ void broker_acks_load(struct broker_acks *acks, const struct broker_ledger_list 
         batch_load(acks, ledger_list, &record->batches[i]);
 }
 
+static void newest_keep(struct proto_ml_position *newest, struct proto_ml_position position) {
+    if (position.entry < 0 || position.ledger < newest->ledger) return;
+    if (position.ledger > newest->ledger || position.entry > newest->entry) *newest = position;
+}
+
+static struct proto_ml_position bits_newest(const struct proto_ml_ledger_bits *bits) {
+    size_t count = bits->word_count;
+    while (count && !bits->words[count - 1]) count--;
+    if (!count) return (struct proto_ml_position){bits->ledger, -1};
+    int unused = __builtin_clzll((uint64_t)bits->words[count - 1]);
+    return (struct proto_ml_position){bits->ledger, (int64_t)(count * WORD_BITS) - 1 - unused};
+}
+
+struct proto_ml_position broker_acks_newest(const struct proto_ml_acks *record) {
+    struct proto_ml_position newest = {-1, -1};
+    newest_keep(&newest, record->mark_delete);
+    for (size_t i = 0; i < record->range_count; i++) newest_keep(&newest, record->ranges[i].last);
+    for (size_t i = 0; i < record->bits_count; i++)
+        newest_keep(&newest, bits_newest(&record->bits[i]));
+    for (size_t i = 0; i < record->batch_count; i++)
+        newest_keep(&newest, record->batches[i].position);
+    return newest;
+}
+
 bool broker_acks_names_unknown(const struct broker_ledger_list *ledger_list,
                                const struct proto_ml_acks *record) {
     int64_t last = ledger_list->count
                        ? broker_ledger_list_at(ledger_list, ledger_list->count - 1)->ledger
                        : -1;
-    if (record->mark_delete.ledger > last && record->mark_delete.entry >= 0) return true;
-    for (size_t i = 0; i < record->range_count; i++) {
-        if (record->ranges[i].last.ledger > last) return true;
-    }
-    for (size_t i = 0; i < record->bits_count; i++) {
-        if (record->bits[i].ledger > last) return true;
-    }
-    for (size_t i = 0; i < record->batch_count; i++) {
-        if (record->batches[i].position.ledger > last) return true;
-    }
-    return false;
+    return broker_acks_newest(record).ledger > last;
 }

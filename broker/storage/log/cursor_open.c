@@ -3,7 +3,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "broker/own_names.h"
 #include "broker/storage/log/cursor_internal.h"
 #include "runtime/log.h"
 
@@ -85,6 +84,8 @@ static void on_topic_record(struct meta_record_op *op, rt_err err) {
 static void load(struct managed_cursor *cursor, const struct proto_ml_acks *acks) {
     struct cursor_work *work = managed_cursor_work(cursor);
     work->state = *acks;
+    // Bookies tell of the newest entries of an open ledger late, but what was acknowledged exists.
+    if (cursor->ledger->shadow) managed_shadow_learn(cursor->ledger, broker_acks_newest(acks));
     if (!broker_acks_names_unknown(&cursor->ledger->ledger_list, acks))
         return ownership_take(cursor);
     meta_record_read(cursor->context->records, &work->record, rt_bytes_of(cursor->ledger->path),
@@ -278,7 +279,6 @@ void managed_cursor_open(struct managed_ledger *ledger, struct managed_cursor_op
     cursor->path = rt_alloc(path_size);
     snprintf(cursor->path, path_size, "%s/%s", ledger->path, name);
     cursor->name = cursor->path + strlen(ledger->path) + 1;
-    ledger->never_mirrors |= broker_label_is_own(rt_bytes_of(name));
     managed_cursor_write_init(cursor);
     rt_timer_init(&managed_cursor_work(cursor)->again, ledger->context->loop, retry_fire,
                   "managed.away");

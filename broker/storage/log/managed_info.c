@@ -132,11 +132,46 @@ void managed_job_end(struct managed_ledger *ledger) {
 // the topic recovers these ledgers, and the next change of the record removes the property.
 #define UNCLOSED RT_BYTES_LITERAL("geminga.unclosed")
 
-bool managed_info_is_unclosed(const struct proto_ml_ledger *item) {
+// A property of the last ledger, from the write that replaces a writable ledger by it until the
+// next write: see managed_mirror.c.
+#define MIRROR RT_BYTES_LITERAL("geminga.mirror")
+
+static bool ledger_has(const struct proto_ml_ledger *item, struct rt_bytes key) {
     for (size_t i = 0; i < item->property_count; i++) {
-        if (rt_bytes_equal(item->properties[i].key, UNCLOSED)) return true;
+        if (rt_bytes_equal(item->properties[i].key, key)) return true;
     }
     return false;
+}
+
+bool managed_info_is_unclosed(const struct proto_ml_ledger *item) {
+    return ledger_has(item, UNCLOSED);
+}
+
+// Other brokers keep the property, but fill in the number of entries when they take the topic.
+bool managed_info_may_end_in_mirror(const struct proto_ml_info *info) {
+    if (info->ledger_count < 2) return false;
+    const struct proto_ml_ledger *last = &info->ledgers[info->ledger_count - 1];
+    return !last->has_entries && ledger_has(last, MIRROR);
+}
+
+// Gives the ledger a copy of its properties without `key`, with room for one more.
+static struct proto_ml_property *property_remove(struct rt_arena *arena,
+                                                 struct proto_ml_ledger *item,
+                                                 struct rt_bytes key) {
+    struct proto_ml_property *kept = rt_arena_zero(arena, item->property_count + 1, sizeof(*kept));
+    size_t count = 0;
+    for (size_t i = 0; i < item->property_count; i++) {
+        if (!rt_bytes_equal(item->properties[i].key, key)) kept[count++] = item->properties[i];
+    }
+    item->properties = kept;
+    item->property_count = count;
+    return kept;
+}
+
+void managed_draft_mark_mirror(struct managed_draft *draft) {
+    struct proto_ml_ledger *last = &draft->ledgers[draft->next.ledger_count - 1];
+    struct proto_ml_property *properties = property_remove(draft->arena, last, MIRROR);
+    properties[last->property_count++] = (struct proto_ml_property){MIRROR, rt_bytes_of("true")};
 }
 
 static struct proto_ml_ledger *ledgers_copy(struct managed_ledger *ledger,
@@ -148,10 +183,10 @@ static struct proto_ml_ledger *ledgers_copy(struct managed_ledger *ledger,
     work->removals = rt_arena_zero(&work->arena, count + 1, sizeof(*work->removals));
     struct proto_ml_ledger *ledgers = rt_arena_zero(&work->arena, count + 1, sizeof(*ledgers));
     if (count) memcpy(ledgers, info->ledgers, count * sizeof(*ledgers));
-    for (size_t i = 0; i < count && ledger->job != MANAGED_JOB_OPEN; i++) {
-        if (!managed_info_is_unclosed(&ledgers[i])) continue;
-        ledgers[i].properties = NULL;
-        ledgers[i].property_count = 0;
+    for (struct proto_ml_ledger *item = ledgers; item < ledgers + count; item++) {
+        if (ledger_has(item, MIRROR)) property_remove(&work->arena, item, MIRROR);
+        if (ledger->job != MANAGED_JOB_OPEN && ledger_has(item, UNCLOSED))
+            property_remove(&work->arena, item, UNCLOSED);
     }
     return ledgers;
 }

@@ -8,6 +8,7 @@
 //   managed_mirror.c   copies of entries in the next ledger while the record is uncertain
 //   managed_shadow.c   shadow topics, which follow the ledgers of another topic
 //   managed_read.c     reads from memory or from ledgers
+//   managed_probe.c    asks the bookies again while reads wait for tiered storage
 //   absence.c          entries that cannot be read now
 //   managed_info.c     the topic's record, and drafts of its next version
 //   managed_release.c  deletes offloaded ledgers from the bookies
@@ -45,6 +46,7 @@ struct managed_handle {
     unsigned users;   // number of reads, plus one while it is opened, written or closed
     bool is_gone;     // not to be used for new reads; freed with its last user
     bool has_served;  // a read from it has succeeded
+    bool is_probed, are_bookies_back;  // managed_probe.c
     struct managed_source_open open;
     struct rt_list waiting;  // reads
 };
@@ -136,9 +138,6 @@ struct managed_ledger {
     bool
         exceeds_limits;  // the next ledger was not created in time, so the current one accepts more
     bool is_roll_wanted;  // managed_rollover.h
-    // Readers behind a hold (broker/own_names.h) recognise entries by their position, and a
-    // mirrored entry may have another one after a crash. So appends wait until the record is known.
-    bool never_mirrors;
     void (*appends_ended)(
         struct managed_ledger *ledger);  // called once all sent appends have completed
 
@@ -192,6 +191,9 @@ void managed_info_add_source(struct managed_ledger *ledger, const char *source);
 void managed_trimmed_remove(struct managed_ledger *ledger, const struct proto_ml_info *info);
 // Whether the next owner has to recover this ledger although it is not the last one in the record.
 bool managed_info_is_unclosed(const struct proto_ml_ledger *item);
+// Whether the last ledger may hold only copies of entries of the one before it (managed_mirror.c).
+bool managed_info_may_end_in_mirror(const struct proto_ml_info *info);
+void managed_draft_mark_mirror(struct managed_draft *draft);  // says so of its new last ledger
 // Copies the record for a change and fills in the end of the last ledger if it was closed. Valid
 // until the next call.
 void managed_draft_begin(struct managed_ledger *ledger, struct managed_draft *draft);
@@ -208,6 +210,10 @@ void managed_job_end(struct managed_ledger *ledger);
 // Returns the error that the caller of a read gets, and notes what readers wait for.
 RT_CHECK
 rt_err managed_absence_judge(struct managed_read *read, rt_err err);
+
+// managed_probe.c
+// Cancels the handle's reads as soon as the bookies can give this entry of its ledger.
+void managed_probe_bookies(struct managed_handle *handle, int64_t entry);
 
 // managed_delete.c
 void managed_delete(struct managed_ledger *owner, const struct managed_removal *removals);
@@ -240,6 +246,11 @@ bool managed_shadow_begin(struct managed_ledger *ledger,
 // Whether the source topic's record may have changed since it was read: then a ledger that does not
 // exist is perhaps not lost but offloaded.
 bool managed_shadow_is_behind(const struct managed_ledger *ledger);
+// The source topic has a confirmed entry at this position, which may be news.
+void managed_shadow_learn(struct managed_ledger *ledger, struct proto_ml_position position);
+// Whether the list has entries of a last ledger that the source topic has dropped since. Entries
+// cannot leave the list, so the topic has to be loaded again.
+bool managed_shadow_has_read_mirror(const struct managed_ledger *ledger);
 void managed_shadow_run(struct managed_ledger *ledger);  // to be called regularly
 // Returns whether all has ended; otherwise ledger_run is called again when it has.
 bool managed_shadow_end(struct managed_ledger *ledger);
@@ -281,6 +292,8 @@ struct managed_handle *managed_handle_add(struct managed_ledger *ledger, int64_t
 struct managed_handle *managed_handle_find(const struct managed_ledger *ledger, int64_t id,
                                            const struct managed_source_kind *kind);
 void managed_handle_release(struct managed_handle *handle);
+// Ends its opening and its reads without waiting for tiered storage.
+void managed_handle_cancel(struct managed_handle *handle);
 void managed_handles_forget(struct managed_ledger *ledger, int64_t id);  // the ledger is deleted
 bool managed_handles_close(struct managed_ledger *ledger);  // false: some are still being opened
 

@@ -128,6 +128,7 @@ static void job_next(struct managed_ledger *ledger) {
 
 static void ledger_run(struct rt_flush *flush) {
     struct managed_ledger *ledger = rt_container_of(flush, struct managed_ledger, run);
+    if (managed_shadow_has_read_mirror(ledger)) managed_topic_lost(ledger, RT_ELOCKED);
     if (managed_append_run(ledger)) job_next(ledger);
 }
 

@@ -1,9 +1,14 @@
 // Copies of entries in the next ledger, while it is unknown whether the topic's record names it.
 //
 // A full ledger is replaced by writing the next one into the record. If the metadata service does
-// not answer, a broker that takes over the topic may find either record, and recovers only the
-// ledger that is the last one in it. So each entry is appended to both ledgers, and is acknowledged
-// when both have it. It keeps its position in the current ledger.
+// not answer, a broker that takes over the topic may find either record. Pulsar's brokers and those
+// of 0.3 recover only the ledger that is the last one in it. So each entry is appended to both
+// ledgers, and is acknowledged when both have it.
+//
+// The entry keeps its position in the current ledger. For that, the record marks the next ledger as
+// a possible mirror, and managed_open.c recovers the ledger before a marked one, too. If it has
+// more entries than the record says, mirroring had begun. A mirror never becomes the current
+// ledger, so it has no confirmed entry of its own and is dropped.
 #include "broker/storage/log/managed_internal.h"
 #include "runtime/log.h"
 

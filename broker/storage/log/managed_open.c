@@ -61,13 +61,20 @@ static void ownership_take(struct managed_ledger *ledger) {
 
 // RECOVERY. Opening a ledger with recovery fences it, so no other broker can add entries to it. All
 // ledgers whose end is not certain from the record are recovered: the last one, ledgers without a
-// number of entries, and those marked as unclosed.
+// number of entries, those marked as unclosed, and the one before a possible mirror.
 
-static bool needs_recovery(const struct proto_ml_info *info, size_t at) {
-    const struct proto_ml_ledger *item = &info->ledgers[at];
+static bool precedes_mirror(const struct managed_ledger *ledger, int64_t id) {
+    const struct proto_ml_info *found = &ledger->info->info;
+    return managed_info_may_end_in_mirror(found) &&
+           found->ledgers[found->ledger_count - 2].ledger == id;
+}
+
+static bool needs_recovery(const struct managed_draft *draft, size_t at) {
+    const struct proto_ml_ledger *item = &draft->ledgers[at];
     // The bookies may have deleted it.
     if (item->has_offload && item->offload.complete) return false;
-    return at + 1 == info->ledger_count || item->entries <= 0 || managed_info_is_unclosed(item);
+    return at + 1 == draft->next.ledger_count || item->entries <= 0 ||
+           managed_info_is_unclosed(item) || precedes_mirror(draft->owner, item->ledger);
 }
 
 static void ledger_remove(struct managed_job_state *work) {
@@ -96,9 +103,23 @@ static void missing_ledger_handle(struct managed_ledger *ledger) {
     ledger_remove(work);
 }
 
+static void mirror_drop(struct managed_draft *draft) {
+    const struct proto_ml_ledger *mirror = &draft->ledgers[--draft->next.ledger_count];
+    rt_log_info("managed", "dropped a ledger that has only copies of entries topic=%s ledger=%lld",
+                draft->owner->name, (long long)mirror->ledger);
+    managed_draft_delete(draft, mirror, false);
+}
+
 static void recovered_ledger_store(struct managed_ledger *ledger, struct ledger *found) {
     struct managed_job_state *work = ledger->work;
     struct proto_ml_ledger *item = &work->draft.ledgers[work->at];
+    if (precedes_mirror(ledger, item->ledger)) {
+        if (ledger_last_confirmed(found) < item->entries) {
+            work->at++;  // the record is right
+            return;
+        }
+        mirror_drop(&work->draft);
+    }
     item->entries = ledger_last_confirmed(found) + 1;
     item->size = ledger_length(found);
     if (!item->has_closed_ms || !item->closed_ms) item->closed_ms = (int64_t)managed_now_ms(ledger);
@@ -131,7 +152,7 @@ static void recovered(struct ledger_open *open, rt_err err) {
 
 static void recover_next(struct managed_ledger *ledger) {
     struct managed_job_state *work = ledger->work;
-    while (work->at < work->draft.next.ledger_count && !needs_recovery(&work->draft.next, work->at))
+    while (work->at < work->draft.next.ledger_count && !needs_recovery(&work->draft, work->at))
         work->at++;
     if (work->at == work->draft.next.ledger_count) return ownership_take(ledger);
     ledger_open(ledger->context->ledgers, &work->open, work->draft.ledgers[work->at].ledger,

@@ -177,6 +177,7 @@ static void record_write(struct managed_ledger *ledger, rt_err err) {
     draft.ledgers[draft.next.ledger_count++] = (struct proto_ml_ledger){
         .ledger = ledger_id(ledger->work->open.ledger), .has_closed_ms = true};
     managed_draft_date_last(&draft);
+    if (ledger->next) managed_draft_mark_mirror(&draft);
     managed_draft_write(&draft, record_written);
 }
 

@@ -1,7 +1,7 @@
 // Shadow topics (docs/shadow-topics.md) have no ledgers of their own: they read those of a source
 // topic. The list of ledgers follows the source topic's record. How many entries the last ledger
-// has is known from its bookies when the topic is opened, and after that from the positions that
-// the source topic's broker sends.
+// has is known from its bookies and from the cursors when the topic is opened, and after that from
+// the positions that the source topic's broker sends.
 #include <string.h>
 
 #include "broker/names.h"
@@ -23,6 +23,7 @@ struct managed_shadow {
     struct rt_timer retry;
     struct ledger_open last;  // finds the end of the last ledger while the topic is opened
     bool is_reading, reads_again, is_opening_last, is_ending;
+    bool has_read_mirror;
     bool has_looked;  // the record was read again for the first of `adds`
     void (*known)(struct managed_ledger *ledger, rt_err err);  // NULL: the topic is open
 };
@@ -61,12 +62,28 @@ static void last_grow(struct broker_ledger_list *list, int64_t ledger, int64_t e
         broker_ledger_list_grow(list, (uint64_t)entries - last->entries);
 }
 
+// The source's broker has confirmed an entry at this position. If that is behind the recorded end
+// of the ledger before the last one, the last one is a mirror (managed_mirror.c).
+void managed_shadow_learn(struct managed_ledger *ledger, struct proto_ml_position position) {
+    struct broker_ledger_list *list = &ledger->ledger_list;
+    const struct proto_ml_info *info = managed_ledger_stored(ledger);
+    if (list->count > 1 && managed_info_may_end_in_mirror(info)) {
+        const struct broker_ledger_span *former = broker_ledger_list_at(list, list->count - 2);
+        if (former->ledger == position.ledger && position.entry >= (int64_t)former->entries)
+            broker_ledger_list_drop_empty(list);
+    }
+    if (position.entry < INT64_MAX) last_grow(list, position.ledger, position.entry + 1);
+}
+
 static void list_follow(struct managed_shadow *self) {
     const struct proto_ml_info *info = managed_ledger_stored(self->owner);
     struct broker_ledger_list *list = &self->owner->ledger_list;
     managed_trimmed_remove(self->owner, info);
     const struct broker_ledger_span *last = span_last(list);
-    if (last && !info_has(info, last->ledger)) broker_ledger_list_drop_empty(list);
+    if (last && !info_has(info, last->ledger)) {
+        self->has_read_mirror |= last->entries && !self->known;
+        broker_ledger_list_drop_empty(list);
+    }
     for (size_t i = 0; i < info->ledger_count; i++) {
         const struct proto_ml_ledger *item = &info->ledgers[i];
         last = span_last(list);
@@ -181,6 +198,10 @@ bool managed_shadow_is_behind(const struct managed_ledger *ledger) {
     return self && (self->is_reading || rt_timer_is_armed(&self->retry));
 }
 
+bool managed_shadow_has_read_mirror(const struct managed_ledger *ledger) {
+    return ledger->shadow && ledger->shadow->has_read_mirror;
+}
+
 bool managed_shadow_begin(struct managed_ledger *ledger,
                           void (*known)(struct managed_ledger *ledger, rt_err err)) {
     struct rt_bytes source = managed_ledger_property(ledger, BROKER_SHADOW_SOURCE);
@@ -220,7 +241,7 @@ void managed_shadow_run(struct managed_ledger *ledger) {
             err = RT_EACCESS;  // the source never had it, or has deleted it
         }
         self->has_looked = false;
-        if (!err) last_grow(&ledger->ledger_list, add->position.ledger, add->position.entry + 1);
+        if (!err) managed_shadow_learn(ledger, add->position);
         if (!err) add->ordinal = broker_ordinal_of(list, add->position);
         rt_list_remove(&add->link);
         add->done(add, err);

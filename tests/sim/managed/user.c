@@ -241,7 +241,6 @@ static void on_added(struct managed_add *managed_add, rt_err err) {
     struct user_entry *entry = &adding->user->entries[add->number];
     entry->is_stored = !err;
     entry->position = managed_add->position;
-    entry->may_move = managed_add->copy > 0;
     entry_is_left(&adding->user->storage, entry);
     rt_free(add);
     adding->failed += err != RT_OK;
@@ -423,12 +422,7 @@ static char problem[200];
 static const char *entry_check(struct user *user, unsigned number, uint64_t ordinal,
                                struct proto_ml_position position, unsigned before) {
     struct user_entry *entry = &user->entries[number];
-    const struct broker_ledger_list *spans = managed_ledger_spans(user->ledger);
     bool is_acked = broker_acks_has(managed_cursor_acks(user->cursor), ordinal);
-    if (entry->may_move && !broker_ordinal_of(spans, entry->position)) {
-        entry->position = position;
-        entry->is_noted = false;
-    }
     if (!number || number > user->numbers)
         return PROBLEM("ordinal %d was never written", (int)ordinal);
     if (number <= before) return PROBLEM("entry %u comes behind entry %u", number, before);

@@ -13,12 +13,9 @@ enum { USER_ENTRIES = 4096, USER_FORMER = 8 };
 
 struct user_entry {
     struct proto_ml_position position;
-    bool is_stored;  // the append succeeded
-    bool is_acked;   // it was acknowledged to the cursor
-    bool is_noted;   // this acknowledgement was flushed
-    // It has a copy in the next ledger: the next owner may find that one instead, at another
-    // position, and deliver it again.
-    bool may_move;
+    bool is_stored;    // the append succeeded
+    bool is_acked;     // it was acknowledged to the cursor
+    bool is_noted;     // this acknowledgement was flushed
     unsigned read_in;  // number of the last check that found it
 };
 

@@ -216,6 +216,21 @@ Test(sim_system, priorities_outlast_objects_that_are_missing_while_a_topic_loads
     }
 }
 
+Test(sim_system, acknowledgements_on_a_shadow_topic_outlast_its_unload) {
+    for (uint64_t seed = 1; seed <= 4; seed++) {
+        const struct plan plan = {
+            .seed = seed,
+            .features = WITH(SHADOWS) | WITH(RETENTION),
+            .step_count = 4,
+            .steps = {{act_find("publish"), .number = (unsigned)seed, .pause_ms = 300},
+                      {act_find("consume all on every subscription"), .pause_ms = 3500},
+                      {act_find("unload"), .number = 1, .pause_ms = 3500},
+                      {act_find("publish"), .pause_ms = 1200}}};
+        struct verdict verdict = plan_judge(&plan, 0, true);
+        cr_expect_str_empty(verdict.rule, "seed %u: %s", (unsigned)seed, verdict.text);
+    }
+}
+
 Test(sim_system, a_planted_bug_is_found_and_shrunk_to_a_few_steps) {
     struct verdict verdict = {.deliveries = 0};
     struct plan plan;
