@@ -22,6 +22,11 @@ static void read_finish(struct rt_task *task) {
 static void read_begin(struct managed_read *read);
 static void read_end_later(struct managed_read *read, rt_err err);
 
+static void read_restart(struct managed_read *read) {
+    rt_list_remove(&read->fetch);
+    read_begin(read);
+}
+
 // Restarts the reads that have waited for this one, since their entries may be cached now.
 // RT_ENOTFOUND does not apply to them: they may want other entries.
 static void waiting_reads_resume(struct managed_read *read, rt_err err) {
@@ -111,12 +116,22 @@ static bool repeats(struct managed_read *read) {
     return read->is_repeated = true;
 }
 
+// Whether the read has left tiered storage because the bookies are back. It then begins anew.
+static bool returns_to_bookies(struct managed_read *read, const struct managed_handle *handle) {
+    if (!handle->are_bookies_back) return false;
+    read->source = &managed_bookies;
+    read->is_second = read->is_repeated = false;
+    read->doubt = RT_OK;
+    return true;
+}
+
 // Whether to read again after a failure, from the same source or from another one.
 static bool reads_again(struct managed_read *read, rt_err err) {
     const struct managed_source *source = read->handle->source;
     bool is_closed = !source->kind->is_closed || source->kind->is_closed(source);
     bool is_lost = err == RT_ENOTFOUND && is_closed && !managed_shadow_is_behind(read->ledger);
     if (read->handle == read->ledger->current) return false;
+    if (returns_to_bookies(read, read->handle)) return true;
     if (repeats(read) || next_source(read, err, is_lost)) return true;
     if (!read->doubt) read->gone = read->first;
     return false;
@@ -129,8 +144,7 @@ static void on_read(struct ledger_read *ledger_read, rt_err err) {
     ledger_read_fini(ledger_read);
     if (err && reads_again(read, err)) {
         managed_handle_release(handle);
-        rt_list_remove(&read->fetch);
-        return read_begin(read);
+        return read_restart(read);
     }
     if (err && read->doubt) err = read->doubt;
     handle->has_served |= !err;
@@ -170,10 +184,7 @@ static void read_start(struct managed_read *read) {
 // Continues a read whose ledger could not be opened. RT_ENOTFOUND: the ledger was deleted.
 static void source_open_failed(struct managed_read *read, int64_t id, rt_err err) {
     bool is_lost = err == RT_ENOTFOUND && !managed_shadow_is_behind(read->ledger);
-    if (next_source(read, err, is_lost)) {
-        rt_list_remove(&read->fetch);
-        return read_begin(read);
-    }
+    if (next_source(read, err, is_lost)) return read_restart(read);
     if (read->doubt) return read_end_later(read, read->doubt);
     const struct broker_ledger_span *span = broker_ledger_list_find(&read->ledger->ledger_list, id);
     read_end_gone(read, span ? span->before + span->entries
@@ -188,14 +199,15 @@ static void on_opened(struct managed_source_open *open, rt_err err) {
     rt_list_splice(&waiting, &handle->waiting);
     handle->source = open->source;
     handle->is_gone |= err != RT_OK;
-    if (!err && ledger->has_left_tiered && handle->kind->cancel_reads)
-        handle->kind->cancel_reads(handle->source);
+    if (ledger->has_left_tiered || handle->are_bookies_back) managed_handle_cancel(handle);
     while (!rt_list_is_empty(&waiting)) {
         struct managed_read *read = read_of(rt_list_pop_front(&waiting));
-        if (err)
-            source_open_failed(read, handle->id, err);
-        else
+        if (!err)
             read_start(read);
+        else if (returns_to_bookies(read, handle))
+            read_restart(read);
+        else
+            source_open_failed(read, handle->id, err);
         if (err) handle->users--;
     }
     managed_handle_release(handle);  // the user that counted while it was opened
@@ -221,6 +233,8 @@ static void from_ledger(struct managed_read *read) {
     if (is_new) handle = managed_handle_add(ledger, item.ledger, read->source);
     read->handle = handle;
     handle->users++;
+    if (read->doubt && read->source != &managed_bookies)
+        managed_probe_bookies(handle, broker_position_of(&ledger->ledger_list, read->first).entry);
     if (handle->source) return read_start(read);
     rt_list_push_back(&handle->waiting, &read->link);
     if (!is_new) return;
@@ -238,22 +252,15 @@ void managed_ledger_pause_tiered(struct managed_ledger *ledger, bool is_paused) 
     if (ledger->pauses_tiered == is_paused) return;
     ledger->pauses_tiered = is_paused;
     if (is_paused) return rt_list_init(&ledger->paused);
-    while (!rt_list_is_empty(&ledger->paused)) {
-        struct managed_read *read = read_of(rt_list_pop_front(&ledger->paused));
-        rt_list_remove(&read->fetch);
-        read_begin(read);
-    }
+    while (!rt_list_is_empty(&ledger->paused))
+        read_restart(read_of(rt_list_pop_front(&ledger->paused)));
 }
 
 void managed_ledger_leave_tiered(struct managed_ledger *ledger) {
     ledger->has_left_tiered = true;
     managed_ledger_pause_tiered(ledger, false);
-    rt_list_each (node, &ledger->handles) {
-        struct managed_handle *handle = rt_container_of(node, struct managed_handle, link);
-        const struct managed_source_kind *kind = handle->kind;
-        if (handle->source && kind->cancel_reads) kind->cancel_reads(handle->source);
-        if (!handle->source && kind->cancel_open) kind->cancel_open(&handle->open);
-    }
+    rt_list_each (node, &ledger->handles)
+        managed_handle_cancel(rt_container_of(node, struct managed_handle, link));
 }
 
 // FROM THE TAIL

@@ -28,12 +28,13 @@ struct bucket_ledger {
     struct rt_task task;
     struct ledger_read *read;
     ledger_read_done_fn *done;
+    bool is_hanging;
 };
 
 static void open_run(struct rt_task *task) {
     struct bucket_ledger *self = rt_container_of(task, struct bucket_ledger, task);
     struct managed_source_open *open = self->open;
-    rt_err err = the->refusal;
+    rt_err err = self->is_hanging ? RT_ECANCELED : the->refusal;
     if (!err && (!self->object || !self->object->exists)) err = RT_ENOTFOUND;
     open->source = err ? NULL : &self->source;
     if (err) rt_free(self);
@@ -47,7 +48,15 @@ static void object_open(struct managed_source_open *open) {
     self->open = open;
     the->opened++;
     rt_task_init(&self->task, open_run, "bucket.open");
-    rt_defer(open->context->loop, &self->task);
+    self->is_hanging = the->hangs;
+    open->pending = self->is_hanging ? self : NULL;
+    if (!self->is_hanging) rt_defer(open->context->loop, &self->task);
+}
+
+static void open_cancel(struct managed_source_open *open) {
+    struct bucket_ledger *self = open->pending;
+    open->pending = NULL;
+    if (self) rt_defer(open->context->loop, &self->task);
 }
 
 static void object_release(struct managed_source *source) {
@@ -113,6 +122,7 @@ const struct managed_source_kind bucket_source = {.driver = "memory",
                                                   .open = object_open,
                                                   .read = object_read,
                                                   .release = object_release,
+                                                  .cancel_open = open_cancel,
                                                   .erase = object_erase};
 
 // OFFLOADING: the record names the attempt before the upload, and says that it is complete after.

@@ -18,6 +18,7 @@ struct bucket {
     unsigned opened, erased;  // calls
     unsigned erase_failures;  // so many of the next deletions fail
     rt_err refusal;           // of opening objects and reading them; RT_OK: none
+    bool hangs;               // openings end only when they are canceled
 };
 
 extern const struct managed_source_kind bucket_source;

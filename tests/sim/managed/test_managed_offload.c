@@ -135,6 +135,22 @@ Test(managed_offload, reads_use_the_bookies_first_if_the_topic_prefers_them) {
     end();
 }
 
+// Producers wait for such reads while a topic is loaded.
+Test(managed_offload, a_read_leaves_a_hanging_store_when_the_bookies_are_back) {
+    uint64_t gone;
+    begin(1);
+    user.options.prefers_bookies = true;
+    user_close(&user);
+    cr_assert_eq(user_open(&user), RT_OK);
+    bucket.hangs = true;
+    user.storage.ledgers[user.entries[1].position.ledger].is_away = true;
+    user.storage.back_ns = user.hand.now_ns + 5 * RT_NS_PER_S;
+    cr_assert_eq(read_back(3, &gone), RT_OK);
+    cr_expect_eq(bucket.opened, 1);
+    cr_expect_leq(user.hand.now_ns, user.storage.back_ns + 2 * RT_NS_PER_S);
+    end();
+}
+
 struct racing {
     struct rt_task task;
     struct managed_read read;

@@ -10,20 +10,8 @@ static bool has_chunks(void) {
     return uses(CHUNKS);
 }
 
-static bool has_shadows(void) {
-    return uses(SHADOWS);
-}
-
-static bool has_slow_metadata(void) {
-    return run.has_slow_metadata;
-}
-
 static bool has_lost_a_server(void) {
     return run.has_lost_server;
-}
-
-static bool has_lost_a_server_and_the_store(void) {
-    return run.has_lost_server && run.has_hanging_store;
 }
 
 static bool has_two_brokers(void) {
@@ -33,9 +21,6 @@ static bool has_two_brokers(void) {
 static bool (*const rows[EXCLUSIONS])(void) = {
     [CHUNKS_WITHOUT_THEIR_MESSAGE] = has_chunks,
     [LEFTOVERS_OF_A_CRASH] = has_lost_a_server,
-    [SHADOWS_DELIVER_AGAIN] = has_shadows,
-    [POSITIONS_CHANGE] = has_slow_metadata,
-    [LOAD_WAITS_FOR_THE_STORE] = has_lost_a_server_and_the_store,
     [LEFTOVERS_OF_TWO_OWNERS] = has_two_brokers,
 };
 

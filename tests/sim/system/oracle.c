@@ -150,7 +150,6 @@ static void receipt_check_time(const struct message *message) {
     uint64_t limit_ns = SECONDS(RECEIPT_PATIENCE_S);
     if (message->txn || now_ns() - message->queued_ns < limit_ns) return;
     if (is_excused_since(message->region, now_ns() - limit_ns)) return;
-    if (is_excluded(LOAD_WAITS_FOR_THE_STORE)) return;
     rule_broken("producers wait only for their region", "%s has no receipt at %llu ms",
                 message_text(message), (unsigned long long)(now_ns() / RT_NS_PER_MS));
 }
@@ -198,7 +197,7 @@ static void pushes_settle(void) {
         m->is_settled = true;
         m->was_undisturbed = !is_excused_since(m->region, m->queued_ns);
         bool may_be_dropped = region->limits.refuses || region->faultless_ns > m->queued_ns;
-        if (!may_be_dropped && !is_excluded(LOAD_WAITS_FOR_THE_STORE)) push_confirm(m);
+        if (!may_be_dropped) push_confirm(m);
         if (m->state != CONFIRMED) m->state = UNKNOWN;
     }
 }
@@ -249,8 +248,6 @@ static void delivery_check_time(const struct message *message, struct audience_p
                     message_text(message));
 }
 
-static bool promises_once(const struct message *message, unsigned region);
-
 static void delivery_check_order(const struct message *message, struct audience_place place,
                                  int32_t partition) {
     const struct audience_row *row = &audience_rows[place.audience];
@@ -263,7 +260,7 @@ static void delivery_check_order(const struct message *message, struct audience_
         if (m->producer != message->producer || m->partition != partition) continue;
         // Both may have been sent again, and cleanup.policy may have compacted only up to the
         // second copy of the earlier one.
-        if (is_compacted && uses(KAFKA_COMPACTS) && !promises_once(m, place.region) &&
+        if (is_compacted && uses(KAFKA_COMPACTS) && !oracle_is_stored_once(m, place.region) &&
             m->confirmed_ns > message->sent_ns)
             continue;
         if (is_owed(m, place, false))
@@ -280,15 +277,10 @@ static bool is_pushed_once(const struct message *message, unsigned region) {
                                : !is_excused_since(region, message->queued_ns);
 }
 
-static bool promises_once(const struct message *message, unsigned region) {
+bool oracle_is_stored_once(const struct message *message, unsigned region) {
     if (message->in[region].may_be_twice) return false;
     return uses(DEDUPLICATION) || is_pushed_once(message, region) ||
            (message->is_idempotent && message->region == region);
-}
-
-bool oracle_is_stored_once(const struct message *message, unsigned region) {
-    bool is_replica = region != message->region && run.has_lost_server;
-    return promises_once(message, region) && !(is_replica && is_excluded(POSITIONS_CHANGE));
 }
 
 // Earlier messages of the PUSH socket may not count as confirmed yet, so their positions decide.
@@ -314,7 +306,6 @@ static void delivery_check_count(struct message *message, struct audience_place 
     struct presence *presence = &message->in[place.region];
     const struct fate *fate = fate_of(message, place);
     bool is_stored = fate->txn || now_ns() > fate->done_ns + MILLISECONDS(ACK_TRAVEL_MS);
-    if (place.audience == SHADOWING && is_excluded(SHADOWS_DELIVER_AGAIN)) is_stored = false;
     if (position_is_at(fate->stored, id) && is_stored && !oracle_is_lenient(place))
         rule_broken("acknowledgements last", "%s got %s again, which it had left at %llu ms",
                     audience_text(place), message_text(message),
@@ -326,13 +317,9 @@ static void delivery_check_count(struct message *message, struct audience_place 
         presence->has_come_back = true;
         return;
     }
-    const struct audience_row *row = &audience_rows[place.audience];
-    bool is_read_again = row->is_reader && !row->fetches && fate->has_come;
-    bool is_replica = place.region != message->region && run.has_lost_server;
-    bool may_differ = (!is_read_again || is_replica) && is_excluded(POSITIONS_CHANGE);
-    if (!presence->position.is_known || may_differ)
+    if (!presence->position.is_known)
         presence->position = (struct position){id->ledger, id->entry, true};
-    if (promises_once(message, place.region) && !position_is_at(presence->position, id))
+    if (oracle_is_stored_once(message, place.region) && !position_is_at(presence->position, id))
         rule_broken("a message is stored once", "%s got %s at %lld:%lld, and before at %lld:%lld",
                     audience_text(place), message_text(message), (long long)id->ledger,
                     (long long)id->entry, (long long)presence->position.ledger,
