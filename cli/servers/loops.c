@@ -4,7 +4,7 @@
 
 enum {
     // Below this, the threads of disks and the kernel's network use the other core, and a second
-    // loop only adds switches between threads (docs/performance.md, "Several cores").
+    // loop only adds switches between threads (docs/performance.md, "Bottlenecks").
     CORES_FOR_SEVERAL = 3,
     // Each loop of a broker has its own sessions, and a metadata server allows 60 connections from
     // one address.

@@ -1,4 +1,4 @@
-// What the records of a shadow topic say about its source (docs/shadow-topics.md). Pure.
+// What the records of a shadow topic say about its source (docs/pulsar.md). Pure.
 #ifndef GEMINGA_BROKER_PARTS_REPLICATION_SHADOW_RECORD_H
 #define GEMINGA_BROKER_PARTS_REPLICATION_SHADOW_RECORD_H
 

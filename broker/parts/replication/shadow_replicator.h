@@ -1,5 +1,5 @@
 // Tells a shadow topic of the same cluster which entries its source topic has stored, by sending
-// each entry with its position (docs/shadow-topics.md). The shadow topic stores nothing, so an
+// each entry with its position (docs/pulsar.md). The shadow topic stores nothing, so an
 // entry that it gets twice does no harm, and one that it never gets becomes visible with the next.
 //
 // It connects with the broker's own role, to a name that a tenant has chosen. So it connects only

@@ -1,5 +1,5 @@
 // Shadow topics of a topic: one replicator for each name in its policy shadowTopics
-// (docs/shadow-topics.md). Loop: the topics'.
+// (docs/pulsar.md). Loop: the topics'.
 #ifndef GEMINGA_BROKER_PARTS_REPLICATION_SHADOWS_H
 #define GEMINGA_BROKER_PARTS_REPLICATION_SHADOWS_H
 

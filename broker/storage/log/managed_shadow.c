@@ -1,4 +1,4 @@
-// Shadow topics (docs/shadow-topics.md) have no ledgers of their own: they read those of a source
+// Shadow topics (docs/pulsar.md) have no ledgers of their own: they read those of a source
 // topic. The list of ledgers follows the source topic's record. How many entries the last ledger
 // has is known from its bookies and from the cursors when the topic is opened, and after that from
 // the positions that the source topic's broker sends.

@@ -1,4 +1,4 @@
-"""Follows docs/security.md from top to bottom: runs its commands, and restarts a standalone with its settings."""
+"""Follows docs/security.md and docs/tls.md: runs their commands, and restarts a standalone with their settings."""
 
 import base64
 import os
@@ -19,7 +19,8 @@ class SecurityPage(unittest.TestCase):
         self.addCleanup(server.folder.cleanup)
         folder = Path(server.folder.name)
         (folder / "standalone.conf").symlink_to("broker.conf")
-        page = (ROOT / "docs/security.md").read_text().replace("/etc/geminga", str(folder))
+        tls, _ = (ROOT / "docs/tls.md").read_text().split("## TLS between the tiers")
+        page = ((ROOT / "docs/security.md").read_text() + tls).replace("/etc/geminga", str(folder))
         for standard, port in zip((6651, 8443), free_ports(2), strict=True):
             page = page.replace(str(standard), str(port))
         blocks = re.findall(r"^```(\w*)\n(.*?)^```$", page, re.M | re.S)

@@ -125,7 +125,7 @@ class Operating(MqttCase):
             return set(re.findall(r"geminga_mqtt_\w+", text))
         with urllib.request.urlopen(f"{self.server.http}/metrics") as answer:
             served = names(answer.read().decode())
-        self.assertEqual(names((ROOT / "docs/monitoring.md").read_text()), served)
+        self.assertEqual(names((ROOT / "docs/metrics.md").read_text()), served)
         self.assertLess(names((ROOT / "k8s/chart/files/geminga.rules.yaml").read_text()), served)
 
 

@@ -19,9 +19,13 @@ from tests.interop.support.usual_ports import PATIENCE_S, standalone
 RUN = "./run -- "
 
 
-def blocks(page):
+def blocks_in(text):
     """The language and the text of each fenced block."""
-    return re.findall(r"^```(\w*)\n(.*?)^```$", (ROOT / page).read_text(), re.MULTILINE | re.DOTALL)
+    return re.findall(r"^```(\w*)\n(.*?)^```$", text, re.MULTILINE | re.DOTALL)
+
+
+def blocks(page):
+    return blocks_in((ROOT / page).read_text())
 
 
 def preparations(page):
@@ -29,12 +33,15 @@ def preparations(page):
     return [line for language, text in blocks(page) if language != "console" for line in text.splitlines()]
 
 
-def steps(page):
-    """Each command with its output."""
-    text = "".join(text for language, text in blocks(page) if language == "console")
+def steps_in(text):
+    """Each command of a `console` block with its output."""
     before, *parts = re.split(r"^\$ ((?:[^'\n]|'[^']*')+)\n", text, flags=re.MULTILINE)
-    assert parts and not before, f"{page} has no commands, or output without a command"
+    assert parts and not before, f"no commands, or output without a command: {text}"
     return list(zip(parts[::2], parts[1::2], strict=True))
+
+
+def steps(page):
+    return steps_in("".join(text for language, text in blocks(page) if language == "console"))
 
 
 class TranscriptCase(unittest.TestCase):

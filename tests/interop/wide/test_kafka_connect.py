@@ -16,7 +16,7 @@ from tests.interop.support.kafka_java import PATIENCE_S, ApacheKafka, jars, java
 from tests.interop.support.kafka_servers import KafkaBrokers
 from tests.interop.support.servers import free_ports, wait_until
 
-MANUAL = Path(__file__).resolve().parents[3] / "docs/kafka/moving.md"
+MANUAL = Path(__file__).resolve().parents[3] / "docs/from-kafka.md"
 BROKERS, PARTITIONS, STEP = 2, 3, 6000
 
 

@@ -1,4 +1,4 @@
-"""A standalone becomes a cluster as docs/standalone-to-cluster.md says. That cluster is restored as docs/backup.md
+"""A standalone becomes a cluster as docs/install.md says. That cluster is restored as docs/backup.md
 says, and `geminga status` names the loss of its metadata majority."""
 
 import contextlib

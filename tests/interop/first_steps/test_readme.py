@@ -43,5 +43,5 @@ class Readme(TranscriptCase):
         self.assertEqual(test, "./test")
         self.assertEqual(pip, "python3 -m venv venv && venv/bin/pip install -r examples/requirements.txt")
         self.assertEqual(preparations("examples/README.md"), [pip, run])
-        lists = re.findall(r"^packages_(?:test|interop)=\(([^)]*)\)", (ROOT / "tools/lib.sh").read_text(), re.MULTILINE)
-        self.assertLessEqual(set(apt.removeprefix("sudo apt-get install ").split()), set(" ".join(lists).split()))
+        packages, = re.findall(r"^packages_test=\(([^)]*)\)", (ROOT / "tools/lib.sh").read_text(), re.MULTILINE)
+        self.assertLessEqual(set(apt.removeprefix("sudo apt-get install ").split()), set(packages.split()))
