@@ -5,7 +5,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "runtime/config/config.h"
+#include "runtime/config/config_reference.h"
 
 struct sample {
     bool authenticates;
@@ -178,12 +178,30 @@ Test(runtime_config_foreign, the_reference_page_lists_every_key_once) {
     rt_config_print_reference(&table, &page);
     rt_buf_append(&page, RT_BYTES("", 1));
     const char *text = (const char *)page.data;
-    cr_expect(strstr(text, "| `retentionSizeInMB` | `0` | MiB | done | Size that is kept. |\n"));
-    cr_expect(strstr(text, "| `numHttpServerThreads` | `8` | | harmless | Threads of the HTTP"));
-    cr_expect(strstr(text, "| warned | Where old ledgers go. Here ledgers are not offloaded. |"));
-    cr_expect(strstr(text, "| refused | Creates nodes with ACLs. Here nodes are open"));
+    cr_expect(strstr(text, "| `retentionSizeInMB` | `0` | MiB: -1 to 1048576 | Size that is"));
+    cr_expect(strstr(text, "Ignored keys\n\n| key |\n| --- |\n| `numHttpServerThreads` |\n"));
+    cr_expect(strstr(text, "| `offloadDriver` |  | ledgers are not offloaded |\n"));
+    cr_expect(strstr(text, "| `zkEnableSecurity` | `false` | nodes are open to everybody |\n"));
     const char *first = strstr(text, "`authorizationProvider`");
     cr_expect(first && !strstr(first + 1, "`authorizationProvider`"));
+    rt_buf_fini(&page);
+}
+
+Test(runtime_config_foreign, an_option_is_listed_under_the_first_subject_that_matches) {
+    const struct rt_config_subject subjects[] = {
+        {"Empty", "nothing"}, {"Sizes", "other|size"}, {"Retention", "RETENTION"}, {NULL, NULL}};
+    struct rt_buf page = {0};
+    rt_config_print_subjects(&table, subjects, &page);
+    rt_buf_append(&page, RT_BYTES("", 1));
+    const char *at = (const char *)page.data;
+    cr_expect_null(strstr(at, "Empty"));
+    const char *const order[] = {"`ledgerPassword`", "### Sizes", "`retentionSizeInMB`",
+                                 "### Retention", "`retentionTime`"};
+    for (size_t i = 0; i < sizeof(order) / sizeof(order[0]); i++) {
+        at = strstr(at, order[i]);
+        cr_assert_not_null(at, "%s", order[i]);
+    }
+    cr_expect_null(strstr(at, "`retentionSizeInMB`"));
     rt_buf_fini(&page);
 }
 
