@@ -9,7 +9,7 @@ source tools/lib.sh
 program=$(readlink -f "${1:-build/geminga}")
 folder=${2:-../shared/compat}
 if [[ ! -d $folder ]]; then
-    say "there is no folder $folder: data and interfaces of earlier releases are not checked"
+    say "SKIPPED releases: there is no folder $folder: data and interfaces of earlier releases are not checked"
     say "0 passed, 0 failed"
     exit 0
 fi
@@ -65,12 +65,14 @@ open_plain() {
     return $status
 }
 
-open_with_tiers() {
-    unpack "$1" "$scratch/tiers" && "$python" "$folder/tiers.py" check "$program" "$scratch/tiers"
+# open_by SCRIPT ARCHIVE: the script starts the program itself.
+open_by() {
+    unpack "$2" "$scratch/$1" && "$python" "$folder/$1.py" check "$program" "$scratch/$1"
 }
 
 check "data of c26d964" open_plain "$folder/standalone-c26d964.tar.xz"
-check "data of ccb5162" open_with_tiers "$folder/standalone-ccb5162.tar.xz"
+check "data of ccb5162" open_by tiers "$folder/standalone-ccb5162.tar.xz"
+check "data of 292d6dc4" open_by protocols "$folder/standalone-292d6dc4.tar.xz"
 for list in "$folder"/interfaces-*.txt; do
     check "$(basename "$list" .txt)" "$python" "$folder/interfaces.py" "$program" "$list"
 done

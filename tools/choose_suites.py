@@ -4,9 +4,10 @@
 It writes their names into FILE, for ./test --suites, and prints what it left out. With --wide the budget is for the
 suites that need other projects' tools, and all others are chosen; without it the budget is for all but wide/.
 
-Suites that the change touches (tools/changes.py) get the first three quarters of the budget, the closest first. The
-rest goes to all remaining suites in an order that the commit's date decides, so that every suite has its turn. The
-same tree and commit give the same choice. Costs come from tests/suites.txt.
+Suites that tests/suites.txt marks for every run come first. Suites that the change touches (tools/changes.py) get
+three quarters of what is left, the closest first. The rest goes to all remaining suites in an order that the commit's
+date decides, so that every suite has its turn. The same tree and commit give the same choice. Costs come from
+tests/suites.txt.
 """
 
 import argparse
@@ -143,14 +144,18 @@ def main() -> int:
     parser.add_argument("--wide", action="store_true")
     parser.add_argument("file", type=Path)
     options = parser.parse_args()
-    suites = [suite for suite in all_suites(options.build) if options.wide or suite.kind != "wide"]
+    mark = "always" if options.wide else f"always-{options.build.name}"
+    suites = [suite for suite in all_suites(options.build)
+              if options.wide or suite.kind != "wide" or mark in suite.row.marks]
     budgeted = [suite for suite in suites if not options.wide or suite.kind == "wide" or "outside" in suite.row.marks]
+    seconds = options.seconds - sum(seconds_of(suite, options.build) for suite in budgeted if mark in suite.row.marks)
+    budgeted = [suite for suite in budgeted if mark not in suite.row.marks]
     base = base_of(ROOT)
     changed = {path for path in changes_since(ROOT, base) if not path.endswith(".md")} if base else set()
     print(f"{len(changed)} files have changed since {base[:8]}." if base else
           "There is no history that says what has changed: the whole budget rotates.")
     candidates = candidates_of(budgeted, options.build, changed)
-    chosen = choose(candidates, options.seconds, f"{seed_of(ROOT)} {options.build.name if not options.wide else ''}")
+    chosen = choose(candidates, seconds, f"{seed_of(ROOT)} {options.build.name if not options.wide else ''}")
     print_choice(candidates, chosen)
     options.file.write_text("".join(f"{suite.full_name}\n" for suite in suites
                                     if suite not in budgeted or suite.full_name in chosen))

@@ -165,6 +165,8 @@ class Runner:
             result.note = "; ".join(filter(None, [*run.open_ports[:3], result.note]))
         print(f"{run.suite.full_name:32} {result.passed:5} passed {result.failed:4} failed "
               f"{seconds:7.1f} s {cpu:7.1f} s CPU  {result.note}".rstrip())
+        for reason in result.skips:
+            print(f"SKIPPED {run.suite.full_name}: {reason}")
         if result.failed:
             show_log(run.log)
         else:

@@ -1,7 +1,7 @@
 """Counts the single tests that a suite has reported, and finds why it failed."""
 
 import re
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Optional
 
@@ -11,7 +11,7 @@ NOTE_CHARACTERS = 200
 # A case that unittest tells of, and its exception: the first line behind the traceback.
 UNITTEST_CASE = re.compile(r"^(?:FAIL|ERROR): (\S+).*?^Traceback.*?$\n(?: .*?\n|\n)*(.*?)$",
                            re.MULTILINE | re.DOTALL)
-SKIPPED = re.compile(r"""\.\.\. skipped (?:'(.*)'|"(.*)")$""", re.MULTILINE)
+SKIPPED = re.compile(r"""(?:^|\.\.\. )skipped (?:'(.*)'|"(.*)")$""", re.MULTILINE)
 # A test whose process a sanitizer has complained about may still have reported success.
 COMPLAINT = re.compile(r"(ERROR: (Address|Leak)Sanitizer|WARNING: ThreadSanitizer|: runtime error: ).*")
 
@@ -21,6 +21,7 @@ class Result:
     passed: int = 0
     failed: int = 0
     note: str = ""
+    skips: list[str] = field(default_factory=list)  # the reason of each skipped test
 
 
 def count_tap(path: Path) -> Result:
@@ -39,10 +40,10 @@ def count_unittest(text: str) -> Result:
                              text.rsplit("Ran ", 1)[1]))
     failed = sum(int(n) for what, n in counts.items() if what != "skipped")
     notes = [f"{name}: {why[:NOTE_CHARACTERS]}" for name, why in UNITTEST_CASE.findall(text)]
-    reasons = {a or b for a, b in SKIPPED.findall(text)}
-    notes += [f"skipped: {why[:NOTE_CHARACTERS]}" for why in sorted(reasons)]
-    note = "; ".join(notes)
-    return Result(max(0, int(ran[-1]) - failed - int(counts.get("skipped", 0))), failed, note)
+    skipped = int(counts.get("skipped", 0))
+    skips = [(a or b)[:NOTE_CHARACTERS] for a, b in SKIPPED.findall(text)]
+    skips += ["its reason is not in the log"] * (skipped - len(skips))
+    return Result(max(0, int(ran[-1]) - failed - skipped), failed, "; ".join(notes), skips)
 
 
 def judge(suite: Suite, status: Optional[int], log: Path) -> Result:

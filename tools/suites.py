@@ -20,7 +20,8 @@ CLIENT_PROGRAMS = ("avro_reader", "blocking_client", "halves_client", "interop_b
 SANITIZED = ("asan", "tsan", "fuzz")  # names of build folders
 ONE_THREAD = ("sim", "fuzz")  # ThreadSanitizer has nothing to find in these kinds
 SLOWDOWN = {"asan": 3, "tsan": 6, "debug": 2}  # of a build, for the timeouts
-MARKS = ("slow", "outside", "browser")
+MARKS = ("slow", "outside", "browser", "always", "always-asan")
+ALWAYS = {"always", "always-asan"}
 
 
 @dataclass
@@ -51,7 +52,7 @@ class Suite:
     @property
     def is_quick(self) -> bool:
         """Whether a plain ./test runs the suite."""
-        return self.kind != "wide" and not self.row.marks
+        return self.kind != "wide" and not set(self.row.marks) - ALWAYS
 
 
 def parse_table(text: str) -> dict[str, Row]:
@@ -130,7 +131,7 @@ def all_suites(build: Path) -> list[Suite]:
 
 def targets_of(suites: list[Suite], build: Path) -> list[str]:
     """What ninja has to build for these suites."""
-    if any(suite.kind == "wide" for suite in suites):
+    if any(suite.kind == "wide" and "always-asan" not in suite.row.marks for suite in suites):
         return ["all"]
     targets = [Path(suite.command[0]).name for suite in suites if suite.kind in COMPILED]
     if any(suite.kind not in COMPILED for suite in suites):
@@ -145,4 +146,4 @@ def needs_of(suites: list[Suite]) -> list[str]:
     marks = {mark for suite in suites for mark in suite.row.marks}
     if any(suite.kind == "wide" for suite in suites):
         marks.add("outside")
-    return sorted(marks - {"slow"})
+    return sorted(marks - {"slow"} - ALWAYS)

@@ -11,8 +11,10 @@ from unittest import mock
 sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "tools"))
 
 import suites  # noqa: E402
+from check_skips import TABLE, is_accepted  # noqa: E402
 from open_ports import parse_address  # noqa: E402
 from run_suites import Runner, command_of, environment_of, next_to_start  # noqa: E402
+from suite_results import count_unittest  # noqa: E402
 from suites import Row, Suite  # noqa: E402
 
 from tests.interop.support.own_network import in_own_network  # noqa: E402
@@ -23,6 +25,19 @@ pathlib.Path({folder!r}, "listening").touch()
 while not pathlib.Path({folder!r}, "seen").exists():
     time.sleep(0.01)
 """
+
+
+class Skips(unittest.TestCase):
+    def test_each_skip_has_its_reason(self):
+        log = "a ... skipped 'no curl'\nb ... a server's line\nskipped \"it's root\"\nRan 5 tests\nOK (skipped=3)\n"
+        result = count_unittest(log)
+        self.assertEqual((result.passed, result.skips), (2, ["no curl", "it's root", "its reason is not in the log"]))
+
+    def test_a_release_accepts_no_skip_for_what_the_machine_lacks(self):
+        table = TABLE.read_text()
+        for reason, answers in (("root may write everywhere", [True, True]), ("there is no curl", [False, False]),
+                                ("this kernel has no IPv6: error 97", [True, False])):
+            self.assertEqual([is_accepted(reason, table, is_release) for is_release in (False, True)], answers)
 
 
 class Running(unittest.TestCase):
