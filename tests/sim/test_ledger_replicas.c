@@ -1,6 +1,7 @@
 // Replicas that look sound but are not: they lack entries without knowing it, or they are slow.
 #include <criterion/criterion.h>
 #include <stdio.h>
+#include <string.h>
 
 #include "tests/sim/ledger/recoverer.h"
 
@@ -147,6 +148,31 @@ Test(replicas, the_check_finds_any_missing_entry) {
 
 Test(replicas, two_replicas_that_lack_different_entries_repair_each_other) {
     holes_run((struct ledger_shape){2, 2, 2}, true, 3, 7);
+}
+
+static void on_record(struct meta_record_op *op, rt_err err) {
+    (void)op;
+    tester_end(err);
+}
+
+static void reports_act(struct tester *self) {
+    struct rt_bytes path = RT_BYTES_LITERAL("/ledgers" META_DAMAGE_PATH);
+    meta_record_read(self->access.records, &self->record, path, &self->arena, NULL, on_record);
+}
+
+Test(replicas, an_entry_that_no_replica_has_is_reported_as_lost) {
+    char expected[64];
+    recoverer_world_start();
+    tester.shape = (struct ledger_shape){1, 1, 1};
+    int64_t ledger = tester_ledger_make(ENTRIES, true);
+    entries_lose(ledger, 0, 5, 5);
+    rt_sim_start(recoverer.node);
+    rt_sim_run_for(world.sim, 10 * RT_NS_PER_S);
+    cr_expect(tester_is_marked(ledger));
+    cr_assert_eq(tester_act(reports_act), RT_OK);
+    snprintf(expected, sizeof(expected), " lost %lld 5 5\t", (long long)ledger);
+    cr_expect(memmem(tester.record.data.data, tester.record.data.size, expected, strlen(expected)));
+    recoverer_world_end();
 }
 
 // SLOW BOOKIES

@@ -69,11 +69,29 @@ static void copy_log(const struct ledger_repair *repair) {
                 (const char *)from.data, (int)copy->target.size, (const char *)copy->target.data);
 }
 
+static void loss_metadata_read(struct ledger_store_op *op, rt_err err) {
+    struct ledger_repair *repair = rt_container_of(op, struct ledger_repair, store);
+    const struct rt_damage_entries lost = {repair->ledger, repair->copy.failed,
+                                           repair->copy.failed};
+    if (!err && op->version == repair->version && !repair->is_stopped)
+        rt_damage_report_entries(repair->access->damage, RT_DAMAGE_LOST, lost,
+                                 "no replica has this entry; later ones were not checked");
+    repair_fail(repair, RT_ENOTFOUND, "its entries cannot be copied");
+}
+
+// Every replica has denied an entry. They also deny those of a ledger that has been deleted or
+// moved meanwhile.
+static void loss_confirm(struct ledger_repair *repair) {
+    ledger_store_read(repair->access->store, &repair->store, repair->ledger, &repair->arena, NULL,
+                      loss_metadata_read);
+}
+
 static void copied(struct segment_copy *copy, rt_err err) {
     struct ledger_repair *repair = rt_container_of(copy, struct ledger_repair, copy);
     const struct proto_ledger_metadata *old = repair->metadata;
     repair->stats->entries += copy->entries;
     repair->stats->bytes += copy->bytes;
+    if (err == RT_ENOTFOUND && copy->is_moved) return loss_confirm(repair);
     if (err) return repair_fail(repair, err, "its entries cannot be copied");
     copy_log(repair);
     struct proto_ledger_metadata next = *old;
