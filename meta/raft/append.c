@@ -73,8 +73,18 @@ static void reject(struct raft *raft, const struct raft_message *message) {
     reply->append_reply.hint = raft_log_hint(&raft->log, message->append.prev);
 }
 
+static bool contradicts_commit(const struct raft *raft, struct raft_position at) {
+    uint64_t term;
+    return at.index <= raft->commit && raft_log_term(&raft->log, at.index, &term) &&
+           term != at.term;
+}
+
 rt_err raft_on_append(struct raft *raft, const struct raft_message *message) {
     const struct raft_append *append = &message->append;
+    if (contradicts_commit(raft, append->prev)) return RT_ECORRUPT;
+    for (size_t i = 0; i < append->entry_count; i++) {
+        if (contradicts_commit(raft, append->entries[i].at)) return RT_ECORRUPT;
+    }
     // Up to the commit index both logs are equal, and this node may have compacted `prev`.
     bool connects = append->prev.index < raft->commit || raft_log_has(&raft->log, append->prev);
     if (!connects) {
@@ -96,12 +106,23 @@ rt_err raft_on_append(struct raft *raft, const struct raft_message *message) {
     return RT_OK;
 }
 
+// Makes the leader send everything behind the commit index again, also if nothing new is proposed.
+static void report_loss(struct raft *raft, const struct raft_message *heartbeat) {
+    struct raft_position hint = {.index = raft->commit};
+    bool known = raft_log_term(&raft->log, hint.index, &hint.term);
+    assert(known);
+    raft_send(raft, RAFT_APPEND_REPLY, heartbeat->from)->append_reply = (struct raft_append_reply){
+        .rejected = true, .repairing = true, .index = heartbeat->heartbeat.commit, .hint = hint};
+}
+
 void raft_on_heartbeat(struct raft *raft, const struct raft_message *message) {
-    // The commit index is at most `last`, unless entries were lost and are being repaired; the
-    // remaining ones still match the leader's log.
+    // This node has acknowledged the entries up to the commit index. If its log is shorter, it has
+    // lost some, and the rest may be an older version that does not match the leader's log.
     uint64_t commit = message->heartbeat.commit;
-    if (commit > raft->log.last) commit = raft->log.last;
-    if (commit > raft->commit) raft_commit_to(raft, commit);
+    if (commit > raft->log.last)
+        report_loss(raft, message);
+    else if (commit > raft->commit)
+        raft_commit_to(raft, commit);
     struct raft_message *reply = raft_send(raft, RAFT_HEARTBEAT_REPLY, message->from);
     reply->heartbeat_reply.round = message->heartbeat.round;
 }

@@ -109,6 +109,7 @@ struct raft {
     uint64_t leader;
     bool started, removed;
     struct raft_position claimed_last;
+    uint64_t claimed_term;
 
     unsigned elapsed_ticks;    // since the last reset of the election timer
     unsigned timeout_ticks;    // election timeout of this round

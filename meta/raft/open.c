@@ -66,6 +66,7 @@ rt_err raft_new(const struct raft_options *options, const struct raft_found *fou
     raft->hard_state.version = 0;
     raft->snapshot = found->snapshot;
     raft->claimed_last = found->claimed_last;
+    raft->claimed_term = found->claimed_term;
     raft->applied = raft->applying = found->applied;
     raft_log_init(&raft->log, found->log_base);
     raft->log.bug_stale_reports = raft_has_bug(raft, RAFT_BUG_WRITTEN_BY_INDEX);
@@ -126,6 +127,18 @@ static void adopt_term(struct raft *raft) {
     raft_hard_state_touch(raft);
 }
 
+// A vote for itself stands for the vote that this node may have given and forgotten.
+static void adopt_claimed_term(struct raft *raft) {
+    struct raft_hard_state *hard_state = &raft->hard_state;
+    if (!raft->claimed_term) return;
+    bool is_later = raft->claimed_term > hard_state->term;
+    if (is_later || (raft->claimed_term == hard_state->term && !hard_state->vote)) {
+        hard_state->term = raft->claimed_term;
+        hard_state->vote = raft->options.id;
+    }
+    raft_hard_state_touch(raft);
+}
+
 static void adopt_commit(struct raft *raft) {
     uint64_t hint = raft->hard_state.commit;
     raft->commit = hint < raft->log.last ? hint : raft->log.last;
@@ -141,6 +154,7 @@ rt_err raft_start(struct raft *raft, struct rt_why *why) {
                           (unsigned long long)raft->applied, (unsigned long long)raft->log.last);
     }
     adopt_term(raft);
+    adopt_claimed_term(raft);
     adopt_commit(raft);
     raft->role = RAFT_FOLLOWER;
     bool forgets = raft_has_bug(raft, RAFT_BUG_VOTE_AFTER_RESTART);
@@ -177,6 +191,7 @@ void raft_status(const struct raft *raft, struct raft_status *status) {
         .durable = raft->log.durable,
         .log_base = raft->log.base,
         .snapshot = raft->snapshot,
+        .claimed_last = raft->claimed_last,
         .uncommitted_bytes = raft->role == RAFT_LEADER ? raft->uncommitted_bytes : 0,
         .cached_bytes = raft->log.cached_bytes,
         .repairing = !raft_position_covers(raft_log_last(&raft->log), raft->claimed_last),

@@ -63,6 +63,9 @@ struct raft_found {
     // node may have acknowledged. Until the log reaches it again, the node does not campaign and
     // does not vote for candidates with shorter logs.
     struct raft_position claimed_last;
+    // Set if the hard state may have been lost: the highest term in which this node may have voted.
+    // It does not vote in that term again, and follows no leader of an earlier one.
+    uint64_t claimed_term;
 };
 
 // Start: call raft_new(), then raft_restore() with all entries behind log_base in order, then
@@ -147,6 +150,7 @@ struct raft_event {
 // An error means that the event was refused and changed nothing. RT_EAGAIN: not the leader
 // (raft_status() names it). RT_EBUSY: over a budget, or a leadership transfer or membership change
 // is in progress. RT_EINVAL, RT_ETOOBIG: retrying does not help. RT_EPROTO: malformed message.
+// RT_ECORRUPT: the leader contradicts an entry that is committed here, so the cluster has lost it.
 RT_CHECK
 rt_err raft_step(struct raft *raft, const struct raft_event *event);
 
@@ -241,7 +245,7 @@ struct raft_status {
     uint64_t id, term, leader;  // leader 0: unknown
     enum raft_role role;
     uint64_t commit, applied, last, durable;
-    struct raft_position log_base, snapshot;
+    struct raft_position log_base, snapshot, claimed_last;
     size_t uncommitted_bytes, cached_bytes;
     bool repairing, ready;  // ready: leader with a committed entry of its term
     uint64_t transfer_to;

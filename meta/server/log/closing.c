@@ -54,6 +54,8 @@ void meta_log_files_close_now(struct meta_log *log) {
     log->upkeep.file_count = 0;
     if (log->hard.file) rt_file_close_now(log->hard.file);
     log->hard.file = NULL;
+    if (log->claim_file.file) rt_file_close_now(log->claim_file.file);
+    log->claim_file.file = NULL;
     if (log->lock) rt_dir_unlock(log->lock);
     log->lock = NULL;
 }
@@ -75,7 +77,7 @@ static void close_done(struct rt_work *work) {
 void meta_log_maybe_close(struct meta_log *log) {
     if (!log->is_closing || log->is_ended) return;
     bool is_written = !log->writing && (log->failed || rt_list_is_empty(&log->queue));
-    if (!is_written || log->loads || log->upkeep.is_busy) return;
+    if (!is_written || log->loads || log->upkeep.is_busy || log->claim_file.is_writing) return;
     if (!meta_log_hard_is_settled(log)) {
         meta_log_hard_write(log);
         return;

@@ -11,12 +11,11 @@ enum {
     VERSION = 1,
     COPY_SIZE = META_HARD_SLOT_SIZE / 2,
     COPIES = 4,
-    CONTENT_SIZE = 84,
+    CONTENT_SIZE = META_HARD_CONTENT_SIZE,
     FILE_SIZE = 2 * META_HARD_SLOT_SIZE
 };
 
-void meta_hard_slot_encode(const struct meta_hard_slot *slot, uint8_t *out) {
-    memset(out, 0, META_HARD_SLOT_SIZE);
+void meta_hard_content_encode(const struct meta_hard_slot *slot, uint8_t *out) {
     struct rt_writer w = rt_writer_over(out, CONTENT_SIZE);
     rt_write_be32(&w, MAGIC);
     rt_write_be32(&w, VERSION);
@@ -31,6 +30,11 @@ void meta_hard_slot_encode(const struct meta_hard_slot *slot, uint8_t *out) {
     rt_write_be64(&w, slot->durable.term);
     rt_write_be32(&w, rt_crc32c(0, RT_BYTES(out, CONTENT_SIZE - 4)));
     assert(!rt_writer_failed(&w) && w.at == w.end);
+}
+
+void meta_hard_slot_encode(const struct meta_hard_slot *slot, uint8_t *out) {
+    memset(out, 0, META_HARD_SLOT_SIZE);
+    meta_hard_content_encode(slot, out);
     memcpy(out + COPY_SIZE, out, CONTENT_SIZE);
 }
 
@@ -97,6 +101,18 @@ static rt_err slots_read(struct rt_file *file, struct meta_hard_slot *newest) {
     return valid ? RT_OK : RT_ECORRUPT;
 }
 
+rt_err meta_hard_state_read_now(struct rt_machine *machine, const char *directory,
+                                struct meta_hard_slot *slot) {
+    struct rt_file *file;
+    char *path = path_of(directory, "hard_state");
+    rt_err err = rt_file_open_now(machine, path, RT_FILE_READ, &file, NULL);
+    rt_free(path);
+    if (err) return err;
+    err = slots_read(file, slot);
+    rt_file_close_now(file);
+    return err;
+}
+
 rt_err meta_hard_state_open_now(struct rt_machine *machine, const char *directory,
                                 struct meta_hard_slot *slot, struct rt_file **file,
                                 struct rt_why *why) {
@@ -112,10 +128,7 @@ rt_err meta_hard_state_open_now(struct rt_machine *machine, const char *director
     if (err && err != RT_ECORRUPT) {
         rt_why_set(why, err, "cannot read %s: %s", path, rt_err_text(err));
     } else if (err) {
-        rt_why_set(why, err,
-                   "no copy of the hard state in %s is valid: this member must be "
-                   "removed from the cluster and join under a new id",
-                   path);
+        rt_why_set(why, err, "no copy of the hard state in %s is valid", path);
     } else if (found.cluster != slot->cluster || found.node != slot->node) {
         err = rt_why_set(why, RT_ECORRUPT, "%s belongs to node %llu of cluster %llx", path,
                          (unsigned long long)found.node, (unsigned long long)found.cluster);

@@ -27,7 +27,7 @@
 #include "meta/raft/raft.h"
 #include "runtime/file.h"
 
-enum { META_HARD_SLOT_SIZE = 8192 };
+enum { META_HARD_SLOT_SIZE = 8192, META_HARD_CONTENT_SIZE = 84 };
 
 struct meta_hard_slot {
     uint64_t cluster, node, sequence;
@@ -36,7 +36,8 @@ struct meta_hard_slot {
     struct raft_position durable;
 };
 
-void meta_hard_slot_encode(const struct meta_hard_slot *slot, uint8_t *out);  // encodes a slot
+void meta_hard_content_encode(const struct meta_hard_slot *slot, uint8_t *out);  // one copy
+void meta_hard_slot_encode(const struct meta_hard_slot *slot, uint8_t *out);     // encodes a slot
 RT_CHECK
 rt_err meta_hard_slot_decode(struct rt_bytes page, struct meta_hard_slot *slot);
 
@@ -46,6 +47,10 @@ RT_CHECK
 rt_err meta_hard_state_open_now(struct rt_machine *machine, const char *directory,
                                 struct meta_hard_slot *slot, struct rt_file **file,
                                 struct rt_why *why);
+// Like meta_hard_state_open_now(), for the hard state of any node.
+RT_CHECK
+rt_err meta_hard_state_read_now(struct rt_machine *machine, const char *directory,
+                                struct meta_hard_slot *slot);
 RT_CHECK
 rt_err meta_hard_state_create_now(struct rt_machine *machine, const char *directory,
                                   const struct meta_hard_slot *slot, struct rt_file **file,

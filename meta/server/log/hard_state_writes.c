@@ -16,12 +16,12 @@ static void slot_fill(struct meta_log *log, uint64_t segment, struct raft_positi
     hard->slot.durable = durable;
 }
 
-static struct raft_position claim_of(const struct meta_log *log) {
+struct raft_position meta_log_claim(const struct meta_log *log) {
     return raft_position_covers(log->durable, log->claimed) ? log->durable : log->claimed;
 }
 
 static bool claim_is_stored(const struct meta_log *log) {
-    return raft_position_equal(claim_of(log), log->hard.slot.durable) &&
+    return raft_position_equal(meta_log_claim(log), log->hard.slot.durable) &&
            log->hard.slot.segment == log->written->header.id.number;
 }
 
@@ -40,6 +40,8 @@ static void written(struct rt_file_op *op, rt_err err) {
         meta_log_maybe_close(log);
         return;
     }
+    hard->stored = hard->slot;
+    meta_log_claim_file_write(log);
     bool is_news = hard->version_writing > hard->version_written;
     hard->version_written = hard->version_writing;
     if (is_news && !log->is_closing)
@@ -51,7 +53,7 @@ static void written(struct rt_file_op *op, rt_err err) {
 void meta_log_hard_write(struct meta_log *log) {
     struct meta_log_hard *hard = &log->hard;
     if (hard->is_writing || log->failed) return;
-    slot_fill(log, log->written->header.id.number, claim_of(log));
+    slot_fill(log, log->written->header.id.number, meta_log_claim(log));
     meta_hard_slot_encode(&hard->slot, hard->bytes);
     hard->part = RT_BYTES(hard->bytes, META_HARD_SLOT_SIZE);
     hard->version_writing = hard->wanted.version;
@@ -64,7 +66,9 @@ void meta_log_hard_write(struct meta_log *log) {
 rt_err meta_log_hard_write_now(struct meta_log *log, uint64_t segment,
                                struct raft_position durable) {
     slot_fill(log, segment, durable);
-    return meta_hard_state_write_now(log->hard.file, &log->hard.slot, log->sync);
+    rt_err err = meta_hard_state_write_now(log->hard.file, &log->hard.slot, log->sync);
+    if (!err) log->hard.stored = log->hard.slot;
+    return err;
 }
 
 void meta_log_write_hard_state(struct meta_log *log, const struct raft_hard_state *hard_state) {

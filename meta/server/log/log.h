@@ -9,7 +9,7 @@
 // no valid record follows and the position is behind everything known to be durable, the write was
 // torn: recovery truncates there and logs it. Otherwise acknowledged entries are damaged. Then
 // nothing is deleted (damaged segments are renamed), and found.claimed_last makes the Raft core
-// repair the log from its peers. A node that is the only member refuses to start and names the
+// repair the log from its peers. A node that is the only member gets an error that names the
 // damaged record and file.
 //
 // Loop: the node's. log/segment.h and log/hard_state.h describe the formats.
@@ -17,6 +17,7 @@
 #define GEMINGA_META_SERVER_LOG_LOG_H
 
 #include "meta/raft/raft.h"
+#include "meta/server/log/hard_state.h"
 #include "runtime/file.h"
 
 struct meta_log;
@@ -33,6 +34,7 @@ struct meta_log_events {
 
 struct meta_log_options {
     const char *directory;   // created if missing
+    const char *claim_path;  // of the claim file (claim_file.c); NULL: none
     uint64_t cluster, node;  // stored in every segment; segments of another node are refused
     size_t segment_bytes;    // [16 MiB]; one entry always fits
     bool sync;               // [true, must be set explicitly] false: like ZooKeeper's forceSync=no
@@ -47,7 +49,23 @@ struct meta_log_found {
     struct raft_position claimed_last;  // see raft_found
 };
 
-// Blocks. Then call meta_log_replay_now(), which returns all entries in order, in batches.
+// What the hard state and the claim file say about a log.
+struct meta_log_summary {
+    bool has_hard_state;
+    // The hard state is missing, damaged or older than the claim file. Opening the log restores it
+    // from there, but a later term or vote may be forgotten.
+    bool is_hard_state_lost;
+    struct meta_hard_slot newest;  // zeroes: neither file is valid
+};
+
+// Blocks, and changes nothing.
+RT_CHECK
+rt_err meta_log_inspect_now(struct rt_machine *machine, const char *directory,
+                            const char *claim_path, struct meta_log_summary *summary,
+                            struct rt_why *why);
+
+// Blocks. Then call meta_log_replay_now(), which returns all entries in order, in batches. If the
+// only member refuses a damaged log (RT_ECORRUPT), found->claimed_last is set all the same.
 RT_CHECK
 rt_err meta_log_open_now(struct rt_machine *machine, struct rt_loop *loop,
                          const struct meta_log_options *options, struct meta_log **log,
@@ -61,6 +79,8 @@ rt_err meta_log_replay_now(struct meta_log *log, struct meta_log_replay *replay,
                            struct rt_why *why);
 
 uint64_t meta_log_last(const struct meta_log *log);  // index of the last entry
+// The last position that is or once was durable.
+struct raft_position meta_log_claim(const struct meta_log *log);
 
 // Writes the first entry and hard state of a new cluster (see RAFT_FIRST_TERM). Durable on return.
 RT_CHECK

@@ -66,12 +66,21 @@ struct meta_log_term {
 
 struct meta_log_hard {
     struct rt_file *file;
-    struct meta_hard_slot slot;  // the latest one written
+    struct meta_hard_slot slot;    // the latest one written
+    struct meta_hard_slot stored;  // the latest durable one
     struct raft_hard_state wanted;
     uint64_t version_writing, version_written;
     bool is_wanted, is_writing;
     struct rt_file_op op;
     uint8_t *bytes;
+    struct rt_bytes part;
+};
+
+struct meta_log_claim_file {
+    struct rt_file *file;  // NULL: the log has none
+    bool is_wanted, is_writing;
+    struct rt_file_op op;
+    uint8_t bytes[META_HARD_CONTENT_SIZE];
     struct rt_bytes part;
 };
 
@@ -131,6 +140,7 @@ struct meta_log {
     uint64_t write_begun_ns;
 
     struct meta_log_hard hard;
+    struct meta_log_claim_file claim_file;
     struct rt_timer claim_timer;
     struct meta_log_upkeep upkeep;
     unsigned loads;  // reads in progress
@@ -194,6 +204,13 @@ void meta_log_claim_later(struct meta_log *log);
 RT_CHECK
 rt_err meta_log_hard_write_now(struct meta_log *log, uint64_t segment,
                                struct raft_position durable);
+
+// claim_file.c
+RT_CHECK
+rt_err meta_log_claim_file_open_now(struct meta_log *log, const char *path, struct rt_why *why);
+RT_CHECK
+rt_err meta_log_claim_file_write_now(struct meta_log *log);
+void meta_log_claim_file_write(struct meta_log *log);  // now, or after the write in progress
 
 // recover.c
 RT_CHECK

@@ -196,10 +196,11 @@ rt_err meta_manifest_check_now(struct rt_machine *machine, const char *directory
     return err;
 }
 
-static rt_err file_sum_now(struct rt_machine *machine, const char *path, uint64_t *size,
+static rt_err file_sum_now(struct rt_machine *machine, const char *path, bool syncs, uint64_t *size,
                            uint32_t *crc) {
     struct rt_file *file;
-    rt_err err = rt_file_open_now(machine, path, RT_FILE_READ | RT_FILE_WRITE, &file, NULL);
+    unsigned flags = syncs ? RT_FILE_READ | RT_FILE_WRITE : RT_FILE_READ;
+    rt_err err = rt_file_open_now(machine, path, flags, &file, NULL);
     if (err) return err;
     uint8_t *bytes = rt_alloc(READ_SIZE);
     size_t got = 1;
@@ -211,9 +212,23 @@ static rt_err file_sum_now(struct rt_machine *machine, const char *path, uint64_
         *crc = rt_crc32c(*crc, RT_BYTES(bytes, got));
         *size += got;
     }
-    if (!err) err = rt_file_sync_now(file);
+    if (!err && syncs) err = rt_file_sync_now(file);
     rt_free(bytes);
     rt_file_close_now(file);
+    return err;
+}
+
+rt_err meta_manifest_verify_now(struct rt_machine *machine, const char *directory,
+                                const struct meta_manifest *manifest) {
+    rt_err err = meta_manifest_check_now(machine, directory, manifest);
+    for (size_t i = 0; i < manifest->count && !err; i++) {
+        char *path = meta_path(directory, manifest->files[i].name);
+        uint64_t size;
+        uint32_t crc;
+        err = file_sum_now(machine, path, false, &size, &crc);
+        if (!err && crc != manifest->files[i].crc) err = RT_ECORRUPT;
+        rt_free(path);
+    }
     return err;
 }
 
@@ -236,7 +251,7 @@ rt_err meta_manifest_make_now(struct rt_machine *machine, const char *directory,
         if (entry->is_dir || is_of_process(entry->name)) {
             err = rt_path_remove_tree_now(machine, path);
         } else {
-            err = file_sum_now(machine, path, &size, &crc);
+            err = file_sum_now(machine, path, true, &size, &crc);
             if (!err) meta_manifest_add(manifest, rt_bytes_of(entry->name), size, crc);
         }
         rt_free(path);

@@ -76,6 +76,10 @@ rt_err meta_manifest_read_now(struct rt_machine *machine, const char *directory,
 RT_CHECK
 rt_err meta_manifest_check_now(struct rt_machine *machine, const char *directory,
                                const struct meta_manifest *manifest);
+// Also reads all files and compares their checksums.
+RT_CHECK
+rt_err meta_manifest_verify_now(struct rt_machine *machine, const char *directory,
+                                const struct meta_manifest *manifest);
 // Creates the manifest of a checkpoint: deletes files that belong to the running process (locks,
 // logs), then reads and syncs the others.
 RT_CHECK

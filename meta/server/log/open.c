@@ -87,37 +87,55 @@ static rt_err hard_ensure_now(struct meta_log *log, bool found, struct rt_why *w
     for (size_t i = 0; i < listing.count; i++) {
         uint64_t number, salt;
         if (!meta_segment_name_parse(listing.entries[i].name, &number, &salt)) continue;
-        err = rt_why_set(why, RT_ECORRUPT,
-                         "there is a log in %s but no hard state: this member must be removed from "
-                         "the cluster and join under a new id",
-                         log->directory);
+        err =
+            rt_why_set(why, RT_ECORRUPT, "there is a log in %s but no hard state", log->directory);
     }
     rt_dir_listing_fini(&listing);
     return err ? err : hard_create_now(log, why);
 }
 
-static rt_err open_now(struct meta_log *log, struct rt_why *why) {
+// Sets *newest to the later of the hard state and the claim file, and restores a lost hard state.
+static rt_err claim_file_use_now(struct meta_log *log, const char *path,
+                                 struct meta_hard_slot *newest, struct rt_why *why) {
+    struct meta_log_summary summary;
+    struct rt_file *file;
+    rt_err err = meta_log_inspect_now(log->machine, log->directory, path, &summary, why);
+    if (err || summary.newest.cluster != log->cluster || summary.newest.node != log->node)
+        return err;
+    *newest = summary.newest;
+    if (!summary.is_hard_state_lost) return RT_OK;
+    err = meta_hard_state_create_now(log->machine, log->directory, newest, &file, why);
+    if (!err) rt_file_close_now(file);
+    return err;
+}
+
+static rt_err open_now(struct meta_log *log, const char *claim_path, struct rt_why *why) {
+    struct meta_hard_slot newest = {0};
     bool found = false;
     rt_err err = rt_dir_create_now(log->machine, log->directory, why);
     if (!err) err = rt_dir_lock_now(log->machine, log->directory, &log->lock, why);
     if (!err) err = leftovers_remove_now(log, why);
+    if (!err && claim_path) err = claim_file_use_now(log, claim_path, &newest, why);
     if (!err) err = hard_open_now(log, &found, why);
     if (!err) err = hard_ensure_now(log, found, why);
-    if (!err) err = meta_log_recover_now(log, why);
+    if (err) return err;
+    if (newest.term) log->hard.slot = newest;
+    err = meta_log_recover_now(log, why);
     if (err) return err;
     // Write the claim again: the data read from disk may never have been synced.
-    struct raft_position claim =
-        raft_position_covers(log->durable, log->claimed) ? log->durable : log->claimed;
-    err = meta_log_hard_write_now(log, log->written->header.id.number, claim);
-    return err ? rt_why_set(why, err, "cannot write the hard state: %s", rt_err_text(err)) : RT_OK;
+    err = meta_log_hard_write_now(log, log->written->header.id.number, meta_log_claim(log));
+    if (err) return rt_why_set(why, err, "cannot write the hard state: %s", rt_err_text(err));
+    // Without syncs, a power loss could leave a claim for entries that never reached the disk.
+    return claim_path && log->sync ? meta_log_claim_file_open_now(log, claim_path, why) : RT_OK;
 }
 
 rt_err meta_log_open_now(struct rt_machine *machine, struct rt_loop *loop,
                          const struct meta_log_options *options, struct meta_log **out,
                          struct meta_log_found *found, struct rt_why *why) {
     struct meta_log *log = log_new(machine, loop, options);
-    rt_err err = open_now(log, why);
+    rt_err err = open_now(log, options->claim_path, why);
     if (err) {
+        *found = (struct meta_log_found){.claimed_last = log->claimed};
         meta_log_close_now(log);
         return rt_why_prefix(why, err, "opening the log in %s", options->directory);
     }
@@ -196,6 +214,7 @@ rt_err meta_log_found_now(struct meta_log *log, const struct raft_entry *entry,
     rt_err err = meta_log_batches_write_now(log);
     log->hard.wanted = *hard_state;
     if (!err) err = meta_log_hard_write_now(log, log->written->header.id.number, log->durable);
+    if (!err) err = meta_log_claim_file_write_now(log);
     log->is_blocking = false;
     return err ? rt_why_set(why, err, "cannot write the first entry to %s: %s", log->directory,
                             rt_err_text(err))

@@ -74,11 +74,11 @@ static rt_err set_aside_now(struct meta_walk *walk, struct rt_why *why) {
 
 static rt_err damaged(struct meta_walk *walk, struct rt_why *why) {
     struct meta_log *log = walk->log;
+    log->claimed = walk->claimed;
     if (log->is_alone) return refuse(walk, why);
     rt_log_error("log", "acknowledged entries are damaged path=%s at=%llu first=%llu claimed=%llu",
                  damaged_path(walk), (unsigned long long)walk->end_offset,
                  (unsigned long long)walk->end.index + 1, (unsigned long long)walk->claimed.index);
-    log->claimed = walk->claimed;
     // Store the claim first, so that a crash does not lose it.
     rt_err err = meta_log_hard_write_now(log, log->number_last + 1, walk->claimed);
     if (err) return rt_why_set(why, err, "cannot write the hard state: %s", rt_err_text(err));

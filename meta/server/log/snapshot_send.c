@@ -102,6 +102,9 @@ static rt_err sender_load(struct sender *sender) {
     struct rt_buf raw = {0};
     rt_err err =
         meta_manifest_read_now(sender->snapshots->machine, sender->path, &raw, &sender->manifest);
+    // The receiver would refuse a damaged snapshot, and ask for it again and again.
+    if (!err)
+        err = meta_manifest_verify_now(sender->snapshots->machine, sender->path, &sender->manifest);
     if (err) {
         meta_manifest_fini(&sender->manifest);
     } else {

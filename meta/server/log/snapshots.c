@@ -5,6 +5,16 @@
 
 // OPENING
 
+// Frees the name of the snapshot for a new one, and keeps its files for an operator.
+static rt_err damaged_put_aside(struct meta_snapshots *snapshots, const char *path,
+                                struct rt_why *why) {
+    char *aside = meta_path(snapshots->directory, "damaged");
+    rt_err err = rt_path_remove_tree_now(snapshots->machine, aside);
+    if (!err) err = rt_path_rename_now(snapshots->machine, path, aside);
+    rt_free(aside);
+    return err ? rt_why_set(why, err, "cannot set aside %s: %s", path, rt_err_text(err)) : RT_OK;
+}
+
 // A damaged snapshot counts as missing. One that cannot be read may be whole, so the start fails.
 static rt_err one_found(struct meta_snapshots *snapshots, struct raft_position at,
                         struct meta_snapshots_found *found, struct rt_why *why) {
@@ -17,7 +27,7 @@ static rt_err one_found(struct meta_snapshots *snapshots, struct raft_position a
                          (unsigned long long)manifest.cluster);
     } else {
         if (!err && !raft_position_equal(manifest.at, at)) err = RT_ECORRUPT;
-        if (!err) err = meta_manifest_check_now(snapshots->machine, path, &manifest);
+        if (!err) err = meta_manifest_verify_now(snapshots->machine, path, &manifest);
         is_damaged = err == RT_ECORRUPT || err == RT_ENOTFOUND;
         if (is_damaged)
             rt_log_error("snapshots", "snapshot is not whole path=%s err=%s", path,
@@ -30,9 +40,13 @@ static rt_err one_found(struct meta_snapshots *snapshots, struct raft_position a
         found->config = manifest.config;
         snapshots->stats.last_bytes = meta_manifest_bytes(&manifest);
     }
+    if (is_damaged) {
+        found->has_damaged = true;
+        err = damaged_put_aside(snapshots, path, why);
+    }
     meta_manifest_fini(&manifest);
     rt_free(path);
-    return is_damaged ? RT_OK : err;
+    return err;
 }
 
 // Keeps the newest complete snapshot and deletes the older ones.
@@ -207,6 +221,21 @@ bool meta_snapshots_take(struct meta_snapshots *snapshots, struct rt_kv *kv) {
     rt_work_submit(&taking->work, snapshots->loop, checkpoint_run, checkpoint_done,
                    "snapshots.checkpoint");
     return true;
+}
+
+rt_err meta_snapshots_take_now(struct meta_snapshots *snapshots, struct rt_kv *kv,
+                               struct raft_position at, const struct raft_config *config,
+                               struct rt_why *why) {
+    struct meta_taking *taking = &snapshots->taking;
+    *taking = (struct meta_taking){.kv = kv, .config = *config};
+    checkpoint_run(&taking->work);
+    assert(taking->err || raft_position_equal(taking->at, at));
+    if (!taking->err) publish_run(&taking->work);
+    if (taking->err) return rt_why_set(why, taking->err, "%s", taking->why.text);
+    meta_snapshot_add(snapshots, at);
+    snapshots->current = snapshots->stats.last = at;
+    snapshots->stats.last_bytes = taking->bytes;
+    return RT_OK;
 }
 
 // EFFECTS

@@ -47,6 +47,7 @@ struct meta_snapshots_options {
 struct meta_snapshots_found {
     struct raft_position at;  // of the latest complete snapshot; zero: none
     struct raft_config config;
+    bool has_damaged;  // a later one was damaged; it was renamed to DIRECTORY/damaged
 };
 
 // Blocks. Removes incomplete snapshots and finishes an exchange that a crash interrupted. If the
@@ -61,6 +62,11 @@ rt_err meta_snapshots_open_now(struct rt_machine *machine, struct rt_loop *loop,
 RT_CHECK
 rt_err meta_snapshots_restore_now(struct meta_snapshots *snapshots, struct rt_why *why);
 
+// Takes a snapshot during the start, of a store that has applied `at`. Blocks.
+RT_CHECK
+rt_err meta_snapshots_take_now(struct meta_snapshots *snapshots, struct rt_kv *kv,
+                               struct raft_position at, const struct raft_config *config,
+                               struct rt_why *why);
 // Starts a snapshot; the store may change meanwhile. False: one is already being taken.
 bool meta_snapshots_take(struct meta_snapshots *snapshots, struct rt_kv *kv);
 // Carries out the snapshot effects of the Raft core: OPEN, READ, CLOSE, WRITE and INSTALL.
@@ -73,5 +79,7 @@ struct meta_snapshots_stats {
 };
 struct meta_snapshots_stats meta_snapshots_stats(const struct meta_snapshots *snapshots);
 void meta_snapshots_close(struct meta_snapshots *snapshots, struct rt_task *closed);
+void meta_snapshots_free(
+    struct meta_snapshots *snapshots);  // instead, if only *_now calls were made
 
 #endif

@@ -102,7 +102,6 @@ struct meta_snapshots {
 };
 
 // snapshots.c
-void meta_snapshots_free(struct meta_snapshots *snapshots);
 char *meta_snapshot_path(const struct meta_snapshots *snapshots, struct raft_position at);
 struct meta_snapshot *meta_snapshot_find(struct meta_snapshots *snapshots, struct raft_position at);
 void meta_snapshot_add(struct meta_snapshots *snapshots, struct raft_position at);

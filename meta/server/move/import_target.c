@@ -134,7 +134,8 @@ static rt_err snapshot_make(struct meta_import *import, struct meta_manifest *ma
 // A server that waits for its cluster has no log yet, but holds the lock of its empty store.
 static rt_err target_empty(struct meta_import *import, struct rt_why *why) {
     static const char *const names[] = {META_IDENTITY_NAME, META_MARK_IMPORTED, META_MARK_EXPORTED,
-                                        "store", "snapshots"};
+                                        META_CLAIM_NAME,    META_DOUBT_NAME,    "store",
+                                        "snapshots"};
     struct meta_position unused;
     rt_err err = meta_store_peek_now(import->machine, target_path(import, "store"), &unused, NULL);
     if (err == RT_ELOCKED)

@@ -14,6 +14,22 @@ void replica_fail(struct meta_replica *replica, rt_err err, const char *what) {
     replica->options.events->failed(replica->options.events, err, what);
 }
 
+void replica_discard(struct meta_replica *replica, enum rt_damage_kind kind, const char *what) {
+    if (replica->failing || replica->closing) return;
+    struct replica_doubt doubt = {
+        .is_bounded = true, .discards = true, .term = replica->status.term};
+    struct rt_why why = {{0}};
+    const struct raft_config *unused;
+    (void)raft_snapshot_facts(replica->raft, replica->status.last, &doubt.last, &unused);
+    replica_report(replica, kind, what);
+    rt_err err = replica_doubt_raise_now(replica, doubt, &why);
+    if (!err)
+        err = rt_why_set(&why, RT_ECORRUPT,
+                         "%s; the next start sets the data aside and gets them from the leader",
+                         what);
+    replica_fail(replica, err, why.text);
+}
+
 // MESSAGES
 
 static void frame_begin(struct meta_replica *replica) {
@@ -77,6 +93,7 @@ static rt_err entry_apply(struct meta_replica *replica, const struct raft_entry 
     rt_err err = meta_store_failure(replica->store);
     if (err) return err;
     replica->applied_entries++;
+    replica_digests_note(replica);
     replica_upkeep_outcome(replica, &outcome);
     replica->options.events->applied(replica->options.events, &outcome);
     replica_outcome_seen(replica, &outcome);
@@ -220,6 +237,8 @@ static void snapshot_taken(struct meta_snapshots_events *events, rt_err err, uin
     struct meta_replica *replica = rt_container_of(events, struct meta_replica, snapshot_events);
     struct raft_event event = {.kind = RAFT_SNAPSHOT_TAKEN, .index = applied};
     replica->snapshotting = false;
+    // Taking a snapshot verifies the store. The next start finds the damage, too, and repairs it.
+    if (err == RT_ECORRUPT) replica_fail(replica, err, "verifying the metadata store");
     if (replica->closing || err) return;
     replica->snapshots_taken++;
     replica->snapshot_ms = rt_machine_wall_ns(replica->machine) / RT_NS_PER_MS;

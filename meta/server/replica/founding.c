@@ -64,15 +64,19 @@ static bool is_log_due(const struct meta_replica *replica) {
 // HELLOS FROM PEERS
 
 void replica_peer_report(struct meta_replica *replica, const struct meta_peer_hello *hello) {
-    bool is_ours = hello->cluster && hello->cluster == replica->identity.cluster;
-    if (is_ours && !hello->has_no_history && raft_position_covers(hello->last, replica->peers_last))
-        replica->peers_last = hello->last;
+    struct replica_peer_report report = {.cluster = hello->cluster,
+                                         .is_heard = true,
+                                         .has_no_history = hello->has_no_history,
+                                         .is_invited = hello->is_invited,
+                                         .is_newcomer = hello->is_newcomer,
+                                         .last = hello->last};
+    replica_doubt_hear(replica, &report);
     for (unsigned i = 0; i < replica->options.member_count; i++) {
+        struct replica_peer_report *heard = &replica->heard[i];
         if (replica->members[i].id != hello->from) continue;
-        replica->heard[i] = (struct replica_peer_report){.cluster = hello->cluster,
-                                                         .has_no_history = hello->has_no_history,
-                                                         .is_invited = hello->is_invited,
-                                                         .last = hello->last};
+        // The peer may have made this node a member since, but this process has not yet answered.
+        report.is_newcomer |= heard->is_newcomer && heard->cluster == report.cluster;
+        *heard = report;
     }
 }
 
@@ -87,6 +91,28 @@ bool replica_invites(const struct meta_replica *replica, uint64_t id) {
     bool founds = !replica->raft && replica->identity.cluster == replica->founding_cluster;
     if ((founds || replica->is_growing) && has_line(replica, id)) return true;
     return replica->raft && raft_config_is_member(raft_config(replica->raft), id);
+}
+
+static bool was_alone(const struct raft_config *config, uint64_t self) {
+    return replica_config_is_of_one(config) && raft_config_is_alone(config, self);
+}
+
+bool replica_is_just_imported(const struct raft_status *status) {
+    return status->last > 1 && status->last == status->snapshot.index &&
+           status->snapshot.term == RAFT_FIRST_TERM;
+}
+
+// Whether no decision of the cluster can have depended on the node `id`.
+bool replica_is_newcomer(const struct meta_replica *replica, uint64_t id) {
+    struct raft_status status;
+    struct raft_position at;
+    const struct raft_config *committed;
+    if (!replica->raft || replica->doubt.is_raised) return false;
+    raft_status(replica->raft, &status);
+    if (was_alone(raft_config(replica->raft), status.id) || replica_is_just_imported(&status))
+        return true;
+    return status.ready && raft_snapshot_facts(replica->raft, status.commit, &at, &committed) &&
+           !raft_config_is_voter(committed, id);
 }
 
 // NODES WITHOUT DATA
@@ -109,18 +135,6 @@ static uint64_t cluster_to_join(const struct meta_replica *replica) {
         if (heard->is_invited) founded = heard->cluster;
     }
     return founded;
-}
-
-// Returns the last position that a member of the cluster may have acknowledged, including this node
-// if its disk was replaced.
-static struct raft_position claimed_in(const struct meta_replica *replica, uint64_t cluster) {
-    struct raft_position last = {0};
-    for (unsigned i = 0; i < replica->options.member_count; i++) {
-        const struct replica_peer_report *heard = &replica->heard[i];
-        if (heard->cluster != cluster || heard->has_no_history) continue;
-        if (raft_position_covers(heard->last, last)) last = heard->last;
-    }
-    return last;
 }
 
 // Like ZooKeeper's file `initialize`: an operator confirms that this server is part of a new
@@ -178,13 +192,19 @@ static void log_waiting(struct meta_replica *replica) {
     rt_buf_fini(&missing);
 }
 
-rt_err replica_settle(struct meta_replica *replica, uint64_t cluster, struct raft_position claimed,
-                      struct rt_why *why) {
+// If the cluster has a history, this node may have been part of it with another disk.
+rt_err replica_settle(struct meta_replica *replica, uint64_t cluster, struct rt_why *why) {
+    rt_err err = RT_OK;
     replica->identity = (struct meta_identity){cluster, replica->options.node_id};
-    rt_err err =
-        meta_identity_write_now(replica->machine, replica->data_dir, &replica->identity, why);
+    for (unsigned i = 0; i < replica->options.member_count; i++)
+        replica_doubt_hear(replica, &replica->heard[i]);
+    if (replica->hearing.has_history || replica->is_joining)
+        err =
+            replica_doubt_raise_now(replica, (struct replica_doubt){.term = RAFT_FIRST_TERM}, why);
+    if (!err)
+        err = meta_identity_write_now(replica->machine, replica->data_dir, &replica->identity, why);
     if (!err) err = replica_bring_up_now(replica, why);
-    if (!err) err = replica_core_start(replica, claimed, why);
+    if (!err && !replica->doubt.is_raised) err = replica_core_start(replica, why);
     if (!err) replica_hello_repeat(replica);
     return err;
 }
@@ -203,36 +223,50 @@ static void unknown_cluster_tick(struct meta_replica *replica) {
     rt_log_info("meta", "%s a cluster cluster=%016" PRIx64 " missing=\"%s\"",
                 joins ? "joins" : "founds", cluster, missing_text(replica, &missing));
     rt_buf_fini(&missing);
-    rt_err err = replica_settle(replica, cluster, claimed_in(replica, cluster), &why);
+    rt_err err = replica_settle(replica, cluster, &why);
     if (err)
         replica_fail(replica, err, why.text);
-    else
+    else if (replica->raft)
         (void)is_initialized(replica, true);
 }
 
-// Runs if the node knows its cluster but its log is empty. It asks the peers first: if they have a
-// history, this node lost its own log or joins late. Then it must not vote for a log shorter than
-// theirs until it has caught up.
-static void empty_log_tick(struct meta_replica *replica) {
+static void log_doubt(struct meta_replica *replica) {
+    struct rt_buf missing = {0};
+    if (!is_log_due(replica)) return;
+    rt_log_warn(
+        "meta",
+        "this server is new or may have lost data, and takes no part until it has heard all "
+        "other members or their leader missing=\"%s\" advice=\"start them; if they are lost "
+        "for good, see docs/backup.md, Lost servers\"",
+        missing_text(replica, &missing));
+    rt_buf_fini(&missing);
+}
+
+// Runs if the node knows its cluster, but its log is empty or it is in doubt. It asks the peers
+// first: it must not vote for a log shorter than theirs until it has caught up.
+static void known_cluster_tick(struct meta_replica *replica) {
     struct rt_why why = {{0}};
     if (replica->discovery_ticks < DISCOVERY_TICKS && !are_all_connected(replica)) return;
-    rt_err err = replica_core_start(replica, replica->peers_last, &why);
-    if (err) replica_fail(replica, err, why.text);
+    rt_err err = RT_OK;
+    if (replica->doubt.is_raised)
+        err = replica_doubt_bound_now(replica, replica_has_majority(replica),
+                                      is_initialized(replica, false), &why);
+    if (!err && replica->doubt.is_raised && !replica->doubt.is_bounded) return log_doubt(replica);
+    if (!err) err = replica_core_start(replica, &why);
+    if (err) return replica_fail(replica, err, why.text);
+    (void)is_initialized(replica, true);
+    replica_hello_repeat(replica);
 }
 
 void replica_discovery_tick(struct meta_replica *replica) {
     replica->discovery_ticks++;
     if (replica->log)
-        empty_log_tick(replica);
+        known_cluster_tick(replica);
     else if (!replica->is_joining)  // if joining, it waits for a member to connect
         unknown_cluster_tick(replica);
 }
 
 // NODES WITH DATA FROM A CLUSTER OF ONE
-
-static bool was_alone(const struct raft_config *config, uint64_t self) {
-    return replica_config_is_of_one(config) && raft_config_is_alone(config, self);
-}
 
 static rt_err others_check(struct meta_replica *replica, struct rt_why *why) {
     const struct raft_config *config = raft_config(replica->raft);
@@ -253,9 +287,10 @@ static rt_err others_check(struct meta_replica *replica, struct rt_why *why) {
 void replica_take_over(struct meta_replica *replica) {
     const struct raft_event alone = {.kind = RAFT_LEFT_ALONE};
     replica->is_taking_over = false;
-    rt_log_warn(
-        "meta",
-        "geminga.alone=true: removing all other servers from the cluster and continuing alone");
+    if (replica->options.is_left_alone)
+        rt_log_warn("meta",
+                    "geminga.alone=true: removing all other servers from the cluster and "
+                    "continuing alone");
     rt_err err = replica_step(replica, &alone);
     if (err) replica_fail(replica, err, "removing the lost members");
 }
@@ -264,6 +299,7 @@ rt_err replica_members_check(struct meta_replica *replica, struct rt_why *why) {
     const struct raft_config *config = raft_config(replica->raft);
     struct raft_status status;
     raft_status(replica->raft, &status);
+    if (replica->is_salvaging && status.repairing) replica->is_taking_over = true;
     if (replica->is_alone) return others_check(replica, why);
     if (!was_alone(config, status.id)) return RT_OK;
     if (status.repairing)

@@ -47,9 +47,28 @@ rt_err meta_identity_read_now(struct rt_machine *machine, const char *data_dir,
     return RT_OK;
 }
 
+static rt_err identity_restore_now(struct meta_replica *replica, bool is_damaged, bool *found,
+                                   struct rt_why *why) {
+    struct meta_log_summary log;
+    rt_err err =
+        meta_log_inspect_now(replica->machine, replica->log_dir, replica->claim_path, &log, why);
+    if (err) return err;
+    *found = log.has_hard_state;
+    replica->identity = (struct meta_identity){0};
+    if (!*found) return is_damaged ? RT_ECORRUPT : RT_OK;
+    replica->identity = (struct meta_identity){log.newest.cluster, log.newest.node};
+    if (replica->identity.node != replica->options.node_id) return RT_OK;
+    err = meta_identity_write_now(replica->machine, replica->data_dir, &replica->identity, why);
+    if (!err)
+        replica_report(replica, RT_DAMAGE_REPAIRED, "IDENTITY was restored from the hard state");
+    return err;
+}
+
 rt_err replica_identity_read_now(struct meta_replica *replica, bool *found, struct rt_why *why) {
     rt_err err =
         meta_identity_read_now(replica->machine, replica->data_dir, &replica->identity, found, why);
+    if (err == RT_ECORRUPT || (!err && !*found))
+        err = identity_restore_now(replica, err != RT_OK, found, why);
     if (err || !*found || replica->identity.node == replica->options.node_id) return err;
     return rt_why_set(why, RT_ECORRUPT,
                       "%s belongs to node %" PRIu64 ", but this is node %" PRIu64

@@ -21,21 +21,31 @@ static const char *own_address(const struct meta_replica *replica) {
 // Returns the position up to which entries may have been acknowledged. It has the current term,
 // since this node may lack entries of it. The exception is a log that has only the snapshot of an
 // import: after a failed election, empty members would wait for a log that no member has.
-static struct raft_position last_known(const struct raft_status *status) {
-    bool is_just_imported = status->last > 1 && status->last == status->snapshot.index &&
-                            status->snapshot.term == RAFT_FIRST_TERM;
-    return (struct raft_position){status->last, is_just_imported ? RAFT_FIRST_TERM : status->term};
+static struct raft_position last_known(const struct meta_replica *replica) {
+    struct raft_status status = {.claimed_last = replica->doubt.last, .term = replica->doubt.term};
+    if (replica->raft) {
+        raft_status(replica->raft, &status);
+    } else if (replica->log) {
+        status.last = meta_log_claim(replica->log).index;
+        if (status.term < replica->found_log.hard_state.term)
+            status.term = replica->found_log.hard_state.term;
+    }
+    bool is_claimed =
+        (!replica->raft || status.repairing) && status.claimed_last.index > status.last;
+    if (is_claimed) return (struct raft_position){status.claimed_last.index, status.term};
+    return (struct raft_position){status.last, replica_is_just_imported(&status) ? RAFT_FIRST_TERM
+                                                                                 : status.term};
 }
 
 static void hello_fill(struct meta_peers_events *events, struct meta_peer_hello *hello) {
     struct meta_replica *replica = rt_container_of(events, struct meta_replica, peer_events);
-    struct raft_status status = {0};
-    if (replica->raft) raft_status(replica->raft, &status);
     hello->cluster = replica->identity.cluster;
-    hello->has_no_history = replica->has_no_history && status.last <= 1;
+    hello->last = last_known(replica);
+    hello->has_no_history =
+        replica->has_no_history && hello->last.index <= 1 && !replica->doubt.term;
+    hello->is_newcomer = replica_is_newcomer(replica, hello->to);
     hello->is_invited = replica_invites(replica, hello->to);
-    hello->takes_wishes = true;
-    hello->last = last_known(&status);
+    hello->takes_wishes = hello->takes_digests = true;
     snprintf(hello->address, sizeof(hello->address), "%s", own_address(replica));
 }
 
@@ -76,11 +86,12 @@ static bool is_certified(struct meta_peers_events *events, uint64_t peer,
 static bool adopt_cluster(struct meta_replica *replica, const struct meta_peer_hello *hello) {
     struct rt_why why = {{0}};
     if (!hello->cluster) return false;
-    rt_err err = replica_settle(replica, hello->cluster, (struct raft_position){0}, &why);
+    rt_err err = replica_settle(replica, hello->cluster, &why);
     if (err) {
         replica_fail(replica, err, why.text);
         return false;
     }
+    replica_peer_report(replica, hello);
     rt_log_info("meta", "joined a cluster cluster=%016" PRIx64 " through=%" PRIu64, hello->cluster,
                 hello->from);
     return meta_peers_update(replica->peers, hello->from, hello->address);  // to answer the hello
@@ -146,9 +157,15 @@ static rt_err receive_raft(struct meta_replica *replica, uint64_t from, struct r
     rt_err err = meta_wire_decode(replica->identity.cluster, rt_buf_bytes(&heard->bytes),
                                   &heard->payload, &arena, &message);
     if (!err && (message.from != from || message.to != replica->options.node_id)) err = RT_EPROTO;
-    if (!err) {
+    if (!err && replica->raft) {
         struct raft_event event = {.kind = RAFT_RECEIVED, .message = &message};
         err = replica_step(replica, &event);
+        if (err == RT_ECORRUPT)
+            replica_discard(
+                replica, RT_DAMAGE_LOST,
+                "the cluster has gone on without entries that this server has committed");
+    } else if (!err && message.kind == RAFT_HEARTBEAT) {
+        replica_doubt_heartbeat(replica, &message);
     }
     rt_arena_fini(&arena);
     raft_payload_drop(&heard->payload);
@@ -198,9 +215,10 @@ static rt_err received(struct meta_peers_events *events, uint64_t from, struct r
     rt_err err = RT_OK;
     if (replica->closing || replica->failing) return RT_OK;
     if (frame.data[0] == META_PEER_HELLO) return receive_hello(replica, from, frame);
+    if (frame.data[0] == META_PEER_RAFT && replica->log) return receive_raft(replica, from, body);
     if (!replica->raft) return RT_OK;
     switch (frame.data[0]) {
-    case META_PEER_RAFT: err = receive_raft(replica, from, body); break;
+    case META_PEER_DIGEST: err = replica_receive_digest(replica, from, frame); break;
     case META_PEER_FORWARD: err = receive_forwarded(replica, from, frame); break;
     case META_PEER_REFUSED: err = receive_refusal(replica, from, frame); break;
     case META_PEER_MEMBERS_ASK: err = replica_receive_members_request(replica, from, frame); break;
@@ -228,6 +246,7 @@ static void lost(struct meta_peers_events *events, uint64_t peer) {
     struct meta_replica *replica = rt_container_of(events, struct meta_replica, peer_events);
     struct raft_event event = {.kind = RAFT_PEER_LOST, .peer = peer};
     if (replica->closing || !replica->raft) return;
+    replica_digests_forget(replica, peer);
     if (peer == replica->sent_to && replica->status.role != RAFT_LEADER) replica_interrupt(replica);
     RT_IGNORE(replica_step(replica, &event));  // never refused
 }

@@ -3,7 +3,14 @@
 #include <stdio.h>
 #include <string.h>
 
-enum { FLAG_VIRGIN = 1, FLAG_ANSWER = 2, FLAG_INVITED = 4, FLAG_WISHES = 8 };
+enum {
+    FLAG_VIRGIN = 1,
+    FLAG_ANSWER = 2,
+    FLAG_INVITED = 4,
+    FLAG_WISHES = 8,
+    FLAG_NEWCOMER = 16,
+    FLAG_DIGESTS = 32
+};
 
 #define MAGIC RT_BYTES_LITERAL("GMP1")
 
@@ -12,9 +19,11 @@ void meta_peer_hello_encode(const struct meta_peer_hello *hello, struct rt_write
     rt_write_u8(w, META_PEER_HELLO);
     rt_write_bytes(w, MAGIC);
     rt_write_u8(
-        w, (uint8_t)((hello->has_no_history ? FLAG_VIRGIN : 0) |
-                     (hello->is_answer ? FLAG_ANSWER : 0) | (hello->is_invited ? FLAG_INVITED : 0) |
-                     (hello->takes_wishes ? FLAG_WISHES : 0)));
+        w,
+        (uint8_t)((hello->has_no_history ? FLAG_VIRGIN : 0) | (hello->is_answer ? FLAG_ANSWER : 0) |
+                  (hello->is_invited ? FLAG_INVITED : 0) | (hello->takes_wishes ? FLAG_WISHES : 0) |
+                  (hello->is_newcomer ? FLAG_NEWCOMER : 0) |
+                  (hello->takes_digests ? FLAG_DIGESTS : 0)));
     rt_write_be64(w, hello->cluster);
     rt_write_be64(w, hello->from);
     rt_write_be64(w, hello->to);
@@ -34,6 +43,8 @@ rt_err meta_peer_hello_decode(struct rt_bytes frame, struct meta_peer_hello *hel
     hello->is_answer = (flags & FLAG_ANSWER) != 0;
     hello->is_invited = (flags & FLAG_INVITED) != 0;
     hello->takes_wishes = (flags & FLAG_WISHES) != 0;
+    hello->is_newcomer = (flags & FLAG_NEWCOMER) != 0;
+    hello->takes_digests = (flags & FLAG_DIGESTS) != 0;
     hello->cluster = rt_read_be64(&r);
     hello->from = rt_read_be64(&r);
     hello->to = rt_read_be64(&r);
@@ -179,6 +190,22 @@ rt_err meta_peer_step_decode(struct rt_bytes frame, uint64_t *ticket,
     if (err || !rt_reader_done(&r) || state > META_MEMBER_REFUSED) return RT_EPROTO;
     answer->state = (enum meta_member_state)state;
     return RT_OK;
+}
+
+void meta_peer_digest_encode(const struct meta_peer_digest *digest, struct rt_writer *w) {
+    rt_write_u8(w, META_PEER_DIGEST);
+    rt_write_be64(w, digest->index);
+    rt_write_be64(w, digest->digest);
+    rt_write_u8(w, digest->is_confirmed);
+}
+
+rt_err meta_peer_digest_decode(struct rt_bytes frame, struct meta_peer_digest *digest) {
+    struct rt_reader r = rt_reader_over(frame);
+    if (rt_read_u8(&r) != META_PEER_DIGEST) return RT_EPROTO;
+    digest->index = rt_read_be64(&r);
+    digest->digest = rt_read_be64(&r);
+    digest->is_confirmed = rt_read_u8(&r) == 1;
+    return rt_reader_done(&r) ? RT_OK : RT_EPROTO;
 }
 
 bool meta_peer_url(const char *member_address, const char *scheme, bool any_host, char *url,

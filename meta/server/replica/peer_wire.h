@@ -2,10 +2,11 @@
 //
 // HELLO    magic "GMP1", flags (u8): 1 the sender is virgin (its log has only the founding entry),
 //          2 this is an answer, 4 the receiver is, or is to become, a member of the sender's
-//          cluster, 8 the sender understands WISH;
-//          cluster, from, to, last index, last term (u64 each), address of the sender (u8 size and
-//          bytes). First frame in both directions of every connection. The accepting side sends
-//          nothing else but PONG. Sent again when the sender has learned its cluster.
+//          cluster, 8 the sender understands WISH, 16 the receiver cannot have voted in the
+//          sender's cluster (doubt.c), 32 the sender understands DIGEST; cluster, from, to, last
+//          index, last term (u64 each), address of the sender (u8 size and bytes). First frame in
+//          both directions of every connection. The accepting side sends nothing else but PONG.
+//          Sent again when the sender has learned its cluster.
 // RAFT     a message of the Raft core (proto/raft.h)
 // FORWARD  the term (u64) in which the receiver leads, as far as the sender knows, and an encoded
 //          command to propose. A receiver in another term refuses all commands: if some commands of
@@ -20,6 +21,8 @@
 //          change the members, for the leader (member_step.h). Sent only if the leader's hello
 //          allows it, because older versions close the connection when they receive it.
 // STEP     its ticket (u64), state (u8), the leader's id (u64), text (u8 size and bytes)
+// DIGEST   applied index and digest of the sender's tree (u64 each), and 1 (u8) if a majority has
+//          the same tree (digests.c). Sent only if the receiver's hello allows it.
 // PING     empty; sent every second by the side that opened the connection, and answered by PONG.
 //          Detects connections that only one side has lost.
 #ifndef GEMINGA_META_SERVER_REPLICA_PEER_WIRE_H
@@ -39,13 +42,14 @@ enum meta_peer_frame {
     META_PEER_MEMBERS_ASK,
     META_PEER_MEMBERS_ANSWER,
     META_PEER_WISH,
-    META_PEER_STEP
+    META_PEER_STEP,
+    META_PEER_DIGEST
 };
 
 enum { META_PEER_TOUCHES_MAX = 4096, META_PEER_FRAME_MAX = 36 << 20 };
 
 struct meta_peer_hello {
-    bool has_no_history, is_answer, is_invited, takes_wishes;
+    bool has_no_history, is_answer, is_invited, takes_wishes, is_newcomer, takes_digests;
     uint64_t cluster;  // 0: unknown, the sender wants to join one
     uint64_t from, to;
     struct raft_position last;
@@ -88,6 +92,15 @@ void meta_peer_step_encode(uint64_t ticket, const struct meta_member_answer *ans
 RT_CHECK
 rt_err meta_peer_step_decode(struct rt_bytes frame, uint64_t *ticket,
                              struct meta_member_answer *answer);
+
+struct meta_peer_digest {
+    uint64_t index, digest;
+    bool is_confirmed;
+};
+
+void meta_peer_digest_encode(const struct meta_peer_digest *digest, struct rt_writer *w);
+RT_CHECK
+rt_err meta_peer_digest_decode(struct rt_bytes frame, struct meta_peer_digest *digest);
 
 // Converts "host:peerPort:..." to "scheme://host:port". False: malformed.
 bool meta_peer_url(const char *member_address, const char *scheme, bool any_host, char *url,

@@ -25,7 +25,13 @@ static rt_err identify(struct meta_replica *replica, struct rt_why *why) {
     bool found = false;
     rt_err err = data_dir_ensure(replica, why);
     if (!err) err = replica_identity_read_now(replica, &found, why);
-    if (err || found) return err;
+    if (err) return err;
+    replica->had_identity = found;
+    if (found) return replica_doubt_read_now(replica, why);
+    // An operator who has removed the data may have left these behind.
+    err = replica_file_remove_now(replica, META_CLAIM_NAME, why);
+    if (!err) err = replica_doubt_end_now(replica, why);
+    if (err) return err;
     replica->has_no_history = true;
     if (!replica->is_alone)
         return replica_store_open_early(replica, why);  // its cluster is not known yet
@@ -46,6 +52,20 @@ static uint64_t tick_interval_ms(const struct meta_replica *replica) {
     return is_quiet ? QUIET_FACTOR * replica->options.tick_ms : replica->options.tick_ms;
 }
 
+static void health_check(struct meta_replica *replica) {
+    struct rt_why why = {"reading the metadata store"};
+    rt_err err = meta_store_failure(replica->store);
+    if (!err) err = replica_doubt_review_now(replica, &why);
+    if (!err && replica->is_salvaging && replica->status.ready) {
+        replica->is_salvaging = false;
+        err = replica_file_remove_now(replica, META_SALVAGE_NAME, &why);
+    }
+    if (err)
+        replica_fail(replica, err, why.text);
+    else if (!replica->starts && !replica_digests_tick(replica))
+        replica_discard(replica, RT_DAMAGE_FOUND, "the tree differs from that of the majority");
+}
+
 static void tick(struct rt_timer *timer) {
     struct meta_replica *replica = rt_container_of(timer, struct meta_replica, tick);
     struct raft_event event = {.kind = RAFT_TICK};
@@ -56,6 +76,8 @@ static void tick(struct rt_timer *timer) {
         replica_discovery_tick(replica);
         return;
     }
+    health_check(replica);
+    if (replica->failing) return;
     if (replica->is_taking_over) replica_take_over(replica);
     if (replica->is_growing) replica_grow(replica);
     if (replica->awaits_majority || replica->failing) return;
@@ -109,6 +131,8 @@ static struct meta_replica *replica_new(struct rt_machine *machine, struct rt_lo
     replica->log_dir = path_in(replica, "log");
     replica->store_dir = path_in(replica, "store");
     replica->snapshot_dir = path_in(replica, "snapshots");
+    replica->claim_path = path_in(replica, META_CLAIM_NAME);
+    replica->digests = replica_digests_new();
     replica->heard = rt_alloc_zero(options->member_count + 1u, sizeof(*replica->heard));
     replica->founding_cluster = replica_cluster_of(replica);
     rt_list_init(&replica->held_messages);
@@ -130,7 +154,8 @@ rt_err meta_replica_open_now(struct rt_machine *machine, struct rt_loop *loop,
     // Without a known cluster the log is opened later, when the peers have answered.
     if (!err && self->identity.cluster) err = replica_bring_up_now(self, why);
     bool knows = self->is_alone || !self->has_no_history || self->is_joining;
-    if (!err && self->log && knows) err = replica_core_start(self, (struct raft_position){0}, why);
+    if (self->doubt.is_raised) knows = self->doubt.is_bounded;
+    if (!err && self->log && knows) err = replica_core_start(self, why);
     if (err)
         meta_replica_close(self, NULL);
     else
@@ -185,6 +210,8 @@ static void replica_free(struct meta_replica *replica) {
     rt_free(replica->log_dir);
     rt_free(replica->store_dir);
     rt_free(replica->snapshot_dir);
+    rt_free(replica->claim_path);
+    rt_free(replica->digests);
     rt_free(replica);
 }
 
@@ -222,8 +249,18 @@ void meta_replica_close(struct meta_replica *replica, struct rt_task *closed) {
 
 // STATUS AND ADMINISTRATION
 
+static const char *problem_of(const struct meta_replica *replica) {
+    if (replica->doubt.is_raised && !replica->doubt.is_bounded)
+        return "It is new or may have lost data, and takes no part until it has heard all other "
+               "members or their leader.";
+    if (replica->doubt.is_raised) return "It is new or has lost data, and is catching up.";
+    if (replica_digests_differ(replica)) return "Its tree differs from that of another member.";
+    return NULL;
+}
+
 void meta_replica_status(const struct meta_replica *replica, struct meta_replica_status *status) {
     *status = (struct meta_replica_status){.is_alone = replica->is_alone,
+                                           .problem = problem_of(replica),
                                            .cluster = replica->identity.cluster,
                                            .leaderless_ns = replica->leaderless_ns,
                                            .outstanding = replica->own.count,

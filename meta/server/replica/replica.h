@@ -138,6 +138,7 @@ struct meta_replica_status {
     struct raft_status raft;
     bool is_serving;  // started, and a leader is known or this node is a ready leader
     bool is_alone, is_removed;
+    const char *problem;  // a sentence for operators; NULL: none
     uint64_t cluster;
     uint64_t leaderless_ns;  // no leader since (loop clock); 0: there is one
     unsigned peers_connected;

@@ -4,6 +4,9 @@
 //   starting.c  the state on disk, and the start of the Raft core
 //   identity.c  the node's id and cluster on disk
 //   founding.c  finds the node's cluster: founds a new one, joins one, or extends its own
+//   doubt.c     keeps a member that may have lost data from voting
+//   repair.c    reports damage, and sets damaged files aside
+//   digests.c   compares the trees of the members
 //   driver.c    one step of the Raft core, then its effects in order
 //   entries.c   applies an entry of any kind to the store
 //   submit.c    commands: queued, then proposed (leader) or forwarded (follower)
@@ -52,10 +55,30 @@ struct replica_held_message {
 // What another initial member has told about itself in its hello.
 struct replica_peer_report {
     uint64_t cluster;  // 0: no hello yet, or the peer does not know its cluster
-    bool has_no_history, is_invited;
+    bool is_heard, has_no_history, is_invited, is_newcomer;
     struct raft_position last;
 };
 
+#define REPLICA_FIRST_ENTRY ((struct raft_position){1, RAFT_FIRST_TERM})
+
+// What this node may have forgotten (doubt.c).
+struct replica_doubt {
+    bool is_raised;
+    bool is_bounded;  // it has voted in no later term, and has acknowledged no later entry
+    bool discards;    // its data must be set aside
+    uint64_t term;
+    struct raft_position last;
+};
+
+// What the members of this node's cluster have said since its start.
+struct replica_hearing {
+    bool has_history, is_newcomer, has_lasting_leader;
+    uint64_t term;
+    struct raft_position last;
+    uint64_t leader_term, leader_round, leader_ns;  // the first heartbeat of the latest leader
+};
+
+struct replica_digests;
 struct replica_reap;
 
 struct meta_replica {
@@ -65,9 +88,13 @@ struct meta_replica {
     struct meta_member *members;        // initial members, in the order of their ids
     struct replica_peer_report *heard;  // for each of `members`
     uint64_t founding_cluster;          // id of the cluster that `members` would found
-    char *data_dir, *log_dir, *store_dir, *snapshot_dir;
+    char *data_dir, *log_dir, *store_dir, *snapshot_dir, *claim_path;
     struct meta_identity identity;
     bool is_alone, is_joining, has_no_history, started, closing, failing;
+    bool had_identity, is_salvaging, has_reported_damage;
+    struct replica_doubt doubt;
+    struct replica_hearing hearing;
+    struct replica_digests *digests;
 
     struct raft *raft;  // NULL until the cluster is known and the log opened
     struct raft_status status;
@@ -137,7 +164,6 @@ struct meta_replica {
     struct rt_task *closed;
     struct rt_task part_closed;
     unsigned parts;
-    struct raft_position peers_last;  // highest log position reported by a peer
     struct meta_log_found found_log;
     struct meta_snapshots_found found_snapshot;
     bool founded, starts;  // starts: the first effects of the Raft core are pending
@@ -161,15 +187,56 @@ rt_err replica_store_open_early(struct meta_replica *replica, struct rt_why *why
 RT_CHECK
 rt_err replica_bring_up_now(struct meta_replica *replica, struct rt_why *why);
 RT_CHECK
-rt_err replica_core_start(struct meta_replica *replica, struct raft_position claimed,
-                          struct rt_why *why);
+rt_err replica_core_start(struct meta_replica *replica, struct rt_why *why);
+
+// doubt.c
+RT_CHECK
+rt_err replica_doubt_read_now(struct meta_replica *replica, struct rt_why *why);
+RT_CHECK
+rt_err replica_doubt_write_now(struct meta_replica *replica, struct rt_why *why);
+// Adds to the doubt, and stores it.
+RT_CHECK
+rt_err replica_doubt_raise_now(struct meta_replica *replica, struct replica_doubt more,
+                               struct rt_why *why);
+// Bounds or ends the doubt if the peers have said enough. `has_majority`: most voters are
+// connected.
+RT_CHECK
+rt_err replica_doubt_bound_now(struct meta_replica *replica, bool has_majority, bool is_initialized,
+                               struct rt_why *why);
+RT_CHECK
+rt_err replica_doubt_end_now(struct meta_replica *replica, struct rt_why *why);
+void replica_doubt_hear(struct meta_replica *replica, const struct replica_peer_report *report);
+void replica_doubt_heartbeat(struct meta_replica *replica, const struct raft_message *message);
+// Ends the doubt if the node has caught up.
+RT_CHECK
+rt_err replica_doubt_review_now(struct meta_replica *replica, struct rt_why *why);
+RT_CHECK
+rt_err replica_data_discard_now(struct meta_replica *replica, struct rt_why *why);
+
+// repair.c
+void replica_report(struct meta_replica *replica, enum rt_damage_kind kind, const char *what);
+RT_CHECK
+rt_err replica_file_remove_now(struct meta_replica *replica, const char *name, struct rt_why *why);
+// Renames a directory to PATH.damaged, if it exists.
+RT_CHECK
+rt_err replica_put_aside_now(struct meta_replica *replica, const char *path, struct rt_why *why);
+
+// digests.c
+struct replica_digests *replica_digests_new(void);        // freed by rt_free()
+void replica_digests_note(struct meta_replica *replica);  // after each applied entry
+bool replica_digests_tick(struct meta_replica *replica);  // false: this tree is wrong
+void replica_digests_forget(struct meta_replica *replica, uint64_t id);
+bool replica_digests_differ(const struct meta_replica *replica);
+RT_CHECK
+rt_err replica_receive_digest(struct meta_replica *replica, uint64_t from, struct rt_bytes frame);
 
 // founding.c
 void replica_peer_report(struct meta_replica *replica, const struct meta_peer_hello *hello);
 bool replica_invites(const struct meta_replica *replica, uint64_t id);
 RT_CHECK
-rt_err replica_settle(struct meta_replica *replica, uint64_t cluster, struct raft_position claimed,
-                      struct rt_why *why);
+rt_err replica_settle(struct meta_replica *replica, uint64_t cluster, struct rt_why *why);
+bool replica_is_newcomer(const struct meta_replica *replica, uint64_t id);
+bool replica_is_just_imported(const struct raft_status *status);
 void replica_discovery_tick(struct meta_replica *replica);  // while the Raft core is not started
 bool replica_has_majority(struct meta_replica *replica);
 void replica_grow(struct meta_replica *replica);  // on every tick while is_growing
@@ -179,6 +246,8 @@ rt_err replica_members_check(struct meta_replica *replica, struct rt_why *why);
 
 // driver.c
 void replica_fail(struct meta_replica *replica, rt_err err, const char *what);
+// Stops a running member whose data is wrong. Its next start calls replica_data_discard_now().
+void replica_discard(struct meta_replica *replica, enum rt_damage_kind kind, const char *what);
 rt_err replica_step(struct meta_replica *replica, const struct raft_event *event);
 void replica_first_step(struct meta_replica *replica);    // carries out the effects of raft_start()
 void replica_drive_events(struct meta_replica *replica);  // sets log_events and snapshot_events

@@ -1,23 +1,40 @@
-// Opens the state on disk (log, snapshots, store), makes the three fit together, and starts the
-// Raft core with them.
+// Opens the state on disk (log, snapshots, store), verifies it, makes the three fit together, and
+// starts the Raft core with them.
+//
+//   DAMAGED OR LOST       A MEMBER OF A CLUSTER               A SINGLE SERVER
+//   store                 rebuilds it from snapshot and log   the same
+//   hard state            is in doubt (doubt.c)               restores it from the claim file
+//   entries of the log    is in doubt, and gets them again    goes on if the store has them all
+//   snapshot, log's start sets all data aside, is in doubt    takes a snapshot of the store
+//
+// Otherwise a single server refuses to start, because bookies delete the ledgers that the metadata
+// lack. With the file SALVAGE it goes on with what is left.
 #include <inttypes.h>
 #include <string.h>
 
+#include "meta/server/log/manifest.h"
 #include "meta/server/replica/replica_internal.h"
 
 struct opened {
+    struct meta_log_summary summary;
     struct meta_log_found log;
     struct meta_snapshots_found snapshot;
 };
 
-static rt_err log_open(struct meta_replica *replica, struct meta_log_found *found,
-                       struct rt_why *why) {
+static struct raft_position store_position(const struct meta_replica *replica) {
+    struct meta_position at = meta_store_totals(replica->store).applied;
+    return (struct raft_position){at.index, at.term};
+}
+
+static rt_err log_open(struct meta_replica *replica, bool refuses_damage,
+                       struct meta_log_found *found, struct rt_why *why) {
     const struct meta_log_options options = {.directory = replica->log_dir,
+                                             .claim_path = replica->claim_path,
                                              .cluster = replica->identity.cluster,
                                              .node = replica->options.node_id,
                                              .segment_bytes = replica->options.log_segment_bytes,
                                              .sync = replica->options.sync,
-                                             .is_alone = replica->is_alone,
+                                             .is_alone = refuses_damage,
                                              .events = &replica->log_events};
     rt_err err =
         meta_log_open_now(replica->machine, replica->loop, &options, &replica->log, found, why);
@@ -37,7 +54,8 @@ static rt_err log_found(struct meta_replica *replica, struct meta_log_found *fou
     rt_err err = meta_log_found_now(replica->log, &entry, &found->hard_state, why);
     rt_buf_fini(&bytes);
     if (err) return rt_why_prefix(why, err, "log");
-    replica->founded = true;  // logged in the first turn of the loop, when the log is available
+    // Logged in the first turn of the loop, when the log is available.
+    replica->founded = !replica->doubt.is_raised;
     return RT_OK;
 }
 
@@ -49,107 +67,200 @@ static rt_err snapshots_open(struct meta_replica *replica, struct meta_snapshots
                                                    .events = &replica->snapshot_events};
     rt_err err = meta_snapshots_open_now(replica->machine, replica->loop, &options,
                                          &replica->snapshots, found, why);
+    if (found->has_damaged) replica_report(replica, RT_DAMAGE_FOUND, "a snapshot was damaged");
     return err ? rt_why_prefix(why, err, "snapshots") : RT_OK;
 }
 
-// Renames a damaged store instead of deleting it, so that an operator can examine it.
-static rt_err store_put_aside(struct meta_replica *replica, struct rt_buf *aside,
-                              struct rt_why *why) {
-    rt_buf_print(aside, "%s.damaged%c", replica->store_dir, 0);
-    rt_err err = rt_path_remove_tree_now(replica->machine, (const char *)aside->data);
-    if (!err)
-        err = rt_path_rename_now(replica->machine, replica->store_dir, (const char *)aside->data);
-    return err ? rt_why_set(why, err, "%s: %s", replica->store_dir, rt_err_text(err)) : RT_OK;
-}
-
-// Rebuilds a damaged store from the latest snapshot and the log.
-static rt_err store_rebuild(struct meta_replica *replica, const struct opened *opened,
-                            struct rt_why *why) {
-    struct rt_why damage = *why;
-    bool can = opened->snapshot.at.index || !opened->log.base.index;
-    if (!can)
-        return rt_why_set(
-            why, RT_ECORRUPT,
-            "%.300s; there is no snapshot and the log does not begin at the first "
-            "entry: empty the data directory, the node then catches up from its peers",
-            damage.text);
-    struct rt_buf aside = {0};
-    rt_err err = store_put_aside(replica, &aside, why);
-    rt_log_error("meta",
-                 "the store is damaged, rebuilding it from snapshot and log kept=%s "
-                 "damage=\"%s\"",
-                 (const char *)aside.data, damage.text);
-    rt_buf_fini(&aside);
-    if (err) return err;
-    return opened->snapshot.at.index ? meta_snapshots_restore_now(replica->snapshots, why) : RT_OK;
-}
+// THE STORE
 
 static rt_err store_try(struct meta_replica *replica, struct rt_why *why) {
     const struct meta_store_options options = {.path = replica->store_dir,
                                                .cache_bytes = replica->options.cache_bytes,
                                                .node_bytes = replica->options.node_bytes};
-    return replica->store ? meta_store_reopen_now(replica->store, why)
-                          : meta_store_open_now(replica->machine, &options, &replica->store, why);
+    rt_err err = replica->store
+                     ? meta_store_reopen_now(replica->store, why)
+                     : meta_store_open_now(replica->machine, &options, &replica->store, why);
+    if (!err) err = meta_store_verify_now(replica->store, why);
+    return err ? rt_why_prefix(why, err, "store") : RT_OK;
 }
 
+// Replaces the store by the latest snapshot, or by an empty one if there is none.
+static rt_err store_replace(struct meta_replica *replica, const struct opened *opened,
+                            struct rt_why *why) {
+    if (replica->store) meta_store_close_files_now(replica->store);
+    rt_err err = opened->snapshot.at.index
+                     ? meta_snapshots_restore_now(replica->snapshots, why)
+                     : replica_put_aside_now(replica, replica->store_dir, why);
+    return err ? err : store_try(replica, why);
+}
+
+// A store that cannot be read twice counts as damaged. A damaged list of its files is RT_EINVAL.
 static rt_err store_open(struct meta_replica *replica, const struct opened *opened,
                          struct rt_why *why) {
     rt_err err = store_try(replica, why);
-    if (err != RT_ECORRUPT) return err ? rt_why_prefix(why, err, "store") : RT_OK;
-    err = store_rebuild(replica, opened, why);
-    if (!err) err = store_try(replica, why);
-    return err ? rt_why_prefix(why, err, "store") : RT_OK;
+    if (err == RT_EIO) err = store_try(replica, why);
+    if (err != RT_ECORRUPT && err != RT_EINVAL && err != RT_EIO) return err;
+    if (opened->log.base.index > opened->snapshot.at.index)
+        return rt_why_set(why, err == RT_EIO ? err : RT_ECORRUPT,
+                          "%.250s; no snapshot is left to rebuild it", why->text);
+    struct rt_why damage = *why;
+    if (replica->store) meta_store_close_files_now(replica->store);
+    err = replica_put_aside_now(replica, replica->store_dir, why);
+    if (!err) err = store_replace(replica, opened, why);
+    if (err) return err;
+    rt_why_prefix(&damage, RT_ECORRUPT, "rebuilt from snapshot and log");
+    replica_report(replica, RT_DAMAGE_REPAIRED, damage.text);
+    return RT_OK;
 }
 
 // Opens an empty tree to serve requests while the node does not know its cluster.
 rt_err replica_store_open_early(struct meta_replica *replica, struct rt_why *why) {
     const struct opened nothing = {0};
     rt_err err = store_open(replica, &nothing, why);
-    if (!err) meta_apply_genesis(replica->store);
+    if (!err && !store_position(replica).index) meta_apply_genesis(replica->store);
     return err;
 }
 
-// The log ends before the store's applied index, so entries were lost. Starts with an empty store
-// and fetches the missing entries from the peers. Applied entries were acknowledged, so until then
-// this node does not vote for candidates with shorter logs.
-static rt_err store_begin_anew(struct meta_replica *replica, struct opened *opened,
-                               struct rt_why *why) {
-    struct meta_position had = meta_store_totals(replica->store).applied;
-    struct raft_position claimed = {had.index, had.term};
-    struct rt_buf aside = {0};
-    meta_store_close_files_now(replica->store);
-    rt_err err = store_put_aside(replica, &aside, why);
-    if (!err) err = meta_store_reopen_now(replica->store, why);
-    rt_log_error("meta",
-                 "the log ends before the store, rebuilding the store from log and peers "
-                 "kept=%s applied=%" PRIu64,
-                 (const char *)aside.data, had.index);
-    rt_buf_fini(&aside);
-    if (raft_position_covers(claimed, opened->log.claimed_last)) opened->log.claimed_last = claimed;
-    return err;
+static bool is_store_ahead(const struct meta_replica *replica, const struct opened *opened) {
+    uint64_t applied = store_position(replica).index;
+    return applied > meta_log_last(replica->log) && applied > opened->snapshot.at.index;
 }
 
-// Makes sure that the store is not older than the snapshot and not ahead of the log.
-static rt_err store_fit(struct meta_replica *replica, struct opened *opened, uint64_t log_last,
+// Makes sure that the store is not older than the snapshot and not ahead of the log, and that the
+// log begins where the snapshot ends.
+static rt_err store_fit(struct meta_replica *replica, const struct opened *opened,
                         struct rt_why *why) {
-    const struct meta_snapshots_found *found = &opened->snapshot;
-    uint64_t applied = meta_store_totals(replica->store).applied.index;
-    bool behind = applied < found->at.index;
-    bool ahead = applied > log_last && applied > found->at.index;
-    if (!behind && !ahead) return RT_OK;
-    if (!found->at.index && !opened->log.base.index && !replica->is_alone)
-        return store_begin_anew(replica, opened, why);
-    if (!found->at.index)
+    if (opened->log.base.index > opened->snapshot.at.index)
         return rt_why_set(why, RT_ECORRUPT,
-                          "the store has applied entry %" PRIu64 ", the log ends at %" PRIu64
-                          ", and there is no snapshot; remove this node from the cluster, empty "
-                          "its data directory, and add it again",
-                          applied, log_last);
-    meta_store_close_files_now(replica->store);
-    rt_err err = meta_snapshots_restore_now(replica->snapshots, why);
-    if (!err) err = meta_store_reopen_now(replica->store, why);
+                          "the log begins behind entry %" PRIu64 ", and no snapshot reaches it",
+                          opened->log.base.index);
+    bool is_behind = store_position(replica).index < opened->snapshot.at.index;
+    return is_behind || is_store_ahead(replica, opened) ? store_replace(replica, opened, why)
+                                                        : RT_OK;
+}
+
+// Whether the server has had a log before this new one. An import leaves a snapshot without a log.
+static bool is_log_lost(const struct meta_replica *replica, const struct opened *opened) {
+    struct raft_position snapshot = opened->snapshot.at;
+    return opened->log.is_new &&
+           (store_position(replica).index > snapshot.index || snapshot.term > RAFT_FIRST_TERM);
+}
+
+// A SINGLE SERVER
+
+// Lets the store stand for all entries that it has applied. A snapshot also needs the members; only
+// a cluster of one knows them without the log.
+static rt_err store_to_snapshot(struct meta_replica *replica, struct opened *opened,
+                                struct rt_why *why) {
+    struct meta_snapshots_found *snapshot = &opened->snapshot;
+    struct raft_position at = store_position(replica);
+    if (at.index <= snapshot->at.index) return RT_OK;
+    const struct meta_znode *members =
+        meta_store_find_now(replica->store, RT_BYTES_LITERAL("/zookeeper/config"));
+    if (!members || members->data.size) return RT_OK;
+    replica_founding_config(replica, &snapshot->config);
+    snapshot->at = at;
+    return meta_snapshots_take_now(replica->snapshots, meta_store_kv(replica->store), at,
+                                   &snapshot->config, why);
+}
+
+// `why` says how the log is damaged.
+static rt_err single_log_reopen(struct meta_replica *replica, struct opened *opened,
+                                struct rt_why *why) {
+    struct raft_position claimed = opened->log.claimed_last;
+    struct rt_why damage = *why;
+    rt_err err = snapshots_open(replica, &opened->snapshot, why);
+    if (!err) err = store_try(replica, why);
+    bool is_whole = !err && raft_position_covers(store_position(replica), claimed);
+    if (is_whole) err = store_to_snapshot(replica, opened, why);
+    if (err && err != RT_ECORRUPT && err != RT_EINVAL) return err;
+    is_whole = !err && raft_position_covers(opened->snapshot.at, claimed);
+    *why = damage;
+    if (!is_whole && !replica->is_salvaging) return RT_ECORRUPT;
+    err = log_open(replica, false, &opened->log, why);
+    if (!err && is_whole)
+        replica_report(replica, RT_DAMAGE_REPAIRED, "the log was damaged, but the store was whole");
+    else if (!err)
+        replica_report(replica, RT_DAMAGE_LOST, damage.text);
     return err;
 }
+
+static rt_err single_gaps_close(struct meta_replica *replica, struct opened *opened,
+                                struct rt_why *why) {
+    uint64_t applied = store_position(replica).index, base = opened->log.base.index;
+    bool is_end_lost = is_log_lost(replica, opened) || is_store_ahead(replica, opened);
+    if (is_end_lost && !replica->is_salvaging)
+        return rt_why_set(why, RT_ECORRUPT, "the end of the log in %s is lost", replica->log_dir);
+    if (is_end_lost) replica_report(replica, RT_DAMAGE_LOST, "the end of the log is lost");
+    bool bridges = base > opened->snapshot.at.index && applied >= base;
+    rt_err err = is_end_lost || bridges ? store_to_snapshot(replica, opened, why) : RT_OK;
+    if (!err && bridges && base <= opened->snapshot.at.index)
+        replica_report(replica, RT_DAMAGE_REPAIRED, "a lost snapshot was taken from the store");
+    if (err || base <= opened->snapshot.at.index || !replica->is_salvaging) return err;
+    replica_report(replica, RT_DAMAGE_LOST, "the beginning of the log is lost, and so all of it");
+    meta_log_close_now(replica->log);
+    replica->log = NULL;
+    err = store_to_snapshot(replica, opened, why);
+    if (!err) err = replica_put_aside_now(replica, replica->log_dir, why);
+    return err ? err : log_open(replica, false, &opened->log, why);
+}
+
+static rt_err single_files_open(struct meta_replica *replica, struct opened *opened,
+                                struct rt_why *why) {
+    if (replica->doubt.is_raised && !replica->is_salvaging)
+        return rt_why_set(why, RT_ECORRUPT, "%s has not caught up with its cluster after a loss",
+                          replica->data_dir);
+    rt_err err = replica->doubt.is_raised ? replica_doubt_end_now(replica, why) : RT_OK;
+    if (!err) err = log_open(replica, true, &opened->log, why);
+    if (err == RT_ECORRUPT && opened->log.claimed_last.index)
+        err = single_log_reopen(replica, opened, why);
+    else if (!err)
+        err = snapshots_open(replica, &opened->snapshot, why);
+    if (!err && opened->summary.is_hard_state_lost)
+        replica_report(replica, RT_DAMAGE_REPAIRED, "the hard state was restored from CLAIM");
+    if (!err) err = store_open(replica, opened, why);
+    return err ? err : single_gaps_close(replica, opened, why);
+}
+
+// A MEMBER OF A CLUSTER. The doubt is stored before the evidence for it is repaired.
+
+static rt_err member_log_open(struct meta_replica *replica, struct opened *opened,
+                              struct rt_why *why) {
+    const struct meta_hard_slot *newest = &opened->summary.newest;
+    struct replica_doubt doubt = {.term = newest->term, .last = newest->durable};
+    rt_err err = RT_OK;
+    if (opened->summary.is_hard_state_lost) {
+        replica_report(replica, RT_DAMAGE_FOUND, "the hard state is damaged, missing or older");
+        err = replica_doubt_raise_now(replica, doubt, why);
+    }
+    if (!err) err = log_open(replica, false, &opened->log, why);
+    if (err || !opened->log.claimed_last.index) return err;
+    replica_report(replica, RT_DAMAGE_FOUND, "the log has lost acknowledged entries");
+    doubt.is_bounded = true;
+    doubt.last = opened->log.claimed_last;
+    return replica_doubt_raise_now(replica, doubt, why);
+}
+
+static rt_err member_files_open(struct meta_replica *replica, struct opened *opened,
+                                struct rt_why *why) {
+    rt_err err = member_log_open(replica, opened, why);
+    if (!err) err = snapshots_open(replica, &opened->snapshot, why);
+    if (!err) err = store_open(replica, opened, why);
+    if (err) return err;
+    struct replica_doubt doubt = {.last = store_position(replica)};
+    if (doubt.last.index < opened->snapshot.at.index) doubt.last = opened->snapshot.at;
+    bool is_end_lost = is_log_lost(replica, opened) || is_store_ahead(replica, opened);
+    if (is_end_lost && !raft_position_covers(opened->log.claimed_last, doubt.last)) {
+        replica_report(replica, RT_DAMAGE_FOUND, "the end of the log is lost");
+        return replica_doubt_raise_now(replica, doubt, why);
+    }
+    // Either the first start was interrupted, or all files but IDENTITY are lost.
+    bool is_empty = opened->log.is_new && !doubt.last.index;
+    if (!is_empty || !replica->had_identity || replica->doubt.is_raised) return RT_OK;
+    return replica_doubt_raise_now(replica, doubt, why);
+}
+
+// STARTING THE RAFT CORE
 
 struct restoring {
     struct meta_log_replay replay;
@@ -161,8 +272,6 @@ static rt_err restore_each(struct meta_log_replay *replay, const struct raft_ent
     struct restoring *restoring = rt_container_of(replay, struct restoring, replay);
     return raft_restore(restoring->raft, entries, count, why);
 }
-
-// STARTING THE RAFT CORE
 
 static struct raft_options core_options(struct meta_replica *replica) {
     const struct meta_replica_options *options = &replica->options;
@@ -181,19 +290,7 @@ static struct raft_options core_options(struct meta_replica *replica) {
     return core;
 }
 
-static rt_err files_open(struct meta_replica *replica, struct opened *opened, struct rt_why *why) {
-    bool founds = replica->is_alone ||
-                  (replica->identity.cluster == replica->founding_cluster && !replica->is_joining);
-    if (replica->store) meta_store_close_files_now(replica->store);
-    rt_err err = log_open(replica, &opened->log, why);
-    if (!err && opened->log.is_new && founds) err = log_found(replica, &opened->log, why);
-    if (!err) err = snapshots_open(replica, &opened->snapshot, why);
-    if (!err) err = store_open(replica, opened, why);
-    return err;
-}
-
-rt_err replica_core_start(struct meta_replica *replica, struct raft_position claimed,
-                          struct rt_why *why) {
+rt_err replica_core_start(struct meta_replica *replica, struct rt_why *why) {
     struct meta_log_found log = replica->found_log;
     struct meta_snapshots_found *snapshot = &replica->found_snapshot;
     struct raft_options options = core_options(replica);
@@ -202,12 +299,15 @@ rt_err replica_core_start(struct meta_replica *replica, struct raft_position cla
                                .config = snapshot->at.index ? &snapshot->config : NULL,
                                .log_base = log.base,
                                .applied = meta_store_totals(replica->store).applied.index,
-                               .claimed_last = log.claimed_last};
+                               .claimed_last = log.claimed_last,
+                               .claimed_term = replica->doubt.term};
+    struct raft_position claimed =
+        replica->doubt.is_raised ? replica->doubt.last : replica->hearing.last;
     if (raft_position_covers(claimed, found.claimed_last) && claimed.index)
         found.claimed_last = claimed;
     if (claimed.index)
         rt_log_warn("meta",
-                    "this server lost its log or is new: it does not vote until it has caught up "
+                    "this server lost data or is new: it does not vote until it has caught up "
                     "claimed_index=%" PRIu64,
                     claimed.index);
     struct raft *raft;
@@ -229,17 +329,83 @@ rt_err replica_core_start(struct meta_replica *replica, struct raft_position cla
     return RT_OK;
 }
 
+// OPENING ALL FILES
+
+static void files_close(struct meta_replica *replica) {
+    if (replica->log) meta_log_close_now(replica->log);
+    if (replica->snapshots) meta_snapshots_free(replica->snapshots);
+    if (replica->store) meta_store_close_files_now(replica->store);
+    replica->log = NULL;
+    replica->snapshots = NULL;
+}
+
+static rt_err files_open(struct meta_replica *replica, struct opened *opened, struct rt_why *why) {
+    bool founds = replica->is_alone ||
+                  (replica->identity.cluster == replica->founding_cluster && !replica->is_joining);
+    bool discards = replica->doubt.discards && !replica->is_alone;
+    *opened = (struct opened){0};
+    files_close(replica);
+    rt_err err = discards ? replica_data_discard_now(replica, why) : RT_OK;
+    if (!err)
+        err = meta_log_inspect_now(replica->machine, replica->log_dir, replica->claim_path,
+                                   &opened->summary, why);
+    if (!err)
+        err = replica->is_alone ? single_files_open(replica, opened, why)
+                                : member_files_open(replica, opened, why);
+    if (!err) err = store_fit(replica, opened, why);
+    if (!err && opened->log.is_new && founds) err = log_found(replica, &opened->log, why);
+    return err;
+}
+
+// Gives up all data of a member. `why` says how they are damaged.
+static rt_err files_begin_anew(struct meta_replica *replica, struct opened *opened,
+                               struct rt_why *why) {
+    const struct meta_hard_slot *newest = &opened->summary.newest;
+    struct replica_doubt doubt = {.discards = true, .last = REPLICA_FIRST_ENTRY};
+    if (newest->cluster == replica->identity.cluster && newest->durable.index) {
+        doubt.is_bounded = replica->log != NULL;
+        doubt.term = newest->term;
+        doubt.last = replica->log ? meta_log_claim(replica->log) : newest->durable;
+    }
+    replica_report(replica, RT_DAMAGE_FOUND, why->text);
+    rt_err err = replica_doubt_raise_now(replica, doubt, why);
+    return err ? err : files_open(replica, opened, why);
+}
+
+// A failed read may pass. One that fails again at the same place counts as damage.
+static rt_err files_repair(struct meta_replica *replica, struct opened *opened,
+                           struct rt_why *why) {
+    rt_err err = files_open(replica, opened, why);
+    bool is_damaged = err == RT_ECORRUPT;
+    if (err == RT_EIO) {
+        struct rt_why first = *why;
+        err = files_open(replica, opened, why);
+        is_damaged = err == RT_ECORRUPT || (err == RT_EIO && strcmp(first.text, why->text) == 0);
+    }
+    if (is_damaged && !replica->is_alone) return files_begin_anew(replica, opened, why);
+    if (err != RT_ECORRUPT) return err;
+    replica_report(replica, RT_DAMAGE_FOUND, why->text);
+    return rt_why_set(why, err,
+                      "%.330s. Restore a backup, or accept the loss as docs/troubleshooting.md "
+                      "describes in \"A disk is damaged\"",
+                      why->text);
+}
+
 rt_err replica_bring_up_now(struct meta_replica *replica, struct rt_why *why) {
-    struct opened opened = {0};
-    rt_err err = files_open(replica, &opened, why);
-    if (err) return err;
-    uint64_t last = meta_log_last(replica->log);
-    err = store_fit(replica, &opened, last, why);
-    if (err) return err;
-    if (!meta_store_totals(replica->store).applied.index) meta_apply_genesis(replica->store);
+    struct opened opened;
+    struct rt_why reason = {{0}};
+    char *salvage = meta_path(replica->data_dir, META_SALVAGE_NAME);
+    rt_err err = replica->is_alone
+                     ? rt_path_exists_now(replica->machine, salvage, &replica->is_salvaging)
+                     : RT_OK;
+    if (err) rt_why_set(&reason, err, "%s: %s", salvage, rt_err_text(err));
+    rt_free(salvage);
+    if (!err) err = files_repair(replica, &opened, &reason);
+    if (err) return rt_why_set(why, err, "%s", reason.text);
+    if (!store_position(replica).index) meta_apply_genesis(replica->store);
     replica->found_log = opened.log;
     replica->found_snapshot = opened.snapshot;
-    replica->has_no_history = last <= 1 && !opened.snapshot.at.index;
+    replica->has_no_history = meta_log_last(replica->log) <= 1 && !opened.snapshot.at.index;
     replica_upkeep_init(replica);
     return RT_OK;
 }

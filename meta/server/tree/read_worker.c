@@ -1,6 +1,7 @@
 #include <assert.h>
 
 #include "meta/server/tree/read_source.h"
+#include "meta/server/tree/store_internal.h"
 #include "runtime/mem.h"
 
 static void read_run(struct rt_work *work) {
@@ -19,6 +20,7 @@ static void read_run(struct rt_work *work) {
 static void read_completed(struct rt_work *work) {
     struct meta_read *read = rt_container_of(work, struct meta_read, work);
     if (read->view.snapshot) meta_store_snapshot_drop(read->store, &read->view);
+    if (read->err == RT_ECORRUPT) meta_store_fail(read->store, read->err);
     read->done(read, read->err);
 }
 

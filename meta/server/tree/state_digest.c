@@ -29,8 +29,12 @@ uint64_t meta_path_digest(struct rt_bytes path) {
     return meta_hash_bytes(NODE_SEED, path);
 }
 
-uint64_t meta_node_digest(uint64_t path_digest, const struct meta_node_state *state) {
-    const struct meta_znode *node = &state->node;
+uint64_t meta_payload_digest(size_t size, uint32_t crc) {
+    return size ? (uint64_t)size << 32 | crc : 0;
+}
+
+uint64_t meta_znode_digest(uint64_t path_digest, const struct meta_znode *node,
+                           uint64_t data_digest, uint64_t acl_digest) {
     const uint64_t words[] = {
         (uint64_t)node->kind << 1 | node->has_data,
         (uint64_t)node->czxid,
@@ -42,12 +46,21 @@ uint64_t meta_node_digest(uint64_t path_digest, const struct meta_node_state *st
         (uint64_t)(uint32_t)node->creates << 32 | (uint32_t)node->children,
         (uint64_t)node->owner,
         (uint64_t)node->ttl_ms,
-        state->data ? (uint64_t)state->data->size << 32 | state->data->crc : 0,
-        state->acl ? (uint64_t)state->acl->size << 32 | state->acl->crc : 0,
+        data_digest,
+        acl_digest,
     };
     uint64_t hash = path_digest;
     for (size_t i = 0; i < sizeof(words) / sizeof(words[0]); i++) hash = mix(hash, words[i]);
     return hash;
+}
+
+static uint64_t payload_digest(const struct meta_payload *payload) {
+    return payload ? meta_payload_digest(payload->size, payload->crc) : 0;
+}
+
+uint64_t meta_node_digest(uint64_t path_digest, const struct meta_node_state *state) {
+    return meta_znode_digest(path_digest, &state->node, payload_digest(state->data),
+                             payload_digest(state->acl));
 }
 
 uint64_t meta_session_digest(const struct meta_session *session) {

@@ -209,6 +209,7 @@ rt_err meta_store_peek_now(struct rt_machine *machine, const char *path,
     if (err) return err;
     struct meta_store_totals totals;
     err = applied_read(kv, &totals, why);
+    if (!err) err = meta_kv_verify_now(kv, &totals, why);
     rt_kv_close_now(kv);
     *applied = totals.applied;
     return err;

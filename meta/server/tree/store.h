@@ -167,7 +167,10 @@ size_t meta_store_clean_bytes(const struct meta_store *store);
 rt_err meta_store_failure(const struct meta_store *store);
 struct rt_kv *meta_store_kv(const struct meta_store *store);  // for checkpoints
 struct rt_kv_stats meta_store_kv_stats(const struct meta_store *store);
-// Reads the applied position from the files of a closed store, for example a checkpoint.
+// Reads all records of a store that was just opened. RT_ECORRUPT: they do not match its digest.
+RT_CHECK
+rt_err meta_store_verify_now(struct meta_store *store, struct rt_why *why);
+// Verifies the files of a closed store, for example a checkpoint, and returns its applied position.
 RT_CHECK
 rt_err meta_store_peek_now(struct rt_machine *machine, const char *path,
                            struct meta_position *applied, struct rt_why *why);

@@ -1,5 +1,5 @@
 // State and functions shared by the files of the store: store.c (files, totals), store_nodes.c,
-// store_sessions.c, store_undo.c, store_flush.c and view.c (scans).
+// store_sessions.c, store_undo.c, store_flush.c, store_verify.c and view.c (scans).
 #ifndef GEMINGA_META_SERVER_TREE_STORE_INTERNAL_H
 #define GEMINGA_META_SERVER_TREE_STORE_INTERNAL_H
 
@@ -58,6 +58,10 @@ struct rt_bytes meta_applied_key(void);
 RT_CHECK
 rt_err meta_applied_decode(struct rt_bytes value, struct meta_store_totals *totals);
 void meta_applied_encode(const struct meta_store_totals *totals, struct rt_writer *w);
+
+RT_CHECK
+rt_err meta_kv_verify_now(struct rt_kv *kv, const struct meta_store_totals *totals,
+                          struct rt_why *why);
 
 rt_err meta_store_fail(struct meta_store *store, rt_err err);  // returns err
 void meta_store_undo_node(struct meta_store *store, struct meta_node_entry *entry);

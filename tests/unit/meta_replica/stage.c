@@ -82,6 +82,8 @@ static void node_boot(struct rt_sim_program *program, struct rt_machine *machine
     node->zxid_last = 0;
     if (node->wipes) cr_assert_eq(rt_path_remove_tree_now(machine, "data"), RT_OK);
     node->wipes = false;
+    if (node->prepare) node->prepare(node);
+    node->prepare = NULL;
     node->open_err = meta_replica_open_now(machine, rt_machine_loop(machine, 0), &node->options,
                                            &replica, &node->why);
     if (node->open_err) {

@@ -28,6 +28,8 @@ struct stage_node {
     rt_err open_err;
     struct rt_why why;
     bool wipes;  // the next start finds an empty disk
+    // Runs once, before the next start opens the replica.
+    void (*prepare)(struct stage_node *node);
     bool has_failed;
     char failure[256];
     unsigned interrupted, replaced, drained;

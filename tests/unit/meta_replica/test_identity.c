@@ -134,10 +134,14 @@ Test(meta_replica_identity, data_of_another_node_is_refused) {
     stage_close(&stage);
 }
 
-Test(meta_replica_identity, damaged_identity_file_is_refused) {
+Test(meta_replica_identity, damaged_identity_file_is_restored_from_the_hard_state_or_refused) {
     struct stage stage;
     struct stage_node *node = open_alone(&stage);
     stage_shut(&stage, 1);
+    file_write(node, "data/IDENTITY", "geminga-meta 1");
+    check_goes_on(&stage, node);
+    stage_shut(&stage, 1);
+    file_write(node, "data/log/hard_state", "");
     file_write(node, "data/IDENTITY",
                "geminga-meta 1 cluster=0000000000000001 node=1 crc=00000000");
     check_refused(&stage, node, RT_ECORRUPT,
@@ -241,6 +245,9 @@ Test(meta_replica_identity, single_server_refuses_a_log_that_is_damaged_in_the_m
     stage_fill(node, "b", 20);
     stage_shut(&stage, 1);
     stage_run(node, damage_piece, NULL);
+    stage_run(node, replace_piece, (void *)(uintptr_t) "data/store");  // it has all entries
+    cr_assert_eq(open_again(node), RT_ECORRUPT);                       // makes an empty store
+    stage_pass(&stage, 1000);
     uint32_t before = digest_of(node);
     for (unsigned i = 0; i < 3; i++) {
         cr_assert_eq(open_again(node), RT_ECORRUPT);

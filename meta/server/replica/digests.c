@@ -1,0 +1,125 @@
+// Compares the trees of the members. Each member sends the digest of its tree to all others at
+// intervals, and remembers its own digests of the latest entries.
+//
+// The leader's tree is not right just because it leads. A member is confirmed if a majority of the
+// voters has its tree. A member that differs from a confirmed one gives up its data and gets them
+// again. Without a majority for any tree, all keep theirs and report the problem.
+#include <inttypes.h>
+
+#include "meta/server/replica/replica_internal.h"
+
+enum { SEND_MS = 2000, REMEMBERED = 4096 };
+
+struct own_digest {
+    uint64_t index, digest;
+};
+
+struct peer_digest {
+    uint64_t id;                   // 0: unused
+    struct meta_peer_digest told;  // index 0: none waits to be compared
+    bool agrees, differs;          // at the last comparison
+};
+
+struct replica_digests {
+    struct own_digest own[REMEMBERED];  // indexed by the entry's index, modulo the size
+    struct peer_digest peers[RAFT_MEMBERS_MAX];
+    uint64_t send_ns;
+};
+
+struct replica_digests *replica_digests_new(void) {
+    return RT_NEW(struct replica_digests);
+}
+
+void replica_digests_note(struct meta_replica *replica) {
+    struct meta_store_totals totals = meta_store_totals(replica->store);
+    replica->digests->own[totals.applied.index % REMEMBERED] =
+        (struct own_digest){totals.applied.index, totals.digest};
+}
+
+static struct peer_digest *peer_find(const struct meta_replica *replica, uint64_t id) {
+    for (unsigned i = 0; i < RAFT_MEMBERS_MAX; i++) {
+        if (replica->digests->peers[i].id == id) return &replica->digests->peers[i];
+    }
+    return NULL;
+}
+
+void replica_digests_forget(struct meta_replica *replica, uint64_t id) {
+    struct peer_digest *peer = peer_find(replica, id);
+    if (peer) *peer = (struct peer_digest){0};
+}
+
+rt_err replica_receive_digest(struct meta_replica *replica, uint64_t from, struct rt_bytes frame) {
+    struct meta_peer_digest told;
+    if (meta_peer_digest_decode(frame, &told)) return RT_EPROTO;
+    if (!raft_config_is_voter(raft_config(replica->raft), from)) return RT_OK;
+    struct peer_digest *peer = peer_find(replica, from);
+    if (!peer) peer = peer_find(replica, 0);
+    if (!peer) return RT_OK;
+    peer->id = from;
+    peer->told = told;
+    return RT_OK;
+}
+
+static bool is_confirmed(const struct meta_replica *replica) {
+    const struct raft_config *config = raft_config(replica->raft);
+    unsigned voters = 0, agreeing = 0;
+    for (unsigned i = 0; i < config->count; i++) {
+        uint64_t id = config->members[i].id;
+        if (!raft_config_is_voter(config, id)) continue;
+        const struct peer_digest *peer = peer_find(replica, id);
+        voters++;
+        agreeing += id == replica->options.node_id || (peer && peer->agrees);
+    }
+    return agreeing > voters / 2;
+}
+
+bool replica_digests_differ(const struct meta_replica *replica) {
+    for (unsigned i = 0; i < RAFT_MEMBERS_MAX; i++) {
+        if (replica->digests->peers[i].differs) return true;
+    }
+    return false;
+}
+
+// Returns false if the majority has another tree.
+static bool compare(struct meta_replica *replica, struct peer_digest *peer) {
+    const struct meta_peer_digest told = peer->told;
+    const struct own_digest *own = &replica->digests->own[told.index % REMEMBERED];
+    if (!told.index || own->index != told.index) return true;
+    bool differed = peer->differs;
+    peer->told.index = 0;
+    peer->agrees = own->digest == told.digest;
+    peer->differs = !peer->agrees;
+    if (peer->differs && !differed)
+        rt_log_error("meta", "another member has a different tree peer=%" PRIu64 " index=%" PRIu64,
+                     peer->id, told.index);
+    // Once is not enough: the peer's confirmation may be older than its own damage.
+    return !(peer->differs && differed && told.is_confirmed && !is_confirmed(replica));
+}
+
+static void digest_send(struct meta_replica *replica) {
+    const struct raft_config *config = raft_config(replica->raft);
+    struct meta_store_totals totals = meta_store_totals(replica->store);
+    const struct meta_peer_digest own = {totals.applied.index, totals.digest,
+                                         is_confirmed(replica)};
+    rt_buf_clear(&replica->frame);
+    struct rt_writer w = rt_writer_into(&replica->frame);
+    meta_peer_digest_encode(&own, &w);
+    for (unsigned i = 0; i < config->count; i++) {
+        uint64_t id = config->members[i].id;
+        if (meta_peers_takes_digests(replica->peers, id))
+            meta_peers_send(replica->peers, id, rt_buf_bytes(&replica->frame));
+    }
+}
+
+bool replica_digests_tick(struct meta_replica *replica) {
+    struct replica_digests *digests = replica->digests;
+    uint64_t now = rt_loop_now(replica->loop);
+    replica_digests_note(replica);  // after the start or a snapshot, no entry has been applied
+    for (unsigned i = 0; i < RAFT_MEMBERS_MAX; i++) {
+        if (!compare(replica, &digests->peers[i])) return false;
+    }
+    if (now < digests->send_ns) return true;
+    digests->send_ns = now + SEND_MS * RT_NS_PER_MS;
+    digest_send(replica);
+    return true;
+}

@@ -1,0 +1,177 @@
+// A member that may have lost acknowledged entries or votes is in doubt, until it has caught up.
+//
+// It needs a bound for what it has forgotten: the highest term in which it may have voted, and the
+// last entry that it may have acknowledged. Often its own files give one. Otherwise it takes no
+// part in Raft until one of these has happened:
+// - It has heard all other voters. One of them has each committed entry.
+// - A leader has stayed in office without it. That needs a majority of the others.
+// - It cannot have been asked for anything: the cluster is being founded, or a peer knows that it
+//   is a newcomer, or an operator says so by the file `initialize`.
+// With the bound it follows a leader, but votes only for logs that reach the bound (raft_found).
+//
+// The file RECOVERING in the data directory keeps the doubt over restarts.
+//
+//   FILE (big-endian)  OFFSET  SIZE  FIELD
+//                           0     1  version, 1
+//                           1     1  flags: 1 bounded, 2 the next start discards the data
+//                           2     8  term
+//                          10    16  index and term of the last entry
+//                          26     4  CRC32C of bytes 0 to 25
+#include <inttypes.h>
+
+#include "meta/server/log/exchange.h"
+#include "meta/server/replica/replica_internal.h"
+#include "runtime/digest/crc32c.h"
+
+enum { VERSION = 1, FLAG_BOUNDED = 1, FLAG_DISCARDS = 2, CONTENT_SIZE = 26, FILE_SIZE = 30 };
+
+static struct raft_position later_of(struct raft_position a, struct raft_position b) {
+    return raft_position_covers(a, b) ? a : b;
+}
+
+// THE FILE
+
+static bool doubt_decode(struct rt_bytes bytes, struct replica_doubt *doubt) {
+    struct rt_reader r = rt_reader_over(bytes);
+    if (bytes.size != FILE_SIZE || rt_read_u8(&r) != VERSION) return false;
+    unsigned flags = rt_read_u8(&r);
+    doubt->is_raised = true;
+    doubt->is_bounded = flags & FLAG_BOUNDED;
+    doubt->discards = flags & FLAG_DISCARDS;
+    doubt->term = rt_read_be64(&r);
+    doubt->last.index = rt_read_be64(&r);
+    doubt->last.term = rt_read_be64(&r);
+    return rt_read_be32(&r) == rt_crc32c(0, RT_BYTES(bytes.data, CONTENT_SIZE));
+}
+
+rt_err replica_doubt_read_now(struct meta_replica *replica, struct rt_why *why) {
+    struct rt_buf bytes = {0};
+    char *path = meta_path(replica->data_dir, META_DOUBT_NAME);
+    rt_err err = meta_file_read_now(replica->machine, path, FILE_SIZE, &bytes);
+    if (err == RT_ECORRUPT || (!err && !doubt_decode(rt_buf_bytes(&bytes), &replica->doubt)))
+        replica->doubt = (struct replica_doubt){
+            .is_raised = true, .term = RAFT_FIRST_TERM, .last = REPLICA_FIRST_ENTRY};
+    if (err == RT_ECORRUPT || err == RT_ENOTFOUND) err = RT_OK;
+    if (err) rt_why_set(why, err, "%s: %s", path, rt_err_text(err));
+    rt_free(path);
+    rt_buf_fini(&bytes);
+    return err;
+}
+
+rt_err replica_doubt_write_now(struct meta_replica *replica, struct rt_why *why) {
+    const struct replica_doubt *doubt = &replica->doubt;
+    uint8_t bytes[FILE_SIZE];
+    struct rt_writer w = rt_writer_over(bytes, sizeof(bytes));
+    rt_write_u8(&w, VERSION);
+    rt_write_u8(&w, (uint8_t)((doubt->is_bounded ? FLAG_BOUNDED : 0) |
+                              (doubt->discards ? FLAG_DISCARDS : 0)));
+    rt_write_be64(&w, doubt->term);
+    rt_write_be64(&w, doubt->last.index);
+    rt_write_be64(&w, doubt->last.term);
+    rt_write_be32(&w, rt_crc32c(0, RT_BYTES(bytes, CONTENT_SIZE)));
+    return meta_file_replace_now(replica->machine, replica->data_dir, META_DOUBT_NAME,
+                                 RT_BYTES(bytes, sizeof(bytes)), why);
+}
+
+rt_err replica_doubt_raise_now(struct meta_replica *replica, struct replica_doubt more,
+                               struct rt_why *why) {
+    struct replica_doubt *doubt = &replica->doubt;
+    doubt->is_bounded = more.is_bounded && (doubt->is_bounded || !doubt->is_raised);
+    doubt->is_raised = true;
+    doubt->discards |= more.discards;
+    doubt->last = later_of(doubt->last, more.last);
+    if (more.term > doubt->term) doubt->term = more.term;
+    if (doubt->last.term > doubt->term) doubt->term = doubt->last.term;
+    return replica_doubt_write_now(replica, why);
+}
+
+rt_err replica_doubt_end_now(struct meta_replica *replica, struct rt_why *why) {
+    replica->doubt = (struct replica_doubt){0};
+    return replica_file_remove_now(replica, META_DOUBT_NAME, why);
+}
+
+// The doubt asks for this until it is complete, so it may be interrupted anywhere.
+rt_err replica_data_discard_now(struct meta_replica *replica, struct rt_why *why) {
+    assert(replica->doubt.discards && !replica->log && !replica->snapshots);
+    if (replica->store) meta_store_close_files_now(replica->store);
+    rt_err err = meta_exchange_recover_now(replica->machine, replica->store_dir, why);
+    if (!err) err = replica_put_aside_now(replica, replica->store_dir, why);
+    if (!err) err = replica_put_aside_now(replica, replica->snapshot_dir, why);
+    if (!err) err = replica_put_aside_now(replica, replica->log_dir, why);
+    if (!err) err = replica_file_remove_now(replica, META_CLAIM_NAME, why);
+    if (err) return err;
+    replica->doubt.discards = false;
+    replica->has_reported_damage = true;
+    return replica_doubt_write_now(replica, why);
+}
+
+// WHAT THE PEERS SAY
+
+void replica_doubt_hear(struct meta_replica *replica, const struct replica_peer_report *report) {
+    if (!report->cluster || report->cluster != replica->identity.cluster) return;
+    struct replica_hearing *hearing = &replica->hearing;
+    hearing->is_newcomer |= report->is_newcomer;
+    if (report->last.term > hearing->term) hearing->term = report->last.term;
+    if (report->has_no_history) return;
+    hearing->has_history = true;
+    if (report->last.index) hearing->last = later_of(hearing->last, report->last);
+}
+
+// A leader steps down after an election timeout without replies from a majority, and this node has
+// not replied. Heartbeats may be delayed, and reads add rounds, so both time and rounds must pass.
+void replica_doubt_heartbeat(struct meta_replica *replica, const struct raft_message *message) {
+    const struct meta_replica_options *options = &replica->options;
+    struct replica_hearing *hearing = &replica->hearing;
+    uint64_t now = rt_loop_now(replica->loop), round = message->heartbeat.round;
+    if (message->term > hearing->leader_term) {
+        hearing->leader_term = message->term;
+        hearing->leader_round = round;
+        hearing->leader_ns = now;
+    }
+    uint64_t wait_ms = 2 * (uint64_t)options->election_ms;
+    if (message->term < hearing->leader_term || now < hearing->leader_ns + wait_ms * RT_NS_PER_MS ||
+        round < hearing->leader_round + wait_ms / options->tick_ms)
+        return;
+    hearing->has_lasting_leader = true;
+    hearing->last = later_of(hearing->last, (struct raft_position){1, message->term});
+}
+
+// A joining server may have the line of only one member.
+static bool has_heard_all(const struct meta_replica *replica) {
+    unsigned others = 0;
+    for (unsigned i = 0; i < replica->options.member_count; i++) {
+        const struct meta_member *member = &replica->members[i];
+        if (member->is_observer || member->id == replica->options.node_id) continue;
+        if (!replica->heard[i].is_heard) return false;
+        others++;
+    }
+    return others >= (replica->is_joining ? 2u : 1u);
+}
+
+rt_err replica_doubt_bound_now(struct meta_replica *replica, bool has_majority, bool is_initialized,
+                               struct rt_why *why) {
+    const struct replica_hearing *hearing = &replica->hearing;
+    bool is_founding =
+        has_majority && !replica->doubt.term && !hearing->has_history && !replica->is_joining;
+    bool is_new = is_founding || hearing->is_newcomer || is_initialized;
+    if (is_new && !replica->doubt.last.index) return replica_doubt_end_now(replica, why);
+    if (!hearing->has_lasting_leader && !has_heard_all(replica)) return RT_OK;
+    replica->doubt.is_bounded = true;
+    const struct replica_doubt heard = {
+        .is_bounded = true, .term = hearing->term, .last = hearing->last};
+    return replica_doubt_raise_now(replica, heard, why);
+}
+
+// CATCHING UP
+
+rt_err replica_doubt_review_now(struct meta_replica *replica, struct rt_why *why) {
+    if (!replica->doubt.is_raised) return RT_OK;
+    struct meta_position at = meta_store_totals(replica->store).applied;
+    bool has_all =
+        raft_position_covers((struct raft_position){at.index, at.term}, replica->doubt.last);
+    if (!has_all || !replica->done.hard_state || !replica->status.leader) return RT_OK;
+    rt_log_info("meta", "this server has caught up and votes again applied=%" PRIu64, at.index);
+    if (replica->has_reported_damage)
+        replica_report(replica, RT_DAMAGE_REPAIRED, "the leader has sent the lost data");
+    return replica_doubt_end_now(replica, why);
+}
