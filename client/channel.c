@@ -329,6 +329,11 @@ static bool answer_take(struct client_channel *channel,
                                      : client_result_text(response.result);
     }
     if (client_result_denies(response.result)) token_compare(channel);
+    // Any broker answers these, and this one may be cut off from the metadata service.
+    bool is_lookup = command->type == PROTO_PULSAR_LOOKUP_RESPONSE ||
+                     command->type == PROTO_PULSAR_PARTITIONED_METADATA_RESPONSE;
+    if (is_lookup && has_failed && client_result_passes(response.result) && !channel->is_local)
+        host_next(channel->client, channel);
     answered(channel, command, id, &response);
     return true;
 }
