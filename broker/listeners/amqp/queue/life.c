@@ -24,6 +24,15 @@ void amqp_attachment_leave(struct amqp_attachment *attachment) {
     amqp_attachment_drop(attachment);
 }
 
+static void attachments_end(const struct amqp_queue *queue, struct rt_list *attachments) {
+    const struct amqp_queue_event ended = {.kind = AMQP_EVENT_ENDED, .result = queue->end};
+    rt_list_each_safe (node, attachments) {
+        struct amqp_attachment *attachment = rt_container_of(node, struct amqp_attachment, link);
+        amqp_attachment_tell(attachment, &ended);
+        amqp_attachment_leave(attachment);
+    }
+}
+
 // ENDED comes only now, so that each stored publish has been answered before it.
 static void queue_finish(struct amqp_queue *queue) {
     queue->state = AMQP_STATE_ENDED;
@@ -38,14 +47,8 @@ static void queue_finish(struct amqp_queue *queue) {
     amqp_vhost_sync_abandon(&queue->sync);
     amqp_queue_watch_end(&queue->watch);
     amqp_vhost_close(&queue->hold);
-
-    const struct amqp_queue_event ended = {.kind = AMQP_EVENT_ENDED, .result = queue->end};
-    rt_list_splice(&queue->attachments, &queue->newcomers);
-    rt_list_each_safe (node, &queue->attachments) {
-        struct amqp_attachment *attachment = rt_container_of(node, struct amqp_attachment, link);
-        amqp_attachment_tell(attachment, &ended);
-        amqp_attachment_leave(attachment);
-    }
+    attachments_end(queue, &queue->attachments);
+    attachments_end(queue, &queue->newcomers);
 }
 
 static void queue_free(struct amqp_queue *queue) {
@@ -64,6 +67,8 @@ static void queue_wind_up(struct amqp_queue *queue) {
         queue->state = AMQP_STATE_CLOSING;
         if (queue->backlog) queue->backlog->kind->close(queue->backlog, queue->is_record_gone);
     }
+    // Without bookies the backlog may close long after another broker has taken the queue.
+    if (queue->backlog && queue->end == AMQP_QUEUE_MOVED) attachments_end(queue, &queue->newcomers);
     if (queue->backlog) return;
     if (queue->state == AMQP_STATE_CLOSING) queue_finish(queue);
     if (amqp_dead_letters_free(queue)) queue_free(queue);
