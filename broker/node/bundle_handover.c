@@ -12,7 +12,9 @@ struct visit {
     struct broker_topics *topics;
     struct txn_eviction coordinators;
     struct broker_bundle_closing evicting;
-    bool moves;  // to a given broker
+    bool moves;          // to a given broker
+    bool closes_topics;  // that has begun
+    unsigned open;       // of the two parts: coordinators and topics
     struct rt_task there, back;
     struct rt_task late;  // names the topics that are still open
 };
@@ -44,18 +46,29 @@ static void on_back(struct rt_task *task) {
     one_back(rt_container_of(task, struct visit, back)->round);
 }
 
-static void on_evicted(struct broker_bundle_closing *evicting) {
-    struct visit *visit = rt_container_of(evicting, struct visit, evicting);
+static void part_closed(struct visit *visit) {
+    if (--visit->open) return;
     rt_task_init(&visit->back, on_back, "broker.evicted");
     rt_post(visit->round->loop, &visit->back);
 }
 
-static void on_coordinators_closed(struct txn_eviction *coordinators) {
-    struct visit *visit = rt_container_of(coordinators, struct visit, coordinators);
+static void on_evicted(struct broker_bundle_closing *evicting) {
+    part_closed(rt_container_of(evicting, struct visit, evicting));
+}
+
+static void topics_close(struct visit *visit) {
     const struct broker_urls *urls = visit->round->has_urls ? &visit->round->urls : NULL;
+    if (visit->closes_topics) return;
+    visit->closes_topics = true;
     if (visit->moves)
         broker_departure_begin(visit->topics, visit->evicting.space, &visit->evicting.range, urls);
     broker_topics_evict(visit->topics, &visit->evicting);
+}
+
+static void on_coordinators_closed(struct txn_eviction *coordinators) {
+    struct visit *visit = rt_container_of(coordinators, struct visit, coordinators);
+    topics_close(visit);
+    part_closed(visit);
 }
 
 static void evict(struct rt_task *task) {
@@ -77,6 +90,8 @@ static void on_named(struct rt_task *task) {
 
 static void open_name(struct rt_task *task) {
     struct visit *visit = rt_container_of(task, struct visit, late);
+    visit->moves = false;  // clients cannot wait for a move that has ended
+    topics_close(visit);   // a coordinator may be what hangs
     broker_topics_name_open(visit->topics, &visit->evicting);
     rt_task_init(&visit->late, on_named, "broker.open_named");
     rt_post(visit->round->loop, &visit->late);
@@ -118,6 +133,7 @@ void broker_shards_evict(struct rt_loop *loop, struct broker_topics *const *shar
         visit->round = round;
         visit->topics = shards[i];
         visit->moves = eviction->moves;
+        visit->open = 2;
         visit->evicting = (struct broker_bundle_closing){
             .space = rt_buf_bytes(&round->space), .range = eviction->range, .done = on_evicted};
         rt_task_init(&visit->there, evict, "broker.evict");
