@@ -11,6 +11,7 @@
 #include "broker/parts/transactions/transactions.h"
 #include "broker/service/backlogs/removal.h"
 #include "broker/service/holds/holds.h"
+#include "broker/service/reach/reach.h"
 #include "broker/service/resolve.h"
 #include "broker/service/transactions/calls.h"
 #include "runtime/log.h"
@@ -76,6 +77,7 @@ static void shard_serve(struct rt_task *task) {
     shard->service.management = &part->node->management;
     broker_backlog_removals_serve(&shard->service);
     broker_holds_serve(&shard->service);  // also for the listeners of other brokers
+    broker_reach_serve(&shard->service);
     part_done(part);
 }
 
@@ -149,6 +151,7 @@ static void is_serving(struct broker_node *node) {
     for (unsigned i = 0; i < node->part_count; i++)
         node->sites[i].load_manager = broker_balance_manager(node->balance);
     if (node->options.admin) broker_admin_attach(node->options.admin, node->sites);
+    node_reach_start(node);
     node->options.serving(node);
 }
 
@@ -331,6 +334,7 @@ rt_err broker_node_open(struct rt_machine *machine, const struct broker_node_opt
     node->host = rt_strdup(options->host);
     node->version = rt_strdup(options->version);
     broker_management_init(&node->management);
+    broker_connection_gate_open(&node->listeners.gate);
     node_owners_open(node);
     broker_auth_start(node->auth);
     *opened = node;
@@ -517,6 +521,7 @@ static void listeners_drained(struct rt_task *task) {
 
 static void close_run(struct rt_task *task) {
     struct broker_node *node = rt_container_of(task, struct broker_node, closing);
+    broker_reach_stop(node->services[0]);
     rt_task_init(task, listeners_drained, "broker.listeners_drained");
     node_listeners_drain(&node->listeners, task);
 }

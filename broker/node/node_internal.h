@@ -66,6 +66,7 @@ struct broker_node {
 struct broker_topics **node_shards(struct broker_node *node);  // to be freed by the caller
 void node_owners_open(struct broker_node *node);
 void node_owners_start(struct broker_node *node);  // the broker's addresses are known
+void node_reach_start(struct broker_node *node);   // the broker serves
 void node_balance_open(struct broker_node *node);
 
 #endif

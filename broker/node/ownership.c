@@ -2,9 +2,15 @@
 // the load manager.
 #include <string.h>
 
+#include "broker/cluster/owners/aside.h"
+#include "broker/http/topics/websocket.h"
 #include "broker/node/bundle_handover.h"
 #include "broker/node/node_internal.h"
+#include "broker/service/reach/reach.h"
 #include "broker/topic/departures.h"
+
+// The topics of a broker that is cut off may not close until its links work again.
+enum { ASIDE_UNLOAD_MS = 1000 };
 
 struct broker_topics **node_shards(struct broker_node *node) {
     struct broker_topics **shards = rt_alloc(node->part_count * sizeof(struct broker_topics *));
@@ -34,8 +40,10 @@ static void evict(struct broker_owners *owners, struct broker_eviction *eviction
     struct rt_arena arena = {0};
     struct broker_urls urls;
     bool is_known = next_owner(node, eviction, &arena, &urls);
-    broker_shards_evict(node->loop, shards, node->part_count, eviction,
-                        node->load_settings.unload_ms, is_known ? &urls : NULL);
+    uint64_t limit_ms =
+        broker_reach_problem(node->services[0]) ? ASIDE_UNLOAD_MS : node->load_settings.unload_ms;
+    broker_shards_evict(node->loop, shards, node->part_count, eviction, limit_ms,
+                        is_known ? &urls : NULL);
     rt_arena_fini(&arena);
     rt_free(shards);
 }
@@ -128,4 +136,20 @@ void node_owners_start(struct broker_node *node) {
         .alone_since_ms = node->options.is_alone ? wall_ms(node) : 0};
     node->management.own_urls = site.urls;
     broker_owners_start(node->owners, &site);
+}
+
+static void on_reach_changed(void *context, bool is_aside) {
+    struct broker_node *node = context;
+    (is_aside ? broker_owners_step_aside : broker_owners_rejoin)(node->owners);
+    broker_connection_gate_step_aside(&node->listeners.gate, is_aside);
+    if (is_aside && node->options.admin) broker_admin_dismiss_websockets(node->options.admin);
+}
+
+void node_reach_start(struct broker_node *node) {
+    const struct broker_admin *admin = node->options.admin;
+    const struct broker_reach_options options = {.id = broker_owners_id(node->owners),
+                                                 .web_url = admin ? admin_any_web_url(admin) : "",
+                                                 .changed = on_reach_changed,
+                                                 .context = node};
+    if (!node->options.is_alone) broker_reach_start(node->services[0], &options);
 }

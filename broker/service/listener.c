@@ -1,4 +1,4 @@
-// What every listener gets from the broker: its metrics, and the limits of connections.
+// What every listener gets from the broker: its metrics, and the admission of connections.
 #include "broker/service/listener.h"
 
 #include <assert.h>
@@ -79,8 +79,16 @@ struct broker_connection_ticket {
     char peer[];
 };
 
+// The admitted connections of one loop, to which this struct belongs.
+struct broker_gate_loop {
+    struct rt_list connections;
+    bool is_aside;
+};
+
 static void gate_maybe_closed(struct broker_connection_gate *gate) {
     if (gate->tickets || !gate->closed) return;
+    rt_free(gate->loops);
+    gate->loops = NULL;
     rt_defer(gate->loop, gate->closed);
     gate->closed = NULL;
 }
@@ -112,14 +120,20 @@ static void ticket_return(struct broker_connection_ticket *ticket) {
     rt_post(ticket->gate->loop, &ticket->task);
 }
 
+const char broker_stepped_aside[] = "This broker is cut off from its cluster; use another broker";
+
 static enum broker_connection_verdict verdict_count(struct broker_connection *connection,
                                                     const struct broker_listener *listener,
+                                                    const struct rt_loop *loop,
                                                     const char *refusal) {
-    connection->refusal = refusal;
-    if (refusal) {
-        rt_counter_add(&listener->meters->refused, 1);
-        return BROKER_CONNECTION_REFUSED;
-    }
+    struct broker_gate_loop *loops = listener->gate->loops;
+    struct broker_gate_loop *own = loops ? &loops[rt_loop_index(loop)] : NULL;
+    connection->is_unavailable = own && own->is_aside && !listener->kind->connects_brokers;
+    connection->refusal = connection->is_unavailable ? broker_stepped_aside : refusal;
+    if (refusal) rt_counter_add(&listener->meters->refused, 1);
+    if (connection->refusal) return BROKER_CONNECTION_REFUSED;
+    rt_list_init(&connection->link);
+    if (own) rt_list_push_back(&own->connections, &connection->link);
     connection->counted_by = listener;
     rt_counter_add(&listener->meters->admitted, 1);
     rt_gauge_add(&listener->meters->connections, 1);
@@ -132,7 +146,7 @@ static void on_verdict(struct rt_task *task) {
     struct broker_connection *connection = ticket->connection;
     if (!connection) return ticket_return(ticket);
     connection->is_pending = false;
-    (void)verdict_count(connection, ticket->listener, ticket->refusal);
+    (void)verdict_count(connection, ticket->listener, ticket->loop, ticket->refusal);
     connection->decided(connection);
 }
 
@@ -151,7 +165,7 @@ enum broker_connection_verdict broker_connection_admit(struct broker_connection 
     size_t size = strlen(peer) + 1;
     assert(!connection->ticket && !connection->counted_by);
     if (!broker_connections_are_limited(&gate->limits))
-        return verdict_count(connection, listener, NULL);
+        return verdict_count(connection, listener, loop, NULL);
     struct broker_connection_ticket *ticket = rt_alloc_zero(1, sizeof(*ticket) + size);
     memcpy(ticket->peer, peer, size);
     ticket->gate = gate;
@@ -161,7 +175,7 @@ enum broker_connection_verdict broker_connection_admit(struct broker_connection 
     connection->ticket = ticket;
     if (loop == gate->loop) {
         ticket_enter(ticket);
-        return verdict_count(connection, listener, ticket->refusal);
+        return verdict_count(connection, listener, loop, ticket->refusal);
     }
     connection->is_pending = true;
     rt_task_init(&ticket->task, on_ticket, "broker.client_came");
@@ -175,10 +189,73 @@ bool broker_connection_is_pending(const struct broker_connection *connection) {
 
 void broker_connection_end(struct broker_connection *connection) {
     struct broker_connection_ticket *ticket = connection->ticket;
-    if (connection->counted_by) rt_gauge_add(&connection->counted_by->meters->connections, -1);
+    if (connection->counted_by) {
+        rt_gauge_add(&connection->counted_by->meters->connections, -1);
+        rt_list_remove(&connection->link);
+    }
     if (ticket) ticket->connection = NULL;
     if (ticket && !connection->is_pending) ticket_return(ticket);
     connection->ticket = NULL;
     connection->counted_by = NULL;
     connection->is_pending = false;
+}
+
+// STEPPING ASIDE. An order is posted to each loop, and back when it has been carried out.
+
+enum { DISMISSALS_PER_TURN = 1000 };
+
+struct gate_order {
+    struct rt_task task;
+    struct broker_connection_gate *gate;
+    struct rt_loop *loop;
+    bool is_aside;
+    struct rt_list dismissed;  // connections that have not been told yet
+};
+
+void broker_connection_gate_open(struct broker_connection_gate *gate) {
+    unsigned count = rt_loop_machine(gate->loop)->loop_count;
+    gate->loops = rt_alloc_zero(count, sizeof(*gate->loops));
+    for (unsigned i = 0; i < count; i++) rt_list_init(&gate->loops[i].connections);
+}
+
+static void on_order_returned(struct rt_task *task) {
+    struct gate_order *order = rt_container_of(task, struct gate_order, task);
+    struct broker_connection_gate *gate = order->gate;
+    rt_free(order);
+    gate->tickets--;
+    gate_maybe_closed(gate);
+}
+
+static void dismissals_continue(struct rt_task *task) {
+    struct gate_order *order = rt_container_of(task, struct gate_order, task);
+    for (unsigned i = 0; i < DISMISSALS_PER_TURN && !rt_list_is_empty(&order->dismissed); i++) {
+        struct broker_connection *connection =
+            rt_container_of(rt_list_pop_front(&order->dismissed), struct broker_connection, link);
+        connection->dismissed(connection);
+    }
+    bool is_done = rt_list_is_empty(&order->dismissed);
+    rt_task_init(task, is_done ? on_order_returned : dismissals_continue, "broker.dismissals");
+    rt_post(is_done ? order->gate->loop : order->loop, task);
+}
+
+static void on_order(struct rt_task *task) {
+    struct gate_order *order = rt_container_of(task, struct gate_order, task);
+    struct broker_gate_loop *own = &order->gate->loops[rt_loop_index(order->loop)];
+    own->is_aside = order->is_aside;
+    rt_list_init(&order->dismissed);
+    if (own->is_aside) rt_list_splice(&order->dismissed, &own->connections);
+    dismissals_continue(task);
+}
+
+void broker_connection_gate_step_aside(struct broker_connection_gate *gate, bool is_aside) {
+    struct rt_machine *machine = rt_loop_machine(gate->loop);
+    assert(gate->loops && !gate->closed);
+    for (unsigned i = 0; i < machine->loop_count; i++) {
+        struct gate_order *order = RT_NEW(struct gate_order);
+        *order = (struct gate_order){
+            .gate = gate, .loop = rt_machine_loop(machine, i), .is_aside = is_aside};
+        gate->tickets++;
+        rt_task_init(&order->task, on_order, "broker.gate_order");
+        rt_post(order->loop, &order->task);
+    }
 }

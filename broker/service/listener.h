@@ -55,6 +55,8 @@ struct broker_listener_kind {
     // _connections_refused_total, which broker_connection_admit counts.
     const struct broker_statistic *statistics;
     size_t statistic_count;
+    // Other brokers use this protocol, so it admits connections while the broker has stepped aside.
+    bool connects_brokers;
 
     // NULL: always. A row with keys is also off if its settings are all zero, as they are in a
     // configuration that was loaded without the keys of listeners.
@@ -93,15 +95,22 @@ void broker_listener_count(const struct broker_listener *listener, size_t statis
 // LIMITS OF CONNECTIONS. brokerMaxConnections and brokerMaxConnectionsPerIp count the connections
 // of all listeners together. These functions run on the connection's loop, which may be any loop.
 
+extern const char broker_stepped_aside[];  // the text for clients, which may try another broker
+
 // Embedded in a listener's connection, and zeroed at first.
 struct broker_connection {
     // Called once in a later turn after BROKER_CONNECTION_PENDING, unless the connection has left.
     void (*decided)(struct broker_connection *connection);
+    // The broker has stepped aside (reach/reach.h): the listener has to close this admitted
+    // connection, so that its client tries another broker. Called at most once.
+    void (*dismissed)(struct broker_connection *connection);
     const char *refusal;  // result: the text for the client; NULL: it is admitted
+    bool is_unavailable;  // result: it is refused because the broker has stepped aside
 
-    struct broker_connection_ticket *ticket;  // private from here
+    bool is_pending;  // private from here
+    struct broker_connection_ticket *ticket;
     const struct broker_listener *counted_by;
-    bool is_pending;
+    struct rt_list link;
 };
 
 enum broker_connection_verdict {

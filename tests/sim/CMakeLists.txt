@@ -288,6 +288,13 @@ if(TARGET sim_service)
     target_link_options(sim_service PRIVATE -Wl,--wrap=managed_ledger_append)
 endif()
 
+# Two whole brokers whose links are cut.
+gem_sim_test(reach
+    SOURCES service/test_reach.c service/cluster.c service/fetching.c kafka/client.c kafka/link.c kafka/requests.c
+        ledger/founder.c ledger/nodes.c ledger/stack.c
+    DEPENDS gem_broker_node gem_broker_config gem_client gem_bookie_repairer gem_ledger gem_bookie_node
+        gem_meta_node gem_meta_client gem_sim gem_proto gem_runtime)
+
 # The log of an MQTT shard on two whole brokers.
 gem_sim_test(shard_log
     SOURCES service/cluster.c service/shard_model.c service/test_shard_log.c ledger/founder.c ledger/nodes.c ledger/stack.c

@@ -292,6 +292,7 @@ void owned_decide(struct owned *owned) {
     if (!owned->is_free || owned->state != OWNED_LOOKING || !broker_peers_can_choose(peers)) return;
     owned->is_free = false;
     if (!owned_is_wanted(owned)) return owned_answer(owned, BROKER_OWNER_NOBODY, NULL, false);
+    if (owned->owners->is_aside) return owned_refer(owned);
     const struct broker_peer *leader = broker_peers_leader(peers);
     bool is_given = owned_is_given(owned);
     if (owned->is_stale && deletes_stale(peers, is_given)) return stale_delete(owned);
@@ -347,7 +348,8 @@ static void on_look(struct meta_record_op *op, rt_err err) {
     owned->is_looking = false;
     if (is_over(owned)) return;
     if (err && err != RT_ENOTFOUND) return owned_fail(owned, err);
-    if (!err && is_ours(owners, op, &owned->arena)) return claim_begin(owned);
+    if (!err && is_ours(owners, op, &owned->arena))
+        return owners->is_aside ? owned_refer(owned) : claim_begin(owned);
     owned->is_stale = !err && broker_liveness_is_dead(&owners->peers.liveness, op->session);
     owned->is_free = err || owned->is_stale;
     if (owned->is_free) return owned_decide(owned);
@@ -385,6 +387,19 @@ struct owned *owned_new(struct broker_owners *owners, struct rt_bytes space,
     return owned;
 }
 
+// Owners go on serving while the metadata service is unreachable. The answer may be outdated, and
+// the named broker then refuses the request. Returns NULL if no other broker has reported the
+// bundle.
+static const struct broker_peer *last_known_owner(const struct owned *owned) {
+    const struct broker_owners *owners = owned->owners;
+    const struct broker_load_bundle *bundle = NULL;
+    if (meta_records_are_reachable(owners->options.access->records, NULL)) return NULL;
+    HASH_FIND_STR(owners->peers.cluster.bundles, owned->name, bundle);
+    if (!bundle || !bundle->at || bundle->is_promised) return NULL;
+    const struct broker_peer *peer = broker_peers_find(&owners->peers, bundle->at->id);
+    return peer && !broker_peer_is_self(peer) ? peer : NULL;
+}
+
 void owned_ask(struct broker_owners *owners, struct rt_bytes space,
                const struct broker_range *range, struct broker_ask *ask) {
     struct owned *owned = owned_find(owners, space, range);
@@ -394,7 +409,12 @@ void owned_ask(struct broker_owners *owners, struct rt_bytes space,
     rt_list_push_back(&owned->waiting, &ask->link);
     if (owners->ways && owned->state != OWNED_HELD) return owners->ways->decide(owned);
     if (is_new) look(owned);
-    if (owned->state == OWNED_HELD) answer_self(owned);
+    if (owned->state == OWNED_HELD) return answer_self(owned);
+    // A topic without bookies may take long to close, and clients must not wait for that.
+    if (owners->is_aside && owned->state != OWNED_LOOKING) return owned_refer(owned);
+    const struct broker_peer *known =
+        owned->state == OWNED_LOOKING ? last_known_owner(owned) : NULL;
+    if (known) owned_reply(owned, BROKER_OWNER_OTHER, known->record, false);
 }
 
 // CHANGED RANGES. After a split the new bundles replace the old one. If this broker gets all of

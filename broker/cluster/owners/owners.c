@@ -57,9 +57,21 @@ static void on_bounds(struct broker_bundle_ranges_wait *wait,
     owned_ask(ask->owners, ask->space, &range, ask);
 }
 
+void owners_asks_cancel(struct broker_owners *owners) {
+    while (!rt_list_is_empty(&owners->open)) {
+        struct broker_ask *ask = rt_container_of(owners->open.next, struct broker_ask, open);
+        rt_list_remove(&ask->link);
+        rt_list_remove(&ask->wait.link);
+        owners_ask_end(ask, RT_ECANCELED);
+    }
+}
+
 void owners_ask_again(struct broker_ask *ask) {
     struct broker_owners *owners = ask->owners;
+    bool is_cut_off =
+        owners->is_aside && !meta_records_are_reachable(owners->options.access->records, NULL);
     if (owners->is_stopping) return owners_ask_end(ask, RT_ECANCELED);
+    if (is_cut_off) return owners_ask_refer(ask);
     if (!owners->is_started) return;
     if (owners->ways && ask->is_of_leader) return owners->ways->ask_leader(ask);
     const struct broker_bundle_ranges_space *space =
@@ -146,6 +158,12 @@ static void report_print(struct broker_owners *owners, struct rt_buf *report) {
     }
     broker_registration_report(&owners->registration, &load, report);
     rt_arena_fini(&arena);
+}
+
+void owners_registration_print(struct broker_owners *owners, struct rt_buf *record) {
+    if (!owners->ways) return report_print(owners, record);
+    broker_registration_look(&owners->registration, owners->options.version, owners->began_ms,
+                             record);
 }
 
 static void report_fire(struct rt_timer *timer) {
@@ -309,10 +327,7 @@ void broker_owners_start(struct broker_owners *owners,
     owners->is_started = true;
     owners->registration = *registration;
     broker_bundle_ranges_open(&owners->bounds, owners->loop, owners->options.access);
-    if (owners->ways)
-        broker_registration_look(registration, owners->options.version, owners->began_ms, &report);
-    else
-        report_print(owners, &report);
+    owners_registration_print(owners, &report);
     broker_peers_open(&owners->peers, owners->loop, owners->options.access, &owners->registration,
                       rt_buf_bytes(&report));
     rt_buf_fini(&report);
@@ -330,12 +345,7 @@ void broker_owners_stop(struct broker_owners *owners) {
     broker_adoption_stop(&owners->adoption);
     if (owners->is_started) broker_peers_leave(&owners->peers);
     if (owners->ways) owners->ways->stop(owners);
-    while (!rt_list_is_empty(&owners->open)) {
-        struct broker_ask *ask = rt_container_of(owners->open.next, struct broker_ask, open);
-        rt_list_remove(&ask->link);
-        rt_list_remove(&ask->wait.link);
-        owners_ask_end(ask, RT_ECANCELED);
-    }
+    owners_asks_cancel(owners);
     HASH_ITER (hh, owners->items, owned, next) {
         owned_released(owned);
         if (owned->state == OWNED_CLAIMING) owned->is_unwanted = true;

@@ -58,7 +58,9 @@ struct broker_owners {
     struct broker_load_totals reported;  // in the last load report
     uint64_t began_ms;
     bool is_started, is_stopping;
-    bool has_conflict;  // with another load manager, which was told
+    bool is_aside;       // aside.h
+    unsigned referrals;  // of clients to other brokers meanwhile
+    bool has_conflict;   // with another load manager, which was told
     // With an ownership table:
     const struct owned_ways *ways;  // NULL: there is none
     struct broker_owners_table table;
@@ -85,9 +87,19 @@ void owners_ask_again(struct broker_ask *ask);
 // registration, or NULL.
 void owners_ask_locate(struct broker_ask *ask, const json_t *record);
 void owners_ask_end(struct broker_ask *ask, rt_err err);
+void owners_asks_cancel(struct broker_owners *owners);  // all open questions
+void owners_registration_print(struct broker_owners *owners, struct rt_buf *record);
 void owners_report_later(struct broker_owners *owners);
 void owners_part_closed(struct broker_owners *owners);
 void owners_released(struct broker_owners *owners, struct broker_release *release);
+
+static inline bool owners_take_bundles(const struct broker_owners *owners) {
+    return !owners->is_stopping && !owners->is_aside;
+}
+
+// aside.c: these send clients to another broker. A bundle that is only looked up is removed.
+void owners_ask_refer(struct broker_ask *ask);
+void owned_refer(struct owned *owned);
 
 // hand_over.c
 // Whether another broker has the MQTT listener, and this one has not.
@@ -141,6 +153,7 @@ struct owned_ways {
     bool (*lead)(const struct broker_owners *owners);
     void (*ask_leader)(struct broker_ask *ask);
     void (*peers_changed)(struct broker_owners *owners);
+    void (*rejoin)(struct broker_owners *owners);  // after it had stepped aside
     void (*stop)(struct broker_owners *owners);
 };
 
@@ -151,6 +164,7 @@ void unit_release(struct owned *owned, const char *to);
 void unit_patience(struct rt_timer *timer);
 void unit_rebound(struct owned *owned, bool has_bundles);
 void unit_leave(struct owned *owned);  // this broker stops
+void unit_rejoin(struct broker_owners *owners);
 void unit_changed(struct broker_owners *owners, const char *name, const struct broker_unit *unit);
 // `space` borrows from `name`.
 bool unit_name_read(const char *name, struct rt_bytes *space, struct broker_range *range);

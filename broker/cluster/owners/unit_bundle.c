@@ -44,6 +44,7 @@ static void assign(struct owned *owned, const struct broker_unit *unit) {
     struct broker_owners *owners = owned->owners;
     int64_t version = unit ? unit->version : 0;
     if (!owned_is_wanted(owned)) return owned_answer(owned, BROKER_OWNER_NOBODY, NULL, false);
+    if (owners->is_aside) return owned_refer(owned);
     if (owned->asked_version > version || !owners_groups_know(owners, owned->name)) return;
     const struct broker_peer *chosen =
         owned_is_given(owned) ? broker_peers_find(&owners->peers, owners->registration.id)
@@ -154,7 +155,7 @@ void unit_evicted(struct owned *owned) {
         return release_end(owners, owned->name, unit);
     }
     bool is_back = unit && unit->state == BROKER_UNIT_OWNED && is_self(owners, unit->to);
-    if (is_back && !owners->is_stopping) return take(owned);
+    if (is_back && owners_take_bundles(owners)) return take(owned);
     given_up(owned, unit && !is_back ? unit->to : NULL);
 }
 
@@ -193,7 +194,7 @@ static void on_owned(struct broker_owners *owners, const char *name, struct owne
     struct rt_bytes space;
     struct broker_range range;
     if (is_self(owners, unit->to)) {
-        if (owners->is_stopping) return;  // the leader gives it to another broker
+        if (!owners_take_bundles(owners)) return;  // the leader gives it to another broker
         if (!owned && unit_name_read(name, &space, &range))
             owned = owned_new(owners, space, &range);
         if (owned && owned->state != OWNED_HELD && !owned->is_evicting) take(owned);
@@ -306,7 +307,7 @@ static void row_follow(struct broker_owners *owners, const char *name, struct ow
     switch ((int)(unit ? unit->state : BROKER_UNIT_INIT)) {
     case BROKER_UNIT_OWNED: return on_owned(owners, name, owned, unit);
     case BROKER_UNIT_ASSIGNING:
-        if (is_self(owners, unit->to) && !owners->is_stopping)
+        if (is_self(owners, unit->to) && owners_take_bundles(owners))
             put(owners, name,
                 (struct broker_unit){
                     .state = BROKER_UNIT_OWNED, .to = unit->to, .from = unit->from});
@@ -327,6 +328,19 @@ void unit_changed(struct broker_owners *owners, const char *name, const struct b
     row_follow(owners, name, owned, unit);
     unit_split_changed(owners, name, unit);
     if (unit && unit->is_forced) parts_abandon(owners, name);
+}
+
+// Rows that still name this broker may be outdated, so it releases them rather than load their
+// topics. Its row does not count if the leader has written another one.
+void unit_rejoin(struct broker_owners *owners) {
+    for (const struct broker_unit_row *row = owners->table.units->rows; row; row = row->hh.next) {
+        const struct broker_unit *unit = &row->unit;
+        if (!is_self(owners, unit->to)) continue;
+        if (unit->state == BROKER_UNIT_ASSIGNING) row_follow(owners, row->name, NULL, unit);
+        if (unit->state == BROKER_UNIT_OWNED)
+            put(owners, row->name,
+                (struct broker_unit){.state = BROKER_UNIT_RELEASING, .from = unit->to});
+    }
 }
 
 // The namespace has other bundles, or none. A bundle that is being split or is to be a part is not

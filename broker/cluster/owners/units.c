@@ -11,7 +11,7 @@ enum { LEAVING_MS = 30000 };
 // TOPICS OF THE LEADER. They carry the ownership table, so they cannot depend on it.
 
 static bool leads_now(const struct broker_owners *owners) {
-    return owners->peers.is_known && broker_peers_lead(&owners->peers);
+    return !owners->is_aside && owners->peers.is_known && broker_peers_lead(&owners->peers);
 }
 
 // The question waits while there is no leader: peers_changed asks again.
@@ -19,6 +19,7 @@ static void ask_leader(struct broker_ask *ask) {
     struct broker_owners *owners = ask->owners;
     const struct broker_peer *leader = broker_peers_leader(&owners->peers);
     if (!owners->peers.is_known || !leader) return;
+    if (owners->is_aside && broker_peer_is_self(leader)) return owners_ask_refer(ask);
     ask->owner = leads_now(owners) ? BROKER_OWNER_SELF : BROKER_OWNER_OTHER;
     owners_ask_locate(ask, leader->record);
 }
@@ -125,6 +126,7 @@ void broker_owners_use_table(struct broker_owners *owners,
                                            .lead = leads_now,
                                            .ask_leader = ask_leader,
                                            .peers_changed = peers_changed,
+                                           .rejoin = unit_rejoin,
                                            .stop = unit_splits_stop};
     owners->ways = &ways;
     owners->table = *table;

@@ -4,6 +4,7 @@
 
 #include "broker/http/call/call.h"
 #include "broker/parts/upkeep/upkeep.h"
+#include "broker/service/reach/reach.h"
 
 // BROKERS AND THEIR STATE
 
@@ -65,7 +66,8 @@ static void get_version(struct admin_call *call) {
 }
 
 static void get_ready(struct admin_call *call) {
-    bool is_ready = call->site && !admin_is_closing(call->admin);
+    bool is_ready =
+        call->site && !admin_is_closing(call->admin) && !broker_reach_problem(call->site->service);
     admin_reply_text(call, is_ready ? 200 : 503, is_ready ? "ok" : "not ready");
 }
 

@@ -2,16 +2,19 @@
 #include <inttypes.h>
 
 #include "broker/http/call/call.h"
+#include "broker/service/reach/reach.h"
 #include "runtime/file.h"
 #include "runtime/work.h"
 
 static bool is_ready(const struct admin_call *call) {
-    return call->site && !admin_is_closing(call->admin);
+    return call->site && !admin_is_closing(call->admin) &&
+           !broker_reach_problem(call->site->service);
 }
 
 static const char *state_of(const struct admin_call *call) {
     if (is_ready(call)) return "ok";
-    return admin_is_closing(call->admin) ? "stopping" : "starting";
+    if (admin_is_closing(call->admin)) return "stopping";
+    return call->site ? "stepped aside" : "starting";
 }
 
 static void get_health(struct admin_call *call) {

@@ -8,6 +8,7 @@
 #include <inttypes.h>
 
 #include "broker/http/topics/topic_call.h"
+#include "broker/service/reach/reach.h"
 #include "broker/shards.h"
 #include "proto/pulsar/pulsar.h"
 
@@ -127,7 +128,13 @@ static void beat_begin(struct admin_call *call) {
 
 static void get_health(struct admin_call *call) {
     struct broker_name *name = name_of(call);
+    const char *problem = broker_reach_problem(call->site->service);
     uint64_t since_ns = 0;
+    if (problem)
+        return admin_refuse(call, 503,
+                            "The broker has stepped aside. %s It returns by itself when its links "
+                            "work again.",
+                            problem);
     if (!meta_records_are_reachable(call->site->topics->storage->context.records, &since_ns)) {
         uint64_t away_ns = rt_loop_now(rt_http_loop(call->http)) - since_ns;
         return admin_refuse(call, 503,

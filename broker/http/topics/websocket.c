@@ -1,10 +1,12 @@
 // Paths of Pulsar's WebSocket API. Checks that the user may use the topic, then hands the request
 // to broker/listeners/websocket.
-#include "broker/listeners/websocket/websocket.h"
+#include "broker/http/topics/websocket.h"
 
 #include <string.h>
 
 #include "broker/http/call/http_server.h"
+#include "broker/listeners/websocket/websocket.h"
+#include "broker/service/listener.h"
 
 // Returns why the user's credentials cannot be used for connections to brokers, or NULL.
 static const char *credentials_problem(const struct admin_call *call,
@@ -92,6 +94,10 @@ void admin_websockets_open(struct broker_admin *admin) {
                    .idle_ns = config->websocket_idle_ms * RT_NS_PER_MS}};
     if (config->serves_websockets)
         admin->websockets = broker_websockets_open(site->service, &options);
+}
+
+void broker_admin_dismiss_websockets(struct broker_admin *admin) {
+    if (admin->websockets) broker_websockets_dismiss(admin->websockets, broker_stepped_aside);
 }
 
 static void websockets_closed(struct rt_task *task) {

@@ -251,9 +251,14 @@ static void on_drained(struct rt_conn *stream) {
     conn_fetches_ready(conn);
 }
 
+static void on_dismissed(struct broker_connection *admission) {
+    rt_conn_finish(&rt_container_of(admission, struct broker_conn, admission)->stream);
+}
+
 // The client's address is known, so the connection is counted.
 static void on_peer(struct rt_conn *stream) {
     struct broker_conn *conn = rt_container_of(stream, struct broker_conn, stream);
+    conn->admission.dismissed = on_dismissed;
     enum broker_connection_verdict verdict = broker_connection_admit(
         &conn->admission, conn->server->listener, conn->server->loop, rt_conn_peer(stream));
     assert(verdict != BROKER_CONNECTION_PENDING);  // the only server is on the first loop

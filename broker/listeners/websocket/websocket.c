@@ -5,6 +5,8 @@
 
 #include "broker/listeners/websocket/session.h"
 #include "broker/service/identity.h"
+#include "broker/service/listener.h"
+#include "broker/service/reach/reach.h"
 
 struct broker_websockets {
     struct broker_service *service;
@@ -197,6 +199,8 @@ void broker_websocket_serve(struct broker_websockets *sockets, struct rt_http_re
     const char *problem = websocket_handshake_problem(request);
     if (problem) return rt_http_reply_reason(request, 400, problem);
     if (sockets->closed) return rt_http_reply_reason(request, 503, "The broker is stopping");
+    if (broker_reach_problem(sockets->service))
+        return rt_http_reply_reason(request, 503, broker_stepped_aside);
     if (target->auth_data) {
         login.method = rt_bytes_of(target->auth_method);
         login.data = rt_bytes_of(target->auth_data);
@@ -224,16 +228,19 @@ struct broker_websockets *broker_websockets_open(struct broker_service *service,
     return sockets;
 }
 
-void broker_websockets_close(struct broker_websockets *sockets, struct rt_task *closed) {
-    sockets->closed = closed;
+void broker_websockets_dismiss(struct broker_websockets *sockets, const char *why) {
     rt_list_each_safe (node, &sockets->sessions) {
         struct websocket_session *session = rt_container_of(node, struct websocket_session, link);
         if (session->phase == WEBSOCKET_OPEN)
-            websocket_connection_end(&session->conn, WEBSOCKET_GOING_AWAY,
-                                     "The broker is stopping");
+            websocket_connection_end(&session->conn, WEBSOCKET_GOING_AWAY, why);
         if (session->phase != WEBSOCKET_OPENING) continue;
-        rt_http_reply_reason(session->request, 503, "The broker is stopping");
+        rt_http_reply_reason(session->request, 503, why);
         session_close(session);
     }
+}
+
+void broker_websockets_close(struct broker_websockets *sockets, struct rt_task *closed) {
+    sockets->closed = closed;
+    broker_websockets_dismiss(sockets, "The broker is stopping");
     maybe_closed(sockets);
 }

@@ -36,6 +36,8 @@ struct broker_websocket_target {
 
 struct broker_websockets *broker_websockets_open(struct broker_service *service,
                                                  const struct broker_websockets_options *options);
+// Closes all WebSockets with this static text.
+void broker_websockets_dismiss(struct broker_websockets *sockets, const char *why);
 // Closes all WebSockets and their handles, then posts `closed`.
 void broker_websockets_close(struct broker_websockets *sockets, struct rt_task *closed);
 

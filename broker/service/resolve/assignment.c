@@ -2,7 +2,9 @@
 
 #include <assert.h>
 
+#include "broker/cluster/owners/aside.h"
 #include "broker/service/resolve.h"
+#include "broker/topic/topic.h"
 #include "client/topic_request.h"
 
 static void on_back(struct rt_task *task) {
@@ -37,6 +39,8 @@ static void lookup_start(struct rt_task *task) {
     if (!first->own_client)
         return assignment_finish(assignment,
                                  first->has_had_client ? RT_ECANCELED : RT_EUNSUPPORTED);
+    if (broker_owners_are_aside(first->topics->owners))
+        return assignment_finish(assignment, RT_ECANCELED);
     rt_list_push_back(&first->assignments, &assignment->link);
     assignment->request =
         client_topic_request_send(first->own_client, assignment->topic, &events, assignment);

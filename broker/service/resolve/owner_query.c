@@ -101,7 +101,7 @@ static void owner_answer(struct broker_owner_search *search, rt_err err) {
         search->query->location = location_of(search, !err);
         return query_answer(search, RT_OK, NULL);
     case RT_EINVAL: return query_answer(search, err, "Invalid topic name");
-    case RT_ECANCELED: return query_answer(search, err, "The broker is stopping");
+    case RT_ECANCELED: return query_answer(search, err, "The broker is stopping, or is cut off");
     case RT_EUNREACHABLE:
         return query_answer(search, RT_EREFUSED,
                             "No broker was available to own the topic: the isolation policy of its "

@@ -1,3 +1,4 @@
+#include "broker/storage/log/fencing.h"
 #include "broker/storage/log/managed_internal.h"
 #include "runtime/log.h"
 
@@ -34,6 +35,10 @@ bool managed_is_full(const struct managed_ledger *ledger) {
     if (age_ms < options->age_min_ms || !entries) return false;
     return entries >= options->entries_max || age_ms >= options->age_max_ms ||
            (uint64_t)ledger_length(ledger->current->writer) >= options->bytes_max;
+}
+
+bool managed_ledger_is_fenced(const struct managed_ledger *ledger) {
+    return ledger->failure == RT_ELOCKED;
 }
 
 // Queues a failed append again for the next ledger, in the original order. A fenced ledger is

@@ -273,6 +273,21 @@ Test(sim_kafka_transactions, a_commit_may_come_late_and_again_until_the_unused_i
     scene_close(1u << 1);
 }
 
+Test(sim_kafka_transactions, transactions_go_on_while_the_metadata_service_is_unreachable) {
+    enum { LAST_ROUND = 6 };
+    scene_open(3, HOUR_MS);
+    while (scene.round < LAST_ROUND) {
+        cr_assert(!transaction_fill());
+        cr_assert(!repeated(end, true));
+        cluster_pass_ms(10000);
+        if (scene.round == 2)
+            rt_sim_partition(cluster.world.sim, &cluster.world.service.sim_node, 1);
+    }
+    rt_sim_heal_all(cluster.world.sim);
+    cr_assert_eq(stable_offset(), LAST_ROUND);
+    scene_close((2u << LAST_ROUND) - 2);
+}
+
 Test(sim_kafka_transactions, a_batch_or_offset_after_the_end_opens_no_transaction) {
     scene_open(3, HOUR_MS);
     cr_assert(!transaction_fill() && !repeated(end, true));

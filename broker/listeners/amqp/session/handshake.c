@@ -270,8 +270,10 @@ static void on_rights(struct amqp_rights_check *check, rt_err err, unsigned righ
 // Clients take a close before this method for a wrong password, so a limit is reported only here.
 static void do_open(struct amqp_conn *conn, const struct proto_amqp_method *method) {
     if (conn->admission.refusal)
-        return amqp_conn_fail(conn, method->id, PROTO_AMQP_NOT_ALLOWED, "connection refused: %s",
-                              conn->admission.refusal);
+        return amqp_conn_fail(conn, method->id,
+                              conn->admission.is_unavailable ? PROTO_AMQP_CONNECTION_FORCED
+                                                             : PROTO_AMQP_NOT_ALLOWED,
+                              "connection refused: %s", conn->admission.refusal);
     rt_buf_append(&conn->vhost_name, method->vhost);
     if (!amqp_vhost_namespace(conn->server->settings, method->vhost, &conn->space))
         return open_refuse(conn, RT_ENOTFOUND);

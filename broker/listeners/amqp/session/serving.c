@@ -166,9 +166,16 @@ static void on_admission(struct broker_connection *admission) {
     amqp_conn_wake(rt_container_of(admission, struct amqp_conn, admission));
 }
 
+static void on_dismissed(struct broker_connection *admission) {
+    struct amqp_conn *conn = rt_container_of(admission, struct amqp_conn, admission);
+    if (conn->state < AMQP_CONN_OPEN) return amqp_conn_hang_up(conn, NULL);
+    amqp_conn_fail(conn, 0, PROTO_AMQP_CONNECTION_FORCED, "%s", broker_stepped_aside);
+}
+
 static void on_peer(struct rt_conn *stream) {
     struct amqp_conn *conn = conn_of(stream);
     conn->admission.decided = on_admission;
+    conn->admission.dismissed = on_dismissed;
     (void)broker_connection_admit(&conn->admission, conn->server->listener, conn->server->loop,
                                   rt_conn_peer(stream));
     amqp_pressure_steer(conn);

@@ -211,9 +211,14 @@ static void on_admission(struct broker_connection *admission) {
     reading_update(conn);
 }
 
+static void on_dismissed(struct broker_connection *admission) {
+    kafka_conn_close(rt_container_of(admission, struct kafka_conn, admission), NULL);
+}
+
 static void on_peer(struct rt_conn *stream) {
     struct kafka_conn *conn = conn_of(stream);
     conn->admission.decided = on_admission;
+    conn->admission.dismissed = on_dismissed;
     broker_connection_admit(&conn->admission, conn->server->listener, conn->server->loop,
                             rt_conn_peer(stream));
     on_admission(&conn->admission);

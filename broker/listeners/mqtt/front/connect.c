@@ -263,7 +263,10 @@ void mqtt_connect_begin(struct mqtt_conn *conn, const struct proto_mqtt_packet *
     terms_take(conn, packet);
     if (conn->front->is_stopping) return mqtt_conn_end(conn, PROTO_MQTT_SERVER_UNAVAILABLE, NULL);
     if (conn->admission.refusal)
-        return mqtt_conn_end(conn, PROTO_MQTT_QUOTA_EXCEEDED, conn->admission.refusal);
+        return mqtt_conn_end(conn,
+                             conn->admission.is_unavailable ? PROTO_MQTT_SERVER_UNAVAILABLE
+                                                            : PROTO_MQTT_QUOTA_EXCEEDED,
+                             conn->admission.refusal);
     if (conn->auth_method == AUTH_METHODS)
         return mqtt_conn_end(conn, PROTO_MQTT_BAD_AUTH_METHOD, "the methods are token and basic");
     if (!rate_admits(conn->front))

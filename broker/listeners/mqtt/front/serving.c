@@ -82,10 +82,19 @@ static void on_admission(struct broker_connection *admission) {
     mqtt_conn_steer(rt_container_of(admission, struct mqtt_conn, admission));
 }
 
+static void on_dismissed(struct broker_connection *admission) {
+    struct mqtt_conn *conn = rt_container_of(admission, struct mqtt_conn, admission);
+    mqtt_conn_end(conn,
+                  conn->state < MQTT_CONN_OPEN ? PROTO_MQTT_SERVER_UNAVAILABLE
+                                               : PROTO_MQTT_SHUTTING_DOWN,
+                  broker_stepped_aside);
+}
+
 // A refusal is the answer to CONNECT, which tells the version.
 static void on_peer(struct rt_conn *stream) {
     struct mqtt_conn *conn = conn_of(stream);
     conn->admission.decided = on_admission;
+    conn->admission.dismissed = on_dismissed;
     (void)broker_connection_admit(&conn->admission, conn->front->server->listener,
                                   conn->front->loop, rt_conn_peer(stream));
 }

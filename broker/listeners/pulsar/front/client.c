@@ -337,11 +337,16 @@ static void on_admission(struct broker_connection *admission) {
     front_client_pause_update(client);
 }
 
+static void on_dismissed(struct broker_connection *admission) {
+    rt_conn_finish(&rt_container_of(admission, struct front_client, admission)->stream);
+}
+
 // The client's address is known, so the connection is counted.
 static void on_peer(struct rt_conn *stream) {
     struct front_client *client = rt_container_of(stream, struct front_client, stream);
     const struct front_worker *worker = client->worker;
     client->admission.decided = on_admission;
+    client->admission.dismissed = on_dismissed;
     (void)broker_connection_admit(&client->admission, worker->front->listener, worker->loop,
                                   rt_conn_peer(stream));
     on_admission(&client->admission);  // pauses the client if the verdict is pending

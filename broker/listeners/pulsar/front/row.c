@@ -90,6 +90,7 @@ static void listener_free(struct broker_listener *listener) {
 
 // It needs no `drain`: closing a topic answers its publishes and sends its clients elsewhere.
 const struct broker_listener_kind broker_pulsar_listener = {.name = "pulsar",
+                                                            .connects_brokers = true,
                                                             .open = listener_open,
                                                             .open_loop = server_open,
                                                             .listen = ports_open,

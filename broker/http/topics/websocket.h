@@ -1,0 +1,12 @@
+// What the broker does to the WebSockets of its HTTP port.
+//
+// Loop: the admin API's.
+#ifndef GEMINGA_BROKER_HTTP_TOPICS_WEBSOCKET_H
+#define GEMINGA_BROKER_HTTP_TOPICS_WEBSOCKET_H
+
+struct broker_admin;
+
+// The broker has stepped aside: closes all WebSockets, so that their clients try another broker.
+void broker_admin_dismiss_websockets(struct broker_admin *admin);
+
+#endif

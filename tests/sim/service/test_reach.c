@@ -1,0 +1,201 @@
+// A broker that is cut off steps aside, and returns (broker/service/reach).
+#include "tests/sim/kafka/client.h"
+#include "tests/sim/service/fetching.h"
+
+enum { READY = 200, UNREADY = 503, SETTLE_MS = 15000, PAUSE_MAX_MS = 20000, LONG_MS = 120000 };
+enum { BOOKIES = 1, METADATA = 2, BROKERS = 4 };  // what a broker is cut off from
+enum direction { BOTH_WAYS, OUTWARD, INWARD };
+
+#define FLAGS SIM_KAFKA_FLAGS, KEEPS_ALL, NUMBERS
+#define EXTENSIBLE            \
+    "--loadManagerClassName=" \
+    "org.apache.pulsar.broker.loadbalance.extensions.ExtensibleLoadManagerImpl"
+
+static void link_cut(unsigned broker, struct rt_sim_node *other, enum direction direction) {
+    struct rt_sim_node *node = cluster.brokers[broker].sim_node;
+    if (direction != INWARD) rt_sim_cut(cluster.world.sim, node, other);
+    if (direction != OUTWARD) rt_sim_cut(cluster.world.sim, other, node);
+}
+
+static void cut(unsigned broker, unsigned from, enum direction direction) {
+    for (unsigned i = 0; from & BOOKIES && i < CLUSTER_BOOKIES; i++)
+        link_cut(broker, cluster.world.sim_nodes[i], direction);
+    if (from & METADATA) link_cut(broker, cluster.world.service.sim_node, direction);
+    if (from & BROKERS) link_cut(broker, cluster.brokers[!broker].sim_node, direction);
+}
+
+static int readiness(unsigned broker) {
+    int status = cluster_admin(broker, "GET", "/ready", NULL);
+    cr_assert_eq(cluster_admin(broker, "GET", "/status.html", NULL), status);
+    return status;
+}
+
+static void expect_readiness(int first, int second, uint64_t for_ms) {
+    for (uint64_t end_ms = cluster_now_ms() + for_ms; cluster_now_ms() < end_ms;) {
+        cr_assert_eq(readiness(0), first, "at %llu ms", (unsigned long long)cluster_now_ms());
+        cr_assert_eq(readiness(1), second, "at %llu ms", (unsigned long long)cluster_now_ms());
+        cluster_pass_ms(1000);
+    }
+}
+
+static bool kafka_is_served(struct sim_kafka_client *client) {
+    return SIM_KAFKA_CALL(client, metadata, 9, sim_kafka_metadata(&client->arena, "t", false));
+}
+
+static void heal_and_expect_return(unsigned broker) {
+    struct sim_kafka_client client = {.broker = broker};
+    rt_sim_heal_all(cluster.world.sim);
+    cluster_pass_ms(SETTLE_MS);
+    expect_readiness(READY, READY, SETTLE_MS);
+    cr_assert(kafka_is_served(&client));
+    sim_kafka_close(&client);
+}
+
+// The topic's owner is cut off while a producer sends and a Kafka client is idle.
+static void owner_steps_aside(unsigned from, enum direction direction) {
+    publish("a");
+    cluster_pass_ms(3000);
+    unsigned owner = cluster_owner(TOPIC);
+    struct sim_kafka_client idle = {.broker = owner};
+    cr_assert(kafka_is_served(&idle));
+    idle.has_news = false;
+    cut(owner, from, direction);
+    uint64_t cut_ms = cluster_now_ms();
+    for (unsigned i = 0; !cluster_topic(!owner, TOPIC); i++) {
+        publish("a");
+        cluster_pass_ms(1000);
+        cr_assert_lt(cluster_now_ms() - cut_ms, PAUSE_MAX_MS, "the topic has not moved");
+    }
+    publish("a");
+    cr_assert_lt(cluster_now_ms() - cut_ms, PAUSE_MAX_MS);
+    cluster_pass_ms(2000);
+    cr_assert(idle.has_news, "the idle client is still connected");
+    expect_readiness(owner ? READY : UNREADY, owner ? UNREADY : READY, LONG_MS);
+    cr_assert_not(kafka_is_served(&idle));
+    cr_assert_eq(cluster_admin(owner, "GET", "/admin/v2/brokers/health", NULL), UNREADY);
+    cr_assert_eq(cluster_admin(!owner, "PUT", "/admin/v2/namespaces/public/default/unload", NULL),
+                 204);
+    publish("b");
+    cr_assert_not(cluster_topic(owner, TOPIC));
+    sim_kafka_close(&idle);
+
+    heal_and_expect_return(owner);
+    cluster_stop(!owner);
+    publish("c");
+    const char *words = fetch_here(EARLIEST())->words;
+    cr_assert(words[0] == 'a' && strstr(words, "a b c"), "%s", words);
+    producer_close();
+    cluster_close();
+}
+
+Test(sim_reach, an_owner_without_bookies_steps_aside_also_after_a_one_way_cut) {
+    for (enum direction direction = BOTH_WAYS; direction <= INWARD; direction++) {
+        BEGIN(FLAGS);
+        owner_steps_aside(BOOKIES, direction);
+    }
+}
+
+Test(sim_reach, an_owner_without_metadata_steps_aside) {
+    BEGIN(FLAGS);
+    owner_steps_aside(METADATA, INWARD);
+}
+
+Test(sim_reach, an_owner_that_reaches_only_clients_steps_aside) {
+    BEGIN(FLAGS);
+    owner_steps_aside(BOOKIES | METADATA | BROKERS, BOTH_WAYS);
+}
+
+Test(sim_reach, an_owner_that_reaches_only_bookies_steps_aside_after_a_fence) {
+    BEGIN(FLAGS);
+    owner_steps_aside(METADATA | BROKERS, BOTH_WAYS);
+}
+
+Test(sim_reach, an_owner_steps_aside_with_the_extensible_load_manager) {
+    for (unsigned from = BOOKIES; from <= METADATA; from++) {
+        BEGIN(FLAGS, EXTENSIBLE);
+        owner_steps_aside(from, BOTH_WAYS);
+    }
+}
+
+Test(sim_reach, of_two_brokers_that_do_not_reach_each_other_one_steps_aside) {
+    BEGIN(FLAGS);
+    publish("a");
+    cut(0, BROKERS, OUTWARD);
+    cluster_pass_ms(SETTLE_MS);
+    expect_readiness(READY, UNREADY, LONG_MS);
+    publish("b");
+    cr_assert_eq(cluster_owner(TOPIC), 0);
+
+    cluster_kill(1);  // its next process has never reached the other broker
+    cluster_start(1);
+    cluster_pass_ms(SETTLE_MS);
+    expect_readiness(READY, UNREADY, SETTLE_MS);
+
+    cluster_kill(0);
+    cluster_pass_ms(SETTLE_MS);
+    cr_assert_eq(readiness(1), READY);
+    publish("c");
+    producer_close();
+    cluster_close();
+}
+
+Test(sim_reach, no_broker_steps_aside_for_an_outage_of_all) {
+    static const unsigned outages[] = {BOOKIES, METADATA, BOOKIES | METADATA, METADATA | BROKERS};
+    BEGIN(FLAGS);
+    for (size_t i = 0; i < sizeof(outages) / sizeof(outages[0]); i++) {
+        publish("a");
+        cut(0, outages[i], BOTH_WAYS);
+        expect_readiness(READY, READY, 1000);  // they notice it at different times
+        cut(1, outages[i], BOTH_WAYS);
+        expect_readiness(READY, READY, 40000);
+        if (!(outages[i] & BOOKIES)) publish("b");
+        rt_sim_heal_all(cluster.world.sim);
+        expect_readiness(READY, READY, SETTLE_MS);
+    }
+    producer_close();
+    cluster_close();
+}
+
+Test(sim_reach, a_paused_broker_displaces_nobody_and_a_lone_one_stays) {
+    cluster_open(1, NULL);
+    rt_sim_pause(cluster.brokers[0].sim_node);
+    for (unsigned i = 0; i < 30; i++) {
+        cluster_pass_ms(1000);
+        cr_assert_eq(readiness(1), READY);
+    }
+    rt_sim_resume(cluster.brokers[0].sim_node);
+    expect_readiness(READY, READY, SETTLE_MS);
+    cluster_stop(0);
+    cluster_pass_ms(2000);
+    cut(1, BOOKIES | METADATA, BOTH_WAYS);
+    cluster_pass_ms(LONG_MS);
+    cr_assert_eq(readiness(1), READY);
+    rt_sim_heal_all(cluster.world.sim);
+    cluster_close();
+}
+
+Test(sim_reach, a_link_that_comes_and_goes_keeps_the_broker_aside) {
+    unsigned returns = 0;
+    cluster_open(1, NULL);
+    for (unsigned round = 0; round < 20; round++) {
+        cut(0, BOOKIES, BOTH_WAYS);
+        cluster_pass_ms(10000);
+        cr_assert_eq(readiness(0), UNREADY);
+        rt_sim_heal_all(cluster.world.sim);
+        cluster_pass_ms(12000);
+        returns += readiness(0) == READY;
+    }
+    cr_assert_leq(returns, 3);
+    cluster_pass_ms(LONG_MS);
+    expect_readiness(READY, READY, 1000);
+    cluster_close();
+}
+
+Test(sim_reach, a_broker_stops_while_it_has_stepped_aside) {
+    cluster_open(1, NULL);
+    cut(0, BROKERS, BOTH_WAYS);
+    cluster_pass_ms(SETTLE_MS);
+    cr_assert_eq(readiness(1), UNREADY);
+    cluster_stop(1);
+    cluster_close();
+}
