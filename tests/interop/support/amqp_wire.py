@@ -169,7 +169,7 @@ class Connection:
     """A socket on which nothing was sent yet. `tls` is an ssl.SSLContext, and `control` is channel 0."""
 
     def __init__(self, port, tls=None):
-        self.sock = socket.create_connection(("127.0.0.1", port), timeout=PATIENCE_S)
+        self.sock = socket.create_connection(("127.0.0.1", port) if isinstance(port, int) else port, timeout=PATIENCE_S)
         self.sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         if tls:
             self.sock = tls.wrap_socket(self.sock, server_hostname="localhost")

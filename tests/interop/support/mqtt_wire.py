@@ -280,14 +280,15 @@ def unique(prefix="t"):
 
 
 class Connection:
-    """Has sent nothing yet. `port` is on loopback, or is an open socket or its like. `tls` is an ssl.SSLContext."""
+    """Has sent nothing yet. `port` is on loopback, a pair of host and port, or an open socket or its like. `tls` is
+    an ssl.SSLContext."""
 
     def __init__(self, port, version=5, tls=None):
         self.version, self.sock = version, port
         self.input, self.passed = bytearray(), []  # `passed` has the packets that expect() has skipped
         self.last_id, self.connack, self.aliases, self.alias_maximum, self.maximum_size = 0, None, {}, 0, None
-        if isinstance(port, int):
-            self.sock = socket.create_connection(("127.0.0.1", port), PATIENCE_S)
+        if isinstance(port, int | tuple):
+            self.sock = socket.create_connection(("127.0.0.1", port) if isinstance(port, int) else port, PATIENCE_S)
             self.sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         if tls:
             self.sock = tls.wrap_socket(self.sock, server_hostname="localhost")
