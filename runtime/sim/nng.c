@@ -237,6 +237,8 @@ static rt_err socket_open(struct rt_nng_socket *socket, struct rt_why *why) {
     struct sim_nng *self = RT_NEW(struct sim_nng);
     socket->state = self;
     self->owner = socket;
+    // As with the library, a socket that is opened again has none of its former ids.
+    self->last_id = (uint32_t)(rt_loop_now(socket->loop) / RT_NS_PER_MS) & (INT32_MAX >> 1);
     rt_list_init(&self->peers);
     for (; self->listener_count < socket->url_count; self->listener_count++) {
         struct sim_nng_listener *entry = &self->listeners[self->listener_count];

@@ -24,6 +24,7 @@ import pulsar
 from tests.interop import amqp_drill, kafka_drill, mqtt_drill
 from tests.interop.support import mqtt_wire
 from tests.interop.support.cut_cluster import CutCluster
+from tests.interop.support.nng_clients import Requester
 from tests.interop.support.numbered import Numbered, client_of
 from tests.interop.support.own_network import start_loopback
 
@@ -220,11 +221,15 @@ class Drill:
         self.watch(f"{name}: no broker steps aside", lambda: candidates and not self.aside(),
                    IN_FLIGHT_S if candidates else self.options.session)
         self.await_progress(name)
+        self.watch(f"{name}: nng's port is open", lambda: [aside.name for aside in self.aside() if aside.accepts_nng()])
         self.watch(name, list, begin + self.options.hold - time.monotonic())
         if wrong := without(self.aside(), *candidates):
             self.faults.append(f"{name}: {wrong[0].name} has stepped aside")
         self.cluster.heal()
         self.watch(f"{name}: not ready again", lambda: [broker.name for broker in self.aside()])
+        for candidate in candidates:
+            with Requester(candidate.nng_url) as requester:
+                requester.must("publish nng", b"again")
         self.await_progress(f"after {name}")
         if (steps := self.steps_aside() - steps) != bool(candidates):
             self.faults.append(f"{name}: brokers have stepped aside {steps} times")

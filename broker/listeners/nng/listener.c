@@ -8,6 +8,7 @@
 #include "broker/listeners/nng/key_waits.h"
 #include "broker/listeners/nng/verbs.h"
 #include "broker/service/identity.h"
+#include "broker/service/reach/reach.h"
 #include "runtime/address.h"
 
 enum {
@@ -74,10 +75,41 @@ static void connections_count(struct listener *self) {
     self->connections_counted = count;
 }
 
+// STEPPING ASIDE. nng has no way to turn a client away, so the sockets close meanwhile, and clients
+// use their other addresses.
+
+static void socket_reopen(struct broker_nng_server *server, enum rt_nng_protocol protocol) {
+    struct rt_nng_socket *socket = &server->sockets[protocol];
+    struct rt_nng_options options = socket->options;
+    struct rt_arena arena = {0};
+    struct rt_why why = {{0}};
+    options.urls = rt_arena_text(&arena, rt_bytes_of(socket->urls[0]));
+    for (unsigned i = 1; i < socket->url_count; i++)
+        options.urls = rt_arena_print(&arena, "%s,%s", options.urls, socket->urls[i]);
+    rt_loop_may_block(server->loop);
+    server->is_open[protocol] = !rt_nng_open(socket, server->loop, &options, socket->events, &why);
+    if (!server->is_open[protocol])
+        rt_log_error("nng", "cannot listen again for=%s reason=\"%s\"", socket_names[protocol],
+                     why.text);
+    rt_arena_fini(&arena);
+}
+
+static void sockets_follow_broker(struct broker_nng_server *server) {
+    bool is_aside = broker_reach_problem(server->service) != NULL;
+    for (unsigned i = 0; i < BROKER_NNG_SOCKETS; i++) {
+        if (is_aside && server->is_open[i]) rt_nng_close(&server->sockets[i]);
+        if (!is_aside && !server->is_open[i] && server->sockets[i].url_count)
+            socket_reopen(server, (enum rt_nng_protocol)i);
+    }
+}
+
+// UPKEEP
+
 static void sweep_fire(struct rt_timer *timer) {
     struct listener *self = rt_container_of(timer, struct listener, sweep_timer);
     struct broker_nng_server *server = &self->server;
     uint64_t now_ns = rt_loop_now(server->loop), kept_ns = REPLY_KEPT_S * RT_NS_PER_S;
+    sockets_follow_broker(server);
     if (self->sweep_count++ % FEED_RETRY_SWEEPS == 0) broker_nng_feeds_renew(server);
     broker_nng_handles_close_idle(server);
     broker_nng_key_waits_sweep(server);

@@ -164,6 +164,7 @@ static void on_response(void *owner, client_result result, const char *why,
     bool is_denied = result == CLIENT_REFUSED + (int)PROTO_PULSAR_ERR_AUTHORIZATION_ERROR ||
                      result == CLIENT_REFUSED + (int)PROTO_PULSAR_ERR_AUTHENTICATION_ERROR;
     rt_list_remove(&route->link);
+    if (route->caller) route->caller->is_unanswered = result && result < CLIENT_REFUSED;
     if (is_denied && rt_log_allows(&route->origin->log_limit, "broker"))
         rt_log_error("broker",
                      "another broker has refused a call handler=%s: the role of "
@@ -260,6 +261,7 @@ static void route_start(struct broker_service *service, struct broker_remote_cal
                         bool stays) {
     const struct broker_remote_handler *handler = handler_find(service, call->handler);
     struct broker_remote_route *route = call->route = RT_NEW(struct broker_remote_route);
+    call->is_unanswered = false;
     route->caller = call;
     route->origin = service;
     route->stays = stays;

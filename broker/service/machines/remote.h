@@ -61,6 +61,7 @@ struct broker_remote_call {
     // until a call is refused. These calls need neither the first loop nor the metadata service.
     // For a topic this holds only while another broker owns it.
     enum broker_machine_place place, found;
+    bool is_unanswered;  // result: another broker was asked, and has not even refused the call
 
     struct broker_remote_route *route;  // private; NULL: the call is not under way
 };

@@ -32,10 +32,11 @@ bool reach_peer_is_reporting(const struct reach_peer *peer) {
     return peer->record && peer->record_ticks <= REACH_SILENT_TICKS;
 }
 
+// A refusal, for example of expired credentials, shows that the link works.
 static void on_answer(struct broker_remote_call *call, const struct broker_refusal *refusal,
                       struct rt_bytes answer) {
     struct reach_peer *peer = rt_container_of(call, struct reach_peer, call);
-    reach_probe_end(&peer->probe, !refusal);
+    reach_probe_end(&peer->probe, peer->was_reached ? !call->is_unanswered : !refusal);
     peer->was_reached |= !refusal;
     peer->is_sound = !refusal && answer.size && answer.data[0] == 1;
 }

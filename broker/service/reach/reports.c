@@ -45,6 +45,7 @@ static void record_take(struct reach_peer *peer, const struct meta_record_op *re
     RT_IGNORE(broker_json_parse(read->data, &peer->record, NULL));  // invalid: it has no report
     peer->made_zxid = read->made_zxid;
     peer->version = read->version;
+    if (!is_known) peer->probe.ticks = 0;  // the silence was that of a former process
     peer->record_ticks = is_known ? 0 : REACH_SILENT_TICKS + 1;
 }
 

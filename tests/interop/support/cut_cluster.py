@@ -74,6 +74,15 @@ class Broker(Isolated, tiers.Server):
     def http(self):
         return f"http://{self.host}:8080"
 
+    @property
+    def nng_url(self):
+        return f"tcp://{self.host}:6660"
+
+    def accepts_nng(self):
+        with contextlib.suppress(ConnectionRefusedError), socket.create_connection((self.host, 6660)):
+            return True
+        return False
+
     def connect(self):
         return amqp_wire.Client((self.host, 5672))
 
@@ -118,7 +127,8 @@ class CutCluster:
                            "bindAddress": broker.host, "advertisedAddress": broker.host,
                            "metadataStoreSessionTimeoutMillis": session_s * 1000,
                            "kafkaListeners": "PLAINTEXT://:9092", "mqttListeners": "mqtt://:1883",
-                           "amqpListeners": "amqp://:5672", "geminga.mqttMaxInboxMessages": 10000000,
+                           "amqpListeners": "amqp://:5672", "geminga.nngUrl": broker.nng_url,
+                           "geminga.mqttMaxInboxMessages": 10000000,
                            **{f"managedLedgerDefault{key}": 2 for key in ("EnsembleSize", "WriteQuorum", "AckQuorum")},
                            **dict(line.split("=") for line in QUICK)}
 
