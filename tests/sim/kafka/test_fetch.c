@@ -145,6 +145,8 @@ Test(sim_kafka_fetch, a_broker_that_has_lost_the_topic_unawares_calls_no_offset_
     cr_assert_str_eq(reading_from(0), "0:a");
     struct rt_sim_node *owner = cluster.brokers[reading.broker].sim_node;
     rt_sim_cut(cluster.world.sim, owner, cluster.world.service.sim_node);
+    // The other broker would tell it to step aside.
+    rt_sim_cut(cluster.world.sim, owner, cluster.brokers[!reading.broker].sim_node);
     for (unsigned i = 0; i < 15; i++) {
         const char *text = text_of(reading_request(2));
         cr_assert(!*text || strcmp(text, "error 6") == 0, "%s", text);

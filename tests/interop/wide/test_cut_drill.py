@@ -7,7 +7,7 @@ from tests.interop.cut_drill import faults_of
 from tests.interop.support.own_network import in_own_network
 
 
-@unittest.skipUnless(shutil.which("ip"), "needs iproute2")
+@unittest.skipUnless(shutil.which("ip"), "there is no ip command")
 class DrillTest(unittest.TestCase):
     @in_own_network
     def test_all_protocols_go_on_while_links_are_cut(self):
