@@ -117,6 +117,13 @@ void owned_fail(struct owned *owned, rt_err err) {
     owned_over(owned);
 }
 
+void owned_refer(struct owned *owned) {
+    while (!rt_list_is_empty(&owned->waiting))
+        owners_ask_refer(
+            rt_container_of(rt_list_pop_front(&owned->waiting), struct broker_ask, link));
+    if (owned->state == OWNED_LOOKING) owned_over(owned);
+}
+
 void owned_fail_unplaced(struct owned *owned) {
     rt_log_warn("broker", "no broker may have a bundle by its isolation policy name=%s",
                 owned->name);

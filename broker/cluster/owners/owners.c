@@ -46,6 +46,32 @@ void owners_ask_locate(struct broker_ask *ask, const json_t *record) {
     owners_ask_end(ask, RT_OK);
 }
 
+static bool is_other(const struct broker_peers *peers, const struct broker_peer *peer) {
+    return broker_peers_find(peers, peer->id) && !broker_peer_is_self(peer);
+}
+
+// The brokers take turns, since one of them may have died unnoticed. NULL: there is none.
+static const struct broker_peer *next_other(struct broker_owners *owners) {
+    const struct broker_peers *peers = &owners->peers;
+    const struct broker_peer *peer = peers->items;
+    unsigned count = 0;
+    for (; peer; peer = peer->hh.next) count += is_other(peers, peer);
+    unsigned skipped = count ? owners->referrals++ % count : 0;
+    for (peer = peers->items; peer; peer = peer->hh.next) {
+        if (is_other(peers, peer) && skipped-- == 0) break;
+    }
+    return peer;
+}
+
+void owners_ask_refer(struct broker_ask *ask) {
+    const struct broker_peer *peer = next_other(ask->owners);
+    if (!peer || ask->only_looks || ask->only_finds_bundle)
+        return owners_ask_end(ask, RT_ECANCELED);
+    ask->owner = BROKER_OWNER_CHOSEN;
+    ask->is_assigned = false;
+    owners_ask_locate(ask, peer->record);
+}
+
 static void on_bounds(struct broker_bundle_ranges_wait *wait,
                       const struct broker_bundle_ranges_space *space, rt_err err) {
     struct broker_ask *ask = rt_container_of(wait, struct broker_ask, wait);

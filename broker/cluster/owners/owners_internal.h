@@ -87,6 +87,7 @@ void owners_ask_again(struct broker_ask *ask);
 // registration, or NULL.
 void owners_ask_locate(struct broker_ask *ask, const json_t *record);
 void owners_ask_end(struct broker_ask *ask, rt_err err);
+void owners_ask_refer(struct broker_ask *ask);  // to another broker, since this one is aside
 void owners_asks_cancel(struct broker_owners *owners);  // all open questions
 void owners_registration_print(struct broker_owners *owners, struct rt_buf *record);
 void owners_report_later(struct broker_owners *owners);
@@ -96,10 +97,6 @@ void owners_released(struct broker_owners *owners, struct broker_release *releas
 static inline bool owners_take_bundles(const struct broker_owners *owners) {
     return !owners->is_stopping && !owners->is_aside;
 }
-
-// aside.c: these send clients to another broker. A bundle that is only looked up is removed.
-void owners_ask_refer(struct broker_ask *ask);
-void owned_refer(struct owned *owned);
 
 // hand_over.c
 // Whether another broker has the MQTT listener, and this one has not.
@@ -120,6 +117,7 @@ void owned_answer(struct owned *owned, enum broker_owner owner, const json_t *re
                   bool is_assigned);
 void owned_refuse(struct owned *owned, rt_err err);  // the questions; the bundle stays
 void owned_fail(struct owned *owned, rt_err err);
+void owned_refer(struct owned *owned);  // the questions; removes a bundle that is only looked up
 void owned_fail_unplaced(struct owned *owned);    // isolation policies leave no broker for it
 bool owned_is_wanted(const struct owned *owned);  // a question does more than look
 bool owned_is_given(const struct owned *owned);   // this broker was told to take it
