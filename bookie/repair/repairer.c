@@ -72,15 +72,24 @@ static int64_t segment_last(const struct ledger_repairer *repairer, size_t segme
     return end < repairer->last ? end : repairer->last;
 }
 
-// Skips an entry that no replica has.
+// Skips an entry that no replica has. In an open segment another replica may still get it.
 static void copied(struct segment_copy *copy, rt_err err) {
     struct ledger_repairer *repairer = rt_container_of(copy, struct ledger_repairer, copy);
     if (is_over(repairer)) return;
     repairer->repair_request->entries += copy->entries;
     repairer->repair_request->bytes += copy->bytes;
     if (err && err != RT_ENOTFOUND) return finish(repairer, err);
-    repairer->has_lost |= err != RT_OK;
-    repairer->next = err ? copy->failed + 1 : copy->last + 1;
+    bool is_only = repairer->metadata->write_quorum == 1;
+    int64_t last = err && !is_only ? copy->failed : copy->last;
+    if (err && !is_only && copy->failed > repairer->complete) {
+        repairer->is_cut = true;
+    } else if (err) {
+        if (!repairer->has_lost) repairer->repair_request->lost_first = copy->failed;
+        repairer->repair_request->lost_last = last;
+        repairer->repair_request->is_only_replica = is_only;
+        repairer->has_lost = true;
+    }
+    repairer->next = last + 1;
     repair_continue(repairer);
 }
 
@@ -178,7 +187,7 @@ static void listed(struct bookies_op *op, enum bookies_result result,
 }
 
 // Determines the last entry to check. In an open ledger this is the end of the last complete
-// segment, because the writer takes care of the rest.
+// segment, because the writer takes care of the rest. Damaged entries are replaced there too.
 static void last_entry_set(struct ledger_repairer *repairer) {
     const struct proto_ledger_metadata *metadata = repairer->metadata;
     const struct bookie_repair_request *repair_request = repairer->repair_request;
@@ -186,9 +195,10 @@ static void last_entry_set(struct ledger_repairer *repairer) {
     bool is_closed = metadata->state == PROTO_LEDGER_CLOSED;
     int64_t end = is_closed ? metadata->last_entry : metadata->segments[tail].first_entry - 1;
     repairer->next = repair_request->first;
+    repairer->complete = end;
+    if (!is_closed && repair_request->replaces) end = repair_request->last;
     repairer->last = repair_request->last < end ? repair_request->last : end;
-    repairer->is_cut = !is_closed && repair_request->replaces && repair_request->last > end &&
-                       slot_of(repairer, tail) >= 0;
+    repairer->is_cut = false;
     repairer->segment = repairer->present_at = 0;
     repairer->has_lost = false;
 }

@@ -43,6 +43,7 @@ struct ledger_repairer {
     struct copy_pace pace;
     size_t segment;      // being repaired
     int64_t next, last;  // the entries that are still to be checked
+    int64_t complete;    // the last entry that no writer adds any more
     bool is_settled, is_cut, has_lost;
     struct rt_task *closed;
 };

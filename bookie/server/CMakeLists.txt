@@ -1,1 +1,1 @@
-gem_folders(journal store core protocol upkeep node)
+gem_folders(journal store core protocol upkeep integrity node)

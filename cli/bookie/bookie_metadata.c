@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "bookie/server/node/ledger_tree.h"
+#include "bookie/server/integrity/ledger_tree.h"
 #include "runtime/address.h"
 
 // CALLS

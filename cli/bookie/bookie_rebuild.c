@@ -2,6 +2,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "bookie/server/integrity/watermark.h"
 #include "bookie/server/journal/view.h"
 #include "bookie/server/node/cookies.h"
 #include "bookie/server/store/rebuild.h"
@@ -56,6 +57,7 @@ static int identify(struct rebuilding *r) {
 }
 
 // JOURNALS are replayed from their beginning, since it is not known which records were flushed.
+// The bookie checks them when it starts.
 
 static int journals_look(struct rebuilding *r) {
     const struct bookie_config *config = &r->tool->shard;
@@ -63,8 +65,6 @@ static int journals_look(struct rebuilding *r) {
         char path[PATH_SIZE];
         snprintf(path, sizeof(path), "%.1000s/current", config->journal_dirs[i]);
         rt_err err = bookie_journal_begin_now(r->tool->machine, path, &r->marks[i], &r->why);
-        if (!err && r->marks[i].segment)
-            err = bookie_journal_check_now(r->tool->machine, path, r->marks[i], &r->why);
         if (err) return bookie_tool_fail(r->tool, "%s", r->why.text);
         if (r->marks[i].segment) continue;
         r->rebuild.in_limbo = true;
@@ -95,6 +95,11 @@ static int index_make(struct rebuilding *r, const char *path) {
     const struct bookie_config *config = &r->tool->shard;
     rt_err err = bookie_rebuild_open_now(r->tool->machine, config->ledger_dirs,
                                          config->ledger_dir_count, path, &r->rebuild, &r->why);
+    struct bookie_watermarks watermarks;
+    bookie_watermarks_read_now(r->tool->machine, config->index_dir, config->journal_dirs[0],
+                               &watermarks);
+    if (watermarks.has_store) bookie_rebuild_ends_compare(&r->rebuild, &watermarks.store);
+    r->rebuild.in_limbo |= r->rebuild.damages > 0;
     int status = err ? bookie_tool_fail(r->tool, "%s", r->why.text) : journals_look(r);
     if (!status && bookie_rebuild_ledgers_now(&r->rebuild, &r->why))
         status = bookie_tool_fail(r->tool, "%s", r->why.text);
@@ -103,7 +108,7 @@ static int index_make(struct rebuilding *r, const char *path) {
         status = bookie_tool_fail(r->tool, "%s", r->why.text);
     r->extents += r->rebuild.extents;
     r->ledgers += r->rebuild.ledgers;
-    r->damages += r->rebuild.damages;
+    r->damages += r->rebuild.damages + r->rebuild.torn_ends;
     r->files += r->rebuild.file_count;
     r->in_limbo |= r->rebuild.in_limbo;
     bookie_rebuild_close_now(&r->rebuild);
@@ -111,19 +116,16 @@ static int index_make(struct rebuilding *r, const char *path) {
 }
 
 // Keeps the old index as index.old, for an analysis of the failure.
-static int index_swap(struct rebuilding *r, const char *fresh) {
-    struct rt_machine *machine = r->tool->machine;
-    const char *directory = r->tool->shard.index_dir;
-    char index[PATH_SIZE], old[PATH_SIZE];
-    bool is_there = false;
-    snprintf(index, sizeof(index), "%.1000s/index", directory);
-    snprintf(old, sizeof(old), "%.1000s/index.old", directory);
-    rt_err err = rt_path_exists_now(machine, index, &is_there);
-    if (!err && is_there) err = rt_path_rename_now(machine, index, old);
-    if (!err) err = rt_path_rename_now(machine, fresh, index);
-    if (!err) err = rt_dir_sync_now(machine, directory);
-    if (err) return bookie_tool_fail(r->tool, "%s: %s", index, rt_err_text(err));
-    printf("%s is new%s%s\n", index, is_there ? "; the old one is " : "", is_there ? old : "");
+static int index_swap(struct rebuilding *r) {
+    struct bookie_tool *tool = r->tool;
+    const char *directory = tool->shard.index_dir;
+    bool has_old = false;
+    if (bookie_rebuild_swap_now(tool->machine, directory, "index.old", &has_old, &r->why) ||
+        bookie_watermark_remove_store_now(tool->machine, tool->shard.journal_dirs[0], &r->why))
+        return bookie_tool_fail(tool, "%s", r->why.text);
+    printf("%s/index is new", directory);
+    if (has_old) printf("; the old one is %s/index.old", directory);
+    printf("\n");
     return CLI_OK;
 }
 
@@ -152,8 +154,7 @@ static int run_rebuild(struct bookie_tool *tool) {
     if (!status) status = identify(&r);
     for (unsigned i = 0; !status && bookie_tool_select_shard(tool, i); i++)
         status = index_make(&r, fresh_path(tool));
-    for (unsigned i = 0; !status && bookie_tool_select_shard(tool, i); i++)
-        status = index_swap(&r, fresh_path(tool));
+    for (unsigned i = 0; !status && bookie_tool_select_shard(tool, i); i++) status = index_swap(&r);
     if (status) return status;
     printf("%" PRIu64 " extents in %zu ledger files, %" PRIu64 " ledgers, %" PRIu64
            " of them in the metadata; all are fenced\n",
@@ -170,17 +171,18 @@ static const struct rt_option options[] = {BOOKIE_FLAGS_METADATA, BOOKIE_FLAGS_D
 static const struct rt_option_table table = BOOKIE_TABLE(options);
 
 const struct bookie_command bookie_command_rebuild_index = {
-    .cli = {.name = "rebuild-index",
-            .summary = "Rebuild the index of a stopped bookie from its ledger files.",
-            .usage = "[FLAGS]",
-            .about =
-                "Use it if the index is lost or damaged, but all ledger files and journals\n"
-                "exist. Only the index contains which ledgers are fenced, so every ledger that\n"
-                "the bookie has, or that the metadata assigns to it, becomes fenced. Writers\n"
-                "replace the bookie in these ledgers. The old index of each shard is kept as\n"
-                "index.old, and has to be removed before the next rebuild.",
-            .options = &table,
-            .run = bookie_tool_main},
+    .cli =
+        {.name = "rebuild-index",
+         .summary = "Rebuild the index of a stopped bookie from its ledger files.",
+         .usage = "[FLAGS]",
+         .about =
+             "A bookie rebuilds a lost or damaged index when it starts; this does so beforehand.\n"
+             "Only the index contains which ledgers are fenced, so every ledger that\n"
+             "the bookie has, or that the metadata assigns to it, becomes fenced. Writers\n"
+             "replace the bookie in these ledgers. The old index of each shard is kept as\n"
+             "index.old, and has to be removed before the next rebuild.",
+         .options = &table,
+         .run = bookie_tool_main},
     .uses = BOOKIE_USES_METADATA | BOOKIE_USES_DISKS,
     .run = run_rebuild,
 };

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "bookie/server/integrity/watermark.h"
 #include "bookie/server/journal/view.h"
 #include "bookie/server/node/shard_config.h"
 #include "bookie/server/store/view.h"
@@ -13,6 +14,7 @@
 struct verification {
     struct bookie_tool *tool;
     struct bookie_view view;
+    struct bookie_watermarks watermarks;
     uint64_t files, extents, bytes, damages;
 };
 
@@ -29,6 +31,10 @@ static void damage_show(struct verification *v, const char *path, uint64_t offse
     } else {
         printf("damaged: %s at byte %" PRIu64 ": %s\n", path, offset, what);
     }
+}
+
+static const struct bookie_store_watermark *watermark_of(const struct verification *v) {
+    return v->watermarks.has_store ? &v->watermarks.store : NULL;
 }
 
 // LEDGER FILES
@@ -75,7 +81,7 @@ static void file_verify(struct verification *v, const struct bookie_view_file *f
     v->bytes += walk.seen_bytes;
     bookie_extent_scan_close_now(&walk);
     live_compare(v, file, live);
-    if (bookie_view_tail_check_now(&v->view, file, &why))
+    if (bookie_view_tail_check_now(&v->view, file, watermark_of(v), &why))
         damage_show(v, file->path, file->record.size, why.text);
 }
 
@@ -89,7 +95,7 @@ static void journal_verify(struct verification *v, unsigned index) {
     char path[1024];
     if (index < state->mark_count) from = state->marks[index];
     snprintf(path, sizeof(path), "%.1000s/current", directory);
-    if (bookie_journal_check_now(v->tool->machine, path, from, &why))
+    if (bookie_journal_check_now(v->tool->machine, path, from, v->watermarks.journals[index], &why))
         damage_show(v, path, from.offset, why.text);
 }
 
@@ -99,7 +105,10 @@ static bool shard_verify(struct verification *v) {
     const struct bookie_tool *tool = v->tool;
     struct rt_why why = {{0}};
     if (!bookie_tool_view(v->tool, &v->view)) return false;
-    if (bookie_view_tally_now(&v->view, &why))
+    bookie_watermarks_read_now(tool->machine, tool->shard.index_dir, tool->shard.journal_dirs[0],
+                               &v->watermarks);
+    if (bookie_view_index_check_now(&v->view, watermark_of(v), &why) ||
+        bookie_view_tally_now(&v->view, &why))
         damage_show(v, tool->shard_index ? tool->shard.index_dir : "index", 0, why.text);
     for (size_t i = 0; i < v->view.file_count; i++) file_verify(v, &v->view.files[i]);
     for (unsigned i = 0; i < tool->shard.journal_count; i++) journal_verify(v, i);
@@ -241,8 +250,9 @@ const struct bookie_command bookie_command_verify = {
             .usage = "[FLAGS]",
             .about =
                 "Compares the checksums of ledger files and journals, and checks that the ledger\n"
-                "files contain everything that the index refers to. Prints one line for each\n"
-                "damage that is found. The exit status is 1 if there is any.",
+                "files contain everything that the index refers to, and that no file has lost its\n"
+                "end. Prints one line for each damage that is found.\n"
+                "The exit status is 1 if there is any.",
             .options = &verify_table,
             .run = bookie_tool_main},
     .uses = BOOKIE_USES_DISKS,

@@ -50,7 +50,7 @@ struct process {
     struct reload reload;
     int stop_signal;
     bool node_closed, has_failed;
-    struct rt_task fail;
+    struct rt_task fail, salvaged;
     struct rt_latch *stopped;
 };
 
@@ -251,6 +251,24 @@ static void fail_run(struct rt_task *task) {
     if (!p->node.closed) standalone_close(&p->node, node_closed);
 }
 
+static void close_run(struct rt_task *task) {
+    struct process *p = rt_container_of(task, struct process, salvaged);
+    if (!p->node.closed) standalone_close(&p->node, node_closed);
+}
+
+static void on_salvaged(struct standalone *node) {
+    struct process *p = rt_container_of(node, struct process, node);
+    uint64_t ranges = 0;
+    for (unsigned i = 0; i < node->place_count; i++) ranges += node->places[i].bookie.lost_ranges;
+    printf("the data is salvaged lost_ranges=%" PRIu64 "; start the standalone without --salvage\n",
+           ranges);
+    if (ranges)
+        printf("consumers stop at lost entries until autoSkipNonRecoverableData=true is set\n");
+    fflush(stdout);
+    rt_task_init(&p->salvaged, close_run, "standalone salvaged");
+    rt_defer(node->loop, &p->salvaged);
+}
+
 // A fatal error, such as a failed disk. The process ends, so that its supervisor (systemd,
 // Kubernetes) notices.
 static void on_failed(struct standalone *node, rt_err err, const char *what) {
@@ -293,7 +311,8 @@ static rt_err node_open(struct process *p, struct rt_why *why) {
                                          .broker = &p->broker,
                                          .bookie = &p->bookie,
                                          .version = cli_version(),
-                                         .serving = on_serving,
+                                         .salvages = p->config.salvages,
+                                         .serving = p->config.salvages ? on_salvaged : on_serving,
                                          .failed = on_failed};
     if (p->call->is_rehearsal) return standalone_rehearse_now(p->machine, &options, why);
     return standalone_open_now(&p->node, p->machine, &options, why);

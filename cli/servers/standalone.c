@@ -163,6 +163,8 @@ static void bookie_serving(struct standalone_bookie *bookie) {
     if (node->closed) return;
     if (node->started < node->place_count)
         bookie_start(node);
+    else if (node->salvages)
+        node->serving(node);
     else
         broker_open(node);
 }
@@ -183,6 +185,8 @@ static void bookie_start(struct standalone *node) {
                                                       .number = place + 1,
                                                       .meta = node->meta_address,
                                                       .version = node->version,
+                                                      .is_alone = node->place_count == 1,
+                                                      .salvages = node->salvages,
                                                       .serving = bookie_serving,
                                                       .failed = bookie_failed};
     node->places[place].node = node;
@@ -271,6 +275,7 @@ rt_err standalone_open_now(struct standalone *node, struct rt_machine *machine,
                                 .data_dir = options->data_dir,
                                 .bind_address = options->bind_address,
                                 .advertised_address = options->advertised_address,
+                                .salvages = options->salvages,
                                 .bookie_port = options->bookie_port,
                                 .broker_port = options->broker_port,
                                 .serving = options->serving,

@@ -20,6 +20,7 @@ struct standalone_options {
     const char *advertised_address;                           // "": same as bind_address
     uint16_t http_port, meta_port, bookie_port, broker_port;  // 0: a free port
     unsigned bookies;                                         // at least 1
+    bool salvages;  // `serving` is called when the bookies have started; no broker is
     // From broker.conf; cluster and metadata are set by standalone.c.
     struct broker_config *broker;
     const struct bookie_values *bookie;  // from bookkeeper.conf; borrowed like `broker`
@@ -60,6 +61,7 @@ struct standalone {
     void (*closed)(struct standalone *node);
     const char *data_dir, *bind_address, *advertised_address;  // borrowed from the options
     uint16_t bookie_port, broker_port;
+    bool salvages;
     uint64_t opened_ns;
     char http_url[STANDALONE_ADDRESS_SIZE];  // URL for clients on this computer
     // host:port for clients on this computer; the next two likewise.

@@ -54,6 +54,8 @@ static rt_err config_fill(struct standalone_bookie *bookie,
     text_set(&values->listening_interface, options->bind_address);
     values->allow_loopback = true;
     bookie->config.may_move = true;
+    bookie->config.refuses_loss = options->is_alone;
+    bookie->config.salvages = options->salvages;
     values->zk_timeout_ms = SESSION_MS;
     text_set(&values->metadata_uri, "");
     text_set(&values->zk_root, "/ledgers");
@@ -92,6 +94,11 @@ static void node_failed(struct bookie_node *node, rt_err err, const char *what) 
     bookie->failed(bookie, err, what);
 }
 
+static void node_lost(struct bookie_node *node, const char *what) {
+    rt_container_of(bookie_node_owner(node), struct standalone_bookie, owner)->lost_ranges++;
+    printf("%s\n", what);
+}
+
 static void node_open(struct standalone_bookie *bookie) {
     rt_loop_may_block(bookie->loop);  // opens the index, which blocks; there are no clients yet
     struct rt_why why = {{0}};
@@ -110,6 +117,7 @@ static void node_open(struct standalone_bookie *bookie) {
                                                 .host = bookie->config.values.advertised_address,
                                                 .failed = node_failed,
                                                 .serving = node_serving,
+                                                .lost = bookie->config.salvages ? node_lost : NULL,
                                                 .owner = &bookie->owner};
     ledger_repairer_init(&bookie->repairer, bookie->loop, &repairer);
     rt_err err = bookie_node_open_now(bookie->machine, &options, &bookie->node, &why);

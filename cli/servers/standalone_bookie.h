@@ -20,6 +20,7 @@ struct standalone_bookie {
     struct bookie_node *node;
     struct ledger_repairer repairer;
     struct rt_http_owner owner;
+    uint64_t lost_ranges;  // that the start has printed
     struct rt_buf labels;  // labels of its metrics
     struct rt_task client_closed, node_closed;
     struct rt_task *closed;
@@ -31,7 +32,8 @@ struct standalone_bookie_options {
     const char *data_dir, *bind_address, *host;  // host: address that clients use
     const struct bookie_values *values;          // keys of bookkeeper.conf; copied
     uint16_t port;
-    unsigned number;   // starts at 1; determines its id and directories
+    unsigned number;  // starts at 1; determines its id and directories
+    bool is_alone, salvages;
     const char *meta;  // address of the metadata service, "host:port"
     const char *version;
     void (*serving)(struct standalone_bookie *bookie);

@@ -119,6 +119,13 @@ static const struct rt_option options[] = {
      OPTION_AT(nng_sub_url),
      .fallback = "",
      .help = "Serve nng's SUB sockets at this URL."},
+    {.name = "salvage",
+     .type = RT_OPTION_BOOL,
+     OPTION_AT(salvages),
+     .fallback = "false",
+     .help =
+         "Instead of serving: verify all stored messages, keep those that are intact, print the "
+         "topics and entries that are lost, and exit."},
     {.name = "config",
      .type = RT_OPTION_TEXT,
      OPTION_AT(file),

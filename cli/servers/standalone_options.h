@@ -12,6 +12,7 @@ struct standalone_config {
     int64_t bookies;
     bool serves_websockets;  // replaces the value in broker_config, whose default is false
     bool serves_all_protocols;
+    bool salvages;
     // These replace the keys of broker.conf unless they are empty.
     char *nng_url, *nng_push_url, *nng_sub_url;
     int64_t kafka_port;                       // replaces kafkaListeners unless it is -1

@@ -84,7 +84,7 @@ static void start_run(struct rt_task *task) {
                                              .sync = true,
                                              .events = &bench->events};
     struct rt_why why;
-    bench->events = (struct bookie_journal_events){on_failed, on_drained, NULL};
+    bench->events = (struct bookie_journal_events){.failed = on_failed, .drained = on_drained};
     rt_err err = bookie_journal_open_now(bench->machine, bench->loop, &options,
                                          (struct bookie_mark){0, 0}, &bench->journal, &why);
     if (err) die(why.text);

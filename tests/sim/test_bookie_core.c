@@ -256,8 +256,10 @@ static rt_err store_open(struct rt_why *why) {
                                                  .compress = true,
                                                  .flush_ms = 20,
                                                  .events = &world.store_events};
-    world.store_events =
-        (struct bookie_store_events){journal_end, flushed, store_drained, store_failed, NULL, NULL};
+    world.store_events = (struct bookie_store_events){.journal_end = journal_end,
+                                                      .flushed = flushed,
+                                                      .drained = store_drained,
+                                                      .failed = store_failed};
     return bookie_store_open_now(world.machine, world.loop, &options, &world.store, why);
 }
 
@@ -273,7 +275,8 @@ static rt_err journal_open(unsigned index, struct rt_why *why) {
                                                    .planted_no_sync = world.plants_no_sync,
                                                    .events = &world.journal_events};
     snprintf(directory, sizeof(directory), "journal-%u", index);
-    world.journal_events = (struct bookie_journal_events){journal_failed, journal_drained, NULL};
+    world.journal_events =
+        (struct bookie_journal_events){.failed = journal_failed, .drained = journal_drained};
     return bookie_journal_open_now(world.machine, world.loop, &options,
                                    bookie_store_mark(world.store, index), &world.journals[index],
                                    why);

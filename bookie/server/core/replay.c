@@ -52,8 +52,8 @@ static rt_err record_apply(struct bookie_core *core, struct bookie_ledger *ledge
     rt_panic("record kind %d is not of the list above", (int)record->kind);
 }
 
-rt_err bookie_core_replay_now(struct bookie_core *core, unsigned journal, struct rt_bytes bytes,
-                              struct rt_why *why) {
+static rt_err replay_now(struct bookie_core *core, unsigned journal, struct rt_bytes bytes,
+                         bool creates, struct rt_why *why) {
     struct bookie_record record;
     struct bookie_ledger *ledger;
     rt_err err = bookie_record_read(bytes, &record);
@@ -62,7 +62,18 @@ rt_err bookie_core_replay_now(struct bookie_core *core, unsigned journal, struct
                           bytes.size);
     err = bookie_ledger_acquire_now(core->options.store, record.ledger, &ledger, why);
     if (err) return rt_why_prefix(why, err, "ledger %lld", (long long)record.ledger);
+    if (creates && !ledger->exists) key_replay(core, ledger, (struct rt_bytes){0});
     err = record_apply(core, ledger, &record, why);
     bookie_ledger_release(core->options.store, ledger);
     return err;
+}
+
+rt_err bookie_core_replay_now(struct bookie_core *core, unsigned journal, struct rt_bytes record,
+                              struct rt_why *why) {
+    return replay_now(core, journal, record, false, why);
+}
+
+rt_err bookie_core_salvage_now(struct bookie_core *core, unsigned journal, struct rt_bytes record,
+                               struct rt_why *why) {
+    return replay_now(core, journal, record, true, why);
 }

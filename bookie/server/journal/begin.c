@@ -201,6 +201,44 @@ static rt_err parents_sync_now(struct bookie_journal *journal, struct rt_why *wh
                       rt_err_text(err));
 }
 
+// BEGINNING ANEW
+
+static rt_err segment_abandon_now(const struct bookie_journal *journal, const char *name,
+                                  struct rt_why *why) {
+    struct rt_buf kept = {0};
+    char *path = bookie_journal_path(journal, name);
+    rt_buf_print(&kept, "%s.damaged%c", path, 0);
+    rt_err err = rt_path_rename_now(journal->machine, path, (const char *)kept.data);
+    if (err) rt_why_set(why, err, "cannot rename %s: %s", path, rt_err_text(err));
+    rt_buf_fini(&kept);
+    rt_free(path);
+    return err;
+}
+
+static void number_skip(struct bookie_journal *journal, uint64_t number) {
+    if (number > journal->number_last) journal->number_last = number;
+}
+
+rt_err bookie_journal_abandon_now(struct bookie_journal *journal, struct rt_why *why) {
+    struct rt_dir_listing listing;
+    rt_err err = rt_dir_list_now(journal->machine, journal->directory, &listing, why);
+    if (err) return err;
+    for (size_t i = 0; i < listing.count && !err; i++) {
+        uint64_t number = 0;
+        const char *name = listing.entries[i].name;
+        if (bookie_journal_name_parse(name, &number) != JOURNAL_NAME_SEGMENT) continue;
+        number_skip(journal, number);
+        err = segment_abandon_now(journal, name, why);
+    }
+    rt_dir_listing_fini(&listing);
+    number_skip(journal, journal->from.segment);
+    number_skip(journal, journal->watermark.segment);
+    journal->from = journal->reached = journal->watermark = (struct bookie_mark){0};
+    return err;
+}
+
+// RECOVERY
+
 rt_err bookie_journal_recover_now(struct bookie_journal *journal, struct rt_why *why) {
     struct journal_recovery recovery = {.journal = journal};
     rt_err err = bookie_journal_scan_now(&recovery, why);

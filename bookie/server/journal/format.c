@@ -150,6 +150,19 @@ rt_err bookie_journal_batch_decode(struct rt_bytes bytes, uint32_t seed, struct 
     return rt_reader_failed(&r) ? RT_ECORRUPT : RT_OK;
 }
 
+// Runs CRC32C backwards, from the checksum to its initial value.
+uint32_t bookie_journal_seed_of_batch(const uint8_t *header) {
+    const uint32_t polynomial = 0x82f63b78;
+    struct rt_reader r = rt_reader_over(RT_BYTES(header + 4, CHECKSUM_SIZE));
+    uint32_t state = ~rt_read_be32(&r);
+    for (size_t i = JOURNAL_BATCH_HEADER_SIZE; i-- > 8;) {
+        for (unsigned bit = 0; bit < 8; bit++)
+            state = state >> 31 ? (state ^ polynomial) << 1 | 1 : state << 1;
+        state ^= header[i];
+    }
+    return ~state;
+}
+
 rt_err bookie_journal_batch_check(struct rt_bytes batch,
                                   const struct journal_batch_header *header) {
     if (batch.size != header->size) return RT_ECORRUPT;

@@ -9,6 +9,7 @@
 //           .journal   a segment
 //           .spare     a released file, for a later use
 //           .new       a segment that is being created
+//           .journal.damaged   a segment of a damaged journal, kept for an analysis
 //
 // A file is written under the name ".new" until its header page is durable, and renamed then. So a
 // segment whose header does not verify is damaged. The batches follow the header page. Each begins
@@ -102,6 +103,9 @@ void bookie_journal_batch_encode(const struct journal_batch_header *header, uint
 RT_CHECK
 rt_err bookie_journal_batch_decode(struct rt_bytes bytes, uint32_t seed, struct bookie_mark at,
                                    struct journal_batch_header *header);
+// Returns the seed with which the header of a batch would verify. It replaces a damaged segment
+// header. `header` has JOURNAL_BATCH_HEADER_SIZE bytes.
+uint32_t bookie_journal_seed_of_batch(const uint8_t *header);
 // Checks the checksum and record sizes of a whole batch whose header was decoded.
 RT_CHECK
 rt_err bookie_journal_batch_check(struct rt_bytes batch, const struct journal_batch_header *header);

@@ -41,6 +41,7 @@ static struct bookie_journal *journal_new(struct rt_machine *machine, struct rt_
     journal->group_wait.interval_ns = options->sync ? options->group_wait_ns : 0;
     journal->planted_no_sync = options->planted_no_sync;
     journal->events = options->events;
+    journal->watermark = options->watermark;
     limits_set(journal, options);
     bookie_journal_areas_init(&journal->areas, loop, JOURNAL_AREA_BATCHES * journal->batch_bytes,
                               options->shared_bytes_max);
@@ -87,9 +88,10 @@ static void journal_free(struct bookie_journal *journal) {
     rt_free(journal);
 }
 
-static rt_err open_now(struct bookie_journal *journal, struct rt_why *why) {
+static rt_err open_now(struct bookie_journal *journal, bool begins_anew, struct rt_why *why) {
     rt_err err = rt_dir_create_now(journal->machine, journal->directory, why);
     if (!err) err = rt_dir_lock_now(journal->machine, journal->directory, &journal->lock, why);
+    if (!err && begins_anew) err = bookie_journal_abandon_now(journal, why);
     if (!err) err = bookie_journal_recover_now(journal, why);
     return err;
 }
@@ -101,7 +103,7 @@ rt_err bookie_journal_open_now(struct rt_machine *machine, struct rt_loop *loop,
     struct bookie_journal *journal = journal_new(machine, loop, options);
     if (from.segment && from.offset < JOURNAL_PAGE) from.offset = JOURNAL_PAGE;
     journal->from = journal->reached = journal->released = from;
-    rt_err err = open_now(journal, why);
+    rt_err err = open_now(journal, options->begins_anew, why);
     if (err) {
         files_close_now(journal);
         journal_free(journal);

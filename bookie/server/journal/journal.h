@@ -13,9 +13,9 @@
 //
 // SEGMENTS are preallocated files, which are used again once they are released. A batch is the unit
 // of verification. Only one batch is written at a time, so a crash can tear only the last one. If a
-// batch does not verify and no later batch follows it, the journal ends there. If a later one
-// follows, the journal is damaged: opening it fails with the file and the offset, and changes
-// nothing.
+// batch does not verify, the journal ends there, unless a later batch or the owner's watermark says
+// that it was durable. Then the journal is damaged: opening it fails with the file and the offset,
+// and changes nothing. The owner can save its intact batches (view.h) and begin anew.
 //
 // The format is described in journal/format.h. Loop: the one on which it was opened.
 #ifndef GEMINGA_BOOKIE_SERVER_JOURNAL_JOURNAL_H
@@ -44,18 +44,24 @@ struct bookie_journal_events {
     // segment, and with false when they no longer do. They are written once there is space, or once
     // segments are released. May be NULL.
     void (*starved)(struct bookie_journal_events *events, bool is_starved);
+    // All records before `end` are durable. May be NULL.
+    void (*synced)(struct bookie_journal_events *events, struct bookie_mark end);
 };
 
 struct bookie_journal_options {
-    const char *directory;    // created if missing
-    uint64_t owner;           // of this bookie and journal; other segments are refused
-    size_t segment_bytes;     // [64 MiB]
-    size_t queue_bytes_max;   // [64 MiB] records that are not durable yet; above it RT_EBUSY
-    size_t shared_bytes_max;  // memory that references to records may keep; 0: none
-    unsigned spare_max;       // released segments kept for reuse while they are not needed
-    uint64_t group_wait_ns;   // the longest wait of a small batch for more records; 0: none
-    bool sync;                // journalSyncData; false: acknowledged once written
-    bool planted_no_sync;     // tests only: acknowledges before the sync
+    const char *directory;         // created if missing
+    uint64_t owner;                // of this bookie and journal; other segments are refused
+    size_t segment_bytes;          // [64 MiB]
+    size_t queue_bytes_max;        // [64 MiB] records that are not durable yet; above it RT_EBUSY
+    size_t shared_bytes_max;       // memory that references to records may keep; 0: none
+    unsigned spare_max;            // released segments kept for reuse while they are not needed
+    uint64_t group_wait_ns;        // the longest wait of a small batch for more records; 0: none
+    bool sync;                     // journalSyncData; false: acknowledged once written
+    bool planted_no_sync;          // tests only: acknowledges before the sync
+    struct bookie_mark watermark;  // an end that `synced` has reported in an earlier run, or {0, 0}
+    // Renames all segments to NAME.damaged, and begins an empty journal whose marks are above
+    // `from` and the watermark.
+    bool begins_anew;
     struct bookie_journal_events *events;
 };
 

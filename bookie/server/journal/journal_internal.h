@@ -102,8 +102,9 @@ struct bookie_journal {
     uint64_t number_last;   // the highest number that any segment had
     size_t segment_count;
 
-    struct bookie_mark from;     // start of the replay
-    struct bookie_mark reached;  // end of the replay so far
+    struct bookie_mark watermark;  // the journal reaches at least this far
+    struct bookie_mark from;       // start of the replay
+    struct bookie_mark reached;    // end of the replay so far
     bool is_replayed;
     struct bookie_mark released;
     struct bookie_mark written;  // end of the last written batch
@@ -201,5 +202,8 @@ bool bookie_journal_is_waiting(const struct bookie_journal *journal);
 // begin.c
 RT_CHECK
 rt_err bookie_journal_recover_now(struct bookie_journal *journal, struct rt_why *why);
+// Before the recovery: gives up all segments, for `begins_anew`.
+RT_CHECK
+rt_err bookie_journal_abandon_now(struct bookie_journal *journal, struct rt_why *why);
 
 #endif

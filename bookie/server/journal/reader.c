@@ -25,6 +25,22 @@ static void window_reserve(struct journal_reader *reader, size_t size) {
     reader->size = 0;
 }
 
+static void window_fill_by_pages_now(struct journal_reader *reader) {
+    enum { ATTEMPTS = 3 };
+    size_t got = JOURNAL_PAGE;
+    for (reader->size = 0; got == JOURNAL_PAGE && reader->size < reader->capacity;
+         reader->size += got) {
+        uint8_t *page = reader->window + reader->size;
+        rt_err err = RT_EIO;
+        for (unsigned i = 0; err && i < ATTEMPTS; i++)
+            err = rt_file_read_now(reader->file, reader->base + reader->size, page, JOURNAL_PAGE,
+                                   &got);
+        if (!err) continue;
+        memset(page, 0, JOURNAL_PAGE);
+        got = JOURNAL_PAGE;
+    }
+}
+
 // Reads `size` bytes at `offset` into the window. RT_ENOTFOUND: the file ends before.
 static rt_err window_fill_now(struct journal_reader *reader, uint64_t offset, size_t size) {
     bool is_there = reader->size >= size && offset >= reader->base &&
@@ -35,7 +51,8 @@ static rt_err window_fill_now(struct journal_reader *reader, uint64_t offset, si
     reader->size = 0;
     rt_err err =
         rt_file_read_now(reader->file, offset, reader->window, reader->capacity, &reader->size);
-    if (err) return err;
+    if (err && !reader->skips_unreadable) return err;
+    if (err) window_fill_by_pages_now(reader);
     return reader->size >= size ? RT_OK : RT_ENOTFOUND;
 }
 

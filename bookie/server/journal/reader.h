@@ -9,7 +9,8 @@ struct journal_reader {
     struct rt_file *file;
     uint8_t *window;  // aligned
     size_t capacity, size;
-    uint64_t base;  // file offset of the window
+    uint64_t base;          // file offset of the window
+    bool skips_unreadable;  // a page that cannot be read counts as zeroes
     struct journal_batch_header batch;
     uint8_t *bytes;  // the batch, in the window: valid until the next call
 };

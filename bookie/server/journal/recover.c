@@ -233,8 +233,20 @@ static rt_err damaged(const struct journal_recovery *recovery, const struct jour
         recovery->claimant ? recovery->claimant->path : "the index of the ledgers");
 }
 
+// Only the order of the marks counts: a start moves the last batches to a new segment.
+static rt_err watermark_check(const struct journal_recovery *recovery, struct rt_why *why) {
+    struct bookie_mark mark = recovery->journal->watermark;
+    if (bookie_mark_compare(mark, recovery->end) <= 0) return RT_OK;
+    return rt_why_set(
+        why, RT_ECORRUPT,
+        "the journal ends at byte %llu of segment %llx, but it was durable up to byte "
+        "%llu of segment %llx: acknowledged records are damaged or missing",
+        (unsigned long long)recovery->end.offset, (unsigned long long)recovery->end.segment,
+        (unsigned long long)mark.offset, (unsigned long long)mark.segment);
+}
+
 rt_err bookie_journal_judge_now(struct journal_recovery *recovery, struct rt_why *why) {
-    if (!first_linked(recovery)) return RT_OK;
+    if (!first_linked(recovery)) return watermark_check(recovery, why);
     struct journal_found *last = NULL;
     claim(recovery, recovery->journal->from, NULL);
     rt_err err = ends_find(recovery, &last, why);
@@ -247,5 +259,5 @@ rt_err bookie_journal_judge_now(struct journal_recovery *recovery, struct rt_why
     if (bookie_mark_compare(recovery->claimed, recovery->certain) > 0)
         recovery->certain = recovery->claimed;
     unlink_rest(recovery, last);
-    return RT_OK;
+    return watermark_check(recovery, why);
 }

@@ -1,5 +1,5 @@
 // Reads the journal of a bookie that is not running, without changing it. Blocks; for command-line
-// tools.
+// tools, and for the start with a damaged journal.
 #ifndef GEMINGA_BOOKIE_SERVER_JOURNAL_VIEW_H
 #define GEMINGA_BOOKIE_SERVER_JOURNAL_VIEW_H
 
@@ -25,10 +25,17 @@ struct bookie_journal_view {
 RT_CHECK
 rt_err bookie_journal_view_now(struct rt_machine *machine, const char *directory,
                                struct bookie_journal_view *view, struct rt_why *why);
+// The same for a damaged journal: lists the records from `from` on of every batch that verifies,
+// also behind damage, behind pages that cannot be read, and in a segment with a damaged header.
+RT_CHECK
+rt_err bookie_journal_salvage_now(struct rt_machine *machine, const char *directory,
+                                  struct bookie_mark from, struct bookie_journal_view *view,
+                                  struct rt_why *why);
 // Checks whether the bookie could start with a replay from `from`, by the same rules.
 RT_CHECK
 rt_err bookie_journal_check_now(struct rt_machine *machine, const char *directory,
-                                struct bookie_mark from, struct rt_why *why);
+                                struct bookie_mark from, struct bookie_mark watermark,
+                                struct rt_why *why);
 // Returns where a replay of the whole journal begins, to rebuild a lost index. {0, 0} if there is
 // no journal.
 RT_CHECK

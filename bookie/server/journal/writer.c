@@ -471,6 +471,9 @@ static void op_ended(struct rt_file_op *op, rt_err err) {
     } else {
         all_durable(journal);
     }
+    // The empty batch of a journal that is closed holds nothing that could be lost.
+    if (!journal->unsynced_bytes && (!batch || batch->count) && journal->events->synced)
+        journal->events->synced(journal->events, journal->durable);
     go_on(journal);
     if (batch) batch_end(journal, batch, RT_OK);
     maybe_drained(journal);

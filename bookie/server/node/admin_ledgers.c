@@ -7,8 +7,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "bookie/server/integrity/ledger_tree.h"
 #include "bookie/server/node/admin.h"
-#include "bookie/server/node/ledger_tree.h"
 
 enum { PAGE_LEDGERS = 100, CHUNK_BYTES = 32 << 10 };
 

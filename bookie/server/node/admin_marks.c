@@ -5,8 +5,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "bookie/server/integrity/ledger_tree.h"
 #include "bookie/server/node/admin.h"
-#include "bookie/server/node/ledger_tree.h"
 #include "proto/bookkeeper/underreplication.h"
 
 #define MARKS_PATH "/underreplication/ledgers"

@@ -89,6 +89,7 @@ void bookie_shard_upkeep_open(struct bookie_shard *shard) {
         .scrub_bytes_per_s = values->scrub_bytes_per_s,
         .scrub_interval_s = values->scrub_interval_s,
         .repairer = shard->options.repairs ? &shard->repairer.base : NULL,
+        .damage = shard->options.damage,
         .events = &shard->upkeep_events};
     shard->upkeep = bookie_upkeep_new(shard->loop, &options);
 }

@@ -71,6 +71,9 @@ struct bookie_config {
     const char *authorized_roles;    // with commas; NULL: every client is authorized
     struct meta_security *security;  // of sessions with the metadata service
     bool may_move;  // for standalone: the directories may have moved, together with the metadata
+    // For standalone, too (salvage.h): do not start if damage has cost entries; verify everything,
+    // and start in spite of any loss.
+    bool refuses_loss, salvages;
     // In thousandths of a disk's capacity, or of a file's size.
     unsigned disk_full, disk_warn, disk_low, minor_live, major_live;
 };

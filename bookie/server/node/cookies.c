@@ -6,7 +6,9 @@
 
 #include "bookie/server/node/cookie_paths.h"
 #include "bookie/server/node/shard_config.h"
+#include "runtime/digest/crc32c.h"
 #include "runtime/file.h"
+#include "runtime/log.h"
 
 enum { PATH_SIZE = 1024, COOKIE_MAX = 64 * 1024 };
 
@@ -36,12 +38,12 @@ static rt_err file_load_now(struct rt_machine *machine, const char *path, struct
 }
 
 // Writes a new file and renames it, so that a crash leaves either the old or the new cookie.
-static rt_err file_store_now(struct rt_machine *machine, const char *directory,
+static rt_err file_store_now(struct rt_machine *machine, const char *directory, const char *suffix,
                              struct rt_bytes text, struct rt_why *why) {
     char path[PATH_SIZE], fresh[PATH_SIZE], current[PATH_SIZE];
     struct rt_file *file = NULL;
     snprintf(current, sizeof(current), "%.900s/current", directory);
-    version_path(path, directory, "");
+    version_path(path, directory, suffix);
     version_path(fresh, directory, ".new");
     rt_err err = rt_dir_create_now(machine, current, why);
     if (!err)
@@ -75,11 +77,46 @@ static rt_err names_sync_now(struct rt_machine *machine, const char *directory,
                : RT_OK;
 }
 
+// THE COPY OF A COOKIE
+
+static void copy_load_now(struct rt_machine *machine, struct rt_arena *arena,
+                          struct bookie_cookie_dir *dir) {
+    char path[PATH_SIZE];
+    struct rt_bytes content = {0};
+    version_path(path, dir->path, ".copy");
+    if (file_load_now(machine, path, arena, &content, NULL)) return;
+    struct rt_reader r = rt_reader_over(content);
+    uint32_t crc = rt_read_be32(&r);
+    struct rt_bytes text = rt_read_rest(&r);
+    if (!rt_reader_failed(&r) && crc == rt_crc32c(0, text)) dir->copy = text;
+}
+
+// An error is harmless: the next start tries again.
+static void copy_store_now(struct rt_machine *machine, struct bookie_cookie_dir *dir) {
+    struct rt_buf content = {0};
+    struct rt_writer w = rt_writer_into(&content);
+    rt_write_be32(&w, rt_crc32c(0, dir->text));
+    rt_write_bytes(&w, dir->text);
+    if (!file_store_now(machine, dir->path, ".copy", rt_buf_bytes(&content), NULL))
+        dir->copy = dir->text;
+    rt_buf_fini(&content);
+}
+
+static bool is_damaged_form(struct rt_bytes text, struct rt_bytes copy) {
+    unsigned bits = 0;
+    if (text.size > copy.size) return false;
+    for (size_t i = 0; i < text.size; i++) {
+        if (text.data[i] == 0) return true;
+        bits += (unsigned)__builtin_popcount(text.data[i] ^ copy.data[i]);
+    }
+    return bits == (text.size == copy.size ? 1 : 0);
+}
+
 // READING THE DIRECTORIES
 
 static bool is_housekeeping(const char *name) {
-    static const char *const names[] = {"LOCK",        "lost+found", "VERSION",
-                                        "VERSION.new", "RESERVE",    "RESERVE.new"};
+    static const char *const names[] = {"LOCK",         "lost+found", "VERSION",    "VERSION.new",
+                                        "VERSION.copy", "RESERVE",    "RESERVE.new"};
     for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
         if (strcmp(name, names[i]) == 0) return true;
     }
@@ -123,8 +160,19 @@ static rt_err version_read_now(struct rt_machine *machine, struct bookie_cookies
     char path[PATH_SIZE];
     version_path(path, dir->path, "");
     rt_err err = rt_path_exists_now(machine, path, &dir->has_cookie);
-    if (err || !dir->has_cookie) return err;
-    err = file_load_now(machine, path, &cookies->arena, text, why);
+    if (err) return err;
+    if (dir->has_cookie) err = file_load_now(machine, path, &cookies->arena, &dir->text, why);
+    copy_load_now(machine, &cookies->arena, dir);
+    dir->is_damaged =
+        dir->copy.size && (err ? err == RT_EIO : is_damaged_form(dir->text, dir->copy));
+    if (dir->is_damaged) {
+        rt_log_warn("bookie", "a cookie is damaged or missing, VERSION.copy is used path=%s", path);
+        dir->has_cookie = true;
+        dir->text = dir->copy;
+        err = RT_OK;
+    }
+    if (!dir->has_cookie) return RT_OK;
+    *text = dir->text;
     if (!err) err = rule_adopt(cookies, dir, text, why);
     return err ? rt_why_prefix(why, err, "%s", path) : RT_OK;
 }
@@ -466,13 +514,14 @@ rt_err bookie_cookies_judge(struct bookie_cookies *cookies, const struct proto_c
 
 // WRITING COOKIES
 
-static rt_err dir_store_now(struct rt_machine *machine, const struct bookie_cookies *cookies,
+static rt_err dir_store_now(struct rt_machine *machine, struct bookie_cookies *cookies,
                             struct bookie_cookie_dir *dir, const struct proto_cookie *cookie,
                             struct rt_why *why) {
     struct rt_buf text = {0};
     bookie_shard_rule_encode(&cookies->rule, &text);
     proto_cookie_encode(cookie, &text);
-    rt_err err = file_store_now(machine, dir->path, rt_buf_bytes(&text), why);
+    rt_err err = file_store_now(machine, dir->path, "", rt_buf_bytes(&text), why);
+    if (!err) dir->text = rt_arena_copy(&cookies->arena, rt_buf_bytes(&text));
     rt_buf_fini(&text);
     if (err) return err;
     // The cookies are compared again if the reply of the metadata service is lost.
@@ -487,12 +536,13 @@ rt_err bookie_cookies_store_rule_now(struct rt_machine *machine, struct bookie_c
                                      struct rt_why *why) {
     unsigned count = bookie_shard_count(&cookies->rule);
     rt_err err = RT_OK;
-    for (unsigned i = 0; i < cookies->count && count > 1 && !err; i++) {
+    for (unsigned i = 0; i < cookies->count && !err; i++) {
         struct bookie_cookie_dir *dir = &cookies->dirs[i];
         assert(dir->has_cookie);
-        if (dir->shard_count != count)
+        if (dir->shard_count != count || dir->is_damaged)
             err = dir_store_now(machine, cookies, dir, &dir->cookie, why);
-        if (!err) err = names_sync_now(machine, dir->path, why);
+        if (!err && count > 1) err = names_sync_now(machine, dir->path, why);
+        if (!err && !rt_bytes_equal(dir->text, dir->copy)) copy_store_now(machine, dir);
     }
     return err;
 }

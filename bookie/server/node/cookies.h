@@ -6,6 +6,10 @@
 // A bookie with several shards has their rule in a line before the cookie in each file, but not in
 // the metadata. Releases that know no shards cannot read such a file, and do not start.
 //
+// BookKeeper's cookie has no checksum, and one flipped bit can make it that of another bookie. So
+// VERSION.copy has a CRC32C in 4 bytes, followed by the same text. It replaces a VERSION that is
+// missing, cut, zeroed or one bit off. Any other difference is a change, which the copy follows.
+//
 // Functions whose names end with _now block. The others do no I/O.
 #ifndef GEMINGA_BOOKIE_SERVER_NODE_COOKIES_H
 #define GEMINGA_BOOKIE_SERVER_NODE_COOKIES_H
@@ -17,8 +21,10 @@
 // A directory and the cookie found in it.
 struct bookie_cookie_dir {
     const char *path;
-    bool has_cookie, is_empty;  // is_empty: only the cookie, a lock and a reserve file
-    unsigned shard_count;       // of the rule in its file
+    bool has_cookie, is_empty;   // is_empty: only the cookie, a lock and a reserve file
+    bool is_damaged;             // VERSION is, and its copy was read
+    struct rt_bytes text, copy;  // of the two files; `copy` is empty unless it verifies
+    unsigned shard_count;        // of the rule in its file
     struct proto_cookie cookie;
 };
 
@@ -78,7 +84,8 @@ rt_err bookie_cookies_judge(struct bookie_cookies *cookies, const struct proto_c
 RT_CHECK
 rt_err bookie_cookies_stamp_now(struct rt_machine *machine, struct bookie_cookies *cookies,
                                 const struct bookie_cookie_verdict *verdict, struct rt_why *why);
-// Writes `rule` into the directories that have another one. All have their cookie by then.
+// Writes `rule` into the directories that have another one, repairs damaged cookies, and updates
+// their copies. All have their cookie by then.
 RT_CHECK
 rt_err bookie_cookies_store_rule_now(struct rt_machine *machine, struct bookie_cookies *cookies,
                                      struct rt_why *why);

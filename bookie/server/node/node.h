@@ -6,8 +6,9 @@
 // 2. In each shard: open store and journals, replay the journals, and flush the replayed entries.
 // 3. Open the port, then register the bookie.
 //
-// If acknowledged entries may be lost, because the bookie crashed without journaling its adds or
-// has new disks, it checks before step 3 which ledgers are affected (loss_check.h).
+// If acknowledged entries may be lost, because the bookie crashed without journaling its adds, has
+// new disks or has found damage (salvage.h), it checks before step 3 which ledgers are affected
+// (integrity/loss_check.h).
 //
 // STOP: unregister, refuse new requests, answer those in progress, flush, close.
 //
@@ -35,7 +36,10 @@ struct bookie_node_options {
     // once, on the loop.
     void (*failed)(struct bookie_node *node, rt_err err, const char *what);
     void (*serving)(struct bookie_node *node);  // called after the first registration; may be NULL
-    struct rt_http_owner *owner;                // returned by bookie_node_owner(), for callbacks
+    // The start has found that entries without another replica are lost. `what` names them and
+    // their topic. May be NULL.
+    void (*lost)(struct bookie_node *node, const char *what);
+    struct rt_http_owner *owner;  // returned by bookie_node_owner(), for callbacks
 };
 
 // Faults that tests inject to prove that they would detect such bugs.

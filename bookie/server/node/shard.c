@@ -6,7 +6,7 @@
 
 // NOTICES TO THE BOOKIE
 
-enum notice_kind { NOTICE_READY, NOTICE_STARVED, NOTICE_FAILED, NOTICE_CLOSED };
+enum notice_kind { NOTICE_READY, NOTICE_STARVED, NOTICE_FAILED, NOTICE_LOST, NOTICE_CLOSED };
 
 struct notice {
     struct rt_task task;
@@ -25,6 +25,7 @@ static void notice_arrived(struct rt_task *task) {
     case NOTICE_READY: events->ready(events, notice->last_ledger); break;
     case NOTICE_STARVED: events->starved(events, notice->is_starved); break;
     case NOTICE_FAILED: events->failed(events, notice->err, notice->what); break;
+    case NOTICE_LOST: events->lost(events, notice->what); break;
     case NOTICE_CLOSED: events->closed(events); break;
     }
     rt_free(notice->what);
@@ -56,6 +57,10 @@ void bookie_shard_fail(struct bookie_shard *shard, rt_err err, const char *what)
     if (shard->has_failed) return;
     shard->has_failed = true;
     notice_send(shard, (struct notice){.kind = NOTICE_FAILED, .err = err, .what = rt_strdup(what)});
+}
+
+void bookie_shard_report_lost(struct bookie_shard *shard, const char *what) {
+    notice_send(shard, (struct notice){.kind = NOTICE_LOST, .what = rt_strdup(what)});
 }
 
 // OPENING
@@ -106,6 +111,13 @@ static bool journal_close(struct bookie_shard *shard) {
     return false;
 }
 
+static bool watermark_close(struct bookie_shard *shard, struct bookie_watermark_writer **place) {
+    struct bookie_watermark_writer *writer = *place;
+    *place = NULL;
+    if (writer) bookie_watermark_close(writer, &shard->close);
+    return writer;
+}
+
 // The journals are closed last, because the store's final flush needs their marks.
 static void close_run(struct rt_task *task) {
     struct bookie_shard *shard = rt_container_of(task, struct bookie_shard, close);
@@ -120,7 +132,8 @@ static void close_run(struct rt_task *task) {
     } else if (store) {
         shard->store = NULL;
         bookie_store_close(store, task);
-    } else if (!journal_close(shard)) {
+    } else if (!journal_close(shard) && !watermark_close(shard, &shard->store_watermark) &&
+               !watermark_close(shard, &shard->journal_watermark)) {
         bookie_upkeep_free(shard->upkeep);
         shard->upkeep = NULL;
         notice_send(shard, (struct notice){.kind = NOTICE_CLOSED});

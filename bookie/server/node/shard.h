@@ -10,7 +10,8 @@
 #ifndef GEMINGA_BOOKIE_SERVER_NODE_SHARD_H
 #define GEMINGA_BOOKIE_SERVER_NODE_SHARD_H
 
-#include "bookie/server/node/loss_check.h"
+#include "bookie/server/integrity/loss_check.h"
+#include "bookie/server/integrity/watermark.h"
 #include "bookie/server/node/node.h"
 #include "bookie/server/node/shard_repair.h"
 #include "bookie/server/protocol/server.h"
@@ -28,7 +29,8 @@ struct bookie_shard_events {
     // Its store or a journal waits for disk space, or no longer does.
     void (*starved)(struct bookie_shard_events *events, bool is_starved);
     void (*failed)(struct bookie_shard_events *events, rt_err err, const char *what);
-    void (*closed)(struct bookie_shard_events *events);  // the last event
+    void (*lost)(struct bookie_shard_events *events, const char *what);  // as in node.h
+    void (*closed)(struct bookie_shard_events *events);                  // the last event
     // Returns the session of the bookie, or NULL. Only shards on the bookie's loop call it.
     struct meta_client *(*metadata)(struct bookie_shard_events *events);
 };
@@ -61,7 +63,12 @@ struct bookie_shard {
     struct bookie_store *store;
     struct bookie_store_events store_events;
     struct bookie_journal *journals[BOOKIE_JOURNALS_MAX];
-    struct bookie_journal_events journal_events;
+    struct bookie_shard_journal {
+        struct bookie_journal_events events;
+        struct bookie_shard *shard;
+    } journal_events[BOOKIE_JOURNALS_MAX];
+    struct bookie_watermarks watermarks;  // those of the journals are kept up to date
+    struct bookie_watermark_writer *journal_watermark, *store_watermark;
     unsigned journal_count;
     bool is_replaying;
     struct bookie_mark replay_marks[BOOKIE_JOURNALS_MAX];  // end of the replayed records
@@ -101,6 +108,7 @@ void bookie_shard_free(struct bookie_shard *shard);  // on the bookie's loop, af
 void bookie_shard_report_ready(struct bookie_shard *shard, int64_t last_ledger);
 void bookie_shard_report_starved(struct bookie_shard *shard);  // after a change of the two counts
 void bookie_shard_fail(struct bookie_shard *shard, rt_err err, const char *what);
+void bookie_shard_report_lost(struct bookie_shard *shard, const char *what);
 // Continues the closing, if it has begun, after the loss check or the session has ended.
 void bookie_shard_part_ended(struct bookie_shard *shard);
 

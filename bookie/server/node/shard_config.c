@@ -50,6 +50,11 @@ void bookie_shard_config(const struct bookie_config *config, unsigned shard, uns
     }
 }
 
+const char *bookie_shard_journal_path(const struct bookie_config *own, unsigned journal,
+                                      struct rt_arena *arena) {
+    return rt_arena_print(arena, "%s/current", own->journal_dirs[journal]);
+}
+
 unsigned bookie_shard_of_folder(struct rt_bytes name) {
     int64_t shard = 0;
     size_t size = strlen(FOLDER);

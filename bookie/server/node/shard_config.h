@@ -17,5 +17,8 @@ void bookie_shard_config(const struct bookie_config *config, unsigned shard, uns
 unsigned bookie_shard_ledger_dir(const struct bookie_config *config, unsigned shard, unsigned dir);
 // Returns N for the name shard-N, and 0 for any other name.
 unsigned bookie_shard_of_folder(struct rt_bytes name);
+// The folder with the segments of a journal. `own` is the configuration of a shard.
+const char *bookie_shard_journal_path(const struct bookie_config *own, unsigned journal,
+                                      struct rt_arena *arena);
 
 #endif

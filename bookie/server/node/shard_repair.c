@@ -16,6 +16,9 @@ static void result_arrived(struct rt_task *task) {
     relay->request = NULL;
     request->entries = relay->copy.entries;
     request->bytes = relay->copy.bytes;
+    request->lost_first = relay->copy.lost_first;
+    request->lost_last = relay->copy.lost_last;
+    request->is_only_replica = relay->copy.is_only_replica;
     request->done(request, relay->err);
 }
 

@@ -78,6 +78,12 @@ static bool rule_store(struct bookie_node *node) {
     rt_loop_may_block(node->loop);
     rt_err err = bookie_cookies_store_rule_now(node->machine, &node->cookies, &why);
     if (err) bookie_node_fail(node, err, why.text);
+    for (unsigned i = 0; i < node->cookies.count && !err; i++) {
+        if (node->cookies.dirs[i].is_damaged)
+            rt_damage_report(node->damage, RT_DAMAGE_REPAIRED,
+                             "the cookie in %s was restored from its copy",
+                             node->cookies.dirs[i].path);
+    }
     return !err;
 }
 
@@ -117,6 +123,11 @@ static void shard_failed(struct bookie_shard_events *events, rt_err err, const c
     bookie_node_fail(node_of(events), err, what);
 }
 
+static void shard_lost(struct bookie_shard_events *events, const char *what) {
+    struct bookie_node *node = node_of(events);
+    if (node->options.lost) node->options.lost(node, what);
+}
+
 static void shard_closed(struct bookie_shard_events *events) {
     struct bookie_node *node = node_of(events);
     if (++node->shards_closed == node->shard_count) rt_defer(node->loop, &node->part_closed);
@@ -131,6 +142,7 @@ void bookie_node_shards_open(struct bookie_node *node) {
     node->shard_events = (struct bookie_shard_events){.ready = shard_ready,
                                                       .starved = shard_starved,
                                                       .failed = shard_failed,
+                                                      .lost = shard_lost,
                                                       .closed = shard_closed,
                                                       .metadata = shard_metadata};
     node->last_ledger = -1;

@@ -1,15 +1,20 @@
 // Opens the store and the journals of a shard, and replays the journals from the marks of the
 // store.
 #include <inttypes.h>
-#include <stdio.h>
 #include <string.h>
 
+#include "bookie/server/journal/view.h"
+#include "bookie/server/node/salvage.h"
 #include "bookie/server/node/shard.h"
 #include "bookie/server/node/shard_config.h"
 #include "runtime/digest/crc32c.h"
 #include "runtime/log.h"
 
 #define MIB ((size_t)1 << 20)
+
+static const char *journal_path(struct bookie_shard *shard, unsigned index) {
+    return bookie_shard_journal_path(&shard->config, index, &shard->arena);
+}
 
 // EVENTS OF STORE, JOURNALS AND CORE
 
@@ -55,8 +60,35 @@ static void store_damaged(struct bookie_store_events *events, const struct booki
     if (shard->upkeep) bookie_upkeep_on_damage(shard->upkeep, damage);
 }
 
+static void store_advanced(struct bookie_store_events *events,
+                           const struct bookie_store_watermark *watermark) {
+    struct bookie_shard *shard = rt_container_of(events, struct bookie_shard, store_events);
+    if (shard->store_watermark) bookie_watermark_set_store(shard->store_watermark, watermark);
+}
+
+static rt_err store_journal_check(struct bookie_store_events *events, unsigned index,
+                                  struct bookie_mark from, struct rt_why *why) {
+    struct bookie_shard *shard = rt_container_of(events, struct bookie_shard, store_events);
+    const char *path = journal_path(shard, index);
+    rt_err err = rt_dir_create_now(shard->machine, path, why);
+    if (err) return err;
+    err = bookie_journal_check_now(shard->machine, path, from, shard->watermarks.journals[index],
+                                   why);
+    return err ? rt_why_prefix(why, err, "the journal in %s", path) : RT_OK;
+}
+
+static struct bookie_shard_journal *journal_of(struct bookie_journal_events *events) {
+    return rt_container_of(events, struct bookie_shard_journal, events);
+}
+
+static void journal_synced(struct bookie_journal_events *events, struct bookie_mark end) {
+    struct bookie_shard *shard = journal_of(events)->shard;
+    shard->watermarks.journals[journal_of(events) - shard->journal_events] = end;
+    bookie_watermark_set_journals(shard->journal_watermark, shard->watermarks.journals);
+}
+
 static void journal_starved(struct bookie_journal_events *events, bool starved) {
-    struct bookie_shard *shard = rt_container_of(events, struct bookie_shard, journal_events);
+    struct bookie_shard *shard = journal_of(events)->shard;
     if (starved)
         shard->journals_starved++;
     else
@@ -65,13 +97,13 @@ static void journal_starved(struct bookie_journal_events *events, bool starved) 
 }
 
 static void journal_failed(struct bookie_journal_events *events, rt_err err, const char *what) {
-    struct bookie_shard *shard = rt_container_of(events, struct bookie_shard, journal_events);
+    struct bookie_shard *shard = journal_of(events)->shard;
     if (shard->core) bookie_core_on_failed(shard->core);
     bookie_shard_fail(shard, err, what);
 }
 
 static void journal_drained(struct bookie_journal_events *events) {
-    struct bookie_shard *shard = rt_container_of(events, struct bookie_shard, journal_events);
+    struct bookie_shard *shard = journal_of(events)->shard;
     if (shard->core) bookie_core_on_drained(shard->core);
 }
 
@@ -118,26 +150,30 @@ static rt_err store_open(struct bookie_shard *shard, struct rt_why *why) {
                                                        .drained = store_drained,
                                                        .failed = store_failed,
                                                        .starved = store_starved,
-                                                       .damaged = store_damaged};
+                                                       .damaged = store_damaged,
+                                                       .advanced = store_advanced,
+                                                       .journal_check = store_journal_check};
     // Ledgers may expect entries on the disks that the bookie had before.
     unsigned new_flags = shard->options.is_added ? 0 : BOOKIE_STORE_AT_RISK;
-    const struct bookie_store_options options = {.ledger_dirs = config->ledger_dirs,
-                                                 .ledger_dir_count = config->ledger_dir_count,
-                                                 .index_dir = config->index_dir,
-                                                 .journal_count = config->journal_count,
-                                                 .write_cache_bytes = values->write_cache_mb * MIB,
-                                                 .read_cache_bytes = values->read_cache_mb * MIB,
-                                                 .index_cache_bytes = values->index_cache_mb * MIB,
-                                                 .file_bytes_max = values->file_bytes_max,
-                                                 .extent_bytes = values->extent_bytes,
-                                                 .compress = values->compress,
-                                                 .flush_ms = values->flush_ms,
-                                                 .new_flags = new_flags,
-                                                 .disk_sharers = shard->options.count,
-                                                 .planted_no_sync = shard->options.planted_bugs &
-                                                                    BOOKIE_BUG_NO_DIRECT_SYNC,
-                                                 .events = &shard->store_events};
-    return bookie_store_open_now(shard->machine, shard->loop, &options, &shard->store, why);
+    const struct bookie_watermarks *watermarks = &shard->watermarks;
+    struct bookie_store_options options = {
+        .ledger_dirs = config->ledger_dirs,
+        .ledger_dir_count = config->ledger_dir_count,
+        .index_dir = config->index_dir,
+        .journal_count = config->journal_count,
+        .write_cache_bytes = values->write_cache_mb * MIB,
+        .read_cache_bytes = values->read_cache_mb * MIB,
+        .index_cache_bytes = values->index_cache_mb * MIB,
+        .file_bytes_max = values->file_bytes_max,
+        .extent_bytes = values->extent_bytes,
+        .compress = values->compress,
+        .flush_ms = values->flush_ms,
+        .new_flags = new_flags,
+        .disk_sharers = shard->options.count,
+        .planted_no_sync = shard->options.planted_bugs & BOOKIE_BUG_NO_DIRECT_SYNC,
+        .watermark = watermarks->has_store ? &watermarks->store : NULL,
+        .events = &shard->store_events};
+    return bookie_salvage_store_open_now(shard, &options, why);
 }
 
 // Each journal of each shard of each bookie has its own owner id.
@@ -156,10 +192,13 @@ static uint64_t group_wait_ns(const struct bookie_values *values) {
 static rt_err journal_open(struct bookie_shard *shard, unsigned index, struct rt_why *why) {
     const struct bookie_config *config = &shard->config;
     const struct bookie_values *values = &config->values;
-    char path[1024];
-    snprintf(path, sizeof(path), "%.1000s/current", config->journal_dirs[index]);
-    const struct bookie_journal_options options = {
-        .directory = path,
+    shard->journal_events[index] = (struct bookie_shard_journal){{.failed = journal_failed,
+                                                                  .drained = journal_drained,
+                                                                  .starved = journal_starved,
+                                                                  .synced = journal_synced},
+                                                                 shard};
+    struct bookie_journal_options options = {
+        .directory = journal_path(shard, index),
         .owner = journal_owner(shard, index),
         .segment_bytes = values->journal_segment_mb * MIB,
         .queue_bytes_max = values->journal_memory_mb * MIB,
@@ -168,10 +207,9 @@ static rt_err journal_open(struct bookie_shard *shard, unsigned index, struct rt
         .group_wait_ns = group_wait_ns(values),
         .sync = values->journal_sync,
         .planted_no_sync = shard->options.planted_bugs & BOOKIE_BUG_NO_SYNC,
-        .events = &shard->journal_events};
-    return bookie_journal_open_now(shard->machine, shard->loop, &options,
-                                   bookie_store_mark(shard->store, index), &shard->journals[index],
-                                   why);
+        .watermark = shard->watermarks.journals[index],
+        .events = &shard->journal_events[index].events};
+    return bookie_salvage_journal_open_now(shard, index, &options, why);
 }
 
 struct replay {
@@ -186,7 +224,10 @@ static rt_err record_replay(struct bookie_journal_replay *each, struct rt_bytes 
     struct replay *replay = rt_container_of(each, struct replay, each);
     struct bookie_shard *shard = replay->shard;
     if (++replay->count == replay->skipped) return RT_OK;
-    rt_err err = bookie_core_replay_now(shard->core, replay->journal, record, why);
+    // A rebuilt index lacks the ledgers that had no flushed entries.
+    rt_err err = bookie_store_flags(shard->store) & (unsigned)BOOKIE_STORE_UNCHECKED
+                     ? bookie_core_salvage_now(shard->core, replay->journal, record, why)
+                     : bookie_core_replay_now(shard->core, replay->journal, record, why);
     shard->replayed++;
     shard->replay_marks[replay->journal] = at;
     return err;
@@ -211,15 +252,18 @@ static rt_err journal_replay(struct bookie_shard *shard, unsigned index, struct 
 
 static rt_err journals_open(struct bookie_shard *shard, struct rt_why *why) {
     rt_err err = RT_OK;
-    shard->journal_events = (struct bookie_journal_events){
-        .failed = journal_failed, .drained = journal_drained, .starved = journal_starved};
     shard->journal_count = shard->config.journal_count;
     shard->is_replaying = true;
-    for (unsigned i = 0; i < shard->journal_count && !err; i++) err = journal_open(shard, i, why);
+    shard->journal_watermark =
+        bookie_watermark_open_journals_now(shard->loop, shard->config.index_dir);
     for (unsigned i = 0; i < shard->journal_count; i++)
         shard->replay_marks[i] = bookie_store_mark(shard->store, i);
+    for (unsigned i = 0; i < shard->journal_count && !err; i++) err = journal_open(shard, i, why);
     for (unsigned i = 0; i < shard->journal_count && !err; i++) err = journal_replay(shard, i, why);
     shard->is_replaying = false;
+    if (!err)
+        shard->store_watermark =
+            bookie_watermark_open_store_now(shard->loop, shard->config.journal_dirs[0]);
     return err;
 }
 
@@ -285,8 +329,9 @@ static void replayed_flushed(struct bookie_flush_op *op, rt_err err) {
     if (err) return bookie_shard_fail(shard, err, "the replayed entries cannot be flushed");
     if (shard->is_stopped) return;
     // The results of the loss check are durable now, so the next start does not repeat it.
-    unsigned doubt = bookie_store_flags(shard->store) & BOOKIE_STORE_IN_DOUBT;
-    bookie_store_set_flags(shard->store, doubt | risk_of(shard));
+    unsigned kept = BOOKIE_STORE_IN_DOUBT | BOOKIE_STORE_LOST_FILES;
+    bookie_store_set_flags(shard->store,
+                           (bookie_store_flags(shard->store) & kept) | risk_of(shard));
     if (shard->options.finds_last_ledger && !shard->is_ready) return last_ledger_find(shard);
     bookie_shard_report_ready(shard, INT64_MAX);
 }
@@ -308,9 +353,14 @@ static void loss_checked(struct bookie_loss_check_events *events, rt_err err, co
     replayed_flush(shard);
 }
 
+static void loss_found(struct bookie_loss_check_events *events, const char *what) {
+    bookie_shard_report_lost(rt_container_of(events, struct bookie_shard, loss_check_events), what);
+}
+
 static rt_err loss_check_start(struct bookie_shard *shard, struct rt_why *why) {
     const struct bookie_config *config = &shard->config;
     shard->loss_check_events.done = loss_checked;
+    shard->loss_check_events.lost = loss_found;
     const struct bookie_loss_check_options options = {
         .servers = config->servers,
         .security = config->security,
@@ -321,6 +371,7 @@ static rt_err loss_check_start(struct bookie_shard *shard, struct rt_why *why) {
         .rule = shard->options.rule,
         .shard = shard->options.index,
         .is_first_start = shard->options.is_first_start,
+        .damage = shard->options.damage,
         .events = &shard->loss_check_events};
     return bookie_loss_check_start(shard->loop, &options, &shard->loss_check, why);
 }
@@ -329,17 +380,17 @@ static rt_err losses_look(struct bookie_shard *shard, struct rt_why *why) {
     unsigned flags = bookie_store_flags(shard->store), risk = risk_of(shard);
     bool was_cut_off = flags & (unsigned)BOOKIE_STORE_AT_RISK;
     bool is_planted = shard->options.planted_bugs & (unsigned)BOOKIE_BUG_NO_DOUBT;
-    if (was_cut_off && !is_planted) {
-        if (shard->config.values.integrity_check) return loss_check_start(shard, why);
-        if (!shard->options.is_first_start)
-            rt_log_warn("bookie",
-                        "entries may have been lost, and reads answer that they never existed, "
-                        "because dataIntegrityChecking is off");
-    }
-    if (risk && !was_cut_off) {
-        rt_err err = bookie_store_set_flags_now(shard->store, flags | risk);
-        if (err) return rt_why_set(why, err, "flags of the index: %s", rt_err_text(err));
-    }
+    // Damage is checked whatever the configuration says.
+    bool checks = (flags & (unsigned)BOOKIE_STORE_UNCHECKED) ||
+                  (was_cut_off && shard->config.values.integrity_check && !is_planted);
+    unsigned wanted = flags | risk | (checks ? BOOKIE_STORE_UNCHECKED : 0);
+    rt_err err = wanted == flags ? RT_OK : bookie_store_set_flags_now(shard->store, wanted);
+    if (err) return rt_why_set(why, err, "flags of the index: %s", rt_err_text(err));
+    if (checks) return loss_check_start(shard, why);
+    if (was_cut_off && !is_planted && !shard->options.is_first_start)
+        rt_log_warn("bookie",
+                    "entries may have been lost, and reads answer that they never existed, "
+                    "because dataIntegrityChecking is off");
     replayed_flush(shard);
     return RT_OK;
 }
@@ -349,6 +400,8 @@ void bookie_shard_storage_open(struct bookie_shard *shard) {
     uint64_t since = rt_loop_clock(shard->loop);
     rt_loop_may_block(shard->loop);
     rt_err err = folders_make(shard, &why);
+    bookie_watermarks_read_now(shard->machine, shard->config.index_dir,
+                               shard->config.journal_dirs[0], &shard->watermarks);
     if (!err) err = store_open(shard, &why);
     if (!err) {
         core_open(shard);

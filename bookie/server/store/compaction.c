@@ -295,9 +295,7 @@ static void step_start(struct bookie_compaction *c) {
         c->waiter.run = on_locked;
         bookie_index_lock(store, &c->waiter);
         return;
-    case INDEX:
-        rt_kv_write(&c->kv_op, store->loop, store->kv, c->batch, RT_KV_DURABLE, on_index);
-        return;
+    case INDEX: bookie_index_commit(store, &c->kv_op, c->batch, on_index); return;
     }
 }
 
@@ -319,6 +317,7 @@ static void index_locked(struct bookie_compaction *c) {
 
 static void batch_finish(struct bookie_compaction *c) {
     struct bookie_store *store = c->store;
+    if (store->flushed_end.file == c->source->record.id) store->flushed_end.file = 0;
     bookie_index_delete_file(c->batch, c->source->record.id);
     bookie_index_put_state(c->batch, &store->state);
     if (!has_output(c)) return;

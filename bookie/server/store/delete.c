@@ -155,13 +155,13 @@ static void batch_written(struct rt_kv_op *kv_op, rt_err err) {
 static void batch_write(struct rt_timer *timer) {
     struct bookie_deletion *deletion = rt_container_of(timer, struct bookie_deletion, retry);
     struct bookie_store *store = deletion->store;
-    rt_kv_write(&deletion->kv_op, store->loop, store->kv, deletion->batch, RT_KV_DURABLE,
-                batch_written);
+    bookie_index_commit(store, &deletion->kv_op, deletion->batch, batch_written);
 }
 
 static void walk_ran(struct rt_work *work) {
     struct bookie_deletion *deletion = rt_container_of(work, struct bookie_deletion, work);
     struct bookie_store *store = deletion->store;
+    bookie_index_read_failed(store, deletion->err);
     rt_err err = deletion->err ? deletion->err : store->failure;
     if (err) {
         deletion_end(deletion, err);

@@ -155,6 +155,8 @@ static void batch_written(struct rt_file_op *op, rt_err err) {
     }
     write_begin(store);
     batch->file->durable_end[batch->half] = batch->offset + batch->size;
+    batch->file->synced_end = batch->offset + batch->size;
+    bookie_watermark_report(store);
     store->stats.direct_bytes += batch->size;
     bookie_direct_place(store, batch);
     while (!rt_list_is_empty(&batch->runs)) {

@@ -26,8 +26,8 @@
 //   0        set in the last extent of the batch
 //
 // The lower 24 bits of that flush's own generation are all set, so its extents replace direct ones.
-// A tail ends at the first extent that does not verify. If a later page begins a batch, the extent
-// had been durable: the file is damaged, and the store does not open.
+// A tail ends at the first extent that does not verify. If a later page begins a batch, or the
+// watermark (store.h) lies behind it, the extent had been durable: the file is damaged.
 //
 // ERRORS. After a failed write the file gets no more batches. The entries are left to a flush, and
 // their operations complete with it. They fail only if the flush fails or finds no space.
@@ -59,6 +59,7 @@ struct bookie_direct_file {
     unsigned dir;
     struct rt_file *handle;  // NULL: an earlier process has written the file
     uint64_t end;            // offset of the next batch
+    uint64_t synced_end;     // of the last durable batch; 0: not known
     // For each half of the write cache: whether a batch of it was given a place here, and the end
     // of its last durable one, or 0.
     bool has_batch[2];
@@ -157,5 +158,8 @@ void bookie_direct_committed(struct bookie_store *store);  // after store->state
 
 RT_CHECK
 rt_err bookie_direct_replay_now(struct bookie_store *store, struct rt_why *why);
+// Only checks that the replay would find no damage.
+RT_CHECK
+rt_err bookie_direct_check_now(struct bookie_store *store, struct rt_why *why);
 
 #endif

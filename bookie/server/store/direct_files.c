@@ -109,7 +109,7 @@ static void on_locked(struct bookie_index_waiter *waiter) {
     creation->batch = rt_kv_batch_new(store->kv);
     bookie_index_put_state(creation->batch, &state);
     bookie_index_put_file(creation->batch, &creation->record);
-    rt_kv_write(&creation->kv_op, store->loop, store->kv, creation->batch, RT_KV_DURABLE, listed);
+    bookie_index_commit(store, &creation->kv_op, creation->batch, listed);
 }
 
 static void create_ran(struct rt_work *work) {

@@ -45,18 +45,30 @@ static rt_err extent_replay(struct bookie_direct_tail *tail, const struct bookie
     return err;
 }
 
-// The files end only after the last one was read. A flush before that leaves them all listed.
-rt_err bookie_direct_replay_now(struct bookie_store *store, struct rt_why *why) {
-    struct replay replay = {{store->machine, store->kv, store->state.owner, extent_replay}, store};
+static rt_err tails_read(struct bookie_store *store, struct bookie_direct_tail *tail,
+                         struct rt_why *why) {
     rt_list_each (link, &store->direct.files) {
         const struct bookie_direct_file *file =
             rt_container_of(link, struct bookie_direct_file, link);
         const struct bookie_file_record record = {.id = file->id, .size = file->end};
         char *path = bookie_file_path(store->dirs[file->dir].path, file->id);
-        rt_err err = bookie_direct_tail_read_now(&replay.tail, path, &record, why);
+        rt_err err = bookie_direct_tail_read_now(tail, path, &record, file->synced_end, why);
         rt_free(path);
         if (err) return err;
     }
+    return RT_OK;
+}
+
+rt_err bookie_direct_check_now(struct bookie_store *store, struct rt_why *why) {
+    struct bookie_direct_tail tail = {store->machine, store->kv, store->state.owner, NULL};
+    return tails_read(store, &tail, why);
+}
+
+// The files end only after the last one was read. A flush before that leaves them all listed.
+rt_err bookie_direct_replay_now(struct bookie_store *store, struct rt_why *why) {
+    struct replay replay = {{store->machine, store->kv, store->state.owner, extent_replay}, store};
+    rt_err err = tails_read(store, &replay.tail, why);
+    if (err) return err;
     if (store->stats.replayed_direct_entries > 0)
         rt_log_info("store", "replayed direct writes entries=%llu",
                     (unsigned long long)store->stats.replayed_direct_entries);

@@ -33,6 +33,13 @@ static rt_err batches_read(struct bookie_direct_tail *tail, struct bookie_extent
     }
 }
 
+static rt_err damaged(uint64_t end, uint64_t durable_end, struct rt_why *why) {
+    return rt_why_set(why, RT_ECORRUPT,
+                      "what follows byte %llu does not verify, but the file was durable up to byte "
+                      "%llu: acknowledged entries are damaged",
+                      (unsigned long long)end, (unsigned long long)durable_end);
+}
+
 // A batch is written only when all earlier ones are durable, so even a torn one proves damage.
 static rt_err rest_check(const struct bookie_direct_tail *tail, struct bookie_extent_scan *scan,
                          uint64_t end, struct rt_why *why) {
@@ -40,17 +47,14 @@ static rt_err rest_check(const struct bookie_direct_tail *tail, struct bookie_ex
         rt_err err = extent_read(tail, scan, page, page);
         if (err == RT_ENOTFOUND) continue;
         if (err && err != RT_ECORRUPT) return rt_why_set(why, err, "%s", rt_err_text(err));
-        return rt_why_set(why, RT_ECORRUPT,
-                          "what follows byte %llu does not verify, but the file was durable up to "
-                          "byte %llu: acknowledged entries are damaged; after 'geminga bookie "
-                          "rebuild-index' they are copied from other bookies",
-                          (unsigned long long)end, (unsigned long long)page);
+        return damaged(end, page, why);
     }
     return RT_OK;
 }
 
 rt_err bookie_direct_tail_read_now(struct bookie_direct_tail *tail, const char *path,
-                                   const struct bookie_file_record *record, struct rt_why *why) {
+                                   const struct bookie_file_record *record, uint64_t durable_end,
+                                   struct rt_why *why) {
     struct bookie_extent_scan scan;
     uint64_t end = record->size;
     rt_err err = bookie_extent_scan_open_now(&scan, tail->machine, tail->kv, path, tail->owner,
@@ -58,7 +62,20 @@ rt_err bookie_direct_tail_read_now(struct bookie_direct_tail *tail, const char *
     if (!err) err = rt_file_size_now(scan.file, &scan.end);
     if (err) rt_why_set(why, err, "%s", rt_err_text(err));
     if (!err) err = batches_read(tail, &scan, &end, why);
+    if (!err && end < durable_end) err = damaged(end, durable_end, why);
     if (!err) err = rest_check(tail, &scan, end, why);
     bookie_extent_scan_close_now(&scan);
     return err ? rt_why_prefix(why, err, "%s", path) : RT_OK;
+}
+
+rt_err bookie_direct_tail_is_newer_now(const struct bookie_direct_tail *tail, const char *path,
+                                       uint64_t file, uint64_t generation, bool *is_newer) {
+    struct bookie_extent_scan scan;
+    rt_err err =
+        bookie_extent_scan_open_now(&scan, tail->machine, tail->kv, path, tail->owner, file, 0);
+    if (!err) err = rt_file_size_now(scan.file, &scan.end);
+    if (!err) err = extent_read(tail, &scan, BOOKIE_FILE_HEADER, BOOKIE_FILE_HEADER);
+    *is_newer = !err && scan.head.generation > generation;
+    bookie_extent_scan_close_now(&scan);
+    return err == RT_ENOTFOUND || err == RT_ECORRUPT ? RT_OK : err;
 }

@@ -62,8 +62,7 @@ static void extent_looked_up(struct rt_work *work) {
         const struct bookie_file_record record = record_without(file, &dropping->location);
         bookie_index_put_file(dropping->batch, &record);
     }
-    rt_kv_write(&dropping->kv_op, store->loop, store->kv, dropping->batch, RT_KV_DURABLE,
-                batch_written);
+    bookie_index_commit(store, &dropping->kv_op, dropping->batch, batch_written);
 }
 
 static void extent_look_up(struct rt_work *work) {

@@ -171,6 +171,7 @@ static void list_run(struct rt_work *work) {
 static void list_ran(struct rt_work *work) {
     struct bookie_ledger_list_op *op = rt_container_of(work, struct bookie_ledger_list_op, work);
     struct bookie_store *store = op->store;
+    bookie_index_read_failed(store, op->err);
     op->done(op, op->err);
     scan_ended(store);
 }

@@ -109,6 +109,47 @@ rt_err bookie_extent_scan_next_now(struct bookie_extent_scan *scan) {
     return err;
 }
 
+// SEARCHING
+
+enum { READ_ATTEMPTS = 3 };
+
+// Returns the first offset from `at` on where the header of an extent may begin, or the end.
+static uint64_t header_find(const struct bookie_extent_scan *scan, uint64_t at) {
+    uint8_t bytes[RT_FILE_ALIGN + BOOKIE_EXTENT_HEADER];
+    for (; at < scan->end; at = page_up(at + 1)) {
+        struct bookie_extent_head head;
+        size_t got = 0, starts = (size_t)(page_up(at + 1) - at);
+        rt_err err = rt_file_read_now(scan->file, at, bytes, starts + BOOKIE_EXTENT_HEADER, &got);
+        for (unsigned i = 1; err && i < READ_ATTEMPTS; i++)
+            err = rt_file_read_now(scan->file, at, bytes, starts, &got);
+        for (size_t i = 0; !err && i < starts && i + BOOKIE_EXTENT_HEADER <= got; i++) {
+            if (!bookie_extent_head_decode(RT_BYTES(bytes + i, BOOKIE_EXTENT_HEADER), &head))
+                return at + i;
+        }
+    }
+    return scan->end;
+}
+
+// Whether the damaged extent that was read last has its true size: the next header follows it.
+static bool is_size_plausible(struct bookie_extent_scan *scan) {
+    if (scan->head.count == 0 || scan->at > scan->end || padding_skip(scan)) return false;
+    return header_find(scan, scan->at) == scan->at;
+}
+
+rt_err bookie_extent_scan_search_now(struct bookie_extent_scan *scan, bool *has_skipped) {
+    for (*has_skipped = false;; *has_skipped = true) {
+        uint64_t from = scan->at;
+        rt_err err = RT_EIO;
+        for (unsigned i = 0; err == RT_EIO && i < READ_ATTEMPTS; i++) {
+            scan->at = from;
+            err = bookie_extent_scan_next_now(scan);
+        }
+        if (err != RT_ECORRUPT && err != RT_EIO) return err;
+        // An entry may contain what looks like an extent, so it is searched only if necessary.
+        if (!is_size_plausible(scan)) scan->at = header_find(scan, scan->offset + 1);
+    }
+}
+
 // READING AT A KNOWN LOCATION
 
 static bool head_is(const struct bookie_extent_head *head, const struct bookie_location *location) {

@@ -30,6 +30,11 @@ void bookie_extent_scan_close_now(struct bookie_extent_scan *scan);
 // next call continues behind it. `head` is zero if the damaged extent cannot be identified. RT_EIO.
 RT_CHECK
 rt_err bookie_extent_scan_next_now(struct bookie_extent_scan *scan);
+// Like bookie_extent_scan_next_now(), for a file that no index describes. Behind damage, and behind
+// a place that cannot be read, it searches the next extent that verifies. `has_skipped` tells
+// whether it had to. RT_ENOTFOUND: there is none.
+RT_CHECK
+rt_err bookie_extent_scan_search_now(struct bookie_extent_scan *scan, bool *has_skipped);
 // Reads the extent at `location`; the walk continues behind it. RT_ECORRUPT: it is damaged.
 // `stored` has the full size even then, with zeroes for missing bytes. RT_EIO.
 RT_CHECK

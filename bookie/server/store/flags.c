@@ -7,6 +7,7 @@
 
 struct flags_write {
     struct bookie_store *store;
+    struct bookie_index_waiter waiter;
     struct rt_kv_op kv_op;
     struct rt_kv_batch *batch;
 };
@@ -23,7 +24,7 @@ unsigned bookie_store_flags(const struct bookie_store *store) {
 
 rt_err bookie_store_set_flags_now(struct bookie_store *store, unsigned flags) {
     struct rt_kv_batch *batch = batch_make(store, flags);
-    rt_err err = rt_kv_write_now(store->kv, batch, RT_KV_DURABLE);
+    rt_err err = bookie_index_commit_now(store, batch);
     rt_kv_batch_free(batch);
     if (!err) store->flags = flags;
     return err;
@@ -39,7 +40,13 @@ static void written(struct rt_kv_op *kv_op, rt_err err) {
     rt_kv_batch_free(write->batch);
     rt_free(write);
     store->closings--;
+    bookie_index_unlock(store);
     bookie_store_maybe_close(store);
+}
+
+static void on_locked(struct bookie_index_waiter *waiter) {
+    struct flags_write *write = rt_container_of(waiter, struct flags_write, waiter);
+    bookie_index_commit(write->store, &write->kv_op, write->batch, written);
 }
 
 void bookie_store_set_flags(struct bookie_store *store, unsigned flags) {
@@ -50,11 +57,13 @@ void bookie_store_set_flags(struct bookie_store *store, unsigned flags) {
     store->closings++;
     write->store = store;
     write->batch = batch_make(store, flags);
-    rt_kv_write(&write->kv_op, store->loop, store->kv, write->batch, RT_KV_DURABLE, written);
+    write->waiter.run = on_locked;
+    bookie_index_lock(store, &write->waiter);
 }
 
 void bookie_store_end_cleanly_now(struct bookie_store *store) {
     if (!(store->flags & (unsigned)BOOKIE_STORE_AT_RISK)) return;
+    if (store->flags & (unsigned)BOOKIE_STORE_UNCHECKED) return;
     rt_err err = bookie_store_set_flags_now(store, store->flags & ~(unsigned)BOOKIE_STORE_AT_RISK);
     if (err)
         rt_log_warn("store",

@@ -143,7 +143,7 @@ void bookie_flush_step_start(struct bookie_flush *flush) {
     case BOOKIE_FLUSH_RECORDS:
     case BOOKIE_FLUSH_SETTLE: rt_defer(store->loop, &flush->task); return;
     case BOOKIE_FLUSH_INDEX:
-        rt_kv_write(&flush->kv_op, store->loop, store->kv, flush->batch, RT_KV_DURABLE, on_index);
+        bookie_index_commit(store, &flush->kv_op, flush->batch, on_index);
         return;
     case BOOKIE_FLUSH_IDLE: break;
     }

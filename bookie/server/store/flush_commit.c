@@ -164,6 +164,8 @@ static void files_settle(struct bookie_flush *flush) {
         assert(file->record.live_bytes == written->live_before);
         file->record.size = written->size;
         file->record.live_bytes += written->live_added;
+        if (written->size > written->size_before)
+            store->flushed_end = (struct bookie_file_end){written->id, written->size};
         store->stats.flushed_bytes += written->size - written->size_before;
     }
     unsigned own_count = own_file_count(flush);
@@ -182,6 +184,7 @@ void bookie_flush_indexed(struct bookie_flush *flush) {
     memcpy(store->state.direct_files, state.direct_files, sizeof(state.direct_files));
     store->state.direct_count = state.direct_count;
     bookie_direct_committed(store);
+    bookie_watermark_report(store);
     store->stats.flushes++;
     store->stats.flushed_extents += location_count(flush);
     store->stats.index_records += rt_kv_batch_count(flush->batch);

@@ -90,7 +90,7 @@ rt_err bookie_flush_work(struct bookie_flush *flush) {
     case BOOKIE_FLUSH_WRITE:
         return rt_file_write_now(flush->appender.file, flush->appender.written, flush->part);
     case BOOKIE_FLUSH_SYNC: return rt_file_sync_now(flush->appender.file);
-    case BOOKIE_FLUSH_INDEX: return rt_kv_write_now(flush->store->kv, flush->batch, RT_KV_DURABLE);
+    case BOOKIE_FLUSH_INDEX: return bookie_index_commit_now(flush->store, flush->batch);
     case BOOKIE_FLUSH_IDLE:
     case BOOKIE_FLUSH_DIRECT:
     case BOOKIE_FLUSH_WAIT:

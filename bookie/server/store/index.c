@@ -21,6 +21,7 @@ static const struct rt_kv_column columns[BOOKIE_COLUMNS] = {
                                .block_bytes = 8 * KIB,
                                .compress = true},
     [BOOKIE_COLUMN_FILES] = {.name = "files", .write_buffer_bytes = 1 * MIB},
+    [BOOKIE_COLUMN_COMMITS] = {.name = "commits", .write_buffer_bytes = 256 * KIB},
 };
 
 rt_err bookie_index_open_now(struct rt_machine *machine, const char *path, size_t cache_bytes,
@@ -29,7 +30,9 @@ rt_err bookie_index_open_now(struct rt_machine *machine, const char *path, size_
                                           .column_count = BOOKIE_COLUMNS,
                                           .cache_bytes = cache_bytes,
                                           .create_if_missing = true};
-    return rt_kv_open_now(machine, path, &options, kv, why);
+    rt_err err = rt_kv_open_now(machine, path, &options, kv, why);
+    // RocksDB says so if its manifest has lost columns, or the directory has lost CURRENT.
+    return err == RT_EINVAL ? RT_ECORRUPT : err;
 }
 
 static rt_err reader_end(const struct rt_reader *r) {
@@ -122,6 +125,92 @@ rt_err bookie_index_flags_now(struct rt_kv *kv, unsigned *flags) {
     return err == RT_ENOTFOUND ? RT_OK : err;
 }
 
+// COMMITS
+
+static struct rt_bytes number_key(uint64_t number, uint8_t key[static 8]) {
+    struct rt_writer w = rt_writer_over(key, 8);
+    rt_write_be64(&w, number);
+    return RT_BYTES(key, 8);
+}
+
+void bookie_index_put_commit(struct rt_kv_batch *batch, uint64_t number) {
+    const uint8_t value[] = {VERSION};
+    uint8_t key[8];
+    assert(number > 0);
+    rt_kv_put(batch, BOOKIE_COLUMN_COMMITS, number_key(number, key), RT_BYTES(value, 1));
+    if (number == 1)
+        rt_kv_put(batch, BOOKIE_COLUMN_COMMITS, number_key(0, key), RT_BYTES(value, 1));
+    else
+        rt_kv_delete(batch, BOOKIE_COLUMN_COMMITS, number_key(number - 1, key));
+}
+
+// An index of an earlier release has no such keys, and the number 0.
+static rt_err commit_read(struct rt_kv *kv, uint64_t *commit, struct rt_why *why) {
+    struct rt_kv_iter *iter = rt_kv_iter_new(kv, NULL, BOOKIE_COLUMN_COMMITS);
+    unsigned count = 0;
+    bool has_first = false;
+    *commit = 0;
+    for (rt_kv_iter_first(iter); rt_kv_iter_valid(iter); rt_kv_iter_next(iter)) {
+        struct rt_reader r = rt_reader_over(rt_kv_iter_key(iter));
+        *commit = rt_read_be64(&r);
+        has_first |= *commit == 0;
+        count++;
+    }
+    rt_err err = rt_kv_iter_err(iter);
+    rt_kv_iter_free(iter);
+    if (err) return rt_why_set(why, err, "the index cannot be read: %s", rt_err_text(err));
+    if (count == 0 || (count == 2 && has_first)) return RT_OK;
+    return rt_why_set(why, RT_ECORRUPT, "the index has lost changes before its change %llu",
+                      (unsigned long long)*commit);
+}
+
+static rt_err column_read(struct rt_kv *kv, unsigned column, uint64_t records_max,
+                          struct rt_why *why) {
+    struct rt_kv_iter *iter = rt_kv_iter_new(kv, NULL, column);
+    rt_kv_iter_first(iter);
+    for (uint64_t i = 0; i < records_max && rt_kv_iter_valid(iter); i++) rt_kv_iter_next(iter);
+    rt_err err = rt_kv_iter_err(iter);
+    rt_kv_iter_free(iter);
+    if (!err) return RT_OK;
+    return rt_why_set(why, err, "the column '%s' of the index cannot be read: %s",
+                      columns[column].name, rt_err_text(err));
+}
+
+rt_err bookie_index_check_now(struct rt_kv *kv, const struct bookie_store_watermark *watermark,
+                              uint64_t records_max, struct bookie_state *state, uint64_t *commit,
+                              struct rt_why *why) {
+    rt_err err = commit_read(kv, commit, why);
+    for (unsigned i = 0; i < BOOKIE_COLUMNS && !err; i++)
+        err = column_read(kv, i, records_max, why);
+    if (err) return err;
+    err = bookie_index_state_now(kv, state);
+    if (err == RT_ENOTFOUND && (watermark || *commit))
+        return rt_why_set(why, RT_ECORRUPT, "the index is missing or empty");
+    if (err == RT_EUNSUPPORTED)
+        return rt_why_set(why, err,
+                          "the index was written by a later version of geminga, in a format that "
+                          "this one does not read");
+    if (err) return rt_why_set(why, err, "state of the index: %s", rt_err_text(err));
+    if (!watermark || watermark->owner != state->owner || watermark->commit <= *commit)
+        return RT_OK;
+    if (watermark->commit == UINT64_MAX)
+        return rt_why_set(why, RT_ECORRUPT, "the bookie has found its index damaged");
+    return rt_why_set(why, RT_ECORRUPT,
+                      "the index ends with its change %llu, but %llu were durable",
+                      (unsigned long long)*commit, (unsigned long long)watermark->commit);
+}
+
+uint64_t bookie_watermark_end(const struct bookie_store_watermark *watermark, uint64_t owner,
+                              uint64_t file) {
+    uint64_t end = 0;
+    if (!watermark || watermark->owner != owner) return 0;
+    for (unsigned i = 0; i <= BOOKIE_DIRECT_FILES_MAX; i++) {
+        if (watermark->ends[i].file == file && watermark->ends[i].end > end)
+            end = watermark->ends[i].end;
+    }
+    return end;
+}
+
 // LEDGERS
 
 static uint64_t id_turned(int64_t id) {
@@ -179,12 +268,6 @@ rt_err bookie_ledger_record_read(struct rt_bytes value, struct bookie_ledger *le
 
 // FILES
 
-static struct rt_bytes file_key(uint64_t id, uint8_t key[static 8]) {
-    struct rt_writer w = rt_writer_over(key, 8);
-    rt_write_be64(&w, id);
-    return RT_BYTES(key, 8);
-}
-
 void bookie_index_put_file(struct rt_kv_batch *batch, const struct bookie_file_record *file) {
     uint8_t key[8], value[21];
     struct rt_writer w = rt_writer_over(value, sizeof(value));
@@ -193,12 +276,13 @@ void bookie_index_put_file(struct rt_kv_batch *batch, const struct bookie_file_r
     rt_write_be64(&w, file->size);
     rt_write_be64(&w, file->live_bytes);
     assert(!rt_writer_failed(&w) && w.at == w.end);
-    rt_kv_put(batch, BOOKIE_COLUMN_FILES, file_key(file->id, key), RT_BYTES(value, sizeof(value)));
+    rt_kv_put(batch, BOOKIE_COLUMN_FILES, number_key(file->id, key),
+              RT_BYTES(value, sizeof(value)));
 }
 
 void bookie_index_delete_file(struct rt_kv_batch *batch, uint64_t id) {
     uint8_t key[8];
-    rt_kv_delete(batch, BOOKIE_COLUMN_FILES, file_key(id, key));
+    rt_kv_delete(batch, BOOKIE_COLUMN_FILES, number_key(id, key));
 }
 
 rt_err bookie_file_record_read(struct rt_bytes key, struct rt_bytes value,

@@ -7,6 +7,7 @@
 //   ledgers    ledger                                flags, key, last entry, span, explicit LAC
 //   extents    ledger, first entry, generation       last entry, count, file, offset, sizes
 //   files      file                                  directory, size, live bytes
+//   commits    number of a batch                     nothing; see COMMITS below
 //
 // The state has version 2 while it lists direct files (direct.h), whose ids then follow the marks.
 // Releases that do not replay such files refuse it.
@@ -30,10 +31,11 @@ enum bookie_column {
     BOOKIE_COLUMN_LEDGERS,
     BOOKIE_COLUMN_EXTENTS,
     BOOKIE_COLUMN_FILES,
+    BOOKIE_COLUMN_COMMITS,
     BOOKIE_COLUMNS
 };
 
-enum { BOOKIE_LEDGER_KEY = 8, BOOKIE_EXTENT_KEY = 24, BOOKIE_DIRECT_FILES_MAX = 16 };
+enum { BOOKIE_LEDGER_KEY = 8, BOOKIE_EXTENT_KEY = 24 };
 
 struct bookie_state {
     uint64_t owner;       // random id of the store, also in every ledger file
@@ -78,6 +80,24 @@ rt_err bookie_state_read(struct rt_bytes value, struct bookie_state *state);
 RT_CHECK
 rt_err bookie_index_flags_now(struct rt_kv *kv, unsigned *flags);
 void bookie_index_put_flags(struct rt_kv_batch *batch, unsigned flags);
+
+// COMMITS. The key-value store takes a damaged record of its log or manifest for the end of that
+// file, and opens without the batches behind it. So the batches are numbered. Batch N puts the key
+// of N and deletes that of N - 1; the first one puts the key of 0, too. If batches are lost between
+// others, a third key remains or that of 0 is missing. Lost last batches show against the
+// watermark.
+//
+// The column is the last one, because RocksDB adds the tables of a replayed log to its manifest
+// column by column: a cut manifest lacks this one if it lacks any. Earlier releases ignore it.
+
+void bookie_index_put_commit(struct rt_kv_batch *batch, uint64_t number);
+// Reads the state and the number of the last batch, and checks that no batch is lost. Also reads
+// up to `records_max` records of each column, so that damaged blocks are found. `watermark` may be
+// NULL. RT_ENOTFOUND: the index is new. RT_ECORRUPT, RT_EIO, RT_EUNSUPPORTED.
+RT_CHECK
+rt_err bookie_index_check_now(struct rt_kv *kv, const struct bookie_store_watermark *watermark,
+                              uint64_t records_max, struct bookie_state *state, uint64_t *commit,
+                              struct rt_why *why);
 
 // LEDGERS
 void bookie_ledger_key(int64_t id, uint8_t key[static BOOKIE_LEDGER_KEY]);

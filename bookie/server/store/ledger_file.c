@@ -66,6 +66,28 @@ rt_err bookie_file_header_decode(struct rt_bytes page, uint64_t *owner, uint64_t
     return version == VERSION ? RT_OK : RT_EUNSUPPORTED;
 }
 
+rt_err bookie_file_header_read_now(struct rt_machine *machine, const char *path, uint64_t *owner,
+                                   uint64_t *id) {
+    uint8_t fields[FIELDS_SIZE];
+    size_t size = 0;
+    struct rt_file *file;
+    rt_err err = rt_file_open_now(machine, path, RT_FILE_READ, &file, NULL);
+    if (err) return err;
+    err = rt_file_read_now(file, 0, fields, sizeof(fields), &size);
+    rt_file_close_now(file);
+    return err ? err : bookie_file_header_decode(RT_BYTES(fields, size), owner, id);
+}
+
+rt_err bookie_file_resize_now(struct rt_machine *machine, const char *path, uint64_t size) {
+    struct rt_file *file;
+    rt_err err = rt_file_open_now(machine, path, RT_FILE_WRITE, &file, NULL);
+    if (err) return err;
+    err = rt_file_truncate_now(file, size);
+    if (!err) err = rt_file_sync_now(file);
+    rt_file_close_now(file);
+    return err;
+}
+
 rt_err bookie_file_open_read_now(struct rt_machine *machine, const char *path, uint64_t owner,
                                  uint64_t id, struct rt_file **file) {
     uint8_t fields[FIELDS_SIZE];

@@ -13,9 +13,9 @@
 //     4096     *  extents; after the last one of each flush zeroes up to the next multiple of 4096
 //
 // The index knows the valid size of each file. Data behind it was left by an unfinished flush and
-// is cut off when the store is opened. Files are written in whole pages with direct I/O, and read
-// through the page cache with separate handles. The path is DIRECTORY/current/ID.gel, with ID in 16
-// hex digits. Ids are unique over all directories.
+// is cut off when the store is opened, unless anything is damaged. Files are written in whole pages
+// with direct I/O, and read through the page cache with separate handles. The path is
+// DIRECTORY/current/ID.gel, with ID in 16 hex digits. Ids are unique over all directories.
 #ifndef GEMINGA_BOOKIE_SERVER_STORE_LEDGER_FILE_H
 #define GEMINGA_BOOKIE_SERVER_STORE_LEDGER_FILE_H
 
@@ -40,6 +40,12 @@ void bookie_file_header_encode(uint64_t owner, uint64_t id,
 // RT_EUNSUPPORTED: the header is intact, but of another version.
 RT_CHECK
 rt_err bookie_file_header_decode(struct rt_bytes page, uint64_t *owner, uint64_t *id);
+RT_CHECK
+rt_err bookie_file_header_read_now(struct rt_machine *machine, const char *path, uint64_t *owner,
+                                   uint64_t *id);
+// Cuts the file or extends it with zeroes, and syncs it.
+RT_CHECK
+rt_err bookie_file_resize_now(struct rt_machine *machine, const char *path, uint64_t size);
 // Opens the file and compares its header. RT_ECORRUPT: it belongs to another store or has another
 // id. A file with a damaged header is opened all the same, because each extent has a checksum and
 // the index knows the locations.

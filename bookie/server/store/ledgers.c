@@ -129,6 +129,13 @@ void bookie_ledger_changed(struct bookie_store *store, struct bookie_ledger *led
         bookie_flush_soon(store);
 }
 
+void bookie_ledger_shorten(struct bookie_store *store, struct bookie_ledger *ledger, int64_t last) {
+    assert(last <= ledger->last_entry);
+    ledger->last_entry = last;
+    if (ledger->stored_last > last) ledger->stored_last = last;
+    bookie_ledger_changed(store, ledger);
+}
+
 void bookie_ledgers_turn(struct bookie_store *store) {
     struct bookie_ledgers *table = &store->ledgers;
     assert(rt_list_is_empty(&table->flushing));
@@ -194,6 +201,7 @@ static void load_answer(struct ledger_load *load, rt_err err) {
     if (err) {
         rt_log_error("store", "ledger record not read ledger=%lld err=%s", (long long)load->id,
                      rt_err_name(err));
+        bookie_index_read_failed(store, err);
     }
     rt_list_remove(&load->link);
     rt_list_each (link, &load->ops) {

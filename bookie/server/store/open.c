@@ -8,16 +8,14 @@
 #define KIB ((size_t)1 << 10)
 #define MIB ((size_t)1 << 20)
 
-// A file that is not in the index is removed if compaction has emptied it, or if it is small enough
-// to be left by an unfinished flush: the size of the write cache plus this slack. Other files are
-// set aside.
-#define REST_SLACK_BYTES (64 * MIB)
+// Of each column, read at every start: about a second. A larger index is read by the scrubber.
+enum { CHECKED_RECORDS_MAX = 2000000 };
 
 struct opening {
     struct bookie_store *store;
-    size_t rest_bytes_max;
+    const struct bookie_store_watermark *watermark;
+    struct rt_buf leftovers;
     bool has_moved;  // a file is in another directory than in the index
-    bool is_new;     // there was no index
     struct rt_why *why;
 };
 
@@ -49,133 +47,6 @@ static rt_err records_read(struct opening *opening) {
     return RT_OK;
 }
 
-static rt_err file_cut(struct opening *opening, const char *path, uint64_t size) {
-    struct rt_file *file;
-    rt_err err = rt_file_open_now(opening->store->machine, path, RT_FILE_WRITE, &file, NULL);
-    if (err) return err;
-    err = rt_file_truncate_now(file, size);
-    if (!err) err = rt_file_sync_now(file);
-    rt_file_close_now(file);
-    return err;
-}
-
-static rt_err known_file(struct opening *opening, unsigned dir, const char *path,
-                         struct bookie_file *file, uint64_t size) {
-    if (file->is_seen) {
-        return rt_why_set(opening->why, RT_ECORRUPT, "%s: the same file is in another directory",
-                          path);
-    }
-    file->is_seen = true;
-    opening->has_moved = opening->has_moved || file->record.dir != dir;
-    file->record.dir = dir;
-    if (size < file->record.size) {
-        return rt_why_set(opening->why, RT_ECORRUPT, "%s has %llu bytes and should have %llu", path,
-                          (unsigned long long)size, (unsigned long long)file->record.size);
-    }
-    if (size == file->record.size || bookie_state_lists(&opening->store->state, file->record.id))
-        return RT_OK;
-    rt_log_info("store",
-                "removed the data of an unfinished flush from a ledger file path=%s bytes=%llu",
-                path, (unsigned long long)(size - file->record.size));
-    rt_err err = file_cut(opening, path, file->record.size);
-    return err ? rt_why_set(opening->why, err, "cutting %s: %s", path, rt_err_text(err)) : RT_OK;
-}
-
-// UNKNOWN FILES
-
-enum verdict { REMOVE, SET_ASIDE, REFUSE };
-
-static rt_err header_read(struct opening *opening, const char *path, uint64_t *owner,
-                          uint64_t *id) {
-    uint8_t page[BOOKIE_FILE_HEADER];
-    size_t size = 0;
-    struct rt_file *file;
-    rt_err err = rt_file_open_now(opening->store->machine, path, RT_FILE_READ, &file, NULL);
-    if (err) return err;
-    err = rt_file_read_now(file, 0, page, sizeof(page), &size);
-    rt_file_close_now(file);
-    return err ? err : bookie_file_header_decode(RT_BYTES(page, size), owner, id);
-}
-
-static enum verdict judge(struct opening *opening, uint64_t name_id, uint64_t size, rt_err err,
-                          uint64_t owner) {
-    if (!err && owner != opening->store->state.owner) return REFUSE;
-    bool was_emptied = !err && name_id < opening->store->state.next_file;
-    return was_emptied || size <= opening->rest_bytes_max ? REMOVE : SET_ASIDE;
-}
-
-static rt_err set_aside(struct opening *opening, const char *path) {
-    struct rt_buf aside = {0};
-    rt_buf_print(&aside, "%s.unknown", path);
-    rt_buf_append(&aside, RT_BYTES("", 1));
-    rt_log_warn("store", "renamed a ledger file that the index does not know path=%s",
-                (char *)aside.data);
-    rt_err err = rt_path_rename_now(opening->store->machine, path, (char *)aside.data);
-    rt_buf_fini(&aside);
-    return err;
-}
-
-static rt_err unknown_file(struct opening *opening, const char *path, uint64_t name_id,
-                           uint64_t size, bool *has_changed) {
-    uint64_t owner = 0, id = 0;
-    rt_err err = header_read(opening, path, &owner, &id);
-    if (err && err != RT_ECORRUPT)
-        return rt_why_set(opening->why, err, "reading %s: %s", path, rt_err_text(err));
-    *has_changed = true;
-    switch (judge(opening, name_id, size, err, owner)) {
-    case REMOVE:
-        rt_log_info("store", "removed a ledger file of an unfinished flush path=%s bytes=%llu",
-                    path, (unsigned long long)size);
-        err = rt_path_remove_now(opening->store->machine, path);
-        break;
-    case SET_ASIDE: err = set_aside(opening, path); break;
-    case REFUSE:
-        return rt_why_set(opening->why, RT_ECORRUPT,
-                          "%s belongs to another store; was the index lost? 'geminga bookie "
-                          "rebuild-index' makes it anew",
-                          path);
-    }
-    return err ? rt_why_set(opening->why, err, "moving %s away: %s", path, rt_err_text(err))
-               : RT_OK;
-}
-
-// DIRECTORIES
-
-static rt_err dir_check(struct opening *opening, unsigned index) {
-    struct bookie_store *store = opening->store;
-    struct bookie_dir *dir = &store->dirs[index];
-    struct rt_dir_listing listing = {0};
-    bool has_changed = false;
-    rt_err err = rt_dir_list_now(store->machine, dir->path, &listing, opening->why);
-    for (size_t i = 0; !err && i < listing.count; i++) {
-        const struct rt_dir_entry *entry = &listing.entries[i];
-        uint64_t id;
-        if (entry->is_dir || !bookie_file_name_parse(entry->name, &id)) continue;
-        struct bookie_file *file = bookie_files_find(&store->files, id);
-        char *path = path_in(dir->path, entry->name);
-        err = file ? known_file(opening, index, path, file, entry->size)
-                   : unknown_file(opening, path, id, entry->size, &has_changed);
-        rt_free(path);
-    }
-    rt_dir_listing_fini(&listing);
-    // Removals must be durable. Else a removed file could reappear after a power loss when its id
-    // is in use again. An earlier start may have been interrupted before this sync.
-    if (!err && (has_changed || !opening->is_new)) {
-        err = rt_dir_sync_now(store->machine, dir->path);
-        if (err) err = rt_why_set(opening->why, err, "syncing %s", dir->path);
-    }
-    return err;
-}
-
-static rt_err dir_open(struct opening *opening, unsigned index) {
-    struct bookie_store *store = opening->store;
-    struct bookie_dir *dir = &store->dirs[index];
-    rt_err err = rt_dir_create_now(store->machine, dir->path, opening->why);
-    if (err) return err;
-    RT_IGNORE(rt_dir_space_now(store->machine, dir->path, &dir->space));  // only for statistics
-    return dir_check(opening, index);
-}
-
 // Flushes continue the newest file of each directory, unless it is full.
 static void dirs_resume(struct bookie_store *store) {
     for (size_t i = 0; i < store->files.count; i++) {
@@ -188,21 +59,6 @@ static void dirs_resume(struct bookie_store *store) {
     }
 }
 
-static rt_err all_seen(struct opening *opening) {
-    struct bookie_store *store = opening->store;
-    for (size_t i = 0; i < store->files.count; i++) {
-        if (store->files.items[i]->is_seen) continue;
-        const struct bookie_file_record *record = &store->files.items[i]->record;
-        const char *dir = record->dir < store->dir_count ? store->dirs[record->dir].path
-                                                         : "a directory that is not configured";
-        char name[BOOKIE_FILE_NAME_SIZE];
-        bookie_file_name(record->id, name);
-        return rt_why_set(opening->why, RT_ECORRUPT, "ledger file %s is missing; it was in %s",
-                          name, dir);
-    }
-    return RT_OK;
-}
-
 static rt_err direct_files_find(struct opening *opening) {
     struct bookie_store *store = opening->store;
     for (unsigned i = 0; i < store->state.direct_count; i++) {
@@ -212,22 +68,22 @@ static rt_err direct_files_find(struct opening *opening) {
             return rt_why_set(opening->why, RT_ECORRUPT,
                               "the index lists ledger file %016llx but has no record of it",
                               (unsigned long long)id);
-        bookie_direct_file_add(store, &file->record)->has_rest = true;
+        struct bookie_direct_file *direct = bookie_direct_file_add(store, &file->record);
+        direct->has_rest = true;
+        direct->synced_end = bookie_watermark_end(opening->watermark, store->state.owner, id);
     }
     return RT_OK;
 }
 
-// The configuration may list the directories in a different order than before.
-static rt_err moved_write(struct opening *opening) {
+// The leftovers may be the only copy of entries that a journal or a direct file has lost.
+static rt_err leftovers_check(struct opening *opening) {
     struct bookie_store *store = opening->store;
-    if (!opening->has_moved) return RT_OK;
-    struct rt_kv_batch *batch = rt_kv_batch_new(store->kv);
-    for (size_t i = 0; i < store->files.count; i++) {
-        bookie_index_put_file(batch, &store->files.items[i]->record);
-    }
-    rt_err err = rt_kv_write_now(store->kv, batch, RT_KV_DURABLE);
-    rt_kv_batch_free(batch);
-    return err ? rt_why_set(opening->why, err, "writing the index: %s", rt_err_text(err)) : RT_OK;
+    struct bookie_store_events *events = store->events;
+    if (opening->leftovers.size == 0) return RT_OK;
+    rt_err err = bookie_direct_check_now(store, opening->why);
+    for (unsigned i = 0; !err && events->journal_check && i < store->journal_count; i++)
+        err = events->journal_check(events, i, store->state.marks[i], opening->why);
+    return err;
 }
 
 // THE INDEX
@@ -240,15 +96,19 @@ static void state_begin(struct bookie_store *store, unsigned flags) {
 
 // The state read from the index may come from a process that was killed before its batch was
 // durable. Files are truncated and removed according to this state, so it is made durable first.
-static rt_err state_fix(struct bookie_store *store) {
+// The configuration may list the directories in a different order than before.
+static rt_err state_fix(struct opening *opening) {
+    struct bookie_store *store = opening->store;
     if (store->state.mark_count < store->journal_count)
         store->state.mark_count = store->journal_count;
     struct rt_kv_batch *batch = rt_kv_batch_new(store->kv);
     bookie_index_put_state(batch, &store->state);
     if (store->flags) bookie_index_put_flags(batch, store->flags);
-    rt_err err = rt_kv_write_now(store->kv, batch, RT_KV_DURABLE);
+    for (size_t i = 0; opening->has_moved && i < store->files.count; i++)
+        bookie_index_put_file(batch, &store->files.items[i]->record);
+    rt_err err = bookie_index_commit_now(store, batch);
     rt_kv_batch_free(batch);
-    return err;
+    return err ? rt_why_set(opening->why, err, "writing the index: %s", rt_err_text(err)) : RT_OK;
 }
 
 static rt_err index_open(struct opening *opening, const struct bookie_store_options *options) {
@@ -264,21 +124,18 @@ static rt_err index_open(struct opening *opening, const struct bookie_store_opti
         store->kv = NULL;
         return err;
     }
-    err = bookie_index_state_now(store->kv, &store->state);
-    if (!err) err = bookie_index_flags_now(store->kv, &store->flags);
+    err = bookie_index_check_now(store->kv, opening->watermark, CHECKED_RECORDS_MAX, &store->state,
+                                 &store->commit.last, opening->why);
     if (err == RT_ENOTFOUND) {
         state_begin(store, options->new_flags);
-        opening->is_new = true;
-        err = RT_OK;
+        return RT_OK;
     }
-    if (err == RT_EUNSUPPORTED)
-        return rt_why_set(opening->why, err,
-                          "%s was written by a later version of geminga, in a format that this one "
-                          "does not read",
-                          options->index_dir);
-    if (!err) err = state_fix(store);
-    if (err) return rt_why_set(opening->why, err, "state of the index: %s", rt_err_text(err));
-    return RT_OK;
+    if (err) return rt_why_prefix(opening->why, err, "%s", options->index_dir);
+    const struct bookie_store_watermark *watermark = opening->watermark;
+    if (watermark && watermark->owner == store->state.owner)
+        store->flushed_end = watermark->ends[0];
+    err = bookie_index_flags_now(store->kv, &store->flags);
+    return err ? rt_why_set(opening->why, err, "flags of the index: %s", rt_err_text(err)) : RT_OK;
 }
 
 // THE STORE
@@ -306,6 +163,7 @@ static void caches_init(struct bookie_store *store, const struct bookie_store_op
 static void on_started(struct rt_task *task) {
     struct bookie_store *store = rt_container_of(task, struct bookie_store, started);
     store->is_booting = false;
+    bookie_watermark_report(store);
     if (store->flush_ms > 0 && !store->closed)
         rt_timer_after(&store->flush_timer, store->flush_ms * RT_NS_PER_MS);
     bookie_store_maybe_close(store);
@@ -354,12 +212,17 @@ void bookie_store_free(struct bookie_store *store) {
 static rt_err all_open(struct opening *opening, const struct bookie_store_options *options) {
     rt_err err = index_open(opening, options);
     if (!err) err = records_read(opening);
-    for (unsigned i = 0; !err && i < opening->store->dir_count; i++) err = dir_open(opening, i);
-    if (!err) err = all_seen(opening);
-    if (!err) err = moved_write(opening);
-    if (!err) err = direct_files_find(opening);
-    if (err) return err;
     struct bookie_store *store = opening->store;
+    if (!err)
+        err =
+            bookie_files_compare_now(store, &opening->leftovers, &opening->has_moved, opening->why);
+    if (!err) err = direct_files_find(opening);
+    if (!err) err = leftovers_check(opening);
+    if (!err) err = state_fix(opening);
+    if (!err) err = bookie_leftovers_remove_now(store, &opening->leftovers, opening->why);
+    if (err) return err;
+    const struct bookie_file *flushed = bookie_files_find(&store->files, store->flushed_end.file);
+    if (!flushed) store->flushed_end.file = 0;
     dirs_resume(store);
     bookie_flush_init(store);
     err = bookie_direct_replay_now(store, opening->why);
@@ -375,9 +238,9 @@ rt_err bookie_store_open_now(struct rt_machine *machine, struct rt_loop *loop,
                              const struct bookie_store_options *options,
                              struct bookie_store **store, struct rt_why *why) {
     struct bookie_store *opened = store_new(machine, loop, options);
-    struct opening opening = {.store = opened, .why = why};
-    opening.rest_bytes_max = opened->write_budget.limit_bytes + REST_SLACK_BYTES;
+    struct opening opening = {.store = opened, .watermark = options->watermark, .why = why};
     rt_err err = all_open(&opening, options);
+    rt_buf_fini(&opening.leftovers);
     *store = NULL;
     if (err) {
         bookie_direct_fini(opened);

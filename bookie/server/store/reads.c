@@ -244,6 +244,7 @@ static void target_looked(struct bookie_reads *reads, const struct bookie_target
         rt_log_error("store", "cannot read the index ledger=%lld entry=%lld err=%s",
                      (long long)reads->ledger_id, (long long)target->entry,
                      rt_err_name(target->err));
+        bookie_index_read_failed(store, target->err);
         op_complete(store, op, target->err);
     } else {
         // Another read may have loaded the extent during the lookup.

@@ -32,6 +32,24 @@ struct bookie_call;    // core/core.h
 
 enum { BOOKIE_DIRS_MAX = 64, BOOKIE_JOURNALS_MAX = 16, BOOKIE_KEY_MAX = 64 };
 
+enum { BOOKIE_DIRECT_FILES_MAX = 16 };
+
+// What a store has made durable. Its owner keeps this outside of the store's files. At the next
+// start it tells an index that has lost its end, or a file that was cut, from an interrupted write.
+// It may be behind the truth, but never ahead.
+struct bookie_store_watermark {
+    uint64_t owner;
+    uint64_t commit;  // number of the last batch of the index; UINT64_MAX: the index is damaged
+    // Of the file that a flush has extended last, and of the direct files.
+    struct bookie_file_end {
+        uint64_t file, end;  // file 0: none
+    } ends[1 + BOOKIE_DIRECT_FILES_MAX];
+};
+
+// How much of the file was durable; 0: not known. `watermark` may be NULL.
+uint64_t bookie_watermark_end(const struct bookie_store_watermark *watermark, uint64_t owner,
+                              uint64_t file);
+
 struct bookie_store_events {
     // Returns the end of a journal. Called when a flush begins: the flush will contain all entries
     // that were put, and all ledger records that were changed, before this call.
@@ -50,6 +68,13 @@ struct bookie_store_events {
     void (*starved)(struct bookie_store_events *events, bool is_starved);
     // A read found a damaged or unreadable extent. Called once for each extent. May be NULL.
     void (*damaged)(struct bookie_store_events *events, const struct bookie_damage *damage);
+    // More has become durable. `watermark` is borrowed. May be NULL.
+    void (*advanced)(struct bookie_store_events *events,
+                     const struct bookie_store_watermark *watermark);
+    // Called at start-up, before the store removes what an unfinished flush has left: checks that
+    // the journal can be replayed from `from`. An error fails the opening. May be NULL.
+    rt_err (*journal_check)(struct bookie_store_events *events, unsigned journal,
+                            struct bookie_mark from, struct rt_why *why);
 };
 
 struct bookie_store_options {
@@ -69,10 +94,12 @@ struct bookie_store_options {
     unsigned
         disk_sharers;      // [1] stores on the same disk, which divide its time for background work
     bool planted_no_sync;  // tests only: completes direct writes before the sync
+    const struct bookie_store_watermark *watermark;  // of the previous run; NULL: not known
     struct bookie_store_events *events;
 };
 
-// Also replays direct writes, which may flush and so call `journal_end`.
+// Also replays direct writes, which may flush and so call `journal_end`. RT_ECORRUPT: the index,
+// a ledger file or a journal is damaged, and nothing was removed (store/salvage.h).
 RT_CHECK
 rt_err bookie_store_open_now(struct rt_machine *machine, struct rt_loop *loop,
                              const struct bookie_store_options *options,
@@ -80,13 +107,20 @@ rt_err bookie_store_open_now(struct rt_machine *machine, struct rt_loop *loop,
 // The mark up to which the last flush covers the journal: the start of the replay.
 struct bookie_mark bookie_store_mark(const struct bookie_store *store, unsigned journal);
 // Flushes, closes the files, and runs `closed`. If nothing failed, also clears
-// BOOKIE_STORE_AT_RISK.
+// BOOKIE_STORE_AT_RISK, unless the store is BOOKIE_STORE_UNCHECKED.
 void bookie_store_close(struct bookie_store *store, struct rt_task *closed);
 
 // FLAGS are stored in the index.
 enum bookie_store_flag {
-    BOOKIE_STORE_AT_RISK = 1 << 0,  // the bookie acknowledges adds that are only in memory
-    BOOKIE_STORE_IN_DOUBT = 1 << 1  // entries may be lost, and are not all restored yet
+    BOOKIE_STORE_AT_RISK = 1 << 0,   // the bookie acknowledges adds that are only in memory
+    BOOKIE_STORE_IN_DOUBT = 1 << 1,  // entries may be lost, and are not all restored yet
+    // Entries or fences may be lost, and the affected ledgers are not marked yet. Comes with
+    // BOOKIE_STORE_AT_RISK, which is the flag that earlier releases know.
+    BOOKIE_STORE_UNCHECKED = 1 << 2,
+    // With BOOKIE_STORE_UNCHECKED: no ledger had an entry above the last one in its record.
+    BOOKIE_STORE_ENDS_KNOWN = 1 << 3,
+    BOOKIE_STORE_LOST_FILES =
+        1 << 4  // ledger files were missing once, and an operator may return them
 };
 unsigned bookie_store_flags(const struct bookie_store *store);
 RT_CHECK
@@ -140,6 +174,9 @@ rt_err bookie_ledger_acquire_now(struct bookie_store *store, int64_t id,
 void bookie_ledger_release(struct bookie_store *store, struct bookie_ledger *ledger);
 // Must be called after a change of the record, so that the next flush stores it.
 void bookie_ledger_changed(struct bookie_store *store, struct bookie_ledger *ledger);
+
+// Lowers the last entry of a held ledger, after the entries above `last` were lost.
+void bookie_ledger_shorten(struct bookie_store *store, struct bookie_ledger *ledger, int64_t last);
 
 // Lists the ids of existing ledgers from `from` on, ascending, at most count_max. For garbage
 // collection.

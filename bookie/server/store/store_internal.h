@@ -82,6 +82,13 @@ struct bookie_compacting {
     unsigned out_dir;
 };
 
+struct bookie_commit {
+    uint64_t last;  // number of the last durable batch of the index
+    struct rt_kv_op kv_op;
+    struct rt_kv_op *caller;  // NULL: no batch is being written
+    rt_kv_done_fn *done;
+};
+
 struct bookie_store {
     struct rt_machine *machine;
     struct rt_loop *loop;
@@ -96,6 +103,9 @@ struct bookie_store {
     struct rt_kv *kv;
     struct bookie_state state;  // as in the index, except for next_file, which may be ahead
     unsigned flags;
+    struct bookie_commit commit;
+    struct bookie_file_end flushed_end;  // of the file that a flush has extended last
+    bool is_index_damaged;
     struct bookie_files files;
     struct rt_list doomed;  // files to be removed from disk
     bool is_removing;       // one of them (removal.c)
@@ -165,6 +175,30 @@ void bookie_flush_retry(struct bookie_store *store);  // after space may have be
 // Charges a step of background work to the budget of the disk, and returns how long the next one
 // has to wait.
 uint64_t bookie_store_step_spend(struct bookie_store *store, uint64_t begun_ns);
+
+// COMMITS (commit.c)
+
+// Numbers the batch (index.h), and writes it durably. Needs the index lock. `op` is only passed to
+// `done`.
+void bookie_index_commit(struct bookie_store *store, struct rt_kv_op *op, struct rt_kv_batch *batch,
+                         rt_kv_done_fn *done);
+// The same while the store is opened or closed. Blocks, and does not report the watermark.
+RT_CHECK
+rt_err bookie_index_commit_now(struct bookie_store *store, struct rt_kv_batch *batch);
+void bookie_watermark_report(struct bookie_store *store);
+// If the error means damage, fails the store, and the next start rebuilds the index.
+void bookie_index_read_failed(struct bookie_store *store, rt_err err);
+
+// LEDGER FILES AT START-UP (open_files.c)
+
+// Compares the directories with the table of files, and changes nothing. Appends what unfinished
+// work has left to `leftovers`.
+RT_CHECK
+rt_err bookie_files_compare_now(struct bookie_store *store, struct rt_buf *leftovers,
+                                bool *has_moved, struct rt_why *why);
+RT_CHECK
+rt_err bookie_leftovers_remove_now(struct bookie_store *store, const struct rt_buf *leftovers,
+                                   struct rt_why *why);
 
 // OPENING (open.c)
 void bookie_store_free(struct bookie_store *store);

@@ -41,7 +41,9 @@ static void damage_add(struct bookie_verification *v, const struct bookie_damage
     for (size_t i = 0; i < count; i++) {
         if (known[i].offset == damage->offset && known[i].ledger == damage->ledger) return;
     }
-    if (count < DAMAGED_MAX) rt_buf_append(&v->op->damaged, RT_BYTES(damage, sizeof(*damage)));
+    // Repaired extents stay in the file, and must not keep others out of the list.
+    if (count < (damage->ledger < 0 ? DAMAGED_MAX / 10 : DAMAGED_MAX))
+        rt_buf_append(&v->op->damaged, RT_BYTES(damage, sizeof(*damage)));
 }
 
 static void damage_note(struct bookie_verification *v) {
@@ -152,6 +154,7 @@ static void verify_go_on(struct rt_timer *timer) {
 static void verify_ran(struct rt_work *work) {
     struct bookie_verification *v = rt_container_of(work, struct bookie_verification, work);
     rt_err err = v->err;
+    if (v->extents) bookie_index_read_failed(v->store, err);
     if (!err && v->store->closed) err = RT_ECLOSED;
     if (err) {
         verify_end(v, err == RT_ENOTFOUND ? RT_OK : err);

@@ -46,6 +46,18 @@ static rt_err records_read(struct bookie_view *view, struct rt_why *why) {
     return err ? rt_why_set(why, err, "ledger files in the index: %s", rt_err_text(err)) : RT_OK;
 }
 
+static void unknown_look(struct bookie_view *view, const char *directory, uint64_t id) {
+    const struct bookie_direct_tail tail = {view->machine, view->kv, view->state.owner, NULL};
+    char *path = bookie_file_path(directory, id);
+    bool is_newer = false;
+    // A file that cannot be read proves nothing about the index.
+    RT_IGNORE(bookie_direct_tail_is_newer_now(&tail, path, id, view->state.generation, &is_newer));
+    if (is_newer)
+        view->unlisted = path;
+    else
+        rt_free(path);
+}
+
 // The directories may be given in a different order than the bookie has them.
 static rt_err dir_find(struct bookie_view *view, const char *directory, struct rt_why *why) {
     char current[PATH_SIZE];
@@ -58,6 +70,7 @@ static rt_err dir_find(struct bookie_view *view, const char *directory, struct r
         if (!bookie_file_name_parse(listing.entries[i].name, &id)) continue;
         struct bookie_view_file *file = bookie_view_file(view, id);
         if (file && !file->path) file->path = bookie_file_path(current, id);
+        if (!file && !view->unlisted) unknown_look(view, current, id);
     }
     rt_dir_listing_fini(&listing);
     return RT_OK;
@@ -78,6 +91,7 @@ rt_err bookie_view_open_now(struct rt_machine *machine, const char *const *ledge
 void bookie_view_close_now(struct bookie_view *view) {
     for (size_t i = 0; i < view->file_count; i++) rt_free(view->files[i].path);
     rt_free(view->files);
+    rt_free(view->unlisted);
     if (view->kv) rt_kv_close_now(view->kv);
     *view = (struct bookie_view){0};
 }
@@ -171,7 +185,7 @@ static rt_err tails_search(const struct bookie_view *view, int64_t ledger, int64
         if (!file || !file->path)
             return rt_why_set(why, RT_ECORRUPT, "ledger file %016llx is missing",
                               (unsigned long long)view->state.direct_files[i]);
-        rt_err err = bookie_direct_tail_read_now(&search.tail, file->path, &file->record, why);
+        rt_err err = bookie_direct_tail_read_now(&search.tail, file->path, &file->record, 0, why);
         if (search.has_found || err) return search.has_found ? RT_OK : err;
     }
     return RT_ENOTFOUND;
@@ -224,11 +238,26 @@ rt_err bookie_view_tally_now(struct bookie_view *view, struct rt_why *why) {
     return err ? rt_why_set(why, err, "extents in the index: %s", rt_err_text(err)) : RT_OK;
 }
 
+rt_err bookie_view_index_check_now(const struct bookie_view *view,
+                                   const struct bookie_store_watermark *watermark,
+                                   struct rt_why *why) {
+    struct bookie_state state;
+    uint64_t commit = 0;
+    rt_err err = bookie_index_check_now(view->kv, watermark, UINT64_MAX, &state, &commit, why);
+    if (err || !view->unlisted) return err;
+    return rt_why_set(why, RT_ECORRUPT,
+                      "%s has acknowledged entries, but the index does not know the file",
+                      view->unlisted);
+}
+
 rt_err bookie_view_tail_check_now(const struct bookie_view *view,
-                                  const struct bookie_view_file *file, struct rt_why *why) {
+                                  const struct bookie_view_file *file,
+                                  const struct bookie_store_watermark *watermark,
+                                  struct rt_why *why) {
     struct bookie_direct_tail tail = {view->machine, view->kv, view->state.owner, NULL};
     if (!file->path || !bookie_state_lists(&view->state, file->record.id)) return RT_OK;
-    return bookie_direct_tail_read_now(&tail, file->path, &file->record, why);
+    uint64_t durable_end = bookie_watermark_end(watermark, view->state.owner, file->record.id);
+    return bookie_direct_tail_read_now(&tail, file->path, &file->record, durable_end, why);
 }
 
 rt_err bookie_view_walk_now(const struct bookie_view *view, const struct bookie_view_file *file,

@@ -19,6 +19,7 @@ struct bookie_view {
     struct bookie_state state;
     struct bookie_view_file *files;  // sorted by id
     size_t file_count;
+    char *unlisted;  // path of a file with direct writes that the index does not know; NULL: none
 };
 
 // RT_ENOTFOUND: there is no index. `why` says what to do.
@@ -33,11 +34,18 @@ struct bookie_view_file *bookie_view_file(const struct bookie_view *view, uint64
 RT_CHECK
 rt_err bookie_view_entry_now(const struct bookie_view *view, int64_t ledger, int64_t entry,
                              struct rt_buf *body, struct rt_why *why);
+// Checks that the index has lost nothing, and can be read. `watermark` may be NULL, here and below.
+RT_CHECK
+rt_err bookie_view_index_check_now(const struct bookie_view *view,
+                                   const struct bookie_store_watermark *watermark,
+                                   struct rt_why *why);
 // Checks the direct writes to the file that the index does not contain yet, if there are any.
-// RT_ECORRUPT: they are damaged, and the bookie does not start.
+// RT_ECORRUPT: they are damaged.
 RT_CHECK
 rt_err bookie_view_tail_check_now(const struct bookie_view *view,
-                                  const struct bookie_view_file *file, struct rt_why *why);
+                                  const struct bookie_view_file *file,
+                                  const struct bookie_store_watermark *watermark,
+                                  struct rt_why *why);
 // Counts the extents and entries that the index has in each file. RT_ECORRUPT: it names an unknown
 // file.
 RT_CHECK

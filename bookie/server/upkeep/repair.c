@@ -7,7 +7,7 @@
 #include "bookie/server/upkeep/scrub.h"
 #include "runtime/log.h"
 
-enum { PIECE = 16384, FIRST_MS = 500, AGAIN_MS = 60000 };
+enum { PIECE = 16384, FIRST_MS = 500, AGAIN_MS_MIN = 2000, AGAIN_MS_MAX = 60000 };
 
 static void go_on(struct bookie_repair *repair);
 
@@ -60,6 +60,10 @@ static void damage_drop(struct bookie_repair *repair) {
     repair->damages.size -= sizeof(*damage);
 }
 
+static struct rt_damage_entries entries_of(const struct bookie_damage *damage) {
+    return (struct rt_damage_entries){damage->ledger, damage->first, damage->last};
+}
+
 static void forgotten(struct bookie_drop_op *op, rt_err err) {
     struct bookie_repair *repair = rt_container_of(op, struct bookie_repair, forget);
     const struct bookie_damage *damage = &op->damage;
@@ -72,6 +76,8 @@ static void forgotten(struct bookie_drop_op *op, rt_err err) {
                 "damaged entries restored from other bookies ledger=%" PRId64 " first=%" PRId64
                 " last=%" PRId64,
                 damage->ledger, damage->first, damage->last);
+    rt_damage_report_entries(repair->options->damage, RT_DAMAGE_REPAIRED, entries_of(damage),
+                             "damaged entries were restored from another replica");
     repair->mended_ranges++;
     damage_drop(repair);
     repair->mended(repair, damage);
@@ -93,9 +99,15 @@ static void damage_fetched(struct bookie_repair_request *repair_request, rt_err 
                      "damaged entries are lost: no other bookie has them ledger=%" PRId64
                      " first=%" PRId64 " last=%" PRId64,
                      repair_request->ledger, repair_request->first, repair_request->last);
+        rt_damage_report_entries(repair->options->damage, RT_DAMAGE_LOST,
+                                 entries_of(damage_now(repair)),
+                                 "entries are damaged, and no other replica has them");
         repair->lost_ranges++;
         damage_drop(repair);
     } else {
+        rt_damage_report_entries(
+            repair->options->damage, RT_DAMAGE_FOUND, entries_of(damage_now(repair)),
+            "entries are damaged, and cannot be copied from another replica yet");
         repair->tried++;
     }
     next_start(repair);
@@ -172,6 +184,12 @@ static void ledger_completed(struct bookie_repair_request *repair_request, rt_er
     ledger_let_go(repair);
     repair->checked_ledgers++;
     if (err) ledger_fail(repair, repair_request->ledger, err);
+    if (err == RT_ENOTFOUND && !repair_request->is_only_replica) {
+        const struct rt_damage_entries lost = {repair_request->ledger, repair_request->lost_first,
+                                               repair_request->lost_last};
+        rt_damage_report_entries(repair->options->damage, RT_DAMAGE_LOST, lost,
+                                 "entries in this range are on no replica");
+    }
     next_start(repair);
 }
 
@@ -204,6 +222,10 @@ static void doubt_flushed(struct bookie_flush_op *op, rt_err err) {
                 "all ledgers were checked for lost entries ledgers=%" PRIu64
                 " entries_fetched=%" PRIu64,
                 repair->checked_ledgers, repair->entries);
+    if (repair->entries && !repair->lost_ranges)
+        rt_damage_report(repair->options->damage, RT_DAMAGE_REPAIRED,
+                         "%" PRIu64 " missing entries were restored from other replicas",
+                         repair->entries);
     next_start(repair);
 }
 
@@ -215,7 +237,7 @@ static void look_end(struct bookie_repair *repair) {
     rt_log_warn("upkeep", "ledgers are still in doubt count=%zu; %s",
                 repair->failed.size / sizeof(int64_t),
                 repair->accepts_loss ? "bookies or the metadata service did not answer; they are "
-                                       "asked again in a minute"
+                                       "asked again"
                                      : "if the other bookies do not come back, 'geminga bookie "
                                        "accept-loss' ends it");
     repair->list.ids = repair->failed;
@@ -264,7 +286,11 @@ static void go_on(struct bookie_repair *repair) {
         else
             ledger_next(repair);
     } else if ((repair->in_doubt || damage_count(repair) > 0) && !rt_timer_is_armed(&repair->due)) {
-        rt_timer_after(&repair->due, AGAIN_MS * RT_NS_PER_MS);
+        repair->again_ms = repair->again_ms ? 2 * repair->again_ms : AGAIN_MS_MIN;
+        if (repair->again_ms > AGAIN_MS_MAX) repair->again_ms = AGAIN_MS_MAX;
+        rt_timer_after(&repair->due, repair->again_ms * RT_NS_PER_MS);
+    } else if (!rt_timer_is_armed(&repair->due)) {
+        repair->again_ms = 0;
     }
 }
 

@@ -10,7 +10,8 @@
 // because too many bookies lost entries at once, an operator can accept the loss. Then all ledgers
 // leave limbo, and the doubt also ends for ledgers whose other bookies are gone.
 //
-// What fails is tried again every minute. Private to bookie/server/upkeep. Loop: the bookie's.
+// What fails is tried again, with pauses that grow to a minute. Private to bookie/server/upkeep.
+// Loop: the bookie's.
 #ifndef GEMINGA_BOOKIE_SERVER_UPKEEP_REPAIR_H
 #define GEMINGA_BOOKIE_SERVER_UPKEEP_REPAIR_H
 
@@ -23,6 +24,7 @@ struct bookie_repair {
     void (*mended)(struct bookie_repair *repair, const struct bookie_damage *damage);
     bool is_busy, is_stopped, in_doubt;
     struct rt_timer due;
+    uint64_t again_ms;  // the last pause
     struct bookie_repair_request repair_request;
     bool has_repair_request;
     struct bookie_flush_op flush;

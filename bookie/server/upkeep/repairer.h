@@ -25,10 +25,14 @@ struct bookie_repair_request {
     bool in_limbo;
     void (*settled)(struct bookie_repair_request *repair_request);
     // RT_OK: the bookie has all its entries of the range, or the ledger no longer exists.
-    // RT_EAGAIN: this part of the ledger is still being written. RT_ENOTFOUND: some entries are on
+    // RT_EAGAIN: other replicas may still get missing entries. RT_ENOTFOUND: some entries are on
     // no bookie; the others were copied. Any other error: try again later.
     void (*done)(struct bookie_repair_request *repair_request, rt_err err);
     uint64_t entries, bytes;  // copied
+    // With RT_ENOTFOUND: the first and the last entry that is on no bookie, and whether the ledger
+    // has a write quorum of 1. The loss check has reported the entries of such a ledger.
+    int64_t lost_first, lost_last;
+    bool is_only_replica;
 };
 
 struct bookie_repairer {

@@ -65,7 +65,7 @@ static void damages_tell(struct bookie_scrubber *scrubber, const struct bookie_v
                  op->file, count, damages[0].offset, damages[0].ledger, damages[0].first,
                  damages[0].last);
     for (size_t i = 0; i < count; i++) {
-        scrubber->damaged++;
+        if (++scrubber->damaged >= BOOKIE_DAMAGES_MAX) scrubber->has_more = true;
         damage_add(&scrubber->damages, &damages[i]);
         damage_add(&scrubber->fresh, &damages[i]);
         scrubber->found(scrubber, &damages[i]);

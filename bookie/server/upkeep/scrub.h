@@ -17,6 +17,7 @@ struct bookie_scrubber {
     bool is_running;
     bool stops;  // stop after the current file
     bool has_wrapped;
+    bool has_more;  // a pass has found so much damage that some may not be reported
     // File ids. A pass goes from the file after `first` to `newest`, then from the start to
     // `first`. `last` was verified last.
     uint64_t first, newest, last;

@@ -10,7 +10,7 @@
 #include "bookie/server/upkeep/scrub.h"
 #include "runtime/log.h"
 
-enum { SCRUB_FIRST_S = 600 };
+enum { SCRUB_FIRST_S = 5 };
 
 struct bookie_upkeep {
     struct rt_loop *loop;
@@ -23,7 +23,7 @@ struct bookie_upkeep {
     struct rt_timer gc_timer, scrub_timer;
     struct rt_task begin;  // starts the requested operations in a later turn of the loop
     bool is_stopped, has_begin;
-    bool wants_collection, wants_major, wants_minor, wants_empty;
+    bool wants_collection, wants_major, wants_minor, wants_empty, wants_scrub;
     bool is_forced;  // bookie_upkeep_force() was called, and its work has not ended yet
     bool is_nearly_full, is_full;
     uint64_t collect_since_ns, compact_since_ns;
@@ -197,8 +197,11 @@ static void scrubbed(struct bookie_scrubber *scrubber) {
     if (upkeep->is_stopped) return;
     upkeep->status.scrubs++;
     upkeep->status.scrubbed_ms = wall_ms(upkeep);
-    if (scrubs(upkeep))
+    if (upkeep->wants_scrub)
+        bookie_upkeep_scrub(upkeep);
+    else if (scrubs(upkeep))
         rt_timer_after(&upkeep->scrub_timer, upkeep->options.scrub_interval_s * RT_NS_PER_S);
+    upkeep->wants_scrub = false;
 }
 
 // REPAIR
@@ -211,6 +214,12 @@ static void damage_found(struct bookie_scrubber *scrubber, const struct bookie_d
 static void damage_mended(struct bookie_repair *repair, const struct bookie_damage *damage) {
     struct bookie_upkeep *upkeep = rt_container_of(repair, struct bookie_upkeep, repair);
     bookie_scrubber_on_mended(&upkeep->scrubber, damage);
+    // The lists of damage are limited, so the next pass comes early to find the rest.
+    if (upkeep->scrubber.has_more && repair->damages.size == 0) {
+        upkeep->scrubber.has_more = false;
+        upkeep->wants_scrub = upkeep->scrubber.is_running;
+        bookie_upkeep_scrub(upkeep);
+    }
 }
 
 void bookie_upkeep_on_damage(struct bookie_upkeep *upkeep, const struct bookie_damage *damage) {
@@ -316,7 +325,8 @@ struct bookie_upkeep *bookie_upkeep_new(struct rt_loop *loop,
     rt_task_init(&upkeep->begin, begin_run, "upkeep.begin");
     rt_timer_init(&upkeep->gc_timer, loop, gc_fire, "upkeep.gc");
     rt_timer_init(&upkeep->scrub_timer, loop, scrub_fire, "upkeep.scrub");
-    // The first runs are delayed, to keep load off the bookie after its start.
+    // The first runs are delayed, to keep load off the bookie after its start. The scrubber waits
+    // only briefly, because a restart may be due to a failing disk.
     if (options->gc_wait_ms > 0)
         rt_timer_after(&upkeep->gc_timer, options->gc_wait_ms * RT_NS_PER_MS);
     if (scrubs(upkeep)) rt_timer_after(&upkeep->scrub_timer, SCRUB_FIRST_S * RT_NS_PER_S);

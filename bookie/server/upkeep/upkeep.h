@@ -19,6 +19,7 @@
 #include "bookie/server/store/compaction.h"
 #include "bookie/server/upkeep/repairer.h"
 #include "meta/client/client.h"
+#include "runtime/damage/damage_log.h"
 
 struct bookie_upkeep;
 
@@ -46,6 +47,7 @@ struct bookie_upkeep_options {
     bool collects_when_full;  // isForceGCAllowWhenNoSpace
     uint64_t scrub_bytes_per_s, scrub_interval_s;
     struct bookie_repairer *repairer;  // borrowed; NULL: lost entries are not restored
+    struct rt_damage_log *damage;
     struct bookie_upkeep_events *events;
 };
 

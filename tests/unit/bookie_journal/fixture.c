@@ -134,7 +134,7 @@ static rt_err on_record(struct bookie_journal_replay *replay, struct rt_bytes re
 struct fixture *fixture_new(const char *directory) {
     struct fixture *fixture = calloc(1, sizeof(*fixture));
     *fixture = (struct fixture){
-        .events = {on_failed, on_drained, on_starved},
+        .events = {.failed = on_failed, .drained = on_drained, .starved = on_starved},
         .replay = {on_record},
         .size_of = size_mixed,
         .options = {.directory = directory,

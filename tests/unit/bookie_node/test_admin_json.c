@@ -2,8 +2,8 @@
 #include <criterion/criterion.h>
 #include <string.h>
 
+#include "bookie/server/integrity/ledger_tree.h"
 #include "bookie/server/node/admin_json.h"
-#include "bookie/server/node/ledger_tree.h"
 
 static bool flags_read(const char *body, struct bookie_json_flag flags[2]) {
     flags[0] = (struct bookie_json_flag){.name = "one"};

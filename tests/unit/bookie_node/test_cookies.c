@@ -82,10 +82,22 @@ static void break_cookie(struct rt_machine *machine) {
     rt_file_close_now(file);
 }
 
-Test(bookie_node_cookies, a_damaged_cookie_is_named_in_the_error) {
+static void break_cookie_and_copy(struct rt_machine *machine) {
+    cr_assert_not(rt_path_remove_now(machine, "d0/current/VERSION.copy"));
+    break_cookie(machine);
+}
+
+Test(bookie_node_cookies, a_damaged_cookie_is_restored_from_its_copy) {
     struct cluster_bookie *bookie;
     struct cluster *cluster = begin(3, &bookie);
     bookie->prepare = break_cookie;
+    end(cluster, bookie);
+}
+
+Test(bookie_node_cookies, a_damaged_cookie_without_a_copy_is_named_in_the_error) {
+    struct cluster_bookie *bookie;
+    struct cluster *cluster = begin(3, &bookie);
+    bookie->prepare = break_cookie_and_copy;
     bookie_start_refused(bookie, "d0/current/VERSION", NULL);
     bookie->prepare = swap_back;
     end(cluster, bookie);

@@ -164,7 +164,7 @@ Test(bookie_node_disks, a_bookie_starts_with_a_full_disk_and_serves_reads) {
 // No byte is free. The reserved space is used to open index and journals, at every start.
 Test(bookie_node_disks, a_bookie_starts_without_any_disk_space) {
     struct cluster *cluster =
-        cluster_new(4);  // its power losses keep all files, so the disk stays full
+        cluster_new(3);  // its power losses keep all files, so the disk stays full
     struct cluster_bookie *bookie = &cluster->bookies[0];
     bookie_flag(bookie, "--geminga.reserve=8M");
     bookie_start(bookie);

@@ -91,8 +91,11 @@ static void init(struct fixture *fixture, const char *root) {
         fixture->dir_list[i] = fixture->dirs[i];
     }
     snprintf(fixture->index, sizeof(fixture->index), "%s/index", root);
-    fixture->events = (struct bookie_store_events){journal_end, on_flushed, on_drained,
-                                                   on_failed,   on_starved, NULL};
+    fixture->events = (struct bookie_store_events){.journal_end = journal_end,
+                                                   .flushed = on_flushed,
+                                                   .drained = on_drained,
+                                                   .failed = on_failed,
+                                                   .starved = on_starved};
     fixture->options = (struct bookie_store_options){
         .ledger_dirs = fixture->dir_list,
         .ledger_dir_count = 1,

@@ -95,8 +95,11 @@ static void store_open(struct fixture *fixture, struct rt_machine *machine, stru
                                                  .file_bytes_max = fixture->file_bytes_max,
                                                  .extent_bytes = 4 << 10,
                                                  .events = &fixture->store_events};
-    fixture->store_events = (struct bookie_store_events){journal_end,  flushed, store_drained,
-                                                         store_failed, NULL,    damaged};
+    fixture->store_events = (struct bookie_store_events){.journal_end = journal_end,
+                                                         .flushed = flushed,
+                                                         .drained = store_drained,
+                                                         .failed = store_failed,
+                                                         .damaged = damaged};
     rt_err err =
         bookie_store_open_now(machine, fixture->stage.loop, &options, &fixture->store, why);
     cr_assert(!err, "%s", why->text);
@@ -107,7 +110,8 @@ static void open_act(struct stage *stage) {
     struct rt_machine *machine = rt_loop_machine(stage->loop);
     struct rt_why why = {{0}};
     store_open(fixture, machine, &why);
-    fixture->journal_events = (struct bookie_journal_events){journal_failed, journal_drained, NULL};
+    fixture->journal_events =
+        (struct bookie_journal_events){.failed = journal_failed, .drained = journal_drained};
     const struct bookie_journal_options options = {.directory = "journal",
                                                    .owner = 1,
                                                    .segment_bytes = 1 << 20,

@@ -86,12 +86,12 @@ Test(bookie_upkeep_repair, a_read_of_damaged_entries_starts_their_repair) {
     fixture_free(fixture);  // while the repair job is running
 }
 
-Test(bookie_upkeep_repair, a_failed_repair_is_tried_again_after_a_minute) {
+Test(bookie_upkeep_repair, a_failed_repair_is_tried_again_after_growing_pauses) {
     struct fixture *fixture = fixture_damaged();
     scrub(fixture);
     for (unsigned i = 0; i < 3; i++) {
         fixture_repair_request_end(fixture, i % 2 ? RT_EAGAIN : RT_EUNREACHABLE);
-        fixture_no_repair_request(fixture, MINUTE_MS / 2);
+        fixture_no_repair_request(fixture, UINT64_C(1500) << i);
         cr_assert_eq(fixture_repair_request(fixture)->ledger, 5);
     }
     cr_assert_eq(fixture_status(fixture).damaged_ranges, 1);
@@ -153,7 +153,7 @@ Test(bookie_upkeep_repair, the_check_for_losses_is_repeated_if_a_ledger_stays_in
     fixture_repair_request_end(
         fixture, RT_ENOTFOUND);  // a ledger that no bookie has completely stays incomplete
     for (unsigned i = 0; i < 2; i++) {
-        fixture_no_repair_request(fixture, MINUTE_MS / 2);
+        fixture_no_repair_request(fixture, 1500);
         cr_assert(is_in_doubt(fixture));
         cr_assert_eq(fixture_read(fixture, 2, 1, 0), PROTO_BK_UNKNOWN_LEDGER_STATE);
         cr_assert_eq(fixture_repair_request(fixture)->ledger, 2);

@@ -1,12 +1,13 @@
 // Syncs with the metadata service, then walks the tree of ledgers: reads the children of one node
 // at a time and the metadata of up to 64 ledgers at a time. After a lost connection the walk starts
 // again; ledgers keep the state they got.
-#include "bookie/server/node/loss_check.h"
+#include "bookie/server/integrity/loss_check.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "bookie/server/node/ledger_tree.h"
+#include "bookie/server/integrity/ledger_tree.h"
+#include "bookie/server/integrity/loss_report.h"
 #include "proto/bookkeeper/ledger_metadata.h"
 #include "runtime/log.h"
 
@@ -18,7 +19,10 @@ struct loss_check_item {
     int64_t ledger;
     struct meta_client_op op;
     struct bookie_ledger_op acquire;
-    bool is_fenced, is_doubted;
+    bool is_ours, is_fenced, is_doubted;
+    struct rt_arena arena;
+    struct proto_ledger_metadata metadata;
+    struct bookie_loss_report report;
 };
 
 struct bookie_loss_check {
@@ -32,11 +36,12 @@ struct bookie_loss_check {
     struct bookie_ledger_walk walk;
     char path[BOOKIE_LEDGER_PATH_SIZE];
     struct loss_check_item items[TOGETHER];
-    unsigned pending;  // items in use
-    bool is_running;   // between the sync and the end of the walk
-    bool is_asking;    // `op` is in progress
-    bool is_broken;    // an error occurred: start again when no operation is in progress
-    bool is_walked;    // all nodes were listed
+    unsigned pending;        // items in use
+    struct rt_list reports;  // of struct bookie_loss_report; the first one is running
+    bool is_running;         // between the sync and the end of the walk
+    bool is_asking;          // `op` is in progress
+    bool is_broken;          // an error occurred: start again when no operation is in progress
+    bool is_walked;          // all nodes were listed
     bool is_closing, is_client_closed, has_waited;
     uint64_t ledgers, doubted;
     rt_err err;
@@ -80,6 +85,7 @@ static void finish(struct bookie_loss_check *loss_check, rt_err err) {
 static void item_end(struct loss_check_item *item) {
     struct bookie_loss_check *loss_check = item->loss_check;
     item->is_used = false;
+    rt_arena_fini(&item->arena);
     loss_check->pending--;
     if (loss_check->is_closing)
         maybe_ended(loss_check);
@@ -89,6 +95,33 @@ static void item_end(struct loss_check_item *item) {
 
 // ONE LEDGER
 
+static void reported(struct bookie_loss_report *report, rt_err err) {
+    struct loss_check_item *item = rt_container_of(report, struct loss_check_item, report);
+    struct bookie_loss_check *loss_check = item->loss_check;
+    bookie_ledger_release(loss_check->options.store, report->ledger);
+    rt_list_remove(&report->link);
+    if (!rt_list_is_empty(&loss_check->reports))
+        bookie_loss_report_start(
+            rt_container_of(loss_check->reports.next, struct bookie_loss_report, link));
+    if (err)
+        finish(loss_check,
+               rt_why_set(&loss_check->why, err, "the entries of ledger %" PRId64 ": %s",
+                          item->ledger, rt_err_text(err)));
+    item_end(item);
+}
+
+// One at a time, because the list of a ledger's entries may be large.
+static void report_queue(struct loss_check_item *item, struct bookie_ledger *ledger) {
+    struct bookie_loss_check *loss_check = item->loss_check;
+    bool is_first = rt_list_is_empty(&loss_check->reports);
+    item->report = (struct bookie_loss_report){.options = &loss_check->options,
+                                               .ledger = ledger,
+                                               .metadata = &item->metadata,
+                                               .done = reported};
+    rt_list_push_back(&loss_check->reports, &item->report.link);
+    if (is_first) bookie_loss_report_start(&item->report);
+}
+
 static void marked(struct bookie_ledger_op *acquire, rt_err err, struct bookie_ledger *ledger) {
     struct loss_check_item *item = rt_container_of(acquire, struct loss_check_item, acquire);
     struct bookie_loss_check *loss_check = item->loss_check;
@@ -96,17 +129,19 @@ static void marked(struct bookie_ledger_op *acquire, rt_err err, struct bookie_l
     if (err)
         finish(loss_check, rt_why_set(&loss_check->why, err, "the record of ledger %" PRId64 ": %s",
                                       item->ledger, rt_err_text(err)));
-    if (ledger) {
+    if (!ledger) return item_end(item);
+    if (item->is_ours || ledger->exists) {
         bool is_new = !ledger->exists || (item->is_fenced && !ledger->fenced) ||
                       (item->is_doubted && !ledger->limbo);
         ledger->exists = true;
         ledger->fenced |= item->is_fenced;
         ledger->limbo |= item->is_doubted;
         if (is_new) bookie_ledger_changed(store, ledger);
-        bookie_ledger_release(store, ledger);
-        loss_check->ledgers++;
-        loss_check->doubted += item->is_doubted;
     }
+    loss_check->ledgers += item->is_ours;
+    loss_check->doubted += item->is_doubted;
+    if (item->is_ours && item->metadata.write_quorum == 1) return report_queue(item, ledger);
+    bookie_ledger_release(store, ledger);
     item_end(item);
 }
 
@@ -118,23 +153,23 @@ static bool is_named(const struct proto_ledger_metadata *metadata, size_t segmen
     return false;
 }
 
-// Returns whether the ledger names this bookie. A ledger whose metadata cannot be decoded is
-// ignored, because no client can open it either.
+// Returns whether the ledger's record may have to change. A ledger whose metadata cannot be decoded
+// is ignored, because no client can open it either.
 static bool judge(struct loss_check_item *item, struct rt_bytes data) {
-    struct rt_arena arena = {0};
-    struct proto_ledger_metadata metadata;
+    const struct proto_ledger_metadata *metadata = &item->metadata;
     struct rt_bytes own = rt_bytes_of(item->loss_check->options.bookie_id);
-    bool is_ours = false;
-    if (!proto_ledger_metadata_decode(data, &arena, &metadata, NULL)) {
-        for (size_t i = 0; i < metadata.segment_count; i++) is_ours |= is_named(&metadata, i, own);
-        item->is_fenced = metadata.state != PROTO_LEDGER_CLOSED &&
-                          is_named(&metadata, metadata.segment_count - 1, own);
-        item->is_doubted = item->is_fenced && metadata.write_quorum > 1;
-    } else {
+    data = rt_arena_copy(&item->arena, data);
+    if (proto_ledger_metadata_decode(data, &item->arena, &item->metadata, NULL)) {
         rt_log_warn("bookie", "ledger metadata cannot be decoded ledger=%" PRId64, item->ledger);
+        return false;
     }
-    rt_arena_fini(&arena);
-    return is_ours;
+    for (size_t i = 0; i < metadata->segment_count; i++)
+        item->is_ours |= is_named(metadata, i, own);
+    bool is_last = is_named(metadata, metadata->segment_count - 1, own);
+    item->is_fenced = is_last || metadata->state != PROTO_LEDGER_OPEN;
+    item->is_doubted =
+        is_last && metadata->state != PROTO_LEDGER_CLOSED && metadata->write_quorum > 1;
+    return item->is_ours || item->is_fenced;
 }
 
 static void metadata_got(struct meta_client_op *op, rt_err err,
@@ -257,6 +292,7 @@ rt_err bookie_loss_check_start(struct rt_loop *loop,
     self->loop = loop;
     self->options = *options;
     self->owner.name = "bookie.loss_check";
+    rt_list_init(&self->reports);
     rt_timer_init(&self->again, loop, begin, "bookie.loss_check");
     const struct meta_client_options client = {.servers = options->servers,
                                                .security = options->security,

@@ -1,7 +1,7 @@
 // Walks BookKeeper's tree of ledger metadata nodes (docs/protocols/bookkeeper.md, 4.2). Does no
 // I/O: the caller reads the children of each node.
-#ifndef GEMINGA_BOOKIE_SERVER_NODE_LEDGER_TREE_H
-#define GEMINGA_BOOKIE_SERVER_NODE_LEDGER_TREE_H
+#ifndef GEMINGA_BOOKIE_SERVER_INTEGRITY_LEDGER_TREE_H
+#define GEMINGA_BOOKIE_SERVER_INTEGRITY_LEDGER_TREE_H
 
 #include <stdbool.h>
 #include <stddef.h>

@@ -1,4 +1,4 @@
-#include "bookie/server/node/ledger_tree.h"
+#include "bookie/server/integrity/ledger_tree.h"
 
 #include <assert.h>
 #include <stdio.h>

@@ -1,6 +1,7 @@
 // The loss check: runs at start-up, before the bookie serves, if it may have lost acknowledged
-// entries (docs/protocols/bookkeeper.md, 5.9): after a crash without a journal, and with new disks.
-// It reads the metadata of all ledgers and handles each ledger that names this bookie:
+// entries (docs/protocols/bookkeeper.md, 5.9): after a crash without a journal, with new disks, and
+// after damage (node/salvage.h). It reads the metadata of all ledgers and handles each ledger that
+// names this bookie:
 //
 // - Each of them gets a ledger record. Else a ledger whose entries are all lost would be answered
 //   with "no such ledger".
@@ -8,23 +9,29 @@
 //   limbo. It accepts no new adds, and "no such entry" is not answered. With a write quorum of 1 it
 //   is only fenced: no other bookie has copies, and limbo would prevent the ledger from being
 //   opened.
+// - A ledger that is closed or being recovered is fenced, also if it no longer names this bookie
+// but
+//   has a record. Its old writer may still run, and the fence may be lost.
+// - With a write quorum of 1, what is missing is lost for good, and is reported (loss_report.h).
 //
 // It uses a session of its own, which ends before `done`. If the metadata service is not reachable,
 // the check waits.
 //
 // Loop: the store's.
-#ifndef GEMINGA_BOOKIE_SERVER_NODE_LOSS_CHECK_H
-#define GEMINGA_BOOKIE_SERVER_NODE_LOSS_CHECK_H
+#ifndef GEMINGA_BOOKIE_SERVER_INTEGRITY_LOSS_CHECK_H
+#define GEMINGA_BOOKIE_SERVER_INTEGRITY_LOSS_CHECK_H
 
 #include "bookie/server/protocol/shard_rule.h"
 #include "bookie/server/store/store.h"
 #include "meta/client/client.h"
+#include "runtime/damage/damage_log.h"
 
 struct bookie_loss_check;
 
 struct bookie_loss_check_events {
     // Called once. The check has been freed then.
     void (*done)(struct bookie_loss_check_events *events, rt_err err, const char *why);
+    void (*lost)(struct bookie_loss_check_events *events, const char *what);  // as in node/node.h
     uint64_t ledgers;  // result: how many name this bookie
 };
 
@@ -36,6 +43,7 @@ struct bookie_loss_check_options {
     const struct bookie_shard_rule *rule;  // borrowed until done
     unsigned shard;                        // of the store; ledgers of other shards are skipped
     bool is_first_start;  // the cluster does not know this bookie; only changes what is logged
+    struct rt_damage_log *damage;
     struct bookie_loss_check_events *events;
 };
 

@@ -1,0 +1,142 @@
+#include "bookie/server/integrity/loss_report.h"
+
+#include <inttypes.h>
+
+#include "proto/bookkeeper/ledger_entry.h"
+#include "runtime/log.h"
+
+// THE TEXT
+
+static struct rt_bytes custom_of(const struct proto_ledger_metadata *metadata, const char *key) {
+    for (size_t i = 0; i < metadata->custom_count; i++) {
+        if (rt_bytes_equal(metadata->custom[i].key, rt_bytes_of(key)))
+            return metadata->custom[i].value;
+    }
+    return (struct rt_bytes){0};
+}
+
+static void custom_print(const struct proto_ledger_metadata *metadata, const char *key,
+                         const char *label, struct rt_buf *out) {
+    char text[RT_DAMAGE_TEXT_SIZE];
+    rt_damage_text_set(text, sizeof(text), custom_of(metadata, key));
+    if (text[0]) rt_buf_print(out, " %s=%s", label, text);
+}
+
+// `last` is RT_DAMAGE_UNKNOWN for entries that may never have existed.
+static void range_report(const struct bookie_loss_report *report, int64_t first, int64_t last) {
+    const struct rt_damage_entries entries = {report->ledger->id, first, last};
+    bool is_certain = last != RT_DAMAGE_UNKNOWN;
+    const char *what =
+        is_certain ? "entries are lost" : "later entries, if there were any, are lost";
+    struct rt_buf text = {0};
+    rt_buf_print(&text, "%s ledger=%" PRId64 " first=%" PRId64, what, entries.ledger, first);
+    if (is_certain) rt_buf_print(&text, " last=%" PRId64, last);
+    custom_print(report->metadata, "pulsar/managed-ledger", "topic", &text);
+    custom_print(report->metadata, "pulsar/compactedTopic", "compacted_topic", &text);
+    custom_print(report->metadata, "pulsar/cursor", "subscription", &text);
+    custom_print(report->metadata, "pulsar/schemaId", "schema", &text);
+    custom_print(report->metadata, "component", "kind", &text);
+    rt_buf_append(&text, RT_BYTES("", 1));
+    rt_log_error("bookie", "%s", (const char *)text.data);
+    rt_damage_report_entries(report->options->damage, RT_DAMAGE_LOST, entries,
+                             "%s: this bookie had the only replica", what);
+    report->options->events->lost(report->options->events, (const char *)text.data);
+    rt_buf_fini(&text);
+}
+
+// THE COMPARISON
+
+static bool is_own(const struct bookie_loss_report *report, int64_t entry) {
+    const struct proto_ledger_metadata *metadata = report->metadata;
+    const struct rt_bytes *bookies = proto_ledger_segment_of(metadata, entry)->bookies;
+    return rt_bytes_equal(bookies[entry % metadata->ensemble_size],
+                          rt_bytes_of(report->options->bookie_id));
+}
+
+static bool is_written_here(const struct bookie_loss_report *report) {
+    const struct proto_ledger_metadata *metadata = report->metadata;
+    int64_t first = metadata->segments[metadata->segment_count - 1].first_entry;
+    for (uint32_t i = 0; metadata->state != PROTO_LEDGER_CLOSED && i < metadata->ensemble_size;
+         i++) {
+        if (is_own(report, first + i)) return true;
+    }
+    return false;
+}
+
+static const int64_t *ids_of(const struct bookie_loss_report *report, size_t *count) {
+    *count = report->entries.entries.size / sizeof(int64_t);
+    return (const void *)report->entries.entries.data;
+}
+
+// Reports this bookie's entries among `first` to `last`, none of which it has.
+static void gap_report(const struct bookie_loss_report *report, int64_t first, int64_t last) {
+    while (first <= last && !is_own(report, first)) first++;
+    while (first <= last && !is_own(report, last)) last--;
+    if (first <= last) range_report(report, first, last);
+}
+
+// A recovery ends an open ledger at the first missing entry above `lac`, so the entries behind that
+// are lost too.
+static void gaps_report(struct bookie_loss_report *report, int64_t lac) {
+    const struct proto_ledger_metadata *metadata = report->metadata;
+    struct bookie_store *store = report->options->store;
+    bool is_open = is_written_here(report);
+    size_t count;
+    const int64_t *ids = ids_of(report, &count);
+    int64_t complete = metadata->state == PROTO_LEDGER_CLOSED
+                           ? metadata->last_entry
+                           : metadata->segments[metadata->segment_count - 1].first_entry - 1;
+    int64_t end =
+        is_open && report->ledger->last_entry > complete ? report->ledger->last_entry : complete;
+    int64_t next = 0;
+    for (size_t i = 0; i < count && ids[i] <= end; i++) {
+        bool has_gap = ids[i] - next >= metadata->ensemble_size;
+        if (is_open && has_gap && ids[i] - 1 > lac && ids[i] - 1 > complete) break;
+        gap_report(report, next, ids[i] - 1);
+        next = ids[i] + 1;
+    }
+    gap_report(report, next, end);
+    if (is_open && !(bookie_store_flags(store) & BOOKIE_STORE_ENDS_KNOWN))
+        range_report(report, end + 1, RT_DAMAGE_UNKNOWN);
+    int64_t last = count ? ids[count - 1] : -1;
+    if (last < report->ledger->last_entry) bookie_ledger_shorten(store, report->ledger, last);
+}
+
+// THE STEPS
+
+static void finish(struct bookie_loss_report *report, rt_err err, int64_t lac) {
+    if (!err) gaps_report(report, lac);
+    rt_buf_fini(&report->entries.entries);
+    report->done(report, err);
+}
+
+// A last entry that cannot be read is found and reported by the upkeep.
+static void last_read(struct bookie_read_op *op, rt_err err) {
+    struct proto_entry_ids ids;
+    bool has_lac = !err && !proto_entry_ids_read(rt_slice_bytes(op->body), &ids);
+    if (!err) rt_slice_drop(&op->body);
+    finish(rt_container_of(op, struct bookie_loss_report, read), RT_OK,
+           has_lac ? ids.lac : INT64_MAX);
+}
+
+static void listed(struct bookie_entries_op *op, rt_err err) {
+    struct bookie_loss_report *report = rt_container_of(op, struct bookie_loss_report, entries);
+    size_t count;
+    const int64_t *ids = ids_of(report, &count);
+    if (err == RT_ETOOBIG || err == RT_ECORRUPT) {
+        rt_log_warn("bookie",
+                    "a ledger cannot be checked for lost entries ledger=%" PRId64 " err=%s",
+                    report->ledger->id, rt_err_name(err));
+        rt_buf_fini(&op->entries);
+        return report->done(report, RT_OK);
+    }
+    if (err || count == 0 || !is_written_here(report)) return finish(report, err, -1);
+    report->read = (struct bookie_read_op){
+        .ledger = report->ledger, .entry = ids[count - 1], .done = last_read};
+    bookie_store_read(report->options->store, &report->read);
+}
+
+void bookie_loss_report_start(struct bookie_loss_report *report) {
+    report->entries = (struct bookie_entries_op){.ledger = report->ledger, .done = listed};
+    bookie_store_entries(report->options->store, &report->entries);
+}

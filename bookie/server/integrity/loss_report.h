@@ -1,0 +1,29 @@
+// The part of the loss check for a ledger with a write quorum of 1: compares the entries that the
+// bookie has with those that it should have, and reports the difference as lost, with the topic.
+//
+// An open ledger is shortened to its last remaining entry, so that it can be recovered. Unless the
+// store has BOOKIE_STORE_ENDS_KNOWN, it is not known whether it had further entries, and the report
+// says that.
+//
+// Loop: the store's.
+#ifndef GEMINGA_BOOKIE_SERVER_INTEGRITY_LOSS_REPORT_H
+#define GEMINGA_BOOKIE_SERVER_INTEGRITY_LOSS_REPORT_H
+
+#include "bookie/server/integrity/loss_check.h"
+#include "proto/bookkeeper/ledger_metadata.h"
+
+// Owned by the caller. What it points to is borrowed until `done`, which is called later.
+struct bookie_loss_report {
+    struct rt_list link;  // for the caller
+    const struct bookie_loss_check_options *options;
+    struct bookie_ledger *ledger;
+    const struct proto_ledger_metadata *metadata;
+    void (*done)(struct bookie_loss_report *report, rt_err err);
+
+    struct bookie_entries_op entries;  // private, as is the next
+    struct bookie_read_op read;
+};
+
+void bookie_loss_report_start(struct bookie_loss_report *report);
+
+#endif

@@ -1,0 +1,213 @@
+"""Every kind of a bookie's files against every kind of damage, after a kill and after a clean stop.
+
+In a cluster nothing is lost, and after the repair the damaged bookie alone has everything. A standalone loses only what
+`--salvage` names. By default a few cases run. GEMINGA_DAMAGE=all runs the whole table, and GEMINGA_DAMAGE=TEXT the
+cases whose name contains the text. GEMINGA_SEED chooses other files and positions."""
+
+import contextlib
+import itertools
+import json
+import os
+import random
+import re
+import shutil
+import signal
+import subprocess
+import unittest
+import urllib.request
+from pathlib import Path
+
+import pulsar
+
+from tests.interop.listeners.test_pulsar_python import Standalone
+from tests.interop.support import damage
+from tests.interop.support.bookies import Cluster
+from tests.interop.support.servers import START_TIMEOUT_S, program, wait_until
+
+FILES = {
+    "journal": "journal/current/*.journal",
+    "ledgers": "ledgers/current/*.gel",
+    "wal": "ledgers/index/*.log",
+    "sst": "ledgers/index/*.sst",
+    "manifest": "ledgers/index/MANIFEST-*",
+    "current": "ledgers/index/CURRENT",
+    "options": "ledgers/index/OPTIONS-*",
+    "cookie": "*/current/VERSION",
+    "watermark": "*/*.watermark",
+}
+ENDS = {"kill": signal.SIGKILL, "stop": signal.SIGTERM}
+USUAL = ("cluster journal cut kill", "cluster wal flip stop", "cluster ledgers missing kill",
+         "standalone wal flip kill", "standalone journal zero-block kill", "standalone ledgers flip stop")
+BOOKIE_KEYS = ("logSizeLimit=1M", "flushInterval=1h", "geminga.bookieShards=1", "geminga.reserve=0")
+TOPICS = ("small", "large")  # through the journal, and written directly
+SIZES = {"small": 1000, "large": 100_000}
+LOST = re.compile(r"lost ledger=(\d+) first=(\d+)(?: last=(\d+))? topic=public/default/persistent/(\S+)")
+
+
+def cases(kind):
+    chosen = os.environ.get("GEMINGA_DAMAGE")
+    for file, how, end in itertools.product(FILES, (*damage.KINDS, "older"), ENDS):
+        name = f"{kind} {file} {how} {end}"
+        if (chosen == "all" or chosen in name) if chosen else name in USUAL:
+            yield name, file, how, ENDS[end], random.Random(f"{name} {os.environ.get('GEMINGA_SEED', 1)}")
+
+
+@contextlib.contextmanager
+def connected(server):
+    client = pulsar.Client(server.url, logger=pulsar.FileLogger(pulsar.LoggerLevel.Error, os.devnull))
+    try:
+        yield client
+    finally:
+        client.close()
+
+
+class Case:
+    """The messages of one case, and the bookie's folder that gets damaged."""
+
+    def __init__(self, server, folder, rng):
+        self.server, self.folder, self.rng = server, folder, rng
+        self.older = folder.with_name("older")
+        self.sent = {}  # payload by topic, ledger and entry
+
+    def produce(self):
+        with connected(self.server) as client:
+            for topic in TOPICS:
+                client.subscribe(topic, "s").close()
+                producer = client.create_producer(topic)
+                for _ in range(12):
+                    payload = self.rng.randbytes(SIZES[topic])
+                    place = producer.send(payload)
+                    self.sent[topic, place.ledger_id(), place.entry_id()] = payload
+
+    def fill(self, restart):
+        """The restart flushes the first third, and moves the index's log into table files."""
+        self.produce()
+        restart()
+        self.produce()
+        shutil.copytree(self.folder, self.older)
+        self.produce()
+
+    def harm(self, file, how):
+        paths = [path for path in sorted(self.folder.glob(FILES[file])) if path.stat().st_size]
+        if file == "journal":  # not the segment that is prepared in advance, if another has records
+            paths = [path for path in paths if path.read_bytes()[damage.BLOCK:].strip(b"\0")] or paths
+        if how != "older":
+            path = self.rng.choice(paths)
+            return f"{path.name}: {damage.KINDS[how](path, self.rng)}"
+        pairs = [(path, self.older / path.relative_to(self.folder)) for path in paths]
+        changed = [(path, old) for path, old in pairs if old.exists() and old.read_bytes() != path.read_bytes()]
+        if not changed:
+            return "no file of this kind has an older version"
+        path, old = self.rng.choice(changed)
+        shutil.copyfile(old, path)
+        return f"{path.name}: older"
+
+    def missing(self, excused=()):
+        """Reads each topic up to its last message that is not excused."""
+        rest = {place: payload for place, payload in self.sent.items() if place not in excused}
+        with connected(self.server) as client:
+            for topic in TOPICS:
+                reader = client.create_reader(topic, pulsar.MessageId.earliest)
+                with contextlib.suppress(pulsar.Timeout):
+                    while any(place[0] == topic for place in rest):
+                        message = reader.read_next(30_000)
+                        place = topic, message.message_id().ledger_id(), message.message_id().entry_id()
+                        assert message.data() == self.sent[place]
+                        rest.pop(place, None)
+        return sorted(rest)
+
+
+def is_whole(bookie, file):
+    url = f"http://127.0.0.1:{bookie.facts['http']}/api/v1/bookie/gc_details"
+    with urllib.request.urlopen(url, timeout=30) as answer:
+        details = json.load(answer)[0]
+    is_scrubbed = details["scrubbedBytes"] and not details["scrubbing"] and not details["damagedRanges"]
+    return not details["inDoubt"] and (is_scrubbed or file != "ledgers")
+
+
+def end(server):
+    if server.process and server.process.poll() is None:
+        server.end(signal.SIGKILL)
+    server.folder.cleanup()
+
+
+class DamageTest(unittest.TestCase):
+    maxDiff = None
+
+    def test_a_cluster_loses_nothing_and_repairs_the_bookie(self):
+        for name, *case in cases("cluster"):
+            with self.subTest(name), contextlib.ExitStack() as stack:
+                cluster = stack.enter_context(Cluster(2, options=[f"--{key}" for key in BOOKIE_KEYS]))
+                broker = Standalone()
+                broker.cluster, broker.quorums = cluster, (2, 2, 2)
+                stack.callback(end, broker)
+                self.check_cluster(*cluster.bookies, broker, *case)
+
+    def check_cluster(self, bookie, other, broker, file, how, number, rng):
+        def restart():
+            broker.end(signal.SIGTERM)
+            bookie.end(signal.SIGTERM)
+            bookie.start()
+            broker.start()
+
+        case = Case(broker, bookie.folder, rng)
+        broker.start()
+        case.fill(restart)
+        broker.end(signal.SIGKILL)
+        bookie.end(number)
+        what = case.harm(file, how)
+        bookie.start()
+        broker.start()
+        self.assertEqual(case.missing(), [], f"{what}\n{bookie.log()}")
+        wait_until(f"the bookie is repaired ({what})", lambda: is_whole(bookie, file))
+        other.end()
+        self.assertEqual(case.missing(), [], f"without the other bookie; {what}\n{bookie.log()}")
+
+    def test_a_standalone_loses_only_what_it_names(self):
+        for name, *case in cases("standalone"):
+            with self.subTest(name), contextlib.ExitStack() as stack:
+                server = Standalone((*BOOKIE_KEYS, "autoSkipNonRecoverableData=true"))
+                stack.callback(end, server)
+                self.check_standalone(server, *case)
+
+    def check_standalone(self, server, file, how, number, rng):
+        def restart():
+            server.end(signal.SIGTERM)
+            server.start()
+
+        case = Case(server, Path(server.folder.name) / "data/bookie", rng)
+        server.start()
+        case.fill(restart)
+        server.end(number)
+        what = case.harm(file, how)
+        is_damaged = subprocess.run([program(), "bookie", "verify", f"--journalDirectories={case.folder}/journal",
+                                     f"--ledgerDirectories={case.folder}/ledgers"], capture_output=True).returncode != 0
+        try:
+            server.start()
+            needs_salvage = file == "ledgers" and is_damaged
+        except RuntimeError as error:
+            self.assertIn("--salvage", str(error), what)
+            self.assertIn(file, ("journal", "ledgers"), f"{what}: {error}")
+            self.assertTrue(is_damaged, f"verify has not found it; {what}")
+            needs_salvage = True
+        lost = ()
+        if needs_salvage:
+            server.end(signal.SIGTERM)
+            lost = self.salvage(case)
+            server.start()
+        self.assertEqual(case.missing(lost), [], what)
+        if how in ("flip", "zero-block"):
+            self.assertLessEqual(len(lost), 12, f"{what}: intact messages were given up")
+
+    def salvage(self, case):
+        """Returns the messages that the command names as lost."""
+        output = subprocess.run([*case.server.command(), "--salvage"], capture_output=True, text=True,
+                                timeout=2 * START_TIMEOUT_S)
+        self.assertEqual(output.returncode, 0, output.stderr)
+        return {(topic, ledger, entry) for topic, ledger, entry in case.sent
+                for named, first, last, name in LOST.findall(output.stdout)
+                if (name, int(named)) == (topic, ledger) and int(first) <= entry <= int(last or entry)}
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -1,0 +1,237 @@
+// A bookie starts with damaged files. It denies no acknowledged entry, keeps its fences, and serves
+// the entries that the damage has not touched.
+#include <criterion/criterion.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "proto/bookkeeper/ledger_metadata.h"
+#include "runtime/file.h"
+#include "tests/unit/bookie_node/cluster.h"
+
+enum { SMALL = 1, LARGE, FENCED, CLOSED, LEDGERS = CLOSED };
+enum { ENTRIES = 12, SMALL_SIZE = 300, LARGE_SIZE = 9000, BLOCK = 4096 };
+enum harm { FLIP, ZERO_BLOCK, ZERO_END, CUT, REMOVE, HARMS };
+enum end { KILL, POWER_LOSS, STOP, ENDS };
+
+// THE DAMAGE, done before the next start
+
+static struct {
+    const char *directory, *ending;
+    enum harm harm;
+    struct rt_random *random;
+    char what[160];
+} plan;
+
+static void content_read(struct rt_machine *machine, const char *path, struct rt_buf *content) {
+    struct rt_file *file;
+    uint64_t size = 0;
+    cr_assert_not(rt_file_open_now(machine, path, RT_FILE_READ, &file, NULL));
+    cr_assert_not(rt_file_size_now(file, &size));
+    rt_buf_clear(content);
+    rt_buf_reserve(content, size + 1);
+    cr_assert_not(rt_file_read_now(file, 0, content->data, size, &content->size));
+    rt_file_close_now(file);
+}
+
+// Each byte of the planned files that is not zero has the same chance.
+static size_t place_choose(struct rt_machine *machine, char path[static 128]) {
+    struct rt_dir_listing listing;
+    struct rt_buf content = {0};
+    size_t seen = 0, place = 0;
+    cr_assert_not(rt_dir_list_now(machine, plan.directory, &listing, NULL));
+    for (size_t i = 0; i < listing.count; i++) {
+        char candidate[128];
+        size_t count = 0;
+        if (listing.entries[i].is_dir || !strstr(listing.entries[i].name, plan.ending)) continue;
+        snprintf(candidate, sizeof(candidate), "%s/%s", plan.directory, listing.entries[i].name);
+        content_read(machine, candidate, &content);
+        for (size_t at = 0; at < content.size; at++) count += content.data[at] != 0;
+        if (count == 0 || rt_random_below(plan.random, seen += count) >= count) continue;
+        size_t skipped = rt_random_below(plan.random, count);
+        for (place = 0; !content.data[place] || skipped--;) place++;
+        memcpy(path, candidate, sizeof(candidate));
+    }
+    rt_buf_fini(&content);
+    rt_dir_listing_fini(&listing);
+    cr_assert(seen, "%s has no %s", plan.directory, plan.ending);
+    return place;
+}
+
+static void harm_do(struct rt_machine *machine) {
+    char path[128];
+    struct rt_buf content = {0};
+    struct rt_file *file;
+    size_t at = place_choose(machine, path), block = at / BLOCK * BLOCK;
+    snprintf(plan.what, sizeof(plan.what), "harm %d at %zu of %s", (int)plan.harm, at, path);
+    content_read(machine, path, &content);
+    size_t rest = content.size - block;
+    if (plan.harm == FLIP) content.data[at] ^= 4;
+    if (plan.harm == ZERO_BLOCK) memset(content.data + block, 0, rest < BLOCK ? rest : BLOCK);
+    if (plan.harm == ZERO_END) memset(content.data + block, 0, rest);
+    if (plan.harm == CUT) content.size = at;
+    cr_assert_not(rt_path_remove_now(machine, path));
+    if (plan.harm != REMOVE) {
+        cr_assert_not(rt_file_open_now(machine, path, RT_FILE_WRITE | RT_FILE_CREATE, &file, NULL));
+        if (content.size) cr_assert_not(rt_file_write_now(file, 0, rt_buf_bytes(&content)));
+        cr_assert_not(rt_file_sync_now(file));
+        rt_file_close_now(file);
+    }
+    cr_assert_not(rt_dir_sync_now(machine, plan.directory));
+    rt_buf_fini(&content);
+}
+
+// THE BOOKIE
+
+static void ledger_make(struct cluster *cluster, int64_t ledger) {
+    const struct rt_bytes bookies[] = {RT_BYTES_LITERAL("b1:3181"), RT_BYTES_LITERAL("b9:3181")};
+    const struct proto_ledger_segment segment = {0, bookies};
+    const struct proto_ledger_metadata metadata = {.version = 3,
+                                                   .ensemble_size = 2,
+                                                   .write_quorum = 2,
+                                                   .ack_quorum = 2,
+                                                   .state = ledger == CLOSED ? PROTO_LEDGER_CLOSED
+                                                                             : PROTO_LEDGER_OPEN,
+                                                   .last_entry = -1,
+                                                   .segments = &segment,
+                                                   .segment_count = 1};
+    char name[PROTO_LEDGER_PATH_SIZE], path[64];
+    struct rt_buf text = {0};
+    proto_ledger_metadata_encode(&metadata, &text);
+    proto_ledger_path(ledger, name);
+    snprintf(path, sizeof(path), "/ledgers%s", name);
+    cr_assert_eq(cluster_put(cluster, path, rt_buf_bytes(&text)), 0);
+    rt_buf_fini(&text);
+}
+
+static void entries_add(struct cluster_bookie *bookie, int64_t first, int64_t end) {
+    for (int64_t entry = first; entry < end; entry++) {
+        cr_assert_eq(bookie_add(bookie, SMALL, entry, 0, SMALL_SIZE), PROTO_BK_OK);
+        cr_assert_eq(bookie_add(bookie, LARGE, entry, 0, LARGE_SIZE), PROTO_BK_OK);
+    }
+}
+
+// Half of the entries are flushed. The fences are the last records of the journal.
+static struct cluster *filled_and_ended(uint64_t seed, enum end end) {
+    struct cluster *cluster = cluster_new(seed);
+    struct cluster_bookie *bookie = &cluster->bookies[0];
+    bookie_flag(bookie, "--ledgerDirectories=d0");
+    bookie_flag(bookie, "--flushInterval=60000");
+    bookie_flag(bookie, "--geminga.directWriteBytes=8000");
+    bookie_flag(bookie, "--dataIntegrityChecking=false");
+    bookie_start(bookie);
+    cr_assert_eq(cluster_create(cluster, "/ledgers/00", 0), 0);
+    cr_assert_eq(cluster_create(cluster, "/ledgers/00/0000", 0), 0);
+    for (int64_t ledger = 1; ledger <= LEDGERS; ledger++) ledger_make(cluster, ledger);
+    entries_add(bookie, 0, ENTRIES / 2);
+    bookie_stop(bookie);
+    bookie_start(bookie);
+    entries_add(bookie, ENTRIES / 2, ENTRIES);
+    for (int64_t ledger = FENCED; ledger <= CLOSED; ledger++)
+        cr_assert_eq(bookie_read(bookie, ledger, 0, PROTO_BK_FENCE), PROTO_BK_NO_ENTRY);
+    cluster_run(cluster, end == POWER_LOSS ? 1500 : 100);  // for the watermarks
+    if (end == STOP)
+        bookie_stop(bookie);
+    else
+        bookie_kill(bookie, end == KILL ? RT_SIM_KILL : RT_SIM_POWER_LOSS);
+    return cluster;
+}
+
+// Returns how many entries cannot be read.
+static unsigned promises_check(struct cluster_bookie *bookie) {
+    unsigned unreadable = 0;
+    for (int64_t ledger = SMALL; ledger <= LARGE; ledger++) {
+        for (int64_t entry = 0; entry < ENTRIES; entry++) {
+            enum proto_bk_code code = bookie_read(bookie, ledger, entry, 0);
+            cr_assert(!code || code == PROTO_BK_IO || code == PROTO_BK_UNKNOWN_LEDGER_STATE,
+                      "entry %d of ledger %d: %s after %s", (int)entry, (int)ledger,
+                      proto_bk_code_name(code), plan.what);
+            unreadable += code != PROTO_BK_OK;
+        }
+    }
+    for (int64_t ledger = FENCED; ledger <= CLOSED; ledger++)
+        cr_assert_eq(bookie_add(bookie, ledger, 0, 0, SMALL_SIZE), PROTO_BK_FENCED,
+                     "ledger %d after %s", (int)ledger, plan.what);
+    return unreadable;
+}
+
+// A flipped bit or a zeroed block may cost `local_max` entries, and other damage `wide_max`.
+static void table_run(const char *directory, const char *ending, unsigned local_max,
+                      unsigned wide_max) {
+    for (unsigned seed = 0; seed < 2 * HARMS * ENDS; seed++) {
+        struct cluster *cluster = filled_and_ended(seed + 1, (enum end)(seed % ENDS));
+        struct cluster_bookie *bookie = &cluster->bookies[0];
+        plan.directory = directory;
+        plan.ending = ending;
+        plan.harm = (enum harm)(seed / ENDS % HARMS);
+        plan.random = rt_sim_random(cluster->sim);
+        bookie->prepare = harm_do;
+        for (unsigned life = 0; life < 2; life++) {
+            cr_assert(bookie_try_start(bookie), "%s after %s", bookie->failure, plan.what);
+            cr_assert_leq(promises_check(bookie), plan.harm <= ZERO_BLOCK ? local_max : wide_max,
+                          "after %s", plan.what);
+            bookie_kill(bookie, RT_SIM_POWER_LOSS);
+        }
+        cluster_free(cluster);
+    }
+}
+
+Test(bookie_node_damage, a_damaged_index_costs_no_entry) {
+    table_run("d0/index", "", 0, 0);
+}
+
+Test(bookie_node_damage, a_damaged_journal_costs_only_its_damaged_batches) {
+    table_run("j/current", ".journal", 1, ENTRIES);
+}
+
+Test(bookie_node_damage, a_damaged_ledger_file_costs_only_its_damaged_extents) {
+    table_run("d0/current", ".gel", ENTRIES / 2 + 1, ENTRIES);
+}
+
+Test(bookie_node_damage, a_damaged_cookie_costs_nothing) {
+    table_run("d0/current", "VERSION", 0, 0);
+}
+
+Test(bookie_node_damage, a_damaged_watermark_costs_nothing) {
+    table_run("j", ".watermark", 0, 0);
+    table_run("d0", ".watermark", 0, 0);
+}
+
+Test(bookie_node_damage, a_crash_alone_fences_nothing) {
+    for (unsigned seed = 0; seed < 4 * ENDS; seed++) {
+        struct cluster *cluster = filled_and_ended(seed + 1, (enum end)(seed % ENDS));
+        struct cluster_bookie *bookie = &cluster->bookies[0];
+        bookie_start(bookie);
+        cr_assert_eq(promises_check(bookie), 0);
+        cr_assert_eq(bookie_read(bookie, SMALL, ENTRIES, 0), PROTO_BK_NO_ENTRY);
+        entries_add(bookie, ENTRIES, ENTRIES + 1);
+        cluster_free(cluster);
+    }
+}
+
+Test(bookie_node_damage, a_salvage_can_be_interrupted_at_any_point, .timeout = 300) {
+    static const char *const places[][2] = {
+        {"d0/index", ""}, {"j/current", ".journal"}, {"d0/current", ".gel"}};
+    for (unsigned seed = 0; seed < 90; seed++) {
+        struct cluster *cluster = filled_and_ended(seed + 1, POWER_LOSS);
+        struct cluster_bookie *bookie = &cluster->bookies[0];
+        plan.directory = places[seed % 3][0];
+        plan.ending = places[seed % 3][1];
+        plan.harm = CUT;
+        plan.random = rt_sim_random(cluster->sim);
+        bookie->prepare = harm_do;
+        bookie->is_serving = false;
+        rt_sim_start(bookie->sim_node);
+        while (bookie->prepare) cr_assert(rt_sim_step(cluster->sim));
+        // One call of the disk fails, which ends the start there.
+        rt_sim_disk_fail_call(
+            bookie->sim_node,
+            rt_sim_disk_calls(bookie->sim_node, RT_EIO) + 1 + rt_random_below(plan.random, 200),
+            RT_EIO);
+        while (!bookie->is_serving && !bookie->has_failed) cr_assert(rt_sim_step(cluster->sim));
+        rt_sim_disk_fail_call(bookie->sim_node, 0, RT_EIO);
+        bookie_kill(bookie, RT_SIM_POWER_LOSS);
+        bookie_start(bookie);
+        promises_check(bookie);
+        cluster_free(cluster);
+    }
+}
