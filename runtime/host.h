@@ -52,8 +52,11 @@ void rt_host_canonical_name(const char *address, char name[RT_HOST_TEXT_SIZE]);
 RT_CHECK
 rt_err rt_host_listen_address(const char *name, char address[RT_HOST_TEXT_SIZE],
                               struct rt_why *why);
+// Whether a server on this computer can listen on the address.
+bool rt_host_has_address(const char *address);
 
 bool rt_host_has_terminal(void);  // whether stderr is a terminal
+bool rt_host_input_is_terminal(void);
 
 int rt_process_id(void);
 // Tells the service manager (systemd, Type=notify) that the server is ready. False: none waits.

@@ -1,15 +1,17 @@
 // `geminga produce`: sends messages from the command line, from files or from stdin, like
 // pulsar-client.
+#include <jansson.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "cli/messages/message_files.h"
 #include "cli/messages/transaction_run.h"
 #include "cli/shared/pulsar_run.h"
+#include "runtime/host.h"
 
 struct produce_config {
     struct pulsar_access access;
-    char *messages, *files, *separator, *properties, *key, *value_schema;
+    char *messages, *files, *separator, *properties, *key, *value_schema, *subscription;
     int64_t times;
     uint64_t transaction_ms;
     char *rate;
@@ -35,7 +37,8 @@ static const struct rt_option options[] = {
      .type = RT_OPTION_TEXT,
      AT(files),
      .fallback = "",
-     .help = "-f: files to send, with commas. Each file is one message. - is stdin."},
+     .help = "-f: files to send, with commas. Each file is one message. - is stdin. Without -m "
+             "and -f, each line of stdin is sent, unless that is a terminal."},
     {.name = "lines",
      .type = RT_OPTION_BOOL,
      AT(lines),
@@ -69,6 +72,12 @@ static const struct rt_option options[] = {
      AT(key),
      .fallback = "",
      .help = "-k: key of each message."},
+    {.name = "initialSubscription",
+     .type = RT_OPTION_TEXT,
+     AT(subscription),
+     .fallback = "",
+     .help = "Create this subscription first, unless it exists. It keeps the messages until they "
+             "are consumed."},
     {.name = "valueSchema",
      .type = RT_OPTION_TEXT,
      AT(value_schema),
@@ -120,6 +129,7 @@ struct produce {
     struct pulsar_run run;
     const struct produce_config *config;
     const char *topic;
+    bool defaults_to_stdin;
     struct rt_arena arena;
     struct rt_bytes *bodies;
     size_t body_count;
@@ -178,11 +188,23 @@ static bool file_add(struct produce *produce, const char *path, size_t *room) {
     return is_read;
 }
 
+static bool is_json_document(const char *text) {
+    json_t *value = json_loads(text, 0, NULL);
+    bool is_valid = value != NULL;
+    json_decref(value);
+    return is_valid;
+}
+
 static bool bodies_load(struct produce *produce) {
     const struct produce_config *config = produce->config;
     size_t room = 0;
     if (config->messages[0])
         split_add(produce, rt_bytes_of(config->messages), config->separator, &room);
+    if (produce->body_count > 1 && is_json_document(config->messages))
+        pulsar_complain("produce",
+                        "warning: --messages is one JSON document, but is sent as %zu messages, "
+                        "split at '%s'; add -s '' to send it whole",
+                        produce->body_count, config->separator);
     char *rest = config->files;
     while (rest && *rest) {
         char *path = rest;
@@ -328,6 +350,7 @@ static void on_start(struct pulsar_run *run) {
     const struct produce_config *config = produce->config;
     struct client_producer_options producing = {
         .topic = produce->topic,
+        .initial_subscription = config->subscription[0] ? config->subscription : NULL,
         .compression = (enum proto_pulsar_compression)config->compression,
         // A batch with several keys would go to one consumer of a Key_Shared subscription.
         .no_batching = config->no_batching || config->chunking || config->json,
@@ -368,6 +391,25 @@ static bool schema_parse(struct produce *produce) {
     return false;
 }
 
+// An empty -m, as from an unset variable of a script, must not send the script's input instead.
+static bool defaults_to_stdin(const struct cli_call *call, const struct produce_config *config) {
+    static const char *const flags[] = {"-m", "--messages", "-f", "--files"};
+    if (config->messages[0] || config->files[0] || rt_host_input_is_terminal()) return false;
+    for (int i = 0; i < call->argc; i++) {
+        const struct rt_bytes name = RT_BYTES(call->argv[i], strcspn(call->argv[i], "="));
+        for (size_t j = 0; j < sizeof(flags) / sizeof(flags[0]); j++) {
+            if (rt_bytes_equal(name, rt_bytes_of(flags[j]))) return false;
+        }
+    }
+    return true;
+}
+
+static int nothing_to_send(void) {
+    pulsar_complain("produce",
+                    "nothing to send: give --messages (-m), --files (-f), or lines on stdin");
+    return CLI_USAGE;
+}
+
 static int produce_run(struct produce *produce) {
     const struct produce_config *config = produce->config;
     char *end;
@@ -376,10 +418,7 @@ static int produce_run(struct produce *produce) {
         pulsar_complain("produce", "--rate '%s' is not a number", config->rate);
         return CLI_USAGE;
     }
-    if (!config->messages[0] && !config->files[0]) {
-        pulsar_complain("produce", "nothing to send: give --messages (-m) or --files (-f)");
-        return CLI_USAGE;
-    }
+    if (!config->messages[0] && !config->files[0]) return nothing_to_send();
     if (config->json && (config->messages[0] || config->key[0] || config->properties[0])) {
         pulsar_complain("produce",
                         "--json takes content, key and properties from --files (-f); "
@@ -398,6 +437,7 @@ static int produce_run(struct produce *produce) {
     if (!bodies_load(produce)) return CLI_FAILED;
     produce->total = (uint64_t)config->times *
                      (config->json ? produce->json_files.message_count : produce->body_count);
+    if (!produce->total && produce->defaults_to_stdin) return nothing_to_send();
     if (!produce->total) {
         printf("0 messages successfully produced\n");
         return CLI_OK;
@@ -421,6 +461,12 @@ static int run_produce(const struct cli_call *call) {
         rt_config_fini(&table, &config);
     } else if (!status) {
         produce.topic = rest[0];
+        produce.defaults_to_stdin = defaults_to_stdin(call, &config);
+        if (produce.defaults_to_stdin) {
+            rt_free(config.files);
+            config.files = rt_strdup("-");
+            config.lines = true;
+        }
         status = produce_run(&produce);
         rt_config_fini(&table, &config);
     }
@@ -438,7 +484,8 @@ const struct cli_command cli_command_produce = {
     .about =
         "Takes the flags of 'pulsar-client produce'. Examples:\n"
         "  geminga produce my-topic -m hello,world -k key\n"
-        "  geminga produce my-topic -l -f -    (each line of stdin is a message)\n"
+        "  geminga produce my-topic <lines.txt    (each line is a message)\n"
+        "  geminga produce my-topic -m hello --initial-subscription my-subscription\n"
         "  geminga produce my-topic --json -f my-topic.json    (the output of 'read --json')",
     .options = &table,
     .run = run_produce,

@@ -38,6 +38,10 @@ bool rt_host_has_terminal(void) {
     return isatty(STDERR_FILENO) == 1;
 }
 
+bool rt_host_input_is_terminal(void) {
+    return isatty(STDIN_FILENO) == 1;
+}
+
 int rt_process_id(void) {
     return (int)getpid();
 }

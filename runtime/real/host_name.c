@@ -108,3 +108,14 @@ rt_err rt_host_listen_address(const char *name, char address[RT_HOST_TEXT_SIZE],
     if (all) freeifaddrs(all);
     return has_address ? RT_OK : unknown(name, why);
 }
+
+bool rt_host_has_address(const char *address) {
+    struct sockaddr_storage resolved;
+    socklen_t size;
+    if (!resolve(address, AF_UNSPEC, &resolved, &size)) return false;
+    int fd = socket(resolved.ss_family, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+    if (fd < 0) return false;
+    bool is_bound = bind(fd, (const struct sockaddr *)&resolved, size) == 0;
+    close(fd);
+    return is_bound;
+}

@@ -67,6 +67,28 @@ class ClientCase(unittest.TestCase):
         return self.client.subscribe(self.topic, "s", initial_position=pulsar.InitialPosition.Earliest)
 
 
+class FirstMessages(ClientCase):
+    def warnings(self, *flags):
+        return subprocess.run([program(), "produce", self.topic, *flags, "--url", self.server.url], check=True,
+                              stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=PATIENCE_S).stderr
+
+    def test_produce_creates_a_subscription_that_keeps_the_messages(self):
+        self.run_command("produce", self.topic, "-m", "a", "--initial-subscription", "s")
+        self.assertIn(b"content:a", self.run_command("consume", self.topic, "-s", "s"))
+
+    def test_produce_warns_when_it_splits_a_json_document(self):
+        self.subscribe()
+        document = '{"id":1,"item":"book"}'
+        self.assertIn("sent as 2 messages", self.warnings("-m", document))
+        self.assertEqual(self.warnings("-m", document, "-s", "") + self.warnings("-m", '{"id":1},{"id":2}'), "")
+
+    def test_produce_sends_the_lines_of_stdin_unless_a_flag_names_messages(self):
+        consumer = self.subscribe()
+        self.assertIn("nothing to send", self.run_command("produce", self.topic, "-m", "", stdin=b"no\n", status=2))
+        self.run_command("produce", self.topic, stdin=b"a,b\nc\n")
+        self.assertEqual([consumer.receive(PATIENCE_MS).data() for _ in range(2)], [b"a,b", b"c"])
+
+
 class Formats(ClientCase):
     def test_pulsars_python_client_reads_messages_of_geminga_produce(self):
         consumer = self.subscribe()
@@ -199,7 +221,7 @@ class Commands(ClientCase):
     def test_errors_are_reported_with_their_cause(self):
         self.assertIn("TopicNotFound",
                       self.run_command("produce", "public/none/t", "-m", "x", status=1))
-        self.assertIn("nothing to send", self.run_command("produce", "t", status=2))
+        self.assertIn("nothing to send", self.run_command("produce", "t", status=2, stdin=b""))
         self.assertIn("did you mean", self.run_command("produce", "t", "--mesages", "x", status=2))
         self.assertIn("--subscription-name", self.run_command("consume", "t", status=2))
         done = subprocess.run([program(), "produce", "t", "-m", "x", "--service-url",
