@@ -80,6 +80,31 @@ static int answer_get(struct admin_session *session, struct admin_words *words, 
     return CLI_FAILED;
 }
 
+bool admin_amqp_vhost_resolve(struct admin_session *session, struct admin_words *words,
+                              struct rt_buf *space) {
+    struct admin_word *word = admin_words_find(words, "namespace");
+    if (!word || !word->value.size) return true;
+    const struct rt_bytes name = word->value;
+    if (name.data[0] != '/' && memchr(name.data, '/', name.size)) return true;
+    json_t *vhosts = admin_get(session, "/admin/v3/amqp/vhosts", true), *vhost;
+    size_t i;
+    json_array_foreach(vhosts, i, vhost) {
+        const char *known = json_string_value(json_object_get(vhost, "name"));
+        const char *found = json_string_value(json_object_get(vhost, "namespace"));
+        if (known && found && !space->size && rt_bytes_equal(rt_bytes_of(known), name))
+            rt_buf_print(space, "%s", found);
+    }
+    if (vhosts && !space->size)
+        pulsar_complain(session->command, "there is no vhost '%.*s'; 'amqp list-vhosts' lists them",
+                        (int)name.size, (const char *)name.data);
+    if (session->status == 401 || session->status == 403)
+        pulsar_complain(session->command,
+                        "only superusers can look up a vhost; give its TENANT/NAMESPACE");
+    json_decref(vhosts);
+    word->value = rt_buf_bytes(space);
+    return space->size > 0;
+}
+
 int admin_amqp_list(struct admin_session *session, struct admin_words *words) {
     const struct table *table = tables;
     json_t *rows = NULL;

@@ -78,7 +78,7 @@ void admin_complete(struct admin_session *session, const char *group, const char
         if (word[0] == '-') flags_complete(verb, word);
         if (verb->takes[0] != '-') argument = verb->takes;
     }
-    size_t size = strcspn(argument, " ");
+    size_t size = strcspn(argument, " =");
     if (word[0] == '-') return;
     if (size == 5 && strncmp(argument, "topic", size) == 0) path_complete(&self, true);
     if (size == 9 && strncmp(argument, "namespace", size) == 0) path_complete(&self, false);

@@ -10,6 +10,8 @@ static const struct admin_parameter_text texts[] = {
     {"allocator", 0, "ALLOCATOR", "default", "Name of the allocator: default or ml-cache."},
     {"cluster", 0, "CLUSTER", "my-cluster", "Name of a cluster."},
     {"group", 0, "GROUP", "my-group", "Name of a resource group."},
+    {"namespace", "amqp", "NAMESPACE", "my-tenant/my-namespace",
+     "Namespace of the vhost, as TENANT/NAMESPACE. Superusers may give the name of the vhost."},
     {"namespace", 0, "NAMESPACE", "my-tenant/my-namespace",
      "Name of a namespace, as TENANT/NAMESPACE."},
     {"policy", 0, "POLICY", "my-policy", "Name of the isolation policy."},

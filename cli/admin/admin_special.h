@@ -42,6 +42,10 @@ int admin_mqtt_why(struct admin_session *session, struct admin_words *words);
 int admin_mqtt_list(struct admin_session *session, struct admin_words *words);
 
 // admin_amqp.c
+// Replaces a vhost in the argument `namespace` by its namespace, which is stored in `space`.
+// Returns false after printing an error.
+bool admin_amqp_vhost_resolve(struct admin_session *session, struct admin_words *words,
+                              struct rt_buf *space);
 int admin_amqp_list(struct admin_session *session, struct admin_words *words);
 int admin_amqp_import(struct admin_session *session, struct admin_words *words);
 

@@ -24,6 +24,7 @@ bool admin_parameter_next(const char **takes, struct admin_parameter *parameter)
     const char *equals = memchr(at, '=', size);
     if (equals) {
         names = (size_t)(equals - at);
+        parameter->is_needed = false;
         parameter->has_preset = true;
         parameter->preset = RT_BYTES(equals + 1, size - names - 1);
     } else {

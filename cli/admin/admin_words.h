@@ -7,6 +7,7 @@
 
 // `takes` lists the arguments and flags of the command; flags may be given in any order:
 //     topic             a required argument; names of topics and namespaces are checked
+//     namespace=/       an argument with a default value
 //     --size/-s         a flag with a value, and its other names
 //     --size/-s!        a required flag
 //     --size/-s=-1      a flag with a default value

@@ -185,8 +185,14 @@ static int session_run(const struct admin_access *access, const struct admin_ver
     struct admin_session session;
     int status = admin_session_open(&session, command_name, access);
     if (status) return status;
-    status =
-        verb->method ? verb_run(&session, verb, words) : special_run(&session, verb->path, words);
+    struct rt_buf space = {0};
+    if (strcmp(verb->group, "amqp") == 0 && !admin_amqp_vhost_resolve(&session, words, &space))
+        status = CLI_FAILED;
+    else if (verb->method)
+        status = verb_run(&session, verb, words);
+    else
+        status = special_run(&session, verb->path, words);
+    rt_buf_fini(&space);
     admin_session_close(&session);
     return status;
 }

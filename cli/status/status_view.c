@@ -56,8 +56,8 @@ static void metadata_print(const struct status_facts *facts, struct rt_buf *out)
                                                   : "DOWN");
         if (serves) {
             version_print(text_of(server, "version"), out);
-            rt_buf_print(out, "  latency %s ms  %s nodes", text_of(server, "latencyMinAvgMax"),
-                         text_of(server, "nodes"));
+            rt_buf_print(out, "  latency min/avg/max %s ms  %s nodes",
+                         text_of(server, "latencyMinAvgMax"), text_of(server, "nodes"));
         }
         rt_buf_print(out, "\n");
     }

@@ -342,6 +342,15 @@ class Management(AmqpCase):
         self.assertRegex(run("list-bindings"), r"amq.topic +k.# +exchange +x")
         self.assertIn("no queue 'b'", run("purge-queue", "-n", "b", status=1))
 
+    def test_the_command_line_takes_vhosts(self):
+        operator = Operator(self.server.http_port)
+        operator.run("admin", "amqp", "create-queue", "-n", "in-default-vhost")
+        for vhost in ((), ("/",), ("public/default",)):
+            self.assertIn("in-default-vhost", operator.run("admin", "amqp", "list-queues", *vhost))
+        operator.pulsar("PUT", "namespaces/public/named")
+        self.assertNotIn("in-default-vhost", operator.run("admin", "amqp", "list-queues", "named"))
+        self.assertIn("no vhost 'none'", operator.run("admin", "amqp", "list-queues", "none", status=1))
+
 
 class Deployments(unittest.TestCase):
     def test_each_tenant_sees_only_its_own_over_tls(self):

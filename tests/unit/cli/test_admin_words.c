@@ -199,7 +199,7 @@ static int arguments_make(struct rt_arena *arena, struct rt_bytes word, const ch
     const char *text = rt_arena_text(arena, word);
     if (!word.size) return 0;
     if (text[0] != '-') {
-        arguments[0] = strcmp(text, "namespace") == 0 ? "t/n" : "x";
+        arguments[0] = strncmp(text, "namespace", strlen("namespace")) == 0 ? "t/n" : "x";
         return 1;
     }
     if (!strchr(text, '!')) return 0;

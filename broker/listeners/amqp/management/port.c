@@ -195,6 +195,11 @@ static void on_request(struct rt_http_request *http) {
     struct rt_http_match match =
         rt_http_router_find(api->router, rt_http_method(http), request->path, rt_http_arena(http));
     if (match.status == 405) rt_http_reply_header(http, "Allow", match.allow);
+    if (!match.route && strcmp(request->path, "/") == 0)
+        return request_refuse(request, match.status,
+                              "This port serves RabbitMQ's management API below /api. The web "
+                              "console is at /console/ on the broker's HTTP port (webServicePort, "
+                              "8080 by default)");
     if (!match.route)
         return request_refuse(request, match.status,
                               "Geminga does not serve this part of RabbitMQ's management API; see "
