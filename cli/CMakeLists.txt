@@ -2,7 +2,7 @@
 include(Version)
 
 gem_program(geminga ""
-    cmd_config.c cmd_context.c cmd_init.c cmd_tokens.c cmd_version.c main.c memory.c
+    cmd_config.c cmd_context.c cmd_init.c cmd_tokens.c cmd_version.c init_files.c main.c memory.c
     admin/admin_commands.c admin/admin_complete.c admin/admin_deletions.c admin/admin_lookups.c
     admin/admin_messages.c admin/admin_offload.c admin/admin_offload_scan.c admin/admin_output.c
     admin/admin_policy_commands.c admin/admin_session.c admin/admin_topic_commands.c admin/admin_words.c
@@ -40,6 +40,14 @@ gem_program(geminga ""
     status/status_json.c status/status_view.c
     zk/cmd_zk.c zk/zk_commands.c zk/zk_print.c zk/zk_session.c zk/zk_words.c)
 gem_ban_calls(geminga)
+# `geminga init --hosts` recognizes the package's sample files by their MD5 sums.
+foreach(sample zoo.cfg bookkeeper.conf broker.conf)
+    set(path "${PROJECT_SOURCE_DIR}/packaging/conf/${sample}")
+    file(MD5 "${path}" sum)
+    string(APPEND sample_sums "${sum},")
+    set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS "${path}")
+endforeach()
+set_source_files_properties(init_files.c PROPERTIES COMPILE_DEFINITIONS "INIT_SAMPLE_SUMS=\"${sample_sums}\"")
 gem_version_header(geminga)
 gem_link(geminga gem_keeper gem_broker_proxy gem_broker_mqtt_front gem_broker_node gem_autorecovery gem_bookie_repairer gem_bookie_node gem_meta_node gem_meta_client gem_client
     gem_runtime)

@@ -1,9 +1,11 @@
-// `geminga init`: creates the metadata of a new cluster.
+// `geminga init`: creates the metadata of a new cluster, or writes the files of one of its
+// machines.
 #include <stdio.h>
 #include <string.h>
 
 #include "bookie/server/node/bk_config.h"
 #include "bookie/server/node/layout.h"
+#include "cli/init_files.h"
 #include "cli/shared/command.h"
 #include "cli/zk/zk_session.h"
 #include "runtime/latch.h"
@@ -14,11 +16,45 @@ struct init_config {
     char *file, *metadata_uri;
     uint64_t timeout_ms;
     bool if_missing;
+    struct init_files_config files;
 };
 
 #define OPTION_AT(field) .offset = offsetof(struct init_config, field)
 
+// The first FILE_OPTION_COUNT options are those of --hosts.
+enum { FILE_OPTION_COUNT = 6 };
 static const struct rt_option options[] = {
+    {.name = "hosts",
+     .type = RT_OPTION_TEXT,
+     OPTION_AT(files.hosts),
+     .fallback = "",
+     .help = "Names or addresses of all machines, with commas, in the same order on each. The "
+             "first three also run the metadata service."},
+    {.name = "host",
+     .type = RT_OPTION_TEXT,
+     OPTION_AT(files.host),
+     .fallback = "",
+     .help = "The machine of --hosts whose files are written. Without it, this machine."},
+    {.name = "configDir",
+     .type = RT_OPTION_TEXT,
+     OPTION_AT(files.config_dir),
+     .fallback = "/etc/geminga",
+     .help = "With --hosts: directory that the files are written to."},
+    {.name = "dataDir",
+     .type = RT_OPTION_TEXT,
+     OPTION_AT(files.data_dir),
+     .fallback = "/var/lib/geminga",
+     .help = "With --hosts: absolute path of the directory that the servers keep their data in."},
+    {.name = "clusterName",
+     .type = RT_OPTION_TEXT,
+     OPTION_AT(files.cluster),
+     .fallback = "cluster-1",
+     .help = "With --hosts: name of the cluster."},
+    {.name = "allProtocols",
+     .type = RT_OPTION_BOOL,
+     OPTION_AT(files.serves_all_protocols),
+     .fallback = "false",
+     .help = "With --hosts: the brokers also serve Kafka (9092), MQTT (1883) and AMQP (5672)."},
     {.name = "config",
      .type = RT_OPTION_TEXT,
      OPTION_AT(file),
@@ -121,31 +157,63 @@ static rt_err bookie_keys_load(const struct cli_call *call, const struct init_co
     return err;
 }
 
+static int metadata_create(const struct cli_call *call, const struct init_config *config) {
+    struct bookie_config bookie;
+    int status = bookie_keys_load(call, config, &bookie) ? CLI_USAGE : make(config, &bookie);
+    bookie_config_fini(&bookie);
+    return status;
+}
+
+static bool has_flag(const struct cli_call *call, const struct rt_option *first, size_t count) {
+    const struct rt_option_table part = {.name = command_name, .options = first, .count = count};
+    for (int i = 0; i < call->argc; i++) {
+        char name[64];
+        snprintf(name, sizeof(name), "%.*s", (int)strcspn(call->argv[i], "="), call->argv[i]);
+        // Every flag of the table, and no other, takes "true" behind it as its value.
+        if (rt_config_flag_width(&part, name, "true") == 2) return true;
+    }
+    return false;
+}
+
+// Only flags choose the task: the environment may have these names for a server.
+static int task_run(const struct cli_call *call, const struct init_config *config) {
+    if (!has_flag(call, options, FILE_OPTION_COUNT)) return metadata_create(call, config);
+    if (!has_flag(call, options + FILE_OPTION_COUNT, table.count - FILE_OPTION_COUNT))
+        return init_files_write(&config->files);
+    fprintf(stderr,
+            "geminga init: the flags of --hosts cannot be used with --config, "
+            "--metadata-service-uri, --timeout or --if-missing\n");
+    return CLI_USAGE;
+}
+
 static int run_init(const struct cli_call *call) {
     struct init_config config = {0};
     struct rt_config_report report = {0};
-    struct bookie_config bookie;
     const struct rt_config_source source = {
         .environment = call->environment, .argc = call->argc, .argv = call->argv};
     rt_err err = rt_config_load(&table, &config, &source, &report, NULL, NULL);
     cli_print_report(command_name, &report);
     rt_config_report_fini(&report);
     if (err) return CLI_USAGE;
-    int status = bookie_keys_load(call, &config, &bookie) ? CLI_USAGE : make(&config, &bookie);
-    bookie_config_fini(&bookie);
+    int status = task_run(call, &config);
     rt_config_fini(&table, &config);
     return status;
 }
 
 const struct cli_command cli_command_init = {
     .name = command_name,
-    .summary = "Create the metadata of a new BookKeeper cluster.",
-    .usage = "[FLAGS]",
+    .summary = "Write the configuration files of a new cluster, or create its metadata.",
+    .usage = "--hosts HOST,HOST,HOST [FLAGS] | [FLAGS]",
     .about =
-        "Creates the root path of the ledgers with available/, INSTANCEID and LAYOUT, like\n"
-        "BookKeeper's tools. Missing parts of an incomplete cluster are added; a complete\n"
-        "cluster is not changed. Bookies that are already running wait for this command, then\n"
-        "continue.",
+        "With --hosts, it writes zoo.cfg, bookkeeper.conf and broker.conf of one machine. It\n"
+        "replaces only the unchanged samples of the package. Run the same command on each "
+        "machine:\n"
+        "  geminga init --hosts 10.0.0.1,10.0.0.2,10.0.0.3\n"
+        "\n"
+        "Without --hosts, it creates the root path of the ledgers with available/, INSTANCEID and\n"
+        "LAYOUT, like BookKeeper's tools. Missing parts of an incomplete cluster are added; a\n"
+        "complete cluster is not changed. Bookies that are already running wait for this command,\n"
+        "then continue. The service geminga-bookie runs it by itself.",
     .options = &table,
     .run = run_init,
 };

@@ -12,10 +12,10 @@ servers=()
 # start NAME: runs the command of the service geminga-NAME as its user, and waits until it is ready.
 start() {
     local command deadline=$((SECONDS + patience))
-    read -ra command < <(sed -n 's/^ExecStart=//p' "$units/geminga-$1.service")
+    command=$(sed -n 's/^ExecStart=//p' "$units/geminga-$1.service")
     install -d -o geminga -g geminga /var/lib/geminga
     : >"/tmp/$1.log"
-    env -C /var/lib/geminga setpriv --reuid geminga --regid geminga --clear-groups "${command[@]}" >>"/tmp/$1.log" 2>&1 &
+    env -C /var/lib/geminga setpriv --reuid geminga --regid geminga --clear-groups sh -c "exec $command" >>"/tmp/$1.log" 2>&1 &
     servers=($! "${servers[@]}")
     until grep -q "$1 is ready" "/tmp/$1.log"; do
         kill -0 $!
@@ -81,7 +81,6 @@ use_standalone() {
 
 use_cluster() {
     start meta
-    prints '' geminga init --if-missing --config /etc/geminga/bookkeeper.conf
     start bookie
     start broker
     prints ok geminga admin brokers healthcheck
@@ -92,6 +91,7 @@ ip link set lo up
 prints '' systemd-analyze verify --man=no "$units"/geminga-*.service
 prints '# OK' geminga config check proxy /etc/geminga/proxy.conf
 prints '# OK' geminga config check mqtt-front /etc/geminga/mqtt-front.conf
+prints '' ls /usr/share/geminga/geminga.{rules.yaml,dashboard.json} /usr/share/doc/geminga/docs/install.md
 use_standalone
 use_cluster
 prints '' dpkg --purge geminga libgeminga-dev libgeminga0
