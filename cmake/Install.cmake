@@ -1,5 +1,6 @@
-# What `cmake --install` and cpack put on a computer: the program with its manual, completions, services and sample
-# configuration (component server), the client library (library), and what compiles against it (development).
+# What `cmake --install` and cpack put on a computer: the program with its manual, completions, services, sample
+# configuration, dashboard and alert rules (component server), the client library (library), and what compiles
+# against it (development).
 include(GNUInstallDirs)
 include(CMakePackageConfigHelpers)
 
@@ -11,7 +12,8 @@ if(GEMINGA_SERVER)
     # Written from the program's own help, so they name the commands and flags that it has.
     set(help "${PROJECT_BINARY_DIR}/help")
     add_custom_command(OUTPUT "${help}/geminga.1"
-        COMMAND Python3::Interpreter "${PROJECT_SOURCE_DIR}/tools/write_help.py" "$<TARGET_FILE:geminga>" "${help}"
+        COMMAND Python3::Interpreter "${PROJECT_SOURCE_DIR}/tools/write_help.py" ${CMAKE_CROSSCOMPILING_EMULATOR}
+            "$<TARGET_FILE:geminga>" "${help}"
         DEPENDS geminga "${PROJECT_SOURCE_DIR}/tools/write_help.py"
         COMMENT "Writing the manual page and the completions" VERBATIM)
     add_custom_target(help_files ALL DEPENDS "${help}/geminga.1")
@@ -35,6 +37,10 @@ if(GEMINGA_SERVER)
         endif()]] COMPONENT server)
     install(DIRECTORY "${packaging}/conf/" DESTINATION "\${geminga_etc}/geminga" COMPONENT server)
     install(FILES LICENSE README.md DESTINATION "${CMAKE_INSTALL_DOCDIR}" COMPONENT server)
+    install(DIRECTORY docs DESTINATION "${CMAKE_INSTALL_DOCDIR}" COMPONENT server)
+    # Helm reads only files inside the chart, so they are kept there.
+    install(FILES k8s/chart/files/geminga.rules.yaml k8s/chart/files/geminga.dashboard.json
+        DESTINATION "${CMAKE_INSTALL_DATADIR}/geminga" COMPONENT server)
 endif()
 
 if(TARGET geminga_shared)

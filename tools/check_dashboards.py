@@ -3,12 +3,13 @@
 
     tools/check_dashboards.py http://127.0.0.1:8080/metrics http://127.0.0.1:8000/metrics ...
 
-The queries are those of the dashboard of the Helm chart (k8s/chart/files/panels.yaml), of the alert rules
+The queries are those of the dashboard (k8s/chart/files/geminga.dashboard.json), of the alert rules
 (k8s/chart/files/geminga.rules.yaml), and of the public dashboards in tools/dashboard_metrics.txt. Run it on a
 cluster that has traffic: a metric of a topic exists while the topic does.
 """
 from __future__ import annotations
 
+import json
 import re
 import sys
 import urllib.request
@@ -42,15 +43,20 @@ def selectors(source: str, expression: str) -> Iterator[Query]:
     for metric, matchers, is_call in SELECTOR.findall(expression):
         if is_call or metric in WORDS:
             continue
-        values = {name: "" if "$" in value else value for name, value in LABEL.findall(matchers)}
+        values = {name: "" if re.search(r"[$*]", value) else value for name, value in LABEL.findall(matchers)}
         yield Query(source, metric, groups | values, "")
 
 
-def queries_of_chart() -> Iterator[Query]:
-    for line in (ROOT / "k8s/chart/files/panels.yaml").read_text().splitlines():
-        match = re.match(r"    (?:\"[^\"]*\"|\w+): (.+)$", line)
-        if match:
-            yield from selectors("chart: dashboard", match[1])
+def panel_targets() -> Iterator[tuple[str, dict[str, str]]]:
+    """The title of each panel with each of its targets."""
+    for panel in json.loads((ROOT / "k8s/chart/files/geminga.dashboard.json").read_text())["panels"]:
+        for target in panel.get("targets", []):
+            yield panel["title"], target
+
+
+def queries_of_dashboard() -> Iterator[Query]:
+    for _, target in panel_targets():
+        yield from selectors("dashboard", target["expr"])
 
 
 def queries_of_alerts() -> Iterator[Query]:
@@ -96,7 +102,7 @@ def missing(urls: list[str]) -> list[Query]:
     for url in urls:
         for name, samples in metrics_at(url).items():
             metrics.setdefault(name, []).extend(samples)
-    every = [*queries_of_chart(), *queries_of_alerts(), *queries_of_others()]
+    every = [*queries_of_dashboard(), *queries_of_alerts(), *queries_of_others()]
     return [query for query in every if has_data(query, metrics) == bool(query.reason)]
 
 

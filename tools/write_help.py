@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Writes the manual page and the completions of bash, zsh and fish from the program's own help.
 
-    write_help.py build/geminga FOLDER
+    write_help.py [EMULATOR ...] build/geminga FOLDER
 """
 
 import re
@@ -25,12 +25,12 @@ class Command:
     parts: list["Command"] = field(default_factory=list)
 
 
-def run(program: str, *words: str) -> str:
-    return subprocess.run([program, *words], stdin=subprocess.DEVNULL, capture_output=True, text=True,
+def run(program: list[str], *words: str) -> str:
+    return subprocess.run([*program, *words], stdin=subprocess.DEVNULL, capture_output=True, text=True,
                           check=False).stdout
 
 
-def read_command(program: str, name: str, summary: str, above: tuple[str, ...] = ()) -> Command:
+def read_command(program: list[str], name: str, summary: str, above: tuple[str, ...] = ()) -> Command:
     text = run(program, *above, name, "--help")
     flags = sorted({flag for found in FLAGS.findall(text) for flag in found.split(", ") if flag})
     command = Command(name, summary, text, flags)
@@ -40,7 +40,7 @@ def read_command(program: str, name: str, summary: str, above: tuple[str, ...] =
     return command
 
 
-def admin_parts(program: str) -> list[Command]:
+def admin_parts(program: list[str]) -> list[Command]:
     """The groups of `geminga admin` with their commands, whose flags the program completes itself."""
     groups = []
     for name, summary in LISTED.findall(run(program, "admin").split("groups:")[1]):
@@ -50,7 +50,7 @@ def admin_parts(program: str) -> list[Command]:
     return groups
 
 
-def read_commands(program: str) -> list[Command]:
+def read_commands(program: list[str]) -> list[Command]:
     listing = run(program, "help").split("commands:")[1]
     commands = [read_command(program, name, summary) for name, summary in LISTED.findall(listing) if name != "help"]
     for command in commands:
@@ -238,10 +238,10 @@ complete -c geminga -n '__fish_seen_subcommand_from admin' -f -a '(__geminga_adm
 
 
 def main() -> int:
-    if len(sys.argv) != 3:
+    if len(sys.argv) < 3:
         print(__doc__, file=sys.stderr)
         return 2
-    program, folder = sys.argv[1], Path(sys.argv[2])
+    program, folder = sys.argv[1:-1], Path(sys.argv[-1])
     commands = read_commands(program)
     version = run(program, "version").split()[1]
     folder.mkdir(parents=True, exist_ok=True)

@@ -69,7 +69,7 @@ groups:
         labels: {severity: warning}
         annotations: {summary: "The backlog of {{ $labels.subscription }} on {{ $labels.topic }} grows: {{ $value }}"}
       - alert: GemingaNoConsumer
-        expr: pulsar_subscription_back_log{subscription!~"kafka[.].*"} > 0 and pulsar_subscription_consumers_count == 0
+        expr: pulsar_subscription_back_log{namespace!="pulsar/system", subscription!~"kafka[.].*|__compaction|geminga[.]own[.][^@]*"} > 0 and pulsar_subscription_consumers_count == 0
         for: 1h
         labels: {severity: warning}
         annotations: {summary: "Nobody consumes {{ $labels.subscription }} on {{ $labels.topic }}"}

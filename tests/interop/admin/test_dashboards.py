@@ -36,8 +36,8 @@ class Dashboards(AdminCase):
         without = {query.metric for query in check_dashboards.missing([url])}
         # tests/interop/cli/test_canary.py looks for the metrics of the canary,
         # tests/interop/mqtt/test_mqtt_operating.py for MQTT's, and
-        # tests/interop/amqp/test_amqp_management.py for AMQP's.
-        elsewhere = ("geminga_canary_", "geminga_mqtt_", "geminga_amqp_")
+        # tests/interop/amqp/test_amqp_management.py for AMQP's, and wide/broker/test_prometheus.py for Kafka's.
+        elsewhere = ("geminga_canary_", "geminga_kafka_", "geminga_mqtt_", "geminga_amqp_")
         self.assertEqual({name for name in without - OF_AUDITORS if not name.startswith(elsewhere)}, set())
 
     def test_names_are_escaped(self):

@@ -50,3 +50,14 @@ class AllListeners(ListenerStandalone):
         self.ask("PUT", f"/admin/v3/mqtt/{namespace}/rules", self.mqtt_rules[namespace])
         with AmqpClient(self, topic, self.token) as client:
             client.declare_route()
+
+
+class RunningListeners:
+    """The same interface for a broker that something else has started. Its ports are on 127.0.0.1."""
+
+    ask, open_topic = AllListeners.ask, AllListeners.open_topic
+
+    def __init__(self, pulsar=6650, http=8080, kafka=9092, mqtt=1883, amqp=5672):
+        self.url, self.http = f"pulsar://127.0.0.1:{pulsar}", f"http://127.0.0.1:{http}"
+        self.kafka_port, self.amqp_port, self.mqtt_ports = kafka, amqp, {"public/default": mqtt}
+        self.token, self.mqtt_rules = None, {"public/default": []}
