@@ -5,11 +5,12 @@ cd "$(dirname "$(readlink -f "$0")")/.."
 source tools/lib.sh
 
 usage() {
-    say "usage: tools/arm64.sh [SUITE ...]"
+    say "usage: tools/arm64.sh [SUITE ...] | --packages"
     say "Builds build/arm64/geminga for arm64 with a cross compiler. In the emulator qemu, a standalone server then stores"
     say "and returns messages, and unit test suites run: unit/proto and unit/broker_dispatch, or those that are named."
     say "Simulations are too slow there. The first run takes about 20 minutes and 1 GB in build/arm64. It needs Debian; only"
     say "compiler and emulator are installed on this computer."
+    say "--packages writes the Debian packages and the container image geminga.tar to build/arm64 instead of running suites."
 }
 
 out=build/arm64
@@ -20,13 +21,13 @@ emulator=(qemu-aarch64-static -L "$sysroot")
 
 # Unpacks the arm64 versions of all libraries into a folder. dpkg does not learn of a second architecture.
 make_sysroot() {
-    local state=$PWD/$out/apt package libraries=()
-    [[ ! -e $sysroot/complete ]] || return 0
+    local state=$PWD/$out/apt package libraries=(busybox-static)
+    [[ ! -e $sysroot/complete || ! -e $sysroot/DEBIAN/shlibs ]] || return 0
     for package in "${packages_build[@]}" "${packages_test[@]}"; do
         [[ $package != lib*-dev && $package != uthash-dev ]] || libraries+=("$package")
     done
     rm -rf "$sysroot"
-    mkdir -p "$state"/{lists,archives}/partial "$sysroot/usr/lib"
+    mkdir -p "$state"/{lists,archives}/partial "$sysroot"/{usr/lib,DEBIAN}
     ln -s usr/lib "$sysroot/lib"
     : >"$state/status"
     local apt=(apt-get -q -y -o APT::Architecture=arm64 -o APT::Architectures::=arm64 -o "Dir::State=$state"
@@ -36,6 +37,8 @@ make_sysroot() {
     "${apt[@]}" install --download-only --no-install-recommends "${libraries[@]}"
     for package in "$state"/archives/*.deb; do
         dpkg-deb --fsys-tarfile "$package" | tar -x --keep-directory-symlink -C "$sysroot"
+        # dpkg-shlibdeps finds the dependencies of our packages here.
+        dpkg-deb --info "$package" shlibs >>"$sysroot/DEBIAN/shlibs" 2>/dev/null || true
     done
     rm -rf "$state"
     touch "$sysroot/complete"
@@ -73,10 +76,23 @@ try_messages() {
     say "standalone: 100 messages sent and read"
 }
 
+make_packages() {
+    install_missing dpkg-dev file
+    ninja -C "$out" -j "${GEMINGA_JOBS:-$(nproc)}" geminga geminga_archive geminga_shared help_files
+    (cd "$out" && DEB_HOST_ARCH=arm64 cpack -D CPACK_DEBIAN_PACKAGE_ARCHITECTURE=arm64 \
+        -D "CPACK_DEBIAN_PACKAGE_SHLIBDEPS_PRIVATE_DIRS=$PWD;$sysroot/usr/lib/aarch64-linux-gnu")
+    k8s/image/build --program "$out/geminga" --arm64 "$sysroot" "$out/geminga.tar"
+}
+
 [[ ${1:-} != -h && ${1:-} != --help ]] || { usage && exit 0; }
 install_missing qemu-user-static gcc-aarch64-linux-gnu cmake ninja-build python3
 make_sysroot
 configure_arm64
+if [[ ${1:-} == --packages ]]; then
+    make_packages
+    try_messages
+    exit 0
+fi
 ninja -C "$out" -j "${GEMINGA_JOBS:-$(nproc)}" geminga "${suites[@]/\//_}"
 try_messages
 for suite in "${suites[@]}"; do

@@ -21,7 +21,7 @@ def start_loopback():
         fcntl.ioctl(sock, SIOCSIFFLAGS, struct.pack("16sH22x", b"lo", IFF_UP))
 
 
-def in_own_network(test):
+def in_own_network(test, unshare=UNSHARE):
     """Decorates a test method. The test is skipped where the system allows no such namespace."""
     @functools.wraps(test)
     def run(case):
@@ -29,10 +29,10 @@ def in_own_network(test):
             start_loopback()
             test(case)
             return
-        if subprocess.run([*UNSHARE, "true"], capture_output=True, check=False).returncode:
+        if subprocess.run([*unshare, "true"], capture_output=True, check=False).returncode:
             case.skipTest("unshare cannot make a network namespace here")
         name = f"{sys.modules[type(case).__module__].__spec__.name}.{type(case).__name__}.{test.__name__}"
-        done = subprocess.run([*UNSHARE, sys.executable, "-m", "unittest", name], cwd=ROOT, text=True, check=False,
+        done = subprocess.run([*unshare, sys.executable, "-m", "unittest", name], cwd=ROOT, text=True, check=False,
                               env=os.environ | {INSIDE: "1"}, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
                               stderr=subprocess.STDOUT)
         case.assertEqual(done.returncode, 0, done.stdout)
