@@ -308,9 +308,10 @@ rt_err bookie_loss_check_start(struct rt_loop *loop,
     if (options->is_first_start)
         rt_log_info("bookie", "first start: checks that no ledger expects entries on this bookie");
     else
-        rt_log_warn("bookie",
-                    "entries may have been lost, by a crash without a journal or with a disk: "
-                    "checks which ledgers had them here");
+        rt_log_warn(
+            "bookie",
+            "entries may have been lost, by damage, a crash without a journal or a new disk: "
+            "checks which ledgers had them here");
     rt_timer_after(&self->again, 0);  // requests wait for the connection
     *loss_check = self;
     return RT_OK;

@@ -137,8 +137,7 @@ static rt_err claims_scan(struct walk *walk, struct rt_why *why) {
         if (err) return unreadable(walk, err, why);
         claim(recovery, walk->reader.batch.durable, segment);
         if (at == walk->offset) {
-            rt_log_info("journal",
-                        "removed an incomplete batch at the end of the journal path=%s offset=%llu",
+            rt_log_info("journal", "the journal ends at an incomplete batch path=%s offset=%llu",
                         segment->path, (unsigned long long)at);
         }
     }

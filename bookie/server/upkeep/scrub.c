@@ -58,14 +58,23 @@ static void finish(struct bookie_scrubber *scrubber) {
 static void damages_tell(struct bookie_scrubber *scrubber, const struct bookie_verify_op *op) {
     const struct bookie_damage *damages = (const void *)op->damaged.data;
     size_t count = op->damaged.size / sizeof(*damages);
-    if (count == 0) return;
+    size_t first = 0;
+    // The verification names every damaged extent of the index. Other damage lies in bytes that are
+    // no longer used, such as an extent that was repaired, and goes with the next compaction.
+    while (first < count && damages[first].ledger < 0) first++;
+    if (count > 0 && first == count)
+        rt_log_warn("upkeep",
+                    "unused bytes of a ledger file are damaged file=%016" PRIx64 " offset=%" PRIu64,
+                    op->file, damages[0].offset);
+    if (first == count) return;
     rt_log_error("upkeep",
                  "ledger file is damaged file=%016" PRIx64 " places=%zu offset=%" PRIu64
                  " ledger=%" PRId64 " first=%" PRId64 " last=%" PRId64,
-                 op->file, count, damages[0].offset, damages[0].ledger, damages[0].first,
-                 damages[0].last);
-    for (size_t i = 0; i < count; i++) {
-        if (++scrubber->damaged >= BOOKIE_DAMAGES_MAX) scrubber->has_more = true;
+                 op->file, count, damages[first].offset, damages[first].ledger,
+                 damages[first].first, damages[first].last);
+    for (size_t i = first; i < count; i++) {
+        if (damages[i].ledger < 0) continue;
+        if (++scrubber->damaged >= BOOKIE_DAMAGES_MAX / 2) scrubber->has_more = true;
         damage_add(&scrubber->damages, &damages[i]);
         damage_add(&scrubber->fresh, &damages[i]);
         scrubber->found(scrubber, &damages[i]);
