@@ -7,6 +7,7 @@
 #include "broker/node/start_checks.h"
 #include "cli/servers/serving.h"
 #include "cli/servers/sizing.h"
+#include "meta/server/replica/identity.h"
 #include "runtime/address.h"
 #include "runtime/log.h"
 #include "runtime/mem.h"
@@ -219,6 +220,19 @@ static void meta_config_fill(struct standalone *node, const struct standalone_op
     node->meta_config.node_id = 1;
 }
 
+// The metadata server removes the file when it has started.
+static rt_err meta_salvage_allow(const struct standalone *node, struct rt_why *why) {
+    const char *directory = node->meta_config.values.data_dir;
+    struct rt_buf path = {0};
+    struct rt_file *file;
+    rt_buf_print(&path, "%s/" META_SALVAGE_NAME "%c", directory, 0);
+    rt_err err = rt_file_open_now(node->machine, (const char *)path.data,
+                                  RT_FILE_WRITE | RT_FILE_CREATE | RT_FILE_EXISTING, &file, why);
+    if (!err) rt_file_close_now(file);
+    rt_buf_fini(&path);
+    return err;
+}
+
 static rt_err meta_open(struct standalone *node, const struct standalone_options *options,
                         struct rt_why *why) {
     const struct meta_node_options meta = {.config = &node->meta_config,
@@ -228,7 +242,9 @@ static rt_err meta_open(struct standalone *node, const struct standalone_options
                                            .serving = meta_serving,
                                            .owner = &node->meta_owner};
     meta_config_fill(node, options);
-    rt_err err = meta_node_open_now(node->machine, &meta, &node->meta, why);
+    rt_err err = node->salvages ? meta_salvage_allow(node, why) : RT_OK;
+    if (err) return rt_why_prefix(why, err, "there is no data to salvage");
+    err = meta_node_open_now(node->machine, &meta, &node->meta, why);
     if (err) {
         const char *advice = err == RT_EADDRINUSE
                                  ? "stop what listens there, or choose another --meta-port"

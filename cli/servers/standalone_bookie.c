@@ -1,6 +1,7 @@
 #include "cli/servers/standalone_bookie.h"
 
 #include <assert.h>
+#include <inttypes.h>
 #include <stdio.h>
 
 #include "runtime/metrics/metrics.h"
@@ -82,10 +83,66 @@ rt_err standalone_bookie_check_now(const struct bookie_values *values, struct rt
     return err;
 }
 
+static rt_err client_open(struct standalone_bookie *bookie, struct rt_why *why) {
+    const struct meta_client_options client = {.servers = bookie->meta,
+                                               .security = bookie->config.security,
+                                               .session_timeout_ms = SESSION_MS,
+                                               .owner = &bookie->client_owner};
+    return meta_client_open(bookie->loop, &client, &bookie->client, why);
+}
+
+// SALVAGE. Metadata that has lost its last changes would give the ids of ledgers on the bookie to
+// new ledgers. So ids are drawn, as clients do it, until they are above all of these.
+
+static void id_draw(struct standalone_bookie *bookie);
+
+static void id_parent_made(struct meta_client_op *op, rt_err err,
+                           const struct proto_zk_reply *reply) {
+    struct standalone_bookie *bookie = rt_container_of(op, struct standalone_bookie, id_op);
+    (void)reply;
+    if (bookie->closed) return;
+    if (err) return bookie->failed(bookie, err, "/ledgers/idgen cannot be created");
+    id_draw(bookie);
+}
+
+static void id_drawn(struct meta_client_op *op, rt_err err, const struct proto_zk_reply *reply) {
+    enum { DIGITS = 10 };
+    struct standalone_bookie *bookie = rt_container_of(op, struct standalone_bookie, id_op);
+    int64_t id = 0;
+    if (bookie->closed) return;
+    if (err == RT_EREFUSED && op->zk_err == PROTO_ZK_ERR_NONODE)
+        return meta_client_create(bookie->client, op, RT_BYTES_LITERAL("/ledgers/idgen"),
+                                  (struct rt_bytes){0}, 0, NULL, id_parent_made);
+    if (err) return bookie->failed(bookie, err, "no ledger id can be drawn");
+    struct rt_bytes path = reply->body.path;
+    for (size_t i = path.size - DIGITS; i < path.size; i++) id = 10 * id + (path.data[i] - '0');
+    if (id > bookie_node_last_ledger(bookie->node)) return bookie->serving(bookie);
+    if (bookie->has_drawn) return id_draw(bookie);
+    bookie->has_drawn = true;
+    bookie->lost_ranges++;
+    printf("ledgers are lost with their metadata first_ledger=%" PRId64 " last_ledger=%" PRId64
+           "\n",
+           id, bookie_node_last_ledger(bookie->node));
+    id_draw(bookie);
+}
+
+static void id_draw(struct standalone_bookie *bookie) {
+    meta_client_create(bookie->client, &bookie->id_op, RT_BYTES_LITERAL("/ledgers/idgen/ID-"),
+                       (struct rt_bytes){0}, PROTO_ZK_MODE_EPHEMERAL_SEQUENTIAL, NULL, id_drawn);
+}
+
+// THE BOOKIE
+
 static void node_serving(struct bookie_node *node) {
     struct standalone_bookie *bookie =
         rt_container_of(bookie_node_owner(node), struct standalone_bookie, owner);
-    bookie->serving(bookie);
+    struct rt_why why = {{0}};
+    // Higher ids do not come from that counter.
+    if (!bookie->config.salvages || bookie_node_last_ledger(node) >= INT32_MAX)
+        return bookie->serving(bookie);
+    rt_err err = client_open(bookie, &why);
+    if (err) return bookie->failed(bookie, err, why.text);
+    id_draw(bookie);
 }
 
 static void node_failed(struct bookie_node *node, rt_err err, const char *what) {
@@ -170,11 +227,7 @@ void standalone_bookie_start(struct standalone_bookie *bookie, struct rt_machine
                                          .serving = options->serving,
                                          .failed = options->failed};
     rt_err err = config_fill(bookie, options, &why);
-    const struct meta_client_options client = {.servers = bookie->meta,
-                                               .security = bookie->config.security,
-                                               .session_timeout_ms = SESSION_MS,
-                                               .owner = &bookie->client_owner};
-    if (!err) err = meta_client_open(bookie->loop, &client, &bookie->client, &why);
+    if (!err) err = client_open(bookie, &why);
     if (err) {
         bookie->failed(bookie, err, why.text);
         return;
@@ -190,7 +243,11 @@ uint16_t standalone_bookie_port(const struct standalone_bookie *bookie) {
 }
 
 static void repairer_closed(struct rt_task *task) {
-    all_closed(rt_container_of(task, struct standalone_bookie, node_closed));
+    struct standalone_bookie *bookie = rt_container_of(task, struct standalone_bookie, node_closed);
+    if (bookie->client)  // that of a salvage
+        client_close(bookie);
+    else
+        all_closed(bookie);
 }
 
 // The metadata server is still running, so closing the repairer does not wait forever.

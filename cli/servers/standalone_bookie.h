@@ -21,6 +21,8 @@ struct standalone_bookie {
     struct ledger_repairer repairer;
     struct rt_http_owner owner;
     uint64_t lost_ranges;  // that the start has printed
+    struct meta_client_op id_op;
+    bool has_drawn;        // an id that a ledger on the bookie may have
     struct rt_buf labels;  // labels of its metrics
     struct rt_task client_closed, node_closed;
     struct rt_task *closed;

@@ -154,6 +154,10 @@ const char *bookie_node_id(const struct bookie_node *node) {
     return node->id;
 }
 
+int64_t bookie_node_last_ledger(const struct bookie_node *node) {
+    return node->last_ledger;
+}
+
 uint16_t bookie_node_port(const struct bookie_node *node) {
     return node->server ? bookie_server_port(node->server) : 0;
 }

@@ -63,6 +63,9 @@ rt_err bookie_node_open_now(struct rt_machine *machine, const struct bookie_node
                             struct bookie_node **node, struct rt_why *why);
 struct rt_http_owner *bookie_node_owner(const struct bookie_node *node);
 const char *bookie_node_id(const struct bookie_node *node);
+// With config->salvages, once the bookie serves: the highest id of its ledgers, or -1. INT64_MAX on
+// a full disk.
+int64_t bookie_node_last_ledger(const struct bookie_node *node);
 uint16_t bookie_node_port(const struct bookie_node *node);       // 0: not open yet
 uint16_t bookie_node_http_port(const struct bookie_node *node);  // 0: no HTTP server
 // Answers a request that another HTTP server of the process has received, like the bookie's own

@@ -51,20 +51,20 @@ static void count_explain(const struct bookie_node *node) {
 // Opens the shards of the rule that are not open yet.
 static void missing_open(struct bookie_node *node, bool are_added) {
     unsigned count = bookie_shard_count(&node->cookies.rule);
-    struct bookie_shard_options options = {.bookie_loop = node->loop,
-                                           .config = node->options.config,
-                                           .rule = &node->cookies.rule,
-                                           .count = node->shards_wanted,
-                                           .bookie_id = node->id,
-                                           .instance = node->cookies.own.instance,
-                                           .is_first_start = !node->cookies.were_known,
-                                           .is_added = are_added,
-                                           .finds_last_ledger = count < node->shards_wanted,
-                                           .planted_bugs = node->options.planted_bugs,
-                                           .repairs =
-                                               node->options.repairer ? &node->repairs : NULL,
-                                           .damage = node->damage,
-                                           .events = &node->shard_events};
+    struct bookie_shard_options options = {
+        .bookie_loop = node->loop,
+        .config = node->options.config,
+        .rule = &node->cookies.rule,
+        .count = node->shards_wanted,
+        .bookie_id = node->id,
+        .instance = node->cookies.own.instance,
+        .is_first_start = !node->cookies.were_known,
+        .is_added = are_added,
+        .finds_last_ledger = count < node->shards_wanted || node->options.config->salvages,
+        .planted_bugs = node->options.planted_bugs,
+        .repairs = node->options.repairer ? &node->repairs : NULL,
+        .damage = node->damage,
+        .events = &node->shard_events};
     while (node->shard_count < count) {
         options.index = node->shard_count;
         unsigned loop = options.index * node->machine->loop_count / node->shards_wanted;

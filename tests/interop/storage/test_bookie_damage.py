@@ -199,6 +199,26 @@ class DamageTest(unittest.TestCase):
         if how in ("flip", "zero-block"):
             self.assertLessEqual(len(lost), 12, f"{what}: intact messages were given up")
 
+    def test_salvage_gives_no_ledger_id_twice_after_the_metadata_went_back(self):
+        server = Standalone(BOOKIE_KEYS)
+        self.addCleanup(end, server)
+        data = Path(server.folder.name) / "data"
+        case = Case(server, data / "bookie", random.Random(1))
+        server.start()
+        server.end(signal.SIGTERM)
+        shutil.copytree(data / "meta", data / "older")
+        server.start()
+        case.produce()
+        server.end(signal.SIGTERM)
+        shutil.rmtree(data / "meta")
+        (data / "older").rename(data / "meta")
+        self.salvage(case)
+        lost, case.sent = case.sent, {}
+        server.start()
+        case.produce()
+        self.assertGreater(min(place[1] for place in case.sent), max(place[1] for place in lost))
+        self.assertEqual(case.missing(), [])
+
     def salvage(self, case):
         """Returns the messages that the command names as lost."""
         output = subprocess.run([*case.server.command(), "--salvage"], capture_output=True, text=True,
