@@ -182,7 +182,9 @@ static rt_err used_open(struct bookie_tool *tool, struct rt_why *why) {
     }
     if (err || !(tool->uses & BOOKIE_USES_DISKS)) return err;
     err = disks_lock(tool, why);
-    return err ? err : bookie_cookies_rule_now(tool->machine, &tool->config, &tool->rule, why);
+    return err ? err
+               : bookie_cookies_rule_now(tool->machine, &tool->config, &tool->rule,
+                                         &tool->damaged_cookie, why);
 }
 
 static void used_close(struct bookie_tool *tool) {

@@ -77,6 +77,7 @@ struct bookie_tool {
     struct bookie_config config;
     // Of a command that uses the disks: the bookie's shards, and the directories of one of them.
     struct bookie_shard_rule rule;
+    const char *damaged_cookie;  // a directory; NULL: none
     unsigned shard_index;
     struct bookie_config shard;
     struct rt_machine *machine;

@@ -119,6 +119,8 @@ static bool shard_verify(struct verification *v) {
 
 static int run_verify(struct bookie_tool *tool) {
     struct verification v = {.tool = tool};
+    if (tool->damaged_cookie)
+        damage_show(&v, tool->damaged_cookie, 0, "its cookie differs from current/VERSION.copy");
     for (unsigned i = 0; bookie_tool_select_shard(tool, i); i++) {
         if (!shard_verify(&v)) return CLI_FAILED;
     }

@@ -261,7 +261,8 @@ rt_err bookie_cookies_open_now(struct rt_machine *machine, const struct bookie_c
 }
 
 rt_err bookie_cookies_rule_now(struct rt_machine *machine, const struct bookie_config *config,
-                               struct bookie_shard_rule *rule, struct rt_why *why) {
+                               struct bookie_shard_rule *rule, const char **damaged,
+                               struct rt_why *why) {
     struct bookie_cookies cookies = {0};
     struct rt_bytes text;
     rt_err err = RT_OK;
@@ -271,6 +272,10 @@ rt_err bookie_cookies_rule_now(struct rt_machine *machine, const struct bookie_c
     for (unsigned i = 0; i < cookies.count && !err; i++)
         err = folders_look_now(machine, &cookies, &cookies.dirs[i], why);
     *rule = cookies.rule;
+    *damaged = NULL;
+    for (unsigned i = 0; i < cookies.count; i++) {
+        if (cookies.dirs[i].is_damaged) *damaged = cookies.dirs[i].path;
+    }
     bookie_cookies_fini(&cookies);
     return err;
 }
@@ -379,30 +384,22 @@ static rt_err new_check(const struct bookie_cookies *cookies, struct rt_why *why
     return RT_OK;
 }
 
-// A directory without a cookie can be a new one, if BOOKIE_COOKIES_MAY_GROW is set.
+// An empty directory without a cookie can be a new one, or on a disk that was replaced. The shards
+// find out what the old disk had.
 static rt_err dir_judge(const struct bookie_cookie_dir *dir, const struct proto_cookie *own,
                         unsigned allowed, struct bookie_cookie_verdict *verdict,
                         struct rt_why *why) {
-    bool may_grow = allowed & (unsigned)BOOKIE_COOKIES_MAY_GROW;
+    bool may_be_empty = allowed & (BOOKIE_COOKIES_MAY_GROW | BOOKIE_COOKIES_MAY_BE_LOST);
     if (dir->has_cookie) return compare(&dir->cookie, own, allowed, dir->path, why);
     verdict->stamps_dirs = true;
-    if (may_grow && dir->is_empty) return RT_OK;
+    if (may_be_empty && dir->is_empty) return RT_OK;
     return rt_why_set(
         why, RT_EINVAL,
         "%s: its cookie (current/VERSION) is missing, while other directories or the "
-        "metadata have one: is the disk mounted? A bookie whose disks are all lost begins anew "
+        "metadata have one: is the disk mounted? A bookie whose disks were replaced starts "
         "with dataIntegrityStampMissingCookies, or is given up with 'geminga bookie cookie "
         "delete'%s",
         dir->path, dir->is_empty ? "; a new directory needs allowStorageExpansion" : "");
-}
-
-// All directories are empty, so all disks were replaced. Other bookies have copies of the lost
-// entries.
-static bool are_lost(const struct bookie_cookies *cookies) {
-    for (unsigned i = 0; i < cookies->count; i++) {
-        if (cookies->dirs[i].has_cookie || !cookies->dirs[i].is_empty) return false;
-    }
-    return true;
 }
 
 // The cookie is written to the directories before the metadata service. If the first start was
@@ -478,10 +475,6 @@ static rt_err known_judge(struct bookie_cookies *cookies, const struct proto_coo
                     are_respelled(cookies, remote) && !have_own_paths(cookies, remote);
     if (respells) allowed |= (unsigned)MAY_RESPELL;
     rt_err err = compare(remote, own, allowed, "the cookie in the metadata", why);
-    if (!err && (allowed & (unsigned)BOOKIE_COOKIES_MAY_BE_LOST) && are_lost(cookies)) {
-        verdict->stamps_dirs = true;
-        return RT_OK;
-    }
     for (unsigned i = 0; i < cookies->count && !err; i++)
         err = dir_judge(&cookies->dirs[i], own, allowed, verdict, why);
     if (!err && (adopts || respells))

@@ -43,7 +43,7 @@ struct bookie_cookies {
 // Allowed differences between the cookies and the configuration.
 enum {
     BOOKIE_COOKIES_MAY_GROW = 1 << 0,     // empty directories may be added
-    BOOKIE_COOKIES_MAY_BE_LOST = 1 << 1,  // all directories may be empty: the disks were replaced
+    BOOKIE_COOKIES_MAY_BE_LOST = 1 << 1,  // directories may be empty: their disks were replaced
     BOOKIE_COOKIES_MAY_MOVE = 1 << 2      // the directories may have other paths
 };
 
@@ -58,10 +58,12 @@ rt_err bookie_cookies_open_now(struct rt_machine *machine, const struct bookie_c
                                const char *bookie_id, struct bookie_cookies *cookies,
                                struct rt_why *why);
 void bookie_cookies_fini(struct bookie_cookies *cookies);
-// Reads only the rule, and creates nothing. For command-line tools.
+// Reads only the rule, and creates nothing. For command-line tools. `damaged` is set to a directory
+// of `config` whose cookie is damaged, or to NULL.
 RT_CHECK
 rt_err bookie_cookies_rule_now(struct rt_machine *machine, const struct bookie_config *config,
-                               struct bookie_shard_rule *rule, struct rt_why *why);
+                               struct bookie_shard_rule *rule, const char **damaged,
+                               struct rt_why *why);
 bool bookie_cookies_are_empty(const struct bookie_cookies *cookies);  // no directory had data
 
 // Returns whether the bookie has never served: no directory contains data or the instance id of a

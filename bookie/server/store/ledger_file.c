@@ -99,7 +99,7 @@ rt_err bookie_file_open_read_now(struct rt_machine *machine, const char *path, u
     if (!err) err = bookie_file_header_decode(RT_BYTES(fields, size), &owner_found, &id_found);
     if (!err && (owner_found != owner || id_found != id)) {
         err = RT_ECORRUPT;
-    } else if (err == RT_ECORRUPT) {
+    } else if (err == RT_ECORRUPT || err == RT_EIO) {
         rt_log_warn("store",
                     "header of a ledger file is damaged, its entries can still be read path=%s",
                     path);

@@ -47,8 +47,8 @@ rt_err bookie_file_header_read_now(struct rt_machine *machine, const char *path,
 RT_CHECK
 rt_err bookie_file_resize_now(struct rt_machine *machine, const char *path, uint64_t size);
 // Opens the file and compares its header. RT_ECORRUPT: it belongs to another store or has another
-// id. A file with a damaged header is opened all the same, because each extent has a checksum and
-// the index knows the locations.
+// id. A file with a damaged or unreadable header is opened all the same, because each extent has a
+// checksum and the index knows the locations.
 RT_CHECK
 rt_err bookie_file_open_read_now(struct rt_machine *machine, const char *path, uint64_t owner,
                                  uint64_t id, struct rt_file **file);

@@ -196,6 +196,25 @@ Test(bookie_node_damage, a_damaged_watermark_costs_nothing) {
     table_run("d0", ".watermark", 0, 0);
 }
 
+static void disk_replace(struct rt_machine *machine) {
+    cr_assert_not(rt_path_remove_tree_now(machine, plan.directory));
+    snprintf(plan.what, sizeof(plan.what), "the loss of %s", plan.directory);
+}
+
+Test(bookie_node_damage, one_replaced_disk_costs_only_its_own_entries) {
+    for (unsigned seed = 0; seed < 2 * ENDS; seed++) {
+        struct cluster *cluster = filled_and_ended(seed + 1, (enum end)(seed % ENDS));
+        struct cluster_bookie *bookie = &cluster->bookies[0];
+        plan.directory = seed < ENDS ? "j" : "d0";
+        bookie->prepare = disk_replace;
+        bookie_start_refused(bookie, "dataIntegrityStampMissingCookies", NULL);
+        bookie_flag(bookie, "--dataIntegrityStampMissingCookies=true");
+        bookie_start(bookie);
+        cr_assert_leq(promises_check(bookie), seed < ENDS ? ENTRIES : 2 * ENTRIES);
+        cluster_free(cluster);
+    }
+}
+
 Test(bookie_node_damage, a_crash_alone_fences_nothing) {
     for (unsigned seed = 0; seed < 4 * ENDS; seed++) {
         struct cluster *cluster = filled_and_ended(seed + 1, (enum end)(seed % ENDS));
