@@ -10,7 +10,7 @@ enum { USUAL_HEAD_SIZE = 256 };
 #define VALID verdict(BROKER_BATCH_VALID, NULL)
 
 static struct broker_batch_verdict verdict(enum broker_batch_error error, const char *message) {
-    return (struct broker_batch_verdict){.error = error, .message = message, .record = -1};
+    return (struct broker_batch_verdict){.error = error, .message = message};
 }
 
 static struct broker_batch_verdict invalid(const char *message) {
@@ -52,9 +52,8 @@ static bool is_timely(int64_t timestamp, const struct broker_batch_rules *rules)
 }
 
 static struct broker_batch_verdict record_check(const struct proto_kafka_record *record,
-                                                int32_t index, int64_t timestamp,
+                                                int64_t timestamp,
                                                 const struct broker_batch_rules *rules) {
-    if (record->offset_delta != index) return invalid("Offset deltas must count up from 0");
     if (rules->requires_keys && !record->key.data)
         return invalid("A record for a compacted topic needs a key");
     if (record->header_count > BROKER_FORM_HEADERS_MAX)
@@ -65,6 +64,16 @@ static struct broker_batch_verdict record_check(const struct proto_kafka_record 
     return VALID;
 }
 
+// As in Kafka, a bad timestamp decides the error of the batch.
+static void bad_record_add(struct broker_batch_verdict *all, struct broker_batch_verdict one,
+                           int32_t index, struct rt_buf *list) {
+    const struct broker_bad_record bad = {index, one.message};
+    rt_buf_append(list, RT_BYTES(&bad, sizeof(bad)));
+    if (!all->error || one.error == BROKER_BATCH_BAD_TIMESTAMP) *all = one;
+    all->records = (const void *)list->data;
+    all->record_count = list->size / sizeof(bad);
+}
+
 // Also corrects the largest timestamp, which some clients leave out.
 static struct broker_batch_verdict records_check(struct broker_form_scratch *scratch,
                                                  const struct broker_batch_rules *rules,
@@ -73,23 +82,25 @@ static struct broker_batch_verdict records_check(struct broker_form_scratch *scr
     struct proto_kafka_record record;
     int64_t largest = PROTO_KAFKA_ABSENT;
     int32_t index = 0;
+    struct broker_batch_verdict all = VALID;
     bool has_limit = rules->plain_max && rules->plain_max < BROKER_FORM_PLAIN_MAX;
     rt_err err =
         form_batch_expand(scratch, batch, has_limit ? rules->plain_max : BROKER_FORM_PLAIN_MAX, &r);
     if (err == RT_ETOOBIG)
         return verdict(BROKER_BATCH_TOO_LARGE, "The records are too large once they are expanded");
     if (err) return invalid("The records cannot be expanded with the codec of the batch");
+    rt_buf_clear(&scratch->built);
     for (; index < batch->count && proto_kafka_record_next(&r, &record); index++) {
         int64_t timestamp = proto_kafka_batch_timestamp(batch, &record);
-        struct broker_batch_verdict result = record_check(&record, index, timestamp, rules);
-        result.record = index;
-        if (result.error) return result;
+        if (record.offset_delta != index) return invalid("Offset deltas must count up from 0");
+        const struct broker_batch_verdict one = record_check(&record, timestamp, rules);
+        if (one.error) bad_record_add(&all, one, index, &scratch->built);
         if (timestamp > largest) largest = timestamp;
     }
     if (index < batch->count || !rt_reader_done(&r))
         return invalid("The records are malformed, or not as many as the batch says");
     batch->max_timestamp = largest;
-    return VALID;
+    return all;
 }
 
 struct broker_batch_verdict broker_batch_check(struct broker_form_scratch *scratch,

@@ -28,10 +28,18 @@ enum broker_batch_error {
     BROKER_BATCH_BAD_RECORD = 87,
 };
 
+struct broker_bad_record {
+    int32_t index;
+    const char *message;  // static
+};
+
 struct broker_batch_verdict {
     enum broker_batch_error error;
     const char *message;  // static; NULL if the batch is valid
-    int32_t record;       // the index of the first bad record; -1: the error is not of one record
+    // All records that break a rule; none if the fault is one of the whole batch. They are valid
+    // until the scratch is used again.
+    const struct broker_bad_record *records;
+    size_t record_count;
 };
 
 // Checks the `records` field of a partition in a Produce request. If it is valid, `batch` borrows

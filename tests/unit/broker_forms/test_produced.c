@@ -71,14 +71,16 @@ Test(produced, the_rules_of_the_topic_apply_with_each_codec) {
                           .error);
         cr_assert_eq(CHECK(sent, .size_max = sent.size - 1).error, BROKER_BATCH_TOO_LARGE);
         cr_assert_eq(CHECK(sent, .plain_max = plain - 1).error, BROKER_BATCH_TOO_LARGE);
-        cr_assert_eq(CHECK(sent, .requires_keys = true).record, 1);
+        cr_assert_eq(CHECK(sent, .requires_keys = true).records[0].index, 1);
         cr_assert_eq(
             CHECK(sent, .limits_timestamps = true, .before_max_ms = INT64_MAX, .after_max_ms = 999)
-                .record,
+                .records[0]
+                .index,
             1);
         cr_assert_eq(
             CHECK(sent, .limits_timestamps = true, .before_max_ms = 1999, .after_max_ms = INT64_MAX)
-                .record,
+                .records[0]
+                .index,
             2);
         cr_assert_eq(CHECK(sent, .refuses_zstd = true).error,
                      codec == PROTO_KAFKA_ZSTD ? BROKER_BATCH_BAD_COMPRESSION : BROKER_BATCH_VALID);

@@ -11,7 +11,8 @@
 enum {
     FIRST_VERSION = 3,  // earlier ones have the message formats 0 and 1
     FIRST_ZSTD_VERSION = 7,
-    SLICE_MS = 4  // for which a request expands batches before other work has its turn
+    BAD_RECORDS_MAX = 100000,  // that a response names
+    SLICE_MS = 4               // for which a request expands batches before other work has its turn
 };
 
 struct shipment {
@@ -31,6 +32,7 @@ struct production {
     size_t topic, partition;      // the batch that is checked next
     struct shipment **shipments;  // by loop; NULL: it gets no batch
     unsigned shipments_away;
+    size_t bad_records;
     uint64_t throttled_until_ns;
 };
 
@@ -161,20 +163,29 @@ static struct broker_batch_rules rules_of(const struct kafka_request *request,
                                        .after_max_ms = configs->timestamp_after_max_ms};
 }
 
-static struct kafka_outcome batch_check(const struct production *self, struct rt_bytes sent,
+// Clients tell the application that the records which are not named were good.
+static void bad_records_name(struct production *self, const struct broker_batch_verdict *verdict,
+                             struct proto_kafka_produce_response_partition *answer) {
+    size_t count = verdict->record_count;
+    if (!count || count > BAD_RECORDS_MAX - self->bad_records) return;
+    self->bad_records += count;
+    answer->record_errors_count = count;
+    answer->record_errors =
+        PROTO_KAFKA_NEW(&self->request->arena, produce_response_record_error, count);
+    for (size_t i = 0; i < count; i++) {
+        answer->record_errors[i].batch_index = verdict->records[i].index;
+        answer->record_errors[i].batch_index_error_message =
+            rt_bytes_of(verdict->records[i].message);
+    }
+}
+
+static struct kafka_outcome batch_check(struct production *self, struct rt_bytes sent,
                                         const struct broker_batch_rules *rules,
                                         struct kafka_batch *batch) {
     const struct kafka_server *server = self->request->server;
-    struct proto_kafka_produce_response_partition *answer = batch->answer;
     const struct broker_batch_verdict verdict =
         broker_batch_check(server->states[KAFKA_PRODUCE], sent, rules, &batch->head);
-    if (verdict.error && verdict.record >= 0) {
-        answer->record_errors_count = 1;
-        answer->record_errors =
-            PROTO_KAFKA_NEW(&self->request->arena, produce_response_record_error, 1);
-        answer->record_errors->batch_index = verdict.record;
-        answer->record_errors->batch_index_error_message = rt_bytes_of(verdict.message);
-    }
+    bad_records_name(self, &verdict, batch->answer);
     if (verdict.error || !(batch->head.attributes & PROTO_KAFKA_BATCH_TRANSACTIONAL))
         return (struct kafka_outcome){(enum proto_kafka_error)verdict.error, verdict.message};
     if (!self->body->transactional_id.data)
