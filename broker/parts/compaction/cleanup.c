@@ -59,6 +59,8 @@ struct selection {
     struct broker_entry_facts facts;
     int64_t compacted_at_ms;  // 0: the entry has no such field
     uint32_t present, kept, tombstones;
+    int64_t final_delta;  // the offset delta of the topic's last offset
+    bool keeps_expired_tombstone;
 };
 
 static int64_t compacted_at_of(const struct proto_pulsar_entry *entry) {
@@ -92,8 +94,11 @@ static void records_select(struct broker_cleanup *self, const struct broker_ordi
     bool *keeps = memset(self->keeps.data, 0, selection->facts.messages);
     for (; proto_kafka_record_next(&records.reader, &record); selection->present++) {
         bool is_tombstone = record.key.data && !record.value.data;
-        if (!broker_ordinal_set_has(survivors, ++*number) || (is_tombstone && drops_tombstones))
+        bool has_expired = is_tombstone && drops_tombstones;
+        if (!broker_ordinal_set_has(survivors, ++*number) ||
+            (has_expired && record.offset_delta != selection->final_delta))
             continue;
+        selection->keeps_expired_tombstone |= has_expired;
         keeps[record.offset_delta] = true;
         selection->kept++;
         selection->tombstones += is_tombstone;
@@ -157,14 +162,14 @@ static void summary_add(struct broker_cleanup *self, const struct selection *sel
     oldest_note(&summary->oldest_ms, published_ms);
     if (published_ms > self->now_ms) published_ms = self->now_ms;  // by the clock of a producer
     if (published_ms > summary->newest_ms) summary->newest_ms = published_ms;
-    if (selection->tombstones)
+    if (selection->tombstones && !selection->keeps_expired_tombstone)  // else no run is due for it
         oldest_note(&summary->oldest_tombstone_ms, selection->compacted_at_ms);
     if (!summary->first_entry_bytes) summary->first_entry_bytes = (int64_t)size;
 }
 
 void broker_cleanup_write(struct broker_cleanup *self, const struct broker_cleanup_input *input,
                           uint64_t *number, struct rt_buf *out) {
-    struct selection selection = {0};
+    struct selection selection = {.final_delta = self->end_offset - 1 - input->offset};
     size_t begin = out->size;
     if (broker_entry_facts(input->entry, &selection.facts)) return;
     selection.compacted_at_ms = compacted_at_of(&selection.facts.parts);

@@ -2,7 +2,8 @@
 //
 // Keys are compared as Kafka's readers see them. The last record of a key survives, also if it is a
 // tombstone, and so do records without a key. Of these survivors, the writing pass then leaves out
-// old tombstones and what retention has ended, so an older value never takes their place.
+// old tombstones and what retention has ended, so an older value never takes their place. A
+// tombstone at the topic's last offset stays, since not all clients get over a gap at the end.
 //
 // Each written entry has its offset (broker/forms/offset_stamp.h). One with a tombstone also has
 // the field 1002 in its broker entry metadata: the time of its first compaction, in milliseconds.
@@ -30,6 +31,7 @@ struct broker_cleanup {
     int64_t retention_ms;  // -1: no limit
     int64_t excess_bytes;  // the first entries are left out, as far as they fit into this size
     int64_t start_offset;  // entries below it are left out
+    int64_t end_offset;    // the high watermark of the topic
     struct broker_cleanup_summary summary;  // result
 
     struct broker_form_scratch scratch;  // private from here

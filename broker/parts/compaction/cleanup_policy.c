@@ -125,8 +125,8 @@ rt_err broker_cleanup_plan(const struct broker_compaction *compaction,
     const struct broker_log_configs configs = broker_topic_log_configs(topic);
     const struct broker_retention retention = broker_topic_retention(topic);
     struct dirty_log dirty = dirty_log_of(compaction, configs.compaction_lag_min_ms);
-    int64_t start = start_offset_of(topic);
-    if (start < 0) return RT_EAGAIN;
+    struct broker_offset_bounds bounds;
+    if (start_offset_of(topic) < 0 || !broker_offsets_bounds(topic, &bounds)) return RT_EAGAIN;
     // A run that an operator has asked for takes the open ledger, too.
     if (!compaction->is_scheduled && !configs.compaction_lag_min_ms &&
         broker_topic_last_readable(topic) > dirty.end)
@@ -143,7 +143,8 @@ rt_err broker_cleanup_plan(const struct broker_compaction *compaction,
                                 .tombstone_ms = configs.tombstone_ms,
                                 .retention_ms = retention.ms,
                                 .excess_bytes = excess_bytes_of(compaction, retention.bytes),
-                                .start_offset = compaction->replaces_log ? start : 0,
+                                .start_offset = compaction->replaces_log ? bounds.start : 0,
+                                .end_offset = bounds.end,
                                 .summary.made_ms = now_ms_of(topic)};
     run->is_cleanup = true;
     return RT_OK;

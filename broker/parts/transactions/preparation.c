@@ -101,6 +101,10 @@ static void start_save(struct broker_txn_buffer *self) {
                                 rt_buf_bytes(&self->start), on_start_saved);
 }
 
+bool broker_txn_was_used(const struct broker_topic *topic) {
+    return managed_ledger_property(topic->log, start_key).size > 0;
+}
+
 bool broker_txn_start_read(const struct broker_topic *topic, uint64_t *start) {
     struct rt_bytes value = managed_ledger_property(topic->log, start_key);
     char text[48], *end;

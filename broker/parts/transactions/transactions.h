@@ -38,6 +38,9 @@ enum broker_txn_presence {
 enum broker_txn_presence broker_txn_presence(const struct broker_topic *topic,
                                              const struct broker_txn_id *id);
 
+// Whether the topic has ever had a message of a transaction on this kind of broker.
+bool broker_txn_was_used(const struct broker_topic *topic);
+
 // Stores and reads snapshots of transaction buffers from now on, as a client of this broker, which
 // has these addresses. url_tls may be NULL.
 void broker_txn_snapshots_start(struct broker_topics *topics, const struct broker_config *config,

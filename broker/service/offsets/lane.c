@@ -56,6 +56,7 @@ static void results_take(struct broker_lane_item *item) {
         shown->outcome =
             reader->outcome == BROKER_OFFSETS_NOT_KNOWN ? BROKER_OFFSETS_NOT_HERE : reader->outcome;
     shown->bounds = reader->bounds;
+    shown->has_transactions = reader->has_transactions;
     shown->throttled_until_ns = reader->throttled_until_ns;
     lane->has_advanced |= item_has_advanced(item);
     lane->is_urgent |= reader->outcome != BROKER_OFFSETS_OK;

@@ -26,6 +26,7 @@ struct broker_poll_item {
     enum broker_offset_outcome outcome;
     struct broker_offset_bounds bounds;
     struct broker_polled polled;  // empty after a failure
+    bool has_transactions;        // the topic has ever had one
     uint64_t throttled_until_ns;  // by a dispatch rate
     struct rt_list news_link;
 };

@@ -3,6 +3,7 @@
 #include <assert.h>
 
 #include "broker/parts/offsets/offsets.h"
+#include "broker/parts/transactions/transactions.h"
 #include "broker/service/offsets/chunk_search.h"
 #include "broker/service/offsets/topic_access.h"
 #include "broker/topic/blocked_reason.h"
@@ -279,6 +280,7 @@ enum broker_reader_state broker_offset_reader_advance(struct broker_offset_reade
     if (reader->outcome) return BROKER_READER_IDLE;
     if (!reader->topic) return reader->is_working ? BROKER_READER_BUSY : topic_load(reader);
     reader->has_bounds = broker_offsets_bounds(reader->topic, &reader->bounds);
+    if (!reader->has_transactions) reader->has_transactions = broker_txn_was_used(reader->topic);
     if (reader->is_working || !reader->has_bounds) return BROKER_READER_BUSY;
     if (reader->must_seek) {
         broker_offset_walk_seek(&reader->walk, reader->polled.end, reader->sought);

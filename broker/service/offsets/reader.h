@@ -28,6 +28,7 @@ struct broker_offset_reader {
     bool has_bounds;
     struct broker_offset_bounds bounds;
     struct broker_polled polled;  // the caller takes the entries by broker_polled_join()
+    bool has_transactions;
     uint64_t throttled_until_ns;
     bool is_full;     // an entry did not fit; the caller resets this
     bool is_working;  // an operation is under way

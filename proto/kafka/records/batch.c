@@ -124,12 +124,13 @@ void proto_kafka_builder_end(struct proto_kafka_builder *builder) {
     proto_kafka_batch_head_encode(&builder->batch, builder->out->data + builder->start);
 }
 
-void proto_kafka_gap_batch_encode(int64_t last_offset, struct rt_buf *out) {
+void proto_kafka_gap_batch_encode(int64_t last_offset, bool is_marker, struct rt_buf *out) {
     const struct proto_kafka_record commit = {
         .key = RT_BYTES_LITERAL("\0\0\0\1"),        // version 0, commit
         .value = RT_BYTES_LITERAL("\0\0\0\0\0\0"),  // version 0, epoch of the coordinator
     };
     struct proto_kafka_builder builder = proto_kafka_builder_begin(out, last_offset);
+    if (!is_marker) return proto_kafka_builder_end(&builder);
     builder.batch.attributes = PROTO_KAFKA_BATCH_TRANSACTIONAL | PROTO_KAFKA_BATCH_CONTROL;
     builder.batch.producer_id = GAP_PRODUCER_ID;
     builder.batch.producer_epoch = 0;

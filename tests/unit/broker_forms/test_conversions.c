@@ -162,10 +162,14 @@ Test(conversions, markers_and_early_chunks_are_gaps) {
     const struct proto_pulsar_entry last = entry_of(chunk, TEXT("b"));
     broker_form_chunks_to_kafka(&scratch, &last, TEXT("ab"), 9, &out);
     cr_assert(rt_bytes_equal(only_record(bytes_keep(&out)).value, TEXT("ab")));
-    proto_kafka_gap_batch_encode(8, &out);
+    proto_kafka_gap_batch_encode(8, true, &out);
     const struct proto_kafka_batch gap = batch_of(bytes_keep(&out));
     cr_assert(gap.base_offset + gap.last_offset_delta == 8 &&
               gap.attributes & PROTO_KAFKA_BATCH_CONTROL);
+    proto_kafka_gap_batch_encode(8, false, &out);
+    const struct proto_kafka_batch empty = batch_of(bytes_keep(&out));
+    cr_assert(empty.base_offset == 8 && !empty.last_offset_delta && !empty.count &&
+              !empty.attributes);
 }
 
 Test(conversions, damaged_records_get_no_new_checksum) {

@@ -73,7 +73,8 @@ static size_t records_fill(struct filling *self, const struct kafka_session_part
     }
     if (used == polled->count && reached < polled->end &&
         (!self->bytes || self->bytes + PROTO_KAFKA_GAP_BATCH_SIZE <= limit)) {
-        proto_kafka_gap_batch_encode(polled->end - 1, &self->copied);
+        proto_kafka_gap_batch_encode(polled->end - 1, partition->item->has_transactions,
+                                     &self->copied);
         self->bytes += PROTO_KAFKA_GAP_BATCH_SIZE;
     }
     copied_append(self, records);
