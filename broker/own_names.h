@@ -10,9 +10,12 @@
 
 #define BROKER_OWN_PREFIX "geminga.own."
 
-// The rules above do not apply to these two. The prefix begins the local name of an AMQP queue's
-// topic, and the name of its subscription of another topic.
+// The rules above do not apply to the next three.
 #define BROKER_COMPACTION_CURSOR "__compaction"
+// Begins the subscription of a Kafka share group, which lasts as long as the group.
+#define BROKER_SHARE_GROUP_PREFIX "kafka-share."
+// Begins the local name of an AMQP queue's topic, and the name of its subscription of another
+// topic.
 #define BROKER_QUEUE_NAME_PREFIX "amqp."
 
 // A dependent is named HOLD@NUMBER/LABEL/PATTERN. Its pattern of keys is an MQTT topic filter.

@@ -122,6 +122,8 @@ static uint64_t unused_max_s(const struct broker_subscription *subscription) {
     if (!subscription->cursor) return READER_AWAY_MAX_S;
     if (subscription->is_system || subscription->is_mirror ||
         broker_label_is_own(rt_bytes_of(subscription->name)) ||
+        rt_bytes_starts_with(rt_bytes_of(subscription->name),
+                             RT_BYTES_LITERAL(BROKER_SHARE_GROUP_PREFIX)) ||
         broker_subscription_is_queue(subscription) ||
         broker_subscription_feeds_queue(subscription) ||
         broker_subscription_is_replicated(subscription))

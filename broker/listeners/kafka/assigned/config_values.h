@@ -21,6 +21,10 @@ enum kafka_group_setting {
 };
 enum { KAFKA_SHARE_START_LATEST = -1, KAFKA_SHARE_START_EARLIEST = -2 };
 
+// The leader of a partition lends no record by configs that it has had for longer than this. So a
+// change is confirmed only after this time and a margin.
+enum { KAFKA_SHARE_CONFIGS_LIFE_MS = 2000, KAFKA_SHARE_CONFIGS_MARGIN_MS = 250 };
+
 // Returns KAFKA_GROUP_SETTINGS for an unknown name.
 enum kafka_group_setting kafka_group_setting_find(struct rt_bytes name);
 const char *kafka_group_setting_name(enum kafka_group_setting setting);

@@ -16,6 +16,9 @@ PROTO_KAFKA_RECORD(config_pair,
 PROTO_KAFKA_RECORD(config_list,
     (array_of(config_pair), pairs),
     (boolean, only_validates));
+PROTO_KAFKA_RECORD(config_answer,
+    (array_of(config_pair), pairs),
+    (boolean, changes_share_group));
 // clang-format on
 
 // AT THE COORDINATOR
@@ -23,6 +26,7 @@ PROTO_KAFKA_RECORD(config_list,
 struct storing {
     struct broker_machine_write write;
     struct broker_remote_request *request;
+    struct config_answer answer;
 };
 
 static void on_stored(struct broker_machine_write *write, const struct broker_refusal *refusal) {
@@ -30,7 +34,7 @@ static void on_stored(struct broker_machine_write *write, const struct broker_re
     if (refusal)
         kafka_question_refuse(self->request, BROKER_REASON_NOT_READY, refusal->why);
     else
-        kafka_question_answer(self->request, &config_list_table, &(struct config_list){0});
+        kafka_question_answer(self->request, &config_answer_table, &self->answer);
     rt_free(self);
 }
 
@@ -66,6 +70,7 @@ static void changes_store(struct broker_remote_request *request, struct kafka_gr
                                      "The groups of the namespace have used up their memory");
     struct storing *self = RT_NEW(struct storing);
     *self = (struct storing){.write.done = on_stored, .request = request};
+    self->answer.changes_share_group = group->kind && group->kind->type == KAFKA_GROUP_SHARE;
     rt_err err = kafka_group_configs_append(group, records, changes->pairs_count, &self->write);
     if (err) on_stored(&self->write, &(struct broker_refusal){.why = rt_err_text(err)});
 }
@@ -84,8 +89,8 @@ static void changes_serve(struct broker_remote_request *request, const struct co
         pairs[i] = (struct config_pair){rt_bytes_of(name), kafka_group_config(group, name)};
     }
     kafka_question_answer(
-        request, &config_list_table,
-        &(struct config_list){.pairs = pairs, .pairs_count = KAFKA_GROUP_SETTINGS});
+        request, &config_answer_table,
+        &(struct config_answer){.pairs = pairs, .pairs_count = KAFKA_GROUP_SETTINGS});
 }
 
 static void question_serve(struct broker_remote_request *request) {
@@ -101,11 +106,18 @@ struct asking {
     struct kafka_config_call *call;
     struct broker_access access;
     struct kafka_question question;
+    struct rt_timer confirmation;
 };
+
+static void change_confirm(struct rt_timer *timer) {
+    struct kafka_config_call *call = rt_container_of(timer, struct asking, confirmation)->call;
+    call->done(call, 0, NULL);
+}
 
 static void on_answered(struct kafka_question *question, const struct broker_refusal *refusal,
                         const void *answer) {
-    struct kafka_config_call *call = rt_container_of(question, struct asking, question)->call;
+    struct asking *self = rt_container_of(question, struct asking, question);
+    struct kafka_config_call *call = self->call;
     struct rt_arena *arena = question->arena;
     if (refusal)
         return call->done(call,
@@ -113,7 +125,13 @@ static void on_answered(struct kafka_question *question, const struct broker_ref
                               ? PROTO_KAFKA_INVALID_CONFIG
                               : PROTO_KAFKA_REQUEST_TIMED_OUT,
                           rt_arena_optional_text(arena, refusal->why));
-    const struct config_list *list = answer;
+    const struct config_answer *list = answer;
+    if (list->changes_share_group) {
+        uint64_t wait_ms = KAFKA_SHARE_CONFIGS_LIFE_MS + KAFKA_SHARE_CONFIGS_MARGIN_MS;
+        rt_timer_init(&self->confirmation, question->server->loop, change_confirm,
+                      "kafka.group_configs");
+        return rt_timer_after(&self->confirmation, wait_ms * RT_NS_PER_MS);
+    }
     struct kafka_config *configs = rt_arena_zero(arena, list->pairs_count, sizeof(*configs));
     call->configs = configs;
     call->config_count = 0;
@@ -169,7 +187,7 @@ static void on_checked(struct kafka_request *request, const enum kafka_verdict *
         .server = request->server,
         .call = {.handler = HANDLER,
                  .key = kafka_group_key(request->conn->space, call->name, &request->arena)},
-        .answer_table = &config_list_table,
+        .answer_table = &config_answer_table,
         .arena = &request->arena,
         .patience_ms = KAFKA_QUESTION_PATIENCE_MS,
         .done = on_answered};

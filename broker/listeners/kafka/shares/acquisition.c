@@ -49,7 +49,10 @@ static void acquisition_continue(struct kafka_share_exchange *self) {
     struct kafka_request *request = self->request;
     if (self->is_taking) return;
     bool wants_more = appetite->messages > 0 && appetite->bytes > 0 && !request->conn->is_closed;
-    if (wants_more && !rt_list_is_empty(&self->ready)) {
+    // The client fetches again at once, and then the terms are read afresh.
+    if (!rt_list_is_empty(&self->ready) && rt_loop_now(self->timer.loop) >= self->terms_end_ns) {
+        self->is_due = true;
+    } else if (wants_more && !rt_list_is_empty(&self->ready)) {
         self->is_taking = true;
         return part_call(
             rt_container_of(rt_list_pop_front(&self->ready), struct kafka_share_part, link),

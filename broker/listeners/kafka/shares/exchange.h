@@ -29,6 +29,7 @@ struct kafka_share_exchange {
     struct kafka_lookup lookup;
     struct kafka_share_terms_query query;
     const struct kafka_share_terms *terms;
+    uint64_t terms_end_ns;  // from then on they may have changed
     struct broker_lease_order order;
     struct kafka_share_part *parts;  // ascending
     size_t part_count, settling;

@@ -167,6 +167,8 @@ static void on_terms_found(struct kafka_request *request, const struct kafka_sha
     struct kafka_share_exchange *self = request->state;
     const struct proto_kafka_share_fetch_request *body = &self->body;
     self->terms = terms;
+    self->terms_end_ns =
+        kafka_share_conn_of(request->conn)->terms_ns + KAFKA_SHARE_CONFIGS_LIFE_MS * RT_NS_PER_MS;
     if (terms)
         self->order = (struct broker_lease_order){
             .subscription = self->step.subscription,

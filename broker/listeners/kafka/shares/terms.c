@@ -2,17 +2,17 @@
 
 #include "broker/listeners/kafka/assigned/config_values.h"
 #include "broker/listeners/kafka/assigned/keeper.h"
+#include "broker/own_names.h"
 
 #define HANDLER "kafka.share-terms"
-#define SUBSCRIPTION_PREFIX "kafka-share."
 
-enum { KEEP_MS = 5000 };
+enum { KEEP_MS = KAFKA_SHARE_CONFIGS_LIFE_MS / 2, PATIENCE_MS = 5000 };
 
 struct rt_bytes kafka_share_subscription(struct rt_bytes group, struct rt_arena *arena) {
-    size_t size = sizeof(SUBSCRIPTION_PREFIX) - 1 + group.size;
+    size_t size = sizeof(BROKER_SHARE_GROUP_PREFIX) - 1 + group.size;
     void *name = rt_arena_alloc(arena, size);
     struct rt_writer writer = rt_writer_over(name, size);
-    rt_write_bytes(&writer, RT_BYTES_LITERAL(SUBSCRIPTION_PREFIX));
+    rt_write_bytes(&writer, RT_BYTES_LITERAL(BROKER_SHARE_GROUP_PREFIX));
     rt_write_bytes(&writer, group);
     return RT_BYTES(name, size);
 }
@@ -89,7 +89,7 @@ void kafka_share_terms_find(struct kafka_share_terms_query *query) {
                  .key = kafka_group_key(request->conn->space, query->group, &request->arena)},
         .answer_table = &kafka_share_terms_table,
         .arena = &request->arena,
-        .patience_ms = conn->terms ? 0 : KEEP_MS,
+        .patience_ms = conn->terms ? 0 : PATIENCE_MS,
         .done = on_answered};
     kafka_question_ask(&query->question, NULL, NULL);
 }

@@ -1,5 +1,5 @@
 // What the leader of a partition needs to know of a share group: its configs and its topics. It
-// asks the coordinator, and a connection keeps the answer for some seconds.
+// asks the coordinator, and a connection keeps the answer for a second.
 //
 // Loop: that of the connection.
 #ifndef GEMINGA_BROKER_LISTENERS_KAFKA_SHARES_TERMS_H
