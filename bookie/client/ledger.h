@@ -109,6 +109,11 @@ struct ledger_op {
 struct ledger_open;
 typedef void ledger_open_done_fn(struct ledger_open *open, rt_err err);
 
+// More replicas than those of a shape. A new ledger gets as many of them as can be placed. 0: none.
+struct ledger_wish {
+    unsigned write_quorum, ack_quorum;
+};
+
 struct ledger_open {
     struct ledger *ledger;  // the result; owned by the caller, to be released with ledger_free
     struct rt_why why;      // explains an error
@@ -122,6 +127,7 @@ struct ledger_open {
     struct rt_arena arena;
     struct rt_task finish;
     struct rt_buf password;
+    struct ledger_wish wish;
     bool recovers, delays_changes, defers_sync, takes_numbers;
     const struct rt_bytes *forgetful;
     unsigned forgetful_count;
@@ -130,6 +136,7 @@ struct ledger_open {
 
 struct ledger_recipe {
     struct ledger_shape shape;
+    struct ledger_wish wish;
     enum proto_digest digest;  // [CRC32C]
     struct rt_bytes password;
     const struct proto_ledger_custom *custom;  // custom metadata

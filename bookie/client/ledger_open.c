@@ -1,4 +1,5 @@
 // Creates ledgers and opens existing ones.
+#include <assert.h>
 #include <string.h>
 
 #include "bookie/client/ledger_internal.h"
@@ -61,18 +62,45 @@ static void created(struct ledger_store_op *op, rt_err err) {
     open_finish(open, RT_OK);
 }
 
+static unsigned larger(unsigned a, unsigned b) {
+    return a > b ? a : b;
+}
+
+// Additional replicas raise the ack quorum to a majority. Otherwise each of them would be one more
+// bookie that has to answer before the ledger can be recovered.
+static struct ledger_shape shape_raise(const struct proto_ledger_metadata *least, unsigned replicas,
+                                       unsigned acks) {
+    if (replicas > least->write_quorum) acks = larger(acks, replicas / 2 + 1);
+    return (struct ledger_shape){larger(least->ensemble_size, replicas), replicas,
+                                 larger(least->ack_quorum, acks < replicas ? acks : replicas)};
+}
+
+// Chooses the bookies, and writes the shape that they permit to the metadata.
+static bool ensemble_choose(struct ledger_open *open, struct rt_bytes *bookies) {
+    struct proto_ledger_metadata *metadata = open->metadata;
+    unsigned replicas = larger(metadata->write_quorum, open->wish.write_quorum);
+    assert(replicas <= LEDGER_ENSEMBLE_MAX);
+    for (; replicas >= metadata->write_quorum; replicas--) {
+        const struct ledger_shape shape = shape_raise(metadata, replicas, open->wish.ack_quorum);
+        if (!ledger_place(open->client, &shape, NULL, 0, bookies, &open->why)) continue;
+        metadata->ensemble_size = shape.ensemble_size;
+        metadata->write_quorum = shape.write_quorum;
+        metadata->ack_quorum = shape.ack_quorum;
+        return true;
+    }
+    return false;
+}
+
 // Creates the ledger once registry and topology are ready.
 static void creation_go_on(struct ledger_open *open) {
     struct ledger_client *client = open->client;
     struct proto_ledger_metadata *metadata = open->metadata;
-    const struct ledger_shape shape = {metadata->ensemble_size, metadata->write_quorum,
-                                       metadata->ack_quorum};
     struct rt_bytes bookies[LEDGER_ENSEMBLE_MAX];
     struct ledger_topology *topology = client->options.topology;
     if (!bookie_registry_is_ready(client->options.registry)) return;
     if (topology && !topology->is_ready(topology)) return;
     rt_list_remove(&open->link);
-    if (!ledger_place(client, &shape, NULL, 0, bookies, &open->why)) {
+    if (!ensemble_choose(open, bookies)) {
         open_finish(open, RT_EUNREACHABLE);
         return;
     }
@@ -106,6 +134,7 @@ void ledger_create(struct ledger_client *client, struct ledger_open *open,
         return;
     }
     uint64_t wall_ns = rt_machine_wall_ns(rt_loop_machine(client->loop));
+    open->wish = recipe->wish;
     open->delays_changes = recipe->delays_changes;
     open->defers_sync = recipe->defers_sync;
     open->takes_numbers = recipe->takes_numbers;

@@ -72,6 +72,8 @@ static const struct integer_config {
     {INTEGER("delete.retention.ms", tombstone_ms), 0, DAY_MS, INT64_MAX},
     {INTEGER("min.compaction.lag.ms", compaction_lag_min_ms), 0, 0, INT64_MAX},
     {INTEGER("max.compaction.lag.ms", compaction_lag_max_ms), 1, INT64_MAX, INT64_MAX},
+    {INTEGER("replication.factor", replicas), 1, BROKER_LOG_UNSET, BROKER_LOG_UNSET},
+    {INTEGER("min.insync.replicas", replicas_in_sync), 1, 1, 1},
 };
 
 static int64_t integer_read(const struct integer_config *config, struct rt_bytes text) {
@@ -89,6 +91,13 @@ static void cleanup_policy_read(struct rt_bytes list, struct broker_log_configs 
     }
 }
 
+static void replicas_limit(struct broker_log_configs *configs) {
+    if (configs->replicas == BROKER_LOG_UNSET) configs->replicas = configs->replicas_in_sync;
+    if (configs->replicas > BROKER_LOG_REPLICAS_MAX) configs->replicas = BROKER_LOG_REPLICAS_MAX;
+    if (configs->replicas_in_sync > configs->replicas)
+        configs->replicas_in_sync = configs->replicas;
+}
+
 struct broker_log_configs broker_log_configs_read(broker_log_property_fn *property,
                                                   const void *source) {
     struct broker_log_configs configs = {.dirty_ratio_min = DIRTY_RATIO};
@@ -98,6 +107,7 @@ struct broker_log_configs broker_log_configs_read(broker_log_property_fn *proper
         int64_t value = integer_read(&integers[i], property(source, integers[i].key));
         memcpy((char *)&configs + integers[i].offset, &value, sizeof(value));
     }
+    replicas_limit(&configs);
     cleanup_policy_read(property(source, BROKER_LOG_CONFIG_PREFIX "cleanup.policy"), &configs);
     configs.stamps_append_time =
         rt_bytes_equal(broker_log_value_trim(stamps), RT_BYTES_LITERAL("LogAppendTime"));

@@ -12,7 +12,10 @@
 #define BROKER_OFFSETS_MARK "geminga.offsets"
 // On a topic that gets its messages from another cluster: how long they are kept there.
 #define BROKER_LOG_SOURCE_RETENTION BROKER_LOG_CONFIG_PREFIX "source.retention.ms"
+// The replication factor. It is no config, so that AlterConfigs leaves it alone.
+#define BROKER_LOG_REPLICAS BROKER_LOG_CONFIG_PREFIX "replication.factor"
 
+enum { BROKER_LOG_REPLICAS_MAX = 32 };
 enum { BROKER_LOG_UNSET = -2, BROKER_LOG_RETENTION_MS = 7 * 24 * 3600 * 1000 };
 
 struct broker_log_configs {
@@ -27,6 +30,9 @@ struct broker_log_configs {
     int64_t tombstone_ms;         // delete.retention.ms
     int64_t compaction_lag_min_ms, compaction_lag_max_ms;
     double dirty_ratio_min;
+    // From 1 to BROKER_LOG_REPLICAS_MAX. Without a replication factor, both are
+    // min.insync.replicas.
+    int64_t replicas, replicas_in_sync;
 };
 
 // Returns the value of a property; `data` NULL: there is none.

@@ -1,11 +1,12 @@
-// How long a topic's log is kept, and when it gets a new ledger. For a topic that is read by
-// offset, its configs (broker/config/log_configs.h) stand between the policies of its namespace and
-// its own.
+// How long a topic's log is kept, when it gets a new ledger, and with how many replicas. For a
+// topic that is read by offset, its configs (broker/config/log_configs.h) stand between the
+// policies of its namespace and its own.
 //
 // Loop: the topic's. Its log must be open.
 #ifndef GEMINGA_BROKER_TOPIC_LOG_RULES_H
 #define GEMINGA_BROKER_TOPIC_LOG_RULES_H
 
+#include "bookie/client/ledger.h"
 #include "broker/config/log_configs.h"
 
 struct broker_topic;
@@ -15,7 +16,11 @@ struct broker_topic;
 bool broker_topic_is_read_by_offset(const struct broker_topic *topic);
 struct broker_log_configs broker_topic_log_configs(const struct broker_topic *topic);
 struct broker_retention broker_topic_retention(const struct broker_topic *topic);
-// Passes the retention and the limits of ledgers on to the log.
+// The replicas of the topic's ledgers: the persistence policy sets the least, and a replication
+// factor asks for more.
+struct ledger_shape broker_topic_ledger_shape(const struct broker_topic *topic);
+struct ledger_wish broker_topic_ledger_wish(const struct broker_topic *topic);
+// Passes the retention, and the limits and replicas of ledgers on to the log.
 void broker_topic_log_rules_apply(struct broker_topic *topic);
 
 #endif

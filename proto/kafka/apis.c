@@ -52,6 +52,7 @@ const struct proto_kafka_api *const proto_kafka_apis[] = {
     &proto_kafka_create_partitions_api,
     &proto_kafka_delete_groups_api,
     &proto_kafka_incremental_alter_configs_api,
+    &proto_kafka_alter_partition_reassignments_api,
     &proto_kafka_list_partition_reassignments_api,
     &proto_kafka_offset_delete_api,
     &proto_kafka_describe_client_quotas_api,

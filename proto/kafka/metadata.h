@@ -103,6 +103,33 @@ PROTO_KAFKA_STRUCT(describe_topic_partitions_response,
     (optional(partition_cursor), next_cursor));
 PROTO_KAFKA_API(describe_topic_partitions, "DescribeTopicPartitions", 75, 0, 0, 0);
 
+// ALTER PARTITION REASSIGNMENTS
+
+PROTO_KAFKA_STRUCT(alter_partition_reassignments_request_partition,
+    (int32, partition_index),
+    (int32s, replicas, .nullable = true));
+PROTO_KAFKA_STRUCT(alter_partition_reassignments_request_topic,
+    (string, name),
+    (array(alter_partition_reassignments_request_partition), partitions));
+PROTO_KAFKA_STRUCT(alter_partition_reassignments_request,
+    (int32, timeout_ms, .initial = 60000),
+    (boolean, allow_replication_factor_change, .since = 1, .initial = 1),
+    (array(alter_partition_reassignments_request_topic), topics));
+PROTO_KAFKA_STRUCT(alter_partition_reassignments_response_partition,
+    (int32, partition_index),
+    (int16, error_code),
+    (string, error_message, .nullable = true));
+PROTO_KAFKA_STRUCT(alter_partition_reassignments_response_topic,
+    (string, name),
+    (array(alter_partition_reassignments_response_partition), partitions));
+PROTO_KAFKA_STRUCT(alter_partition_reassignments_response,
+    (int32, throttle_time_ms),
+    (boolean, allow_replication_factor_change, .since = 1, .initial = 1),
+    (int16, error_code),
+    (string, error_message, .nullable = true),
+    (array(alter_partition_reassignments_response_topic), responses));
+PROTO_KAFKA_API(alter_partition_reassignments, "AlterPartitionReassignments", 45, 0, 1, 0);
+
 // LIST PARTITION REASSIGNMENTS
 
 PROTO_KAFKA_STRUCT(list_partition_reassignments_request,

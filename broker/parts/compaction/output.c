@@ -3,6 +3,7 @@
 #include <inttypes.h>
 
 #include "broker/parts/compaction/ownership.h"
+#include "broker/topic/log_rules.h"
 #include "runtime/log.h"
 
 enum { ADDS_MAX = 500, ADD_BYTES_MAX = 8 << 20, BUSY_MS = 20 };
@@ -58,12 +59,6 @@ static void on_created(struct ledger_open *open, rt_err err) {
 }
 
 // The compacted ledger may be the only copy of its messages, so it is replicated like the log.
-static struct ledger_shape shape_of(const struct broker_topic *topic) {
-    const struct broker_settings *settings = &topic->settings;
-    if (!settings->ensemble) return topic->topics->options.recipe.shape;
-    return (struct ledger_shape){settings->ensemble, settings->write_quorum, settings->ack_quorum};
-}
-
 static void on_named(struct managed_op *op, rt_err err) {
     struct broker_compaction_output *self =
         rt_container_of(op, struct broker_compaction_output, naming);
@@ -74,7 +69,8 @@ static void on_named(struct managed_op *op, rt_err err) {
         {RT_BYTES_LITERAL("component"), RT_BYTES_LITERAL(BROKER_COMPACTED_COMPONENT)},
         {RT_BYTES_LITERAL(BROKER_COMPACTED_TOPIC_KEY), rt_bytes_of(topic->full)},
         {RT_BYTES_LITERAL("pulsar/compactedTo"), rt_buf_bytes(&self->last_id)}};
-    const struct ledger_recipe recipe = {.shape = shape_of(topic),
+    const struct ledger_recipe recipe = {.shape = broker_topic_ledger_shape(topic),
+                                         .wish = broker_topic_ledger_wish(topic),
                                          .digest = PROTO_DIGEST_CRC32,
                                          .custom = custom,
                                          .custom_count = sizeof(custom) / sizeof(custom[0]),

@@ -203,6 +203,16 @@ void managed_ledger_roll(struct managed_ledger *ledger) {
     managed_run_later(ledger);
 }
 
+void managed_ledger_replicate_by(struct managed_ledger *ledger, struct ledger_shape shape,
+                                 struct ledger_wish wish) {
+    struct ledger_recipe *recipe = &ledger->options.recipe;
+    bool has_changed = wish.write_quorum != recipe->wish.write_quorum ||
+                       wish.ack_quorum != recipe->wish.ack_quorum;
+    recipe->shape = shape;
+    recipe->wish = wish;
+    if (has_changed && ledger->current) managed_ledger_roll(ledger);
+}
+
 void managed_rollover(struct managed_ledger *ledger) {
     const struct proto_ledger_custom custom[] = {
         {RT_BYTES_LITERAL("application"), RT_BYTES_LITERAL("pulsar")},

@@ -1,7 +1,8 @@
 // CreateTopics, CreatePartitions and DeleteTopics. Each answers when its work is done, whatever
-// the request's timeout. Replication factors and assignments are checked, and have no effect.
+// the request's timeout. Of an assignment only the number of replicas counts (replicas.h).
 #include "broker/listeners/kafka/topics/config_table.h"
 #include "broker/listeners/kafka/topics/handlers.h"
+#include "broker/listeners/kafka/topics/replicas.h"
 #include "broker/listeners/kafka/topics/subject.h"
 #include "broker/service/queue_names.h"
 #include "proto/kafka/topics.h"
@@ -79,6 +80,11 @@ static bool count_check(struct kafka_subject *subject, int64_t count) {
 
 // CREATE TOPICS
 
+static int64_t factor_of(const struct proto_kafka_create_topics_request_topic *wish) {
+    return wish->assignments_count ? (int64_t)wish->assignments[0].broker_ids_count
+                                   : wish->replication_factor;
+}
+
 static bool replicas_check(struct kafka_subject *subject,
                            const struct proto_kafka_create_topics_request_topic *wish) {
     size_t count = wish->assignments_count;
@@ -87,17 +93,16 @@ static bool replicas_check(struct kafka_subject *subject,
         return refuse(
             subject, PROTO_KAFKA_INVALID_REQUEST,
             "With assignments, the number of partitions and the replication factor must be -1");
-    if (wish->replication_factor <= 0 && wish->replication_factor != USE_DEFAULT)
-        return refuse(subject, PROTO_KAFKA_INVALID_REPLICATION_FACTOR,
-                      "The replication factor must be above 0, or -1");
     for (size_t i = 0; i < count; i++) {
         uint32_t index = (uint32_t)wish->assignments[i].partition_index;
-        if (index >= count || is_assigned[index] || !wish->assignments[i].broker_ids_count)
+        if (index >= count || is_assigned[index] || !factor_of(wish) ||
+            (int64_t)wish->assignments[i].broker_ids_count != factor_of(wish))
             return refuse(subject, PROTO_KAFKA_INVALID_REPLICA_ASSIGNMENT,
-                          "Each partition from 0 on needs one assignment with a broker");
+                          "Each partition from 0 on needs one assignment, all with the same number "
+                          "of brokers");
         is_assigned[index] = true;
     }
-    return true;
+    return factor_of(wish) == USE_DEFAULT || kafka_factor_check(subject, factor_of(wish));
 }
 
 static bool configs_take(struct kafka_subject *subject,
@@ -110,6 +115,7 @@ static bool configs_take(struct kafka_subject *subject,
                                                   KAFKA_CONFIG_SET};
     json_decref(subject->properties);
     subject->properties = kafka_new_topic_properties(subject->request->server);
+    if (factor_of(wish) != USE_DEFAULT) kafka_factor_put(subject->properties, factor_of(wish));
     if (!kafka_configs_patch(NULL, changes, wish->configs_count, subject->properties, &why))
         return true;
     return refuse(subject, PROTO_KAFKA_INVALID_CONFIG, why.text);
@@ -122,7 +128,7 @@ static void on_created(struct kafka_subject *subject) {
     const struct kafka_config *configs = kafka_subject_configs(subject);
     result->topic_id = subject->topic.id;
     result->num_partitions = (int32_t)subject->topic.partitions;
-    result->replication_factor = KAFKA_REPLICAS;
+    result->replication_factor = (int16_t)subject->topic.configs.replicas;
     result->configs =
         PROTO_KAFKA_NEW(&request->arena, create_topics_response_config, KAFKA_TOPIC_CONFIGS);
     result->configs_count = KAFKA_TOPIC_CONFIGS;
@@ -192,6 +198,11 @@ static void topic_grow(struct kafka_subject *subject) {
         wish->assignments_count != (uint32_t)wish->count - subject->topic.partitions)
         return kafka_subject_end(subject, PROTO_KAFKA_INVALID_REPLICA_ASSIGNMENT,
                                  "Each new partition needs one assignment");
+    for (size_t i = 0; i < wish->assignments_count; i++) {
+        if ((int64_t)wish->assignments[i].broker_ids_count != subject->topic.configs.replicas)
+            return kafka_subject_end(subject, PROTO_KAFKA_INVALID_REPLICA_ASSIGNMENT,
+                                     "A new partition needs as many replicas as the others have");
+    }
     if (body->validate_only) return kafka_subject_succeed(subject);
     kafka_subject_manage(subject, &growth, kafka_subject_succeed);
 }

@@ -35,7 +35,7 @@ static void settings_add(struct broker_call *self) {
     text_add(self, "auto.create.topics.enable", KAFKA_CONFIG_BOOLEAN,
              self->defaults.creates_topics ? "true" : "false");
     text_add(self, "delete.topic.enable", KAFKA_CONFIG_BOOLEAN, "true");
-    number_add(self, "default.replication.factor", KAFKA_REPLICAS);
+    number_add(self, "default.replication.factor", 1);
     number_add(self, "num.partitions", kafka_default_partitions(server, &self->defaults));
     number_add(self, "socket.request.max.bytes", settings->request_bytes_max);
     number_add(self, "connections.max.idle.ms", settings->idle_ms);

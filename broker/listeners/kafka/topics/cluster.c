@@ -1,4 +1,4 @@
-// DescribeCluster, ListPartitionReassignments, and permissions as Kafka's operations.
+// DescribeCluster, and permissions as Kafka's operations.
 #include "broker/listeners/kafka/topics/handlers.h"
 #include "broker/listeners/kafka/topics/nodes.h"
 #include "proto/kafka/metadata.h"
@@ -89,10 +89,5 @@ void kafka_describe_cluster_handle(struct kafka_request *request) {
                                ? PROTO_KAFKA_MISMATCHED_ENDPOINT_TYPE
                                : PROTO_KAFKA_UNSUPPORTED_ENDPOINT_TYPE;
     response->error_message = RT_BYTES_LITERAL("This cluster has only endpoints of brokers.");
-    kafka_request_answer(request);
-}
-
-// Brokers hold no data, so no partition is ever being copied from one to another.
-void kafka_list_reassignments_handle(struct kafka_request *request) {
     kafka_request_answer(request);
 }

@@ -8,6 +8,7 @@
 
 void kafka_metadata_handle(struct kafka_request *request);
 void kafka_describe_cluster_handle(struct kafka_request *request);
+void kafka_alter_reassignments_handle(struct kafka_request *request);
 void kafka_list_reassignments_handle(struct kafka_request *request);
 void kafka_create_topics_handle(struct kafka_request *request);
 void kafka_delete_topics_handle(struct kafka_request *request);
@@ -17,8 +18,6 @@ void kafka_alter_configs_handle(struct kafka_request *request);
 void kafka_incremental_alter_configs_handle(struct kafka_request *request);
 void kafka_describe_log_dirs_handle(struct kafka_request *request);
 extern const struct kafka_config_kind kafka_topic_config_kind, kafka_broker_config_kind;
-
-enum { KAFKA_REPLICAS = 1 };  // the leader; the copies on bookies are not shown
 
 // TOPICS THAT A CLIENT MAY SEE (view.c)
 

@@ -5,6 +5,7 @@
 
 #include "broker/listeners/kafka/topics/handlers.h"
 #include "broker/listeners/kafka/topics/nodes.h"
+#include "broker/listeners/kafka/topics/replicas.h"
 #include "broker/service/queue_names.h"
 
 // Topics beyond CREATIONS_MAX are created when the client asks again.
@@ -24,10 +25,11 @@ struct metadata_call {
 // ANSWERING
 
 static void partitions_describe(const struct metadata_call *call,
-                                const struct broker_location *const *locations,
+                                const struct broker_location *const *locations, size_t replicas,
                                 struct proto_kafka_metadata_response_topic *topic) {
-    topic->partitions = PROTO_KAFKA_NEW(&call->view.request->arena, metadata_response_partition,
-                                        topic->partitions_count);
+    struct rt_arena *arena = &call->view.request->arena;
+    topic->partitions =
+        PROTO_KAFKA_NEW(arena, metadata_response_partition, topic->partitions_count);
     for (size_t i = 0; i < topic->partitions_count; i++) {
         struct proto_kafka_metadata_response_partition *partition = &topic->partitions[i];
         const struct kafka_node *leader =
@@ -35,8 +37,10 @@ static void partitions_describe(const struct metadata_call *call,
         partition->partition_index = (int32_t)i;
         partition->error_code = leader ? PROTO_KAFKA_NONE : PROTO_KAFKA_LEADER_NOT_AVAILABLE;
         partition->leader_id = leader ? leader->id : -1;
-        partition->replica_nodes = partition->isr_nodes = &partition->leader_id;
-        partition->replica_nodes_count = partition->isr_nodes_count = leader != NULL;
+        partition->replica_nodes = partition->isr_nodes =
+            kafka_replicas_list(call->nodes, leader, replicas, arena);
+        partition->replica_nodes_count = replicas;
+        partition->isr_nodes_count = leader ? replicas : 0;
     }
 }
 
@@ -81,7 +85,8 @@ static void on_owners(struct broker_owners_query *query) {
         if (body->include_topic_authorized_operations)
             topic->topic_authorized_operations =
                 kafka_topic_operations(&call->verdicts[found * KAFKA_TOPIC_ACCESSES]);
-        partitions_describe(call, query->topics[found++].locations, topic);
+        partitions_describe(call, query->topics[found++].locations,
+                            (size_t)lookup->topics[i].configs.replicas, topic);
     }
     response_send(request);
 }

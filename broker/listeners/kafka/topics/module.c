@@ -8,6 +8,8 @@
 static const struct kafka_handler handlers[] = {
     {&proto_kafka_metadata_api, 0, 12, .handle = kafka_metadata_handle},
     {&proto_kafka_describe_cluster_api, 0, 2, .handle = kafka_describe_cluster_handle},
+    {&proto_kafka_alter_partition_reassignments_api, 0, 1,
+     .handle = kafka_alter_reassignments_handle},
     {&proto_kafka_list_partition_reassignments_api, 0, 0,
      .handle = kafka_list_reassignments_handle},
     {&proto_kafka_create_topics_api, 2, 7, .handle = kafka_create_topics_handle},

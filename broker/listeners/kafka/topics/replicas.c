@@ -1,0 +1,130 @@
+#include "broker/listeners/kafka/topics/replicas.h"
+
+#include <inttypes.h>
+
+#include "broker/listeners/kafka/topics/handlers.h"
+#include "proto/kafka/errors.h"
+#include "proto/kafka/metadata.h"
+
+enum { FIRST_SPARE_ID = 1000000 };  // brokers are numbered from 0
+
+int32_t *kafka_replicas_list(const struct kafka_nodes *nodes, const struct kafka_node *leader,
+                             size_t count, struct rt_arena *arena) {
+    int32_t *ids = rt_arena_zero(arena, count, sizeof(*ids));
+    size_t first = leader ? (size_t)(leader - nodes->items) : 0;
+    for (size_t i = 0; i < count; i++)
+        ids[i] = i < nodes->count ? nodes->items[(first + i) % nodes->count].id
+                                  : FIRST_SPARE_ID + (int32_t)i;
+    return ids;
+}
+
+bool kafka_factor_check(struct kafka_subject *subject, int64_t factor) {
+    if (factor >= 1 && factor <= BROKER_LOG_REPLICAS_MAX) return true;
+    kafka_subject_end(subject, PROTO_KAFKA_INVALID_REPLICATION_FACTOR,
+                      rt_arena_print(&subject->request->arena,
+                                     "The replication factor must be from 1 to %d",
+                                     BROKER_LOG_REPLICAS_MAX));
+    return false;
+}
+
+void kafka_factor_put(json_t *properties, int64_t factor) {
+    json_object_set_new(properties, BROKER_LOG_REPLICAS, json_sprintf("%" PRId64, factor));
+}
+
+// ALTER PARTITION REASSIGNMENTS. A topic has one factor, and the load manager chooses its brokers.
+// So a reassignment has to name all partitions, and only its number of replicas counts.
+
+struct reassignment {
+    struct kafka_sequence sequence;
+    struct kafka_subject subject;
+};
+
+static const struct proto_kafka_alter_partition_reassignments_request_topic *wish_of(
+    const struct kafka_request *request) {
+    const struct proto_kafka_alter_partition_reassignments_request *body = request->body;
+    const struct reassignment *self = request->state;
+    return &body->topics[self->sequence.at];
+}
+
+static void on_ended(struct kafka_subject *subject, int16_t error, const char *message) {
+    struct kafka_request *request = subject->request;
+    struct reassignment *self = request->state;
+    const struct proto_kafka_alter_partition_reassignments_request_topic *wish = wish_of(request);
+    struct proto_kafka_alter_partition_reassignments_response *response = request->response;
+    struct proto_kafka_alter_partition_reassignments_response_topic *result =
+        &response->responses[self->sequence.at];
+    result->name = wish->name;
+    result->partitions_count = wish->partitions_count;
+    result->partitions = PROTO_KAFKA_NEW(
+        &request->arena, alter_partition_reassignments_response_partition, wish->partitions_count);
+    for (size_t i = 0; i < wish->partitions_count; i++) {
+        result->partitions[i].partition_index = wish->partitions[i].partition_index;
+        result->partitions[i].error_code = error;
+    }
+    if (wish->partitions_count)
+        result->partitions[0].error_message = kafka_message_copy(request, message);
+    kafka_sequence_next(&self->sequence);
+}
+
+static bool covers_topic(const struct kafka_subject *subject) {
+    const struct proto_kafka_alter_partition_reassignments_request_topic *wish =
+        wish_of(subject->request);
+    size_t count = wish->partitions_count;
+    if (count != subject->topic.partitions) return false;
+    bool *is_named = rt_arena_zero(&subject->request->arena, count, sizeof(*is_named));
+    for (size_t i = 0; i < count; i++) {
+        uint32_t index = (uint32_t)wish->partitions[i].partition_index;
+        if (index >= count || is_named[index] ||
+            wish->partitions[i].replicas_count != wish->partitions[0].replicas_count)
+            return false;
+        is_named[index] = true;
+    }
+    return true;
+}
+
+static void factor_change(struct kafka_subject *subject) {
+    const struct proto_kafka_alter_partition_reassignments_request *body = subject->request->body;
+    const struct proto_kafka_alter_partition_reassignments_request_topic *wish =
+        wish_of(subject->request);
+    if (!kafka_subject_require(subject)) return;
+    if (wish->partitions_count && !wish->partitions[0].replicas)
+        return kafka_subject_end(subject, PROTO_KAFKA_NO_REASSIGNMENT_IN_PROGRESS, NULL);
+    if (!covers_topic(subject))
+        return kafka_subject_end(
+            subject, PROTO_KAFKA_INVALID_REPLICA_ASSIGNMENT,
+            "Only the replication factor of a whole topic can be changed: name "
+            "all its partitions, each with the same number of replicas");
+    int64_t factor = (int64_t)wish->partitions[0].replicas_count;
+    if (!body->allow_replication_factor_change && factor != subject->topic.configs.replicas)
+        return kafka_subject_end(subject, PROTO_KAFKA_INVALID_REPLICATION_FACTOR,
+                                 "The request does not allow a change of the replication factor");
+    if (!kafka_factor_check(subject, factor)) return;
+    const struct broker_manage_request storing = {.action = BROKER_MANAGE_SET_PROPERTIES,
+                                                  .value = json_object()};
+    kafka_factor_put(storing.value, factor);
+    kafka_subject_manage(subject, &storing, kafka_subject_succeed);
+}
+
+static void topic_reassign(struct kafka_request *request, size_t at) {
+    const struct proto_kafka_alter_partition_reassignments_request *body = request->body;
+    struct reassignment *self = request->state;
+    kafka_subject_find(&self->subject, body->topics[at].name, BROKER_MANAGE, factor_change);
+}
+
+void kafka_alter_reassignments_handle(struct kafka_request *request) {
+    const struct proto_kafka_alter_partition_reassignments_request *body = request->body;
+    struct proto_kafka_alter_partition_reassignments_response *response = request->response;
+    if (!kafka_sequence_admit(request, body->topics_count)) return;
+    struct reassignment *self = request->state = rt_arena_zero(&request->arena, 1, sizeof(*self));
+    self->subject = (struct kafka_subject){.request = request, .ended = on_ended};
+    response->allow_replication_factor_change = body->allow_replication_factor_change;
+    response->responses_count = body->topics_count;
+    response->responses = PROTO_KAFKA_NEW(
+        &request->arena, alter_partition_reassignments_response_topic, body->topics_count);
+    kafka_sequence_start(&self->sequence, request, body->topics_count, topic_reassign);
+}
+
+// A new factor holds for new ledgers, so no partition is ever being copied.
+void kafka_list_reassignments_handle(struct kafka_request *request) {
+    kafka_request_answer(request);
+}

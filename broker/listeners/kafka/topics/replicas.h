@@ -1,0 +1,18 @@
+// The replication factor of a topic. Its replicas are on bookies (broker/topic/log_rules.h), which
+// Kafka clients do not know. They are shown as many node ids as the factor says, because tools such
+// as Terraform replace a topic whose factor differs from theirs. Private to this folder.
+#ifndef GEMINGA_BROKER_LISTENERS_KAFKA_TOPICS_REPLICAS_H
+#define GEMINGA_BROKER_LISTENERS_KAFKA_TOPICS_REPLICAS_H
+
+#include "broker/listeners/kafka/topics/nodes.h"
+#include "broker/listeners/kafka/topics/subject.h"
+
+// Returns `count` different ids: the leader, the brokers after it, then ids that no broker has.
+// `leader` is one of `nodes`, which has at least one, or NULL.
+int32_t *kafka_replicas_list(const struct kafka_nodes *nodes, const struct kafka_node *leader,
+                             size_t count, struct rt_arena *arena);
+// Returns false after ending the work on the topic.
+bool kafka_factor_check(struct kafka_subject *subject, int64_t factor);
+void kafka_factor_put(json_t *properties, int64_t factor);
+
+#endif
