@@ -19,7 +19,8 @@ struct broker_cursor_change {
     struct broker_ending *ending;   // called when the cursor is closed or deleted; may be NULL
     uint64_t start;                 // of a new cursor
     rt_err err;
-    bool is_opening, deletes, makes_mirror;
+    const char *mark;
+    bool is_opening, deletes;
     struct rt_buf name;
 };
 
@@ -131,7 +132,7 @@ void broker_cursor_creation_resume(struct broker_cursor_change *change, rt_err e
     managed_cursor_options_init(&options);
     options.creates = true;
     options.start = change->start;
-    options.mark = change->makes_mirror ? BROKER_MIRROR_OFFSET : NULL;
+    options.mark = change->mark;
     options.events = &topic->events;
     if (topic->topics->planted_bugs & (unsigned)BROKER_BUG_UNWRITTEN_ACKS)
         options.write_delay_ms = INT32_MAX;
@@ -149,7 +150,7 @@ void broker_topic_cursor_open(struct broker_topic *topic, struct rt_bytes name, 
     change = change_new(topic, name);
     change->is_opening = true;
     change->start = start;
-    change->makes_mirror = wait->makes_mirror;
+    change->mark = wait->mark;
     change->holds = 1;
     rt_list_push_back(&change->waits, &wait->link);
     for (; *kind && topic->state == BROKER_TOPIC_READY; kind++) {

@@ -42,8 +42,8 @@ struct broker_wait {
     // Set before broker_topic_get: a replicator, which creates no partition without its partitioned
     // topic.
     bool is_of_replicator;
-    bool makes_mirror;  // set before broker_topic_subscribe: a new subscription is a mirror
-    uint64_t start;     // private from here
+    const char *mark;  // static; set before: a new cursor is created with this number, as -1
+    uint64_t start;    // private from here
     bool creates;
     struct rt_list link;
     struct rt_task task;

@@ -1,5 +1,6 @@
 #include "broker/http/search/step.h"
 
+#include "broker/parts/offsets/offsets.h"
 #include "broker/parts/transactions/transactions.h"
 #include "broker/topic/place.h"
 #include "runtime/machine.h"
@@ -58,6 +59,8 @@ static void entry_open(struct search_step *self, const struct managed_entry *ent
     self->high = messages->count;
     if (!broker_position_compare(entry->position, query->from.position))
         self->low = query->from.index;
+    uint32_t deleted = broker_offsets_count_deleted(self->walk.topic, entry, &self->facts);
+    if (deleted > self->low) self->low = deleted;
     if (!broker_position_compare(entry->position, query->to.position) &&
         query->to.index < self->high)
         self->high = query->to.index;

@@ -89,6 +89,10 @@ bool broker_compaction_last(const struct broker_topic *topic, uint64_t last,
 // ledger in place of the log up to the cursor, and that part of the log is deleted.
 bool broker_compaction_replaces_log(const struct broker_topic *topic);
 
+// For a cursor that reads the compacted ledger by itself before the log: acknowledges the part of
+// the log that this ledger replaces, if any.
+void broker_compaction_pass_replaced(struct broker_subscription *subscription);
+
 // Returns why clients and operators may neither move nor delete the subscription, or NULL.
 const char *broker_compaction_protects(const struct broker_subscription *subscription);
 

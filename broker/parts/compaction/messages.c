@@ -3,6 +3,8 @@
 #include <assert.h>
 #include <string.h>
 
+#include "broker/forms/form.h"
+
 // Stands for a removed message: the size of its metadata, then payload_size 0 and compacted_out.
 #define PLACEHOLDER RT_BYTES_LITERAL("\0\0\0\4\x18\0\x20\1")
 
@@ -26,8 +28,8 @@ size_t broker_remaining_messages(struct rt_bytes metadata, uint64_t words[BROKER
 
 // WRITING
 
-rt_err broker_entry_messages_write(struct broker_entry_messages *self, const bool *kept,
-                                   struct rt_buf *out) {
+static rt_err batch_write(struct broker_entry_messages *self, const bool *kept, bool keeps_indexes,
+                          struct rt_buf *out) {
     struct proto_pulsar_metadata metadata;
     struct rt_buf plain = {0}, compressed = {0};
     struct rt_writer w = rt_writer_into(out);
@@ -39,13 +41,15 @@ rt_err broker_entry_messages_write(struct broker_entry_messages *self, const boo
     if (err) return err;
     for (uint32_t i = 0; i < self->count; i++) {
         if (kept[i]) indexes[count++] = (int32_t)i;
-        rt_buf_append(&plain, kept[i] ? self->items[i].encoded : PLACEHOLDER);
+        if (kept[i] || keeps_indexes)
+            rt_buf_append(&plain, kept[i] ? self->items[i].encoded : PLACEHOLDER);
     }
     struct rt_bytes payload = rt_buf_bytes(&plain);
     metadata.uncompressed_size = (uint32_t)payload.size;
     metadata.has_uncompressed_size = true;
     metadata.compacted_batch_indexes = indexes;
-    metadata.compacted_batch_indexes_count = count;
+    metadata.compacted_batch_indexes_count = keeps_indexes ? count : 0;
+    if (!keeps_indexes) metadata.num_messages_in_batch = (int32_t)count;
     if (broker_payload_compress(self->compression, payload, &compressed))
         payload = rt_buf_bytes(&compressed);
     else if (self->compression)
@@ -56,6 +60,29 @@ rt_err broker_entry_messages_write(struct broker_entry_messages *self, const boo
     rt_buf_fini(&plain);
     rt_buf_fini(&compressed);
     return RT_OK;
+}
+
+rt_err broker_entry_messages_write(struct broker_entry_messages *self, const bool *kept,
+                                   struct rt_buf *out) {
+    return batch_write(self, kept, true, out);
+}
+
+bool broker_entry_pack(struct rt_bytes entry, uint32_t skipped, struct rt_buf *out) {
+    struct broker_entry_messages messages = {.plain_max = BROKER_FORM_PLAIN_MAX,
+                                             .count_max = BROKER_FORM_RECORDS_MAX};
+    uint32_t left = 1;
+    if (!broker_entry_messages_read(&messages, entry) && messages.form == BROKER_ENTRY_BATCH) {
+        bool *kept = rt_arena_zero(&messages.arena, messages.count, sizeof(*kept));
+        left = 0;
+        for (uint32_t i = skipped; i < messages.count; i++) {
+            kept[i] = !messages.items[i].is_removed;
+            left += kept[i];
+        }
+        if (left && left < messages.count)
+            RT_IGNORE(batch_write(&messages, kept, false, out));  // then it stays whole
+    }
+    broker_entry_messages_fini(&messages);
+    return left > 0;
 }
 
 // COMPACTED LEDGERS

@@ -15,6 +15,10 @@
 RT_CHECK
 rt_err broker_entry_messages_write(struct broker_entry_messages *self, const bool *kept,
                                    struct rt_buf *out);
+// For another topic, where messages get new ids: encodes the batch without placeholders, which some
+// clients deliver as empty messages, and without its first `skipped` messages. Appends nothing if
+// it has neither, or cannot be rewritten. Returns false if no message is left.
+bool broker_entry_pack(struct rt_bytes entry, uint32_t skipped, struct rt_buf *out);
 
 enum { BROKER_REMAINING_WORDS = 64 };
 // Sets the bits of the messages that a compacted batch still has, and returns the number of words.

@@ -5,6 +5,7 @@
 
 #include "broker/forms/offset_stamp.h"
 #include "broker/parts/compaction/compaction.h"
+#include "broker/parts/offsets/log_start.h"
 #include "broker/parts/offsets/record.h"
 #include "broker/parts/offsets/survey.h"
 #include "broker/storage/log/managed_stats.h"
@@ -377,10 +378,7 @@ static bool offsets_trim(struct broker_part *part, uint64_t *consumed) {
 }
 
 static uint64_t offsets_discard(const struct broker_part *part) {
-    const struct broker_offsets *self = offsets_of(part);
-    const struct broker_offset_point start = {0, self->deleted_below};
-    size_t deleted = start.offset ? broker_segments_find(&self->segments, start) : 0;
-    return deleted ? self->segments.items[deleted - 1].end.ordinal : 0;
+    return broker_log_start_ordinal(part, offsets_of(part)->deleted_below);
 }
 
 struct truncation_save {
@@ -415,6 +413,10 @@ const struct broker_part_kind broker_part_offsets = {
     .publish_bytes = sizeof(struct publish_note),
     .load = offsets_load,
     .configure = offsets_configure,
+    .opened = broker_log_start_opened,
+    .moved = broker_log_start_moved,
+    .sees = broker_log_start_sees,
+    .sees_compacted = true,
     .close = offsets_close,
     .end = offsets_end,
     .discards = offsets_discard,

@@ -20,6 +20,12 @@ bool broker_offsets_bounds(struct broker_topic *topic, struct broker_offset_boun
 // Whether an old entry that has not been counted yet may have this offset. The bounds are known.
 bool broker_offset_is_uncounted(const struct broker_topic *topic, int64_t offset);
 
+// Returns how many messages at the front of the entry lie below the log start that DeleteRecords or
+// a truncation has set. The log keeps them until their ledger is deleted.
+uint32_t broker_offsets_count_deleted(const struct broker_topic *topic,
+                                      const struct managed_entry *entry,
+                                      const struct broker_entry_facts *facts);
+
 // Owned by the caller. It gives offsets to the topic, which must be ready, and holds it.
 struct broker_offset_query {
     struct broker_offset_question question;

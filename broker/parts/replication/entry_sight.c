@@ -36,7 +36,8 @@ enum broker_sight replication_entry_sight(struct broker_replicator *self,
         !replication_entry_is_for(facts->parts.metadata, self->cluster, schema))
         return BROKER_SIGHT_SKIPPED;
     for (; *kind && !sight; kind++) {
-        if ((*kind)->sees) sight = (*kind)->sees(self->cursor, entry, facts);
+        if ((*kind)->sees && (entry->ordinal || (*kind)->sees_compacted))
+            sight = (*kind)->sees(self->cursor, entry, facts);
     }
     return sight;
 }

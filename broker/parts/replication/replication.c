@@ -252,6 +252,7 @@ static void cursor_open(struct broker_topic *topic, const char *cluster,
     const struct broker_config *config = config_of(topic);
     const char *start = config && config->replication.start ? config->replication.start : "";
     bool is_early = strcasecmp(start, "earliest") == 0 || strcmp(start, "-1:-1:-1") == 0;
+    if (is_early) opening->wait.mark = REPLICATION_COMPACTED_LEDGER;
     broker_topic_cursor_open(topic, rt_buf_bytes(&name),
                              is_early ? broker_ledger_list_first(spans)
                                       : broker_ledger_list_last(spans),
@@ -463,7 +464,8 @@ static void replication_close(struct broker_part *part, bool deletes) {
     rt_list_each_safe (node, &self->replicators) {
         struct broker_replicator *replicator =
             rt_container_of(node, struct broker_replicator, link);
-        has_backlog |= broker_subscription_backlog(replicator->cursor) > 0;
+        has_backlog |=
+            broker_subscription_backlog(replicator->cursor) || replicator->compacted.is_open;
         broker_replicator_close(replicator);
     }
     rt_timer_cancel(&self->timer);

@@ -1,8 +1,11 @@
 #include "broker/parts/replication/replicator.h"
 
+#include <assert.h>
 #include <stdio.h>
 #include <string.h>
 
+#include "broker/parts/compaction/compaction.h"
+#include "broker/parts/offsets/offsets.h"
 #include "broker/parts/replication/copy_doubt.h"
 #include "broker/parts/replication/entry_sight.h"
 #include "broker/parts/replication/policy.h"
@@ -31,8 +34,9 @@ struct replicated_send {
     struct client_send send;
     struct rt_list link;
     struct broker_replicator *replicator;
-    uint64_t ordinal, published_ms;
-    struct proto_ml_position position;
+    uint64_t ordinal;  // 0: of the compacted ledger, or of a non-persistent topic
+    uint64_t published_ms;
+    struct proto_ml_position position;  // ledger -1: of a non-persistent topic
     struct broker_stored stored;
     bool is_marker;
     bool is_new;  // it was never sent before
@@ -165,15 +169,17 @@ static void confirmed_raise(struct broker_replicator *self, struct proto_ml_posi
 
 static void entry_ack(struct broker_replicator *self, uint64_t ordinal) {
     // False if an operator has skipped the entry meanwhile.
-    if (self->cursor) (void)managed_cursor_ack(self->cursor->cursor, ordinal);
+    if (self->cursor && ordinal) (void)managed_cursor_ack(self->cursor->cursor, ordinal);
 }
 
 static void confirmed(struct broker_replicator *self, const struct replicated_send *sent) {
     self->progress_ns = rt_loop_now(self->loop);
     if (self->cursor) broker_stats_replicated(self->cursor, &sent->stored);
     recovered(self);
-    if (!sent->ordinal) return;  // of a non-persistent topic
+    if (sent->position.ledger < 0) return;
     entry_ack(self, sent->ordinal);
+    if (!sent->ordinal && self->cursor && self->state == REPLICATOR_STARTED)
+        replication_compacted_confirm(&self->compacted, self->cursor, sent->position);
     if (!sent->is_marker) doubt_set(self, false);
     if (!sent->is_marker) confirmed_raise(self, sent->position);
     // Reading stops while the queue is full, and some entries wait until it is empty.
@@ -191,7 +197,8 @@ static void on_sent(struct client_send *send, client_result result, const struct
     const struct replicated_send sent = *own;
     rt_free(own);
     memory_release(self);
-    bool is_copy = !result && sent.ordinal && !sent.is_marker && id->ledger < 0;
+    bool is_stored = sent.position.ledger >= 0;
+    bool is_copy = !result && is_stored && !sent.is_marker && id->ledger < 0;
     if (is_copy && (sent.is_new || self->doubts_copies)) {
         doubt_set(self, true);
         return fail(self,
@@ -200,7 +207,7 @@ static void on_sent(struct client_send *send, client_result result, const struct
                     "'namespaces set-deduplication --disable' there");
     }
     if (!result) return confirmed(self, &sent);
-    if (!sent.ordinal || self->state != REPLICATOR_STARTED) return;
+    if (!is_stored || self->state != REPLICATOR_STARTED) return;
     snprintf(why, sizeof(why), "the other cluster has refused a message: %s",
              client_result_name(result));
     fail(self, why);
@@ -217,7 +224,7 @@ static bool is_throttled(struct broker_replicator *self, bool converts) {
 // In doubt the entry is dated now, which makes it newer than all that the other cluster has.
 static uint64_t ledger_date(const struct broker_replicator *self,
                             const struct managed_entry *entry) {
-    if (!entry->ordinal) return 0;
+    if (entry->position.ledger < 0) return 0;
     if (self->doubts_copies) return broker_stats_now_ms(self->topic->topics);
     return managed_ledger_date_of(self->topic->log, entry->position.ledger);
 }
@@ -286,11 +293,34 @@ static void unsendable_report(struct broker_replicator *self, const struct manag
         fail(self, client_result_text(result));
 }
 
+// Returns a reference to the entry in Pulsar's form, without deleted and compacted messages, and
+// makes `facts` those of the result. It is empty if no message is left.
+static struct rt_slice copy_make(const struct broker_replicator *self,
+                                 const struct managed_entry *entry,
+                                 struct broker_entry_facts *facts) {
+    uint32_t deleted = broker_offsets_count_deleted(self->topic, entry, facts);
+    struct rt_slice copy = broker_pulsar_form_hold(self->topic, entry, BROKER_FOR_STORAGE, facts);
+    struct rt_buf packed = {0};
+    if (!facts->is_batch || (entry->ordinal && !deleted)) return copy;
+    bool has_messages = broker_entry_pack(rt_slice_bytes(copy), deleted, &packed);
+    if (has_messages && !packed.size) return copy;
+    rt_slice_drop(&copy);
+    if (!has_messages) return (struct rt_slice){0};
+    copy = rt_slice_copy(rt_loop_slabs(self->loop), &rt_loop_machine(self->loop)->budget,
+                         rt_buf_bytes(&packed));
+    rt_buf_fini(&packed);
+    rt_err err = broker_entry_facts(rt_slice_bytes(copy), facts);
+    assert(!err);
+    return copy;
+}
+
 // Returns false if the entry cannot be sent now.
 static bool entry_handle(struct broker_replicator *self, const struct managed_entry *entry) {
     struct broker_entry_facts facts;
     struct rt_bytes schema = {0}, remote = {0};
-    if (broker_acks_has(managed_cursor_acks(self->cursor->cursor), entry->ordinal)) return true;
+    const struct broker_acks *acks = managed_cursor_acks(self->cursor->cursor);
+    if (entry->ordinal ? broker_acks_has(acks, entry->ordinal) : acks->done != self->compacted.done)
+        return true;
     if (self->doubts_copies && self->in_flight) return false;
     enum broker_sight sight = replication_entry_sight(self, entry, &facts, &schema);
     if (sight == BROKER_SIGHT_WAITS) rt_timer_after(&self->timer, WAIT_MS * RT_NS_PER_MS);
@@ -309,8 +339,9 @@ static bool entry_handle(struct broker_replicator *self, const struct managed_en
     }
     if (is_throttled(self, facts.is_kafka)) return false;
     struct managed_entry copy = *entry;
-    copy.payload = broker_pulsar_form_hold(self->topic, entry, BROKER_FOR_STORAGE, &facts);
-    client_result result = entry_send(self, &copy, &facts, remote);
+    copy.payload = copy_make(self, entry, &facts);
+    if (!copy.payload.size) entry_ack(self, entry->ordinal);
+    client_result result = copy.payload.size ? entry_send(self, &copy, &facts, remote) : CLIENT_OK;
     rt_slice_drop(&copy.payload);
     if (!result) return true;
     if (result == CLIENT_QUEUE_FULL) return false;  // has_room follows
@@ -361,6 +392,7 @@ void broker_replicator_pass(struct broker_replicator *self, const struct broker_
 
 // Whether the topic has entries that the other cluster has not confirmed.
 static bool has_backlog(const struct broker_replicator *self) {
+    if (self->compacted.is_open) return true;
     return self->cursor->cursor &&
            managed_cursor_acks(self->cursor->cursor)->done <
                broker_ledger_list_last(managed_ledger_spans(self->topic->log));
@@ -387,7 +419,9 @@ static void unreadable_report(struct broker_replicator *self, rt_err err) {
 
 static void read_take(struct broker_replicator *self, rt_err err) {
     const struct managed_read *read = &self->read;
-    if (err == RT_ENOTFOUND && read->gone >= read->first) {
+    if (!err && self->compacted.is_open) {
+        replication_compacted_take(&self->compacted, self->cursor, &self->read);
+    } else if (err == RT_ENOTFOUND && read->gone >= read->first) {
         lost_pass(self, read->gone);
     } else if (err) {
         return unreadable_report(self, err);
@@ -425,22 +459,43 @@ static void on_read(struct managed_read *read, rt_err err) {
     broker_topic_drop(topic);
 }
 
+// Prepares a read of up to `count` entries. Returns false if it has to wait.
+static bool read_prepare(struct broker_replicator *self, uint64_t count) {
+    bool is_scarce = is_memory_scarce(self);
+    if (!has_room(self) || (self->in_flight && is_scarce)) return false;
+    if (is_scarce && !replication_memory_take(&self->user, SCARCE_BYTES)) {
+        rt_timer_after(&self->timer, WAIT_MS * RT_NS_PER_MS);
+        return false;
+    }
+    self->read =
+        (struct managed_read){.first = self->next,
+                              .count_max = count < READ_COUNT ? (unsigned)count : READ_COUNT,
+                              .size_max = is_scarce ? SCARCE_BYTES : READ_BYTES,
+                              .is_shared = true};
+    return true;
+}
+
+// Returns false once the other cluster has confirmed all compacted messages.
+static bool compacted_read_next(struct broker_replicator *self) {
+    if (!read_prepare(self, READ_COUNT)) return true;
+    rt_err err = replication_compacted_read(&self->compacted, self->cursor, &self->read, on_read);
+    self->is_reading = !err;
+    if (!err) broker_topic_hold(self->topic);
+    memory_release(self);
+    if (err == RT_EAGAIN) stand(self, REPLICATION_LOCAL, "the compacted ledger cannot be opened");
+    if (err != RT_ENOTFOUND || self->in_flight) return true;
+    replication_compacted_close(&self->compacted, self->cursor);
+    return false;
+}
+
 static void read_next(struct broker_replicator *self) {
+    if (self->compacted.is_open && compacted_read_next(self)) return;
     const struct broker_acks *acks = managed_cursor_acks(self->cursor->cursor);
     uint64_t from = self->next > acks->done ? self->next : acks->done + 1;
     self->next = broker_acks_next_open(acks, from);
     uint64_t readable = broker_topic_last_readable(self->topic);  // before an open transaction
     if (self->next > readable && !self->in_flight) recovered(self);
-    if (self->next > readable || !has_room(self)) return;
-    bool is_scarce = is_memory_scarce(self);
-    if (self->in_flight && is_scarce) return;
-    uint64_t left = readable - self->next + 1;
-    if (is_scarce && !replication_memory_take(&self->user, SCARCE_BYTES))
-        return rt_timer_after(&self->timer, WAIT_MS * RT_NS_PER_MS);
-    self->read = (struct managed_read){.first = self->next,
-                                       .count_max = left < READ_COUNT ? (unsigned)left : READ_COUNT,
-                                       .size_max = is_scarce ? SCARCE_BYTES : READ_BYTES,
-                                       .is_shared = true};
+    if (self->next > readable || !read_prepare(self, readable - self->next + 1)) return;
     self->is_reading = true;
     broker_topic_hold(self->topic);
     managed_ledger_read(self->topic->log, &self->read, on_read);
@@ -480,6 +535,7 @@ void broker_replicator_wake(struct broker_replicator *self) {
 
 void broker_replicator_rewind(struct broker_replicator *self) {
     if (self->next > self->passed + 1) self->passed = self->next - 1;
+    replication_compacted_open(&self->compacted, self->cursor, true);
     if (self->is_idle) return start(self);
     if (self->state == REPLICATOR_STARTED) stop(self);
 }
@@ -507,6 +563,7 @@ static void on_opened(struct client_producer_owner *owner, client_result result,
     self->busy_ns = rt_loop_now(self->loop);
     self->connected_ms = broker_stats_now_ms(self->topic->topics);
     self->next = 0;
+    self->compacted.read = self->compacted.confirmed;
     self->has_resumed = false;
     self->is_from_start = self->cursor && self->cursor->cursor &&
                           broker_subscription_acks(self->cursor)->done <=
@@ -635,6 +692,7 @@ void broker_replicator_begin(struct broker_replicator *self, struct broker_subsc
     self->doubts_copies = cursor->cursor && replication_doubt_is_stored(cursor->cursor);
     self->confirmed = (struct proto_ml_position){-1, -1};
     if (cursor->cursor) replication_confirmed_load(cursor->cursor, &self->confirmed);
+    if (cursor->cursor) replication_compacted_open(&self->compacted, cursor, false);
     start(self);
 }
 

@@ -21,6 +21,7 @@
 #ifndef GEMINGA_BROKER_PARTS_REPLICATION_REPLICATOR_H
 #define GEMINGA_BROKER_PARTS_REPLICATION_REPLICATOR_H
 
+#include "broker/parts/replication/compacted_backlog.h"
 #include "broker/parts/replication/remote.h"
 #include "broker/parts/replication/remote_topic.h"
 #include "broker/parts/replication/schema_versions.h"
@@ -73,6 +74,7 @@ struct broker_replicator {
     bool is_from_start;                  // it began with the first entry of the topic
     uint64_t offered;                    // entries after this ordinal were never sent
     uint64_t passed;  // markers up to this ordinal are over, though the cursor was reset
+    struct replication_compacted_backlog compacted;
 
     uint64_t next;             // the first ordinal that was not read yet
     struct managed_read read;  // entries that were read and are to be sent

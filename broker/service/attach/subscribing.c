@@ -146,6 +146,10 @@ static void subscribe(struct attachment *attachment) {
     struct broker_topic *topic = attachment->topic;
     struct broker_subscription *subscription = find_subscription(attachment);
     struct broker_refusal refusal;
+    // A reader has no backlog that would keep the log which a compaction has replaced.
+    if (!joining->is_durable && joining->type == BROKER_SUB_EXCLUSIVE &&
+        broker_compaction_replaces_log(topic))
+        self->core.reads_compacted = true;
     if (!subscription && broker_label_is_own(rt_buf_bytes(&attachment->setup->subscription)))
         return attachment_refuse(attachment, BROKER_REASON_NO_SUBSCRIPTION,
                                  "Subscription does not exist");

@@ -3,9 +3,12 @@
 
 #include <stdio.h>
 
+#include "broker/parts/compaction/compaction.h"
 #include "broker/parts/transactions/pending_acks.h"
 #include "broker/service/offsets/topic_access.h"
+#include "broker/storage/log/cursor_numbers.h"
 #include "broker/topic/limits.h"
+#include "broker/topic/log_rules.h"
 
 static struct broker_subscription *subscription_find(const struct lease_act *self) {
     return broker_topic_subscription(self->wait.topic, self->order.subscription);
@@ -90,7 +93,16 @@ static void messages_settle(struct lease_act *self, struct lease_queue *queue) {
 
 // THE START, from the last step to the first
 
+// A compaction may also end while the cursor is being created.
+static bool starts_in_compacted(const struct lease_act *self) {
+    const struct broker_topic *topic = self->wait.topic;
+    return self->order.start.value < INT64_MAX &&
+           (broker_compaction_replaces_log(topic) || broker_topic_log_configs(topic).compacts);
+}
+
 static void subscription_move(struct lease_act *self, struct broker_subscription *subscription) {
+    managed_cursor_set_number(subscription->cursor, LEASE_COMPACTED_OFFSET,
+                              starts_in_compacted(self) ? &self->order.start.value : NULL);
     uint64_t first = broker_ledger_list_first(spans_of(self));
     if (self->start_ordinal < first) return broker_subscription_reset(subscription, first);
     broker_subscription_reset_at(subscription, self->start_ordinal + 1, self->skipped,
@@ -110,7 +122,8 @@ static void on_created(struct broker_wait *wait, rt_err err) {
     struct lease_act *self = rt_container_of(wait, struct lease_act, wait);
     if (err || wait->topic->state != BROKER_TOPIC_READY)
         return act_end(self, err ? err : RT_EAGAIN);
-    if (self->skipped && !wait->subscription->consumer_count)
+    bool is_exact = !self->skipped && !(wait->mark && self->order.start.value > 0);
+    if (!is_exact && !wait->subscription->consumer_count)
         subscription_move(self, wait->subscription);
     subscription_use(self, wait->subscription);
 }
@@ -124,7 +137,8 @@ static void subscription_open(struct lease_act *self) {
         !broker_limits_subscription(topic, &refusal))
         return act_refuse(self, refusal.reason, refusal.why);
     uint64_t first = broker_ledger_list_first(spans_of(self));
-    self->wait = (struct broker_wait){.done = on_created};
+    self->wait = (struct broker_wait){
+        .done = on_created, .mark = starts_in_compacted(self) ? LEASE_COMPACTED_OFFSET : NULL};
     broker_topic_subscribe(topic, self->order.subscription,
                            self->start_ordinal > first ? self->start_ordinal : first, &self->wait);
 }
@@ -206,6 +220,10 @@ static void on_mark_found(struct broker_offset_query *query, rt_err err) {
     if (!subscription) return act_end(self, err);
     const struct broker_acks *acks = broker_subscription_acks(subscription);
     self->offset = answer->offset + first_open_index(broker_acks_batch(acks, answer->ordinal + 1));
+    int64_t compacted = 0;
+    bool is_in_compacted =
+        managed_cursor_number(subscription->cursor, LEASE_COMPACTED_OFFSET, &compacted);
+    if (is_in_compacted && compacted < answer->bounds.end) self->offset = compacted;
     if (self->offset < answer->bounds.start) self->offset = answer->bounds.start;
     int64_t bound = answer->bounds.end - self->offset - (int64_t)acks->behind;
     self->lag = lag_count(self, subscription, bound > 0 ? bound : 0);

@@ -37,10 +37,12 @@ static void runs_store(struct managed_cursor *cursor, const struct broker_lease_
             numbers[count++] =
                 (struct proto_ml_number){rt_arena_copy(&arena, former[i].name), former[i].value};
     }
-    for (size_t i = 0; i < run_count && i < RUNS_MAX; i++)
+    for (size_t i = 0; i < run_count; i++) {
+        if (i >= RUNS_MAX && runs[i].deliveries != LEASE_FINISHED_MARK) continue;
         numbers[count++] = (struct proto_ml_number){
             rt_bytes_of(rt_arena_print(&arena, PREFIX "%lld", (long long)runs[i].first)),
             (runs[i].last - runs[i].first + 1) * COUNT_FACTOR + runs[i].deliveries};
+    }
     managed_cursor_set_position_properties(cursor, numbers, count);
     rt_arena_fini(&arena);
 }
@@ -64,8 +66,13 @@ void lease_failures_restore(struct lease_failures *failures, struct lease_entry 
          failures->next++) {
         const struct broker_lease_run *run = &failures->runs[failures->next];
         if (run->first < entry->offset || run->last >= end) continue;
-        for (int64_t offset = run->first; offset <= run->last; offset++)
-            entry->messages[offset - entry->offset].failures = run->deliveries;
+        for (int64_t offset = run->first; offset <= run->last; offset++) {
+            struct lease_message *message = &entry->messages[offset - entry->offset];
+            if (run->deliveries == LEASE_FINISHED_MARK)
+                message->state = LEASE_FINISHED;
+            else
+                message->failures = run->deliveries;
+        }
     }
 }
 

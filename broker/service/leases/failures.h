@@ -1,6 +1,7 @@
 // How often messages have come back, stored with the position of the cursor. The number
 // "geminga.failures.OFFSET" is for a run of messages in one entry: 256 times their count, plus
 // their failures. Runs beyond a limit are not stored, so that these messages get more deliveries.
+// Runs of finished messages of the compacted ledger are always stored.
 //
 // Loop: the topic's.
 #ifndef GEMINGA_BROKER_SERVICE_LEASES_FAILURES_H

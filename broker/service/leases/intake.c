@@ -28,7 +28,7 @@ static void entry_place(struct lease_intake *self, struct lease_entry *entry, st
     }
     rt_buf_fini(batch);
     entry->offset = offset;
-    self->next_ordinal = entry->ordinal + 1;
+    if (entry->ordinal) self->next_ordinal = entry->ordinal + 1;
     self->next_offset = offset + entry->count;
     lease_failures_restore(&self->failures, entry);
     lease_table_add(self->table, entry);
@@ -119,6 +119,28 @@ void lease_intake_add(struct lease_intake *intake, const struct broker_delivery 
     rt_buf_clear(&intake->chunk_ordinals);
     rt_buf_fini(&intake->chunks);
     offset_find(intake, delivery->facts, entry, &batch);
+}
+
+void lease_intake_add_compacted(struct lease_intake *intake,
+                                const struct broker_polled_entry *polled) {
+    struct proto_pulsar_entry parts;
+    struct broker_form_scratch scratch = {0};
+    struct rt_buf batch = {0};
+    rt_err err = proto_pulsar_entry_decode(rt_slice_bytes(polled->bytes), &parts);
+    assert(!err);  // the reader has decoded it
+    if (polled->chunks.size)
+        broker_form_chunks_to_kafka(&scratch, &parts, rt_buf_bytes(&polled->chunks), 0, &batch);
+    else
+        rt_buf_append(&batch, broker_form_to_kafka(&scratch, &parts, 0, &batch));
+    broker_form_scratch_fini(&scratch);
+    int64_t count = polled->behind.point.offset - polled->offset;
+    if (count > BROKER_FORM_RECORDS_MAX) count = BROKER_FORM_RECORDS_MAX;
+    struct lease_entry *entry = lease_entry_new((uint32_t)count, (struct rt_slice){0});
+    for (int64_t i = 0; i < count; i++) {
+        if (!batch.size || polled->offset + i < intake->compacted_start)
+            entry->messages[i].state = LEASE_FINISHED;
+    }
+    entry_place(intake, entry, &batch, polled->offset);
 }
 
 void lease_intake_fini(struct lease_intake *intake) {

@@ -6,6 +6,7 @@
 #define GEMINGA_BROKER_SERVICE_LEASES_INTAKE_H
 
 #include "broker/service/leases/failures.h"
+#include "broker/service/offsets/polled.h"
 #include "broker/topic/topic.h"
 
 struct lease_intake {
@@ -19,10 +20,13 @@ struct lease_intake {
     struct rt_buf chunk_ordinals, chunks;  // of a message whose last chunk is still to come
     uint64_t next_ordinal;                 // behind the latest entry
     int64_t next_offset;
+    int64_t compacted_start;  // compacted messages below this offset are finished
 };
 
 void lease_intake_fini(struct lease_intake *intake);
 // Does not change the subscription.
 void lease_intake_add(struct lease_intake *intake, const struct broker_delivery *delivery);
+void lease_intake_add_compacted(struct lease_intake *intake,
+                                const struct broker_polled_entry *polled);
 
 #endif

@@ -5,6 +5,7 @@
 
 enum {
     IDLE_MS = 10000,
+    RETRY_MS = 1000,       // of failed reads of the compacted ledger
     RELEASE_STEP_MS = 20,  // leases that end within this time share a pass over the table
     FREE_BYTES_MAX = 1 << 20,
     BYTES_MAX = 64 << 20
@@ -32,6 +33,7 @@ static void queue_free(struct broker_consumer *consumer) {
     waiters_wake(self, true);
     rt_timer_cancel(&self->timer);
     rt_list_remove(&self->link);
+    lease_compacted_close(self->compacted);
     lease_intake_fini(&self->intake);
     lease_table_fini(&self->table);
     broker_party_fini(&consumer->party);
@@ -43,14 +45,17 @@ void lease_queue_close(struct lease_queue *queue) {
     queue_free(&queue->consumer);
 }
 
+static bool has_enough(const struct lease_queue *self) {
+    const struct lease_table *table = &self->table;
+    return table->counts[LEASE_FREE] >= self->wanted || table->free_bytes >= FREE_BYTES_MAX ||
+           table->bytes >= BYTES_MAX;
+}
+
 // A filter cuts batches, whose messages would then lose their offsets.
 static bool is_full(const struct broker_consumer *consumer) {
     const struct lease_queue *self = queue_of(consumer);
-    const struct lease_table *table = &self->table;
-    if (self->intake.search || consumer->subscription->is_filtered) return true;
-    if (self->intake.chunk_ordinals.size) return false;
-    return table->counts[LEASE_FREE] >= self->wanted || table->free_bytes >= FREE_BYTES_MAX ||
-           table->bytes >= BYTES_MAX;
+    if (self->intake.search || self->compacted || consumer->subscription->is_filtered) return true;
+    return !self->intake.chunk_ordinals.size && has_enough(self);
 }
 
 static void on_delivery(struct broker_consumer *consumer, const struct broker_delivery *delivery) {
@@ -84,6 +89,7 @@ static void entry_ack_part(struct lease_queue *self, const struct lease_entry *e
 }
 
 static void entry_ack(struct lease_queue *self, struct lease_entry *entry) {
+    if (!entry->ordinal) return;
     if (entry->counts[LEASE_FINISHED] < entry->count) return entry_ack_part(self, entry);
     const uint64_t *chunks = (const void *)entry->earlier_chunks.data;
     for (size_t i = 0; i < entry->earlier_chunks.size / sizeof(*chunks); i++)
@@ -95,6 +101,10 @@ static void entry_ack(struct lease_queue *self, struct lease_entry *entry) {
 void lease_queue_advance(struct lease_queue *queue) {
     struct lease_table *table = &queue->table;
     struct broker_consumer *consumer = &queue->consumer;
+    if (queue->compacted && !lease_compacted_advance(queue->compacted, !has_enough(queue))) {
+        lease_compacted_close(queue->compacted);
+        queue->compacted = NULL;
+    }
     for (struct rt_list *node; (node = rt_list_pop_front(&table->changed));)
         entry_ack(queue, rt_container_of(node, struct lease_entry, changed_link));
     if (table->have_failures_changed)
@@ -103,7 +113,7 @@ void lease_queue_advance(struct lease_queue *queue) {
     if (lease_table_offers(table)) waiters_wake(queue, false);
     int64_t missing = (int64_t)queue->wanted - consumer->permits;
     if (!is_full(consumer)) broker_consumer_flow(consumer, missing > 0 ? (uint32_t)missing : 0);
-    uint64_t review_ns = now_ns(queue) + IDLE_MS * RT_NS_PER_MS;
+    uint64_t review_ns = now_ns(queue) + (queue->compacted ? RETRY_MS : IDLE_MS) * RT_NS_PER_MS;
     rt_timer_at(&queue->timer, table->first_end_ns < review_ns
                                    ? table->first_end_ns + RELEASE_STEP_MS * RT_NS_PER_MS
                                    : review_ns);
@@ -129,6 +139,10 @@ static void on_searched(struct lease_intake *intake, rt_err err) {
     lease_queue_advance(self);
 }
 
+static void on_compacted(struct lease_intake *intake) {
+    lease_queue_advance(rt_container_of(intake, struct lease_queue, intake));
+}
+
 // The subscription may have taken an entry back, as when it expires or an operator skips it.
 static void stale_entries_drop(struct lease_queue *self) {
     const struct broker_subscription *subscription = self->consumer.subscription;
@@ -138,7 +152,7 @@ static void stale_entries_drop(struct lease_queue *self) {
         struct lease_entry *entry = rt_container_of(node, struct lease_entry, link);
         if (!entry->counts[LEASE_FREE]) continue;
         const struct broker_pending *pending = broker_pending_of(subscription, entry->ordinal);
-        if (pending && pending->consumer == &self->consumer)
+        if (!entry->ordinal || (pending && pending->consumer == &self->consumer))
             lease_table_finish_free_below(&self->table, entry, start);
         else
             lease_table_remove(&self->table, entry);
@@ -203,7 +217,10 @@ struct lease_queue *lease_queue_open(struct broker_service *service,
     (void)broker_offsets_require(subscription->topic);  // entries without a stamp are searched
     self = queue_new(service, subscription);
     rt_err err = broker_subscription_join(subscription, &self->consumer, BROKER_SUB_SHARED);
-    if (!err) return self;
+    if (!err) {
+        self->compacted = lease_compacted_open(service, &self->intake, on_compacted);
+        return self;
+    }
     *refusal = err == RT_EBUSY ? other_type : fenced;
     queue_free(&self->consumer);
     return NULL;

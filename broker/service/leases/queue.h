@@ -5,8 +5,7 @@
 #ifndef GEMINGA_BROKER_SERVICE_LEASES_QUEUE_H
 #define GEMINGA_BROKER_SERVICE_LEASES_QUEUE_H
 
-#include "broker/service/leases/intake.h"
-#include "broker/service/service.h"
+#include "broker/service/leases/compacted.h"
 
 // Waits until messages can be taken, or the queue closes.
 struct lease_waiter {
@@ -19,6 +18,7 @@ struct lease_queue {
     struct rt_list link;  // in the service
     struct lease_table table;
     struct lease_intake intake;
+    struct lease_compacted *compacted;  // NULL: the subscription is in its log
     struct rt_list waiters;
     struct rt_timer timer;
     uint64_t wanted;  // free messages that are kept ready

@@ -86,7 +86,8 @@ static void message_become(struct lease_table *table, struct lease_entry *entry,
         table->free_bytes -= entry_bytes(entry);
     if (!entry->counts[state]++ && state == LEASE_FREE) table->free_bytes += entry_bytes(entry);
     message->state = state;
-    if (state != LEASE_LEASED && message->failures) table->have_failures_changed = true;
+    if (state != LEASE_LEASED && (message->failures || !entry->ordinal))
+        table->have_failures_changed = true;
     if (state == LEASE_FINISHED) entry_mark_changed(table, entry);
 }
 
@@ -235,6 +236,8 @@ void lease_table_list_failures(const struct lease_table *table, struct rt_buf *r
             const struct lease_message *message = &entry->messages[i];
             if (message->failures && message->state != LEASE_FINISHED)
                 run_extend(runs, entry, i, message->failures);
+            else if (!entry->ordinal && message->state == LEASE_FINISHED)
+                run_extend(runs, entry, i, LEASE_FINISHED_MARK);
         }
     }
 }

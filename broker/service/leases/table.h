@@ -10,6 +10,7 @@
 #include "runtime/slab.h"
 
 enum lease_state { LEASE_FREE, LEASE_LEASED, LEASE_FINISHED, LEASE_STATES };
+enum { LEASE_FINISHED_MARK = 255 };  // in place of a number of failures
 
 struct lease_message {
     uint64_t holder, end_ns;
@@ -21,7 +22,7 @@ struct lease_entry {
     int64_t offset;
     uint32_t count, counts[LEASE_STATES];
     struct rt_slice batch;
-    uint64_t ordinal;
+    uint64_t ordinal;              // 0: it is from the compacted ledger
     struct rt_buf earlier_chunks;  // their ordinals
     struct rt_list link, changed_link;
     struct lease_message messages[];
@@ -65,7 +66,8 @@ bool lease_table_settle(struct lease_table *table, uint64_t holder,
 void lease_table_release(struct lease_table *table, uint64_t holder, uint64_t now_ns);
 void lease_table_finish_free_below(struct lease_table *table, struct lease_entry *entry,
                                    int64_t offset);
-// Appends a struct broker_lease_run for each run of unfinished messages with equal failures.
+// Appends a struct broker_lease_run for each run of unfinished messages with equal failures,
+// and with LEASE_FINISHED_MARK for each run of finished messages of the compacted ledger.
 void lease_table_list_failures(const struct lease_table *table, struct rt_buf *runs);
 
 #endif

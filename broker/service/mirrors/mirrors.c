@@ -67,7 +67,7 @@ static void on_position(struct broker_offset_query *query, rt_err err) {
     if (err) return move_end(move, err);
     struct broker_subscription *mirror = broker_topic_subscription(move->topic, move->name);
     if (mirror) return mirror_place(move, mirror);
-    move->wait = (struct broker_wait){.done = on_created, .makes_mirror = true};
+    move->wait = (struct broker_wait){.done = on_created, .mark = BROKER_MIRROR_OFFSET};
     broker_topic_subscribe(move->topic, move->name, query->answer.ordinal, &move->wait);
 }
 

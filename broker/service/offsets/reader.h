@@ -1,5 +1,5 @@
 // Follows one topic from an offset, one step at a time. It gets what an Exclusive subscription
-// would get, because it asks the topic's features as the dispatch does. Private to this folder.
+// would get, because it asks the topic's features as the dispatch does.
 //
 // Loop: the topic's.
 #ifndef GEMINGA_BROKER_SERVICE_OFFSETS_READER_H

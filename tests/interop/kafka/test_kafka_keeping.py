@@ -144,3 +144,78 @@ class LaterReplication(KeepingCase):
         self.await_properties({})
         self.produce([(b"k", b"v")])
         self.await_properties({SOURCE_RETENTION: WEEK_MS})
+
+
+class WhatATopicHolds(KeepingCase):
+    """Each reader that starts at the beginning gets the records of a consumer of `earliest`."""
+
+    compact = topics.Compaction.compact
+
+    @classmethod
+    def setUpClass(cls):
+        config = ["replicationStartAt=earliest", "retentionCheckIntervalInSeconds=1"]
+        cls.server, cls.far = (cls.enterClassContext(KafkaStandalone(config, name)) for name in "ab")
+        introduce([cls.server, cls.far])
+        cls.pulsar = pulsar.Client(cls.server.url, logger=pulsar.ConsoleLogger(pulsar.LoggerLevel.Error))
+        cls.addClassCleanup(cls.pulsar.close)
+
+    def delete_below(self, offset):
+        topics.result(self.admin.delete_records([TopicPartition(self.topic, 0, offset)]))
+
+    def assert_pulsar_gets(self, receive, values):
+        self.assertEqual([receive(START_TIMEOUT_S * 1000).data() for _ in values], values)
+
+    def assert_replicated(self, name, values):
+        self.server.ask("POST", f"{PATH}/{self.topic}/replication", ["a", "b"])
+        far = pulsar.Client(self.far.url, logger=pulsar.ConsoleLogger(pulsar.LoggerLevel.Error))
+        self.addCleanup(far.close)
+
+        def has_arrived():
+            try:
+                return self.far.ask("GET", f"{PATH}/{name}/internalStats")["entriesAddedCounter"]
+            except urllib.error.HTTPError:  # the topic is not there yet
+                return False
+
+        wait_until("the other cluster has the topic", has_arrived)
+        self.assert_pulsar_gets(far.create_reader(name, pulsar.MessageId.earliest).read_next, values)
+
+    def assert_all_get(self, values):
+        name = f"{self.topic}-partition-0"
+        self.assertEqual([value for _, _, value in self.read()], values)
+        self.assert_pulsar_gets(self.pulsar.create_reader(name, pulsar.MessageId.earliest).read_next, values)
+        self.assert_replicated(name, values)
+
+    def test_compacted_records(self):
+        self.create(config={"cleanup.policy": "compact"})
+        self.produce([(b"a", b"replaced"), (b"b", b"1")])
+        self.produce([(b"a", b"2")])
+        self.compact("-partition-0")
+        self.produce([(b"b", b"3")])
+        self.assert_all_get([b"1", b"2", b"3"])
+
+    def test_records_below_the_log_start(self):
+        self.create()
+        earlier = self.pulsar.subscribe(self.topic, "earlier")
+        self.produce([(b"k", b"0")])
+        self.produce([(b"k", b"1"), (b"k", b"2"), (b"k", b"3")])
+        self.delete_below(1)
+        later = self.pulsar.subscribe(self.topic, "later", initial_position=pulsar.InitialPosition.Earliest)
+        self.delete_below(2)
+        self.assert_pulsar_gets(earlier.receive, [b"0", b"1", b"2", b"3"])
+        self.assert_pulsar_gets(later.receive, [b"1", b"2", b"3"])
+        self.assertEqual(len(self.server.ask("GET", f"{PATH}/{self.topic}-partition-0/search")["messages"]), 2)
+        self.assert_all_get([b"2", b"3"])
+
+    def test_keys_that_only_pulsars_compacted_ledger_has_are_replicated(self):
+        producer, path = self.pulsar.create_producer(self.topic), f"{PATH}/{self.topic}"
+        values = [str(number).encode() for number in range(250)]
+        for value in values:
+            producer.send_async(value, lambda *_: None, partition_key=value.decode())
+        producer.flush()
+        self.compact()
+        self.server.ask("PUT", f"{path}/unload")
+        producer.send(b"new", partition_key="new")
+        wait_until("the log is trimmed", lambda: len(self.server.ask("GET", f"{path}/internalStats")["ledgers"]) == 1)
+        self.far.ask("PUT", path)
+        self.far.ask("PUT", f"{path}/subscription/keeps")
+        self.assert_replicated(self.topic, [*values, b"new"])

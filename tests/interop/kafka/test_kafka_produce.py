@@ -124,6 +124,15 @@ class Producing(unittest.TestCase):
         self.assertGreater(stamp[1], 5)
         self.assertEqual(self.read("stamped", 1)[0].timestamp(), stamp)
 
+    def test_each_bad_record_of_a_batch_is_named(self):
+        self.create("keyed", config={"cleanup.policy": "compact"})
+        producer, errors = Producer(self.common | {"linger.ms": 60000, "batch.num.messages": 5}), []
+        producer.list_topics("keyed", 30)
+        for key in (b"a", None, b"b", None, None):
+            producer.produce("keyed", b"v", key, 0, on_delivery=lambda error, _: errors.append(error.code()))
+        producer.flush(30)
+        self.assertEqual([error == KafkaError.INVALID_RECORD for error in errors], [False, True, False, True, True])
+
     def test_a_connection_is_a_publisher_until_it_closes(self):
         self.server.ask("PUT", f"{TOPICS}/counted")
         producer = Producer(self.common | {"enable.idempotence": True})

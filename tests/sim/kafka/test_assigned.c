@@ -1,4 +1,5 @@
 // Time and faults in share groups and in consumer groups that the broker assigns.
+#include "broker/storage/log/managed_stats.h"
 #include "proto/kafka/assigned.h"
 #include "proto/kafka/configs.h"
 #include "proto/kafka/shares.h"
@@ -279,9 +280,68 @@ Test(sim_kafka_shares, the_isolation_level_decides_about_transactions) {
     stage_close();
 }
 
+Test(sim_kafka_shares, a_confirmed_isolation_level_holds_for_a_running_member) {
+    BEGIN(SIM_KAFKA_FLAGS, "--transactionCoordinatorEnabled=true");
+    cr_assert_str_eq(reading_from(0), "");
+    group_open("earliest");
+    expect(anna, 1, "");
+    fetch_send(anna, 1, 30000);
+    configure("share.isolation.level", "read_committed");
+    txn_begin();
+    publish("aborted");
+    const struct proto_kafka_share_fetch_response *response = sim_kafka_receive(&anna->client);
+    cr_assert(!response->responses_count ||
+              !response->responses->partitions->acquired_records_count);
+    txn_end(false);
+    expect(anna, 1, "");
+    stage_close();
+}
+
+Test(sim_kafka_shares, the_expiry_of_subscriptions_spares_a_group) {
+    BEGIN(SIM_KAFKA_FLAGS, "--subscriptionExpirationTimeMinutes=1");
+    cr_assert_str_eq(reading_from(0), "");
+    group_open("latest");
+    expect(anna, 1, "");
+    sim_kafka_close(&anna->client);
+    publish("waiting");
+    cluster_pass_ms(400000);
+    expect(bert, 1, "0:waiting#1 ");
+    stage_close();
+}
+
+// The log is replaced by the compacted ledger, and deleted.
+static void compacted_publish(const char *words) {
+    cr_assert_eq(
+        owner_admin("PUT", TOPIC_PATH "/properties",
+                    "{\"kafka.cleanup.policy\":\"compact\",\"kafka.segment.ms\":\"1000\"}"),
+        204);
+    publish(words);
+    cluster_pass_ms(70000);
+    const struct broker_topic *topic = cluster_topic(cluster_owner(TOPIC), TOPIC);
+    cr_assert_eq(managed_ledger_bytes_behind(topic->log, 0), 0);
+}
+
+Test(sim_kafka_shares, compacted_records_are_lent_and_their_acknowledgements_outlast_a_kill) {
+    BEGIN(SIM_KAFKA_FLAGS);
+    cr_assert_str_eq(reading_from(0), "");
+    compacted_publish("a=old 0=gone,b=b,c=c d=d a=a");
+    cr_assert_eq(reading_delete_below(2), 2);
+    publish("e=e");
+    group_open("earliest");
+    expect(anna, 4, "2:b#1 3:c#1 4:d#1 5:a#1 ");
+    cr_assert(!ack(anna, 3, ACCEPT) && !ack(anna, 4, ACCEPT) && !ack(anna, 5, RELEASE));
+    broker_restart(anna->client.broker);
+    expect(bert, 9, "2:b#1 5:a#2 ");
+    cr_assert(!ack(bert, 2, ACCEPT) && !ack(bert, 5, ACCEPT));
+    expect(bert, 9, "6:e#1 ");
+    broker_restart(bert->client.broker);
+    expect(anna, 9, "6:e#1 ");
+    stage_close();
+}
+
 // FAULTS. The entries are older than the topic's offsets.
 
-enum { RECORDS = 40 };
+enum { RECORDS = 41 };
 enum fate { UNSETTLED, IN_DOUBT, CONFIRMED };
 
 static void fault_maybe(struct rt_random *dice, unsigned broker) {
@@ -322,7 +382,8 @@ Test(sim_kafka_shares, no_record_is_lost_and_no_confirmed_one_returns, .descript
         rt_random_seed(&dice, seed);
         cluster_open(seed, flags);
         producer_open();
-        for (unsigned i = 0; i < RECORDS; i += 8) publish("a,b,c,d,e f g,h");
+        for (unsigned i = 0; i + 1 < RECORDS; i += 8) publish("a,b,c,d,e f g,h");
+        (seed % 2 ? compacted_publish : publish)("k=v");
         producer_close();
         group_open("earliest");
         configure("share.record.lock.duration.ms", "3000");

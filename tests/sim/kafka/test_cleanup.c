@@ -83,8 +83,8 @@ static int64_t batches_print(struct rt_bytes rest, int64_t offset, char *log) {
         struct rt_reader r = rt_reader_over(batch.records);
         offset = batch.base_offset + batch.last_offset_delta + 1;
         cr_assert(proto_kafka_batch_is_intact(&batch) && offset < RECORDS_MAX);
-        while (!(batch.attributes & PROTO_KAFKA_BATCH_CONTROL) &&
-               proto_kafka_record_next(&r, &record))
+        cr_assert_not(batch.attributes & PROTO_KAFKA_BATCH_CONTROL, "no client has sent it");
+        while (proto_kafka_record_next(&r, &record))
             log[batch.base_offset + record.offset_delta] =
                 (char)(record.value.data ? *record.key.data : toupper(*record.key.data));
     }
@@ -181,8 +181,11 @@ Test(sim_kafka_cleanup, a_tombstone_ages_from_its_first_compaction_also_on_the_n
     cr_assert_eq(managed_ledger_bytes_behind(loaded()->log, 0), 0);
     cluster_stop(client.broker);
     expect_after(5, "..aB");
-    expect_after(20, "..a.");
-    cr_assert_eq(produce("c"), 4);
+    expect_after(20, "..aB");  // it has the last offset
+    uint64_t runs = broker_compaction_figures(loaded()).successes;
+    cr_assert_eq(produce("cde"), 4);
+    expect_after(5, "..a.cde");
+    cr_assert_leq(runs, 1);
     end();
 }
 

@@ -94,6 +94,7 @@ static void table_fill(void) {
         struct lease_entry *entry =
             lease_entry_new(ENTRY_SIZE, rt_slice_static(RT_BYTES_LITERAL("b")));
         entry->offset = i * 7 % ENTRIES * ENTRY_SIZE;
+        entry->ordinal = 1 + i * 7 % ENTRIES;
         lease_table_add(&table, entry);
     }
 }

@@ -1,0 +1,94 @@
+#include "broker/parts/offsets/log_start.h"
+
+#include "broker/forms/form.h"
+#include "broker/forms/offset_stamp.h"
+#include "broker/parts/offsets/state.h"
+#include "broker/parts/replication/replication.h"
+#include "broker/storage/log/cursor_numbers.h"
+#include "broker/topic/queue_topic.h"
+
+#define START_NUMBER "geminga.logStart"
+
+enum { WORD_BITS = 64 };
+
+uint64_t broker_log_start_ordinal(const struct broker_part *part, int64_t start) {
+    const struct broker_segments *segments =
+        &rt_container_of(part, const struct broker_offsets, part)->segments;
+    size_t count =
+        start ? broker_segments_find(segments, (struct broker_offset_point){0, start}) : 0;
+    return count ? segments->items[count - 1].end.ordinal : 0;
+}
+
+// The offset of an entry without a stamp is not at hand, so only its segment decides.
+static uint32_t count_below(const struct broker_offsets *self, int64_t start,
+                            const struct managed_entry *entry,
+                            const struct broker_entry_facts *facts) {
+    struct broker_offset_stamp stamp;
+    if (!start) return 0;
+    if (!broker_offset_stamp_read(&facts->parts, &stamp)) {
+        uint64_t last = self->is_known ? broker_log_start_ordinal(&self->part, start) : 0;
+        return entry->ordinal && entry->ordinal <= last ? facts->messages : 0;
+    }
+    if (stamp.offset >= start) return 0;
+    return start - stamp.offset < facts->messages ? (uint32_t)(start - stamp.offset)
+                                                  : facts->messages;
+}
+
+uint32_t broker_offsets_count_deleted(const struct broker_topic *topic,
+                                      const struct managed_entry *entry,
+                                      const struct broker_entry_facts *facts) {
+    const struct broker_offsets *self = broker_offsets_of(topic);
+    return self ? count_below(self, self->deleted_below, entry, facts) : 0;
+}
+
+// SUBSCRIPTIONS
+
+static bool follows_start(const struct broker_subscription *subscription) {
+    return !subscription->cursor || broker_replication_cluster(subscription) ||
+           broker_subscription_feeds_queue(subscription);
+}
+
+void broker_log_start_moved(struct broker_subscription *subscription) {
+    const struct broker_offsets *self = broker_offsets_of(subscription->topic);
+    if (self && self->deleted_below && !follows_start(subscription) && !subscription->is_system &&
+        !subscription->is_mirror)
+        managed_cursor_set_number(subscription->cursor, START_NUMBER, &self->deleted_below);
+}
+
+// Existing cursors are opened before the topic is ready.
+void broker_log_start_opened(struct broker_subscription *subscription) {
+    if (subscription->topic->state == BROKER_TOPIC_READY) broker_log_start_moved(subscription);
+}
+
+static void batch_front_ack(struct broker_subscription *subscription, uint64_t ordinal,
+                            uint32_t count, uint32_t messages) {
+    size_t word_count = (messages + WORD_BITS - 1) / WORD_BITS;
+    uint64_t *left = rt_alloc_zero(word_count, sizeof(*left));
+    for (uint32_t i = count; i < messages; i++) left[i / WORD_BITS] |= UINT64_C(1) << i % WORD_BITS;
+    if (subscription->cursor)
+        (void)managed_cursor_ack_batch(subscription->cursor, ordinal, left, word_count);
+    else
+        (void)broker_acks_add_batch(subscription->own, ordinal, left, word_count);
+    rt_free(left);
+}
+
+enum broker_sight broker_log_start_sees(struct broker_subscription *subscription,
+                                        const struct managed_entry *entry,
+                                        const struct broker_entry_facts *facts) {
+    const struct broker_offsets *self = broker_offsets_of(subscription->topic);
+    if (!self || !self->deleted_below) return BROKER_SIGHT_SENT;
+    bool follows = follows_start(subscription);
+    int64_t start = follows ? self->deleted_below : 0;
+    if (!follows) (void)managed_cursor_number(subscription->cursor, START_NUMBER, &start);
+    uint32_t count = count_below(self, start, entry, facts);
+    if (!count) return BROKER_SIGHT_SENT;
+    if (count == facts->messages) return BROKER_SIGHT_SKIPPED;
+    if (!follows || !subscription->consumer_count || !entry->ordinal ||
+        facts->messages > BROKER_FORM_RECORDS_MAX)
+        return BROKER_SIGHT_SENT;
+    batch_front_ack(subscription, entry->ordinal, count, facts->messages);
+    // A compacted entry may be delivered although its ordinal counts as acknowledged.
+    bool is_done = !subscription->place &&
+                   broker_acks_has(broker_subscription_acks(subscription), entry->ordinal);
+    return is_done ? BROKER_SIGHT_SKIPPED : BROKER_SIGHT_SENT;
+}

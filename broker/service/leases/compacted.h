@@ -1,0 +1,27 @@
+// The compacted messages that a subscription has to lend before its log. They have no ordinals, so
+// the cursor stores the offset of the first unfinished entry, and failures.h the finished messages
+// behind it. They are read as a poll reads them, up to the offset at which the cursor begins.
+//
+// Loop: the topic's.
+#ifndef GEMINGA_BROKER_SERVICE_LEASES_COMPACTED_H
+#define GEMINGA_BROKER_SERVICE_LEASES_COMPACTED_H
+
+#include "broker/service/leases/intake.h"
+#include "broker/service/service.h"
+
+// The cursor's number. -1: from the log start on.
+#define LEASE_COMPACTED_OFFSET "geminga.compactedOffset"
+
+struct lease_compacted;
+
+// Returns NULL if the cursor names no such messages. `wake` is called, in a turn of its own, when
+// there is more to do.
+struct lease_compacted *lease_compacted_open(struct broker_service *service,
+                                             struct lease_intake *intake,
+                                             void (*wake)(struct lease_intake *intake));
+// Removes the finished entries from the front of the table, and reads on if `wants_more`. Returns
+// false when all messages are finished.
+bool lease_compacted_advance(struct lease_compacted *self, bool wants_more);
+void lease_compacted_close(struct lease_compacted *self);  // NULL is harmless
+
+#endif

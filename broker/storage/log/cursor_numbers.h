@@ -1,0 +1,13 @@
+// Single numbers among those that are stored with the position of a cursor.
+#ifndef GEMINGA_BROKER_STORAGE_LOG_CURSOR_NUMBERS_H
+#define GEMINGA_BROKER_STORAGE_LOG_CURSOR_NUMBERS_H
+
+#include "broker/storage/log/cursor.h"
+
+// Returns false, and leaves `value` alone, if the cursor has no such number.
+bool managed_cursor_number(const struct managed_cursor *cursor, const char *name, int64_t *value);
+// `value` NULL: removes the number. The other numbers stay.
+void managed_cursor_set_number(struct managed_cursor *cursor, const char *name,
+                               const int64_t *value);
+
+#endif
