@@ -228,6 +228,10 @@ static bool is_text(const char *name, const char *wanted) {
     return name && strcmp(name, wanted) == 0;
 }
 
+const struct broker_policy *broker_policy_at(size_t index) {
+    return index < POLICIES ? &policies[index] : NULL;
+}
+
 const struct broker_policy *broker_policy_of_namespace(const char *path) {
     for (size_t i = 0; i < POLICIES; i++) {
         if (is_text(policies[i].namespace.path, path)) return &policies[i];

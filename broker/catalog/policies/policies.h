@@ -45,6 +45,7 @@ struct broker_policy {
     size_t offset;  // of the number in struct broker_settings
 };
 
+const struct broker_policy *broker_policy_at(size_t index);  // NULL: behind the last
 // Finds a policy by its REST path. NULL: there is none.
 const struct broker_policy *broker_policy_of_namespace(const char *path);
 const struct broker_policy *broker_policy_of_topic(const char *path);

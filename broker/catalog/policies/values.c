@@ -299,12 +299,17 @@ static const struct broker_value_member persistence_members[] = {
     {"bookkeeperWriteQuorum", &broker_value_int, "0"},
     {"bookkeeperAckQuorum", &broker_value_int, "0"},
     {"managedLedgerMaxMarkDeleteRate", &admin_real, "0.0"},
+    {"managedLedgerStorageClassName", &broker_value_text, NULL},
     {0}};
 
 static const char *persistence_check(const json_t *value) {
     int64_t ensemble = member_int(value, "bookkeeperEnsemble");
     int64_t writes = member_int(value, "bookkeeperWriteQuorum");
     int64_t acks = member_int(value, "bookkeeperAckQuorum");
+    const char *storage =
+        json_string_value(json_object_get(value, "managedLedgerStorageClassName"));
+    if (storage && *storage && strcmp(storage, "bookkeeper") != 0)
+        return "The only storage class is bookkeeper";
     if (ensemble > LEDGER_ENSEMBLE_MAX) return "A ledger can have at most 64 bookies";
     if (ensemble >= writes && writes >= acks && acks > 0) return NULL;
     return "Bookkeeper-Ensemble >= Bookkeeper-WriteQuorum >= Bookkeeper-AckQuorum > 0 is needed";

@@ -117,7 +117,7 @@ static bool configs_take(struct kafka_subject *subject,
     subject->properties = kafka_new_topic_properties(subject->request->server);
     if (factor_of(wish) != USE_DEFAULT) kafka_factor_put(subject->properties, factor_of(wish));
     if (!kafka_configs_patch(NULL, changes, wish->configs_count, subject->properties, &why))
-        return true;
+        return kafka_subject_size_check(subject, subject->properties, NULL);
     return refuse(subject, PROTO_KAFKA_INVALID_CONFIG, why.text);
 }
 

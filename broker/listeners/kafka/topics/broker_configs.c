@@ -50,7 +50,7 @@ static void settings_add(struct broker_call *self) {
 
 static void topic_defaults_add(struct broker_call *self) {
     struct kafka_request *request = self->call->request;
-    const struct kafka_config_layers layers = {(size_t)request->server->settings->message_bytes_max,
+    const struct kafka_config_layers layers = {kafka_default_message_bytes(request->server),
                                                &self->defaults, NULL};
     struct kafka_config *configs = kafka_topic_configs(&layers, &request->arena);
     for (size_t i = 0; i < KAFKA_TOPIC_CONFIGS; i++) {

@@ -44,6 +44,7 @@ const bool *kafka_duplicates(const struct rt_bytes *keys, size_t count, struct r
 
 uint32_t kafka_default_partitions(const struct kafka_server *server,
                                   const struct broker_defaults_query *defaults);
+size_t kafka_default_message_bytes(const struct kafka_server *server);
 // Returns the properties that every new topic has.
 json_t *kafka_new_topic_properties(const struct kafka_server *server);
 int16_t kafka_error_of_manage(enum broker_manage_error error);

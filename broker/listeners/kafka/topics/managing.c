@@ -11,6 +11,12 @@ uint32_t kafka_default_partitions(const struct kafka_server *server,
                                     : (uint32_t)server->settings->default_partitions;
 }
 
+size_t kafka_default_message_bytes(const struct kafka_server *server) {
+    size_t wanted = (size_t)server->settings->message_bytes_max;
+    size_t most = broker_service_message_size_max(server->service);
+    return wanted < most ? wanted : most;
+}
+
 json_t *kafka_new_topic_properties(const struct kafka_server *server) {
     uint64_t nonce = 0;
     rt_machine_entropy(rt_loop_machine(server->loop), &nonce, sizeof(nonce));

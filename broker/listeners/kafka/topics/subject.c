@@ -84,9 +84,23 @@ void kafka_subject_find(struct kafka_subject *subject, struct rt_bytes name,
 
 struct kafka_config *kafka_subject_configs(const struct kafka_subject *subject) {
     const struct kafka_config_layers layers = {
-        (size_t)subject->request->server->settings->message_bytes_max, &subject->defaults,
+        kafka_default_message_bytes(subject->request->server), &subject->defaults,
         subject->properties};
     return kafka_topic_configs(&layers, &subject->request->arena);
+}
+
+bool kafka_subject_size_check(struct kafka_subject *subject, const json_t *patch,
+                              const json_t *present) {
+    size_t most = broker_service_message_size_max(subject->request->server->service);
+    int64_t wanted = broker_log_configs_read(broker_log_json_property, patch).message_bytes_max;
+    if (wanted <= (int64_t)most ||
+        wanted == broker_log_configs_read(broker_log_json_property, present).message_bytes_max)
+        return true;
+    kafka_subject_end(
+        subject, PROTO_KAFKA_INVALID_CONFIG,
+        rt_arena_print(&subject->request->arena,
+                       "max.message.bytes can be at most %zu, the broker's maxMessageSize", most));
+    return false;
 }
 
 // MANAGING

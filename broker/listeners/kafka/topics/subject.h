@@ -38,6 +38,10 @@ void kafka_subject_manage(struct kafka_subject *subject,
                           const struct broker_manage_request *managing, kafka_subject_fn *next);
 // Returns KAFKA_TOPIC_CONFIGS items, by `properties`.
 struct kafka_config *kafka_subject_configs(const struct kafka_subject *subject);
+// Returns false after ending the work, if `patch` changes max.message.bytes to more than the broker
+// can store. `present` may be NULL.
+bool kafka_subject_size_check(struct kafka_subject *subject, const json_t *patch,
+                              const json_t *present);
 void kafka_subject_end(struct kafka_subject *subject, int16_t error, const char *message);
 void kafka_subject_succeed(struct kafka_subject *subject);
 

@@ -96,6 +96,7 @@ static void patch_store(struct topic_call *self, json_t *patch) {
         return kafka_subject_end(subject, PROTO_KAFKA_POLICY_VIOLATION,
                                  "The topic has a retention policy, which overrides this config: "
                                  "remove it with Pulsar's admin API first");
+    if (!kafka_subject_size_check(subject, patch, subject->properties)) return;
     if (self->call->only_validates) return kafka_subject_succeed(subject);
     const struct broker_manage_request storing = {.action = BROKER_MANAGE_SET_PROPERTIES,
                                                   .value = json_deep_copy(patch)};

@@ -1,0 +1,262 @@
+// Every config of topics is read back as given, and takes effect or says why it need not.
+#include "broker/listeners/kafka/topics/config_table.h"
+#include "broker/storage/log/managed_internal.h"
+#include "proto/kafka/configs.h"
+#include "proto/kafka/metadata.h"
+#include "proto/kafka/records/batch.h"
+#include "proto/kafka/topics.h"
+#include "tests/sim/kafka/reading.h"
+
+enum { RESOURCE_TOPIC = 2, BASE_MAX = 4, TRIES = 100, SECOND = 1000, VALUE_SIZE = 100 };
+
+struct pair {
+    const char *name, *value;
+};
+
+#define COMPACTED                    \
+    {"cleanup.policy", "compact"}, { \
+        "segment.ms", "1000"         \
+    }
+#define STORAGE "it tunes files or replicas that only Kafka has"
+#define SYNCED "bookies sync each entry before it is acknowledged"
+#define CODEC "batches are stored as they were sent, which changes only their size"
+#define REMOTE "it needs remote.storage.enable, which is refused"
+
+// A topic with the configs `base` shows the behaviour `without`, and with `config` added `with`.
+static const struct row {
+    struct pair config;
+    const char *without, *with;  // parts of the text of behaviour_of()
+    struct pair base[BASE_MAX];
+    const char *harmless;  // in place of those: why no effect is missed
+    bool is_refused;
+} rows[] = {
+    {{"cleanup.policy", "compact"}, "log=abaBc", "log=aBc", .base = {{"segment.ms", "1000"}}},
+    {{"delete.retention.ms", "1000"}, "log=aBc", "log=ac", .base = {COMPACTED}},
+    {{"max.compaction.lag.ms", "4000"},
+     "log=abaBc",
+     "log=aBc",
+     .base = {{"cleanup.policy", "compact"}}},
+    {{"max.message.bytes", "200"}, "error=0", .with = "error=10"},
+    {{"message.timestamp.after.max.ms", "1000"}, "error=0", .with = "error=32"},
+    {{"message.timestamp.before.max.ms", "1000"}, "error=0", .with = "error=32"},
+    {{"message.timestamp.type", "LogAppendTime"}, "stamped=0", .with = "stamped=1"},
+    {{"min.cleanable.dirty.ratio", "0.01"}, "later=aBca", "later=Bca", .base = {COMPACTED}},
+    {{"min.compaction.lag.ms", "900000"}, "log=aBc", "log=abaBc", .base = {COMPACTED}},
+    {{"min.insync.replicas", "3"}, "quorums=2/2", .with = "quorums=3/3"},
+    {{"retention.bytes", "1"}, "later=abaBca", .with = "later= "},
+    {{"retention.ms", "2000"}, "later=abaBca", .with = "later= "},
+    {{"segment.bytes", "100"}, "log=abaBc", "log=aBc", .base = {{"cleanup.policy", "compact"}}},
+    {{"segment.ms", "1000"}, "log=abaBc", "log=aBc", .base = {{"cleanup.policy", "compact"}}},
+
+    {{"compression.gzip.level", "1"}, .harmless = CODEC},
+    {{"compression.lz4.level", "1"}, .harmless = CODEC},
+    {{"compression.type", "zstd"}, .harmless = CODEC},
+    {{"compression.zstd.level", "1"}, .harmless = CODEC},
+    {{"file.delete.delay.ms", "1"}, .harmless = STORAGE},
+    {{"flush.messages", "1"}, .harmless = SYNCED},
+    {{"flush.ms", "1"}, .harmless = SYNCED},
+    {{"follower.replication.throttled.replicas", "0:1"}, .harmless = STORAGE},
+    {{"index.interval.bytes", "1"}, .harmless = STORAGE},
+    {{"leader.replication.throttled.replicas", "*"}, .harmless = STORAGE},
+    {{"local.retention.bytes", "1"}, .harmless = REMOTE},
+    {{"local.retention.ms", "1"}, .harmless = REMOTE},
+    {{"preallocate", "true"}, .harmless = STORAGE},
+    {{"remote.copy.lag.bytes", "1"}, .harmless = REMOTE},
+    {{"remote.copy.lag.ms", "1"}, .harmless = REMOTE},
+    {{"remote.log.copy.disable", "true"}, .harmless = REMOTE},
+    {{"remote.log.delete.on.disable", "true"}, .harmless = REMOTE},
+    {{"segment.index.bytes", "1024"}, .harmless = STORAGE},
+    {{"segment.jitter.ms", "1"}, .harmless = STORAGE},
+    {{"unclean.leader.election.enable", "true"}, .harmless = "any broker can lead without a loss"},
+
+    {{"errors.deadletterqueue.group.enable", "true"}, .is_refused = true},
+    {{"max.decompressed.message.bytes", "1000"}, .is_refused = true},
+    {{"remote.storage.enable", "true"}, .is_refused = true},
+};
+static_assert(sizeof(rows) / sizeof(rows[0]) == KAFKA_TOPIC_CONFIGS, "each config has a row");
+
+static struct sim_kafka_partition partition;
+
+static void begin(void) {
+    static const char *const flags[] = {
+        SIM_KAFKA_FLAGS, "--brokerServiceCompactionMonitorIntervalInSeconds=1",
+        "--retentionCheckIntervalInSeconds=1", "--loadBalancerEnabled=false", NULL};
+    cluster_open(1, flags);
+}
+
+static void end(void) {
+    sim_kafka_close(&reading);
+    cluster_close();
+}
+
+// Creates a topic with a new name. `added` and `base` may be NULL.
+static int16_t create(int16_t factor, const struct pair *added, const struct pair *base) {
+    static char name[16];
+    static unsigned count;
+    struct proto_kafka_create_topics_request_config configs[BASE_MAX + 1];
+    snprintf(name, sizeof(name), "t%u", count++);
+    partition.topic = name;
+    struct proto_kafka_create_topics_request_topic topic = {rt_bytes_of(name), 1, factor,
+                                                            .configs = configs};
+    for (; base && base->name; base++)
+        configs[topic.configs_count++] = (struct proto_kafka_create_topics_request_config){
+            rt_bytes_of(base->name), rt_bytes_of(base->value)};
+    if (added)
+        configs[topic.configs_count++] = (struct proto_kafka_create_topics_request_config){
+            rt_bytes_of(added->name), rt_bytes_of(added->value)};
+    const struct proto_kafka_create_topics_request request = {.topics = &topic, .topics_count = 1};
+    return SIM_KAFKA_CALL(&reading, create_topics, 7, &request)->topics->error_code;
+}
+
+static bool is_described(struct pair config) {
+    struct rt_bytes key = rt_bytes_of(config.name);
+    struct proto_kafka_describe_configs_request_resource resource = {
+        RESOURCE_TOPIC, rt_bytes_of(partition.topic), &key, 1};
+    const struct proto_kafka_describe_configs_request request = {.resources = &resource,
+                                                                 .resources_count = 1};
+    const struct proto_kafka_describe_configs_response_result *result =
+        SIM_KAFKA_CALL(&reading, describe_configs, 4, &request)->results;
+    return result->configs_count == 1 &&
+           rt_bytes_equal(result->configs->value, rt_bytes_of(config.value));
+}
+
+// A small letter is a record with this key, and a capital its tombstone. The timestamps lie far
+// before and after the present.
+static struct proto_kafka_produce_response_partition produce(const char *records) {
+    static const uint8_t value[VALUE_SIZE];
+    struct rt_buf batch = {0};
+    struct proto_kafka_builder builder = proto_kafka_builder_begin(&batch, 0);
+    struct proto_kafka_produce_response_partition result;
+    for (int32_t i = 0; records[i]; i++) {
+        char key = (char)(records[i] | ('a' - 'A'));
+        struct proto_kafka_record record = {.offset_delta = i, .key = RT_BYTES(&key, 1)};
+        if (key == records[i]) record.value = RT_BYTES(value, sizeof(value));
+        proto_kafka_builder_add(&builder, i ? INT64_MAX / 2 : 1, record);
+    }
+    proto_kafka_builder_end(&builder);
+    for (unsigned i = 0; !i || result.error_code == PROTO_KAFKA_NOT_LEADER_OR_FOLLOWER; i++) {
+        cr_assert_lt(i, TRIES);
+        sim_kafka_find_leader(&reading, partition);
+        result = *SIM_KAFKA_CALL(&reading, produce, 8,
+                                 sim_kafka_produce(&reading.arena, partition, rt_buf_bytes(&batch)))
+                      ->responses->partition_responses;
+    }
+    rt_buf_fini(&batch);
+    return result;
+}
+
+static void log_print(struct rt_buf *out) {
+    for (int64_t offset = 0, end = 1; offset < end;) {
+        const struct proto_kafka_fetch_response_partition *result =
+            reading_partition(SIM_KAFKA_CALL(&reading, fetch, 11,
+                                             sim_kafka_fetch(&reading.arena, partition, offset)));
+        struct rt_bytes rest = result->records.bytes;
+        struct proto_kafka_batch batch;
+        struct proto_kafka_record record;
+        if (result->error_code == PROTO_KAFKA_OFFSET_OUT_OF_RANGE) {
+            end = ++offset + 1;
+            continue;
+        }
+        cr_assert_eq(result->error_code, 0);
+        for (end = result->high_watermark; !proto_kafka_batch_decode(&rest, &batch);) {
+            cr_assert_not(batch.attributes & PROTO_KAFKA_BATCH_CONTROL);
+            offset = batch.base_offset + batch.last_offset_delta + 1;
+            for (struct rt_reader r = rt_reader_over(batch.records);
+                 proto_kafka_record_next(&r, &record);)
+                rt_buf_print(out, "%c", *record.key.data - (record.value.data ? 0 : 'a' - 'A'));
+        }
+    }
+}
+
+// Returns "WRITE/ACK" of the ledger that is being written.
+static const char *quorums(void) {
+    const char *full = rt_arena_print(&reading.arena, "persistent://public/default/%s-partition-0",
+                                      partition.topic);
+    const struct proto_ledger_metadata *metadata =
+        ledger_metadata(cluster_topic(cluster_owner(full), full)->log->current->writer);
+    static char text[16];
+    snprintf(text, sizeof(text), "%u/%u", metadata->write_quorum, metadata->ack_quorum);
+    return text;
+}
+
+static void behaviour_of(struct rt_buf *out) {
+    const struct proto_kafka_produce_response_partition first = produce("abaBc");
+    rt_buf_print(out, "error=%d stamped=%d", first.error_code, first.log_append_time_ms >= 0);
+    if (first.error_code) return;
+    rt_buf_print(out, " quorums=%s log=", quorums());
+    cluster_pass_ms(10 * SECOND);
+    log_print(out);
+    cr_assert_eq(produce("a").error_code, 0);
+    cluster_pass_ms(10 * SECOND);
+    rt_buf_print(out, " later=");
+    log_print(out);
+}
+
+static void behaviour_expect(const char *name, const char *wanted) {
+    struct rt_buf text = {0};
+    behaviour_of(&text);
+    rt_buf_append(&text, RT_BYTES(" ", 2));
+    cr_expect(strstr((const char *)text.data, wanted), "%s: '%s' lacks '%s'", name, text.data,
+              wanted);
+    rt_buf_fini(&text);
+}
+
+Test(sim_kafka_configs, each_config_is_read_back_and_takes_effect_or_is_refused) {
+    begin();
+    for (const struct row *row = rows; row < rows + KAFKA_TOPIC_CONFIGS; row++) {
+        const char *name = row->config.name;
+        cr_assert_eq(create(-1, &row->config, row->base),
+                     row->is_refused ? PROTO_KAFKA_INVALID_CONFIG : 0, "%s", name);
+        if (row->is_refused) continue;
+        cr_expect(is_described(row->config), "%s", name);
+        if (row->harmless) continue;
+        behaviour_expect(name, row->with);
+        cr_assert_eq(create(-1, NULL, row->base), 0);
+        behaviour_expect(name, row->without);
+    }
+    cr_expect_eq(create(-1, &(struct pair){"max.message.bytes", "20000000"}, NULL),
+                 PROTO_KAFKA_INVALID_CONFIG);
+    end();
+}
+
+// THE REPLICATION FACTOR
+
+static int16_t reassign(size_t factor) {
+    struct proto_kafka_alter_partition_reassignments_request_partition replicas = {
+        0, (int32_t[]){0, 1, 2, 3}, factor};
+    struct proto_kafka_alter_partition_reassignments_request_topic topic = {
+        rt_bytes_of(partition.topic), &replicas, 1};
+    const struct proto_kafka_alter_partition_reassignments_request request = {.topics = &topic,
+                                                                              .topics_count = 1};
+    return SIM_KAFKA_CALL(&reading, alter_partition_reassignments, 0, &request)
+        ->responses->partitions->error_code;
+}
+
+static void replicas_expect(size_t shown, const char *written) {
+    cluster_pass_ms(SECOND);
+    cr_assert_eq(produce("a").error_code, 0);
+    cr_expect_str_eq(quorums(), written, "%s is not %s", quorums(), written);
+    struct proto_kafka_metadata_request_topic topic = {.name = rt_bytes_of(partition.topic)};
+    const struct proto_kafka_metadata_request request = {.topics = &topic, .topics_count = 1};
+    const struct proto_kafka_metadata_response_partition *found =
+        SIM_KAFKA_CALL(&reading, metadata, 9, &request)->topics->partitions;
+    cr_assert(found->replica_nodes_count == shown && found->isr_nodes_count == shown);
+    cr_expect_eq(found->replica_nodes[0], found->leader_id);
+    for (size_t i = 0; i < shown; i++) {
+        for (size_t k = 0; k < i; k++)
+            cr_expect_neq(found->replica_nodes[i], found->replica_nodes[k]);
+    }
+}
+
+Test(sim_kafka_configs, the_replication_factor_raises_the_quorums_as_far_as_there_are_bookies) {
+    begin();
+    cr_expect_eq(create(0, NULL, NULL), PROTO_KAFKA_INVALID_REPLICATION_FACTOR);
+    cr_assert_eq(create(3, NULL, NULL), 0);
+    replicas_expect(3, "3/2");
+    cr_assert_eq(reassign(1), 0);
+    replicas_expect(1, "2/2");
+    cr_assert_eq(reassign(4), 0);
+    replicas_expect(4, "3/2");
+    cr_expect_eq(reassign(0), PROTO_KAFKA_INVALID_REPLICATION_FACTOR);
+    end();
+}
