@@ -313,7 +313,7 @@ Test(sim_kafka_shares, the_expiry_of_subscriptions_spares_a_group) {
 static void compacted_publish(const char *words) {
     cr_assert_eq(
         owner_admin("PUT", TOPIC_PATH "/properties",
-                    "{\"kafka.cleanup.policy\":\"compact\",\"kafka.segment.ms\":\"1000\"}"),
+                    "{\"kafka.cleanup.policy\":\"compact,delete\",\"kafka.segment.ms\":\"1000\"}"),
         204);
     publish(words);
     cluster_pass_ms(70000);

@@ -244,7 +244,7 @@ Test(sim_kafka_cleanup, compacted_records_outlive_the_policy_until_retention_end
 }
 
 // The last value of a key is never missing. A record is there only if it was sent at that offset,
-// and a tombstone goes only after all earlier records of its key.
+// and a tombstone goes only after all earlier records of its key. One at the last offset stays.
 static void log_check(uint64_t seed, const char *sent, bool is_settled) {
     const char *log = log_read();
     bool is_replaced[UINT8_MAX] = {0}, is_erased[UINT8_MAX] = {0};
@@ -252,8 +252,8 @@ static void log_check(uint64_t seed, const char *sent, bool is_settled) {
     for (size_t i = strlen(sent); is_right && i-- > 0;) {
         int key = tolower(sent[i]);
         bool is_needed = !is_replaced[key] && key == sent[i], is_there = log[i] != '.';
-        is_right = is_there ? log[i] == sent[i] && !is_erased[key] && (is_needed || !is_settled)
-                            : !is_needed;
+        bool may_stay = is_needed || !is_settled || !sent[i + 1];
+        is_right = is_there ? log[i] == sent[i] && !is_erased[key] && may_stay : !is_needed;
         is_erased[key] |= !is_replaced[key] && !is_there;
         is_replaced[key] = true;
     }

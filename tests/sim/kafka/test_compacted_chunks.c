@@ -74,18 +74,18 @@ static const struct broker_compacted *compact(void) {
     return broker_compaction_of(the_topic())->compacted;
 }
 
-// Fetches up to the end of the log, and leaves out the control batches that stand for gaps.
+// Fetches up to the end of the log, where a batch without records may stand for a gap.
 static const char *all_records(void) {
     static char text[CLUSTER_TEXT_SIZE];
     int size = 0;
     for (int64_t offset = 0, end = reading_offset_at(SIM_KAFKA_LATEST); offset < end;) {
         const char *word = reading_from(offset);
         char *colon;
+        if (!*word) break;
         int64_t found = strtoll(word, &colon, 10);
         cr_assert(*colon == ':' && found >= offset, "%s", word);
-        if (colon[1] != '-')
-            size += snprintf(text + size, sizeof(text) - (size_t)size, " %.*s",
-                             (int)strcspn(word, " "), word);
+        size += snprintf(text + size, sizeof(text) - (size_t)size, " %.*s", (int)strcspn(word, " "),
+                         word);
         cr_assert_lt((size_t)size, sizeof(text));
         offset = found + 1;
     }

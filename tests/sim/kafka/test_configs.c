@@ -43,7 +43,7 @@ static const struct row {
     {{"min.cleanable.dirty.ratio", "0.01"}, "later=aBca", "later=Bca", .base = {COMPACTED}},
     {{"min.compaction.lag.ms", "900000"}, "log=aBc", "log=abaBc", .base = {COMPACTED}},
     {{"min.insync.replicas", "3"}, "quorums=2/2", .with = "quorums=3/3"},
-    {{"retention.bytes", "1"}, "later=abaBca", .with = "later= "},
+    {{"retention.bytes", "1"}, "later=abaBca", .with = "later=a "},
     {{"retention.ms", "2000"}, "later=abaBca", .with = "later= "},
     {{"segment.bytes", "100"}, "log=abaBc", "log=aBc", .base = {{"cleanup.policy", "compact"}}},
     {{"segment.ms", "1000"}, "log=abaBc", "log=aBc", .base = {{"cleanup.policy", "compact"}}},
