@@ -3,7 +3,7 @@
 import urllib.error
 
 import pulsar
-from confluent_kafka import Consumer, TopicPartition
+from confluent_kafka import Consumer, Producer, TopicPartition
 
 from tests.interop.kafka import test_kafka_topics as topics
 from tests.interop.kafka.test_kafka_topics import PATH, TopicCase
@@ -219,3 +219,21 @@ class WhatATopicHolds(KeepingCase):
         self.far.ask("PUT", path)
         self.far.ask("PUT", f"{path}/subscription/keeps")
         self.assert_replicated(self.topic, [*values, b"new"])
+
+    def test_the_replication_of_compacted_records_goes_on_after_a_kill(self):
+        name, keys = f"{PATH}/{self.topic}-partition-0", [str(number).encode() for number in range(40)]
+        self.create(config={"cleanup.policy": "compact"})
+        producer = Producer(self.settings() | {"batch.num.messages": 1})
+        for key in keys:
+            producer.produce(self.topic, b"v", key)
+        self.assertEqual(producer.flush(START_TIMEOUT_S), 0)
+        self.compact("-partition-0")
+        rate = f"{PATH}/{self.topic}/replicatorDispatchRate"
+        self.server.ask("POST", rate, {"dispatchThrottlingRateInMsg": 5, "ratePeriodInSecond": 3600})
+        self.assert_replicated(f"{self.topic}-partition-0", [b"v"] * 3)
+        self.assertLess(self.far.ask("GET", f"{name}/internalStats")["entriesAddedCounter"], len(keys))
+        self.server.restart()
+        self.server.ask("DELETE", rate)
+        self.server.ask("GET", f"{name}/stats")
+        self.server = self.far
+        wait_until("all keys have arrived", lambda: {key for _, key, _ in self.read()} == set(keys))
