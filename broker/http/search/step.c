@@ -59,7 +59,7 @@ static void entry_open(struct search_step *self, const struct managed_entry *ent
     self->high = messages->count;
     if (!broker_position_compare(entry->position, query->from.position))
         self->low = query->from.index;
-    uint32_t deleted = broker_offsets_count_deleted(self->walk.topic, entry, &self->facts);
+    uint32_t deleted = broker_offsets_count_deleted(self->walk.topic, NULL, entry, &self->facts);
     if (deleted > self->low) self->low = deleted;
     if (!broker_position_compare(entry->position, query->to.position) &&
         query->to.index < self->high)

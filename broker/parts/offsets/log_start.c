@@ -3,7 +3,6 @@
 #include "broker/forms/form.h"
 #include "broker/forms/offset_stamp.h"
 #include "broker/parts/offsets/state.h"
-#include "broker/parts/replication/replication.h"
 #include "broker/storage/log/cursor_numbers.h"
 #include "broker/topic/queue_topic.h"
 
@@ -24,7 +23,6 @@ static uint32_t count_below(const struct broker_offsets *self, int64_t start,
                             const struct managed_entry *entry,
                             const struct broker_entry_facts *facts) {
     struct broker_offset_stamp stamp;
-    if (!start) return 0;
     if (!broker_offset_stamp_read(&facts->parts, &stamp)) {
         uint64_t last = self->is_known ? broker_log_start_ordinal(&self->part, start) : 0;
         return entry->ordinal && entry->ordinal <= last ? facts->messages : 0;
@@ -35,29 +33,29 @@ static uint32_t count_below(const struct broker_offsets *self, int64_t start,
 }
 
 uint32_t broker_offsets_count_deleted(const struct broker_topic *topic,
+                                      const struct broker_subscription *subscription,
                                       const struct managed_entry *entry,
                                       const struct broker_entry_facts *facts) {
     const struct broker_offsets *self = broker_offsets_of(topic);
-    return self ? count_below(self, self->deleted_below, entry, facts) : 0;
+    int64_t start = self ? self->deleted_below : 0;
+    if (start && subscription && subscription->cursor &&
+        !managed_cursor_number(subscription->cursor, START_NUMBER, &start))
+        return 0;
+    return start ? count_below(self, start, entry, facts) : 0;
 }
 
 // SUBSCRIPTIONS
 
-static bool follows_start(const struct broker_subscription *subscription) {
-    return !subscription->cursor || broker_replication_cluster(subscription) ||
-           broker_subscription_feeds_queue(subscription);
-}
-
-void broker_log_start_moved(struct broker_subscription *subscription) {
+void broker_offsets_bind_to_start(struct broker_subscription *subscription) {
     const struct broker_offsets *self = broker_offsets_of(subscription->topic);
-    if (self && self->deleted_below && !follows_start(subscription) && !subscription->is_system &&
-        !subscription->is_mirror)
+    if (self && self->deleted_below && !subscription->is_system && !subscription->is_mirror)
         managed_cursor_set_number(subscription->cursor, START_NUMBER, &self->deleted_below);
 }
 
 // Existing cursors are opened before the topic is ready.
 void broker_log_start_opened(struct broker_subscription *subscription) {
-    if (subscription->topic->state == BROKER_TOPIC_READY) broker_log_start_moved(subscription);
+    if (subscription->topic->state == BROKER_TOPIC_READY)
+        broker_offsets_bind_to_start(subscription);
 }
 
 static void batch_front_ack(struct broker_subscription *subscription, uint64_t ordinal,
@@ -75,15 +73,12 @@ static void batch_front_ack(struct broker_subscription *subscription, uint64_t o
 enum broker_sight broker_log_start_sees(struct broker_subscription *subscription,
                                         const struct managed_entry *entry,
                                         const struct broker_entry_facts *facts) {
-    const struct broker_offsets *self = broker_offsets_of(subscription->topic);
-    if (!self || !self->deleted_below) return BROKER_SIGHT_SENT;
-    bool follows = follows_start(subscription);
-    int64_t start = follows ? self->deleted_below : 0;
-    if (!follows) (void)managed_cursor_number(subscription->cursor, START_NUMBER, &start);
-    uint32_t count = count_below(self, start, entry, facts);
+    uint32_t count = broker_offsets_count_deleted(subscription->topic, subscription, entry, facts);
     if (!count) return BROKER_SIGHT_SENT;
     if (count == facts->messages) return BROKER_SIGHT_SKIPPED;
-    if (!follows || !subscription->consumer_count || !entry->ordinal ||
+    // Some Pulsar clients never acknowledge a batch of which they have skipped a part.
+    bool takes_parts = !subscription->cursor || broker_subscription_feeds_queue(subscription);
+    if (!takes_parts || !subscription->consumer_count || !entry->ordinal ||
         facts->messages > BROKER_FORM_RECORDS_MAX)
         return BROKER_SIGHT_SENT;
     batch_front_ack(subscription, entry->ordinal, count, facts->messages);

@@ -1,6 +1,4 @@
-// Hides the messages below the log start from subscriptions. Readers, replicators and queues follow
-// the log start as Kafka consumers do. A durable Pulsar subscription keeps its backlog: it is bound
-// only by the log start at the time of its creation or last reset, and gets whole batches.
+// Hides the messages below the log start from subscriptions (broker_offsets_count_deleted).
 //
 // Loop: the topic's.
 #ifndef GEMINGA_BROKER_PARTS_OFFSETS_LOG_START_H
@@ -10,7 +8,6 @@
 
 // Functions of the part.
 void broker_log_start_opened(struct broker_subscription *subscription);
-void broker_log_start_moved(struct broker_subscription *subscription);
 enum broker_sight broker_log_start_sees(struct broker_subscription *subscription,
                                         const struct managed_entry *entry,
                                         const struct broker_entry_facts *facts);

@@ -21,10 +21,16 @@ bool broker_offsets_bounds(struct broker_topic *topic, struct broker_offset_boun
 bool broker_offset_is_uncounted(const struct broker_topic *topic, int64_t offset);
 
 // Returns how many messages at the front of the entry lie below the log start that DeleteRecords or
-// a truncation has set. The log keeps them until their ledger is deleted.
+// a truncation has set. For a durable subscription that is the log start as of its creation or
+// last reset, so it keeps its backlog. `subscription` may be NULL.
 uint32_t broker_offsets_count_deleted(const struct broker_topic *topic,
+                                      const struct broker_subscription *subscription,
                                       const struct managed_entry *entry,
                                       const struct broker_entry_facts *facts);
+
+// Binds a durable subscription to the present log start. That happens by itself unless it is
+// created while its topic is being loaded.
+void broker_offsets_bind_to_start(struct broker_subscription *subscription);
 
 // Owned by the caller. It gives offsets to the topic, which must be ready, and holds it.
 struct broker_offset_query {

@@ -1,6 +1,7 @@
 #include "broker/parts/replication/compacted_backlog.h"
 
 #include "broker/parts/compaction/compaction.h"
+#include "broker/parts/offsets/offsets.h"
 #include "broker/storage/log/cursor_numbers.h"
 #include "broker/topic/place.h"
 
@@ -39,6 +40,7 @@ void replication_compacted_open(struct replication_compacted_backlog *self,
             managed_cursor_number(cursor->cursor, REPLICATION_COMPACTED_LEDGER, &confirmed.ledger);
         (void)managed_cursor_number(cursor->cursor, ENTRY_NUMBER, &confirmed.entry);
     }
+    if (self->is_open && confirmed.ledger < 0) broker_offsets_bind_to_start(cursor);
     if (!self->is_open || !(compacted_of(topic) || broker_compaction_lacks_ledger(topic)))
         return replication_compacted_close(self, cursor);
     replication_compacted_confirm(self, cursor, confirmed);

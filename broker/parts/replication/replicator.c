@@ -298,7 +298,7 @@ static void unsendable_report(struct broker_replicator *self, const struct manag
 static struct rt_slice copy_make(const struct broker_replicator *self,
                                  const struct managed_entry *entry,
                                  struct broker_entry_facts *facts) {
-    uint32_t deleted = broker_offsets_count_deleted(self->topic, entry, facts);
+    uint32_t deleted = broker_offsets_count_deleted(self->topic, self->cursor, entry, facts);
     struct rt_slice copy = broker_pulsar_form_hold(self->topic, entry, BROKER_FOR_STORAGE, facts);
     struct rt_buf packed = {0};
     if (!facts->is_batch || (entry->ordinal && !deleted)) return copy;

@@ -98,6 +98,9 @@ static bool is_owed(const struct message *message, struct audience_place place, 
     if (audience_rows[place.audience].fetches && !record_is_retained(message, place) &&
         may_be_trimmed(message, place.region))
         return false;
+    if (audience_rows[place.audience].fetches && !audience_rows[place.audience].is_kafka &&
+        message->in[place.region].may_be_purged)
+        return false;
     if (place.audience == LISTENING && !is_broadcast(message, place.region)) return false;
     for (unsigned r = 0; r < run.regions; r++) {
         const struct fate *fate = &message->in[r].fates[place.audience];
@@ -514,6 +517,7 @@ void oracle_reset(struct audience_place place, bool is_confirmed) {
         struct fate *fate = fate_of(m, place);
         if (m->topic != place.topic) continue;
         bool may_be_gone = !uses(RETENTION) && (fate->is_done || fate->is_excused);
+        may_be_gone |= m->in[place.region].may_be_purged && place.audience != KAFKA_MEMBER;
         bool is_held = fate->txn && fate->txn->state != TXN_COMMITTED;
         *fate =
             (struct fate){.is_excused = may_be_gone || (is_held && fate->txn->state == TXN_ASKED),

@@ -86,7 +86,7 @@ static void batch_take(struct channel *channel, const struct proto_kafka_batch *
         if (offset >= stream->position && record_is_message(batch, &record))
             record_take(channel, record.value, offset);
     }
-    if (!count || count != batch->count || !rt_reader_done(&records))
+    if (count != batch->count || !rt_reader_done(&records))
         malformed_report(channel, "the count is wrong");
 }
 

@@ -108,6 +108,7 @@ static void matches_check(const struct search *self) {
         const struct sighting *sighting = &self->sightings[m - messages];
         if (!sighting->was_stored || !matches(self, m)) continue;
         if (!uses(RETENTION) && !is_awaited(self, m)) continue;
+        if (m->in[self->keeper.region].may_be_purged) continue;
         if (!sighting->is_found) search_breaks(self, "a search misses no retained match", m);
         run.verdict->console_reached[CONSOLE_MATCH]++;
     }
