@@ -1,6 +1,11 @@
 #include "broker/parts/replication/entry_sight.h"
 
+#include <assert.h>
+
+#include "broker/parts/compaction/compaction.h"
+#include "broker/parts/offsets/offsets.h"
 #include "broker/parts/replication/policy.h"
+#include "broker/topic/pulsar_form.h"
 #include "runtime/log.h"
 
 static bool is_expired(const struct broker_replicator *self,
@@ -40,4 +45,23 @@ enum broker_sight replication_entry_sight(struct broker_replicator *self,
             sight = (*kind)->sees(self->cursor, entry, facts);
     }
     return sight;
+}
+
+struct rt_slice replication_entry_copy(const struct broker_replicator *self,
+                                       const struct managed_entry *entry,
+                                       struct broker_entry_facts *facts) {
+    uint32_t deleted = broker_offsets_count_deleted(self->topic, self->cursor, entry, facts);
+    struct rt_slice copy = broker_pulsar_form_hold(self->topic, entry, BROKER_FOR_STORAGE, facts);
+    struct rt_buf packed = {0};
+    if (!facts->is_batch || (entry->ordinal && !deleted)) return copy;
+    bool has_messages = broker_entry_pack(rt_slice_bytes(copy), deleted, &packed);
+    if (has_messages && !packed.size) return copy;
+    rt_slice_drop(&copy);
+    if (!has_messages) return (struct rt_slice){0};
+    copy = rt_slice_copy(rt_loop_slabs(self->loop), &rt_loop_machine(self->loop)->budget,
+                         rt_buf_bytes(&packed));
+    rt_buf_fini(&packed);
+    rt_err err = broker_entry_facts(rt_slice_bytes(copy), facts);
+    assert(!err);
+    return copy;
 }

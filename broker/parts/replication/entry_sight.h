@@ -12,5 +12,10 @@ enum broker_sight replication_entry_sight(struct broker_replicator *self,
                                           const struct managed_entry *entry,
                                           struct broker_entry_facts *facts,
                                           struct rt_bytes *schema);
+// Returns a reference to the entry in Pulsar's form, without deleted and compacted messages, and
+// makes `facts` those of the result. It is empty if no message is left.
+struct rt_slice replication_entry_copy(const struct broker_replicator *self,
+                                       const struct managed_entry *entry,
+                                       struct broker_entry_facts *facts);
 
 #endif

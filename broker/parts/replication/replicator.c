@@ -1,11 +1,8 @@
 #include "broker/parts/replication/replicator.h"
 
-#include <assert.h>
 #include <stdio.h>
 #include <string.h>
 
-#include "broker/parts/compaction/compaction.h"
-#include "broker/parts/offsets/offsets.h"
 #include "broker/parts/replication/copy_doubt.h"
 #include "broker/parts/replication/entry_sight.h"
 #include "broker/parts/replication/policy.h"
@@ -293,27 +290,6 @@ static void unsendable_report(struct broker_replicator *self, const struct manag
         fail(self, client_result_text(result));
 }
 
-// Returns a reference to the entry in Pulsar's form, without deleted and compacted messages, and
-// makes `facts` those of the result. It is empty if no message is left.
-static struct rt_slice copy_make(const struct broker_replicator *self,
-                                 const struct managed_entry *entry,
-                                 struct broker_entry_facts *facts) {
-    uint32_t deleted = broker_offsets_count_deleted(self->topic, self->cursor, entry, facts);
-    struct rt_slice copy = broker_pulsar_form_hold(self->topic, entry, BROKER_FOR_STORAGE, facts);
-    struct rt_buf packed = {0};
-    if (!facts->is_batch || (entry->ordinal && !deleted)) return copy;
-    bool has_messages = broker_entry_pack(rt_slice_bytes(copy), deleted, &packed);
-    if (has_messages && !packed.size) return copy;
-    rt_slice_drop(&copy);
-    if (!has_messages) return (struct rt_slice){0};
-    copy = rt_slice_copy(rt_loop_slabs(self->loop), &rt_loop_machine(self->loop)->budget,
-                         rt_buf_bytes(&packed));
-    rt_buf_fini(&packed);
-    rt_err err = broker_entry_facts(rt_slice_bytes(copy), facts);
-    assert(!err);
-    return copy;
-}
-
 // Returns false if the entry cannot be sent now.
 static bool entry_handle(struct broker_replicator *self, const struct managed_entry *entry) {
     struct broker_entry_facts facts;
@@ -339,7 +315,7 @@ static bool entry_handle(struct broker_replicator *self, const struct managed_en
     }
     if (is_throttled(self, facts.is_kafka)) return false;
     struct managed_entry copy = *entry;
-    copy.payload = copy_make(self, entry, &facts);
+    copy.payload = replication_entry_copy(self, entry, &facts);
     if (!copy.payload.size) entry_ack(self, entry->ordinal);
     client_result result = copy.payload.size ? entry_send(self, &copy, &facts, remote) : CLIENT_OK;
     rt_slice_drop(&copy.payload);
