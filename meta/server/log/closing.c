@@ -91,6 +91,7 @@ void meta_log_close(struct meta_log *log, struct rt_task *closed) {
     log->is_closing = true;
     log->closed = closed;
     rt_timer_cancel(&log->claim_timer);
+    if (log->is_waiting) meta_log_upkeep_start(log);  // a last attempt
     meta_log_maybe_close(log);
 }
 

@@ -88,6 +88,24 @@ rt_err meta_exchange_prepare_now(struct rt_machine *machine, const char *snapsho
     return err ? rt_why_prefix(why, err, "making a store from a snapshot") : RT_OK;
 }
 
+rt_err meta_checkpoint_detach_now(struct rt_machine *machine, const char *directory,
+                                  const struct meta_manifest *manifest, struct rt_why *why) {
+    char *copies = meta_path(directory, "copies");
+    rt_err err = rt_dir_create_now(machine, copies, why);
+    for (size_t i = 0; !err && i < manifest->count; i++) {
+        const struct meta_manifest_file *file = &manifest->files[i];
+        char *from = meta_path(copies, file->name), *to = meta_path(directory, file->name);
+        err = file_copy_now(machine, directory, copies, file, why);
+        if (!err) err = rt_path_rename_now(machine, from, to);
+        rt_free(from);
+        rt_free(to);
+    }
+    if (!err) err = rt_dir_sync_now(machine, copies);
+    if (!err) err = rt_path_remove_now(machine, copies);
+    rt_free(copies);
+    return err ? rt_why_prefix(why, err, "copying the checkpoint") : RT_OK;
+}
+
 // EXCHANGE: each rename is durable before the next one.
 
 rt_err meta_exchange_swap_now(struct rt_machine *machine, const char *store, struct rt_why *why) {

@@ -24,6 +24,10 @@ rt_err meta_exchange_finish_now(struct rt_machine *machine, const char *store);
 RT_CHECK
 rt_err meta_exchange_recover_now(struct rt_machine *machine, const char *store, struct rt_why *why);
 
+// Replaces the files of a checkpoint, which are hard links to those of the store, by copies.
+RT_CHECK
+rt_err meta_checkpoint_detach_now(struct rt_machine *machine, const char *directory,
+                                  const struct meta_manifest *manifest, struct rt_why *why);
 // Makes the name of the file or directory durable.
 RT_CHECK
 rt_err meta_parent_sync_now(struct rt_machine *machine, const char *path);

@@ -39,6 +39,8 @@ struct meta_log_options {
     size_t segment_bytes;    // [16 MiB]; one entry always fits
     bool sync;               // [true, must be set explicitly] false: like ZooKeeper's forceSync=no
     bool is_alone;           // the only member: no peer can repair corruption, so refuse to start
+    bool waits_for_space;    // for a new segment, instead of failing; see meta_log_save_space()
+    bool saves_space;        // from the start
     struct meta_log_events *events;
 };
 
@@ -97,6 +99,10 @@ void meta_log_release(struct meta_log *log, uint64_t index);
 
 // Deletes segment files that are kept for reuse. Called when there is little load.
 void meta_log_shrink(struct meta_log *log);
+// While the log saves space, new segments are small and old ones are not kept for reuse. Each call
+// also tries again to create a segment for which there was no space.
+void meta_log_save_space(struct meta_log *log, bool saves);
+bool meta_log_is_waiting(const struct meta_log *log);  // for space; no write completes meanwhile
 
 struct meta_log_stats {
     uint64_t segments, bytes, appends, syncs, entries, sync_ns_last, sync_ns_max;

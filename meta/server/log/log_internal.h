@@ -16,6 +16,7 @@
 enum {
     META_LOG_REFS_MAX = 30,  // bodies written without copying them; each adds two parts
     META_LOG_FIRST_SEGMENT_BYTES = 256 << 10,
+    META_LOG_SMALL_SEGMENT_BYTES = 1 << 20,
     META_LOG_SPARES_MAX = 4  // segments that one snapshot makes obsolete under load
 };
 
@@ -114,7 +115,7 @@ struct meta_log {
     char *directory;
     uint64_t cluster, node;
     size_t segment_bytes;
-    bool sync, is_alone;
+    bool sync, is_alone, waits_for_space, saves_space, is_waiting;
     struct meta_log_events *events;
     struct rt_dir_lock *lock;
 

@@ -19,6 +19,8 @@ static struct meta_log *log_new(struct rt_machine *machine, struct rt_loop *loop
     assert(log->segment_bytes >= 4 * META_SEGMENT_PAGE);
     log->sync = options->sync;
     log->is_alone = options->is_alone;
+    log->waits_for_space = options->waits_for_space;
+    log->saves_space = options->saves_space;
     log->events = options->events;
     rt_list_init(&log->segments);
     rt_list_init(&log->prepared);

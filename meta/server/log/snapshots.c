@@ -81,6 +81,7 @@ static struct meta_snapshots *snapshots_new(struct rt_machine *machine, struct r
     snapshots->building = meta_path(options->directory, "building");
     snapshots->incoming = meta_path(options->directory, "incoming");
     snapshots->cluster = options->cluster;
+    snapshots->detaches = options->detaches;
     snapshots->events = options->events;
     rt_list_init(&snapshots->items);
     rt_list_init(&snapshots->senders);
@@ -147,6 +148,17 @@ static void checkpoint_run(struct rt_work *work) {
     if (taking->err) building_remove_now(snapshots);
 }
 
+static rt_err detach_now(struct meta_snapshots *snapshots, const struct meta_manifest *manifest,
+                         struct rt_why *why) {
+    enum { LEFT_FREE_BYTES = 128 << 20 };
+    struct rt_disk_space space;
+    if (!snapshots->detaches ||
+        rt_dir_space_now(snapshots->machine, snapshots->directory, &space) ||
+        space.free_bytes < meta_manifest_bytes(manifest) + LEFT_FREE_BYTES)
+        return RT_OK;
+    return meta_checkpoint_detach_now(snapshots->machine, snapshots->building, manifest, why);
+}
+
 static void publish_run(struct rt_work *work) {
     struct meta_taking *taking = rt_container_of(work, struct meta_taking, work);
     struct meta_snapshots *snapshots = taking_owner(taking);
@@ -157,9 +169,11 @@ static void publish_run(struct rt_work *work) {
         rt_why_set(&taking->why, taking->err, "reading the checkpoint in %s: %s",
                    snapshots->building, rt_err_text(taking->err));
     } else {
+        taking->err = detach_now(snapshots, &manifest, &taking->why);
+    }
+    if (!taking->err)
         taking->err =
             meta_snapshot_publish_now(snapshots, snapshots->building, &manifest, &taking->why);
-    }
     taking->bytes = meta_manifest_bytes(&manifest);
     if (taking->err) building_remove_now(snapshots);
     meta_manifest_fini(&manifest);

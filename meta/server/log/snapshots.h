@@ -41,6 +41,9 @@ struct meta_snapshots_options {
     const char *directory;   // holds the snapshots; created if missing
     const char *store_path;  // of the live store
     uint64_t cluster;
+    // Snapshots share no file with the store, if the disk has room for that. Otherwise one bad
+    // block can damage both.
+    bool detaches;
     struct meta_snapshots_events *events;
 };
 

@@ -86,6 +86,7 @@ struct meta_snapshots {
     struct rt_loop *loop;
     char *directory, *store_path, *building, *incoming;
     uint64_t cluster;
+    bool detaches;
     struct meta_snapshots_events *events;
     struct rt_list items;
     struct raft_position current;  // older snapshots may be deleted

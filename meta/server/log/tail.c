@@ -6,7 +6,8 @@ static struct meta_log_segment *prepared_add(struct meta_log *log) {
     uint64_t salt;
     rt_machine_entropy(log->machine, &salt, sizeof(salt));
     struct meta_log_segment *segment = meta_log_segment_new(log, log->number_last + 1, salt);
-    segment->size = log->segment_bytes;
+    bool is_small = log->saves_space && log->segment_bytes > META_LOG_SMALL_SEGMENT_BYTES;
+    segment->size = is_small ? META_LOG_SMALL_SEGMENT_BYTES : log->segment_bytes;
     rt_list_push_back(&log->prepared, &segment->link);
     return segment;
 }

@@ -113,6 +113,16 @@ static void retired_take_back(struct meta_log *log) {
     upkeep->retired_wait = true;
 }
 
+// Returns true if the segment has become smaller, but still holds what was encoded for it.
+static bool segment_shrink(struct meta_log_segment *segment) {
+    uint64_t least = segment->encoded_end > META_LOG_SMALL_SEGMENT_BYTES
+                         ? segment->encoded_end
+                         : META_LOG_SMALL_SEGMENT_BYTES;
+    if (segment->size <= least) return false;
+    segment->size = least;
+    return true;
+}
+
 static void job_done(struct rt_work *work) {
     struct meta_log_upkeep *upkeep = rt_container_of(work, struct meta_log_upkeep, work);
     struct meta_log *log = rt_container_of(upkeep, struct meta_log, upkeep);
@@ -123,9 +133,17 @@ static void job_done(struct rt_work *work) {
     rt_free(upkeep->files);
     upkeep->files = NULL;
     if (!rt_list_is_empty(&upkeep->retired)) retired_take_back(log);
-    upkeep->has_failed = upkeep->err != RT_OK;
-    if (upkeep->err && is_awaited(log, prepared)) {
-        meta_log_fail(log, upkeep->err, upkeep->why.text);
+    bool lacks_space = upkeep->err == RT_ENOSPACE;
+    bool tries_smaller = lacks_space && segment_shrink(prepared);
+    upkeep->has_failed = upkeep->err && !tries_smaller;
+    if (tries_smaller) {
+        meta_log_upkeep_start(log);
+    } else if (upkeep->err && is_awaited(log, prepared)) {
+        bool waits = lacks_space && log->waits_for_space && !log->is_closing;
+        if (waits && !log->is_waiting)
+            rt_log_error("log", "writes wait until the disk has room why=%s", upkeep->why.text);
+        log->is_waiting = waits;
+        if (!waits) meta_log_fail(log, upkeep->err, upkeep->why.text);
     } else if (upkeep->err) {
         rt_log_warn(
             "log",
@@ -133,6 +151,7 @@ static void job_done(struct rt_work *work) {
             upkeep->why.text);
     } else {
         if (prepared) prepared->ready = true;
+        if (prepared) log->is_waiting = false;
         rt_flush_later(log->loop, &log->flush);
         meta_log_upkeep_start(log);
     }
@@ -184,6 +203,7 @@ void meta_log_upkeep_start(struct meta_log *log) {
     upkeep->prepare = to_prepare(log);
     bool is_idle = !upkeep->prepare && !upkeep->file_count && rt_list_is_empty(&upkeep->retired);
     if (is_idle) return;
+    upkeep->shrinks = log->saves_space;
     upkeep->is_busy = true;
     rt_work_submit(&upkeep->work, log->loop, job_run, job_done, "log.upkeep");
 }
@@ -194,4 +214,14 @@ void meta_log_shrink(struct meta_log *log) {
     if (upkeep->is_busy || log->failed || log->is_closing || !upkeep->spare_count) return;
     upkeep->shrinks = upkeep->is_busy = true;
     rt_work_submit(&upkeep->work, log->loop, job_run, job_done, "log.upkeep");
+}
+
+void meta_log_save_space(struct meta_log *log, bool saves) {
+    log->saves_space = saves;
+    if (log->is_waiting) meta_log_upkeep_start(log);
+    if (saves) meta_log_shrink(log);
+}
+
+bool meta_log_is_waiting(const struct meta_log *log) {
+    return log->is_waiting;
 }

@@ -11,6 +11,9 @@ void replica_fail(struct meta_replica *replica, rt_err err, const char *what) {
     if (replica->failing || replica->closing) return;
     replica->failing = true;
     rt_log_error("meta", "this server must stop what=\"%s\" error=\"%s\"", what, rt_err_text(err));
+    // Otherwise clients would keep their connections, get their pings answered, and wait for ever.
+    replica->leaderless_ns = rt_loop_now(replica->loop) | 1;
+    if (replica->started) replica->options.events->status_changed(replica->options.events);
     replica->options.events->failed(replica->options.events, err, what);
 }
 

@@ -8,7 +8,7 @@
 #include "meta/server/log/exchange.h"
 #include "meta/server/replica/replica_internal.h"
 
-enum { QUIET_FACTOR = 20 };
+enum { QUIET_FACTOR = 20, RESERVE_REVIEW_MS = 500 };
 
 // An earlier start may have ended between creating the directories and syncing their names. A power
 // loss would then take everything that is stored in them.
@@ -24,6 +24,7 @@ static rt_err data_dir_ensure(struct meta_replica *replica, struct rt_why *why) 
 static rt_err identify(struct meta_replica *replica, struct rt_why *why) {
     bool found = false;
     rt_err err = data_dir_ensure(replica, why);
+    if (!err) replica_reserve_review_now(replica);
     if (!err) err = replica_identity_read_now(replica, &found, why);
     if (err) return err;
     replica->had_identity = found;
@@ -54,6 +55,12 @@ static uint64_t tick_interval_ms(const struct meta_replica *replica) {
 
 static void health_check(struct meta_replica *replica) {
     struct rt_why why = {"reading the metadata store"};
+    uint64_t now = rt_loop_now(replica->loop);
+    if (now >= replica->reserve_review_ns) {
+        replica->reserve_review_ns = now + RESERVE_REVIEW_MS * RT_NS_PER_MS;
+        replica_reserve_review_now(replica);
+        replica_space_free(replica);
+    }
     rt_err err = meta_store_failure(replica->store);
     if (!err) err = replica_doubt_review_now(replica, &why);
     if (!err && replica->is_salvaging && replica->status.ready) {
@@ -250,6 +257,8 @@ void meta_replica_close(struct meta_replica *replica, struct rt_task *closed) {
 // STATUS AND ADMINISTRATION
 
 static const char *problem_of(const struct meta_replica *replica) {
+    if (replica->log && meta_log_is_waiting(replica->log))
+        return "Its disk is full, and all changes wait for room.";
     if (replica->doubt.is_raised && !replica->doubt.is_bounded)
         return "It is new or may have lost data, and takes no part until it has heard all other "
                "members or their leader.";

@@ -16,6 +16,7 @@
 //   peer_port.c the port for other members
 //   peer_frames.c   frames and hellos from peers
 //   space.c     limits the disk space of the log
+//   reserve.c   keeps the server working on a full disk
 //   upkeep.c    the leader's session expiry and node reaping; snapshots
 #ifndef GEMINGA_META_SERVER_REPLICA_REPLICA_INTERNAL_H
 #define GEMINGA_META_SERVER_REPLICA_REPLICA_INTERNAL_H
@@ -153,10 +154,13 @@ struct meta_replica {
     struct replica_touched *touched;
     size_t touched_count;
     struct rt_timer touch_tick, reap_tick, space_tick;
-    uint64_t space_at;  // applied index at the last space_tick
+    uint64_t space_at;                       // applied index at the last space_tick
+    uint64_t free_bytes, reserve_review_ns;  // of the disk at the last review; time of the next
+    bool is_short_of_space, has_reserve;
     struct replica_reap *reap;
     bool awaits_reap;  // Closing goes on when `reap` has ended.
     uint64_t snapshot_at, snapshot_log_bytes, snapshot_jitter;
+    unsigned checks_since_snapshot;
     bool snapshotting;
     uint64_t applied_entries, snapshots_taken, snapshot_ms;
 
@@ -300,6 +304,12 @@ void replica_space_fini(struct meta_replica *replica);
 void replica_space_limit(struct meta_replica *replica);
 // Bytes of log between snapshots.
 uint64_t replica_space_log_max(const struct meta_replica *replica);
+
+// While the disk is almost full: takes a snapshot if that frees a part of the log.
+void replica_space_free(struct meta_replica *replica);
+
+// reserve.c
+void replica_reserve_review_now(struct meta_replica *replica);
 
 // upkeep.c
 void replica_upkeep_init(struct meta_replica *replica);

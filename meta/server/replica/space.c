@@ -7,10 +7,11 @@
 
 enum {
     KEPT_BYTES_MAX = 16 << 20,  // of log before a snapshot, for members that are up to date
-    KEPT_ENTRIES_ALONE = 100,
+    KEPT_ENTRIES_FEW = 100,     // without other members, or on a full disk
     KEPT_ENTRIES_DEFAULT = 10000,
     LAGGING_FACTOR = 10,  // for lagging members
     CHECK_MS = 60000,
+    VERIFY_CHECKS = 24 * 60,  // a snapshot verifies the store, so one is taken daily
     QUIET_ENTRIES_MAX = 600,  // new entries between two checks that count as little load
     WORTH_ENTRIES = 256,      // minimum since the last snapshot
     SNAPSHOT_SHARE = 4        // no snapshot if it would be this many times larger than the log
@@ -29,7 +30,8 @@ void replica_space_limit(struct meta_replica *replica) {
     uint64_t kept = replica->options.log_entries_kept;
     uint64_t fits = KEPT_BYTES_MAX / entry_bytes(replica);
     if (!kept) kept = KEPT_ENTRIES_DEFAULT;
-    if (raft_config(replica->raft)->count == 1) fits = KEPT_ENTRIES_ALONE;
+    if (raft_config(replica->raft)->count == 1 || replica->is_short_of_space)
+        fits = KEPT_ENTRIES_FEW;
     if (kept > fits) kept = fits;
     raft_keep_behind_snapshot(replica->raft, kept, LAGGING_FACTOR * kept);
 }
@@ -49,6 +51,7 @@ uint64_t replica_space_log_max(const struct meta_replica *replica) {
 static void snapshot_plan(struct meta_replica *replica) {
     struct rt_random *random = rt_loop_random(replica->loop);
     replica->snapshot_at = replica->status.applied;
+    replica->checks_since_snapshot = 0;
     replica->snapshot_log_bytes = meta_log_stats(replica->log).bytes;
     replica->snapshot_jitter = rt_random_below(random, replica->options.snapshot_entries / 4 + 1);
 }
@@ -59,6 +62,16 @@ bool meta_replica_snapshot(struct meta_replica *replica) {
     snapshot_plan(replica);
     replica->snapshotting = meta_snapshots_take(replica->snapshots, meta_store_kv(replica->store));
     return replica->snapshotting;
+}
+
+// A snapshot writes the store's recent changes, which must fit.
+void replica_space_free(struct meta_replica *replica) {
+    enum { MARGIN_BYTES = 1 << 20 };
+    if (!replica->is_short_of_space) return;
+    uint64_t needed = meta_store_kv_stats(replica->store).memtable_bytes + MARGIN_BYTES;
+    bool frees = replica->status.applied >= replica->snapshot_at + WORTH_ENTRIES &&
+                 meta_log_stats(replica->log).segments > 1;
+    if (frees && replica->free_bytes > needed) meta_replica_snapshot(replica);
 }
 
 // LITTLE LOAD
@@ -77,6 +90,8 @@ static void space_tick(struct rt_timer *timer) {
     uint64_t applied = meta_store_totals(replica->store).applied.index;
     bool is_quiet = applied - replica->space_at < QUIET_ENTRIES_MAX;
     replica->space_at = applied;
+    bool is_due = ++replica->checks_since_snapshot >= VERIFY_CHECKS && !replica->is_short_of_space;
+    if (is_due) meta_replica_snapshot(replica);
     if (!is_quiet) return;
     if (!replica->snapshotting && is_worth_it(replica, applied)) meta_replica_snapshot(replica);
     meta_log_shrink(replica->log);

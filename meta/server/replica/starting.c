@@ -35,6 +35,8 @@ static rt_err log_open(struct meta_replica *replica, bool refuses_damage,
                                              .segment_bytes = replica->options.log_segment_bytes,
                                              .sync = replica->options.sync,
                                              .is_alone = refuses_damage,
+                                             .waits_for_space = replica->is_alone,
+                                             .saves_space = replica->is_short_of_space,
                                              .events = &replica->log_events};
     rt_err err =
         meta_log_open_now(replica->machine, replica->loop, &options, &replica->log, found, why);
@@ -64,6 +66,7 @@ static rt_err snapshots_open(struct meta_replica *replica, struct meta_snapshots
     const struct meta_snapshots_options options = {.directory = replica->snapshot_dir,
                                                    .store_path = replica->store_dir,
                                                    .cluster = replica->identity.cluster,
+                                                   .detaches = replica->is_alone,
                                                    .events = &replica->snapshot_events};
     rt_err err = meta_snapshots_open_now(replica->machine, replica->loop, &options,
                                          &replica->snapshots, found, why);

@@ -309,29 +309,49 @@ static void fill_disk(struct stage *stage, struct stage_node *asked, struct stag
     stage_pass(stage, 1000);
 }
 
-Test(meta_replica_identity, server_with_a_full_disk_stops_and_loses_no_data) {
+static void space_piece(struct stage_node *node, void *argument) {
+    cr_assert_eq(rt_dir_space_now(node->machine, "data", argument), RT_OK);
+}
+
+static void disk_fill_up(struct stage_node *node) {
+    struct rt_disk_space space;
+    stage_run(node, space_piece, &space);
+    disk_size(node, space.total_bytes - space.free_bytes);
+}
+
+// The writes take more space than the log has allocated and the reserve holds.
+Test(meta_replica_identity, server_starts_on_a_full_disk_and_goes_on_writing) {
     struct stage stage;
-    uint64_t first;
+    struct stage_node *node = open_alone(&stage);
+    stage_pass(&stage, 2000);
+    disk_fill_up(node);
+    stage_crash(&stage, 1, RT_SIM_KILL);
+    stage_start(&stage, 1);
+    cr_assert_eq(node->open_err, RT_OK, "%s", node->why.text);
+    stage_session(&stage, stage_leader(&stage), 78, 600000);
+    for (unsigned i = 0; i < 10000; i++) {
+        cr_assert_eq(stage_created(node, "/a0", 0), PROTO_ZK_ERR_NODEEXISTS);
+        stage_pass(&stage, 2);
+    }
+    stage_close(&stage);
+}
+
+Test(meta_replica_identity, single_server_without_any_space_waits_for_it_and_loses_no_data) {
+    struct stage stage;
     struct stage_node *node = open_alone(&stage);
     const uint64_t size = rt_sim_disk_get(node->sim_node).capacity_bytes;
     disk_size(node, 1);
     fill_disk(&stage, node, node);
-    cr_assert(node->has_failed);
-    bool is_said = strstr(node->failure, "RT_ENOSPACE: ") ||
-                   strcmp(node->failure, "RT_EFAILED: writing the metadata store") == 0;
-    cr_assert(is_said, "%s", node->failure);
-    size_t told = node->outcome_count;
-    cr_assert_eq(stage_submit_many(node, "d", 1, &first), 0);
-    stage_pass(&stage, 5000);
-    cr_assert_eq(node->outcome_count, told, "a command that is not on disk has an outcome");
-    uint64_t last = (uint64_t)node->outcomes[(told - 1) % STAGE_OUTCOMES_MAX].zxid;
-    stage_crash(&stage, 1, RT_SIM_POWER_LOSS);
-    disk_size(node, size);
-    stage_start(&stage, 1);
-    cr_assert_eq(node->open_err, RT_OK, "%s", node->why.text);
-    stage_leader(&stage);
-    cr_assert_geq(stage_totals(node).applied.index, last);
+    cr_assert_not(node->has_failed, "%s", node->failure);
+    cr_assert_not_null(stage_status(node).problem);
     cr_assert_not_null(stage_find(node, "/a19"));
+    cr_assert_null(stage_find(node, "/full20"));
+    disk_size(node, size);
+    stage_pass(&stage, 5000);
+    cr_assert_null(stage_status(node).problem);
+    stage_fill(node, "d", 1);
+    check_goes_on(&stage, node);
+    cr_assert_not_null(stage_find(node, "/full20"));
     stage_close(&stage);
 }
 
