@@ -111,9 +111,12 @@ static rt_err get_with(struct rt_kv *kv, const rocksdb_readoptions_t *options, u
 
 rt_err real_kv_get(struct rt_kv *kv, const struct rt_kv_snapshot *snapshot, unsigned column,
                    struct rt_bytes key, struct rt_buf *value, bool memory_only) {
+    if (!snapshot && !memory_only) return get_with(kv, kv->read_options, column, key, value);
     if (!snapshot) {
-        return get_with(kv, memory_only ? kv->read_memory_options : kv->read_options, column, key,
-                        value);
+        // If the key may be in a table file that is not open, RocksDB reports it as found and
+        // empty.
+        rt_err err = get_with(kv, kv->read_memory_options, column, key, value);
+        return !err && !value->size ? RT_EAGAIN : err;
     }
     assert(!memory_only);
     rocksdb_readoptions_t *options = rocksdb_readoptions_create();

@@ -170,6 +170,23 @@ void deleting_an_empty_range_deletes_nothing(struct kv_run *run) {
 
 // READS WITHOUT DISK ACCESS
 
+// RocksDB opens only some of its table files at the start.
+static void try_get_from_many_files(struct kv_run *run) {
+    struct rt_buf value = {0};
+    char key[] = "m?";
+    for (key[1] = 'a'; key[1] <= 'x'; key[1]++) {
+        kv_run_put(run, KV_PLAIN, key, "v", RT_KV_NO_LOG);
+        kv_run_put(run, KV_PACKED, key, "v", RT_KV_NO_LOG);
+        KV_EXPECT_ERR(run, rt_kv_flush_now(run->kv), RT_OK);
+    }
+    kv_run_reopen(run);
+    for (key[1] = 'a'; key[1] <= 'x'; key[1]++) {
+        rt_err err = rt_kv_try_get(run->kv, KV_PACKED, rt_bytes_of(key), &value);
+        KV_EXPECT(run, err == RT_EAGAIN || (!err && value.size == 1));
+    }
+    rt_buf_fini(&value);
+}
+
 void rt_kv_try_get_returns_the_value_or_asks_to_retry(struct kv_run *run) {
     struct rt_buf value = {0};
     kv_run_put(run, KV_PLAIN, "k", "v", RT_KV_LAZY);
@@ -185,6 +202,7 @@ void rt_kv_try_get_returns_the_value_or_asks_to_retry(struct kv_run *run) {
     KV_EXPECT_ERR(run, rt_kv_try_get(run->kv, KV_PLAIN, rt_bytes_of("k"), &value), RT_OK);
     KV_EXPECT(run, rt_bytes_equal(rt_buf_bytes(&value), rt_bytes_of("v")));
     rt_buf_fini(&value);
+    try_get_from_many_files(run);
 }
 
 // MODEL: after random changes the store must match an array of 64 keys, each of which is absent or
