@@ -2,7 +2,6 @@
 
 #include <assert.h>
 
-#include "broker/own_names.h"
 #include "broker/parts/replication/replication.h"
 #include "broker/topic/topic.h"
 #include "runtime/log.h"
@@ -70,10 +69,14 @@ static void work_end(struct broker_dedup *self) {
 
 static void configure(struct broker_dedup *self);
 
+static bool is_lasting_local(struct rt_bytes name) {
+    return broker_dedup_is_lasting(name) && !broker_dedup_is_replicator(name);
+}
+
 // Entries of replicators are always deduplicated, or a restart in either cluster would make copies.
-// So are those of the broker's own producers.
+// So are those of the broker's own producers, and committed half messages.
 static bool is_lasting(const struct broker_producer *producer) {
-    return producer->is_replicator || broker_label_is_own(producer->name);
+    return producer->is_replicator || is_lasting_local(producer->name);
 }
 
 static bool is_wanted(const struct broker_dedup *self) {
@@ -211,7 +214,7 @@ static void replay_failed(struct broker_dedup *self, rt_err err) {
 
 static void replayed(struct broker_dedup *self, struct broker_sequence_ids *sequence_ids) {
     struct rt_buf name = {0};
-    bool lasts = sequence_ids->is_replicated || broker_label_is_own(sequence_ids->producer);
+    bool lasts = sequence_ids->is_replicated || is_lasting_local(sequence_ids->producer);
     if (!lasts && !self->part.topic->settings.deduplicates) return;
     self->has_lasting |= lasts;
     if (sequence_ids->is_replicated) {

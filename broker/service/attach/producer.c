@@ -246,6 +246,14 @@ static void set_name(struct service_producer *self, struct rt_bytes given) {
     self->core.is_encrypted |= rt_bytes_starts_with(given, RT_BYTES_LITERAL(QUEUE_MOVER_PREFIX));
 }
 
+static bool expects_partitions(const struct service_attachment *options) {
+    for (size_t i = 0; i < options->property_count; i++) {
+        if (rt_bytes_equal(options->properties[i].key, RT_BYTES_LITERAL(QUEUE_MOVER_PARTITIONED)))
+            return true;
+    }
+    return false;
+}
+
 static void copy_options(struct service_producer *self,
                          const struct service_producer_options *options) {
     const struct service_attachment *common = &options->attachment;
@@ -272,7 +280,7 @@ static void copy_options(struct service_producer *self,
     // The replicator of a shadow topic must not bring that topic back after its deletion.
     setup->creates &= !rt_bytes_starts_with(common->name, RT_BYTES_LITERAL("pulsar.repl-"));
     bool is_own = broker_label_is_own(common->name);
-    setup->creates &= !is_own;
+    setup->creates &= !is_own && (self->partition >= 0 || !expects_partitions(common));
     if (options->completes_partitions || (is_own && self->partition >= 0))
         setup->creates = setup->wait.is_explicit = setup->wait.is_of_replicator = true;
 }

@@ -113,6 +113,8 @@ void companion_verdicts_resume(struct broker_halves *self);
 
 // MOVES (moves.c)
 void companion_moves_init(struct broker_halves *self);
+// Gives the routing of commits to the cursor, which the caller flushes. No move is unsettled.
+void companion_routing_set(struct broker_halves *self, struct queue_routing routing);
 void companion_moves_run(struct broker_halves *self);
 void companion_moves_close(struct broker_halves *self);
 

@@ -93,12 +93,16 @@ static bool has_unsettled_move(const struct broker_halves *self) {
     return false;
 }
 
-static void routing_store(struct broker_halves *self) {
+void companion_routing_set(struct broker_halves *self, struct queue_routing routing) {
     const struct proto_ml_number numbers[] = {
-        {ROUTING_PARTITIONS, self->next_routing.partitions},
-        {ROUTING_MURMUR, self->next_routing.hashing == CLIENT_HASH_MURMUR3}};
-    self->is_routing_due = false;
+        {ROUTING_PARTITIONS, routing.partitions},
+        {ROUTING_MURMUR, routing.hashing == CLIENT_HASH_MURMUR3}};
     managed_cursor_set_position_properties(self->cursor, numbers, 2);
+}
+
+static void routing_store(struct broker_halves *self) {
+    self->is_routing_due = false;
+    companion_routing_set(self, self->next_routing);
     broker_topic_hold(self->part.topic);
     managed_cursor_flush(self->cursor, &self->routing_flush, on_routing_stored);
 }

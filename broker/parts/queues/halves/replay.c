@@ -1,5 +1,7 @@
 // Loads a companion: opens its cursor, and applies the records that the cursor has not
 // acknowledged.
+#include "broker/half_names.h"
+#include "broker/partitions.h"
 #include "broker/parts/queues/halves/companion.h"
 
 enum { READ_COUNT = 500, READ_BYTES = 4 << 20 };
@@ -9,10 +11,14 @@ struct replay {
     struct managed_cursor_open open;
     struct managed_read read;
     uint64_t next;
+    struct meta_record_op target;
+    struct rt_arena arena;
+    struct managed_op flush;
 };
 
 static void replay_end(struct replay *replay, rt_err err, const char *why) {
     struct broker_halves *self = replay->companion;
+    rt_arena_fini(&replay->arena);
     rt_free(replay);
     self->is_serving = !err;
     self->loaded_ms = companion_now_ms(self);
@@ -86,6 +92,37 @@ static void on_read(struct managed_read *read, rt_err err) {
     read_next(replay);
 }
 
+// A NEW COMPANION notes the partitions of its target. So it knows even before its first move that
+// it must not create the target if that is deleted.
+
+static void on_routing_stored(struct managed_op *op, rt_err err) {
+    struct replay *replay = rt_container_of(op, struct replay, flush);
+    if (err) return replay_end(replay, err, "the cursor of its half messages could not be stored");
+    read_next(replay);
+}
+
+static void on_target(struct meta_record_op *op, rt_err err) {
+    struct replay *replay = rt_container_of(op, struct replay, target);
+    struct broker_halves *self = replay->companion;
+    uint32_t count = err ? 0 : broker_partitions_read(op->data).count;
+    if (!count) return read_next(replay);
+    companion_routing_set(self, (struct queue_routing){count, self->settings.hashing});
+    managed_cursor_flush(self->cursor, &replay->flush, on_routing_stored);
+}
+
+static void target_read(struct replay *replay) {
+    const struct broker_topic *topic = replay->companion->part.topic;
+    struct broker_name target = topic->name;
+    struct rt_buf path = {0};
+    (void)broker_half_role_of(&topic->name, &target.local);
+    broker_partitions_path(&target, &path);
+    meta_record_read(topic->topics->storage->context.records, &replay->target, rt_buf_bytes(&path),
+                     &replay->arena, NULL, on_target);
+    rt_buf_fini(&path);
+}
+
+// OPENING
+
 static void on_cursor(struct managed_cursor_open *open, rt_err err) {
     struct replay *replay = rt_container_of(open, struct replay, open);
     struct broker_halves *self = replay->companion;
@@ -94,6 +131,7 @@ static void on_cursor(struct managed_cursor_open *open, rt_err err) {
     self->cursor = open->cursor;
     if (trimmed) (void)managed_cursor_ack_upto(self->cursor, trimmed);
     replay->next = managed_cursor_acks(self->cursor)->done + 1;
+    if (!managed_ledger_spans(self->part.topic->log)->count) return target_read(replay);
     read_next(replay);
 }
 

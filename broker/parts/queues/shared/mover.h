@@ -24,6 +24,8 @@
 #define QUEUE_MOVER_PREFIX "geminga.mover."
 #define QUEUE_MOVER_OF_LETTERS "dead-letters"  // the purpose of movers of dead letters
 #define QUEUE_MOVER_HOLDER "subscription"  // property of the producer: its subscription (holders.h)
+// Property of the producer: its target had partitions, and is not to be created without them.
+#define QUEUE_MOVER_PARTITIONED "geminga.partitionedTarget"
 
 struct queue_mover;
 
@@ -77,7 +79,7 @@ struct queue_mover_options {
     // Is created at the target's oldest entry before anything is written; empty: none.
     struct rt_bytes subscription;
     enum client_hashing hashing;  // of keys, for a partitioned target
-    // If the target has deduplication on, it stores a move only once (queue_move.order). Batches
+    // If the target deduplicates the mover, it stores a move only once (queue_move.order). Batches
     // are never deduplicated. The owner calls managed_ledger_date_new_ledgers when the topic is
     // loaded, since a restored cluster uses positions again.
     bool deduplicates;

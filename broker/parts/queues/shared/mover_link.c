@@ -122,10 +122,15 @@ static void name_print(struct mover_link *link, struct rt_buf *name) {
 static void producer_open(struct mover_link *link) {
     struct rt_buf name = {0};
     name_print(link, &name);
-    const struct proto_pulsar_property properties[] = {
-        {RT_BYTES_LITERAL("source"), link->topic->name.full},
-        {RT_BYTES_LITERAL(QUEUE_MOVER_HOLDER),
-         rt_bytes_of(link->subscription ? link->subscription : "")}};
+    struct proto_pulsar_property properties[3] = {
+        {RT_BYTES_LITERAL("source"), link->topic->name.full}};
+    size_t count = 1;
+    if (link->subscription)
+        properties[count++] = (struct proto_pulsar_property){RT_BYTES_LITERAL(QUEUE_MOVER_HOLDER),
+                                                             rt_bytes_of(link->subscription)};
+    if (link->series.routing.partitions)
+        properties[count++] = (struct proto_pulsar_property){
+            RT_BYTES_LITERAL(QUEUE_MOVER_PARTITIONED), RT_BYTES_LITERAL("true")};
     const struct client_producer_options options = {.topic = link->target,
                                                     .name = (const char *)name.data,
                                                     .initial_subscription = link->subscription,
@@ -135,7 +140,7 @@ static void producer_open(struct mover_link *link) {
                                                     .pending_bytes_max = QUEUE_BYTES,
                                                     .send_timeout_ms = RT_NO_TIMEOUT,
                                                     .properties = properties,
-                                                    .properties_count = link->subscription ? 2 : 1};
+                                                    .properties_count = count};
     link->state = MOVER_OPENING;
     link->producer = client_producer_open(link->peer->client, &options, &link->events);
     rt_buf_fini(&name);

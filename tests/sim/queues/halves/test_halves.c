@@ -84,7 +84,7 @@ static void operator_decide(unsigned number) {
 }
 
 // The last order comes behind every copy that a wrong move could have made.
-static void drill_end(bool deduplicates) {
+static void drill_end(void) {
     uint64_t unknown = 0;
     for (unsigned i = 0; i < shop.count; i++) unknown += shop.orders[i].plan == PLAN_NEVER_KNOWN;
     AWAIT(are_rows_delivered() && has_only_parked(unknown));
@@ -97,7 +97,7 @@ static void drill_end(bool deduplicates) {
     }
     shop_order(PLAN_PIPELINED, false);
     AWAIT(are_rows_delivered() && has_only_parked(0));
-    for (unsigned i = 0; i < shop.count && deduplicates; i++)
+    for (unsigned i = 0; i < shop.count; i++)
         SHOP_ASSERT(shop.orders[i].deliveries == (shop.orders[i].row == ROW_ORDER), "");
 }
 
@@ -117,7 +117,7 @@ static void drill_run(uint64_t seed) {
         cluster_pass_ms(draw(2) ? 0 : draw(100));
         if (draw(15) == 0) fault_inject();
     }
-    drill_end(deduplicates);
+    drill_end();
     shop_close();
     cluster_close();
 }
@@ -204,7 +204,7 @@ static void orders_commit(unsigned count) {
 // The broker dies before its cursor has stored the last moves.
 Test(sim_halves, a_repeated_move_is_deduplicated_after_the_routing_has_changed) {
     for (uint64_t seed = 1; seed <= 4; seed++) {
-        world_open(seed, true, "{}");
+        world_open(seed, seed > 2, "{}");
         SHOP_ASSERT(shop_admin("DELETE", TARGET_PATH, NULL) == 204, "");
         SHOP_ASSERT(shop_admin("PUT", TARGET_PATH "/partitions", "2") == 204, "");
         SHOP_ASSERT(shop_admin("PUT", TARGET_PATH "/subscription/keeps", NULL) == 204, "");
@@ -220,6 +220,26 @@ Test(sim_halves, a_repeated_move_is_deduplicated_after_the_routing_has_changed) 
         shop_close();
         cluster_close();
     }
+}
+
+Test(sim_halves, a_commit_waits_for_a_deleted_target_that_had_partitions) {
+    world_open(1, false, "{}");
+    SHOP_ASSERT(shop_admin("DELETE", TARGET_PATH, NULL) == 204, "");
+    SHOP_ASSERT(shop_admin("PUT", TARGET_PATH "/partitions", "2") == 204, "");
+    shop_open(false);
+    shop_order(PLAN_NEVER_KNOWN, false);
+    AWAIT(shop.orders[0].is_prepared);
+    SHOP_ASSERT(shop_admin("DELETE", TARGET_PATH "/partitions", NULL) == 204, "");
+    SHOP_ASSERT(shop_admin("PUT", COMPANION_PATH "/unload", NULL) == 204, "");
+    shop_order(PLAN_COMMIT, false);
+    AWAIT(shop.orders[1].is_decided);
+    cluster_pass_ms(3000);
+    cr_expect_neq(summary().trouble[0], '\0');
+    cr_assert_eq(shop_admin("PUT", TARGET_PATH "/partitions", "2"), 204);
+    SHOP_ASSERT(shop_admin("PUT", TARGET_PATH "/subscription/keeps", NULL) == 204, "");
+    AWAIT(partition_backlog(0) + partition_backlog(1) == 1);
+    shop_close();
+    cluster_close();
 }
 
 // UNREADABLE ENTRIES
