@@ -237,6 +237,13 @@ static const struct rt_option options[] = {
             "Size up to which acknowledged messages are kept. -1 is no limit."),
     TIME("retentionCheckIntervalInSeconds", retention_check_s, "120", S, FIXED,
          "Interval at which topics delete ledgers that are no longer needed."),
+    TIME_IN(S, "geminga.orphanSweepIntervalSeconds", orphan_sweep_s, "21600", 0, INT32_MAX, FIXED,
+            "Interval at which the leader looks for ledgers and offloaded objects that no record "
+            "refers to. A ledger is deleted when two sweeps in a row have found it. 0 is never."),
+    BOOL("geminga.orphanSweepDeletesRemoteLedgers", sweeps_remote_ledgers, "false", FIXED,
+         "Delete orphaned ledgers also if bookkeeperMetadataServiceUri names other servers; "
+         "otherwise they are only logged. Switch it off before you restore metadataStoreUrl from a "
+         "backup: all newer ledgers would be orphans."),
     BOOL("brokerDeleteInactiveTopicsEnabled", deletes_idle, "true", DYNAMIC,
          "Delete topics that are not in use."),
     SIZE_IN(1, "brokerServiceCompactionThresholdInBytes", compaction_bytes, "0", 0, INT64_MAX,

@@ -70,6 +70,7 @@ static void shard_serve(struct rt_task *task) {
     if (part->err) return part_done(part);
     shard->topics.planted_bugs = node->options.planted_bugs;
     shard->topics.owners = node->owners;
+    broker_shard_collect(shard, service.index);
     broker_shadow_access_start(&shard->topics, node->auth);
     broker_halves_watch(&shard->topics, service.index, service.count);
     shard->topics.policies = broker_policy_events_of(node->policy_events);

@@ -1,5 +1,6 @@
 #include "broker/node/shard.h"
 
+#include "broker/cluster/owners/owners.h"
 #include "broker/config/offload.h"
 #include "broker/coordinators/transactions/coordinators.h"
 #include "broker/node/listener_table.h"
@@ -42,6 +43,8 @@ static void topics_configure(struct broker_shard *shard) {
         (unsigned)config->ensemble, (unsigned)config->write_quorum, (unsigned)config->ack_quorum};
     logs->recipe.digest = broker_config_digest(config);
     logs->recipe.password = rt_bytes_of(config->ledger_password);
+    logs->recipe.custom = &shard->orphans.store;
+    logs->recipe.custom_count = 1;
     shard->topics.ack_batching = config->transactions.ack_log;
     logs->forces_recovery = config->ledger_force_recovery;
     logs->entries_max = (uint64_t)config->ledger_entries_max;
@@ -160,6 +163,25 @@ rt_err broker_shard_open(struct broker_shard *shard, struct rt_loop *loop,
     return RT_OK;
 }
 
+// ORPHANS
+
+static bool orphans_lead(struct broker_orphans *orphans) {
+    const struct broker_shard *shard = rt_container_of(orphans, struct broker_shard, orphans);
+    return !shard->topics.owners || broker_peers_lead(broker_owners_peers(shard->topics.owners));
+}
+
+// A restore or a copy of the records leaves ledgers on other servers as they are. Those that are
+// newer than the records look like orphans then, and may be another cluster's.
+void broker_shard_collect(struct broker_shard *shard, unsigned index) {
+    const struct broker_config *config = &shard->config;
+    shard->orphans = (struct broker_orphans){
+        .context = &shard->storage.context,
+        .interval_ms = index ? 0 : config->orphan_sweep_s * 1000,
+        .deletes_ledgers = !config->locations.ledger_servers || config->sweeps_remote_ledgers,
+        .leads = orphans_lead};
+    broker_orphans_open(&shard->orphans);
+}
+
 // CLOSING
 
 static void coordinators_closed(struct rt_task *task) {
@@ -174,11 +196,17 @@ static void dynamic_closed(struct rt_task *task) {
     txn_coordinators_close(shard->topics.coordinators, &shard->step);
 }
 
+static void orphans_closed(struct rt_task *task) {
+    struct broker_shard *shard = rt_container_of(task, struct broker_shard, step);
+    rt_task_init(&shard->step, dynamic_closed, "broker.shard_leaving");
+    broker_dynamic_close(&shard->dynamic, &shard->step);
+}
+
 void broker_shard_leave(struct broker_shard *shard, struct rt_task *left) {
     if (!shard->is_open) return rt_defer(shard->loop, left);
     shard->closed = left;
-    rt_task_init(&shard->step, dynamic_closed, "broker.shard_leaving");
-    broker_dynamic_close(&shard->dynamic, &shard->step);
+    rt_task_init(&shard->step, orphans_closed, "broker.shard_orphans_closed");
+    broker_orphans_close(&shard->orphans, shard->loop, &shard->step);
 }
 
 static void storage_closed(struct rt_task *task) {

@@ -7,6 +7,7 @@
 #define GEMINGA_BROKER_NODE_SHARD_H
 
 #include "broker/catalog/policies/dynamic.h"
+#include "broker/parts/upkeep/orphans.h"
 #include "broker/service/service.h"
 #include "broker/topic/topic.h"
 
@@ -18,6 +19,7 @@ struct broker_shard {
     struct broker_topics topics;
     struct broker_service service;  // its `loop` is NULL until the broker begins to serve
     struct broker_dynamic dynamic;
+    struct broker_orphans orphans;
     unsigned count;  // number of shards of the broker
     bool is_open;
 
@@ -37,6 +39,8 @@ RT_CHECK
 rt_err broker_shard_open(struct broker_shard *shard, struct rt_loop *loop,
                          const struct broker_config *config, unsigned index, unsigned shard_count,
                          struct rt_why *why);
+// Opens its collector of orphans, once the topics have their owners. Only the first shard sweeps.
+void broker_shard_collect(struct broker_shard *shard, unsigned index);
 // Closing has two steps, also for a shard that was never opened: broker_shard_leave closes the
 // topics and tells their clients to look them up again; broker_shard_close closes everything else.
 void broker_shard_leave(struct broker_shard *shard, struct rt_task *left);

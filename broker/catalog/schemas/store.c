@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "broker/catalog/schemas/schemas_internal.h"
+#include "broker/storage/log/origin.h"
 
 // ERRORS. A ledger that no locator refers to is deleted. If that fails, it stays on the bookies.
 
@@ -123,11 +124,11 @@ void schema_store(struct broker_schema_op *op) {
         {RT_BYTES_LITERAL("application"), RT_BYTES_LITERAL("pulsar")},
         {RT_BYTES_LITERAL("component"), RT_BYTES_LITERAL("schema")},
         {RT_BYTES_LITERAL("pulsar/schemaId"), rt_bytes_of(op->id)}};
-    struct ledger_recipe recipe = *op->registry.recipe;
+    const struct managed_origin origin = {op->path, op->has_node ? op->node_version
+                                                                 : MANAGED_ORIGIN_NO_RECORD};
     size_t hash_size = op->kind == SCHEMA_DELETE ? 0 : sizeof(op->hash);
-    recipe.custom = custom;
-    recipe.custom_count = sizeof(custom) / sizeof(custom[0]);
     op->next = (struct proto_schema_version){.version = op->locator.latest.version + 1,
                                              .hash = RT_BYTES(op->hash, hash_size)};
-    ledger_create(op->registry.context->ledgers, &op->open, &recipe, on_created);
+    managed_origin_create(op->registry.context->ledgers, &op->open, *op->registry.recipe, custom,
+                          sizeof(custom) / sizeof(custom[0]), origin, on_created);
 }

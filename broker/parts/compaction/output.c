@@ -3,6 +3,7 @@
 #include <inttypes.h>
 
 #include "broker/parts/compaction/ownership.h"
+#include "broker/storage/log/origin.h"
 #include "broker/topic/log_rules.h"
 #include "runtime/log.h"
 
@@ -69,14 +70,18 @@ static void on_named(struct managed_op *op, rt_err err) {
         {RT_BYTES_LITERAL("component"), RT_BYTES_LITERAL(BROKER_COMPACTED_COMPONENT)},
         {RT_BYTES_LITERAL(BROKER_COMPACTED_TOPIC_KEY), rt_bytes_of(topic->full)},
         {RT_BYTES_LITERAL("pulsar/compactedTo"), rt_buf_bytes(&self->last_id)}};
+    const struct ledger_recipe *usual = &topic->topics->options.recipe;
     const struct ledger_recipe recipe = {.shape = broker_topic_ledger_shape(topic),
                                          .wish = broker_topic_ledger_wish(topic),
                                          .digest = PROTO_DIGEST_CRC32,
-                                         .custom = custom,
-                                         .custom_count = sizeof(custom) / sizeof(custom[0]),
+                                         .custom = usual->custom,
+                                         .custom_count = usual->custom_count,
                                          .has_id = true,
                                          .id = self->id};
-    ledger_create(ledgers_of(self), &self->open, &recipe, on_created);
+    const struct managed_origin origin = {managed_ledger_path(topic->log),
+                                          MANAGED_ORIGIN_ANY_VERSION};
+    managed_origin_create(ledgers_of(self), &self->open, recipe, custom,
+                          sizeof(custom) / sizeof(custom[0]), origin, on_created);
 }
 
 static void on_id(struct ledger_store_op *op, rt_err err) {

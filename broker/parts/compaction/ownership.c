@@ -1,19 +1,13 @@
 #include "broker/parts/compaction/ownership.h"
 
-static struct rt_bytes custom_value(const struct proto_ledger_metadata *metadata, const char *key) {
-    for (size_t i = 0; i < metadata->custom_count; i++) {
-        if (rt_bytes_equal(metadata->custom[i].key, rt_bytes_of(key)))
-            return metadata->custom[i].value;
-    }
-    return (struct rt_bytes){0};
-}
+#include "broker/storage/log/origin.h"
 
 // Pulsar's compactor stores the name of the topic as its user has typed it.
 static bool is_of_topic(const struct proto_ledger_metadata *metadata,
                         const struct broker_topic *topic) {
-    struct rt_bytes named = custom_value(metadata, BROKER_COMPACTED_TOPIC_KEY);
+    struct rt_bytes named = managed_custom_value(metadata, BROKER_COMPACTED_TOPIC_KEY);
     struct rt_buf full = {0};
-    if (!named.size || !rt_bytes_equal(custom_value(metadata, "component"),
+    if (!named.size || !rt_bytes_equal(managed_custom_value(metadata, "component"),
                                        RT_BYTES_LITERAL(BROKER_COMPACTED_COMPONENT)))
         return false;
     broker_name_complete(named, &full);

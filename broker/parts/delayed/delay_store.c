@@ -8,6 +8,7 @@
 #include <inttypes.h>
 
 #include "broker/parts/delayed/delaying.h"
+#include "broker/storage/log/origin.h"
 #include "broker/topic/topic.h"
 #include "runtime/log.h"
 
@@ -138,11 +139,11 @@ static void file_create(struct broker_delay_file *file) {
         {RT_BYTES_LITERAL("application"), RT_BYTES_LITERAL("pulsar")},
         {RT_BYTES_LITERAL("component"), RT_BYTES_LITERAL("delayed-index-bucket")},
         {RT_BYTES_LITERAL("pulsar/managed-ledger"), rt_bytes_of(managed_ledger_name(topic->log))}};
-    struct ledger_recipe recipe = topic->topics->options.recipe;
-    recipe.custom = custom;
-    recipe.custom_count = sizeof(custom) / sizeof(custom[0]);
+    const struct managed_origin origin = {managed_ledger_path(topic->log),
+                                          MANAGED_ORIGIN_ANY_VERSION};
     begin(file);
-    ledger_create(ledgers_of(file->delaying), &file->open, &recipe, on_created);
+    managed_origin_create(ledgers_of(file->delaying), &file->open, topic->topics->options.recipe,
+                          custom, sizeof(custom) / sizeof(custom[0]), origin, on_created);
 }
 
 // THE TOPIC'S PROPERTY that lists the ledgers

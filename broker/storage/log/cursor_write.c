@@ -1,6 +1,7 @@
 // Stores the cursor's state: in its ledger while the cursor is active, in its record when it is
 // closed.
 #include "broker/storage/log/cursor_internal.h"
+#include "broker/storage/log/origin.h"
 #include "runtime/log.h"
 
 enum {
@@ -183,7 +184,9 @@ static void on_record(struct meta_record_op *op, rt_err err) {
     if (err) return record_failed(cursor, err);
     cursor->version = op->version;
     if (cursor->former != cursor->stored) ledger_forget(cursor, cursor->former);
-    if (cursor->stored == CURSOR_NO_LEDGER) own_ledger_release(cursor);
+    // Only the first write after its creation may name a ledger (origin.h).
+    if (cursor->own_ledger && ledger_id(cursor->own_ledger) != cursor->stored)
+        own_ledger_release(cursor);
     write_end(cursor);
 }
 
@@ -279,11 +282,10 @@ static void own_ledger_create(struct managed_cursor *cursor) {
         {RT_BYTES_LITERAL("component"), RT_BYTES_LITERAL("managed-ledger")},
         {RT_BYTES_LITERAL("pulsar/managed-ledger"), rt_bytes_of(cursor->ledger->name)},
         {RT_BYTES_LITERAL("pulsar/cursor"), rt_bytes_of(cursor->name)}};
-    struct ledger_recipe recipe = cursor->ledger->options.recipe;
-    recipe.custom = custom;
-    recipe.custom_count = sizeof(custom) / sizeof(custom[0]);
-    ledger_create(cursor->context->ledgers, &managed_cursor_work(cursor)->create, &recipe,
-                  on_created);
+    managed_origin_create(cursor->context->ledgers, &managed_cursor_work(cursor)->create,
+                          cursor->ledger->options.recipe, custom,
+                          sizeof(custom) / sizeof(custom[0]),
+                          (struct managed_origin){cursor->path, cursor->version}, on_created);
 }
 
 // CLOSING: the state goes into the record. DELETING: the record and the ledger are removed.

@@ -63,7 +63,7 @@ struct managed_events {
 };
 
 struct managed_options {
-    struct ledger_recipe recipe;  // without custom metadata; memory that it points to is borrowed
+    struct ledger_recipe recipe;  // custom metadata: see origin.h; its memory is borrowed
     uint64_t entries_max;         // [50000] per ledger
     uint64_t bytes_max;           // [2 GiB] per ledger
     uint64_t age_max_ms;          // [4 h] then the next ledger is created

@@ -1,5 +1,6 @@
 // Deletes ledgers in the background, from each source that has a copy. The topic's record does not
-// name them any more, so a ledger that cannot be deleted is never read again and only takes space.
+// name them any more, so a ledger that cannot be deleted is never read again. The collector of
+// orphans finds it later.
 #include <inttypes.h>
 
 #include "broker/storage/log/managed_internal.h"
@@ -17,10 +18,13 @@ struct deletion {
     struct rt_arena arena;  // of `ledger`
     struct rt_timer again;
     unsigned attempts;
+    struct managed_intent *intent;  // NULL: none
 };
 
-static void deletion_end(struct deletion *deletion) {
+static void deletion_end(struct deletion *deletion, bool is_erased) {
     struct managed_ledger *owner = deletion->owner;
+    // An upload that is not complete may still create its objects.
+    managed_intent_drop(deletion->intent, is_erased && deletion->ledger.offload.complete);
     rt_list_remove(&deletion->link);
     rt_arena_fini(&deletion->arena);
     rt_free(deletion);
@@ -34,7 +38,7 @@ static const char *source_name(const struct managed_source_kind *source) {
 static void on_erased(struct managed_source_erase *erase, rt_err err) {
     struct deletion *deletion = rt_container_of(erase, struct deletion, erase);
     struct managed_ledger *owner = deletion->owner;
-    if (!err || err == RT_ENOTFOUND) return deletion_end(deletion);
+    if (!err || err == RT_ENOTFOUND) return deletion_end(deletion, true);
     if (owner && ++deletion->attempts < ATTEMPTS_MAX && !owner->is_closing) {
         uint64_t pause_ms = (uint64_t)PAUSE_FIRST_MS << deletion->attempts;
         if (pause_ms > PAUSE_MAX_MS) pause_ms = PAUSE_MAX_MS;
@@ -43,13 +47,13 @@ static void on_erased(struct managed_source_erase *erase, rt_err err) {
     }
     if (deletion->source->erase_later) {
         deletion->source->erase_later(erase);
-        return deletion_end(deletion);
+        return deletion_end(deletion, false);
     }
     assert(owner);
     rt_log_warn("managed", "could not delete a ledger topic=%s ledger=%" PRId64 " on=%s err=%s",
                 owner->name, deletion->ledger.ledger, source_name(deletion->source),
                 rt_err_name(err));
-    deletion_end(deletion);
+    deletion_end(deletion, false);
 }
 
 static void erase_again(struct rt_timer *timer) {
@@ -62,6 +66,7 @@ static void delete_from(struct managed_ledger *owner, const struct managed_sourc
     struct deletion *deletion = RT_NEW(struct deletion);
     deletion->owner = owner;
     deletion->source = source;
+    if (source != &managed_bookies) deletion->intent = managed_intent_hold(owner->work->intent);
     deletion->ledger = managed_source_copy(&deletion->arena, ledger);
     deletion->erase = (struct managed_source_erase){.context = owner->context,
                                                     .ledger = &deletion->ledger,

@@ -240,6 +240,7 @@ static void on_written(struct meta_record_op *op, rt_err err) {
         assert(!err);  // we encoded it
         managed_trimmed_remove(ledger, managed_ledger_stored(ledger));
     }
+    managed_intent_end(ledger);
     work->written(ledger, err);
 }
 
@@ -247,6 +248,12 @@ static void non_persistent_written(struct rt_task *task) {
     struct managed_ledger *ledger =
         rt_container_of(task, struct managed_job_state, write_skipped)->owner;
     on_written(&managed_job_state(ledger)->record, RT_OK);
+}
+
+static void record_write(struct managed_ledger *ledger) {
+    struct managed_job_state *work = ledger->work;
+    meta_record_write(ledger->context->records, &work->record, rt_bytes_of(ledger->path),
+                      rt_buf_bytes(&work->next), ledger->version, on_written);
 }
 
 void managed_draft_write(const struct managed_draft *draft,
@@ -263,6 +270,5 @@ void managed_draft_write(const struct managed_draft *draft,
         rt_defer(ledger->context->loop, &work->write_skipped);
         return;
     }
-    meta_record_write(ledger->context->records, &work->record, rt_bytes_of(ledger->path),
-                      rt_buf_bytes(&work->next), ledger->version, on_written);
+    managed_intent_store(ledger, &draft->next, record_write);
 }

@@ -13,6 +13,7 @@
 //   managed_info.c     the topic's record, and drafts of its next version
 //   managed_release.c  deletes offloaded ledgers from the bookies
 //   managed_delete.c   deletes ledgers in the background
+//   intent.c           notes offloaded ledgers before the record drops them
 //   managed_handles.c  ledgers that are open
 //   managed_read_cache.c    cache of entries that were read from ledgers
 //   managed_tail.c     cache of the newest entries
@@ -90,6 +91,7 @@ struct managed_job_state {
     struct rt_arena arena;  // for the change of the record that is being prepared
     struct managed_removal *removals;
     size_t removal_count;
+    struct managed_intent *intent;  // of the change that is being written; NULL: none
     struct ledger_open open;
     struct ledger_op close;
     rt_err err;         // why there is no new ledger
@@ -214,6 +216,16 @@ rt_err managed_absence_judge(struct managed_read *read, rt_err err);
 // managed_probe.c
 // Cancels the handle's reads as soon as the bookies can give this entry of its ledger.
 void managed_probe_bookies(struct managed_handle *handle, int64_t entry);
+
+// intent.c
+// Stores an intent for the offloaded ledgers that `next` drops, if there are any, as the `intent`
+// of the job. The job has a hold on it.
+void managed_intent_store(struct managed_ledger *ledger, const struct proto_ml_info *next,
+                          void (*intended)(struct managed_ledger *ledger));
+// Both accept NULL. The last hold deletes the intent if the objects of all its ledgers are erased.
+struct managed_intent *managed_intent_hold(struct managed_intent *intent);
+void managed_intent_drop(struct managed_intent *intent, bool has_erased);
+void managed_intent_end(struct managed_ledger *ledger);  // drops the job's hold
 
 // managed_delete.c
 void managed_delete(struct managed_ledger *owner, const struct managed_removal *removals);

@@ -37,6 +37,7 @@ static void on_record_deleted(struct meta_record_op *record, rt_err err) {
     const struct proto_ml_info *info = &ledger->info->info;
     for (size_t i = 0; i < info->ledger_count && !err; i++)
         managed_delete(ledger, &(struct managed_removal){.ledger = info->ledgers[i]});
+    managed_intent_end(ledger);
     if (!err) ledger->lost = RT_ECLOSED;
     change_end(ledger, err);
 }
@@ -52,7 +53,8 @@ static void change_run(struct managed_ledger *ledger, rt_err err) {
     struct managed_op *op = ledger->op;
     struct managed_draft draft;
     if (err) return change_end(ledger, err);
-    if (!op->edit) return record_delete(ledger);
+    (void)managed_job_state(ledger);
+    if (!op->edit) return managed_intent_store(ledger, &(struct proto_ml_info){0}, record_delete);
     managed_draft_begin(ledger, &draft);
     if (!op->edit(op, &draft) && !ledger->has_closed) return change_end(ledger, RT_OK);
     managed_draft_write(&draft, change_end);

@@ -19,6 +19,7 @@
 
 #include "broker/storage/log/ledger_dates.h"
 #include "broker/storage/log/managed_internal.h"
+#include "broker/storage/log/origin.h"
 #include "runtime/log.h"
 
 enum { RETRY_MS = 1000 };
@@ -218,9 +219,8 @@ void managed_rollover(struct managed_ledger *ledger) {
         {RT_BYTES_LITERAL("application"), RT_BYTES_LITERAL("pulsar")},
         {RT_BYTES_LITERAL("component"), RT_BYTES_LITERAL("managed-ledger")},
         {RT_BYTES_LITERAL("pulsar/managed-ledger"), rt_bytes_of(ledger->name)}};
-    struct ledger_recipe recipe = ledger->options.recipe;
-    recipe.custom = custom;
-    recipe.custom_count = sizeof(custom) / sizeof(custom[0]);
     ledger->job = MANAGED_JOB_ROLLOVER;
-    ledger_create(ledger->context->ledgers, &managed_job_state(ledger)->open, &recipe, on_created);
+    managed_origin_create(ledger->context->ledgers, &managed_job_state(ledger)->open,
+                          ledger->options.recipe, custom, sizeof(custom) / sizeof(custom[0]),
+                          (struct managed_origin){ledger->path, ledger->version}, on_created);
 }

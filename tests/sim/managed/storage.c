@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "broker/storage/log/intent.h"
 #include "runtime/digest/crc32c.h"
 
 // There is one storage at a time, so the clients that callers pass are not used.
@@ -305,7 +306,8 @@ void ledger_delete(struct ledger_client *client, struct ledger_op *op, int64_t i
     (void)client;
     for (unsigned i = 0; i < STORAGE_RECORDS; i++) {
         const struct storage_record *record = &the->records[i];
-        if (record->is_there && record_names(record, id))
+        if (record->is_there && !strstr(record->path, MANAGED_INTENTS_PATH) &&
+            record_names(record, id))
             the->broken = "a ledger was deleted that a record names";
     }
     call_new(deleted, op, (void *)done, true)->id = id;

@@ -1,0 +1,207 @@
+// The sweep over all ledgers. orphans.h numbers its rules.
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "broker/parts/upkeep/orphans.h"
+#include "proto/pulsar/schema_records.h"
+#include "proto/zookeeper/zookeeper_path.h"
+#include "runtime/log.h"
+
+// Bounds the memory of `named`. Ledgers with higher ids are examined one by one.
+enum { NAMED_ID_MAX = INT32_MAX };
+
+void broker_store_id_print(const struct meta_record_op *root, char id[BROKER_STORE_ID_SIZE]) {
+    (void)snprintf(id, BROKER_STORE_ID_SIZE, "%" PRIx64 "-%" PRIx64, (uint64_t)root->made_ms,
+                   (uint64_t)root->made_zxid);
+}
+
+static void sweep_end(struct broker_orphans *self, rt_err err) {
+    struct broker_orphan_ledgers *sweep = &self->ledgers;
+    if (err && !self->closed)
+        rt_log_warn("orphans", "the search for orphaned ledgers ended early err=%s",
+                    rt_err_name(err));
+    broker_ordinal_set_clear(&sweep->named);
+    rt_buf_fini(&sweep->suspects);
+    sweep->suspects = sweep->found;
+    sweep->found = (struct rt_buf){0};
+    self->swept(self);
+}
+
+static void ledger_next(struct broker_orphans *self);
+
+static int id_compare(const void *one, const void *other) {
+    const int64_t *a = one, *b = other;
+    return (*a > *b) - (*a < *b);
+}
+
+static bool is_suspect(const struct broker_orphan_ledgers *sweep) {
+    return sweep->suspects.size &&
+           bsearch(&sweep->id, sweep->suspects.data, sweep->suspects.size / sizeof(sweep->id),
+                   sizeof(sweep->id), id_compare);
+}
+
+// AN ORPHAN: rules 4 and 5
+
+static void on_deleted(struct ledger_store_op *op, rt_err err) {
+    struct broker_orphans *self = rt_container_of(op, struct broker_orphans, op);
+    const struct broker_orphan_ledgers *sweep = &self->ledgers;
+    if (!err)
+        rt_log_info("orphans", "deleted an orphaned ledger ledger=%" PRId64 " record=%s", sweep->id,
+                    sweep->origin.path);
+    else if (err != RT_ENOTFOUND && !self->closed)
+        rt_log_warn("orphans", "could not delete an orphaned ledger ledger=%" PRId64 " err=%s",
+                    sweep->id, rt_err_name(err));
+    ledger_next(self);
+}
+
+static void on_root(struct meta_record_op *op, rt_err err) {
+    struct broker_orphans *self = rt_container_of(op, struct broker_orphans, record);
+    char id[BROKER_STORE_ID_SIZE];
+    if (err || self->closed) return sweep_end(self, err);
+    broker_store_id_print(op, id);
+    if (strcmp(id, self->store_id) != 0) return sweep_end(self, RT_EREFUSED);
+    self->awaits = BROKER_ORPHANS_AT_LEDGER;
+    ledger_store_delete(self->context->store, &self->op, self->ledgers.id, -1, on_deleted);
+}
+
+static void orphan_found(struct broker_orphans *self) {
+    struct broker_orphan_ledgers *sweep = &self->ledgers;
+    rt_buf_append(&sweep->found, RT_BYTES(&sweep->id, sizeof(sweep->id)));
+    if (!is_suspect(sweep)) return ledger_next(self);
+    if (self->deletes_ledgers)
+        return meta_record_stat(self->context->records, &self->record,
+                                rt_bytes_of(BROKER_TOPICS_ROOT), on_root);
+    rt_log_info("orphans",
+                "an orphaned ledger stays, since geminga.orphanSweepDeletesRemoteLedgers is off "
+                "ledger=%" PRId64 " record=%s",
+                sweep->id, sweep->origin.path);
+    ledger_next(self);
+}
+
+// THE RECORD: rules 2 and 3. Each of these functions returns true if it cannot tell.
+
+rt_err broker_orphans_decode(struct broker_orphans *self, const struct proto_pb_message *message,
+                             void *decoded) {
+    struct rt_bytes plain;
+    enum proto_ml_compression compression;
+    rt_err err = broker_record_decompress(self->record.data, &self->arena, &plain, &compression);
+    return err ? err : proto_pb_decode(message, plain, &self->arena, decoded);
+}
+
+// The bookies' copy of a released ledger (managed_ledger_release) is not named any more.
+static bool topic_names(struct broker_orphans *self) {
+    struct broker_orphan_ledgers *sweep = &self->ledgers;
+    struct proto_ml_info info = {0};
+    bool is_named = false;
+    if (broker_orphans_decode(self, &proto_ml_info_message, &info)) return true;
+    for (size_t i = 0; i < info.ledger_count; i++) {
+        const struct proto_ml_ledger *item = &info.ledgers[i];
+        if (item->offload.complete && item->offload.bookkeeper_deleted) continue;
+        is_named |= item->ledger == sweep->id;
+        if (item->ledger > sweep->id && item->ledger <= NAMED_ID_MAX)
+            (void)broker_ordinal_set_add(&sweep->named, (uint64_t)item->ledger);
+    }
+    return is_named;
+}
+
+static bool cursor_names(struct broker_orphans *self) {
+    struct proto_ml_cursor cursor = {0};
+    return broker_orphans_decode(self, &proto_ml_cursor_message, &cursor) ||
+           cursor.cursor_ledger == self->ledgers.id;
+}
+
+static bool locator_names(struct broker_orphans *self) {
+    struct proto_schema_locator locator = {0};
+    if (proto_pb_decode(&proto_schema_locator_message, self->record.data, &self->arena, &locator))
+        return true;
+    for (size_t i = 0; i < locator.version_count; i++) {
+        if (locator.versions[i].position.ledger == self->ledgers.id) return true;
+    }
+    return locator.latest.position.ledger == self->ledgers.id;
+}
+
+static bool record_names(struct broker_orphans *self) {
+    const struct proto_ledger_metadata *metadata = self->ledgers.metadata;
+    struct rt_bytes component = managed_custom_value(metadata, "component");
+    if (rt_bytes_equal(component, rt_bytes_of("schema"))) return locator_names(self);
+    if (!rt_bytes_equal(component, rt_bytes_of("managed-ledger"))) return true;
+    return managed_custom_value(metadata, "pulsar/cursor").size ? cursor_names(self)
+                                                                : topic_names(self);
+}
+
+static void on_namespace(struct meta_record_op *op, rt_err err) {
+    struct broker_orphans *self = rt_container_of(op, struct broker_orphans, record);
+    if (err == RT_ENOTFOUND && !self->closed) return orphan_found(self);
+    ledger_next(self);
+}
+
+// A slow broker may still create the locator of a schema, as long as its namespace exists.
+static void namespace_read(struct broker_orphans *self) {
+    static const char schemas[] = "/schemas/";
+    const char *path = self->ledgers.origin.path;
+    if (strncmp(path, schemas, strlen(schemas)) != 0) return ledger_next(self);
+    const char *tenant = path + strlen(schemas), *space = strchr(tenant, '/');
+    const char *end = space ? strchr(space + 1, '/') : NULL;
+    if (!end) return ledger_next(self);
+    path = rt_arena_print(&self->arena, "/admin/policies/%.*s", (int)(end - tenant), tenant);
+    meta_record_follow(self->context->records, &self->record, rt_bytes_of(path), &self->arena, NULL,
+                       on_namespace);
+}
+
+static void on_record(struct meta_record_op *op, rt_err err) {
+    struct broker_orphans *self = rt_container_of(op, struct broker_orphans, record);
+    int32_t version = self->ledgers.origin.version;
+    if (self->closed || (err && err != RT_ENOTFOUND)) return ledger_next(self);
+    if (err && version == MANAGED_ORIGIN_NO_RECORD) return namespace_read(self);
+    if (!err &&
+        (version == MANAGED_ORIGIN_ANY_VERSION || version == op->version || record_names(self)))
+        return ledger_next(self);
+    orphan_found(self);
+}
+
+// THE LEDGER: rule 1. Only the read that can lead to a deletion needs a sync.
+
+static void on_metadata(struct ledger_store_op *op, rt_err err) {
+    struct broker_orphans *self = rt_container_of(op, struct broker_orphans, op);
+    struct broker_orphan_ledgers *sweep = &self->ledgers;
+    if (err || self->closed ||
+        !managed_origin_read(op->metadata, self->store.value, &self->arena, &sweep->origin) ||
+        proto_zk_path_check(rt_bytes_of(sweep->origin.path)))
+        return ledger_next(self);
+    sweep->metadata = op->metadata;
+    self->awaits = BROKER_ORPHANS_AT_RECORD;
+    (is_suspect(sweep) ? meta_record_follow : meta_record_read)(
+        self->context->records, &self->record, rt_bytes_of(sweep->origin.path), &self->arena, NULL,
+        on_record);
+}
+
+static void on_listed(struct ledger_store_op *op, rt_err err) {
+    struct broker_orphans *self = rt_container_of(op, struct broker_orphans, op);
+    if (err) return sweep_end(self, err);
+    self->ledgers.count = op->count;
+    self->ledgers.next = 0;
+    ledger_next(self);
+}
+
+static void ledger_next(struct broker_orphans *self) {
+    struct broker_orphan_ledgers *sweep = &self->ledgers;
+    struct ledger_store *store = self->context->store;
+    rt_arena_clear(&self->arena);
+    if (self->closed) return sweep_end(self, RT_ECANCELED);
+    self->awaits = BROKER_ORPHANS_AT_LEDGER;
+    while (sweep->next < sweep->count) {
+        sweep->id = sweep->page[sweep->next++];
+        if (!broker_ordinal_set_has(&sweep->named, (uint64_t)sweep->id))
+            return ledger_store_read(store, &self->op, sweep->id, &self->arena, NULL, on_metadata);
+    }
+    if (sweep->count < BROKER_ORPHANS_PAGE) return sweep_end(self, RT_OK);
+    ledger_store_list(store, &self->op, sweep->id, sweep->page, BROKER_ORPHANS_PAGE, on_listed);
+}
+
+void broker_orphan_ledgers_sweep(struct broker_orphans *self) {
+    self->ledgers.id = -1;
+    self->ledgers.next = self->ledgers.count = BROKER_ORPHANS_PAGE;
+    ledger_next(self);
+}

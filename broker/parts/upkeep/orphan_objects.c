@@ -1,0 +1,202 @@
+// The sweep over the intents to delete offloaded ledgers (broker/storage/log/intent.h).
+#include <stdlib.h>
+#include <string.h>
+
+#include "broker/json.h"
+#include "broker/parts/upkeep/orphans.h"
+#include "broker/storage/log/intent.h"
+#include "broker/storage/offload/storage.h"
+#include "proto/zookeeper/zookeeper_path.h"
+#include "runtime/log.h"
+
+enum { EXPIRY_DAYS = 30, DAY_MS = 24 * 3600 * 1000 };
+
+// It outlives a collector that closes.
+struct broker_orphan_erasure {
+    struct managed_source_erase erase;
+    struct broker_orphans *owner;  // NULL: closed
+    struct proto_ml_ledger ledger;
+    struct rt_arena arena;
+};
+
+static void intent_next(struct broker_orphans *self);
+
+static struct broker_orphans *orphans_of(struct meta_record_op *op) {
+    return rt_container_of(op, struct broker_orphans, record);
+}
+
+// DELETING
+
+static void on_intent_deleted(struct meta_record_op *op, rt_err err) {
+    (void)err;  // the next sweep tries again
+    intent_next(orphans_of(op));
+}
+
+static void erase_next(struct broker_orphans *self);
+
+static void on_erased(struct managed_source_erase *erase, rt_err err) {
+    struct broker_orphan_erasure *erasure =
+        rt_container_of(erase, struct broker_orphan_erasure, erase);
+    struct broker_orphans *self = erasure->owner;
+    rt_arena_fini(&erasure->arena);
+    rt_free(erasure);
+    if (!self) return;
+    self->objects.erasure = NULL;
+    self->objects.has_failed |= err && err != RT_ENOTFOUND;
+    // The credentials may have been deleted with the namespace.
+    self->objects.is_hopeless |= err == RT_EACCESS && self->objects.lacks_namespace;
+    erase_next(self);
+}
+
+static void intent_end(struct broker_orphans *self) {
+    const struct broker_orphan_objects *sweep = &self->objects;
+    if (sweep->has_failed)
+        rt_log_warn("orphans", "could not delete objects that may be orphans, %s record=%s",
+                    sweep->is_hopeless ? "so they stay in their store" : "and will try again",
+                    sweep->topic_path);
+    if (sweep->is_pending || (sweep->has_failed && !sweep->is_hopeless)) return intent_next(self);
+    meta_record_delete(self->context->records, &self->record, sweep->path, -1, on_intent_deleted);
+}
+
+static void erase_next(struct broker_orphans *self) {
+    struct broker_orphan_objects *sweep = &self->objects;
+    while (sweep->next < sweep->intent.ledger_count && !sweep->has_failed) {
+        const struct proto_ml_ledger *item = &sweep->intent.ledgers[sweep->next++];
+        const struct managed_source_kind *tiered = managed_source_tiered(self->context, item);
+        if (managed_info_has_attempt(&sweep->topic, item)) continue;
+        sweep->has_failed = !tiered;
+        if (!tiered) break;
+        struct broker_orphan_erasure *erasure = RT_NEW(struct broker_orphan_erasure);
+        sweep->erasure = erasure;
+        erasure->owner = self;
+        erasure->ledger = managed_source_copy(&erasure->arena, item);
+        erasure->erase = (struct managed_source_erase){self->context, &erasure->ledger,
+                                                       sweep->settings, on_erased};
+        return tiered->erase(&erasure->erase);
+    }
+    intent_end(self);
+}
+
+// THE EVIDENCE
+
+static const char *intent_property(struct broker_orphans *self, const char *key) {
+    const struct proto_ml_info *intent = &self->objects.intent;
+    for (size_t i = 0; i < intent->property_count; i++) {
+        if (rt_bytes_equal(intent->properties[i].key, rt_bytes_of(key)))
+            return rt_arena_text(&self->arena, intent->properties[i].value);
+    }
+    return "";
+}
+
+static void on_topic(struct meta_record_op *op, rt_err err) {
+    struct broker_orphans *self = orphans_of(op);
+    struct broker_orphan_objects *sweep = &self->objects;
+    sweep->topic = (struct proto_ml_info){0};
+    if (self->closed || (err && err != RT_ENOTFOUND) ||
+        (!err && broker_orphans_decode(self, &proto_ml_info_message, &sweep->topic)))
+        return intent_next(self);
+    // A slow broker may still make the change that it has announced.
+    sweep->is_pending =
+        !err && op->version == strtol(intent_property(self, MANAGED_INTENT_VERSION), NULL, 10);
+    sweep->has_failed = false;
+    sweep->next = 0;
+    erase_next(self);
+}
+
+// Returns "tenant/namespace" of a topic's record; empty: it is no such path.
+static struct rt_bytes namespace_of(const char *path) {
+    static const char root[] = BROKER_TOPICS_ROOT "/";
+    const char *end = strstr(path, "/persistent/");
+    if (strncmp(path, root, strlen(root)) != 0 || !end || end < path + strlen(root))
+        return (struct rt_bytes){0};
+    return RT_BYTES(path + strlen(root), (size_t)(end - path) - strlen(root));
+}
+
+// The namespace's policy may have the credentials. Without it, those of the broker are tried.
+static void on_namespace(struct meta_record_op *op, rt_err err) {
+    struct broker_orphans *self = orphans_of(op);
+    struct broker_orphan_objects *sweep = &self->objects;
+    json_t *record = NULL;
+    if (self->closed) return intent_next(self);
+    sweep->lacks_namespace = err == RT_ENOTFOUND;
+    if (err || broker_json_parse(op->data, &record, NULL)) record = NULL;
+    struct rt_bytes space = namespace_of(sweep->topic_path);
+    const struct offload_layers layers = {
+        .space = record, .tenant = RT_BYTES(space.data, strcspn((const char *)space.data, "/"))};
+    sweep->settings = offload_settings_of(self->context->offload, &layers);
+    json_decref(record);
+    meta_record_follow(self->context->records, op, rt_bytes_of(sweep->topic_path), &self->arena,
+                       NULL, on_topic);
+}
+
+// A young intent is left to its broker, which may also be ending an upload of these objects.
+static void on_intent(struct meta_record_op *op, rt_err err) {
+    struct broker_orphans *self = orphans_of(op);
+    struct broker_orphan_objects *sweep = &self->objects;
+    uint64_t now_ns = rt_machine_wall_ns(rt_loop_machine(self->context->loop));
+    int64_t age_ms = (int64_t)(now_ns / RT_NS_PER_MS) - op->made_ms;
+    sweep->intent = (struct proto_ml_info){0};
+    if (err || self->closed || age_ms < (int64_t)self->interval_ms ||
+        broker_orphans_decode(self, &proto_ml_info_message, &sweep->intent))
+        return intent_next(self);
+    sweep->is_hopeless = age_ms / DAY_MS >= EXPIRY_DAYS;
+    sweep->topic_path = intent_property(self, MANAGED_INTENT_RECORD);
+    struct rt_bytes space = namespace_of(sweep->topic_path);
+    if (!space.size || proto_zk_path_check(rt_bytes_of(sweep->topic_path)))
+        return intent_next(self);
+    const char *path = rt_arena_print(&self->arena, "/admin/policies/%.*s", (int)space.size,
+                                      (const char *)space.data);
+    meta_record_read(self->context->records, op, rt_bytes_of(path), &self->arena, NULL,
+                     on_namespace);
+}
+
+// THE SWEEP, through the folders of intents
+
+static void sweep_end(struct broker_orphans *self) {
+    rt_arena_fini(&self->objects.listing);
+    self->swept(self);
+}
+
+static void on_listed(struct meta_record_op *op, rt_err err) {
+    struct broker_orphans *self = orphans_of(op);
+    struct broker_orphan_objects *sweep = &self->objects;
+    if (err && err != RT_ENOTFOUND && !self->closed)
+        rt_log_warn("orphans", "could not list the records below " MANAGED_INTENTS_PATH " err=%s",
+                    rt_err_name(err));
+    *(sweep->folder.size ? &sweep->intents : &sweep->folders) =
+        (struct broker_orphan_names){op->names, err ? 0 : op->name_count};
+    intent_next(self);
+}
+
+static struct rt_bytes path_take(struct rt_arena *arena, struct rt_bytes parent,
+                                 struct broker_orphan_names *names) {
+    struct rt_bytes name = names->items[--names->count];
+    return rt_bytes_of(rt_arena_print(arena, "%.*s/%.*s", (int)parent.size,
+                                      (const char *)parent.data, (int)name.size,
+                                      (const char *)name.data));
+}
+
+static void intent_next(struct broker_orphans *self) {
+    struct broker_orphan_objects *sweep = &self->objects;
+    struct meta_records *records = self->context->records;
+    rt_arena_clear(&self->arena);
+    if (self->closed || (!sweep->intents.count && !sweep->folders.count)) return sweep_end(self);
+    if (sweep->intents.count) {
+        sweep->path = path_take(&self->arena, sweep->folder, &sweep->intents);
+        return meta_record_read(records, &self->record, sweep->path, &self->arena, NULL, on_intent);
+    }
+    sweep->folder = path_take(&sweep->listing, rt_bytes_of(MANAGED_INTENTS_PATH), &sweep->folders);
+    meta_record_list(records, &self->record, sweep->folder, &sweep->listing, NULL, on_listed);
+}
+
+void broker_orphan_objects_sweep(struct broker_orphans *self) {
+    self->objects = (struct broker_orphan_objects){0};
+    self->awaits = BROKER_ORPHANS_AT_RECORD;
+    meta_record_list(self->context->records, &self->record, rt_bytes_of(MANAGED_INTENTS_PATH),
+                     &self->objects.listing, NULL, on_listed);
+}
+
+void broker_orphan_objects_abandon(struct broker_orphans *self) {
+    self->objects.erasure->owner = NULL;
+    sweep_end(self);
+}

@@ -1,0 +1,97 @@
+#include "broker/parts/upkeep/orphans.h"
+
+#include "runtime/log.h"
+
+enum { IDENTIFY_AGAIN_S = 10 };
+
+static bool closing_ends(struct broker_orphans *self) {
+    self->awaits = BROKER_ORPHANS_IDLE;
+    rt_arena_fini(&self->arena);
+    if (!self->closed) return false;
+    rt_buf_fini(&self->ledgers.suspects);
+    rt_defer(self->context->loop, self->closed);
+    return true;
+}
+
+// SWEEPS
+
+static void objects_swept(struct broker_orphans *self) {
+    if (!closing_ends(self)) rt_timer_after(&self->pause, self->interval_ms * RT_NS_PER_MS);
+}
+
+static void ledgers_swept(struct broker_orphans *self) {
+    if (closing_ends(self)) return;
+    self->swept = objects_swept;
+    broker_orphan_objects_sweep(self);
+}
+
+static void sweep_begin(struct broker_orphans *self) {
+    if (!self->leads(self)) {
+        rt_buf_fini(&self->ledgers.suspects);
+        return objects_swept(self);
+    }
+    self->swept = ledgers_swept;
+    broker_orphan_ledgers_sweep(self);
+}
+
+// THE IDENTITY OF THE STORE
+
+static void identify(struct broker_orphans *self);
+
+static void identify_failed(struct broker_orphans *self, rt_err err) {
+    rt_log_warn("orphans", "cannot read or create " BROKER_TOPICS_ROOT " err=%s", rt_err_name(err));
+    rt_timer_after(&self->pause, IDENTIFY_AGAIN_S * RT_NS_PER_S);
+}
+
+static void on_root_created(struct meta_record_op *op, rt_err err) {
+    struct broker_orphans *self = rt_container_of(op, struct broker_orphans, record);
+    if (closing_ends(self)) return;
+    if (err && err != RT_EEXIST) return identify_failed(self, err);
+    identify(self);
+}
+
+static void on_root(struct meta_record_op *op, rt_err err) {
+    struct broker_orphans *self = rt_container_of(op, struct broker_orphans, record);
+    if (closing_ends(self)) return;
+    if (err == RT_ENOTFOUND) {
+        self->awaits = BROKER_ORPHANS_AT_RECORD;
+        return meta_record_create(self->context->records, op, rt_bytes_of(BROKER_TOPICS_ROOT),
+                                  RT_BYTES(NULL, 0), on_root_created);
+    }
+    if (err) return identify_failed(self, err);
+    broker_store_id_print(op, self->store_id);
+    self->store.value = rt_bytes_of(self->store_id);
+    if (self->interval_ms) objects_swept(self);
+}
+
+static void identify(struct broker_orphans *self) {
+    self->awaits = BROKER_ORPHANS_AT_RECORD;
+    meta_record_stat(self->context->records, &self->record, rt_bytes_of(BROKER_TOPICS_ROOT),
+                     on_root);
+}
+
+// OPENING AND CLOSING
+
+static void pause_fire(struct rt_timer *timer) {
+    struct broker_orphans *self = rt_container_of(timer, struct broker_orphans, pause);
+    if (self->store.value.size)
+        sweep_begin(self);
+    else
+        identify(self);
+}
+
+void broker_orphans_open(struct broker_orphans *self) {
+    rt_timer_init(&self->pause, self->context->loop, pause_fire, "broker.orphans");
+    identify(self);
+}
+
+void broker_orphans_close(struct broker_orphans *self, struct rt_loop *loop,
+                          struct rt_task *closed) {
+    if (!self->context) return rt_defer(loop, closed);
+    self->closed = closed;
+    rt_timer_cancel(&self->pause);
+    if (self->objects.erasure) return broker_orphan_objects_abandon(self);
+    if (self->awaits == BROKER_ORPHANS_AT_RECORD) return meta_record_cancel(&self->record);
+    if (self->awaits == BROKER_ORPHANS_AT_LEDGER) return ledger_store_cancel(&self->op);
+    closing_ends(self);
+}

@@ -1,0 +1,92 @@
+// Collects orphans: ledgers and offloaded objects that no record refers to. A broker leaves them if
+// it dies or loses its topic between a change of a record and the creation or deletion of the data.
+//
+// A LEDGER is deleted only if all of this holds:
+//   1. Its origin (broker/storage/log/origin.h) is a record in this cluster's metadata store.
+//   2. That record, read after the ledger and after a sync, does not exist or does not name it.
+//   3. The write that would name it can succeed no more, however slow its broker is: the record
+//      does not have the version that this write replaces.
+//   4. The sweep before has found the same, so an operator has an interval to undo a mistake.
+//   5. After that, the store still has its identity.
+// An error or a record that cannot be decoded keeps the ledger.
+//
+// OBJECTS are deleted only if a broker has stored the intent to do so
+// (broker/storage/log/intent.h), and the topic's record, read after a sync, does not name them.
+//
+// The identity of a store is the creation of its /managed-ledgers. So a copy of the records in
+// another store, as after a migration, takes over no ledger.
+//
+// Loop: the context's. Each loop has a collector, which finds the identity for its recipes. One of
+// the cluster's leader also sweeps, with one request at a time.
+#ifndef GEMINGA_BROKER_PARTS_UPKEEP_ORPHANS_H
+#define GEMINGA_BROKER_PARTS_UPKEEP_ORPHANS_H
+
+#include "broker/storage/log/managed.h"
+#include "broker/storage/log/origin.h"
+#include "broker/topic/ordinal_set.h"
+
+enum { BROKER_ORPHANS_PAGE = 256, BROKER_STORE_ID_SIZE = 48 };
+
+struct broker_orphans {
+    // Set by the caller, who zeroes all others.
+    const struct managed_context *context;
+    uint64_t interval_ms;  // between sweeps; 0: there are none
+    bool deletes_ledgers;  // otherwise they are only logged
+    bool (*leads)(struct broker_orphans *self);
+
+    // For the custom metadata of recipes. The value is empty until the identity is known.
+    struct proto_ledger_custom store;
+
+    char store_id[BROKER_STORE_ID_SIZE];  // private from here
+    struct rt_timer pause;
+    struct meta_record_op record;
+    struct ledger_store_op op;
+    struct rt_arena arena;  // for one ledger or intent
+    enum { BROKER_ORPHANS_IDLE, BROKER_ORPHANS_AT_RECORD, BROKER_ORPHANS_AT_LEDGER } awaits;
+    void (*swept)(struct broker_orphans *self);
+    struct rt_task *closed;
+
+    struct broker_orphan_ledgers {
+        int64_t page[BROKER_ORPHANS_PAGE], id;
+        size_t count, next;
+        const struct proto_ledger_metadata *metadata;
+        struct managed_origin origin;
+        struct broker_ordinal_set named;  // by the topics' records that this sweep has read
+        struct rt_buf suspects, found;    // ascending ids, of the last sweep and of this one
+    } ledgers;
+
+    struct broker_orphan_objects {
+        struct rt_arena listing;
+        struct broker_orphan_names {
+            const struct rt_bytes *items;
+            size_t count;
+        } folders, intents;            // that are left
+        struct rt_bytes folder, path;  // of the intent
+        const char *topic_path;
+        struct proto_ml_info intent, topic;
+        const struct offload_settings *settings;
+        struct broker_orphan_erasure *erasure;  // NULL: none is under way
+        size_t next;
+        bool is_pending, has_failed, is_hopeless, lacks_namespace;
+    } objects;
+};
+
+void broker_orphans_open(struct broker_orphans *self);
+// Also for one that was never opened, so `loop` is given.
+void broker_orphans_close(struct broker_orphans *self, struct rt_loop *loop,
+                          struct rt_task *closed);
+
+// INTERNAL. A sweep calls `swept` at its end, or once its request has ended if `closed` is set.
+void broker_orphan_ledgers_sweep(struct broker_orphans *self);
+void broker_orphan_objects_sweep(struct broker_orphans *self);
+void broker_orphan_objects_abandon(struct broker_orphans *self);  // waits for no object store
+
+#define BROKER_TOPICS_ROOT "/managed-ledgers"
+// Writes the identity of the store in which `root` has found BROKER_TOPICS_ROOT.
+void broker_store_id_print(const struct meta_record_op *root, char id[BROKER_STORE_ID_SIZE]);
+// Decodes the record of a topic or a cursor, or an intent.
+RT_CHECK
+rt_err broker_orphans_decode(struct broker_orphans *self, const struct proto_pb_message *message,
+                             void *decoded);
+
+#endif

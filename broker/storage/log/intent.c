@@ -1,0 +1,123 @@
+#include "broker/storage/log/intent.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "broker/storage/log/managed_internal.h"
+#include "runtime/log.h"
+
+// A long outage of a store leaves more intents than one listing can return.
+enum { FOLDERS = 16 };
+
+struct managed_intent {
+    struct meta_records *records;
+    struct meta_record_op op;
+    char path[sizeof(MANAGED_INTENTS_PATH) + 24];
+    size_t left;  // ledgers whose objects may exist
+    unsigned holds;
+    struct managed_ledger *owner;  // while the intent is being stored
+    void (*intended)(struct managed_ledger *ledger);
+};
+
+static int ledger_compare(const void *one, const void *other) {
+    const struct proto_ml_ledger *a = one, *b = other;
+    return (a->ledger > b->ledger) - (a->ledger < b->ledger);
+}
+
+bool managed_info_has_attempt(const struct proto_ml_info *info,
+                              const struct proto_ml_ledger *ledger) {
+    if (!info->ledger_count) return false;
+    const struct proto_ml_ledger *item =
+        bsearch(ledger, info->ledgers, info->ledger_count, sizeof(*item), ledger_compare);
+    return item && item->has_offload && item->offload.uid_msb == ledger->offload.uid_msb &&
+           item->offload.uid_lsb == ledger->offload.uid_lsb;
+}
+
+// STORING
+
+static void dropped_find(const struct managed_ledger *ledger, const struct proto_ml_info *next,
+                         struct rt_buf *dropped) {
+    const struct proto_ml_info *info = &ledger->info->info;
+    for (size_t i = 0; i < info->ledger_count; i++) {
+        const struct proto_ml_ledger *item = &info->ledgers[i];
+        if (item->has_offload && item->offload.has_uid_msb &&
+            managed_source_tiered(ledger->context, item) && !managed_info_has_attempt(next, item))
+            rt_buf_append(dropped, RT_BYTES(item, sizeof(*item)));
+    }
+}
+
+static void intent_encode(const struct managed_ledger *ledger, const struct rt_buf *dropped,
+                          struct rt_buf *out) {
+    char version[16];
+    (void)snprintf(version, sizeof(version), "%d", ledger->version);
+    const struct proto_ml_property properties[] = {
+        {rt_bytes_of(MANAGED_INTENT_RECORD), rt_bytes_of(ledger->path)},
+        {rt_bytes_of(MANAGED_INTENT_VERSION), rt_bytes_of(version)}};
+    const struct proto_ml_info intent = {.ledgers = (const void *)dropped->data,
+                                         .ledger_count = dropped->size / sizeof(*intent.ledgers),
+                                         .properties = properties,
+                                         .property_count = 2};
+    struct rt_writer w = rt_writer_into(out);
+    proto_pb_encode(&proto_ml_info_message, &intent, &w);
+    broker_record_compress(out, &ledger->options.record, ledger->info->compression);
+}
+
+// A topic that cannot be trimmed is worse than objects that may stay.
+static void on_stored(struct meta_record_op *op, rt_err err) {
+    const struct managed_intent intent = *rt_container_of(op, struct managed_intent, op);
+    if (err) {
+        rt_log_warn("managed", "could not note the deletion of offloaded ledgers topic=%s err=%s",
+                    intent.owner->name, rt_err_name(err));
+        managed_intent_end(intent.owner);
+    }
+    intent.intended(intent.owner);
+}
+
+void managed_intent_store(struct managed_ledger *ledger, const struct proto_ml_info *next,
+                          void (*intended)(struct managed_ledger *ledger)) {
+    struct rt_buf dropped = {0}, encoded = {0};
+    dropped_find(ledger, next, &dropped);
+    if (!dropped.size) return intended(ledger);
+    assert(!ledger->work->intent);
+    struct managed_intent *intent = ledger->work->intent = RT_NEW(struct managed_intent);
+    *intent = (struct managed_intent){.records = ledger->context->records,
+                                      .left = dropped.size / sizeof(*next->ledgers),
+                                      .holds = 1,
+                                      .owner = ledger,
+                                      .intended = intended};
+    uint64_t name = rt_random_u64(rt_loop_random(ledger->context->loop));
+    (void)snprintf(intent->path, sizeof(intent->path), MANAGED_INTENTS_PATH "/%x/%016" PRIx64,
+                   (unsigned)(name % FOLDERS), name);
+    intent_encode(ledger, &dropped, &encoded);
+    meta_record_create(intent->records, &intent->op, rt_bytes_of(intent->path),
+                       rt_buf_bytes(&encoded), on_stored);
+    rt_buf_fini(&dropped);
+    rt_buf_fini(&encoded);
+}
+
+// ENDING
+
+static void on_deleted(struct meta_record_op *op, rt_err err) {
+    (void)err;  // then the collector deletes it
+    rt_free(rt_container_of(op, struct managed_intent, op));
+}
+
+struct managed_intent *managed_intent_hold(struct managed_intent *intent) {
+    if (intent) intent->holds++;
+    return intent;
+}
+
+void managed_intent_drop(struct managed_intent *intent, bool has_erased) {
+    if (!intent) return;
+    assert(intent->left >= has_erased);
+    intent->left -= has_erased;
+    if (--intent->holds) return;
+    if (intent->left) return rt_free(intent);
+    meta_record_delete(intent->records, &intent->op, rt_bytes_of(intent->path), -1, on_deleted);
+}
+
+void managed_intent_end(struct managed_ledger *ledger) {
+    managed_intent_drop(ledger->work->intent, false);
+    ledger->work->intent = NULL;
+}

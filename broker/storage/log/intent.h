@@ -1,0 +1,22 @@
+// Intents to delete offloaded ledgers. Once a topic's record drops such a ledger, nothing else
+// knows its objects, and a crash or a store that is unavailable would leave them for ever. So the
+// ledgers are first written to a record MANAGED_INTENTS_PATH/FOLDER/NAME, which is deleted when
+// their objects are. broker/parts/upkeep/orphans.h handles the intents that stay.
+//
+// An intent has the format of a topic's record. It does not prove that the topic's record has
+// dropped the ledgers, since that write may have failed.
+#ifndef GEMINGA_BROKER_STORAGE_LOG_INTENT_H
+#define GEMINGA_BROKER_STORAGE_LOG_INTENT_H
+
+#include "proto/pulsar/managed_ledger.h"
+
+#define MANAGED_INTENTS_PATH "/admin/offload-deletions"
+// Properties: the path of the topic's record, and the version of it that was to be replaced.
+#define MANAGED_INTENT_RECORD "record"
+#define MANAGED_INTENT_VERSION "version"
+
+// Whether the record names the attempt that has written, or is writing, the ledger's objects.
+bool managed_info_has_attempt(const struct proto_ml_info *info,
+                              const struct proto_ml_ledger *ledger);
+
+#endif

@@ -1,0 +1,40 @@
+// The origin of a ledger: custom metadata that say which record is going to refer to it. With them
+// a ledger can be proved to be an orphan (broker/parts/upkeep/orphans.h). Ledgers of Pulsar and of
+// 0.3 have no origin.
+//
+// The key `geminga/origin` has the value "STORE VERSION PATH". STORE identifies the metadata store
+// of the record, since several clusters may share their bookies. A broker's recipes carry it as
+// their only custom metadata.
+#ifndef GEMINGA_BROKER_STORAGE_LOG_ORIGIN_H
+#define GEMINGA_BROKER_STORAGE_LOG_ORIGIN_H
+
+#include "broker/storage/log/managed.h"
+
+#define MANAGED_ORIGIN_KEY "geminga/origin"
+
+enum {
+    MANAGED_ORIGIN_NO_RECORD = -1,  // the creator of the ledger is going to create the record
+    // The ledger may be in use for as long as the record exists.
+    MANAGED_ORIGIN_ANY_VERSION = -2
+};
+
+struct managed_origin {
+    const char *path;
+    // Only a write that replaces this version of the record may be the first to name the ledger.
+    int32_t version;
+};
+
+const char *managed_ledger_path(const struct managed_ledger *ledger);  // of its record
+
+// ledger_create with this custom metadata and the origin. A recipe without a store gives no origin.
+void managed_origin_create(struct ledger_client *client, struct ledger_open *open,
+                           struct ledger_recipe recipe, const struct proto_ledger_custom *custom,
+                           size_t custom_count, struct managed_origin origin,
+                           ledger_open_done_fn *done);
+// Returns false unless the ledger has an origin in `store`. The path is copied to the arena.
+bool managed_origin_read(const struct proto_ledger_metadata *metadata, struct rt_bytes store,
+                         struct rt_arena *arena, struct managed_origin *origin);
+// Returns the value of a ledger's custom metadata. Empty: it has none.
+struct rt_bytes managed_custom_value(const struct proto_ledger_metadata *metadata, const char *key);
+
+#endif

@@ -1,0 +1,79 @@
+"""The leader deletes ledgers that no record refers to, and none about which there is a doubt."""
+
+import re
+import unittest
+
+import pulsar
+from kazoo.client import KazooClient
+
+from tests.interop.listeners.test_pulsar_two import SINGLE
+from tests.interop.support.bookies import Cluster
+from tests.interop.support.brokers import Address, Broker
+from tests.interop.support.servers import wait_until
+
+RECORD = "/managed-ledgers/public/default/persistent/"
+ORIGIN = re.compile(rb"([0-9a-f]+-[0-9a-f]+) (\d) /managed-ledgers/")
+
+
+def path_of(ledger):
+    return f"/ledgers/00/0000/L{ledger:04d}"
+
+
+class Orphans(unittest.TestCase):
+    def start(self, is_remote=False):
+        cluster, self.address = self.enterContext(Cluster(1)), Address()
+        remote = [f"bookkeeperMetadataServiceUri=zk+hierarchical://localhost:{cluster.meta.port}/ledgers"]
+        self.broker = Broker(cluster, self.address, (
+            *SINGLE, "geminga.orphanSweepIntervalSeconds=1", *(remote if is_remote else ())))
+        self.addCleanup(self.broker.close)
+        self.broker.start()
+        self.meta = KazooClient(f"127.0.0.1:{cluster.meta.port}")
+        self.meta.start()
+        self.addCleanup(self.meta.stop)
+
+    def topic_make(self, name):
+        """Returns the only ledger of a topic that is not loaded."""
+        client = pulsar.Client(self.address.url, logger=pulsar.ConsoleLogger(pulsar.LoggerLevel.Error))
+        ledger = client.create_producer(name).send(b"0").ledger_id()
+        client.close()
+        self.address.ask("PUT", f"persistent/public/default/{name}/unload")
+        return ledger
+
+    def metadata_edit(self, ledger, old, new):
+        data = self.meta.get(path_of(ledger))[0]
+        self.assertIn(old, data)
+        self.meta.set(path_of(ledger), data.replace(old, new))
+
+    def test_only_certain_orphans_are_deleted(self):
+        self.start()
+        names = "named", "damaged", "pending", "foreign", "older", "dropped", "deleted"
+        ledgers = {name: self.topic_make(name) for name in names}
+        store, version = ORIGIN.search(self.meta.get(path_of(ledgers["pending"]))[0]).groups()
+        self.meta.set(RECORD + "damaged", b"\x0a\xff")
+        # As if the write that names the ledger were still in flight.
+        self.assertEqual(version, b"0")
+        change = self.meta.transaction()
+        change.delete(RECORD + "pending")
+        change.create(RECORD + "pending")
+        change.commit()
+        self.metadata_edit(ledgers["foreign"], store, b"0" * len(store))
+        self.metadata_edit(ledgers["older"], b"geminga/origin", b"another/origin")
+        self.meta.set(RECORD + "dropped", b"")
+        for name in "foreign", "older", "deleted":
+            self.meta.delete(RECORD + name)
+        # A sweep ascends, so it has passed all others twice by then.
+        wait_until("the last orphan is deleted", lambda: not self.meta.exists(path_of(ledgers["deleted"])))
+        self.assertEqual([name for name in names if not self.meta.exists(path_of(ledgers[name]))],
+                         ["dropped", "deleted"])
+        self.assertEqual(self.broker.end(), 0, self.broker.log())
+
+    def test_an_orphan_on_other_servers_is_only_logged(self):
+        self.start(is_remote=True)
+        ledger = self.topic_make("deleted")
+        self.meta.delete(RECORD + "deleted")
+        wait_until("the orphan is logged", lambda: "an orphaned ledger stays" in self.broker.whole_log())
+        self.assertTrue(self.meta.exists(path_of(ledger)))
+
+
+if __name__ == "__main__":
+    unittest.main()
