@@ -1,7 +1,7 @@
 # The model of the whole system: two regions and an object store.
 gem_sim_test(system
     SOURCES
-        acts.c audiences.c clients.c disks.c disturbances.c ending.c exclusions.c faults.c features.c fetchers.c halves.c library.c
+        acts.c audiences.c clients.c disks.c disturbances.c ending.c faults.c features.c fetchers.c halves.c library.c
         listener.c machines.c nng_clients.c nng_one_way.c nng_wire.c oracle.c plan.c proxies.c
         queue_changes.c queue_rules.c queue_setup.c queue_trace.c rest.c run.c servers.c
         shrink.c store.c test_system.c tools.c ../ledger/nodes.c

@@ -210,21 +210,6 @@ static void offload(const struct step *step) {
     offload_request(step->region, partition_choose(step));
 }
 
-// The broker publishes committed half messages as a producer, which creates a missing topic without
-// partitions. Returns true if such a topic had to be deleted.
-static bool partitions_recreate(unsigned region, unsigned topic) {
-    const char *name = topic_names[topic];
-    char count[16];
-    snprintf(count, sizeof(count), "%u", run.partitions[topic]);
-    for (unsigned deletions = 0; deletions < 10; deletions++) {
-        rest_insist(region, "PUT", count, TOPIC_PATH "/partitions", name);
-        rest_insist(region, "GET", NULL, TOPIC_PATH "/partitions", name);
-        if (json_integer_value(rest_json("partitions", NULL))) return deletions > 0;
-        rest_insist(region, "DELETE", NULL, TOPIC_PATH "?force=true", name);
-    }
-    rule_broken("operators get answers", "%s is always created without partitions", name);
-}
-
 // Only a deletion by force may take messages from the other region.
 static void topic_recreate(const struct step *step) {
     unsigned region = step->region, topic = step->topic;
@@ -243,7 +228,6 @@ static void topic_recreate(const struct step *step) {
     }
     if (forces) rest_insist(region, "DELETE", NULL, TOPIC_PATH "%s?force=true", name, kind);
     has_backup[region] = false;
-    if (uses(HALVES) && run.partitions[topic]) forces |= partitions_recreate(region, topic);
     topic_prepare(region, topic);
     oracle_log_replaced(region, topic, forces);
     fetchers_rewind(region, topic);
@@ -259,6 +243,7 @@ static void partitions_add(const struct step *step) {
     for (unsigned r = 0; r < run.regions; r++) faults_await_repair(r);
     snprintf(count, sizeof(count), "%u", ++run.partitions[topic]);
     rest_insist(step->region, "POST", count, TOPIC_PATH "/partitions", topic_names[topic]);
+    run.grown_ns = now_ns();
     for (unsigned r = 0; r < run.regions; r++) {
         clients_stop(r, topic);
         has_backup[r] = false;

@@ -2,19 +2,18 @@
 // deliver all that is owed. At last everything is deleted, and nothing may be left.
 #include <string.h>
 
+#include "broker/storage/log/intent.h"
 #include "tests/sim/system/clients.h"
 #include "tests/sim/system/halves.h"
 #include "tests/sim/system/kafka/acts.h"
 #include "tests/sim/system/together/together.h"
 
-// The bounds of the rules.
-enum { ALONE_S = 150, DELIVERY_S = 150, CLEAN_UP_S = 150 };
+enum { ALONE_S = 60 };  // for the regions to catch up
 
 // Waits longer and longer. Returns false when the time is over.
-static bool wait_more(uint64_t began_ns, unsigned patience_s) {
-    uint64_t waited_ns = now_ns() - began_ns;
-    if (waited_ns > patience_ns(patience_s, 8)) return false;
-    time_pass(MILLISECONDS(20) + waited_ns / 3);
+static bool wait_more(uint64_t began_ns, enum recovery kind) {
+    if (recovery_is_overdue(kind, began_ns)) return false;
+    time_pass(MILLISECONDS(20) + (now_ns() - began_ns) / 3);
     return true;
 }
 
@@ -23,14 +22,14 @@ static bool wait_more(uint64_t began_ns, unsigned patience_s) {
 static void broadcast_await(struct audience_place place) {
     const struct message *missing = NULL;
     for (uint64_t began_ns = now_ns(); (missing = oracle_find_owed(place));) {
-        if (!wait_more(began_ns, DELIVERY_S))
-            rule_broken("broadcasts lack nothing without a fault", "%s lacks %s",
-                        audience_text(place), message_text(missing));
+        if (!wait_more(began_ns, OF_DELIVERIES))
+            rule_overdue("broadcasts lack nothing without a fault", "%s lacks %s",
+                         audience_text(place), message_text(missing));
     }
 }
 
 static void clients_end(void) {
-    for (uint64_t began_ns = now_ns(); oracle_has_unanswered() && wait_more(began_ns, DELIVERY_S);)
+    for (uint64_t began_ns = now_ns(); oracle_has_unanswered() && wait_more(began_ns, OF_RECEIPTS);)
         oracle_check_producers();
     for (unsigned i = 0; i < run.regions * TOPICS; i++)
         broadcast_await((struct audience_place){i / TOPICS, i % TOPICS, LISTENING});
@@ -81,11 +80,11 @@ static _Noreturn void missing_report(struct audience_place place, const struct m
              stream_name(place, partition), audience_rows[place.audience].name);
         snprintf(reason, sizeof(reason), "why-blocked %.300s", rest_text());
     }
-    rule_broken(is_remote && !has_arrived                 ? "messages reach the other region"
-                : audience_rows[place.audience].is_reader ? "retained messages can be read"
-                                                          : "messages reach each subscription",
-                "%s lacks %s; %s; %s", audience_text(place), message_text(message),
-                consumer_trouble(place), reason);
+    rule_overdue(is_remote && !has_arrived                 ? "messages reach the other region"
+                 : audience_rows[place.audience].is_reader ? "retained messages can be read"
+                                                           : "messages reach each subscription",
+                 "%s lacks %s; %s; %s", audience_text(place), message_text(message),
+                 consumer_trouble(place), reason);
 }
 
 static void deliveries_await(bool of_readers) {
@@ -99,8 +98,19 @@ static void deliveries_await(bool of_readers) {
             if (!missing && (missing = oracle_find_owed(place))) lacking = place;
         }
         if (!missing) return;
-        if (!wait_more(began_ns, DELIVERY_S)) missing_report(lacking, missing);
+        if (!wait_more(began_ns, OF_DELIVERIES)) missing_report(lacking, missing);
     }
+}
+
+// The first chunks of a message wait for an hour, since its producer may still send the others.
+// Only a message that a region need not have can lack its end there.
+static json_int_t waiting_chunks_max(unsigned region, unsigned topic) {
+    json_int_t count = 0;
+    for (const struct message *m = messages; m < messages + message_count; m++) {
+        if (m->topic == topic && m->sent_ns && !oracle_must_have(m, region))
+            count += (m->size - 1) / CHUNK_SIZE * uses(CHUNKS);
+    }
+    return count;
 }
 
 // A subscription that acknowledges all that it gets has no backlog, which would hold ledgers.
@@ -111,20 +121,20 @@ static void backlogs_await(unsigned region, unsigned topic, unsigned partition) 
     for (enum audience a = ORDERED; a <= TABLE;) {
         json_int_t backlog = json_integer_value(
             rest_json("subscriptions", audience_rows[a].name, "msgBacklog", NULL));
-        if (!backlog) {
+        if (backlog <= waiting_chunks_max(region, topic)) {
             a++;
             continue;
         }
-        if (!wait_more(began_ns, DELIVERY_S))
-            rule_broken("backlogs end", "%s of %s in %s keeps %lld entries", audience_rows[a].name,
-                        name, region_names[region], (long long)backlog);
+        if (!wait_more(began_ns, OF_BACKLOGS))
+            rule_overdue("backlogs end", "%s of %s in %s keeps %lld entries", audience_rows[a].name,
+                         name, region_names[region], (long long)backlog);
         consumer_grant((struct audience_place){region, topic, a}, ALL_MESSAGES);
         rest_insist(region, "GET", NULL, TOPIC_PATH "/stats?getPreciseBacklog=true", name);
     }
 }
 
 static void features_check(unsigned region) {
-    for (unsigned t = 0; t < TOPICS && !is_excluded(CHUNKS_WITHOUT_THEIR_MESSAGE); t++) {
+    for (unsigned t = 0; t < TOPICS; t++) {
         for (unsigned p = 0; p < partition_count(t); p++) backlogs_await(region, t, p);
     }
     for (unsigned f = 0; f < FEATURES; f++) {
@@ -141,17 +151,26 @@ static void replication_end(unsigned region) {
 }
 
 static const char *leftover_find(void) {
-    bool with_data = !is_excluded(LEFTOVERS_OF_A_CRASH);
-    const char *found = with_data ? store_find_leftover() : NULL;
-    if (is_excluded(LEFTOVERS_OF_TWO_OWNERS)) return found;
-    for (unsigned r = 0; !found && r < run.regions; r++) found = tool_find_leftover(r, with_data);
+    const char *found = store_find_leftover();
+    for (unsigned r = 0; !found && r < run.regions; r++) found = tool_find_leftover(r);
     return found;
+}
+
+// The credentials for the object store may be in the namespace's policy, and end with it.
+static void intents_await(unsigned region) {
+    for (uint64_t began_ns = now_ns(); tool_count_records(region, MANAGED_INTENTS_PATH);) {
+        time_pass(SECONDS(1));
+        if (recovery_is_overdue(OF_DELETIONS, began_ns))
+            rule_overdue("no object is left", "%s has intents to delete some",
+                         region_names[region]);
+    }
 }
 
 void everything_delete(void) {
     for (unsigned r = 0; r < run.regions; r++) {
         for (unsigned t = 0; t < TOPICS; t++) clients_stop(r, t);
         if (uses(REPLICATION)) replication_end(r);
+        if (uses(OFFLOAD)) intents_await(r);
     }
     for (unsigned r = 0; r < run.regions; r++)
         rest_insist(r, "DELETE", NULL, SPACE_PATH "?force=true");
@@ -159,11 +178,11 @@ void everything_delete(void) {
     time_pass(MILLISECONDS(100));
     for (const char *found = NULL; (found = leftover_find());) {
         time_pass(now_ns() - began_ns);
-        if (wait_more(began_ns, CLEAN_UP_S)) continue;
-        rule_broken(strstr(found, "://")                   ? "no object is left"
-                    : strstr(found, "/ledgers/0") == found ? "no ledger is left"
-                                                           : "no record is left",
-                    "%s", found);
+        if (wait_more(began_ns, OF_DELETIONS)) continue;
+        rule_overdue(strstr(found, "://")                   ? "no object is left"
+                     : strstr(found, "/ledgers/0") == found ? "no ledger is left"
+                                                            : "no record is left",
+                     "%s", found);
     }
 }
 

@@ -47,7 +47,6 @@ static void bookie_kill(const struct step *step) {
 }
 
 static void metadata_kill(const struct step *step) {
-    run.has_slow_metadata = true;
     rt_sim_crash(region_metadata(step->region), RT_SIM_POWER_LOSS);
 }
 
@@ -73,7 +72,6 @@ static void link_set(struct rt_sim_node *a, struct rt_sim_node *b, bool is_cut) 
 }
 
 static void metadata_cut(const struct step *step) {
-    run.has_slow_metadata = true;
     link_set(region_broker(step->region, step->number), region_metadata(step->region), true);
 }
 

@@ -8,7 +8,13 @@
 #include "broker/topic/place.h"
 #include "tests/sim/system/listener.h"
 
-enum { BYTES_MAX = 4000, ENTRIES_MAX = 200, PAUSE_MS = 300, NAME_SIZE = 96 };
+enum {
+    BYTES_MAX = 4000,
+    ENTRIES_MAX = 200,
+    PAUSE_MS = 300,
+    NAME_SIZE = 96,
+    STORAGE_TIMEOUT_S = 30
+};
 
 // A fetch, and its result without references to the memory of the broker.
 struct exchange {
@@ -155,10 +161,13 @@ static void fetch_send(struct stream *self, uint64_t delay_ns) {
                  (unsigned)rt_random_below(&self->random, 4), delay_ns);
 }
 
-// A topic may be on its way to its owner at any time. Faults of the object store are no disturbance
-// of a region, and a dead connection to a bookie may be noticed long after one.
+// A topic may be on its way to its owner at any time. A request that a fault has hit, to the object
+// store or on a dead connection to a bookie, fails only with its time-out.
 static bool is_refusal_excused(const struct exchange *exchange, unsigned region) {
-    if (exchange->reason == BROKER_REASON_STORAGE && (uses(OFFLOAD) || run.has_lost_server))
+    const uint64_t timeout_ns = SECONDS(STORAGE_TIMEOUT_S);
+    uint64_t from_ns = exchange->sent_ns > timeout_ns ? exchange->sent_ns - timeout_ns : 0;
+    if (exchange->reason == BROKER_REASON_STORAGE &&
+        !(store_has_worked_since(from_ns) && region_was_faultless(region, from_ns, now_ns())))
         return true;
     return exchange->reason == BROKER_REASON_NOT_READY ||
            oracle_calm_ns(region) > exchange->sent_ns;

@@ -323,8 +323,8 @@ void halves_settle(void) {
             halves_answer_checks(m->region, m->topic);
             time_pass(MILLISECONDS(20) + (now_ns() - began_ns) / 3);
             if (is_unsettled(m) && now_ns() - began_ns > patience_ns(SETTLE_S, 8))
-                rule_broken("open half messages are checked", "%s has no verdict; %s",
-                            message_text(m), applications[m->region][m->topic][true].trouble);
+                rule_overdue("open half messages are checked", "%s has no verdict; %s",
+                             message_text(m), applications[m->region][m->topic][true].trouble);
         }
     }
     for (unsigned i = 0; i < REGIONS * TOPICS; i++) halves_stop(i / TOPICS, i % TOPICS);

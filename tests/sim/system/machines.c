@@ -226,8 +226,8 @@ static void keys_read(unsigned region) {
         self->insists = true;
         request_send(&self->request, region, key, 0);
         if (!flag_await(&self->is_confirmed, patience_ns(ANSWER_S, 8)))
-            rule_broken("machines answer", "key %c in %s: %s", self->key_text, region_names[region],
-                        self->refusal);
+            rule_overdue("machines answer", "key %c in %s: %s", self->key_text,
+                         region_names[region], self->refusal);
     }
 }
 

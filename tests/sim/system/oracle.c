@@ -10,6 +10,8 @@ enum {
     RECEIPT_PATIENCE_S = 15,
     ACK_TRAVEL_MS = 200,  // until a broker has an acknowledgement
     PUSH_SETTLES_S = 5,
+    PARTITIONS_NOTICED_S = 61,
+    CALL_SETTLES_S = 5,  // after which an admin call without an answer takes effect no more
     CLOCK_SKEW_MS = 100,
     QUICK_TXN_MS = 2000  // well within the time-out of a transaction
 };
@@ -24,7 +26,7 @@ static struct region_facts {
     uint64_t calm_ns, faultless_ns;  // the end of the last disturbance, and of the last fault
     bool is_broadcast[TOPICS];
     struct limits limits;
-    bool is_lenient[TOPICS][AUDIENCES];
+    uint64_t unsettled_ns[TOPICS][AUDIENCES];  // a seek or skip may take effect until then
     uint64_t backup_ns;
     struct presence backup[MESSAGES_MAX];
 } facts[REGIONS];
@@ -48,8 +50,14 @@ static struct fate *fate_of(struct message *message, struct audience_place place
     return &message->in[place.region].fates[place.audience];
 }
 
-bool oracle_is_lenient(struct audience_place place) {
-    return facts[place.region].is_lenient[place.topic][place.audience];
+bool oracle_is_lenient(const struct message *message, struct audience_place place) {
+    return message->queued_ns < facts[place.region].unsettled_ns[place.topic][place.audience];
+}
+
+static void outcome_await(struct audience_place place) {
+    struct region_facts *region = &facts[place.region];
+    region->unsettled_ns[place.topic][place.audience] =
+        (region->calm_ns > now_ns() ? region->calm_ns : now_ns()) + SECONDS(CALL_SETTLES_S);
 }
 
 // WHAT IS OWED
@@ -85,13 +93,14 @@ static bool may_be_trimmed(const struct message *message, unsigned region) {
 // A broadcast notices added partitions only within a minute.
 static bool is_broadcast(const struct message *message, unsigned region) {
     bool has_grown = run.partitions[message->topic] > PARTITIONS_AT_FIRST;
-    if (has_grown && (uint32_t)message->partition >= PARTITIONS_AT_FIRST) return false;
+    bool is_early = message->queued_ns < run.grown_ns + SECONDS(PARTITIONS_NOTICED_S);
+    if (has_grown && is_early && (uint32_t)message->partition >= PARTITIONS_AT_FIRST) return false;
     return message->region == region && facts[region].is_broadcast[message->topic];
 }
 
 // A replicated subscription is one: it may have got the message, or passed it, in any region.
 static bool is_owed(const struct message *message, struct audience_place place, bool has_to_ack) {
-    if (message->topic != place.topic) return false;
+    if (message->topic != place.topic || oracle_is_lenient(message, place)) return false;
     if (audience_rows[place.audience].is_compacted && message->is_replaced) return false;
     if (audience_rows[place.audience].is_kafka && record_may_be_removed(message, place))
         return false;
@@ -116,7 +125,6 @@ bool oracle_is_awaited(const struct message *message, struct audience_place plac
 }
 
 const struct message *oracle_find_owed(struct audience_place place) {
-    if (oracle_is_lenient(place)) return NULL;
     oracle_limits_apply();
     EACH_MESSAGE(m) {
         if (is_owed(m, place, true)) return m;
@@ -255,7 +263,7 @@ static void delivery_check_order(const struct message *message, struct audience_
                                  int32_t partition) {
     const struct audience_row *row = &audience_rows[place.audience];
     bool is_compacted = row->is_compacted || (row->is_kafka && uses(KAFKA_COMPACTS));
-    if (row->is_shared || oracle_is_lenient(place)) return;
+    if (row->is_shared) return;
     // If only the last chunks of a message were stored twice, a compaction keeps both copies.
     if (is_compacted && uses(CHUNKS) && !uses(DEDUPLICATION)) return;
     oracle_limits_apply();
@@ -283,7 +291,7 @@ static bool is_pushed_once(const struct message *message, unsigned region) {
 bool oracle_is_stored_once(const struct message *message, unsigned region) {
     if (message->in[region].may_be_twice) return false;
     return uses(DEDUPLICATION) || is_pushed_once(message, region) ||
-           (message->is_idempotent && message->region == region);
+           ((message->is_idempotent || message->is_half) && message->region == region);
 }
 
 // Earlier messages of the PUSH socket may not count as confirmed yet, so their positions decide.
@@ -309,7 +317,7 @@ static void delivery_check_count(struct message *message, struct audience_place 
     struct presence *presence = &message->in[place.region];
     const struct fate *fate = fate_of(message, place);
     bool is_stored = fate->txn || now_ns() > fate->done_ns + MILLISECONDS(ACK_TRAVEL_MS);
-    if (position_is_at(fate->stored, id) && is_stored && !oracle_is_lenient(place))
+    if (position_is_at(fate->stored, id) && is_stored && !oracle_is_lenient(message, place))
         rule_broken("acknowledgements last", "%s got %s again, which it had left at %llu ms",
                     audience_text(place), message_text(message),
                     (unsigned long long)(fate->done_ns / RT_NS_PER_MS));
@@ -476,6 +484,11 @@ bool oracle_txn_shows(const struct transaction *txn) {
 void oracle_disturb(unsigned region, uint64_t unstored_ns, uint64_t until_ns) {
     pushes_settle();
     if (until_ns > facts[region].calm_ns) facts[region].calm_ns = until_ns;
+    for (unsigned i = 0; i < TOPICS * AUDIENCES; i++) {
+        const struct audience_place place = {region, i % TOPICS, (enum audience)(i / TOPICS)};
+        if (facts[region].unsettled_ns[place.topic][place.audience] > now_ns())
+            outcome_await(place);
+    }
     disturbance_note(region, until_ns, false);
     EACH_MESSAGE(m) {
         for (unsigned a = 0; a < AUDIENCES; a++) {
@@ -512,7 +525,7 @@ struct limits oracle_limits(unsigned region) {
 // known may still take effect. What a transaction holds comes after its abort, behind later
 // messages.
 void oracle_reset(struct audience_place place, bool is_confirmed) {
-    facts[place.region].is_lenient[place.topic][place.audience] |= !is_confirmed;
+    if (!is_confirmed) outcome_await(place);
     EACH_MESSAGE(m) {
         struct fate *fate = fate_of(m, place);
         if (m->topic != place.topic) continue;
@@ -527,7 +540,7 @@ void oracle_reset(struct audience_place place, bool is_confirmed) {
 }
 
 void oracle_skip(struct audience_place place, uint64_t asked_ns, bool is_confirmed) {
-    facts[place.region].is_lenient[place.topic][place.audience] |= !is_confirmed;
+    if (!is_confirmed) outcome_await(place);
     EACH_MESSAGE(m) {
         struct fate *fate = fate_of(m, place);
         if (m->topic != place.topic) continue;

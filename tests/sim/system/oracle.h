@@ -197,7 +197,8 @@ const struct message *oracle_find_owed(struct audience_place place);            
 bool oracle_is_awaited(const struct message *message, struct audience_place place);  // has not come
 bool oracle_must_have(const struct message *message, unsigned region);
 bool oracle_is_stored_once(const struct message *message, unsigned region);
-bool oracle_is_lenient(struct audience_place place);      // an act on it has an unknown outcome
+// Whether a seek or skip whose outcome is not known may have touched the message.
+bool oracle_is_lenient(const struct message *message, struct audience_place place);
 const char *message_text(const struct message *message);  // valid until the next call
 const char *audience_text(struct audience_place place);
 

@@ -199,11 +199,15 @@ enum console_reached { CONSOLE_MATCH, CONSOLE_CURSOR, CONSOLE_CHARTED, CONSOLE_R
 
 enum protocol { BY_PULSAR, BY_NNG, BY_KAFKA, BY_MQTT, BY_AMQP, PROTOCOLS };
 
+// What a run waits for once the faults are repaired.
+enum recovery { OF_ADMIN_CALLS, OF_RECEIPTS, OF_DELIVERIES, OF_BACKLOGS, OF_DELETIONS, RECOVERIES };
+
 // The outcome of a run. Two failures are the same if they have broken the same rule.
 struct verdict {
     char rule[48];  // empty: all rules hold
     char text[720];
     bool is_hasty;  // the run has waited less than the rules allow, so this is only a suspicion
+    unsigned recovery_ms[RECOVERIES];  // the longest wait that was in vain
     unsigned deliveries;
     unsigned direct_entries;  // that the bookies have written directly since their last start
     unsigned reached[REACHED_KINDS], kafka_reached[KAFKA_REACHED_KINDS];
@@ -236,6 +240,7 @@ void plan_print(const struct plan *plan, FILE *out);
 
 // shrink.c: each run has a process of its own, so a failed assertion is a verdict, too.
 struct verdict plan_judge(const struct plan *plan, unsigned planted_bugs, bool is_silent);
+void recoveries_print(void);  // of the plans that plan_judge has passed
 // Removes steps, features and pauses for as long as the same rule breaks.
 void plan_shrink(struct plan *plan, unsigned planted_bugs, struct verdict *verdict);
 

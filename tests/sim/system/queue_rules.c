@@ -130,7 +130,7 @@ static void priority_check(const struct queue_consumer *self, const struct messa
     struct audience_place place = self->place;
     if (!is_prioritized(place) || uses(FAIRNESS) || is_chunked(message)) return;
     if (topic_changes[place.region].has_no_priorities) return;
-    if (oracle_is_lenient(place) || !is_steady_since(place, permitted_ns)) return;
+    if (oracle_is_lenient(message, place) || !is_steady_since(place, permitted_ns)) return;
     if (is_retried(place) && !is_steady_since(place, message->queued_ns)) return;
     // A consumer with a new filter gets the messages that were kept for it oldest first.
     if (is_sorted(place) && message->queued_ns < self->began_ns) return;
@@ -199,7 +199,7 @@ static enum reaction attempt_make(const struct queue_consumer *self, struct mess
         rule_broken("retries have a limit", "%s got %s with the count %u",
                     audience_text(self->place), message_text(message), delivered->redelivery_count);
     if (is_counted && position_is_at(fate->attempt.position, id) && !fate->is_excused &&
-        !oracle_is_lenient(self->place))
+        !oracle_is_lenient(message, self->place))
         retry_check(self, message, &fate->attempt, delivered->redelivery_count);
     enum reaction reaction = is_in_txn                                       ? ACKNOWLEDGES
                              : message->traits.kills                         ? CRASHES

@@ -24,7 +24,7 @@ static struct tally tally_expect(const struct message *sample, uint64_t asked_ns
         if (!has_same_key(m, sample) || !oracle_must_have(m, m->region) ||
             m->confirmed_ns >= asked_ns)
             continue;
-        bool is_awaited = oracle_is_awaited(m, place) && !oracle_is_lenient(place);
+        bool is_awaited = oracle_is_awaited(m, place);
         tally.stored += is_awaited || uses(RETENTION);
         tally.unacknowledged += is_awaited;
     }
@@ -105,7 +105,7 @@ void trace_check_end(unsigned region) {
         const struct message *sample = sample_choose(region, topic, (unsigned)run.plan->seed % 997);
         for (uint64_t began_ns = now_ns(); sample && !key_trace(sample); time_pass(SECONDS(1))) {
             if (now_ns() - began_ns > patience_ns(COMPLETION_S, 8))
-                rule_broken("traces end", "%s: %.500s", message_text(sample), rest_text());
+                rule_overdue("traces end", "%s: %.500s", message_text(sample), rest_text());
         }
     }
 }

@@ -6,7 +6,7 @@
 #include "runtime/stream.h"
 #include "tests/sim/system/oracle.h"
 
-enum { ANSWER_SIZE = 256 << 10, PATH_SIZE = 400, HOPS_MAX = 5, PATIENCE_S = 70, INSIST_S = 400 };
+enum { ANSWER_SIZE = 256 << 10, PATH_SIZE = 400, HOPS_MAX = 5, PATIENCE_S = 70 };
 
 static struct {
     struct rt_sim_program program;
@@ -120,9 +120,10 @@ void rest_insist(unsigned region, const char *method, const char *body, const ch
     for (uint64_t began_ns = now_ns();; time_pass(MILLISECONDS(100) + (now_ns() - began_ns) / 4)) {
         int status = call(region, method, body, path);
         if (status / 100 == 2 || status == needless) return;
-        if (now_ns() > oracle_calm_ns(region) && now_ns() - began_ns > patience_ns(INSIST_S, 8))
-            rule_broken("operators get answers", "%s: %s %s still answers %d %.300s",
-                        region_names[region], method, path, status, http.body);
+        uint64_t calm_ns = oracle_calm_ns(region);
+        if (recovery_is_overdue(OF_ADMIN_CALLS, calm_ns > began_ns ? calm_ns : began_ns))
+            rule_overdue("operators get answers", "%s: %s %s still answers %d %.300s",
+                         region_names[region], method, path, status, http.body);
     }
 }
 

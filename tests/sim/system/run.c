@@ -7,7 +7,16 @@
 #include "tests/sim/system/mqtt/acts.h"
 #include "tests/sim/system/together/together.h"
 
-enum { PATIENCE_S = 150, POLL_MS = 20 };
+enum { POLL_MS = 20, HASTY_S = 8 };
+
+static const struct {
+    const char *name;
+    unsigned bound_s;
+} recoveries[RECOVERIES] = {[OF_ADMIN_CALLS] = {"admin calls", 60},
+                            [OF_RECEIPTS] = {"receipts", 60},
+                            [OF_DELIVERIES] = {"deliveries", 60},
+                            [OF_BACKLOGS] = {"backlogs", 60},
+                            [OF_DELETIONS] = {"deletions", 60}};
 
 struct run run;
 const char *const region_names[REGIONS] = {"east", "west"};
@@ -79,8 +88,25 @@ void time_pass_until(uint64_t time_ns) {
 }
 
 uint64_t patience_ns(unsigned seconds, unsigned hasty_seconds) {
-    run.verdict->is_hasty = !run.is_patient;
     return SECONDS(run.is_patient ? seconds : hasty_seconds);
+}
+
+const char *recovery_name(enum recovery kind) {
+    return recoveries[kind].name;
+}
+
+uint64_t recovery_bound_ns(enum recovery kind) {
+    return SECONDS(recoveries[kind].bound_s);
+}
+
+bool recovery_is_overdue(enum recovery kind, uint64_t began_ns) {
+    if (now_ns() < began_ns) return false;
+    unsigned waited_ms = (unsigned)((now_ns() - began_ns) / RT_NS_PER_MS);
+    if (waited_ms > run.verdict->recovery_ms[kind]) run.verdict->recovery_ms[kind] = waited_ms;
+    // A hasty run may have separated the regions too early, and then waiting cannot help.
+    bool may_be_futile = uses(REPLICATION) && kind != OF_DELETIONS;
+    unsigned bound_s = recoveries[kind].bound_s;
+    return now_ns() - began_ns > patience_ns(bound_s, may_be_futile ? HASTY_S : bound_s);
 }
 
 void lack_await(void (*find)(struct lack *lack)) {
@@ -88,7 +114,7 @@ void lack_await(void (*find)(struct lack *lack)) {
         struct lack lack = {.rule = NULL};
         find(&lack);
         if (!lack.rule) return;
-        if (now_ns() - began_ns > SECONDS(PATIENCE_S)) rule_broken(lack.rule, "%s", lack.text);
+        if (recovery_is_overdue(OF_DELIVERIES, began_ns)) rule_overdue(lack.rule, "%s", lack.text);
         time_pass(MILLISECONDS(POLL_MS) + (now_ns() - began_ns) / 4);
     }
 }

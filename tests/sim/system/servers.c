@@ -93,6 +93,8 @@ static void config_load(struct broker *self) {
                                         "--managedLedgerMaxEntriesPerLedger=8",
                                         "--managedLedgerMinLedgerRolloverTimeMinutes=0",
                                         "--retentionCheckIntervalInSeconds=1",
+                                        "--geminga.orphanSweepIntervalSeconds=2",
+                                        "--geminga.orphanSweepDeletesRemoteLedgers=true",
                                         "--backlogQuotaCheckIntervalInSeconds=1",
                                         "--brokerDeleteInactiveTopicsEnabled=false",
                                         "--brokerDeduplicationEntriesInterval=10",

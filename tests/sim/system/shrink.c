@@ -43,14 +43,46 @@ static struct verdict process_run(struct run options, bool is_silent) {
     return verdict;
 }
 
-// Idle time is most of the cost of a run, and few runs need all that the rules allow.
+// RECOVERY TIMES
+
+enum { SLOW_MS = 5000 };
+
+static struct slowest {
+    unsigned ms, slow_count;
+    uint64_t seed;
+} slowest[RECOVERIES];
+
+static void recoveries_note(const struct plan *plan, const struct verdict *verdict) {
+    for (unsigned r = 0; r < RECOVERIES && !verdict->rule[0]; r++) {
+        unsigned ms = verdict->recovery_ms[r];
+        slowest[r].slow_count += ms > SLOW_MS;
+        if (ms > slowest[r].ms)
+            slowest[r] = (struct slowest){ms, slowest[r].slow_count, plan->seed};
+    }
+}
+
+void recoveries_print(void) {
+    for (enum recovery r = 0; r < RECOVERIES; r++) {
+        if (!slowest[r].ms) continue;
+        fprintf(stderr, "%8.1f s of %llu s for %s (seed %llu); %u seeds took more than %u s\n",
+                slowest[r].ms / 1000.0, (unsigned long long)(recovery_bound_ns(r) / RT_NS_PER_S),
+                recovery_name(r), (unsigned long long)slowest[r].seed, slowest[r].slow_count,
+                SLOW_MS / 1000);
+    }
+}
+
+// JUDGING
+
+// Idle time is most of the cost of a run, and few runs need all that the rules allow. Only a run
+// that has lacked time is repeated: any other broken rule stands.
 struct verdict plan_judge(const struct plan *plan, unsigned planted_bugs, bool is_silent) {
     struct run options = {.plan = plan, .planted_bugs = planted_bugs};
     struct verdict verdict = process_run(options, is_silent);
     // A shrunk plan whose logs are wanted may fail only with the full times.
-    if ((!verdict.rule[0] && is_silent) || !verdict.is_hasty) return verdict;
-    options.is_patient = true;
-    return process_run(options, is_silent);
+    options.is_patient = verdict.is_hasty || (!verdict.rule[0] && !is_silent);
+    if (options.is_patient) verdict = process_run(options, is_silent);
+    recoveries_note(plan, &verdict);
+    return verdict;
 }
 
 // SHRINKING

@@ -20,6 +20,7 @@ struct object {
 static struct {
     struct rt_sim_web web;
     enum store_state state;
+    uint64_t repaired_ns;
     unsigned count;
     struct object objects[OBJECTS_MAX];
 } store;
@@ -194,6 +195,11 @@ void store_open(void) {
 
 void store_set(enum store_state state) {
     store.state = state;
+    store.repaired_ns = now_ns();
+}
+
+bool store_has_worked_since(uint64_t time_ns) {
+    return store.state == STORE_WORKS && store.repaired_ns <= time_ns;
 }
 
 void store_back_up(unsigned region) {

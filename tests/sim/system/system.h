@@ -32,16 +32,17 @@ struct run {
     struct rt_sim *sim;
     struct verdict *verdict;
     unsigned planted_bugs;
-    // Waits for the full time that the rules allow. A run that fails without it is repeated.
+    // Waits for the full time that the rules allow. A run that is overdue without it is repeated.
     bool is_patient;
     bool is_tracing;
     bool has_lost_server;              // for a while, by a fault or an act
     uint64_t first_drain_ns[REGIONS];  // of a bookie; 0: none has begun
     bool has_amqp_quota;               // it may refuse publishes, but evicts none
-    bool has_slow_metadata, has_hanging_store, has_refusing_store, has_missing_objects;
+    bool has_hanging_store, has_refusing_store, has_missing_objects;
     struct rt_sim_node *mqtt_node, *amqp_node;  // of their clients; NULL: there are none
     bool has_used_mqtt_or_amqp;                 // in a step
     unsigned regions;
+    uint64_t grown_ns;            // when a partition was last added
     unsigned partitions[TOPICS];  // 0: not partitioned
 };
 extern struct run run;
@@ -50,12 +51,19 @@ extern const char shadow_name[];  // of the shadow of the first topic, in the fi
 
 _Noreturn void run_plan(const struct run *options);
 _Noreturn void rule_broken(const char *rule, const char *format, ...) RT_PRINTF(2, 3);
+// For a rule that only needs more time, when patience_ns is over. Only these get a patient run.
+#define rule_overdue(...) (run.verdict->is_hasty = !run.is_patient, rule_broken(__VA_ARGS__))
 bool uses(enum feature feature);
 uint64_t now_ns(void);
 void time_pass(uint64_t duration_ns);
 void time_pass_until(uint64_t time_ns);
-// The time to wait for something that may take `seconds`. Marks the verdict of a hasty run.
+// The time to wait for something that may take `seconds`.
 uint64_t patience_ns(unsigned seconds, unsigned hasty_seconds);
+// Notes that the recovery is not complete, although it began at `began_ns`. Returns whether that is
+// beyond its bound, or in a hasty run beyond a few seconds.
+bool recovery_is_overdue(enum recovery kind, uint64_t began_ns);
+uint64_t recovery_bound_ns(enum recovery kind);
+const char *recovery_name(enum recovery kind);
 bool flag_await(const bool *flag, uint64_t limit_ns);
 void trace(const char *format, ...) RT_PRINTF(1, 2);  // printed with GEMINGA_TEST_LOG
 // The name of a partition, or of the topic if it has none. Valid until the next call.
@@ -150,8 +158,8 @@ void disk_job_run(struct rt_machine *machine, enum disk_job job);
 
 void tool_found(unsigned region);
 bool tool_drain(unsigned region, const char *bookie);  // whether it is drained
-// Returns a record of SPACE, or a ledger if `with_ledgers`; NULL: there is none.
-const char *tool_find_leftover(unsigned region, bool with_ledgers);
+// Returns a record of SPACE, a ledger or an intent to delete objects; NULL: there is none.
+const char *tool_find_leftover(unsigned region);
 // Counts the records whose paths contain `text`, except those of ledgers, which come and go.
 unsigned tool_count_records(unsigned region, const char *text);
 
@@ -171,38 +179,13 @@ json_t *rest_json(const char *member, ...);  // a value within it, by names up t
 enum store_state { STORE_WORKS, STORE_REFUSES, STORE_HANGS, STORE_HIDES_OBJECTS };
 void store_open(void);
 void store_set(enum store_state state);
+bool store_has_worked_since(uint64_t time_ns);
 // A backup of a region includes its objects. A restore or a new installation forgets objects, which
 // nobody has to delete then.
 void store_back_up(unsigned region);
 void store_restore(unsigned region);
 void store_disown(void);
 const char *store_find_leftover(void);  // a key, or NULL
-
-// exclusions.c
-
-enum exclusion {
-    // The client library never acknowledges a chunk whose other chunks were skipped, acknowledged
-    // or never sent, so it stays in the backlog.
-    CHUNKS_WITHOUT_THEIR_MESSAGE,
-    // A broker that dies or loses its session between a change of a record and the creation or
-    // deletion of a ledger or object leaves that behind.
-    LEFTOVERS_OF_A_CRASH,
-    // A shadow topic that is loaded does not know the end of its source's open ledger yet, so its
-    // subscriptions forget what they have acknowledged there.
-    SHADOWS_DELIVER_AGAIN,
-    // An entry that was confirmed while the metadata did not answer a change of ledgers has another
-    // position than its receipt, if the broker then dies. Only readers then look for copies, and
-    // only in its own region: a replicator sends it again with the new position.
-    POSITIONS_CHANGE,
-    // A topic that is loaded while its bookie is away reads its newest ledgers from the object
-    // store. If that hangs, producers wait for its time-out, even when the bookie is back.
-    LOAD_WAITS_FOR_THE_STORE,
-    // A namespace that is being deleted has no owners, so two brokers may both write its
-    // system topics. A ledger of these, or a record of their schemas, may stay behind.
-    LEFTOVERS_OF_TWO_OWNERS,
-    EXCLUSIONS
-};
-bool is_excluded(enum exclusion exclusion);
 
 // ending.c
 void ending_run(void);

@@ -110,6 +110,7 @@ static struct totals seeds_judge(struct test_seeds seeds, uint64_t given_feature
     }
     fprintf(stderr, "%llu deliveries, %llu entries written directly\n", totals.deliveries,
             totals.direct_entries);
+    recoveries_print();
     return totals;
 }
 

@@ -4,6 +4,7 @@
 
 #include "bookie/client/autorecovery/drain.h"
 #include "bookie/server/node/layout.h"
+#include "broker/storage/log/intent.h"
 #include "tests/sim/system/system.h"
 
 enum { PATHS_MAX = 4096 };
@@ -14,7 +15,7 @@ static struct tool {
     unsigned region;
     void (*begin)(struct rt_machine *machine);
     const char *bookie, *counted;
-    bool with_ledgers, is_done;
+    bool is_done;
     char found[400];
 } tool;
 
@@ -132,11 +133,13 @@ static void walk_next(void) {
     if (tool.is_done) return;
     process.path = process.paths[--process.path_count];
     struct rt_bytes path = rt_bytes_of(process.path);
-    process.record_count +=
-        tool.counted && contains(path, tool.counted) && !contains(path, "/ledgers/");
-    if (!tool.counted && (contains(path, SPACE) || contains(path, "shop%2Fmain")))
+    bool is_of_intents = contains(path, MANAGED_INTENTS_PATH);
+    bool is_intent = is_of_intents && path.size > strlen(MANAGED_INTENTS_PATH "/f");
+    process.record_count += tool.counted && contains(path, tool.counted) &&
+                            !contains(path, "/ledgers/") && is_intent == is_of_intents;
+    if (!tool.counted && (is_intent || contains(path, SPACE) || contains(path, "shop%2Fmain")))
         return leftover_report(RT_BYTES("", 0));
-    if (tool.with_ledgers && contains(path, "/ledgers/0") && contains(path, "/L"))
+    if (!tool.counted && contains(path, "/ledgers/0") && contains(path, "/L"))
         meta_record_read(process.access.records, &process.op, path, &process.arena, NULL,
                          on_ledger);
     else
@@ -150,8 +153,7 @@ static void walk_begin(struct rt_machine *machine) {
     walk_next();
 }
 
-const char *tool_find_leftover(unsigned region, bool with_ledgers) {
-    tool.with_ledgers = with_ledgers;
+const char *tool_find_leftover(unsigned region) {
     tool.found[0] = '\0';
     tool_run(region, walk_begin, "the walk through the metadata");
     return tool.found[0] ? tool.found : NULL;
@@ -159,7 +161,7 @@ const char *tool_find_leftover(unsigned region, bool with_ledgers) {
 
 unsigned tool_count_records(unsigned region, const char *text) {
     tool.counted = text;
-    tool_find_leftover(region, false);
+    tool_find_leftover(region);
     tool.counted = NULL;
     return process.record_count;
 }

@@ -5,7 +5,7 @@
 #include "tests/sim/system/mqtt/pulsar_clients.h"
 #include "tests/sim/system/mqtt/rules.h"
 
-enum { PATIENCE_S = 150, POLL_MS = 20, QUIET_MS = 200, CROWD = 12, CROWD_ONE_IN = 7 };
+enum { POLL_MS = 20, QUIET_MS = 200, CROWD = 12, CROWD_ONE_IN = 7 };
 
 static void settle(void) {
     for (uint64_t began_ns = now_ns();;) {
@@ -16,7 +16,7 @@ static void settle(void) {
         stored_find_lack(&lack);
         if (!lack.rule) deliveries_find_lack(&lack);
         if (!lack.rule) return;
-        if (now_ns() - began_ns > SECONDS(PATIENCE_S)) rule_broken(lack.rule, "%s", lack.text);
+        if (recovery_is_overdue(OF_DELIVERIES, began_ns)) rule_overdue(lack.rule, "%s", lack.text);
     }
 }
 

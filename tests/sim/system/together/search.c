@@ -99,7 +99,7 @@ static void found_take(struct search *self, unsigned partition, const json_t *fo
 }
 
 static bool is_awaited(const struct search *self, const struct message *message) {
-    return !oracle_is_lenient(self->keeper) && oracle_is_awaited(message, self->keeper);
+    return oracle_is_awaited(message, self->keeper);
 }
 
 static void matches_check(const struct search *self) {
@@ -207,6 +207,6 @@ void search_check_end(unsigned region) {
     const unsigned number = (unsigned)(run.plan->seed % 997);
     for (uint64_t began_ns = now_ns(); !search_run(region, 0, number); time_pass(SECONDS(1))) {
         if (now_ns() - began_ns > patience_ns(COMPLETION_S, 8))
-            rule_broken("searches end", "%s: %.500s", region_names[region], rest_text());
+            rule_overdue("searches end", "%s: %.500s", region_names[region], rest_text());
     }
 }
