@@ -270,7 +270,7 @@ void unit_split_changed(struct broker_owners *owners, const char *name,
                         const struct broker_unit *unit) {
     const char *id = owners->registration.id;
     bool is_ours = unit && unit->state == BROKER_UNIT_SPLITTING && unit->from &&
-                   strcmp(unit->from, id) == 0 && !owners->is_stopping;
+                   strcmp(unit->from, id) == 0 && owners_take_bundles(owners);
     struct unit_split *split = split_find(owners, name);
     struct rt_bytes space;
     struct broker_range range;

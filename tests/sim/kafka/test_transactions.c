@@ -288,6 +288,34 @@ Test(sim_kafka_transactions, transactions_go_on_while_the_metadata_service_is_un
     scene_close((2u << LAST_ROUND) - 2);
 }
 
+// A coordinator with an append in flight cannot close.
+Test(sim_kafka_transactions, a_broker_that_steps_aside_closes_all_topics_and_the_commit_follows) {
+    for (unsigned broker = 0; broker < CLUSTER_BROKERS; broker++) {
+        scene_open(4, HOUR_MS);
+        cr_assert(!transaction_fill());
+        for (unsigned i = 0; i < 16; i++) {  // topics in the bundles of the coordinators
+            char path[80];
+            snprintf(path, sizeof(path), "/admin/v2/persistent/pulsar/system/t%u/subscription/s",
+                     i);
+            (void)cluster_admin(broker, "PUT", path, NULL);
+        }
+        struct rt_sim_node *node = cluster.brokers[broker].sim_node;
+        rt_sim_cut(cluster.world.sim, node, cluster.world.service.sim_node);
+        for (unsigned i = 0; i < CLUSTER_BOOKIES; i++)
+            rt_sim_cut(cluster.world.sim, node, cluster.world.sim_nodes[i]);
+        (void)end(true);
+        cluster_pass_ms(15000);
+        for (unsigned loop = 0; loop < CLUSTER_LOOPS; loop++) {
+            const struct broker_topic *topic = cluster_service(broker, loop)->topics->items;
+            for (; topic; topic = topic->hh.next)
+                cr_assert_neq(topic->state, BROKER_TOPIC_READY, "%s", topic->full);
+        }
+        cr_assert(!repeated(end, true));
+        rt_sim_heal_all(cluster.world.sim);
+        scene_close(1u << 1);
+    }
+}
+
 Test(sim_kafka_transactions, a_batch_or_offset_after_the_end_opens_no_transaction) {
     scene_open(3, HOUR_MS);
     cr_assert(!transaction_fill() && !repeated(end, true));
