@@ -21,6 +21,9 @@ target_link_libraries(geminga_shared PRIVATE ${needs})
 # One object whose inner names are local, so that none of them can clash with the application's.
 set(archive "${PROJECT_BINARY_DIR}/libgeminga.a")
 set(object "${CMAKE_CURRENT_BINARY_DIR}/geminga.o")
+if(CMAKE_CROSSCOMPILING)
+    set(GEMINGA_OBJCOPY "${CMAKE_OBJCOPY}")
+endif()
 find_program(GEMINGA_OBJCOPY NAMES objcopy REQUIRED)
 mark_as_advanced(GEMINGA_OBJCOPY)
 add_custom_command(OUTPUT "${archive}"
