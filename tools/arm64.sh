@@ -21,7 +21,7 @@ emulator=(qemu-aarch64-static -L "$sysroot")
 
 # Unpacks the arm64 versions of all libraries into a folder. dpkg does not learn of a second architecture.
 make_sysroot() {
-    local state=$PWD/$out/apt package libraries=(busybox-static)
+    local state=$PWD/$out/apt package link target libraries=(busybox-static)
     [[ ! -e $sysroot/complete || ! -e $sysroot/DEBIAN/shlibs ]] || return 0
     for package in "${packages_build[@]}" "${packages_test[@]}"; do
         [[ $package != lib*-dev && $package != uthash-dev ]] || libraries+=("$package")
@@ -39,6 +39,10 @@ make_sysroot() {
         dpkg-deb --fsys-tarfile "$package" | tar -x --keep-directory-symlink -C "$sysroot"
         # dpkg-shlibdeps finds the dependencies of our packages here.
         dpkg-deb --info "$package" shlibs >>"$sysroot/DEBIAN/shlibs" 2>/dev/null || true
+    done
+    # Absolute links such as libz.so would lead out of the folder, and the linker would take the static library.
+    find "$sysroot" -type l -lname '/*' -printf '%p\t%l\n' | while IFS=$'\t' read -r link target; do
+        ln -sfn "$sysroot$target" "$link"
     done
     rm -rf "$state"
     touch "$sysroot/complete"
