@@ -170,15 +170,14 @@ static bool orphans_lead(struct broker_orphans *orphans) {
     return !shard->topics.owners || broker_peers_lead(broker_owners_peers(shard->topics.owners));
 }
 
-// A restore or a copy of the records leaves ledgers on other servers as they are. Those that are
-// newer than the records look like orphans then, and may be another cluster's.
 void broker_shard_collect(struct broker_shard *shard, unsigned index) {
     const struct broker_config *config = &shard->config;
-    shard->orphans = (struct broker_orphans){
-        .context = &shard->storage.context,
-        .interval_ms = index ? 0 : config->orphan_sweep_s * 1000,
-        .deletes_ledgers = !config->locations.ledger_servers || config->sweeps_remote_ledgers,
-        .leads = orphans_lead};
+    shard->orphans =
+        (struct broker_orphans){.context = &shard->storage.context,
+                                .interval_ms = index ? 0 : config->orphan_sweep_s * 1000,
+                                .are_remote = config->locations.ledger_servers != NULL,
+                                .deletes_remote = config->sweeps_remote_ledgers,
+                                .leads = orphans_lead};
     broker_orphans_open(&shard->orphans);
 }
 

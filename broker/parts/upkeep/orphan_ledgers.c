@@ -12,9 +12,10 @@
 // Bounds the memory of `named`. Ledgers with higher ids are examined one by one.
 enum { NAMED_ID_MAX = INT32_MAX };
 
-void broker_store_id_print(const struct meta_record_op *root, char id[BROKER_STORE_ID_SIZE]) {
-    (void)snprintf(id, BROKER_STORE_ID_SIZE, "%" PRIx64 "-%" PRIx64, (uint64_t)root->made_ms,
-                   (uint64_t)root->made_zxid);
+void broker_store_id_print(const struct broker_orphans *self, char id[BROKER_STORE_ID_SIZE]) {
+    (void)snprintf(id, BROKER_STORE_ID_SIZE, "%" PRIx64 "-%" PRIx64 "%s",
+                   (uint64_t)self->record.made_ms, (uint64_t)self->record.made_zxid,
+                   self->are_remote ? "-remote" : "");
 }
 
 static void sweep_end(struct broker_orphans *self, rt_err err) {
@@ -60,7 +61,7 @@ static void on_root(struct meta_record_op *op, rt_err err) {
     struct broker_orphans *self = rt_container_of(op, struct broker_orphans, record);
     char id[BROKER_STORE_ID_SIZE];
     if (err || self->closed) return sweep_end(self, err);
-    broker_store_id_print(op, id);
+    broker_store_id_print(self, id);
     if (strcmp(id, self->store_id) != 0) return sweep_end(self, RT_EREFUSED);
     self->awaits = BROKER_ORPHANS_AT_LEDGER;
     ledger_store_delete(self->context->store, &self->op, self->ledgers.id, -1, on_deleted);
@@ -70,7 +71,7 @@ static void orphan_found(struct broker_orphans *self) {
     struct broker_orphan_ledgers *sweep = &self->ledgers;
     rt_buf_append(&sweep->found, RT_BYTES(&sweep->id, sizeof(sweep->id)));
     if (!is_suspect(sweep)) return ledger_next(self);
-    if (self->deletes_ledgers)
+    if (!self->are_remote || self->deletes_remote)
         return meta_record_stat(self->context->records, &self->record,
                                 rt_bytes_of(BROKER_TOPICS_ROOT), on_root);
     rt_log_info("orphans",

@@ -105,11 +105,11 @@ static void on_topic(struct meta_record_op *op, rt_err err) {
 
 // Returns "tenant/namespace" of a topic's record; empty: it is no such path.
 static struct rt_bytes namespace_of(const char *path) {
-    static const char root[] = BROKER_TOPICS_ROOT "/";
-    const char *end = strstr(path, "/persistent/");
-    if (strncmp(path, root, strlen(root)) != 0 || !end || end < path + strlen(root))
-        return (struct rt_bytes){0};
-    return RT_BYTES(path + strlen(root), (size_t)(end - path) - strlen(root));
+    static const char root[] = BROKER_TOPICS_ROOT "/", domain[] = "/persistent";
+    if (strncmp(path, root, strlen(root)) != 0) return (struct rt_bytes){0};
+    const char *space = path + strlen(root), *topic = strrchr(space, '/');
+    size_t size = topic ? (size_t)(topic - space) : 0;
+    return RT_BYTES(space, size > strlen(domain) ? size - strlen(domain) : 0);
 }
 
 // The namespace's policy may have the credentials. Without it, those of the broker are tried.

@@ -59,7 +59,7 @@ static void on_root(struct meta_record_op *op, rt_err err) {
                                   RT_BYTES(NULL, 0), on_root_created);
     }
     if (err) return identify_failed(self, err);
-    broker_store_id_print(op, self->store_id);
+    broker_store_id_print(self, self->store_id);
     self->store.value = rt_bytes_of(self->store_id);
     if (self->interval_ms) objects_swept(self);
 }

@@ -13,8 +13,10 @@
 // OBJECTS are deleted only if a broker has stored the intent to do so
 // (broker/storage/log/intent.h), and the topic's record, read after a sync, does not name them.
 //
-// The identity of a store is the creation of its /managed-ledgers. So a copy of the records in
-// another store, as after a migration, takes over no ledger.
+// The identity of a store is the creation of its /managed-ledgers, and whether the ledgers'
+// metadata are on other servers. So if a cluster moves to a copy of its store and leaves the
+// ledgers' metadata behind, a broker that still uses the former store takes the new ledgers for
+// another cluster's.
 //
 // Loop: the context's. Each loop has a collector, which finds the identity for its recipes. One of
 // the cluster's leader also sweeps, with one request at a time.
@@ -31,7 +33,10 @@ struct broker_orphans {
     // Set by the caller, who zeroes all others.
     const struct managed_context *context;
     uint64_t interval_ms;  // between sweeps; 0: there are none
-    bool deletes_ledgers;  // otherwise they are only logged
+    // The ledgers' metadata are on other servers. A restore or a copy of the records leaves them as
+    // they are, so that newer ledgers look like orphans. These are only logged unless
+    // deletes_remote.
+    bool are_remote, deletes_remote;
     bool (*leads)(struct broker_orphans *self);
 
     // For the custom metadata of recipes. The value is empty until the identity is known.
@@ -82,8 +87,8 @@ void broker_orphan_objects_sweep(struct broker_orphans *self);
 void broker_orphan_objects_abandon(struct broker_orphans *self);  // waits for no object store
 
 #define BROKER_TOPICS_ROOT "/managed-ledgers"
-// Writes the identity of the store in which `root` has found BROKER_TOPICS_ROOT.
-void broker_store_id_print(const struct meta_record_op *root, char id[BROKER_STORE_ID_SIZE]);
+// Writes the identity of the store, once `record` has found BROKER_TOPICS_ROOT.
+void broker_store_id_print(const struct broker_orphans *self, char id[BROKER_STORE_ID_SIZE]);
 // Decodes the record of a topic or a cursor, or an intent.
 RT_CHECK
 rt_err broker_orphans_decode(struct broker_orphans *self, const struct proto_pb_message *message,

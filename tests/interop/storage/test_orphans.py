@@ -72,7 +72,8 @@ class Orphans(unittest.TestCase):
         ledger = self.topic_make("deleted")
         self.meta.delete(RECORD + "deleted")
         wait_until("the orphan is logged", lambda: "an orphaned ledger stays" in self.broker.whole_log())
-        self.assertTrue(self.meta.exists(path_of(ledger)))
+        # A broker that uses these servers for everything must not take the ledger for its own.
+        self.assertRegex(self.meta.get(path_of(ledger))[0], rb"[0-9a-f]-remote 0 /managed-ledgers/")
 
 
 if __name__ == "__main__":
