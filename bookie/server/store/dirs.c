@@ -103,7 +103,8 @@ static void handle_closed(struct rt_file_op *op, rt_err err) {
 }
 
 void bookie_handle_close_later(struct bookie_store *store, struct rt_file *handle) {
-    if (!rt_loop_is_current(store->loop)) {
+    // A store that fails to open is freed at once, and the process goes on to salvage it.
+    if (!rt_loop_is_current(store->loop) || store->is_booting) {
         rt_file_close_now(handle);
         return;
     }
