@@ -188,6 +188,8 @@ rt_err real_dir_space(struct rt_machine *machine, const char *path, struct rt_di
     space->total_bytes = (uint64_t)status.f_blocks * status.f_frsize;
     // Excludes the space reserved for root.
     space->free_bytes = (uint64_t)status.f_bavail * status.f_frsize;
+    // A file system that reports no size, such as a tmpfs without a limit, counts as an empty PiB.
+    if (status.f_blocks == 0) space->total_bytes = space->free_bytes = UINT64_C(1) << 50;
     return RT_OK;
 }
 

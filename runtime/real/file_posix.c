@@ -3,7 +3,9 @@
 #include <assert.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <linux/fs.h>
 #include <string.h>
+#include <sys/ioctl.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <sys/uio.h>
@@ -210,7 +212,8 @@ static rt_err file_truncate(struct rt_file_op *op) {
 static rt_err space_reserve(int fd, uint64_t from, uint64_t to, bool *is_reserved) {
     struct statvfs status;
     if (fstatvfs(fd, &status) != 0) return rt_err_from_errno(errno);
-    if (to - from > (uint64_t)status.f_bavail * status.f_frsize) return RT_ENOSPACE;
+    bool has_size = status.f_blocks > 0;
+    if (has_size && to - from > (uint64_t)status.f_bavail * status.f_frsize) return RT_ENOSPACE;
     int result = 0;
     do {
         result = fallocate(fd, FALLOC_FL_KEEP_SIZE, (off_t)from, (off_t)(to - from));
@@ -222,12 +225,16 @@ static rt_err space_reserve(int fd, uint64_t from, uint64_t to, bool *is_reserve
 
 // Starts write-back of each chunk and waits for it before the next is written. Otherwise the page
 // cache would hold a whole file of zeroes, and syncs of all other files would wait for them.
-static void zeroes_push(struct real_file *rf, uint64_t from, size_t size) {
-    if (rf->is_direct) return;
+//
+// Waiting consumes a write error of the file, which no later sync reports again. So this fails like
+// a sync.
+static rt_err zeroes_push(struct real_file *rf, uint64_t from, size_t size) {
+    if (rf->is_direct) return RT_OK;
     real_count_syscalls(rf->machine, 1);
-    // Best effort, errors are ignored: the final sync decides.
-    (void)!sync_file_range(rf->fd, (off_t)from, (off_t)size,
-                           SYNC_FILE_RANGE_WRITE | SYNC_FILE_RANGE_WAIT_AFTER);
+    int result = sync_file_range(rf->fd, (off_t)from, (off_t)size,
+                                 SYNC_FILE_RANGE_WRITE | SYNC_FILE_RANGE_WAIT_AFTER);
+    // ENOSYS and EPERM: a sandbox refuses the call.
+    return result == 0 || errno == ENOSYS || errno == EPERM ? RT_OK : RT_EIO;
 }
 
 static rt_err zeroes_write(struct real_file *rf, uint64_t from, uint64_t to) {
@@ -239,7 +246,7 @@ static rt_err zeroes_write(struct real_file *rf, uint64_t from, uint64_t to) {
         struct piece_list list = {.pieces = {{.iov_base = zeroes, .iov_len = size}}, .count = 1};
         list.at = list.pieces;
         err = pieces_write(rf, &list, from, 0);
-        if (!err) zeroes_push(rf, from, size);
+        if (!err) err = zeroes_push(rf, from, size);
         from += size;
     }
     rt_free(zeroes);
@@ -260,6 +267,15 @@ static rt_err ends_align(struct real_file *rf, uint64_t *from, uint64_t *to) {
     return fd_truncate(rf->fd, *from);
 }
 
+// Btrfs needs free space to overwrite allocated blocks, unless the file has this flag. Only an
+// empty file takes it, and other file systems refuse it.
+static void copy_on_write_disable(int fd) {
+    int flags = 0;
+    if (ioctl(fd, FS_IOC_GETFLAGS, &flags) != 0) return;
+    flags |= FS_NOCOW_FL;
+    (void)!ioctl(fd, FS_IOC_SETFLAGS, &flags);
+}
+
 static rt_err file_allocate(struct rt_file_op *op) {
     struct real_file *rf = state_of(op->file);
     uint64_t size_before = 0;
@@ -267,6 +283,7 @@ static rt_err file_allocate(struct rt_file_op *op) {
     if (err || op->size <= size_before) return err;
     uint64_t from = size_before, to = op->size;
     rf->is_dirty = true;
+    if (from == 0 && !(op->file->flags & RT_FILE_UNWRITTEN)) copy_on_write_disable(rf->fd);
     bool is_reserved = false;
     err = space_reserve(rf->fd, from, to, &is_reserved);
     if (!err) err = ends_align(rf, &from, &to);
