@@ -65,6 +65,9 @@ uint64_t rt_process_age_ms(void);  // since the program was loaded
 // Called once a server is ready: releases the code pages that only start-up used, so that they no
 // longer count as resident memory.
 void rt_process_code_release(void);
+// Ends the process with `status` after `seconds`, whatever its threads wait for, and prints `line`
+// to stderr. `line` is static.
+void rt_process_exit_after(unsigned seconds, int status, const char *line);
 
 const char *rt_version_nng(void);      // version of the loaded library
 const char *rt_version_rocksdb(void);  // version that the program was built against

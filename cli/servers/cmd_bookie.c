@@ -118,6 +118,7 @@ static void on_failed(struct bookie_node *node, rt_err err, const char *what) {
     else
         fprintf(stderr, "geminga bookie: %s: %s\n", what, rt_err_text(err));
     p->has_failed = true;
+    cli_failure_deadline_start();
     rt_task_init(&p->said, stop_run, "bookie.stop");
     rt_defer(p->machine->loops[0], &p->said);
 }

@@ -67,6 +67,7 @@ static void on_failed(struct meta_node *node, rt_err err, const char *what) {
     fprintf(stderr, "geminga meta: %s: %s\n", what, rt_err_text(err));
     if (p->has_failed) return;
     p->has_failed = true;
+    cli_failure_deadline_start();
     rt_task_init(&p->said, stop_run, "meta.stop");
     rt_defer(p->machine->loops[0], &p->said);
 }

@@ -281,6 +281,7 @@ static void on_failed(struct standalone *node, rt_err err, const char *what) {
             flag ? flag : "");
     if (p->has_failed) return;
     p->has_failed = true;
+    cli_failure_deadline_start();
     rt_task_init(&p->fail, fail_run, "standalone fail");
     rt_defer(p->node.loop, &p->fail);
 }

@@ -10,8 +10,11 @@
 #include "cli/shared/log_options.h"
 #include "cli/shared/unknown_word.h"
 #include "runtime/address.h"
+#include "runtime/host.h"
 #include "runtime/log.h"
 #include "runtime/mem.h"
+
+enum { FAILURE_DEADLINE_S = 10 };
 
 struct serving {
     struct rt_config_source source;
@@ -98,6 +101,11 @@ rt_err cli_log_open(const struct rt_config_source *source, struct rt_log **log,
 
 bool cli_is_rehearsal(const struct rt_config_source *source) {
     return rt_container_of(source, struct serving, source)->is_rehearsal;
+}
+
+void cli_failure_deadline_start(void) {
+    rt_process_exit_after(FAILURE_DEADLINE_S, CLI_FAILED,
+                          "geminga: stopped after a failure, before everything was closed\n");
 }
 
 void cli_log_report(const struct rt_config_report *report) {

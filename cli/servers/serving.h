@@ -18,6 +18,11 @@ rt_err cli_log_open(const struct rt_config_source *source, struct rt_log **log, 
 // See cli_call.is_rehearsal. `source` is the argument of `serve`.
 bool cli_is_rehearsal(const struct rt_config_source *source);
 
+// Called when a server begins to stop after a failure. The failed part may never close, and other
+// parts may wait for it, so the process ends after 10 s at the latest. All acknowledged writes are
+// durable, as after a crash.
+void cli_failure_deadline_start(void);
+
 // Logs each line of a report with its severity.
 void cli_log_report(const struct rt_config_report *report);
 

@@ -1,6 +1,8 @@
-// Information about this process from /proc.
+// Information about this process from /proc, and its deadline.
 #include <dirent.h>
 #include <inttypes.h>
+#include <poll.h>
+#include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -8,6 +10,8 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "runtime/host.h"
+#include "runtime/mem.h"
 #include "runtime/real/machine.h"
 #include "runtime/real/real.h"
 
@@ -86,4 +90,29 @@ struct rt_process_stats rt_process_stats(void) {
         .cpu_ns = cpu_ns(),
         .start_ns = boot_s() * RT_NS_PER_S + start_ticks * (RT_NS_PER_S / ticks_per_s),
     };
+}
+
+// THE DEADLINE. It has a thread of its own, because a loop or the workers may be what hangs.
+
+struct deadline {
+    unsigned seconds;
+    int status;
+    const char *line;
+};
+
+static void *deadline_run(void *argument) {
+    struct deadline deadline = *(const struct deadline *)argument;
+    struct pollfd errors = {.fd = STDERR_FILENO, .events = POLLOUT};
+    rt_free(argument);
+    while (deadline.seconds > 0) deadline.seconds = sleep(deadline.seconds);
+    if (poll(&errors, 1, 0) == 1) (void)!write(STDERR_FILENO, deadline.line, strlen(deadline.line));
+    _exit(deadline.status);
+}
+
+void rt_process_exit_after(unsigned seconds, int status, const char *line) {
+    struct deadline *deadline = RT_NEW(struct deadline);
+    pthread_t thread;
+    *deadline = (struct deadline){seconds, status, line};
+    if (pthread_create(&thread, NULL, deadline_run, deadline) != 0) _exit(status);
+    pthread_detach(thread);
 }
