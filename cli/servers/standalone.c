@@ -248,7 +248,8 @@ static rt_err meta_open(struct standalone *node, const struct standalone_options
     if (err) {
         const char *advice = err == RT_EADDRINUSE
                                  ? "stop what listens there, or choose another --meta-port"
-                                 : "choose another --data-dir or --meta-port";
+                             : err == RT_ENOSPACE ? "make room on its disk"
+                                                  : "choose another --data-dir or --meta-port";
         return with_advice(why, err, "meta", advice);
     }
     url_print(node->meta_address, NULL, reachable_host(options->bind_address),
@@ -304,6 +305,7 @@ rt_err standalone_open_now(struct standalone *node, struct rt_machine *machine,
     node->opened_ns = rt_loop_clock(node->loop);
     err = directory_take(node, options->data_dir, why);
     if (err) return err;
+    standalone_bookie_make_room_now(machine, options->bookie, options->data_dir);
     err = http_open(node, options, why);
     if (!err) err = meta_open(node, options, why);
     if (err)

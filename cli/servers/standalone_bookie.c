@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "bookie/server/node/disk_reserve.h"
 #include "runtime/metrics/metrics.h"
 
 // Smaller defaults than in bookkeeper.conf, so that a standalone fits on a laptop. The session
@@ -68,13 +69,30 @@ static rt_err config_fill(struct standalone_bookie *bookie,
     return bookie_config_finish(&bookie->config, why);
 }
 
+// The options of the first bookie, before the addresses are known.
+static struct standalone_bookie_options early_options(const struct bookie_values *values,
+                                                      const char *data_dir) {
+    return (struct standalone_bookie_options){.data_dir = data_dir,
+                                              .bind_address = "127.0.0.1",
+                                              .host = "127.0.0.1",
+                                              .values = values,
+                                              .number = 1,
+                                              .meta = "127.0.0.1:2181"};
+}
+
+void standalone_bookie_make_room_now(struct rt_machine *machine, const struct bookie_values *values,
+                                     const char *data_dir) {
+    const struct standalone_bookie_options options = early_options(values, data_dir);
+    struct standalone_bookie *bookie = RT_NEW(struct standalone_bookie);
+    struct rt_why why = {{0}};
+    if (!config_fill(bookie, &options, &why))
+        bookie_disk_reserve_release_now(machine, &bookie->config);
+    bookie_config_fini(&bookie->config);
+    rt_free(bookie);
+}
+
 rt_err standalone_bookie_check_now(const struct bookie_values *values, struct rt_why *why) {
-    const struct standalone_bookie_options options = {.data_dir = "data",
-                                                      .bind_address = "127.0.0.1",
-                                                      .host = "127.0.0.1",
-                                                      .values = values,
-                                                      .number = 1,
-                                                      .meta = "127.0.0.1:2181"};
+    const struct standalone_bookie_options options = early_options(values, "data");
     struct standalone_bookie *bookie = RT_NEW(struct standalone_bookie);
     rt_err err = config_fill(bookie, &options, why);
     if (!err) err = bookie_config_server_check_now(&bookie->config, why);

@@ -123,7 +123,8 @@ static const struct rt_option options[] = {
     SIZE("maxBatchReadSize", batch_read_bytes_max, "5242880", 1024, 64 * MIB,
          "Maximum size of the reply to a batch read."),
     TIME("gcWaitTime", gc_wait_ms, "600000", MS,
-         "Time between garbage collections, which remove deleted ledgers."),
+         "Time between garbage collections, which remove deleted ledgers. On a full disk they run "
+         "every few seconds."),
     TIME("gcOverreplicatedLedgerWaitTime", replicas_wait_ms, "86400000", MS,
          "Time between searches for replicas that the metadata no longer assigns to this bookie. 0 "
          "disables them."),
@@ -141,8 +142,8 @@ static const struct rt_option options[] = {
     BOOL("forceAllowCompaction", force_allow_compaction, "false",
          "Allow operators to start compactions that are disabled in the configuration."),
     BOOL("isForceGCAllowWhenNoSpace", force_gc_when_full, "false",
-         "Start a garbage collection and compactions when a disk becomes full. Without it, "
-         "compactions are suspended on full disks."),
+         "Start a garbage collection and compactions as soon as a disk is nearly full. On a full "
+         "disk they always run."),
     SIZE("geminga.scrubRateByBytes", scrub_bytes_per_s, "4M", 0, MIB << 20,
          "Maximum number of bytes per second that are read to find damaged data. 0 disables this "
          "check."),
@@ -157,7 +158,8 @@ static const struct rt_option options[] = {
     TEXT("diskUsageThreshold", disk_threshold, "0.95",
          "Disk usage above which a disk is full and no longer written to."),
     TEXT("diskUsageWarnThreshold", disk_warn_threshold, "0.90",
-         "Disk usage above which a warning is logged and major compactions are suspended."),
+         "Disk usage above which a warning is logged, and major compactions are suspended until "
+         "the disk is full."),
     TEXT("diskUsageLwmThreshold", disk_low_threshold, "",
          "Disk usage below which a full disk is written to again. Without it this is "
          "diskUsageThreshold."),
@@ -172,13 +174,14 @@ static const struct rt_option options[] = {
     BOOL("persistBookieStatusEnabled", persist_status, "false",
          "Has no effect: a restarted bookie is writable, unless forceReadOnlyBookie is set or it "
          "is drained."),
-    SIZE("minUsableSizeForHighPriorityWrites", usable_for_recovery, "1G", 0, MIB << 20,
-         "Free space below which a read-only bookie also refuses writes of ledger recovery."),
+    SIZE("minUsableSizeForHighPriorityWrites", usable_for_recovery, "0", 0, MIB << 20,
+         "Free space below which a read-only bookie also refuses writes of ledger recovery. After "
+         "a crash, a topic cannot be read or deleted without them."),
     SIZE("minUsableSizeForIndexFileCreation", usable_for_index, "100M", 0, MIB << 20,
          "Free space below which a nearly full index disk makes the bookie read-only."),
     SIZE("geminga.reserve", reserve_bytes, "32M", 0, MIB << 20,
          "Space that is reserved on the disks of the index and the journals, so that the bookie "
-         "can start on full disks."),
+         "can start and delete ledgers on full disks."),
     INT("nettyMaxFrameSizeBytes", frame_size_max, "5253120", 4096, 64 * MIB,
         "Maximum size of a request or reply, including its length field."),
     INT("maxAddsInProgressLimit", adds_in_progress_max, "0", 0, INT32_MAX,

@@ -6,9 +6,14 @@
 
 #include "runtime/file.h"
 #include "runtime/log.h"
+#include "runtime/random.h"
 
 enum {
     PATH_SIZE = 1024,
+    // After a write without space, RocksDB resumes once its largest write buffer (8 MiB) fits. A
+    // journal segment or a large flush does not fit into this, and so cannot take it away.
+    DELETION_BYTES = 10 << 20,
+    NOISE_BYTES = 256 << 10,
     SHARDS_PER_RESERVE = 4,  // each shard opens an index and a journal
     ROOM = 2                 // required free space, as a multiple of all reserves
 };
@@ -22,6 +27,7 @@ struct bookie_disk_reserve {
     struct bookie_disk_reserve_events *events;
     struct rt_work work;
     bool is_used, is_whole, is_busy;
+    bool has_shrunk;  // written by the worker
     rt_err err;
     struct rt_task *closed;
 };
@@ -82,29 +88,102 @@ void bookie_disk_reserve_use_now(struct bookie_disk_reserve *reserve) {
     }
 }
 
+void bookie_disk_reserve_release_now(struct rt_machine *machine,
+                                     const struct bookie_config *config) {
+    struct bookie_disk_reserve *reserve = bookie_disk_reserve_new(machine, NULL, config, 1, NULL);
+    bookie_disk_reserve_use_now(reserve);
+    rt_free(reserve);
+}
+
 bool bookie_disk_reserve_is_used(const struct bookie_disk_reserve *reserve) {
     return reserve->is_used;
 }
 
-// CREATING THE RESERVE
+// SHRINKING THE RESERVE
 
-static bool is_there_now(struct bookie_disk_reserve *reserve, const char *path) {
+// 0 also for a file that cannot be read.
+static uint64_t size_now(struct bookie_disk_reserve *reserve, const char *path) {
     struct rt_file *file;
     uint64_t size = 0;
-    if (rt_file_open_now(reserve->machine, path, RT_FILE_READ, &file, NULL)) return false;
+    if (rt_file_open_now(reserve->machine, path, RT_FILE_READ, &file, NULL)) return 0;
     rt_err err = rt_file_size_now(file, &size);
     rt_file_close_now(file);
-    return !err && size == reserve->bytes;
+    return err ? 0 : size;
 }
 
-static rt_err file_make_now(struct bookie_disk_reserve *reserve, const char *path) {
+static void dir_shrink_now(struct bookie_disk_reserve *reserve, const char *dir) {
+    struct rt_disk_space space;
+    char path[PATH_SIZE];
+    if (rt_dir_space_now(reserve->machine, dir, &space) || space.free_bytes >= DELETION_BYTES)
+        return;
+    path_print(path, dir, "");
+    uint64_t size = size_now(reserve, path), kept = reserve->bytes / 2;
+    uint64_t lacking = DELETION_BYTES - space.free_bytes;
+    if (size <= kept) return;
+    if (size - kept > lacking) kept = size - lacking;
+    if (rt_path_truncate_now(reserve->machine, path, kept)) return;
+    reserve->has_shrunk = true;
+    rt_log_warn("bookie", "released a part of the reserve of a full disk dir=%s bytes=%" PRIu64,
+                dir, size - kept);
+}
+
+static void shrink_run(struct rt_work *work) {
+    struct bookie_disk_reserve *reserve = rt_container_of(work, struct bookie_disk_reserve, work);
+    reserve->has_shrunk = false;
+    for (unsigned i = 0; i < reserve->count; i++) dir_shrink_now(reserve, reserve->dirs[i]);
+}
+
+static void shrink_ran(struct rt_work *work) {
+    struct bookie_disk_reserve *reserve = rt_container_of(work, struct bookie_disk_reserve, work);
+    reserve->is_busy = false;
+    if (reserve->has_shrunk) reserve->is_whole = false;
+    if (reserve->closed) bookie_disk_reserve_close(reserve, reserve->closed);
+}
+
+void bookie_disk_reserve_shrink(struct bookie_disk_reserve *reserve) {
+    if (reserve->bytes == 0 || reserve->is_busy) return;
+    reserve->is_busy = true;
+    rt_work_submit(&reserve->work, reserve->loop, shrink_run, shrink_ran, "bookie.reserve");
+}
+
+// CREATING THE RESERVE
+
+// Overwrites the file with bytes that no file system can compress or deduplicate.
+static rt_err noise_write_now(struct bookie_disk_reserve *reserve, struct rt_file *file) {
+    void *noise = rt_alloc_aligned(RT_FILE_ALIGN, NOISE_BYTES);
+    uint64_t seed = 0;
+    struct rt_random random;
+    rt_err err = RT_OK;
+    rt_machine_entropy(reserve->machine, &seed, sizeof(seed));
+    rt_random_seed(&random, seed);
+    for (uint64_t at = 0; at + NOISE_BYTES <= reserve->bytes && !err; at += NOISE_BYTES) {
+        rt_random_fill(&random, noise, NOISE_BYTES);
+        err = rt_file_write_now(file, at, RT_BYTES(noise, NOISE_BYTES));
+    }
+    rt_free(noise);
+    return err ? err : rt_file_sync_now(file);
+}
+
+// On ZFS an allocation succeeds and takes no space.
+static rt_err space_take_now(struct bookie_disk_reserve *reserve, const char *dir,
+                             struct rt_file *file) {
+    struct rt_disk_space before, after;
+    rt_err err = rt_dir_space_now(reserve->machine, dir, &before);
+    if (!err) err = rt_file_allocate_now(file, reserve->bytes);
+    if (!err) err = rt_dir_space_now(reserve->machine, dir, &after);
+    if (err || after.free_bytes + reserve->bytes / 2 <= before.free_bytes) return err;
+    return noise_write_now(reserve, file);
+}
+
+static rt_err file_make_now(struct bookie_disk_reserve *reserve, const char *dir,
+                            const char *path) {
     const unsigned flags =
         RT_FILE_WRITE | RT_FILE_CREATE | RT_FILE_EXISTING | RT_FILE_DIRECT | RT_FILE_UNWRITTEN;
     struct rt_file *file;
     rt_err err = rt_file_open_now(reserve->machine, path, flags, &file, NULL);
     if (err) return err;
     err = rt_file_truncate_now(file, 0);
-    if (!err) err = rt_file_allocate_now(file, reserve->bytes);
+    if (!err) err = space_take_now(reserve, dir, file);
     rt_file_close_now(file);
     return err;
 }
@@ -116,11 +195,11 @@ static rt_err dir_fill_now(struct bookie_disk_reserve *reserve, const char *dir)
     char path[PATH_SIZE], fresh[PATH_SIZE];
     path_print(path, dir, "");
     path_print(fresh, dir, ".new");
-    if (is_there_now(reserve, path)) return RT_OK;
+    if (size_now(reserve, path) == reserve->bytes) return RT_OK;
     rt_err err = rt_dir_space_now(reserve->machine, dir, &space);
     if (!err && space.free_bytes / ROOM / reserve->count < reserve->bytes) err = RT_ENOSPACE;
     if (err) return err;
-    err = file_make_now(reserve, fresh);
+    err = file_make_now(reserve, dir, fresh);
     if (!err) err = rt_path_rename_now(reserve->machine, fresh, path);
     if (err) RT_IGNORE(rt_path_remove_now(reserve->machine, fresh));  // an error is harmless
     return err;
@@ -153,7 +232,7 @@ void bookie_disk_reserve_fill(struct bookie_disk_reserve *reserve) {
 
 void bookie_disk_reserve_close(struct bookie_disk_reserve *reserve, struct rt_task *closed) {
     reserve->closed = closed;
-    if (reserve->is_busy) return;  // fill_ran() continues
+    if (reserve->is_busy) return;  // the end of the work continues
     rt_defer(reserve->loop, closed);
     rt_free(reserve);
 }

@@ -4,6 +4,9 @@
 // read-only, so that nothing else uses the space, until the disks have enough room to create the
 // reserve again.
 //
+// Deleting needs space too. So a running bookie on a full disk releases up to half of the reserve,
+// in small steps. The other half remains for the next start.
+//
 // Loop: the bookie's; a worker writes the files.
 #ifndef GEMINGA_BOOKIE_SERVER_NODE_DISK_RESERVE_H
 #define GEMINGA_BOOKIE_SERVER_NODE_DISK_RESERVE_H
@@ -24,10 +27,16 @@ struct bookie_disk_reserve *bookie_disk_reserve_new(struct rt_machine *machine,
                                                     struct bookie_disk_reserve_events *events);
 // Must run before anything else is opened; blocks. Releases the reserve of full disks.
 void bookie_disk_reserve_use_now(struct bookie_disk_reserve *reserve);
+// The same for a process that opens other stores on these disks before its bookie.
+void bookie_disk_reserve_release_now(struct rt_machine *machine,
+                                     const struct bookie_config *config);
 bool bookie_disk_reserve_is_used(const struct bookie_disk_reserve *reserve);
 // Creates missing reserve files. Call it when the disks are not full; it is cheap if nothing is
 // missing.
 void bookie_disk_reserve_fill(struct bookie_disk_reserve *reserve);
+// Releases a part of the reserve on disks that have too little space to delete ledgers. Call it
+// while the disks are full.
+void bookie_disk_reserve_shrink(struct bookie_disk_reserve *reserve);
 void bookie_disk_reserve_close(struct bookie_disk_reserve *reserve, struct rt_task *closed);
 
 #endif

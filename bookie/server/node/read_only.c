@@ -39,8 +39,11 @@ static void mode_apply(struct bookie_visit *visit, struct bookie_shard *shard) {
             mode->is_full[bookie_shard_ledger_dir(config, shard->options.index, i)]);
     if (shard->upkeep)
         bookie_upkeep_on_disks(shard->upkeep, mode->is_any_warned, mode->is_any_full);
+    // While a flush waits for space, the journal and the other half of the write cache take the few
+    // entries of a recovery. A topic cannot be read or deleted before its recovery.
     if (shard->core)
-        bookie_core_set_read_only(shard->core, mode->is_read_only, mode->has_room_for_recovery);
+        bookie_core_set_read_only(shard->core, mode->is_read_only,
+                                  mode->has_room_for_recovery && !shard->journals_starved);
 }
 
 static void space_copy(struct bookie_visit *visit, struct rt_loop *loop) {
@@ -60,9 +63,9 @@ static void mode_send(struct bookie_node *node, bool is_of_disk_check) {
     mode->space = bookie_disks_space(node->disks);
     mode->is_read_only = bookie_node_is_read_only(node);
     mode->has_room_for_recovery =
-        !is_starved(node) &&
         mode->space.free_bytes >= node->options.config->values.usable_for_recovery;
     mode->is_of_disk_check = is_of_disk_check;
+    mode->is_any_full = bookie_node_is_full(node) || bookie_disk_reserve_is_used(node->reserve);
     for (unsigned i = 0; i < count; i++) {
         mode->is_full[i] = disks[i].is_full;
         mode->is_any_full |= disks[i].is_full;
@@ -76,7 +79,10 @@ static void mode_send(struct bookie_node *node, bool is_of_disk_check) {
 void bookie_node_apply_read_only(struct bookie_node *node) {
     bool read_only = bookie_node_is_read_only(node);
     mode_send(node, false);
-    if (node->served && !bookie_node_is_full(node)) bookie_disk_reserve_fill(node->reserve);
+    if (bookie_node_is_full(node))
+        bookie_disk_reserve_shrink(node->reserve);
+    else if (node->served)
+        bookie_disk_reserve_fill(node->reserve);
     if (node->registrar) bookie_registrar_set_read_only(node->registrar, read_only);
 }
 

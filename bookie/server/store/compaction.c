@@ -14,7 +14,7 @@
 #include "bookie/server/store/store_internal.h"
 #include "runtime/mem.h"
 
-enum { STEP_BYTES = 1 << 20 };
+enum { STEP_BYTES = 1 << 20, MARGIN_BYTES = 32 << 20 };
 
 enum compaction_step { OPEN, COPY, WRITE, SYNC, NAME, LOCK, EXTENTS, INDEX, UNDO };
 
@@ -34,7 +34,8 @@ struct bookie_compaction {
     unsigned dir;
     struct bookie_appender appender;
     uint64_t size_before, live_moved;
-    struct rt_buf moved;  // of struct moved
+    uint64_t space_needed;  // 0: the disks are not full
+    struct rt_buf moved;    // of struct moved
     uint64_t paced_bytes, seen_before, step_begun_ns;
     struct rt_kv_batch *batch;
     rt_err err;  // reason for UNDO
@@ -114,7 +115,25 @@ unsigned bookie_store_compactable(struct bookie_store *store, unsigned live_perc
     return count;
 }
 
+bool bookie_store_retirement_advance(struct bookie_store *store) {
+    bool has_retired = false;
+    if (store->failure || store->closed || store->is_starved) return false;
+    rt_list_each (link, &store->direct.files)
+        has_retired |= rt_container_of(link, struct bookie_direct_file, link)->is_retired;
+    if (!has_retired) return false;
+    bookie_direct_files_tidy(store);
+    bookie_flush_soon(store);
+    return true;
+}
+
 // WORKERS
+
+static rt_err space_check_now(const struct bookie_compaction *c) {
+    struct rt_disk_space space;
+    if (c->space_needed == 0) return RT_OK;
+    rt_err err = rt_dir_space_now(c->store->machine, c->store->dirs[c->dir].path, &space);
+    return !err && space.free_bytes < c->space_needed ? RT_ENOSPACE : err;
+}
 
 static rt_err open_now(struct bookie_compaction *c) {
     struct bookie_store *store = c->store;
@@ -124,6 +143,7 @@ static rt_err open_now(struct bookie_compaction *c) {
     rt_err err = bookie_extent_scan_open_now(&c->scan, store->machine, store->kv, path,
                                              store->state.owner, source->id, source->size);
     rt_free(path);
+    if (!err) err = space_check_now(c);
     if (err) return err;
     const char *directory = store->dirs[c->dir].path;
     if (!c->out_is_new) {
@@ -477,6 +497,10 @@ static void step_done(struct bookie_compaction *c, rt_err err) {
 
 static rt_err output_choose(struct bookie_compaction *c) {
     struct bookie_store *store = c->store;
+    uint64_t live = c->source->record.live_bytes;
+    // The margin is for the index and the journal.
+    if (bookie_dirs_need_space(store))
+        c->space_needed = live + (live < MARGIN_BYTES ? live : MARGIN_BYTES);
     c->out_is_new = store->compacting.out_size == 0;
     if (!c->out_is_new) {
         c->dir = store->compacting.out_dir;

@@ -19,6 +19,10 @@
 unsigned bookie_store_compactable(struct bookie_store *store, unsigned live_percent_max,
                                   uint64_t *files, unsigned count_max);
 
+// That search retires the mostly dead files of direct writes, which it finds only after a flush.
+// Returns whether such a file is left, and requests the flush. False while flushes lack space.
+bool bookie_store_retirement_advance(struct bookie_store *store);
+
 struct bookie_compact_op {
     uint64_t bytes_per_s;  // for reads and writes together; 0: no limit
     void (*done)(struct bookie_compact_op *op, rt_err err);

@@ -53,9 +53,7 @@ bool bookie_dirs_have_other(const struct bookie_store *store, unsigned dir) {
 
 int bookie_dirs_pick_for(struct bookie_store *store, const struct bookie_file_record *source) {
     int dir = bookie_dirs_pick(store);
-    const struct bookie_dir *own = &store->dirs[source->dir];
-    if (dir >= 0 || own->has_failed) return dir;
-    return own->space.free_bytes / 2 > source->live_bytes ? (int)source->dir : -1;
+    return dir >= 0 || store->dirs[source->dir].has_failed ? dir : (int)source->dir;
 }
 
 void bookie_store_dir_set_full(struct bookie_store *store, unsigned dir, bool is_full) {

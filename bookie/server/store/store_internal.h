@@ -247,7 +247,7 @@ int bookie_dirs_pick_for_flush(struct bookie_store *store);
 // Whether there is another directory than `dir` that has not failed.
 bool bookie_dirs_have_other(const struct bookie_store *store, unsigned dir);
 // The same for the output of a compaction. If all directories are marked as full, the file's own
-// directory is used if it has enough space left, because compaction frees more there than it takes.
+// directory is used, because compaction frees more there than it takes.
 int bookie_dirs_pick_for(struct bookie_store *store, const struct bookie_file_record *source);
 void bookie_handle_close_later(struct bookie_store *store, struct rt_file *handle);
 void bookie_files_remove_doomed(struct bookie_store *store);

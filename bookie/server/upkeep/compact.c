@@ -6,7 +6,9 @@
 #include "runtime/log.h"
 
 enum {
-    TENTHS = 10,        // thousandths in a percent
+    TENTHS = 10,  // thousandths in a percent
+    RETIREMENT_WAIT_MS = 100,
+    RETIREMENT_WAITS_MAX = 600,
     UNREADABLE_MAX = 8  // files that cannot be read; then this run ends
 };
 
@@ -56,8 +58,30 @@ static void compacted(struct bookie_compact_op *op, rt_err err) {
     file_next(compactor);
 }
 
+static void pass_start(struct bookie_compactor *compactor) {
+    struct bookie_store *store = compactor->options->store;
+    compactor->next = 0;
+    compactor->count =
+        bookie_store_compactable(store, percent_of(compactor), compactor->files, BOOKIE_RUN_FILES);
+    compactor->is_last_pass =
+        compactor->retirement_waits > 0 || !bookie_store_retirement_advance(store);
+    file_next(compactor);
+}
+
+static void retirement_check(struct rt_timer *timer) {
+    struct bookie_compactor *compactor =
+        rt_container_of(timer, struct bookie_compactor, retirement);
+    if (++compactor->retirement_waits < RETIREMENT_WAITS_MAX &&
+        bookie_store_retirement_advance(compactor->options->store))
+        return rt_timer_after(timer, RETIREMENT_WAIT_MS * RT_NS_PER_MS);
+    pass_start(compactor);
+}
+
+// A second pass takes the files that the first one has retired.
 static void file_next(struct bookie_compactor *compactor) {
-    if (compactor->stops || compactor->next == compactor->count) return finish(compactor);
+    bool has_files = compactor->next < compactor->count;
+    if (compactor->stops || (!has_files && compactor->is_last_pass)) return finish(compactor);
+    if (!has_files) return rt_timer_after(&compactor->retirement, 0);
     compactor->op = (struct bookie_compact_op){
         .bytes_per_s = compactor->options->compaction_bytes_per_s, .done = compacted};
     bookie_store_compact(compactor->options->store, &compactor->op,
@@ -72,10 +96,16 @@ void bookie_compactor_start(struct bookie_compactor *compactor, enum bookie_run_
     compactor->is_running = true;
     compactor->stops = false;
     compactor->run_files = compactor->run_freed_bytes = compactor->unreadable = 0;
-    compactor->next = 0;
-    compactor->count = bookie_store_compactable(compactor->options->store, percent_of(compactor),
-                                                compactor->files, BOOKIE_RUN_FILES);
-    file_next(compactor);
+    compactor->retirement_waits = 0;
+    rt_timer_init(&compactor->retirement, compactor->loop, retirement_check, "upkeep.retirement");
+    pass_start(compactor);
+}
+
+void bookie_compactor_stop(struct bookie_compactor *compactor) {
+    compactor->stops = true;
+    if (!compactor->is_running || !rt_timer_is_armed(&compactor->retirement)) return;
+    rt_timer_cancel(&compactor->retirement);
+    finish(compactor);
 }
 
 void bookie_compactor_fini(struct bookie_compactor *compactor) {

@@ -13,9 +13,10 @@ enum bookie_run_kind {
 
 enum { BOOKIE_RUN_FILES = 4096 };  // maximum for one run; the next run continues
 
-// Embedded in its owner; zero-initialised except for `options` and `done`.
+// Embedded in its owner; zero-initialised except for `options`, `loop` and `done`.
 struct bookie_compactor {
     const struct bookie_upkeep_options *options;
+    struct rt_loop *loop;
     void (*done)(struct bookie_compactor *compactor);
     bool is_running;
     bool stops;  // stop after the current file
@@ -23,6 +24,9 @@ struct bookie_compactor {
     uint64_t *files;
     unsigned count, next;
     struct bookie_compact_op op;
+    struct rt_timer retirement;  // waits for the flush after which direct files can be compacted
+    unsigned retirement_waits;
+    bool is_last_pass;
     // Since the start of the bookie.
     uint64_t freed_bytes, freed_dead_bytes;
     // In this run.
@@ -30,6 +34,7 @@ struct bookie_compactor {
 };
 
 void bookie_compactor_start(struct bookie_compactor *compactor, enum bookie_run_kind kind);
+void bookie_compactor_stop(struct bookie_compactor *compactor);  // may call `done` at once
 void bookie_compactor_fini(struct bookie_compactor *compactor);
 
 #endif

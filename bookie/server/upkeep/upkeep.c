@@ -10,7 +10,12 @@
 #include "bookie/server/upkeep/scrub.h"
 #include "runtime/log.h"
 
-enum { SCRUB_FIRST_S = 5 };
+enum {
+    SCRUB_FIRST_S = 5,
+    // On a full disk the pause between collections is this, or a multiple of their duration.
+    FULL_WAIT_MS = 5000,
+    FULL_WAIT_FACTOR = 10
+};
 
 struct bookie_upkeep {
     struct rt_loop *loop;
@@ -51,18 +56,20 @@ static bool is_due(const struct bookie_upkeep *upkeep, uint64_t since_ns, uint64
     return rt_loop_now(upkeep->loop) - since_ns >= interval_s * RT_NS_PER_S;
 }
 
+// Only compaction frees the files of a full disk that have live data, so it does not wait.
 static bool major_is_due(const struct bookie_upkeep *upkeep) {
     const struct bookie_upkeep_options *options = &upkeep->options;
     return is_enabled(options->major_live, options->major_interval_s) &&
-           !upkeep->status.is_major_suspended && !upkeep->is_nearly_full &&
-           is_due(upkeep, upkeep->major_ns, options->major_interval_s);
+           !upkeep->status.is_major_suspended &&
+           (upkeep->is_full || (!upkeep->is_nearly_full &&
+                                is_due(upkeep, upkeep->major_ns, options->major_interval_s)));
 }
 
 static bool minor_is_due(const struct bookie_upkeep *upkeep) {
     const struct bookie_upkeep_options *options = &upkeep->options;
     return is_enabled(options->minor_live, options->minor_interval_s) &&
-           !upkeep->status.is_minor_suspended && !upkeep->is_full &&
-           is_due(upkeep, upkeep->minor_ns, options->minor_interval_s);
+           !upkeep->status.is_minor_suspended &&
+           (upkeep->is_full || is_due(upkeep, upkeep->minor_ns, options->minor_interval_s));
 }
 
 static void compact_begin(struct bookie_upkeep *upkeep) {
@@ -135,6 +142,14 @@ static void collect_begin(struct bookie_upkeep *upkeep) {
     bookie_collector_start(&upkeep->collector);
 }
 
+static void collect_schedule(struct bookie_upkeep *upkeep, uint64_t spent_ns) {
+    uint64_t wait_ns = upkeep->options.gc_wait_ms * RT_NS_PER_MS;
+    uint64_t full_ns = FULL_WAIT_MS * RT_NS_PER_MS;
+    if (wait_ns == 0) return;
+    if (full_ns < FULL_WAIT_FACTOR * spent_ns) full_ns = FULL_WAIT_FACTOR * spent_ns;
+    rt_timer_after(&upkeep->gc_timer, upkeep->is_full && full_ns < wait_ns ? full_ns : wait_ns);
+}
+
 static void collected(struct bookie_collector *collector, rt_err err) {
     struct bookie_upkeep *upkeep = rt_container_of(collector, struct bookie_upkeep, collector);
     struct bookie_upkeep_status *status = &upkeep->status;
@@ -159,8 +174,8 @@ static void collected(struct bookie_collector *collector, rt_err err) {
                     " left=%" PRIu64 " ms=%" PRIu64,
                     collector->deleted, collector->ledgers, spent / RT_NS_PER_MS);
     upkeep->wants_empty = true;
-    if (upkeep->options.gc_wait_ms > 0)
-        rt_timer_after(&upkeep->gc_timer, upkeep->options.gc_wait_ms * RT_NS_PER_MS);
+    // A collection that failed has waited for the metadata service, and was no work.
+    collect_schedule(upkeep, err ? 0 : spent);
     begin_later(upkeep);
 }
 
@@ -248,7 +263,7 @@ void bookie_upkeep_suspend_compaction(struct bookie_upkeep *upkeep, bool major, 
     upkeep->status.is_minor_suspended |= minor;
     bool is_meant = (major && compactor->kind == BOOKIE_RUN_MAJOR) ||
                     (minor && compactor->kind == BOOKIE_RUN_MINOR);
-    if (compactor->is_running && is_meant) upkeep->compactor.stops = true;
+    if (compactor->is_running && is_meant) bookie_compactor_stop(&upkeep->compactor);
 }
 
 void bookie_upkeep_resume_compaction(struct bookie_upkeep *upkeep, bool major, bool minor) {
@@ -269,6 +284,8 @@ bool bookie_upkeep_accept_loss(struct bookie_upkeep *upkeep) {
 
 void bookie_upkeep_on_disks(struct bookie_upkeep *upkeep, bool is_nearly_full, bool is_full) {
     bool is_worse = (is_full && !upkeep->is_full) || (is_nearly_full && !upkeep->is_nearly_full);
+    if (is_full && !upkeep->is_full && rt_timer_is_armed(&upkeep->gc_timer))
+        rt_timer_after(&upkeep->gc_timer, 0);
     upkeep->is_full = is_full;
     upkeep->is_nearly_full = is_nearly_full || is_full;
     if (is_worse && upkeep->options.collects_when_full) bookie_upkeep_force(upkeep, true, true);
@@ -314,6 +331,7 @@ struct bookie_upkeep *bookie_upkeep_new(struct rt_loop *loop,
     upkeep->replicas.loop = loop;
     upkeep->replicas.done = copies_deleted;
     bookie_replicas_init(&upkeep->replicas);
+    upkeep->compactor.loop = loop;
     upkeep->compactor.done = compacted;
     upkeep->scrubber.done = scrubbed;
     upkeep->scrubber.found = damage_found;
@@ -339,7 +357,8 @@ void bookie_upkeep_stop(struct bookie_upkeep *upkeep) {
     upkeep->collector.metadata.is_over = true;
     bookie_replicas_stop(&upkeep->replicas);
     bookie_repair_stop(&upkeep->repair);
-    upkeep->compactor.stops = upkeep->scrubber.stops = true;
+    bookie_compactor_stop(&upkeep->compactor);
+    upkeep->scrubber.stops = true;
     rt_timer_cancel(&upkeep->gc_timer);
     rt_timer_cancel(&upkeep->scrub_timer);
 }

@@ -58,9 +58,9 @@ struct bookie_upkeep *bookie_upkeep_new(struct rt_loop *loop,
 void bookie_upkeep_stop(struct bookie_upkeep *upkeep);
 void bookie_upkeep_free(struct bookie_upkeep *upkeep);  // NULL is allowed
 
-// Reports the result of a disk check. A nearly full disk suspends major compactions, a full disk
-// all compactions, until there is space again. With collects_when_full, a collection and a major
-// compaction are started at once.
+// Reports the result of a disk check. A nearly full disk suspends major compactions; with
+// collects_when_full, a collection and a major compaction are started at once. On a full disk
+// collections follow each other within seconds, and each is followed by a compaction.
 void bookie_upkeep_on_disks(struct bookie_upkeep *upkeep, bool is_nearly_full, bool is_full);
 // A read found a damaged extent. The scrubber would find it later.
 void bookie_upkeep_on_damage(struct bookie_upkeep *upkeep, const struct bookie_damage *damage);

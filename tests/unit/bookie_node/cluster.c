@@ -137,8 +137,7 @@ static void bookie_add_node(struct cluster *cluster, unsigned index) {
         "--journalDirectories=j",     "--ledgerDirectories=d0,d1",
         "--flushInterval=1000",       "--geminga.journalSegmentMB=1",
         "--journalMaxMemorySizeMb=1", "--dbStorage_writeCacheMaxSizeMb=1",
-        "--diskCheckInterval=1000",   "--minUsableSizeForHighPriorityWrites=0",
-        "--geminga.reserve=0"};
+        "--diskCheckInterval=1000",   "--geminga.reserve=0"};
     char name[8];
     snprintf(name, sizeof(name), "b%u", index + 1);
     snprintf(self->id, sizeof(self->id), "%s:3181", name);

@@ -47,9 +47,15 @@ static void wait_for(struct cluster *cluster, const char *there, const char *gon
     while (cluster_get(cluster, there) || !cluster_get(cluster, gone)) cluster_run(cluster, 200);
 }
 
+// The ledgers of these tests have no metadata, so a full bookie would delete them at once.
+static struct cluster_bookie *bookie_of(struct cluster *cluster) {
+    bookie_flag(&cluster->bookies[0], "--gcWaitTime=0");
+    return &cluster->bookies[0];
+}
+
 Test(bookie_node_disks, a_bookie_over_the_disk_threshold_is_read_only_until_space_is_free) {
     struct cluster *cluster = cluster_new(1);
-    struct cluster_bookie *bookie = &cluster->bookies[0];
+    struct cluster_bookie *bookie = bookie_of(cluster);
     bookie_start(bookie);
     cr_assert_eq(bookie_add(bookie, 1, 0, 0, 1000), PROTO_BK_OK);
     for (unsigned i = 0; i < 2; i++) {
@@ -70,7 +76,7 @@ Test(bookie_node_disks, a_bookie_over_the_disk_threshold_is_read_only_until_spac
 
 Test(bookie_node_disks, recovery_adds_have_their_own_disk_limit) {
     struct cluster *cluster = cluster_new(2);
-    struct cluster_bookie *bookie = &cluster->bookies[0];
+    struct cluster_bookie *bookie = bookie_of(cluster);
     bookie_flag(bookie, "--minUsableSizeForHighPriorityWrites=1G");
     bookie_start(bookie);
     bookie_disk_fill(bookie, 960);
@@ -82,7 +88,7 @@ Test(bookie_node_disks, recovery_adds_have_their_own_disk_limit) {
 
 Test(bookie_node_disks, an_index_disk_with_little_space_makes_the_bookie_read_only) {
     struct cluster *cluster = cluster_new(3);
-    struct cluster_bookie *bookie = &cluster->bookies[0];
+    struct cluster_bookie *bookie = bookie_of(cluster);
     bookie_start(bookie);
     bookie_disk_fill(bookie, 920);
     wait_for(cluster, read_only, writable);
@@ -97,7 +103,7 @@ Test(bookie_node_disks, an_index_disk_with_little_space_makes_the_bookie_read_on
 
 Test(bookie_node_disks, a_bookie_without_read_only_mode_stops_on_a_full_disk) {
     struct cluster *cluster = cluster_new(4);
-    struct cluster_bookie *bookie = &cluster->bookies[0];
+    struct cluster_bookie *bookie = bookie_of(cluster);
     bookie_flag(bookie, "--readOnlyModeEnabled=false");
     bookie_start(bookie);
     bookie_disk_fill(bookie, 960);
@@ -110,7 +116,7 @@ Test(bookie_node_disks, a_bookie_without_read_only_mode_stops_on_a_full_disk) {
 // no space, or the flush finds none for ledger files and index, whichever happens first.
 static void check_full(uint64_t seed, size_t size, const char *cache) {
     struct cluster *cluster = cluster_new(seed);
-    struct cluster_bookie *bookie = &cluster->bookies[0];
+    struct cluster_bookie *bookie = bookie_of(cluster);
     enum proto_bk_code code;
     int64_t entry = 0;
     bookie_flag(bookie, "--diskCheckInterval=3600000");
@@ -144,7 +150,7 @@ Test(bookie_node_disks, a_bookie_without_disk_space_refuses_adds_and_serves_read
 // There is enough space to open journal and index, but not enough to flush the replayed entries.
 Test(bookie_node_disks, a_bookie_starts_with_a_full_disk_and_serves_reads) {
     struct cluster *cluster = cluster_new(7);
-    struct cluster_bookie *bookie = &cluster->bookies[0];
+    struct cluster_bookie *bookie = bookie_of(cluster);
     bookie_flag(bookie, "--flushInterval=3600000");
     bookie_start(bookie);
     for (int64_t i = 0; i < 20; i++) cr_assert_eq(bookie_add(bookie, 1, i, 0, 20000), PROTO_BK_OK);
@@ -165,7 +171,7 @@ Test(bookie_node_disks, a_bookie_starts_with_a_full_disk_and_serves_reads) {
 Test(bookie_node_disks, a_bookie_starts_without_any_disk_space) {
     struct cluster *cluster =
         cluster_new(3);  // its power losses keep all files, so the disk stays full
-    struct cluster_bookie *bookie = &cluster->bookies[0];
+    struct cluster_bookie *bookie = bookie_of(cluster);
     bookie_flag(bookie, "--geminga.reserve=8M");
     bookie_start(bookie);
     for (int64_t i = 0; i < 20; i++) cr_assert_eq(bookie_add(bookie, 1, i, 0, 20000), PROTO_BK_OK);

@@ -73,6 +73,25 @@ Test(bookie_upkeep_compaction, compactions_start_at_their_intervals) {
     fixture_free(fixture);
 }
 
+static void full_act(struct stage *stage) {
+    bookie_upkeep_on_disks(rt_container_of(stage, struct fixture, stage)->upkeep, true, true);
+}
+
+Test(bookie_upkeep_compaction, a_full_disk_is_collected_and_compacted_within_seconds) {
+    struct fixture *fixture = fixture_with_files(6, 4);
+    fixture->options.gc_wait_ms = HOUR_MS;
+    fixture_upkeep_open(fixture);
+    stage_act(&fixture->stage, full_act);
+    stage_run(&fixture->stage, HOUR_MS / 10);
+    uint64_t before = stats_of(fixture).file_bytes;
+    for (int64_t ledger = 1; ledger <= 3; ledger++) tree_remove(&fixture->tree, ledger);
+    stage_run(&fixture->stage, 10 * 1000);
+    cr_assert_lt(stats_of(fixture).file_bytes, before * 6 / 10);
+    for (unsigned file = 0; file < 6; file++)
+        cr_assert_eq(fixture_read(fixture, 4, file * ENTRIES + 3, 0), PROTO_BK_OK);
+    fixture_free(fixture);
+}
+
 static void suspend_act(struct stage *stage) {
     bookie_upkeep_suspend_compaction(rt_container_of(stage, struct fixture, stage)->upkeep, true,
                                      true);
