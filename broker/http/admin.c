@@ -5,7 +5,9 @@
 #include <string.h>
 
 #include "broker/http/call/forward.h"
+#include "broker/http/cluster/damage_watch.h"
 #include "broker/http/cluster/kafka.h"
+#include "broker/http/cluster/reachability.h"
 #include "broker/http/metrics/telemetry.h"
 #include "broker/http/stats/rate_history.h"
 #include "runtime/http/http_origin.h"
@@ -41,7 +43,8 @@ static const struct admin_table *const tables[] = {&admin_plain,          &admin
                                                    &admin_packages,       &admin_package_uploads,
                                                    &admin_mqtt,           &admin_amqp,
                                                    &admin_message_search, &admin_kafka,
-                                                   &admin_rate_history};
+                                                   &admin_rate_history,   &admin_damage,
+                                                   &admin_reachability};
 enum { TABLES = sizeof(tables) / sizeof(tables[0]) };
 
 const struct admin_table *const *admin_tables(size_t *count) {
@@ -290,11 +293,18 @@ static void telemetry_ended(struct rt_task *task) {
     admin_call_ended(admin);
 }
 
+static void damage_watch_ended(struct rt_task *task) {
+    struct broker_admin *admin = rt_container_of(task, struct broker_admin, damage_closed);
+    admin->damage = NULL;
+    admin_call_ended(admin);
+}
+
 void broker_admin_attach(struct broker_admin *admin, const struct broker_admin_site *site) {
     admin->site = site;
     admin_workers_warn(site->config);
     admin_websockets_open(admin);
     telemetry_start(admin);
+    if (site->topics) admin->damage = admin_damage_watch_open(site);
     early_requests_resume(admin);
 }
 
@@ -321,6 +331,8 @@ void broker_admin_detach(struct broker_admin *admin, struct rt_task *detached) {
     admin_websockets_close(admin);
     rt_task_init(&admin->telemetry_closed, telemetry_ended, "admin.telemetry");
     if (admin->telemetry) telemetry_close(admin->telemetry, &admin->telemetry_closed);
+    rt_task_init(&admin->damage_closed, damage_watch_ended, "admin.damage");
+    if (admin->damage) admin_damage_watch_close(admin->damage, &admin->damage_closed);
     admin_call_ended(admin);
 }
 

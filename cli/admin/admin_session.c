@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "cli/shared/pulsar_run.h"
+#include "runtime/arena.h"
 #include "runtime/real/real.h"
 #include "runtime/terminal.h"
 
@@ -229,6 +230,46 @@ json_t *admin_get(struct admin_session *session, const char *path, bool complain
                    !broker_json_parse(RT_BYTES(session->body, session->body_size), &value, &why);
     if (!is_good && complains) admin_answer_show(session, "GET");
     return is_good && !value ? json_null() : value;
+}
+
+static void question_answer(struct admin_question *question, struct http_exchange *exchange) {
+    struct rt_http_response *response = &exchange->answer.response;
+    struct rt_why why;
+    question->status = exchange->err ? 0 : response->status;
+    if (question->status != 200 ||
+        broker_json_parse(rt_buf_bytes(&response->body), &question->answer, &why))
+        question->answer = NULL;
+    rt_http_response_fini(response);
+}
+
+void admin_get_all(struct admin_session *session, struct admin_question *questions, size_t count,
+                   uint64_t timeout_ms) {
+    if (count == 0 || !headers_make(session)) return;
+    struct rt_arena arena = {0};
+    struct http_exchange *exchanges = rt_arena_zero(&arena, count, sizeof(*exchanges));
+    const char *headers =
+        rt_arena_print(&arena, "%sX-Geminga-Relay: true\r\n", (const char *)session->headers.data);
+    for (size_t i = 0; i < count; i++) {
+        const char *url = questions[i].url;
+        exchanges[i].request = (struct rt_http_client_request){
+            .method = "GET",
+            .url = url ? url : (const char *)session->url.data,
+            .first_host = url ? 0 : session->first_host,
+            .target = rt_arena_print(&arena, "%s/%s", session->root, questions[i].path),
+            .headers = headers,
+            .tls = &session->tls,
+            .timeout_ms = timeout_ms};
+    }
+    http_ask_all(session->machine, exchanges, count);
+    for (size_t i = 0; i < count; i++) question_answer(&questions[i], &exchanges[i]);
+    rt_arena_fini(&arena);
+}
+
+void admin_session_move(struct admin_session *session, const char *url) {
+    rt_buf_clear(&session->url);
+    rt_buf_print(&session->url, "%s%c", url, 0);
+    session->host_count = 1;
+    session->first_host = 0;
 }
 
 // OUTPUT

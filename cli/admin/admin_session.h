@@ -97,6 +97,19 @@ int admin_answer_show(const struct admin_session *session, const char *method);
 // `complains`.
 json_t *admin_get(struct admin_session *session, const char *path, bool complains);
 
+// Sends GET requests at once, and prints no errors. Redirects are relayed by the broker.
+struct admin_question {
+    const char *name;  // for the caller
+    const char *url;   // NULL: that of the session
+    const char *path;  // relative to the root
+    int status;        // 0: there was no response
+    json_t *answer;    // NULL unless the request has succeeded; the caller releases it
+};
+void admin_get_all(struct admin_session *session, struct admin_question *questions, size_t count,
+                   uint64_t timeout_ms);
+// Further requests go to this broker, "http://host:port".
+void admin_session_move(struct admin_session *session, const char *url);
+
 // Prints as pulsar-admin does: texts as they are, everything else as JSON in Jackson's layout.
 void admin_value_print(const json_t *value);
 

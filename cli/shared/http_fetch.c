@@ -31,20 +31,38 @@ static void fetch_start(struct rt_task *task) {
     rt_http_client_start(&fetch->client, fetch->loop, fetch->request);
 }
 
+static void fetch_begin(struct fetch *fetch, struct rt_machine *machine,
+                        const struct rt_http_client_request *request) {
+    *fetch = (struct fetch){.client.done = on_response, .request = request};
+    fetch->loop = rt_machine_loop(machine, 0);
+    fetch->done = rt_latch_new();
+    rt_task_init(&fetch->start, fetch_start, "fetch");
+    rt_post(fetch->loop, &fetch->start);
+}
+
+static rt_err fetch_wait(struct fetch *fetch, struct http_answer *answer) {
+    rt_latch_wait(fetch->done);
+    rt_latch_free(fetch->done);
+    answer->response = fetch->client.response;
+    answer->tls = fetch->tls;
+    answer->redirect_problem = fetch->client.redirect_problem;
+    snprintf(answer->server, sizeof(answer->server), "%s", rt_http_client_server(&fetch->client));
+    return fetch->err;
+}
+
 rt_err http_ask(struct rt_machine *machine, const struct rt_http_client_request *request,
                 struct http_answer *answer) {
-    struct fetch fetch = {.client.done = on_response, .request = request};
-    fetch.loop = rt_machine_loop(machine, 0);
-    fetch.done = rt_latch_new();
-    rt_task_init(&fetch.start, fetch_start, "fetch");
-    rt_post(fetch.loop, &fetch.start);
-    rt_latch_wait(fetch.done);
-    rt_latch_free(fetch.done);
-    answer->response = fetch.client.response;
-    answer->tls = fetch.tls;
-    answer->redirect_problem = fetch.client.redirect_problem;
-    snprintf(answer->server, sizeof(answer->server), "%s", rt_http_client_server(&fetch.client));
-    return fetch.err;
+    struct fetch fetch;
+    fetch_begin(&fetch, machine, request);
+    return fetch_wait(&fetch, answer);
+}
+
+void http_ask_all(struct rt_machine *machine, struct http_exchange *exchanges, size_t count) {
+    struct fetch *fetches = rt_alloc_zero(count + 1, sizeof(*fetches));
+    for (size_t i = 0; i < count; i++) fetch_begin(&fetches[i], machine, &exchanges[i].request);
+    for (size_t i = 0; i < count; i++)
+        exchanges[i].err = fetch_wait(&fetches[i], &exchanges[i].answer);
+    rt_free(fetches);
 }
 
 // CREDENTIALS

@@ -18,6 +18,13 @@ struct http_answer {
 RT_CHECK
 rt_err http_ask(struct rt_machine *machine, const struct rt_http_client_request *request,
                 struct http_answer *answer);
+// The same for several requests at once.
+struct http_exchange {
+    struct rt_http_client_request request;
+    struct http_answer answer;
+    rt_err err;
+};
+void http_ask_all(struct rt_machine *machine, struct http_exchange *exchanges, size_t count);
 
 // The credentials of client/credentials.h, for the same thread. They were checked before.
 struct http_credentials;

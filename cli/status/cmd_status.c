@@ -1,4 +1,4 @@
-// `geminga status`: the whole cluster on one screen, as any of its brokers knows it.
+// `geminga status`: the whole cluster on one screen, as its servers see it.
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -6,7 +6,7 @@
 #include "broker/names.h"
 #include "cli/admin/admin_session.h"
 #include "cli/shared/pulsar_run.h"
-#include "cli/status/status.h"
+#include "cli/status/status_brokers.h"
 #include "runtime/loop.h"
 
 static const char command_name[] = "status";
@@ -18,15 +18,22 @@ enum {
 
 struct status_config {
     struct admin_access access;
-    bool json;
+    bool json, acknowledges;
 };
 
-static const struct rt_option options[] = {{.name = "json",
-                                            .type = RT_OPTION_BOOL,
-                                            .offset = offsetof(struct status_config, json),
-                                            .fallback = "false",
-                                            .help = "Print one JSON object instead of the screen."},
-                                           ADMIN_ACCESS_OPTIONS};
+static const struct rt_option options[] = {
+    {.name = "json",
+     .type = RT_OPTION_BOOL,
+     .offset = offsetof(struct status_config, json),
+     .fallback = "false",
+     .help = "Print one JSON object instead of the screen."},
+    {.name = "acknowledge",
+     .type = RT_OPTION_BOOL,
+     .offset = offsetof(struct status_config, acknowledges),
+     .fallback = "false",
+     .help = "Acknowledge the reports of damaged and lost data that this call shows. They are not "
+             "shown again."},
+    ADMIN_ACCESS_OPTIONS};
 static const struct rt_option_table table = {
     .name = "status", .options = options, .count = sizeof(options) / sizeof(options[0])};
 
@@ -74,6 +81,7 @@ static void topics_gather(struct admin_session *session, struct status_facts *fa
     facts->blocked = json_array();
     facts->unasked = json_array();
     json_object_foreach(json_object_get(facts->load, "brokers"), id, report) {
+        if (json_is_null(json_object_get(facts->views, id))) continue;
         json_int_t count = topics_ask(session, id, "sort=msgRateIn", STATUS_TOPICS, busiest);
         if (count < 0 || topics_ask(session, id, "sort=msgBacklog", STATUS_TOPICS, lagging) < 0 ||
             topics_ask(session, id, "sort=msgBacklog&state=blocked", BLOCKED_MAX, facts->blocked) <
@@ -87,12 +95,16 @@ static void topics_gather(struct admin_session *session, struct status_facts *fa
 
 // THE CLUSTER
 
-// The first two answers come from the broker's memory. The others would wait in vain for a metadata
-// service that has no majority.
+// The first answers need no metadata service. The others would wait in vain for one that has no
+// majority.
 static void facts_gather(struct admin_session *session, struct status_facts *facts) {
     facts->silent = admin_silent_hosts(session);
     facts->load = admin_get(session, "brokers/load-report", true);
     if (!facts->load) return;
+    if (status_brokers_ask(session, facts)) {
+        json_decref(facts->load);
+        facts->load = admin_get(session, "brokers/load-report", true);
+    }
     facts->servers = admin_get(session, "brokers/metadata-servers", false);
     facts->config = admin_get(session, "brokers/configuration/runtime", false);
     if (status_is_metadata_lost(facts)) return;
@@ -100,6 +112,8 @@ static void facts_gather(struct admin_session *session, struct status_facts *fac
     facts->bookies = admin_get(session, "bookies/status", false);
     facts->has_asked_for_bookies = true;
     if (status_is_metadata_lost(facts)) return;
+    facts->damage = admin_get(session, "bookies/damage", false);
+    facts->is_damage_unknown = !facts->damage && session->status != 404;  // 404: an older broker
     topics_gather(session, facts);
     facts->mqtt = admin_get(session, "/admin/v3/mqtt/shards", false);
 }
@@ -119,14 +133,37 @@ static void screen_print(const struct status_facts *facts, const struct status_f
     status_findings_print(findings, out);
 }
 
-static int status_show(struct admin_session *session, bool as_json) {
+// Returns whether the reports are acknowledged; otherwise an error was printed.
+static bool damage_acknowledge(struct admin_session *session, const json_t *damage) {
+    const json_t *reports = json_object_get(damage, "reports");
+    struct rt_buf text = {0};
+    if (!reports) {
+        pulsar_complain(command_name,
+                        "nothing was acknowledged: the broker gave no damage reports");
+        return false;
+    }
+    json_t *ids = json_array();
+    for (size_t i = 0; i < json_array_size(reports); i++)
+        json_array_append(ids, json_object_get(json_array_get(reports, i), "id"));
+    json_t *body =
+        json_pack("{s:o, s:O?}", "ids", ids, "omitted", json_object_get(damage, "omitted"));
+    broker_json_print(body, &text);
+    bool is_done = admin_ask(session, "POST", "bookies/damage/acknowledge", rt_buf_bytes(&text));
+    if (is_done && session->status >= 300) is_done = admin_answer_show(session, "POST") == CLI_OK;
+    if (is_done) fprintf(stderr, "damage reports acknowledged: %zu\n", json_array_size(reports));
+    json_decref(body);
+    rt_buf_fini(&text);
+    return is_done;
+}
+
+static int status_show(struct admin_session *session, const struct status_config *config) {
     struct status_facts facts = {.url = session->access->url,
                                  .now_ms = rt_machine_wall_ns(session->machine) / RT_NS_PER_MS};
     struct status_findings findings;
     struct rt_buf out = {0};
     facts_gather(session, &facts);
     status_findings_make(&facts, &findings);
-    if (as_json) {
+    if (config->json) {
         json_t *all = status_json(&facts, &findings);
         broker_json_print(all, &out);
         rt_buf_print(&out, "\n");
@@ -136,6 +173,11 @@ static int status_show(struct admin_session *session, bool as_json) {
     }
     if (out.size) fwrite(out.data, 1, out.size, stdout);
     int status = json_array_size(findings.problems) ? CLI_FAILED : CLI_OK;
+    // The operator gets the reports before they are removed.
+    if (config->acknowledges)
+        status = fflush(stdout) == 0 && !ferror(stdout) && damage_acknowledge(session, facts.damage)
+                     ? CLI_OK
+                     : CLI_FAILED;
     rt_buf_fini(&out);
     status_findings_fini(&findings);
     status_facts_fini(&facts);
@@ -151,7 +193,7 @@ static int run_status(const struct cli_call *call) {
     if (config.access.timeout_s == defaults.access.timeout_s) config.access.timeout_s = PATIENCE_S;
     status = admin_session_open(&session, command_name, &config.access);
     if (!status) {
-        status = status_show(&session, config.json);
+        status = status_show(&session, &config);
         admin_session_close(&session);
     }
     rt_config_fini(&table, &defaults);
@@ -165,8 +207,11 @@ const struct cli_command cli_command_status = {
     .usage = "[FLAGS]",
     .about =
         "Shows metadata servers, brokers, bookies, the busiest topics and the largest backlogs.\n"
-        "The exit status is 0 if there is no problem; notes do not count. Without\n"
-        "--request-timeout it waits 20 seconds for each answer.",
+        "Every broker is asked which servers it reaches. Damaged and lost data is a problem\n"
+        "until it is acknowledged with --acknowledge.\n"
+        "The exit status is 0 if there is no problem; notes do not count. With --acknowledge it\n"
+        "is 0 if that has succeeded. Without --request-timeout it waits 20 seconds for each "
+        "answer.",
     .options = &table,
     .run = run_status,
 };

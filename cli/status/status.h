@@ -20,7 +20,9 @@ struct status_facts {
     json_t *blocked;  // topics with a subscription that does not advance
     json_t *unasked;  // ids of registered brokers that did not list their topics
     json_t *silent;   // given addresses of brokers that did not answer
-    bool has_asked_for_bookies;
+    json_t *views;    // brokers/reachability of each broker, by its id; null: it did not answer
+    json_t *damage;   // bookies/damage
+    bool has_asked_for_bookies, is_damage_unknown;
     json_int_t topics;
     uint64_t now_ms;
 };
@@ -32,6 +34,8 @@ bool status_server_serves(const json_t *server);
 // Whether the metadata servers are known and none of them serves. A leader keeps its role for some
 // seconds without a majority, so a minority also counts if the broker could not list the bookies.
 bool status_is_metadata_lost(const struct status_facts *facts);
+// Ranks the view of a broker: the more of the cluster it reaches, the lower.
+size_t status_view_faults(const json_t *view);
 // The share of a resource of a load report, such as "cpu", that is used.
 double status_percent_used(const json_t *report, const char *resource);
 

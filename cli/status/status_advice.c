@@ -1,10 +1,8 @@
 // What is wrong with a cluster, and what an operator does about it.
-#include <stdarg.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "cli/status/status.h"
+#include "cli/status/status_findings.h"
 #include "runtime/escape.h"
 
 enum {
@@ -17,30 +15,6 @@ enum {
     REPORT_INTERVAL_MIN = 15  // the default of loadBalancerReportUpdateMaxIntervalMinutes
 };
 
-// Appends a finding to a list and returns it.
-RT_PRINTF(3, 4)
-static json_t *finding_add(json_t *list, const char *kind, const char *format, ...) {
-    char text[1024];
-    va_list args;
-    va_start(args, format);
-    vsnprintf(text, sizeof(text), format, args);
-    va_end(args);
-    json_t *value = json_string(text);  // NULL if a long text was cut inside a character
-    json_t *finding =
-        json_pack("{s:s, s:o}", "kind", kind, "text", value ? value : json_string(kind));
-    json_array_append_new(list, finding);
-    return finding;
-}
-
-static const char *text_of(const json_t *object, const char *key) {
-    const char *text = json_string_value(json_object_get(object, key));
-    return text ? text : "?";
-}
-
-static double number_of(const json_t *object, const char *key) {
-    return json_number_value(json_object_get(object, key));
-}
-
 // Brokers give the values of their configuration as texts.
 static long long setting_of(const struct status_facts *facts, const char *key, long long fallback) {
     const json_t *value = json_object_get(facts->config, key);
@@ -50,8 +24,8 @@ static long long setting_of(const struct status_facts *facts, const char *key, l
 
 double status_percent_used(const json_t *report, const char *resource) {
     const json_t *part = json_object_get(report, resource);
-    double limit = number_of(part, "limit");
-    return limit > 0 ? 100 * number_of(part, "usage") / limit : 0;
+    double limit = status_number_of(part, "limit");
+    return limit > 0 ? 100 * status_number_of(part, "usage") / limit : 0;
 }
 
 // METADATA SERVERS
@@ -85,19 +59,20 @@ static void metadata_loss_report(struct status_findings *findings, const json_t 
     const json_t *server;
     json_array_foreach(servers, i, server) {
         if (status_server_runs(server)) continue;
-        rt_buf_print(&down, "%s%s", down.size ? ", " : "Start ", text_of(server, "server"));
+        rt_buf_print(&down, "%s%s", down.size ? ", " : "Start ", status_text_of(server, "server"));
     }
     if (!down.size) rt_buf_print(&down, "All of them run: check the network between them");
     if (count == 1)
-        finding_add(findings->problems, "metadataMajorityLost",
-                    "The metadata service at %s does not serve. Clients find no topics, and "
-                    "nothing can be created. Start it, or look at its log.",
-                    text_of(json_array_get(servers, 0), "server"));
+        status_finding_add(findings->problems, "metadataMajorityLost",
+                           "The metadata service at %s does not serve. Clients find no topics, and "
+                           "nothing can be created. Start it, or look at its log.",
+                           status_text_of(json_array_get(servers, 0), "server"));
     else
-        finding_add(findings->problems, "metadataMajorityLost",
-                    "The metadata service has lost its majority: it needs %zu of %zu servers. "
-                    "Clients find no topics, and nothing can be created. %.*s.",
-                    count / 2 + 1, count, (int)down.size, (const char *)down.data);
+        status_finding_add(
+            findings->problems, "metadataMajorityLost",
+            "The metadata service has lost its majority: it needs %zu of %zu servers. "
+            "Clients find no topics, and nothing can be created. %.*s.",
+            count / 2 + 1, count, (int)down.size, (const char *)down.data);
     rt_buf_fini(&down);
 }
 
@@ -106,10 +81,38 @@ static void metadata_loss_report(struct status_findings *findings, const json_t 
 static void majority_check(struct status_findings *findings, const json_t *servers) {
     size_t count = json_array_size(servers), serving = serving_count(servers);
     if (count && serving <= count / 2)
-        finding_add(findings->problems, "metadataMajorityLost",
-                    "Only %zu of %zu metadata servers serve. Unless the service has members that "
-                    "the broker does not know, it has lost its majority. Start the others.",
-                    serving, count);
+        status_finding_add(
+            findings->problems, "metadataMajorityLost",
+            "Only %zu of %zu metadata servers serve. Unless the service has members that "
+            "the broker does not know, it has lost its majority. Start the others.",
+            serving, count);
+}
+
+// A stopped server is unreachable for all, and has its own finding.
+static void server_health_check(json_t *problems, const json_t *server, bool do_all_run) {
+    const char *name = status_text_of(server, "server");
+    double total = status_number_of(server, "totalBytes"),
+           free = status_number_of(server, "freeBytes");
+    if (json_object_get(server, "problem"))
+        status_finding_add(problems, "metadataServerProblem", "Metadata server %s reports: %s",
+                           name, status_text_of(server, "problem"));
+    if (total > 0 && 100 - 100 * free / total > DISK_FULL)
+        status_finding_add(problems, "diskFull",
+                           "The disk of metadata server %s is %.0f%% full. Make room on it.", name,
+                           100 - 100 * free / total);
+    if (do_all_run && json_object_get(server, "unreachablePeers"))
+        status_finding_add(
+            problems, "cannotReach",
+            "Metadata server %s cannot reach these members: %s. Check the network between them.",
+            name, status_text_of(server, "unreachablePeers"));
+}
+
+static void servers_health_check(json_t *problems, const json_t *servers) {
+    const json_t *server;
+    size_t i = 0;
+    bool do_all_run = true;
+    json_array_foreach(servers, i, server) do_all_run &= status_server_runs(server);
+    json_array_foreach(servers, i, server) server_health_check(problems, server, do_all_run);
 }
 
 static void servers_check(struct status_findings *findings, const json_t *servers) {
@@ -118,17 +121,17 @@ static void servers_check(struct status_findings *findings, const json_t *server
     json_array_foreach(servers, i, server) {
         if (status_server_serves(server)) continue;
         down++;
-        finding_add(findings->problems, "metadataServerDown",
-                    "Metadata server %s %s: the cluster stops when fewer than %zu of %zu serve.",
-                    text_of(server, "server"),
-                    status_server_runs(server)
-                        ? "runs, but has not joined the others. Look at its log"
-                        : "does not answer. Start it, or look at its log",
-                    count / 2 + 1, count);
+        status_finding_add(
+            findings->problems, "metadataServerDown",
+            "Metadata server %s %s: the cluster stops when fewer than %zu of %zu serve.",
+            status_text_of(server, "server"),
+            status_server_runs(server) ? "runs, but has not joined the others. Look at its log"
+                                       : "does not answer. Start it, or look at its log",
+            count / 2 + 1, count);
     }
     if (count == 2 && !down)
-        finding_add(findings->notes, "twoMetadataServers",
-                    "Two metadata servers are no safer than one. Add a third.");
+        status_finding_add(findings->notes, "twoMetadataServers",
+                           "Two metadata servers are no safer than one. Add a third.");
 }
 
 // BROKERS
@@ -137,112 +140,122 @@ static void addresses_check(struct status_findings *findings, const struct statu
     const json_t *item;
     size_t i = 0;
     json_array_foreach(facts->silent, i, item) {
-        finding_add(findings->problems, "brokerDown",
-                    "The broker at %s does not answer. Start it, or remove its address from "
-                    "--admin-url or the context.",
-                    json_string_value(item));
+        status_finding_add(findings->problems, "brokerDown",
+                           "The broker at %s does not answer. Start it, or remove its address from "
+                           "--admin-url or the context.",
+                           json_string_value(item));
     }
     json_array_foreach(facts->unasked, i, item) {
-        finding_add(findings->notes, "brokerNotAsked",
-                    "The topics of broker %s are not shown: it has stopped just now, or cannot be "
-                    "reached from here.",
-                    json_string_value(item));
+        status_finding_add(
+            findings->notes, "brokerNotAsked",
+            "The topics of broker %s are not shown: it has stopped just now, or cannot be "
+            "reached from here.",
+            json_string_value(item));
     }
 }
 
 static void processors_check(struct status_findings *findings, const char *id,
                              const json_t *report) {
-    double messages = number_of(report, "msgRateIn") + number_of(report, "msgRateOut");
-    double bytes = number_of(report, "msgThroughputIn") + number_of(report, "msgThroughputOut");
+    double messages =
+        status_number_of(report, "msgRateIn") + status_number_of(report, "msgRateOut");
+    double bytes =
+        status_number_of(report, "msgThroughputIn") + status_number_of(report, "msgThroughputOut");
     double used = status_percent_used(report, "cpu");
     if (used <= LOAD_FULL || (messages < BUSY_MESSAGES && bytes < BUSY_BYTES)) return;
-    finding_add(findings->notes, "brokerBusy",
-                "The processors of the machine of broker %s are busy (%.0f%%). Unless other "
-                "programs use them, add a broker.",
-                id, used);
+    status_finding_add(findings->notes, "brokerBusy",
+                       "The processors of the machine of broker %s are busy (%.0f%%). Unless other "
+                       "programs use them, add a broker.",
+                       id, used);
 }
 
 // A broker whose load does not change reports once in an interval, so only a report that is two
 // intervals old is late. Reports matter only where load can move to another broker.
 static void report_age_check(struct status_findings *findings, const struct status_facts *facts,
                              const char *id, const json_t *report) {
-    double age_min = ((double)facts->now_ms - number_of(report, "lastUpdate")) / 60000;
+    double age_min = ((double)facts->now_ms - status_number_of(report, "lastUpdate")) / 60000;
     long long interval_min =
         setting_of(facts, "loadBalancerReportUpdateMaxIntervalMinutes", REPORT_INTERVAL_MIN);
     if (json_object_size(json_object_get(facts->load, "brokers")) < 2 ||
-        strcmp(text_of(facts->config, "loadBalancerEnabled"), "false") == 0 ||
+        strcmp(status_text_of(facts->config, "loadBalancerEnabled"), "false") == 0 ||
         !json_object_get(report, "lastUpdate") || age_min <= 2 * (double)interval_min + 1)
         return;
-    finding_add(findings->problems, "loadReportOld",
-                "Broker %s last reported its load %.0f minutes ago. Look at its log and its clock.",
-                id, age_min);
+    status_finding_add(
+        findings->problems, "loadReportOld",
+        "Broker %s last reported its load %.0f minutes ago. Look at its log and its clock.", id,
+        age_min);
 }
 
 static void brokers_check(struct status_findings *findings, const struct status_facts *facts) {
     const char *id, *first = NULL;
     json_t *report;
     json_object_foreach(json_object_get(facts->load, "brokers"), id, report) {
-        const char *version = text_of(report, "brokerVersionString");
+        const char *version = status_text_of(report, "brokerVersionString");
         if (first && strcmp(first, version) != 0)
-            finding_add(findings->problems, "versionsDiffer",
-                        "Broker %s has another version than the others (%s). Finish the upgrade.",
-                        id, version);
+            status_finding_add(
+                findings->problems, "versionsDiffer",
+                "Broker %s has another version than the others (%s). Finish the upgrade.", id,
+                version);
         if (!first) first = version;
         processors_check(findings, id, report);
         report_age_check(findings, facts, id, report);
     }
     if (!facts->leader)
-        finding_add(findings->problems, "noLeaderBroker",
-                    "The brokers have no leader, so nothing moves their load. Look at their logs.");
+        status_finding_add(
+            findings->problems, "noLeaderBroker",
+            "The brokers have no leader, so nothing moves their load. Look at their logs.");
 }
 
 // BOOKIES
 
 static void bookie_check(json_t *problems, const json_t *bookie) {
-    const char *id = text_of(bookie, "bookieId"), *state = text_of(bookie, "state");
-    double total = number_of(bookie, "totalBytes"), free = number_of(bookie, "freeBytes");
+    const char *id = status_text_of(bookie, "bookieId"), *state = status_text_of(bookie, "state");
+    double total = status_number_of(bookie, "totalBytes"),
+           free = status_number_of(bookie, "freeBytes");
     if (strcmp(state, "absent") == 0)
-        finding_add(problems, "bookieDown",
-                    "Bookie %s is down. Start it, or remove it for good with 'geminga bookie "
-                    "decommission'.",
-                    id);
+        status_finding_add(
+            problems, "bookieDown",
+            "Bookie %s is down. Start it, or remove it for good with 'geminga bookie "
+            "decommission'.",
+            id);
     else if (json_object_get(bookie, "fault"))
-        finding_add(
+        status_finding_add(
             problems, "bookieDown",
             "Bookie %s is registered, but does not answer the broker (%s). Look at its log.", id,
-            text_of(bookie, "fault"));
+            status_text_of(bookie, "fault"));
     if (strcmp(state, "readOnly") == 0)
-        finding_add(problems, "bookieReadOnly",
-                    "Bookie %s accepts no writes. Its disk is full, or an operator has set this.",
-                    id);
+        status_finding_add(
+            problems, "bookieReadOnly",
+            "Bookie %s accepts no writes. Its disk is full, or an operator has set this.", id);
     if (total > 0 && 100 - 100 * free / total > DISK_FULL)
-        finding_add(problems, "diskFull",
-                    "The disk of bookie %s is %.0f%% full. Add a bookie, or keep messages for a "
-                    "shorter time.",
-                    id, 100 - 100 * free / total);
+        status_finding_add(
+            problems, "diskFull",
+            "The disk of bookie %s is %.0f%% full. Add a bookie, or keep messages for a "
+            "shorter time.",
+            id, 100 - 100 * free / total);
 }
 
 static void bookies_check(json_t *problems, const struct status_facts *facts) {
     const json_t *bookie, *all = json_object_get(facts->bookies, "bookies");
     long long writable = 0, wanted = setting_of(facts, "managedLedgerDefaultEnsembleSize", 0);
-    double lacking = number_of(facts->bookies, "underReplicatedCount");
+    double lacking = status_number_of(facts->bookies, "underReplicatedCount");
     size_t i = 0;
     json_array_foreach(all, i, bookie) writable +=
-        strcmp(text_of(bookie, "state"), "writable") == 0;
+        strcmp(status_text_of(bookie, "state"), "writable") == 0;
     if (!facts->bookies)
-        finding_add(problems, "bookiesUnknown",
-                    "The broker cannot list the bookies. Look at its log.");
+        status_finding_add(problems, "bookiesUnknown",
+                           "The broker cannot list the bookies. Look at its log.");
     else if (writable < wanted)
-        finding_add(problems, "tooFewBookies",
-                    "Topics cannot be written: %lld bookies accept writes, and "
-                    "managedLedgerDefaultEnsembleSize needs %lld.",
-                    writable, wanted);
+        status_finding_add(problems, "tooFewBookies",
+                           "Topics cannot be written: %lld bookies accept writes, and "
+                           "managedLedgerDefaultEnsembleSize needs %lld.",
+                           writable, wanted);
     json_array_foreach(all, i, bookie) bookie_check(problems, bookie);
     if (lacking > 0)
-        finding_add(problems, "ledgersLackCopies",
-                    "%.0f ledgers lack copies. Auto-recovery makes them; if the number does not "
-                    "fall, check that 'geminga autorecovery' runs.",
-                    lacking);
+        status_finding_add(
+            problems, "ledgersLackCopies",
+            "%.0f ledgers lack copies. Auto-recovery makes them; if the number does not "
+            "fall, check that 'geminga autorecovery' runs.",
+            lacking);
 }
 
 // TOPICS
@@ -250,10 +263,10 @@ static void bookies_check(json_t *problems, const struct status_facts *facts) {
 static void command_add(json_t *finding, const json_t *topic) {
     struct rt_buf command = {0};
     rt_buf_print(&command, "geminga admin topics why-blocked ");
-    rt_escape_shell_word(&command, rt_bytes_of(text_of(topic, "topic")));
+    rt_escape_shell_word(&command, rt_bytes_of(status_text_of(topic, "topic")));
     rt_buf_print(&command, " -s ");
-    rt_escape_shell_word(&command,
-                         rt_bytes_of(text_of(json_object_get(topic, "blocked"), "subscription")));
+    rt_escape_shell_word(
+        &command, rt_bytes_of(status_text_of(json_object_get(topic, "blocked"), "subscription")));
     json_object_set_new(finding, "command", json_stringn((const char *)command.data, command.size));
     rt_buf_fini(&command);
 }
@@ -264,10 +277,10 @@ static const json_t *blocked_count(const json_t *topics, bool lack_consumers, si
     size_t i = 0;
     *count = 0;
     json_array_foreach(topics, i, topic) {
-        const char *reason = text_of(json_object_get(topic, "blocked"), "reason");
+        const char *reason = status_text_of(json_object_get(topic, "blocked"), "reason");
         if ((strcmp(reason, "noConsumers") == 0) != lack_consumers) continue;
         ++*count;
-        if (!worst || number_of(topic, "msgBacklog") > number_of(worst, "msgBacklog"))
+        if (!worst || status_number_of(topic, "msgBacklog") > status_number_of(worst, "msgBacklog"))
             worst = topic;
     }
     return worst;
@@ -278,18 +291,20 @@ static void topics_check(struct status_findings *findings, const struct status_f
     size_t count = 0;
     const json_t *topic = blocked_count(facts->blocked, false, &count);
     if (topic)
-        command_add(finding_add(findings->problems, "subscriptionBlocked",
-                                "Topics with a subscription that does not advance: %zu. This "
-                                "command says why:",
-                                count),
-                    topic);
+        command_add(
+            status_finding_add(findings->problems, "subscriptionBlocked",
+                               "Topics with a subscription that does not advance: %zu. This "
+                               "command says why:",
+                               count),
+            topic);
     topic = blocked_count(facts->blocked, true, &count);
     if (topic)
-        command_add(finding_add(findings->notes, "noConsumers",
-                                "Topics with a backlog for a subscription without a consumer: "
-                                "%zu. This command shows one:",
-                                count),
-                    topic);
+        command_add(
+            status_finding_add(findings->notes, "noConsumers",
+                               "Topics with a backlog for a subscription without a consumer: "
+                               "%zu. This command shows one:",
+                               count),
+            topic);
 }
 
 // MQTT
@@ -298,8 +313,8 @@ static void topics_check(struct status_findings *findings, const struct status_f
 static void mqtt_check(struct status_findings *findings, const json_t *list) {
     for (size_t i = 0; i < json_array_size(list); i++) {
         json_t *finding = json_array_get(list, i);
-        bool is_of_topic =
-            rt_bytes_starts_with(rt_bytes_of(text_of(finding, "kind")), RT_BYTES_LITERAL("topic"));
+        bool is_of_topic = rt_bytes_starts_with(rt_bytes_of(status_text_of(finding, "kind")),
+                                                RT_BYTES_LITERAL("topic"));
         json_array_append(is_of_topic ? findings->notes : findings->problems, finding);
     }
 }
@@ -311,17 +326,22 @@ void status_findings_make(const struct status_facts *facts, struct status_findin
     // Without the metadata service, what brokers know of bookies and of each other is out of date.
     if (status_is_metadata_lost(facts)) {
         metadata_loss_report(findings, facts->servers);
+        servers_health_check(findings->problems, facts->servers);
+        status_views_check(facts, findings->problems);
         addresses_check(findings, facts);
         return;
     }
     if (!facts->load) {
-        finding_add(findings->problems, "noAnswer",
-                    "No broker at %s has given the state of the cluster.", facts->url);
+        status_finding_add(findings->problems, "noAnswer",
+                           "No broker at %s has given the state of the cluster.", facts->url);
         return;
     }
     majority_check(findings, facts->servers);
+    status_damage_check(facts, findings->problems);
     bookies_check(findings->problems, facts);
+    status_views_check(facts, findings->problems);
     servers_check(findings, facts->servers);
+    servers_health_check(findings->problems, facts->servers);
     addresses_check(findings, facts);
     brokers_check(findings, facts);
     topics_check(findings, facts);
@@ -336,6 +356,7 @@ void status_findings_fini(struct status_findings *findings) {
 void status_facts_fini(struct status_facts *facts) {
     json_t *const all[] = {facts->config,  facts->leader,  facts->load,    facts->servers,
                            facts->bookies, facts->busiest, facts->lagging, facts->blocked,
-                           facts->unasked, facts->silent,  facts->mqtt};
+                           facts->unasked, facts->silent,  facts->mqtt,    facts->views,
+                           facts->damage};
     for (size_t i = 0; i < sizeof(all) / sizeof(all[0]); i++) json_decref(all[i]);
 }

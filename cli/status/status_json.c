@@ -52,6 +52,8 @@ static json_t *brokers_json(const struct status_facts *facts) {
 json_t *status_json(const struct status_facts *facts, const struct status_findings *findings) {
     static const char *const bookie[] = {"bookieId", "state", "totalBytes", "freeBytes", NULL};
     static const char *const topic[] = {"topic", "msgRateIn", "msgRateOut", "msgBacklog", NULL};
+    static const char *const report[] = {"id",    "kind",   "time",       "server",    "text",
+                                         "topic", "ledger", "firstEntry", "lastEntry", NULL};
     static const char *const mqtt[] = {"sessions", "connected", "inboxMessages", NULL};
     json_t *all = json_pack(
         "{s:b, s:O, s:O, s:O?, s:o, s:o, s:o, s:O?, s:o, s:o, s:o}", "healthy",
@@ -62,6 +64,8 @@ json_t *status_json(const struct status_facts *facts, const struct status_findin
         json_object_get(facts->bookies, "underReplicatedCount"), "topicCount",
         facts->busiest ? json_integer(facts->topics) : json_null(), "busiestTopics",
         rows_copy(facts->busiest, topic), "largestBacklogs", rows_copy(facts->lagging, topic));
+    json_object_set_new(all, "damageReports",
+                        rows_copy(json_object_get(facts->damage, "reports"), report));
     if (facts->mqtt)
         json_object_set_new(all, "mqtt", members_copy(facts->mqtt, mqtt, json_object()));
     return all;

@@ -1,16 +1,8 @@
+#include <stdlib.h>
 #include <string.h>
 
-#include "cli/status/status.h"
+#include "cli/status/status_findings.h"
 #include "runtime/escape.h"
-
-static const char *text_of(const json_t *object, const char *key) {
-    const char *text = json_string_value(json_object_get(object, key));
-    return text ? text : "?";
-}
-
-static double number_of(const json_t *object, const char *key) {
-    return json_number_value(json_object_get(object, key));
-}
 
 static void scaled_print(double value, double step, const char *const *units, struct rt_buf *out) {
     while (units[1] && value >= step) {
@@ -44,20 +36,29 @@ static void version_print(const char *text, struct rt_buf *out) {
 
 // SERVERS
 
+// The server gives milliseconds as "min/avg/max".
+static void latency_print(const char *text, struct rt_buf *out) {
+    const char *average = strchr(text, '/'), *max = strrchr(text, '/');
+    if (average != max)
+        rt_buf_print(out, "  latency avg %.1f ms, max %.0f ms", strtod(average + 1, NULL),
+                     strtod(max + 1, NULL));
+}
+
 static void metadata_print(const struct status_facts *facts, struct rt_buf *out) {
     const json_t *server;
     size_t i = 0;
     rt_buf_print(out, "\nmetadata servers\n");
     json_array_foreach(facts->servers, i, server) {
         bool serves = status_server_serves(server);
-        rt_buf_print(out, serves ? "  %-28s  %-10s" : "  %-28s  %s", text_of(server, "server"),
-                     serves                       ? text_of(server, "mode")
+        rt_buf_print(out, serves ? "  %-28s  %-10s" : "  %-28s  %s",
+                     status_text_of(server, "server"),
+                     serves                       ? status_text_of(server, "mode")
                      : status_server_runs(server) ? "runs, but has no majority"
                                                   : "DOWN");
         if (serves) {
-            version_print(text_of(server, "version"), out);
-            rt_buf_print(out, "  latency min/avg/max %s ms  %s nodes",
-                         text_of(server, "latencyMinAvgMax"), text_of(server, "nodes"));
+            version_print(status_text_of(server, "version"), out);
+            latency_print(status_text_of(server, "latencyMinAvgMax"), out);
+            rt_buf_print(out, "  %s nodes", status_text_of(server, "nodes"));
         }
         rt_buf_print(out, "\n");
     }
@@ -73,17 +74,17 @@ static void brokers_print(const struct status_facts *facts, struct rt_buf *out) 
     json_t *report;
     rt_buf_print(out, "\nbrokers\n");
     json_object_foreach(json_object_get(facts->load, "brokers"), id, report) {
-        bool leads = strcmp(id, text_of(facts->leader, "brokerId")) == 0;
+        bool leads = strcmp(id, status_text_of(facts->leader, "brokerId")) == 0;
         rt_buf_print(out, "  %-28s  %-10s", id, leads ? "leader" : "");
-        version_print(text_of(report, "brokerVersionString"), out);
+        version_print(status_text_of(report, "brokerVersionString"), out);
         share_print(report, "cpu", out);
         share_print(report, "memory", out);
         rt_buf_print(out, "  in ");
-        status_number_print(number_of(report, "msgRateIn"), out);
+        status_number_print(status_number_of(report, "msgRateIn"), out);
         rt_buf_print(out, "/s  out ");
-        status_number_print(number_of(report, "msgRateOut"), out);
+        status_number_print(status_number_of(report, "msgRateOut"), out);
         rt_buf_print(out, "/s  topics ");
-        status_number_print(number_of(report, "numTopics"), out);
+        status_number_print(status_number_of(report, "numTopics"), out);
         rt_buf_print(out, "\n");
     }
 }
@@ -93,8 +94,10 @@ static void bookies_print(const struct status_facts *facts, struct rt_buf *out) 
     size_t i = 0;
     rt_buf_print(out, "\nbookies\n");
     json_array_foreach(json_object_get(facts->bookies, "bookies"), i, bookie) {
-        double total = number_of(bookie, "totalBytes"), free = number_of(bookie, "freeBytes");
-        rt_buf_print(out, "  %-28s  %-10s", text_of(bookie, "bookieId"), text_of(bookie, "state"));
+        double total = status_number_of(bookie, "totalBytes"),
+               free = status_number_of(bookie, "freeBytes");
+        rt_buf_print(out, "  %-28s  %-10s", status_text_of(bookie, "bookieId"),
+                     status_text_of(bookie, "state"));
         if (total > 0) {
             rt_buf_print(out, "  disk %.0f%% full, ", 100 - 100 * free / total);
             status_size_print(free, out);
@@ -112,11 +115,11 @@ static void bookies_print(const struct status_facts *facts, struct rt_buf *out) 
 static void mqtt_print(const json_t *mqtt, struct rt_buf *out) {
     rt_buf_print(out, "\nMQTT\n  shards %zu  sessions ",
                  json_array_size(json_object_get(mqtt, "shards")));
-    status_number_print(number_of(mqtt, "sessions"), out);
+    status_number_print(status_number_of(mqtt, "sessions"), out);
     rt_buf_print(out, "  connected ");
-    status_number_print(number_of(mqtt, "connected"), out);
+    status_number_print(status_number_of(mqtt, "connected"), out);
     rt_buf_print(out, "  messages in inboxes ");
-    status_number_print(number_of(mqtt, "inboxMessages"), out);
+    status_number_print(status_number_of(mqtt, "inboxMessages"), out);
     rt_buf_print(out, "\n");
 }
 
@@ -132,15 +135,15 @@ void status_servers_print(const struct status_facts *facts, struct rt_buf *out) 
 
 static void topic_print(const json_t *topic, struct rt_buf *out) {
     struct rt_buf name = {0};
-    rt_escape_text(&name, rt_bytes_of(text_of(topic, "topic")), false);
+    rt_escape_text(&name, rt_bytes_of(status_text_of(topic, "topic")), false);
     rt_buf_append(&name, RT_BYTES("", 1));
     rt_buf_print(out, "  %-44s  in ", (const char *)name.data);
     rt_buf_fini(&name);
-    status_number_print(number_of(topic, "msgRateIn"), out);
+    status_number_print(status_number_of(topic, "msgRateIn"), out);
     rt_buf_print(out, "/s  out ");
-    status_number_print(number_of(topic, "msgRateOut"), out);
+    status_number_print(status_number_of(topic, "msgRateOut"), out);
     rt_buf_print(out, "/s  backlog ");
-    status_number_print(number_of(topic, "msgBacklog"), out);
+    status_number_print(status_number_of(topic, "msgBacklog"), out);
     rt_buf_print(out, "\n");
 }
 
@@ -149,7 +152,7 @@ static void list_print(const json_t *topics, const char *member, const char *tit
     const json_t *topic;
     size_t i = 0, shown = 0;
     json_array_foreach(topics, i, topic) {
-        if (number_of(topic, member) <= 0) continue;
+        if (status_number_of(topic, member) <= 0) continue;
         if (!shown++) rt_buf_print(out, "\n%s\n", title);
         topic_print(topic, out);
     }
@@ -168,7 +171,7 @@ static void findings_list_print(const json_t *list, struct rt_buf *out) {
     json_array_foreach(list, i, finding) {
         const char *command = json_string_value(json_object_get(finding, "command"));
         rt_buf_print(out, "  %zu. ", i + 1);
-        rt_escape_text(out, rt_bytes_of(text_of(finding, "text")), false);
+        rt_escape_text(out, rt_bytes_of(status_text_of(finding, "text")), false);
         rt_buf_print(out, "\n");
         // A command is there to be pasted, so it has a line of its own.
         if (command) rt_buf_print(out, "       %s\n", command);

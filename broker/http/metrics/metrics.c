@@ -10,6 +10,7 @@
 
 #include "broker/http/call/call.h"
 #include "broker/http/call/http_server.h"
+#include "broker/http/cluster/reachability.h"
 #include "broker/http/metrics/group_metrics.h"
 #include "broker/http/metrics/load_metrics.h"
 #include "broker/http/metrics/metric_rows.h"
@@ -24,7 +25,7 @@ enum { SCRAPES_MAX = 64 };
 
 struct totals {  // of the broker
     struct admin_metric_sums topics;
-    uint64_t lost, cached;
+    uint64_t lost, cached, stalled;
     struct offload_counts offload;
     struct admin_txn_counts transactions;
     struct admin_group_counts *groups;
@@ -108,6 +109,9 @@ static void broker_print(struct scrape *scrape) {
         double value;
     } rows[] = {
         {"pulsar_broker_topics_count", "Topics", (double)totals.topics},
+        {"geminga_broker_stalled_topics",
+         "Topics with messages to store that have stored none for 5 s",
+         (double)scrape->totals.stalled},
         {"pulsar_broker_subscriptions_count", "Subscriptions", (double)totals.subscriptions},
         {"pulsar_broker_producers_count", "Producers", (double)totals.producers},
         {"pulsar_broker_consumers_count", "Consumers", (double)totals.consumers},
@@ -185,6 +189,7 @@ static void totals_print(struct admin_call *call) {
 static void topic_take(struct scrape *scrape, const struct broker_topic *topic) {
     if (topic->state == BROKER_TOPIC_READY && topic->log)
         admin_metric_sums_add(&scrape->totals.topics, topic);
+    scrape->totals.stalled += admin_topic_is_stalled(topic);
     space_count(&scrape->spaces, topic);
     admin_metric_rows_add(&scrape->rows, scrape->call.site->cluster, topic);
 }

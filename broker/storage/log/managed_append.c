@@ -11,6 +11,7 @@ static struct managed_add *add_of(struct rt_list *node) {
 static void add_end(struct managed_ledger *ledger, struct managed_add *add, rt_err err) {
     rt_list_remove(&add->link);
     ledger->pending_bytes -= add->payload.size;
+    ledger->progress_ns = rt_loop_now(ledger->context->loop);
     rt_slice_drop(&add->payload);
     add->done(add, err);
 }
@@ -197,6 +198,7 @@ rt_err managed_ledger_append(struct managed_ledger *ledger, struct managed_add *
     size_t pending = ledger->pending_bytes;
     if (pending && pending + payload.size > ledger->options.pending_bytes_max) return RT_EBUSY;
     *add = (struct managed_add){.ledger = ledger, .payload = rt_slice_hold(payload), .done = done};
+    if (!pending) ledger->progress_ns = rt_loop_now(ledger->context->loop);
     ledger->pending_bytes += payload.size;
     rt_list_push_back(&ledger->queue, &add->link);
     managed_run_later(ledger);

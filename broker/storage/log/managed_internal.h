@@ -127,7 +127,8 @@ struct managed_ledger {
     // struct managed_add: waiting, sent, failed and to be sent again.
     struct rt_list queue, sent, again;
     size_t pending_bytes, sent_count;
-    rt_err failure;  // of the current ledger
+    uint64_t progress_ns;  // when an add last ended, or began while no other was pending
+    rt_err failure;        // of the current ledger
     struct rt_flush run;
     struct rt_timer retry;        // delays the next attempt after a ledger could not be created
     uint64_t rollover_failed_ms;  // wall clock of that failure; 0: never

@@ -50,6 +50,29 @@ groups:
         expr: increase(geminga_bookie_corrupt_extents[1h]) > 0
         labels: {severity: critical}
         annotations: {summary: "A disk of bookie {{ $labels.instance }} returns damaged data"}
+      - alert: GemingaDataLost
+        expr: max without (instance, pod) (geminga_damage_reports{kind="lost"}) > 0
+        labels: {severity: critical}
+        annotations: {summary: "Data is lost; geminga status names the topics"}
+      - alert: GemingaDamageReported
+        expr: max without (instance, pod, kind) (geminga_damage_reports{kind!="lost"}) > 0
+        labels: {severity: warning}
+        annotations: {summary: "Servers have found damaged data; geminga status shows their reports"}
+      - alert: GemingaBrokerSteppedAside
+        expr: geminga_broker_stepped_aside == 1
+        for: 1m
+        labels: {severity: warning}
+        annotations: {summary: "Broker {{ $labels.instance }} is cut off and serves no clients"}
+      - alert: GemingaBrokersUnreachable
+        expr: geminga_broker_unreachable_brokers > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations: {summary: "Broker {{ $labels.instance }} cannot reach {{ $value }} other brokers"}
+      - alert: GemingaTopicsStalled
+        expr: geminga_broker_stalled_topics > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations: {summary: "{{ $value }} topics on {{ $labels.instance }} cannot store messages"}
       - alert: GemingaBookieInDoubt
         expr: geminga_bookie_in_doubt == 1
         for: 15m

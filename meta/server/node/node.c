@@ -154,6 +154,7 @@ static rt_err server_open(struct meta_node *node, struct rt_why *why) {
         .connections_max = limit_of(values->connections_max),
         .outstanding_max = limit_of(values->outstanding_max),
         .words = values->words,
+        .damage = node->damage,
         .super_digest = values->super_digest[0] ? values->super_digest : NULL,
         .x509_super_user = values->x509_super_user[0] ? values->x509_super_user : NULL,
         .digest_algorithm = values->digest_algorithm,

@@ -290,6 +290,10 @@ const struct raft_config *meta_replica_config(const struct meta_replica *replica
     return replica->raft ? raft_config(replica->raft) : NULL;
 }
 
+bool meta_replica_reaches(const struct meta_replica *replica, uint64_t id) {
+    return replica->peers && meta_peers_is_connected(replica->peers, id);
+}
+
 bool meta_replica_peer_status(const struct meta_replica *replica, uint64_t id,
                               struct raft_peer_status *status) {
     return replica->raft && raft_peer_status(replica->raft, id, status);

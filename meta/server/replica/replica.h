@@ -150,6 +150,7 @@ void meta_replica_status(const struct meta_replica *replica, struct meta_replica
 // As of the last step of the Raft core; costs nothing.
 const struct raft_status *meta_replica_raft_status(const struct meta_replica *replica);
 const struct raft_config *meta_replica_config(const struct meta_replica *replica);
+bool meta_replica_reaches(const struct meta_replica *replica, uint64_t id);  // has a connection
 bool meta_replica_peer_status(const struct meta_replica *replica, uint64_t id,
                               struct raft_peer_status *status);
 

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "meta/server/zk/conn.h"
+#include "runtime/file.h"
 
 // Build date of META_ZOOKEEPER_VERSION, in the format of ZooKeeper before 3.7: the Go client reads
 // no other one.
@@ -245,6 +246,29 @@ static void word_wchs(struct meta_server *server, struct rt_buf *out) {
                  totals.paths, totals.watches);
 }
 
+static void unreachable_print(const struct meta_server *server, struct rt_buf *out) {
+    const struct raft_config *config = meta_replica_config(server->replica);
+    unsigned count = 0;
+    for (unsigned i = 0; config && i < config->count; i++) {
+        uint64_t id = config->members[i].id;
+        if (id == server->options.server_id || meta_replica_reaches(server->replica, id)) continue;
+        rt_buf_print(out, "%sserver.%llu", count++ ? ", " : "unreachable ", (unsigned long long)id);
+    }
+    if (count) text_add(out, "\n");
+}
+
+// Geminga's own word, for `geminga status`. The damage log follows the other lines.
+static void word_hlth(struct meta_server *server, struct rt_buf *out) {
+    const char *data_dir = server->options.data_dir, *problem = status_of(server).problem;
+    struct rt_disk_space space;
+    if (data_dir && !rt_dir_space_now(server->machine, data_dir, &space))
+        rt_buf_print(out, "disk_bytes %llu\ndisk_free_bytes %llu\n",
+                     (unsigned long long)space.total_bytes, (unsigned long long)space.free_bytes);
+    if (problem) rt_buf_print(out, "problem %s\n", problem);
+    unreachable_print(server, out);
+    if (server->options.damage) rt_damage_log_print(server->options.damage, out);
+}
+
 static void word_srst(struct meta_server *server, struct rt_buf *out) {
     meta_server_stats_reset(server);
     text_add(out, "Server stats reset.\n");
@@ -275,6 +299,7 @@ static const struct word {
     {"dirs", true, meta_word_directories},
     {"srst", true, word_srst},
     {"crst", true, word_crst},
+    {"hlth", false, word_hlth},
 };
 
 static const struct word *word_find(const char name[WORD_SIZE]) {
@@ -289,9 +314,10 @@ bool meta_four_letter_is_known(const char word[4]) {
 }
 
 // The whitelist has words separated by commas, or "*". With read-only mode it also has `isro`:
-// clients of a read-only server look for one with a leader by this word.
+// clients of a read-only server look for one with a leader by this word. `hlth` is always allowed.
 static bool is_allowed(const struct meta_server *server, const char *name) {
     struct rt_bytes rest = rt_bytes_of(server->options.words);
+    if (strcmp(name, "hlth") == 0) return true;
     if (server->options.read_only_mode && strcmp(name, "isro") == 0) return true;
     while (rest.size) {
         size_t size = 0;

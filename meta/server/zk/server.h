@@ -48,6 +48,7 @@ struct meta_server_options {
     const char *data_dir;     // for `dirs` and `conf`
     const char *version;      // of geminga
     uint64_t server_id;
+    struct rt_damage_log *damage;  // for `hlth`; may be NULL
 };
 
 // The ZooKeeper version reported by srvr, stat and envi, which kazoo and other clients parse.

@@ -87,6 +87,51 @@ Test(cli_status, each_fault_has_its_advice) {
     status_facts_fini(&facts);
 }
 
+Test(cli_status, a_server_that_only_some_brokers_reach_is_a_broken_link) {
+    struct status_facts facts = healthy();
+    struct rt_buf out = {0};
+    const char *text = problems(
+        &facts.views, &facts,
+        "{\"b1\":{\"bookies\":{\"k1\":true,\"k2\":false},\"metadataServers\":{\"m1\":true}},"
+        "\"b2\":{\"bookies\":{\"k1\":false,\"k2\":false},\"metadataServers\":{\"m1\":false},"
+        "\"metadataSilentSeconds\":7,\"unreachableBrokers\":[\"b1\",\"b3\"]},\"b3\":null,\"old\":{}"
+        "}",
+        &out);
+    cr_expect(strstr(text, "b2 cannot reach these bookies, although they run: k1.") &&
+                  strstr(text, "b2 cannot reach these metadata servers, although they run: m1.") &&
+                  strstr(text, "b2 cannot reach these brokers, although they run: b1.") &&
+                  strstr(text, "b2 has had no answer from the metadata service for 7 s") &&
+                  strstr(text, "b3 answers neither"),
+              "%s", text);
+    cr_expect(!strstr(text, "Broker b1") && !strstr(text, "Broker old"), "%s", text);
+    cr_expect_lt(status_view_faults(json_object_get(facts.views, "b1")),
+                 status_view_faults(json_object_get(facts.views, "b2")));
+    rt_buf_fini(&out);
+    status_facts_fini(&facts);
+}
+
+Test(cli_status, metadata_servers_report_disks_links_and_latency) {
+    struct status_facts facts = healthy();
+    struct rt_buf out = {0};
+    const char *text = problems(
+        &facts.servers, &facts,
+        "[{\"server\":\"m1\",\"isServing\":true,\"mode\":\"leader\",\"totalBytes\":100,"
+        "\"freeBytes\":0,"
+        "\"problem\":\"It "
+        "waits.\",\"unreachablePeers\":\"server.3\",\"latencyMinAvgMax\":\"0/2.9089/68\"}]",
+        &out);
+    cr_expect(strstr(text, "metadata server m1 is 100% full") &&
+                  strstr(text, "m1 reports: It waits.") &&
+                  strstr(text, "m1 cannot reach these members: server.3."),
+              "%s", text);
+    rt_buf_clear(&out);
+    status_servers_print(&facts, &out);
+    rt_buf_append(&out, RT_BYTES("", 1));
+    cr_expect(strstr((const char *)out.data, "latency avg 2.9 ms, max 68 ms"), "%s", out.data);
+    rt_buf_fini(&out);
+    status_facts_fini(&facts);
+}
+
 Test(cli_status, an_idle_broker_on_a_busy_machine_has_no_problem) {
     struct status_facts facts = healthy();
     struct rt_buf out = {0};

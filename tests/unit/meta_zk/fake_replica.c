@@ -135,6 +135,11 @@ const struct raft_config *meta_replica_config(const struct meta_replica *replica
     return &replica->config;
 }
 
+bool meta_replica_reaches(const struct meta_replica *replica, uint64_t id) {
+    (void)replica, (void)id;
+    return false;
+}
+
 bool meta_replica_peer_status(const struct meta_replica *replica, uint64_t id,
                               struct raft_peer_status *status) {
     if (id == FAKE_NODE_ID || !raft_config_find(&replica->config, id)) return false;

@@ -1,0 +1,192 @@
+#include "broker/http/cluster/metadata_survey.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "broker/http/call/fields.h"
+#include "runtime/stream.h"
+
+enum { PATIENCE_MS = 3000, SERVERS_MAX = 32, ANSWER_SIZE_MAX = 128 << 10 };
+
+// One command to one server.
+struct question {
+    struct server *server;
+    const char *word;
+    struct rt_conn conn;
+    struct rt_buf answer;  // ends with a NUL once the connection has closed
+    bool is_open;
+};
+
+struct server {
+    struct admin_survey_run *run;
+    const char *address;  // "host:2181"
+    struct question srvr, hlth;
+};
+
+struct admin_survey_run {
+    struct admin_survey *survey;
+    const struct broker_admin_site *site;
+    struct rt_arena arena;
+    struct server *servers;
+    unsigned count, left;
+    struct rt_timer patience;
+    bool is_late;
+};
+
+// ANSWERS
+
+// Returns the rest of the first line that begins with `name`, or NULL.
+static const char *line_find(const struct question *question, const char *name) {
+    const char *line = (const char *)question->answer.data;
+    while (line && strncmp(line, name, strlen(name)) != 0) {
+        line = strchr(line, '\n');
+        if (line) line++;
+    }
+    return line ? line + strlen(name) : NULL;
+}
+
+static void line_put(const struct question *question, const char *name, json_t *out,
+                     const char *key) {
+    const char *at = line_find(question, name);
+    if (at) field_text(out, key, RT_BYTES(at, strcspn(at, "\r\n")));
+}
+
+static void number_put(const struct question *question, const char *name, json_t *out,
+                       const char *key) {
+    const char *at = line_find(question, name);
+    if (at) field_int(out, key, strtoull(at, NULL, 10));
+}
+
+static json_t *server_json(const struct server *server) {
+    const struct question *srvr = &server->srvr, *hlth = &server->hlth;
+    json_t *out = json_object();
+    field_text(out, "server", rt_bytes_of(server->address));
+    // A server without a majority answers, but only that it does not serve.
+    field_bool(out, "isRunning", srvr->answer.size > 1);
+    field_bool(out, "isServing", line_find(srvr, "Mode: ") != NULL);
+    line_put(srvr, "Mode: ", out, "mode");
+    line_put(srvr, "Zookeeper version: ", out, "version");
+    line_put(srvr, "Latency min/avg/max: ", out, "latencyMinAvgMax");
+    line_put(srvr, "Connections: ", out, "connections");
+    line_put(srvr, "Node count: ", out, "nodes");
+    line_put(srvr, "Zxid: ", out, "zxid");
+    number_put(hlth, "disk_bytes ", out, "totalBytes");
+    number_put(hlth, "disk_free_bytes ", out, "freeBytes");
+    line_put(hlth, "problem ", out, "problem");
+    line_put(hlth, "unreachable ", out, "unreachablePeers");
+    return out;
+}
+
+static void run_end(struct admin_survey_run *run) {
+    struct admin_survey *survey = run->survey;
+    struct rt_buf damage = {0};
+    json_t *list = json_array();
+    for (unsigned i = 0; i < run->count; i++) {
+        struct server *server = &run->servers[i];
+        json_array_append_new(list, server_json(server));
+        // Only whole lines: the answer may have been cut short.
+        struct rt_bytes lines = rt_buf_bytes(&server->hlth.answer);
+        while (lines.size && lines.data[lines.size - 1] != '\n') lines.size--;
+        rt_buf_append(&damage, lines);
+        rt_buf_fini(&server->srvr.answer);
+        rt_buf_fini(&server->hlth.answer);
+    }
+    rt_timer_cancel(&run->patience);
+    rt_arena_fini(&run->arena);
+    rt_free(run);
+    survey->run = NULL;
+    survey->done(survey, list, rt_buf_bytes(&damage));
+    rt_buf_fini(&damage);
+}
+
+// CONNECTIONS
+
+static void question_ask(struct server *server, struct question *question, const char *word);
+
+// ZooKeeper and Geminga up to 0.3 log a warning for `hlth`. A server without a majority does not
+// tell its version.
+static bool may_know_hlth(const struct question *srvr) {
+    const char *version = line_find(srvr, "Zookeeper version: ");
+    if (!version) return srvr->answer.size > 1;
+    const char *own = strstr(version, "-geminga-");
+    if (!own) return false;
+    char *rest;
+    unsigned long major = strtoul(own + strlen("-geminga-"), &rest, 10);
+    return major > 0 || *rest != '.' || strtoul(rest + 1, NULL, 10) > 3;
+}
+
+static void on_open(struct rt_conn *conn) {
+    rt_conn_send(conn, rt_bytes_of(rt_container_of(conn, struct question, conn)->word));
+}
+
+static void on_frame(struct rt_conn *conn, const struct rt_frame *frame) {
+    struct rt_buf *answer = &rt_container_of(conn, struct question, conn)->answer;
+    if (answer->size + frame->size > ANSWER_SIZE_MAX) return rt_conn_close(conn, RT_ETOOBIG);
+    rt_buf_append(answer, rt_frame_bytes(frame, 0, frame->size));
+}
+
+static void on_closed(struct rt_conn *conn, rt_err why) {
+    struct question *question = rt_container_of(conn, struct question, conn);
+    struct server *server = question->server;
+    (void)why;  // a server without an answer is reported as not running
+    question->is_open = false;
+    rt_buf_append(&question->answer, RT_BYTES("", 1));
+    if (question == &server->srvr && !server->run->is_late && may_know_hlth(question))
+        return question_ask(server, &server->hlth, "hlth");
+    if (--server->run->left == 0) run_end(server->run);
+}
+
+static void question_ask(struct server *server, struct question *question, const char *word) {
+    static const struct rt_conn_events events = {
+        .name = "srvr", .on_open = on_open, .on_frame = on_frame, .on_closed = on_closed};
+    const struct broker_topics *topics = server->run->site->topics;
+    const struct meta_security *security = topics->storage->access.sessions.options.security;
+    const struct rt_stream_options streams = {.framing = RT_FRAMES_RAW,
+                                              .open_timeout_ms = PATIENCE_MS,
+                                              .tls = security ? security->tls : NULL};
+    *question = (struct question){.server = server, .word = word, .is_open = true};
+    rt_conn_dial(&question->conn, topics->loop,
+                 rt_arena_print(&server->run->arena, "%s://%s", streams.tls ? "tls+tcp" : "tcp",
+                                server->address),
+                 &events, &streams);
+}
+
+static void on_patience(struct rt_timer *timer) {
+    struct admin_survey_run *run = rt_container_of(timer, struct admin_survey_run, patience);
+    run->is_late = true;
+    if (run->left == 0) return run_end(run);
+    for (unsigned i = 0; i < run->count; i++) {
+        struct server *server = &run->servers[i];
+        if (server->srvr.is_open) rt_conn_close(&server->srvr.conn, RT_ETIMEDOUT);
+        if (server->hlth.is_open) rt_conn_close(&server->hlth.conn, RT_ETIMEDOUT);
+    }
+}
+
+// The list has the format of metadataStoreUrl: "zk:h1:2181,h2:2181/chroot".
+void admin_survey_start(struct admin_survey *survey, const struct broker_admin_site *site) {
+    struct admin_survey_run *run = survey->run = RT_NEW(struct admin_survey_run);
+    const char *at = site->metadata;
+    size_t count_max = 1;
+    run->survey = survey;
+    run->site = site;
+    if (strncmp(at, "zk:", 3) == 0) at += 3;
+    for (size_t i = 0; at[i] && count_max < SERVERS_MAX; i++) count_max += at[i] == ',';
+    run->servers = rt_arena_zero(&run->arena, count_max, sizeof(struct server));
+    while (*at && *at != '/' && run->count < count_max) {
+        size_t size = strcspn(at, ",/");
+        if (size) {
+            struct server *server = &run->servers[run->count++];
+            server->run = run;
+            server->address = rt_arena_text(&run->arena, RT_BYTES(at, size));
+            question_ask(server, &server->srvr, "srvr");
+        }
+        at += size + (at[size] == ',');
+    }
+    run->left = run->count;
+    rt_timer_init(&run->patience, site->topics->loop, on_patience, "admin.metadata_survey");
+    rt_timer_after(&run->patience, run->count ? PATIENCE_MS * RT_NS_PER_MS : 0);
+}
+
+void admin_survey_cancel(struct admin_survey *survey) {
+    if (survey->run) rt_timer_after(&survey->run->patience, 0);
+}

@@ -1,0 +1,138 @@
+#include "broker/http/cluster/reachability.h"
+
+#include "bookie/client/registry.h"
+#include "broker/http/call/fields.h"
+#include "broker/http/call/redirect.h"
+#include "broker/http/cluster/metadata_survey.h"
+#include "broker/service/reach/reach.h"
+#include "broker/storage/log/managed_stats.h"
+
+enum { PATIENCE_MS = 3000, STALLED_MS = 5000 };
+
+struct bookie {
+    struct view *view;
+    const char *id;
+    struct bookies_op op;
+    bool is_asked;
+};
+
+struct view {
+    struct admin_call call;
+    json_t *answer;
+    struct admin_survey survey;
+    struct bookie *bookies;
+    size_t bookie_count, left;
+    struct rt_timer patience;
+    uint64_t stalled_count;
+    const char *stalled_topic;
+};
+
+static struct view *view_of(struct admin_call *call) {
+    return rt_container_of(call, struct view, call);
+}
+
+static struct ledger_access *access_of(const struct view *self) {
+    return &self->call.site->topics->storage->access;
+}
+
+// TOPICS
+
+bool admin_topic_is_stalled(const struct broker_topic *topic) {
+    return topic->state == BROKER_TOPIC_READY && topic->log &&
+           managed_ledger_stalled_ns(topic->log) >= STALLED_MS * RT_NS_PER_MS;
+}
+
+static void topics_look(struct admin_call *call) {
+    struct view *self = view_of(call);
+    for (struct broker_topic *topic = call->site->topics->items; topic; topic = topic->hh.next) {
+        if (admin_topic_is_stalled(topic) && self->stalled_count++ == 0)
+            self->stalled_topic = rt_arena_text(call->arena, topic->name.full);
+    }
+}
+
+static void view_reply(struct admin_call *call) {
+    struct view *self = view_of(call);
+    uint64_t since_ns = 0;
+    if (!meta_records_are_reachable(access_of(self)->records, &since_ns))
+        field_int(self->answer, "metadataSilentSeconds",
+                  (rt_loop_now(call->site->topics->loop) - since_ns) / RT_NS_PER_S);
+    field_int(self->answer, "stalledTopicCount", self->stalled_count);
+    if (self->stalled_topic)
+        field_text(self->answer, "stalledTopic", rt_bytes_of(self->stalled_topic));
+    admin_reply_json(call, self->answer);
+}
+
+// SERVERS. Their members have the name of each server, and whether it has answered.
+
+static void part_end(struct view *self) {
+    if (--self->left) return;
+    rt_timer_cancel(&self->patience);
+    admin_visit_all(&self->call, topics_look, view_reply);
+}
+
+static void on_surveyed(struct admin_survey *survey, json_t *servers, struct rt_bytes damage) {
+    struct view *self = rt_container_of(survey, struct view, survey);
+    const json_t *server;
+    size_t i = 0;
+    (void)damage;
+    json_array_foreach(servers, i, server) {
+        json_object_set(json_object_get(self->answer, "metadataServers"),
+                        field_text_of(server, "server"), json_object_get(server, "isRunning"));
+    }
+    json_decref(servers);
+    part_end(self);
+}
+
+static void on_info(struct bookies_op *op, enum bookies_result result,
+                    const struct bookies_answer *answer) {
+    struct bookie *bookie = rt_container_of(op, struct bookie, op);
+    (void)answer;
+    bookie->is_asked = false;
+    field_bool(json_object_get(bookie->view->answer, "bookies"), bookie->id, result == BOOKIES_OK);
+    part_end(bookie->view);
+}
+
+static void on_patience(struct rt_timer *timer) {
+    struct view *self = rt_container_of(timer, struct view, patience);
+    for (size_t i = 0; i < self->bookie_count; i++) {
+        if (self->bookies[i].is_asked)
+            bookies_cancel(access_of(self)->bookies, &self->bookies[i].op);
+    }
+}
+
+static void bookies_ask(struct view *self) {
+    const struct bookies_request request = {.kind = PROTO_BK_BOOKIE_INFO};
+    struct ledger_access *access = access_of(self);
+    self->bookie_count = bookie_registry_count(access->registry);
+    self->bookies = rt_arena_zero(self->call.arena, self->bookie_count + 1, sizeof(struct bookie));
+    self->left += self->bookie_count;
+    for (size_t i = 0; i < self->bookie_count; i++) {
+        struct bookie *bookie = &self->bookies[i];
+        bookie->view = self;
+        bookie->id = rt_arena_text(self->call.arena, bookie_registry_at(access->registry, i)->id);
+        bookie->is_asked = true;
+        bookies_send(access->bookies, &bookie->op, rt_bytes_of(bookie->id), &request, on_info);
+    }
+}
+
+static void get_reachability(struct admin_call *call) {
+    struct view *self = view_of(call);
+    if (!admin_is_for_this_broker(call)) return;
+    self->answer = broker_reach_describe(call->site->service);
+    field_text(self->answer, "brokerId", rt_bytes_of(admin_broker_id(call->admin)));
+    json_object_set_new(self->answer, "metadataServers", json_object());
+    json_object_set_new(self->answer, "bookies", json_object());
+    self->left = 1;
+    self->survey.done = on_surveyed;
+    admin_survey_start(&self->survey, call->site);
+    rt_timer_init(&self->patience, rt_http_loop(call->http), on_patience, "admin.reachability");
+    rt_timer_after(&self->patience, PATIENCE_MS * RT_NS_PER_MS);
+    bookies_ask(self);
+}
+
+static const struct admin_route routes[] = {
+    {"GET", "/admin/v2/brokers/reachability", ADMIN_SUPERUSER, get_reachability,
+     .call_size = sizeof(struct view),
+     .help = "Get the servers that this broker reaches, and its topics that cannot store messages"},
+};
+const struct admin_table admin_reachability = ADMIN_TABLE(routes);

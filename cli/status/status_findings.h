@@ -1,0 +1,24 @@
+// What the files that make findings share. Private to cli/status.
+#ifndef GEMINGA_CLI_STATUS_STATUS_FINDINGS_H
+#define GEMINGA_CLI_STATUS_STATUS_FINDINGS_H
+
+#include "cli/status/status.h"
+
+// Appends a finding to a list and returns it.
+RT_PRINTF(3, 4)
+json_t *status_finding_add(json_t *list, const char *kind, const char *format, ...);
+
+static inline const char *status_text_of(const json_t *object, const char *key) {
+    const char *text = json_string_value(json_object_get(object, key));
+    return text ? text : "?";
+}
+
+static inline double status_number_of(const json_t *object, const char *key) {
+    return json_number_value(json_object_get(object, key));
+}
+
+// Append problems.
+void status_views_check(const struct status_facts *facts, json_t *problems);   // status_reach.c
+void status_damage_check(const struct status_facts *facts, json_t *problems);  // status_damage.c
+
+#endif

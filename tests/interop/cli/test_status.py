@@ -1,0 +1,95 @@
+"""`geminga status` on a cluster whose servers are frozen or have reported damage."""
+
+import contextlib
+import json
+import re
+import signal
+import subprocess
+import tempfile
+import unittest
+import urllib.request
+
+from tests.interop.support.servers import START_TIMEOUT_S, program, wait_until
+from tests.interop.support.tiers import Tiers
+
+TOPIC = "persistent://public/default/a b"
+
+
+def fetch(url):
+    with urllib.request.urlopen(url, timeout=START_TIMEOUT_S) as answer:
+        return answer.read().decode()
+
+
+@contextlib.contextmanager
+def frozen(server):
+    server.process.send_signal(signal.SIGSTOP)
+    try:
+        yield
+    finally:
+        server.process.send_signal(signal.SIGCONT)
+
+
+class Status(unittest.TestCase):
+    def start(self, brokers):
+        self.tiers = Tiers(self.enterContext(tempfile.TemporaryDirectory()), brokers=brokers)
+        self.addCleanup(self.tiers.close)
+        self.tiers.start()
+        self.broker, self.bookie, self.meta = self.tiers.brokers[0], self.tiers.bookies[0], self.tiers.metas[0]
+        self.assertEqual(self.broker.run("produce", TOPIC, "-m", "x", "--url", self.broker.url).returncode, 0)
+
+    def status(self, *flags):
+        return self.broker.run("status", "--url", self.broker.http, *flags)
+
+    def problems(self):
+        """The disk of the machine that runs this test may really be full."""
+        found = json.loads(self.status("--json").stdout)["problems"]
+        return {problem["kind"]: problem["text"] for problem in found if problem["kind"] != "diskFull"}
+
+    def reports_counted(self):
+        return dict(re.findall(r'^geminga_damage_reports\{kind="(\w+)"\} (\d+)$', fetch(f"{self.broker.http}/metrics"),
+                               re.MULTILINE))
+
+    def test_a_frozen_broker_is_a_problem_at_another_one(self):
+        self.start(brokers=2)
+        other = self.tiers.brokers[1]
+        wait_until("nothing is wrong", lambda: len(json.loads(self.status("--json").stdout)["brokers"]) == 2
+                   and not self.problems())
+        with frozen(other):
+            self.assertIn(other.http.removeprefix("http://"), self.problems()["brokerSilent"])
+
+    def test_a_topic_that_stores_nothing_is_a_problem(self):
+        self.start(brokers=1)
+        with frozen(self.bookie), subprocess.Popen([program(), "produce", TOPIC, "-m", "x", "--url", self.broker.url],
+                                                   stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as producer:
+            try:
+                view = f"{self.broker.http}/admin/v2/brokers/reachability"
+                wait_until("the topic stalls", lambda: json.loads(fetch(view))["stalledTopicCount"])
+                self.assertRegex(fetch(f"{self.broker.http}/metrics"), r"geminga_broker_stalled_topics\S* 1\n")
+                self.assertIn(TOPIC, self.problems()["topicsStalled"])
+            finally:
+                producer.kill()
+
+    def test_damage_is_a_problem_until_it_is_acknowledged(self):
+        self.start(brokers=1)
+        stats = json.loads(fetch(f"{self.broker.http}/admin/v2/persistent/public/default/a%20b/internalStats"))
+        ledger = stats["ledgers"][0]["ledgerId"]
+        (self.bookie.folder / "journal/DAMAGE").write_text(f"report 1 1 1000 lost {ledger} 3 7\tbookie b\tno replica\n")
+        (self.meta.folder / "data/DAMAGE").write_text("report 2 1 1000 repaired -1 -1 -1\tmetadata server 1\ta log\n")
+        self.meta.restart()
+        self.bookie.restart()
+        wait_until("both reports are shown", lambda: set(self.problems()) == {"dataLost", "dataRepaired"})
+        self.assertEqual(self.reports_counted(), {"lost": "1", "found": "0", "repaired": "1"})
+
+        self.assertEqual(self.broker.run("admin", "--admin-url", self.broker.http, "topics", "delete", "-f",
+                                         TOPIC).returncode, 0)
+        acknowledged = self.status("--acknowledge")
+        self.assertEqual(acknowledged.returncode, 0, acknowledged.stderr)
+        self.assertIn(f"Data is lost in {TOPIC}, ledger {ledger}, entries from 3 to 7: no replica (bookie b, 1970-",
+                      acknowledged.stdout)
+        self.assertEqual(set(self.reports_counted().values()), {"0"})
+        self.bookie.restart()
+        wait_until("nothing is wrong", lambda: not self.problems())
+
+
+if __name__ == "__main__":
+    unittest.main()
