@@ -16,6 +16,8 @@ struct bookie_verification {
     struct bookie_verify_op *op;
     struct bookie_extent_scan scan;
     bool has_walk;
+    bool is_opening;        // counted in store->scans
+    size_t damaged_before;  // size of op->damaged before the current step
     struct bookie_file_record record;
     struct rt_kv_iter *extents;  // the index search; NULL during the first pass
     uint64_t checked_bytes;
@@ -137,9 +139,7 @@ static void verify_end(struct bookie_verification *v, rt_err err) {
     rt_timer_cancel(&v->pause);
     rt_free(v);
     store->compacting.verifying = NULL;
-    store->scans--;
     op->done(op, err);
-    bookie_files_remove_doomed(store);
     bookie_store_maybe_close(store);
 }
 
@@ -148,13 +148,24 @@ static void verify_ran(struct rt_work *work);
 static void verify_go_on(struct rt_timer *timer) {
     struct bookie_verification *v = rt_container_of(timer, struct bookie_verification, pause);
     v->step_begun_ns = rt_loop_clock(v->store->loop);
+    v->damaged_before = v->op->damaged.size;
     rt_work_submit(&v->work, v->store->loop, verify_run, verify_ran, "store.verify");
 }
 
 static void verify_ran(struct rt_work *work) {
     struct bookie_verification *v = rt_container_of(work, struct bookie_verification, work);
     rt_err err = v->err;
+    if (v->is_opening) {
+        v->is_opening = false;
+        v->store->scans--;
+        bookie_files_remove_doomed(v->store);
+    }
     if (v->extents) bookie_index_read_failed(v->store, err);
+    // The file was compacted, and its removal shortens it, which looks like damage.
+    if (!bookie_files_find(&v->store->files, v->record.id)) {
+        v->op->damaged.size = v->damaged_before;
+        err = RT_ENOTFOUND;
+    }
     if (!err && v->store->closed) err = RT_ECLOSED;
     if (err) {
         verify_end(v, err == RT_ENOTFOUND ? RT_OK : err);
@@ -190,7 +201,7 @@ void bookie_verification_hurry(struct bookie_store *store) {
     if (v && rt_timer_is_armed(&v->pause)) rt_timer_after(&v->pause, 0);
 }
 
-// The file is not removed before the verification ends, even if it is compacted meanwhile.
+// A verification takes minutes, so it delays the removal of files only until it has opened its own.
 void bookie_store_verify_file(struct bookie_store *store, struct bookie_verify_op *op,
                               uint64_t file) {
     assert(!store->closed && !store->compacting.verifying);
@@ -207,6 +218,7 @@ void bookie_store_verify_file(struct bookie_store *store, struct bookie_verify_o
     v->has_walk = !found;
     rt_timer_init(&v->pause, store->loop, verify_go_on, "store.verify");
     store->compacting.verifying = v;
+    v->is_opening = true;
     store->scans++;
     verify_go_on(&v->pause);
 }

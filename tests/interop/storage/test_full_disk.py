@@ -13,12 +13,16 @@ from pathlib import Path
 import pulsar
 
 from tests.interop.support.listener_servers import ListenerStandalone
-from tests.interop.support.own_network import in_own_mounts
+from tests.interop.support.own_network import UNSHARE, in_own_network
 from tests.interop.support.servers import START_TIMEOUT_S, program, wait_until
 
 MIB = 1 << 20
 SILENT = pulsar.FileLogger(pulsar.LoggerLevel.Error, os.devnull)
 LARGE = "persistent/public/default/large"
+
+
+def in_own_mounts(test):
+    return in_own_network(test, (*UNSHARE, "--mount"))
 
 
 class FullDisk(unittest.TestCase):
@@ -104,7 +108,9 @@ class FullDisk(unittest.TestCase):
 
     @in_own_mounts
     def test_a_producer_fills_the_disk_between_two_checks(self):
-        self.start("diskCheckInterval=1000", "diskUsageThreshold=0.999", "diskUsageWarnThreshold=0.999", size="200m")
+        """The slow scrubber must not keep the file that it reads."""
+        self.start("diskCheckInterval=1000", "diskUsageThreshold=0.999", "diskUsageWarnThreshold=0.999",
+                   "geminga.scrubRateByBytes=1M", size="200m")
         wait_until("the bookie has its reserve", lambda: self.reserves() == [16 * MIB] * 2)
         with self.client() as client:
             client.subscribe("large", "s").close()
