@@ -15,9 +15,10 @@ sys.path.insert(0, str(ROOT / "tools"))
 
 import check_dashboards  # noqa: E402
 
-# A standalone has no auto-recovery.
-OF_AUDITORS = {"replication_auditor_NUM_UNDER_REPLICATED_LEDGERS_GUAGE",
-               "replication_auditor_NUM_LEDGERS_NOT_ADHERING_TO_PLACEMENT_POLICY"}
+# A standalone has no auto-recovery, and no other brokers.
+OF_CLUSTERS = {"replication_auditor_NUM_UNDER_REPLICATED_LEDGERS_GUAGE",
+               "replication_auditor_NUM_LEDGERS_NOT_ADHERING_TO_PLACEMENT_POLICY",
+               "geminga_broker_stepped_aside", "geminga_broker_unreachable_brokers"}
 
 
 class Dashboards(AdminCase):
@@ -38,7 +39,7 @@ class Dashboards(AdminCase):
         # tests/interop/mqtt/test_mqtt_operating.py for MQTT's, and
         # tests/interop/amqp/test_amqp_management.py for AMQP's, and wide/broker/test_prometheus.py for Kafka's.
         elsewhere = ("geminga_canary_", "geminga_kafka_", "geminga_mqtt_", "geminga_amqp_")
-        self.assertEqual({name for name in without - OF_AUDITORS if not name.startswith(elsewhere)}, set())
+        self.assertEqual({name for name in without - OF_CLUSTERS if not name.startswith(elsewhere)}, set())
 
     def test_names_are_escaped(self):
         self.check(204, "PUT", "persistent/public/default/a%22b%5C%C3%BC/subscription/s%22%0A")
