@@ -80,6 +80,11 @@ RT_CHECK
 rt_err meta_log_replay_now(struct meta_log *log, struct meta_log_replay *replay,
                            struct rt_why *why);
 
+// Returns each entry that verifies in a log that is not open, one at a time and without a payload,
+// in the order in which they were written. Entries may be missing, repeated or overwritten later.
+RT_CHECK
+rt_err meta_log_rescue_now(struct rt_machine *machine, const struct meta_log_options *options,
+                           struct meta_log_replay *replay, struct rt_why *why);
 uint64_t meta_log_last(const struct meta_log *log);  // index of the last entry
 // The last position that is or once was durable.
 struct raft_position meta_log_claim(const struct meta_log *log);

@@ -4,7 +4,7 @@
 //   DAMAGED OR LOST       A MEMBER OF A CLUSTER               A SINGLE SERVER
 //   store                 rebuilds it from snapshot and log   the same
 //   hard state            is in doubt (doubt.c)               restores it from the claim file
-//   entries of the log    is in doubt, and gets them again    goes on if the store has them all
+//   entries of the log    is in doubt, and gets them again    goes on if the store has them
 //   snapshot, log's start sets all data aside, is in doubt    takes a snapshot of the store
 //
 // Otherwise a single server refuses to start, because bookies delete the ledgers that the metadata
@@ -13,6 +13,7 @@
 #include <string.h>
 
 #include "meta/server/log/manifest.h"
+#include "meta/server/replica/entries.h"
 #include "meta/server/replica/replica_internal.h"
 
 struct opened {
@@ -151,20 +152,59 @@ static bool is_log_lost(const struct meta_replica *replica, const struct opened 
 
 // A SINGLE SERVER
 
+static bool is_tree_of_one(struct meta_replica *replica) {
+    const struct meta_znode *members =
+        meta_store_find_now(replica->store, RT_BYTES_LITERAL("/zookeeper/config"));
+    return members && !members->data.size;
+}
+
 // Lets the store stand for all entries that it has applied. A snapshot also needs the members; only
 // a cluster of one knows them without the log.
 static rt_err store_to_snapshot(struct meta_replica *replica, struct opened *opened,
                                 struct rt_why *why) {
     struct meta_snapshots_found *snapshot = &opened->snapshot;
     struct raft_position at = store_position(replica);
-    if (at.index <= snapshot->at.index) return RT_OK;
-    const struct meta_znode *members =
-        meta_store_find_now(replica->store, RT_BYTES_LITERAL("/zookeeper/config"));
-    if (!members || members->data.size) return RT_OK;
+    if (at.index <= snapshot->at.index || !is_tree_of_one(replica)) return RT_OK;
     replica_founding_config(replica, &snapshot->config);
     snapshot->at = at;
     return meta_snapshots_take_now(replica->snapshots, meta_store_kv(replica->store), at,
                                    &snapshot->config, why);
+}
+
+struct rescuing {
+    struct meta_log_replay replay;
+    struct meta_replica *replica;
+};
+
+// In a cluster of one, each durable entry is committed. One that a salvage has overwritten has an
+// earlier term than its successor.
+static rt_err rescue_each(struct meta_log_replay *replay, const struct raft_entry *entry,
+                          size_t count, struct rt_why *why) {
+    struct meta_replica *replica = rt_container_of(replay, struct rescuing, replay)->replica;
+    struct raft_position at = store_position(replica);
+    struct meta_outcome outcome;
+    (void)count, (void)why;
+    bool adds_members = entry->kind == RAFT_CONFIG && entry->at.index > 1;
+    if (entry->at.index != at.index + 1 || entry->at.term < at.term) return RT_OK;
+    if (adds_members || !is_tree_of_one(replica)) return RT_OK;
+    rt_arena_clear(&replica->arena);
+    meta_entry_apply(replica->store, entry, &replica->arena, &outcome);
+    return meta_store_flush_now(replica->store);
+}
+
+// Applies the entries of a damaged log that follow the store, up to the first that is missing.
+static rt_err store_roll_forward(struct meta_replica *replica, const struct opened *opened,
+                                 struct rt_why *why) {
+    const struct meta_log_options options = {.directory = replica->log_dir,
+                                             .cluster = replica->identity.cluster,
+                                             .node = replica->options.node_id};
+    struct rescuing rescuing = {{rescue_each}, replica};
+    rt_err err = store_open(replica, opened, why);
+    if (!err && store_position(replica).index < opened->snapshot.at.index)
+        err = store_replace(replica, opened, why);
+    if (err) return err;
+    if (!store_position(replica).index) meta_apply_genesis(replica->store);
+    return meta_log_rescue_now(replica->machine, &options, &rescuing.replay, why);
 }
 
 // `why` says how the log is damaged.
@@ -173,16 +213,17 @@ static rt_err single_log_reopen(struct meta_replica *replica, struct opened *ope
     struct raft_position claimed = opened->log.claimed_last;
     struct rt_why damage = *why;
     rt_err err = snapshots_open(replica, &opened->snapshot, why);
-    if (!err) err = store_try(replica, why);
-    bool is_whole = !err && raft_position_covers(store_position(replica), claimed);
-    if (is_whole) err = store_to_snapshot(replica, opened, why);
-    if (err && err != RT_ECORRUPT && err != RT_EINVAL) return err;
-    is_whole = !err && raft_position_covers(opened->snapshot.at, claimed);
+    if (!err) err = store_roll_forward(replica, opened, why);
+    if (!err && (raft_position_covers(store_position(replica), claimed) || replica->is_salvaging))
+        err = store_to_snapshot(replica, opened, why);
+    if (err) return err;
+    bool is_whole = raft_position_covers(opened->snapshot.at, claimed);
     *why = damage;
     if (!is_whole && !replica->is_salvaging) return RT_ECORRUPT;
     err = log_open(replica, false, &opened->log, why);
     if (!err && is_whole)
-        replica_report(replica, RT_DAMAGE_REPAIRED, "the log was damaged, but the store was whole");
+        replica_report(replica, RT_DAMAGE_REPAIRED,
+                       "the log was damaged, but the store had those entries");
     else if (!err)
         replica_report(replica, RT_DAMAGE_LOST, damage.text);
     return err;

@@ -1,6 +1,7 @@
 // A member that has lost data does not help a member that is behind to become leader, and is
 // repaired. A single server repairs what it can, and otherwise refuses to start.
 #include <criterion/criterion.h>
+#include <limits.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -73,9 +74,8 @@ static void hard_state_set_back(struct stage_node *node) {
     file_copy(node, "older", "data/log/hard_state");
 }
 
-// Zeroes the log from the batch that creates a znode on, as if the disk had
-// dropped these writes.
-static void log_zero(struct stage_node *node, const char *path_part) {
+// Zeroes pages of the log, from the batch that creates a znode on.
+static void log_zero(struct stage_node *node, const char *path_part, unsigned pages) {
     struct rt_dir_listing listing;
     struct rt_buf bytes = {0};
     bool is_behind = false;
@@ -87,7 +87,9 @@ static void log_zero(struct stage_node *node, const char *path_part) {
         cr_assert_eq(meta_file_read_now(node->machine, path, 1 << 20, &bytes), RT_OK);
         for (size_t at = 0; at + PAGE <= bytes.size; at += PAGE) {
             is_behind |= memmem(bytes.data + at, PAGE, path_part, strlen(path_part)) != NULL;
-            if (is_behind) memset(bytes.data + at, 0, PAGE);
+            if (!is_behind || !pages) continue;
+            memset(bytes.data + at, 0, PAGE);
+            pages--;
         }
         path_remove(node, path);
         cr_assert_eq(meta_file_write_now(node->machine, path, rt_buf_bytes(&bytes)), RT_OK);
@@ -98,11 +100,15 @@ static void log_zero(struct stage_node *node, const char *path_part) {
 }
 
 static void log_end_lose(struct stage_node *node) {
-    log_zero(node, "/b5");
+    log_zero(node, "/b5", UINT_MAX);
 }
 
 static void later_log_end_lose(struct stage_node *node) {
-    log_zero(node, "/c5");
+    log_zero(node, "/c5", UINT_MAX);
+}
+
+static void old_entry_lose(struct stage_node *node) {
+    log_zero(node, "/a98", 1);
 }
 
 static void salvage_ask(struct stage_node *node) {
@@ -167,6 +173,7 @@ static const struct {
     {"hard state and claim", hard_state_and_claim_lose, false},
     {"hard state", hard_state_lose, true},
     {"newest hard state", hard_state_set_back, true},
+    {"entry before the snapshot", old_entry_lose, true},
     {"identity", identity_lose, true},
     {"store", store_lose, true},
     {"snapshots", snapshots_lose, false},
