@@ -120,9 +120,9 @@ static void on_namespace(struct meta_record_op *op, rt_err err) {
     if (self->closed) return intent_next(self);
     sweep->lacks_namespace = err == RT_ENOTFOUND;
     if (err || broker_json_parse(op->data, &record, NULL)) record = NULL;
-    struct rt_bytes space = namespace_of(sweep->topic_path);
-    const struct offload_layers layers = {
-        .space = record, .tenant = RT_BYTES(space.data, strcspn((const char *)space.data, "/"))};
+    const char *tenant = sweep->topic_path + strlen(BROKER_TOPICS_ROOT "/");
+    const struct offload_layers layers = {.space = record,
+                                          .tenant = RT_BYTES(tenant, strcspn(tenant, "/"))};
     sweep->settings = offload_settings_of(self->context->offload, &layers);
     json_decref(record);
     meta_record_follow(self->context->records, op, rt_bytes_of(sweep->topic_path), &self->arena,
