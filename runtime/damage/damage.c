@@ -34,7 +34,7 @@ bool rt_damage_repeats(const struct rt_damage *a, const struct rt_damage *b) {
 // PARSING
 
 // Removes and returns the bytes up to the separator, or all of them.
-static struct rt_bytes field_next(struct rt_bytes *rest, char separator) {
+static struct rt_bytes field_next(struct rt_bytes *rest, uint8_t separator) {
     struct rt_bytes field = RT_BYTES(rest->data, 0);
     while (field.size < rest->size && rest->data[field.size] != separator) field.size++;
     *rest = rt_bytes_skip(*rest, field.size + 1);
