@@ -125,6 +125,8 @@ class CutCluster:
         for broker in self.brokers:
             broker.keys = {"clusterName": "drill", "metadataStoreUrl": f"zk:{','.join(hosts)}", "numIOThreads": 2,
                            "bindAddress": broker.host, "advertisedAddress": broker.host,
+                           # A bundle that is moving when the metadata service fails has no owner until it is back.
+                           "loadBalancerSheddingEnabled": "false", "loadBalancerAutoBundleSplitEnabled": "false",
                            "metadataStoreSessionTimeoutMillis": session_s * 1000,
                            "kafkaListeners": "PLAINTEXT://:9092", "mqttListeners": "mqtt://:1883",
                            "amqpListeners": "amqp://:5672", "geminga.nngUrl": broker.nng_url,
