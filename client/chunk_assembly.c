@@ -17,14 +17,14 @@ void client_chunk_assembly_forget(struct client_chunked_message *message) {
 static void message_drop(struct client_chunk_assembly *assembly,
                          struct client_chunked_message *message) {
     assembly->incomplete_count--;
-    assembly->has_dropped = assembly->may_lack_chunks = true;
+    assembly->has_dropped = true;
     client_chunk_assembly_forget(message);
 }
 
 void client_chunk_assembly_clear(struct client_chunk_assembly *assembly) {
     rt_list_splice(&assembly->complete, &assembly->incomplete);
     assembly->has_dropped |= assembly->incomplete_count > 0;
-    assembly->has_newest = assembly->may_lack_chunks = false;
+    assembly->has_newest = false;
     assembly->incomplete_count = 0;
     while (!rt_list_is_empty(&assembly->complete))
         client_chunk_assembly_forget(
@@ -45,7 +45,6 @@ static struct client_chunked_message *message_new(struct client_chunk_assembly *
                                                   const struct proto_pulsar_metadata *metadata) {
     struct client_chunked_message *message = RT_NEW(struct client_chunked_message);
     message->count = metadata->num_chunks_from_msg;
-    message->is_replicated = metadata->replicated_from.size > 0;
     rt_buf_append(&message->uuid, metadata->uuid);
     if (assembly->incomplete_count == CLIENT_INCOMPLETE_MAX)
         message_drop(assembly, rt_container_of(assembly->incomplete.next,
@@ -75,23 +74,6 @@ static bool has_chunk_at(const struct client_chunked_message *message, const str
     return false;
 }
 
-// Whether the chunk is part of a message that the application has not acknowledged yet.
-static bool is_held(const struct client_chunk_assembly *assembly, const struct client_id *id) {
-    rt_list_each (node, &assembly->complete) {
-        if (has_chunk_at(rt_container_of(node, struct client_chunked_message, link), id))
-            return true;
-    }
-    return false;
-}
-
-static struct client_chunked_message *message_complete(struct client_chunk_assembly *assembly,
-                                                       struct client_chunked_message *message) {
-    assembly->incomplete_count--;
-    rt_list_remove(&message->link);
-    rt_list_push_back(&assembly->complete, &message->link);
-    return message;
-}
-
 struct client_chunked_message *client_chunk_assembly_add(
     struct client_chunk_assembly *assembly, const struct proto_pulsar_metadata *metadata,
     struct rt_bytes payload, const struct client_id *id, bool *is_spare) {
@@ -104,7 +86,6 @@ struct client_chunked_message *client_chunk_assembly_add(
     bool is_last = metadata->chunk_id == metadata->num_chunks_from_msg - 1;
     if (!message && metadata->chunk_id != 0) {  // its first chunks were dropped, or never received
         assembly->lost_count += is_last && assembly->has_dropped;
-        *is_spare = assembly->is_ordered && !assembly->may_lack_chunks && !is_held(assembly, id);
         return NULL;
     }
     if (!message) message = message_new(assembly, metadata);
@@ -115,26 +96,11 @@ struct client_chunked_message *client_chunk_assembly_add(
         return NULL;
     }
     chunk_add(message, payload, id);
-    message->published_ms = metadata->publish_time;
-    message->overdue_ns = 0;
-    return message->next < message->count ? NULL : message_complete(assembly, message);
-}
-
-// The minute is for producers whose clocks differ.
-struct client_chunked_message *client_chunk_assembly_take_abandoned(
-    struct client_chunk_assembly *assembly, uint64_t published_ms, uint64_t now_ns) {
-    if (!assembly->incomplete_count) return NULL;
-    rt_list_each (node, &assembly->incomplete) {
-        struct client_chunked_message *message =
-            rt_container_of(node, struct client_chunked_message, link);
-        if (message->is_replicated || published_ms < message->published_ms ||
-            published_ms - message->published_ms < CLIENT_ABANDONED_MS)
-            continue;
-        if (!message->overdue_ns) message->overdue_ns = now_ns;
-        if (now_ns - message->overdue_ns >= CLIENT_ABANDONED_WAIT_S * RT_NS_PER_S)
-            return message_complete(assembly, message);
-    }
-    return NULL;
+    if (message->next < message->count) return NULL;
+    assembly->incomplete_count--;
+    rt_list_remove(&message->link);
+    rt_list_push_back(&assembly->complete, &message->link);
+    return message;
 }
 
 size_t client_chunk_assembly_bytes(const struct client_chunk_assembly *assembly) {

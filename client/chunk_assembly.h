@@ -7,7 +7,6 @@
 // Maximum number of incomplete messages. Above it the oldest is dropped; the broker redelivers it
 // later.
 enum { CLIENT_INCOMPLETE_MAX = 10 };
-enum { CLIENT_ABANDONED_MS = 3600 * 1000, CLIENT_ABANDONED_WAIT_S = 60 };
 
 struct client_chunked_message {
     struct rt_list link;
@@ -15,9 +14,6 @@ struct client_chunked_message {
     int32_t next, count;       // next: number of chunks received
     struct client_id *chunks;  // their positions, `next` of them
     int32_t chunks_room;
-    uint64_t published_ms;  // of the newest chunk
-    uint64_t overdue_ns;    // when a much later entry came; 0: none has
-    bool is_replicated;
 };
 
 // Zero-initialise it, then call client_chunk_assembly_init().
@@ -27,10 +23,6 @@ struct client_chunk_assembly {
     struct rt_list complete;  // chunk positions of complete, unacknowledged messages
     bool has_dropped;         // an incomplete message was dropped
     uint64_t lost_count;      // last chunks that arrived for a dropped message
-    // Set by the caller: all unacknowledged entries come in their order, from each clearing on.
-    bool is_ordered;
-    bool may_lack_chunks;  // since the last clearing, so a chunk may have unacknowledged ones
-                           // before it
     bool has_newest;
     struct client_id newest;  // the chunk that was added last
 };
@@ -38,18 +30,12 @@ struct client_chunk_assembly {
 void client_chunk_assembly_init(struct client_chunk_assembly *assembly);
 void client_chunk_assembly_clear(struct client_chunk_assembly *assembly);
 // Adds a chunk. Returns the message if it is complete, else NULL; it stays in `complete` until
-// client_chunk_assembly_forget(). Sets is_spare if no message can need the chunk, so that it can be
-// acknowledged: the producer has stored it twice, or the first chunk of its message is acknowledged
-// or deleted. A redelivered chunk is not spare, since acknowledging it would lose a part of the
-// message.
+// client_chunk_assembly_forget(). Sets is_spare if the producer has stored this chunk twice, so
+// that the second copy can be acknowledged. A redelivered chunk is not spare, since acknowledging
+// it would lose a part of the message.
 struct client_chunked_message *client_chunk_assembly_add(
     struct client_chunk_assembly *assembly, const struct proto_pulsar_metadata *metadata,
     struct rt_bytes payload, const struct client_id *id, bool *is_spare);
-// To be called for each entry. Returns a message that its producer has given up, or NULL: an entry
-// was published an hour after its newest chunk, and came a minute ago or earlier. It is then in
-// `complete`. Another cluster sends the rest of a message after an outage of any length.
-struct client_chunked_message *client_chunk_assembly_take_abandoned(
-    struct client_chunk_assembly *assembly, uint64_t published_ms, uint64_t now_ns);
 // The memory of the incomplete messages.
 size_t client_chunk_assembly_bytes(const struct client_chunk_assembly *assembly);
 // Returns the chunk positions of the message whose last chunk has this id, or NULL.

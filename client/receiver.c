@@ -46,22 +46,6 @@ static rt_err chunk_take(struct client_receiver *receiver, struct client_id *id,
     return client_unpack_payload(current, slabs, rt_slice_bytes(current->joined), fault);
 }
 
-// The chunks of a message that is never completed would stay in the backlog, and keep their
-// ledgers.
-static void abandoned_chunks_ack(struct client_receiver *receiver) {
-    struct client_chunked_message *message = client_chunk_assembly_take_abandoned(
-        &receiver->assembly, receiver->current.metadata.publish_time,
-        rt_loop_now(receiver->link.client->loop));
-    if (!message) return;
-    rt_log_warn("client",
-                "discarded the chunks of a message that was never completed topic=%s ledger=%lld "
-                "entry=%lld",
-                receiver->link.topic, (long long)message->chunks[0].ledger,
-                (long long)message->chunks[0].entry);
-    for (int32_t i = 0; i < message->next; i++) client_receiver_ack(receiver, &message->chunks[i]);
-    client_chunk_assembly_forget(message);
-}
-
 // Whether to skip a message: the broker starts with the whole entry of the start position.
 static bool is_before_start(const struct client_receiver *receiver, const struct client_id *id) {
     const struct client_id *start = &receiver->start;
@@ -116,7 +100,6 @@ static void arrival_open(struct client_receiver *receiver, struct arrival *arriv
         encrypted_leave(receiver, arrival);
     else if (!err && client_unpacking_is_chunk(&receiver->current))
         err = chunk_take(receiver, &message->id, &fault);
-    if (!err) abandoned_chunks_ack(receiver);
     client_holding_update(receiver);
     message->is_too_large = receiver->options->holding && err == RT_ETOOBIG;
     message->is_damaged = receiver->options->holding && err && err != RT_ETOOBIG;
@@ -363,8 +346,6 @@ static void on_message(struct client_receiver *receiver, const struct proto_puls
     if (is_outdated(receiver, message))
         return client_permits_free(receiver,
                                    client_prefetch_permits(rt_slice_bytes(entry), message));
-    // Without an epoch it may be from before a redelivery, which has cleared earlier chunks.
-    receiver->assembly.may_lack_chunks |= receiver->epoch && !message->has_consumer_epoch;
     client_prefetch_add(receiver, message, entry);
     if (receiver->is_paused) arrivals_return(receiver);
     receiver->events->arrived(receiver);
@@ -418,7 +399,6 @@ void client_receiver_open(struct client_receiver *receiver, struct client *clien
     rt_list_init(&receiver->arrivals);
     rt_list_init(&receiver->requests);
     client_chunk_assembly_init(&receiver->assembly);
-    receiver->assembly.is_ordered = !is_reader && client_receiver_keeps_order(receiver);
     client_link_open(&receiver->link, client, topic, &link_events);
     client_consumer_commands_open(receiver);
 }

@@ -73,39 +73,3 @@ Test(client_chunk_assembly, the_oldest_incomplete_message_is_dropped_at_the_limi
     cr_assert(add(&f, "b", 1, 2, 51));
     client_chunk_assembly_clear(&f.assembly);
 }
-
-Test(client_chunk_assembly, a_chunk_is_spare_only_if_its_first_chunk_cannot_come) {
-    struct fixture f = {.is_spare = false};
-    char uuid[] = "a";
-    client_chunk_assembly_init(&f.assembly);
-    cr_assert(!add(&f, "x", 1, 2, 0) && !f.is_spare, "another consumer may have the first one");
-    f.assembly.is_ordered = true;
-    cr_assert(!add(&f, "x", 1, 2, 0) && f.is_spare);
-    cr_assert(!add(&f, "y", 0, 2, 1) && add(&f, "y", 1, 2, 2));
-    cr_assert(!add(&f, "y", 1, 2, 2) && !f.is_spare, "the application has the message");
-    cr_assert(!add(&f, "y", 1, 2, 3) && f.is_spare, "it was stored twice");
-    for (int i = 0; i <= CLIENT_INCOMPLETE_MAX; i++, uuid[0]++) add(&f, uuid, 0, 2, 4 + i);
-    cr_assert(!add(&f, "a", 1, 2, 20) && !f.is_spare, "the first one was dropped");
-    client_chunk_assembly_clear(&f.assembly);
-}
-
-Test(client_chunk_assembly, a_message_is_abandoned_by_the_clocks_of_producers_and_consumer) {
-    const uint64_t wait_ns = CLIENT_ABANDONED_WAIT_S * RT_NS_PER_S;
-    struct fixture f = {.is_spare = false};
-    struct client_chunk_assembly *assembly = &f.assembly;
-    const struct proto_pulsar_metadata replicated = {
-        .uuid = rt_bytes_of("r"), .num_chunks_from_msg = 2, .replicated_from = rt_bytes_of("west")};
-    client_chunk_assembly_init(assembly);
-    client_chunk_assembly_add(assembly, &replicated, rt_bytes_of("a"), &(struct client_id){0},
-                              &f.is_spare);
-    cr_assert(!add(&f, "x", 0, 3, 1));
-    cr_assert(!client_chunk_assembly_take_abandoned(assembly, CLIENT_ABANDONED_MS - 1, wait_ns));
-    cr_assert(!client_chunk_assembly_take_abandoned(assembly, CLIENT_ABANDONED_MS, 2 * wait_ns));
-    cr_assert(!add(&f, "x", 1, 3, 2));
-    cr_assert(!client_chunk_assembly_take_abandoned(assembly, CLIENT_ABANDONED_MS, 3 * wait_ns));
-    const struct client_chunked_message *message =
-        client_chunk_assembly_take_abandoned(assembly, CLIENT_ABANDONED_MS, 4 * wait_ns);
-    cr_assert(message && message->next == 2);
-    cr_assert(!client_chunk_assembly_take_abandoned(assembly, CLIENT_ABANDONED_MS, 9 * wait_ns));
-    client_chunk_assembly_clear(assembly);
-}
