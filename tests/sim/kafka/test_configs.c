@@ -148,7 +148,7 @@ static struct proto_kafka_produce_response_partition produce(const char *records
 static void log_print(struct rt_buf *out) {
     for (int64_t offset = 0, end = 1; offset < end;) {
         const struct proto_kafka_fetch_response_partition *result =
-            reading_partition(SIM_KAFKA_CALL(&reading, fetch, 11,
+            reading_partition(SIM_KAFKA_CALL(&reading, fetch, READING_VERSION,
                                              sim_kafka_fetch(&reading.arena, partition, offset)));
         struct rt_bytes rest = result->records.bytes;
         struct proto_kafka_batch batch;

@@ -9,6 +9,7 @@
 
 enum {
     STORAGE_ERROR_SINCE = 6,
+    KAFKAJS_VERSION = 11,
     SHARED_BYTES_MIN = 512,  // smaller records are cheaper to copy than to refer to
     THROTTLE_MAX_MS = 1000   // the client pauses for all partitions, also for those without a rate
 };
@@ -51,6 +52,12 @@ static void rest_append(struct filling *self, struct proto_kafka_records *record
                                (struct rt_slice){entry.slab, rest.data, rest.size});
 }
 
+// kafkajs does not get past a batch without records. The clients that hand a marker to the
+// application, kafka-go and kafka-python 2.0, fetch with older versions.
+static bool is_gap_a_marker(const struct filling *self, const struct broker_poll_item *item) {
+    return item->has_transactions || self->request->header.api_version == KAFKAJS_VERSION;
+}
+
 // Returns how many entries it has used. The first batch of a response may exceed the limits.
 static size_t records_fill(struct filling *self, const struct kafka_session_partition *partition,
                            struct proto_kafka_records *records) {
@@ -73,7 +80,7 @@ static size_t records_fill(struct filling *self, const struct kafka_session_part
     }
     if (used == polled->count && reached < polled->end &&
         (!self->bytes || self->bytes + PROTO_KAFKA_GAP_BATCH_SIZE <= limit)) {
-        proto_kafka_gap_batch_encode(polled->end - 1, partition->item->has_transactions,
+        proto_kafka_gap_batch_encode(polled->end - 1, is_gap_a_marker(self, partition->item),
                                      &self->copied);
         self->bytes += PROTO_KAFKA_GAP_BATCH_SIZE;
     }
