@@ -20,7 +20,8 @@ static struct {
 } producer;
 
 static void stage_open(uint64_t seed, const char *flag) {
-    static const char *flags[] = {SIM_KAFKA_FLAGS, NULL, NULL};
+    static const char *flags[] = {SIM_KAFKA_FLAGS, "--loadBalancerSheddingEnabled=false", NULL,
+                                  NULL};
     flags[sizeof(flags) / sizeof(*flags) - 2] = flag;
     producer.id = 7;
     cluster_open(seed, flags);
