@@ -384,13 +384,25 @@ static rt_err new_check(const struct bookie_cookies *cookies, struct rt_why *why
     return RT_OK;
 }
 
+static bool is_added(const char *path, const struct proto_cookie *own,
+                     const struct proto_cookie *remote) {
+    struct rt_buf list = {0};
+    rt_buf_print(&list, "1\t%s", path);
+    bool added = is_part_of(rt_buf_bytes(&list), own->ledger_dirs) &&
+                 !is_part_of(rt_buf_bytes(&list), remote->ledger_dirs);
+    rt_buf_fini(&list);
+    return added;
+}
+
 // An empty directory without a cookie can be a new one, or on a disk that was replaced. The shards
-// find out what the old disk had.
+// give up what the old disk had, so a disk that is not mounted must not pass for a new one.
 static rt_err dir_judge(const struct bookie_cookie_dir *dir, const struct proto_cookie *own,
-                        unsigned allowed, struct bookie_cookie_verdict *verdict,
-                        struct rt_why *why) {
-    bool may_be_empty = allowed & (BOOKIE_COOKIES_MAY_GROW | BOOKIE_COOKIES_MAY_BE_LOST);
+                        const struct proto_cookie *remote, unsigned allowed,
+                        struct bookie_cookie_verdict *verdict, struct rt_why *why) {
     if (dir->has_cookie) return compare(&dir->cookie, own, allowed, dir->path, why);
+    bool is_new = is_added(dir->path, own, remote);
+    bool may_be_empty = (allowed & (unsigned)BOOKIE_COOKIES_MAY_BE_LOST) ||
+                        (is_new && (allowed & (unsigned)BOOKIE_COOKIES_MAY_GROW));
     verdict->stamps_dirs = true;
     if (may_be_empty && dir->is_empty) return RT_OK;
     return rt_why_set(
@@ -399,7 +411,7 @@ static rt_err dir_judge(const struct bookie_cookie_dir *dir, const struct proto_
         "metadata have one: is the disk mounted? A bookie whose disks were replaced starts "
         "with dataIntegrityStampMissingCookies, or is given up with 'geminga bookie cookie "
         "delete'%s",
-        dir->path, dir->is_empty ? "; a new directory needs allowStorageExpansion" : "");
+        dir->path, dir->is_empty && is_new ? "; a new directory needs allowStorageExpansion" : "");
 }
 
 // The cookie is written to the directories before the metadata service. If the first start was
@@ -476,7 +488,7 @@ static rt_err known_judge(struct bookie_cookies *cookies, const struct proto_coo
     if (respells) allowed |= (unsigned)MAY_RESPELL;
     rt_err err = compare(remote, own, allowed, "the cookie in the metadata", why);
     for (unsigned i = 0; i < cookies->count && !err; i++)
-        err = dir_judge(&cookies->dirs[i], own, allowed, verdict, why);
+        err = dir_judge(&cookies->dirs[i], own, remote, allowed, verdict, why);
     if (!err && (adopts || respells))
         verdict->stamps_dirs = verdict->stamps_remote = verdict->rewrites_all = true;
     if (err || respells || (allowed & (unsigned)BOOKIE_COOKIES_MAY_MOVE) ||

@@ -44,6 +44,16 @@ Test(bookie_node_cookies, a_missing_disk_is_named_in_the_error) {
     end(cluster, bookie);
 }
 
+Test(bookie_node_cookies, allowStorageExpansion_does_not_excuse_a_missing_disk) {
+    struct cluster_bookie *bookie;
+    struct cluster *cluster = begin(1, &bookie);
+    bookie_flag(bookie, "--allowStorageExpansion=true");
+    bookie->prepare = lose_disk;
+    bookie_start_refused(bookie, "d1: its cookie (current/VERSION) is missing", "mounted?", NULL);
+    bookie->prepare = return_disk;
+    end(cluster, bookie);
+}
+
 static void swap_disk(struct rt_machine *machine) {
     cr_assert_not(rt_path_rename_now(machine, "d0/current/VERSION", "kept"));
     struct rt_file *file;
