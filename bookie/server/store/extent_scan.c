@@ -114,7 +114,7 @@ rt_err bookie_extent_scan_next_now(struct bookie_extent_scan *scan) {
 enum { READ_ATTEMPTS = 3 };
 
 // Returns the first offset from `at` on where the header of an extent may begin, or the end.
-static uint64_t header_find(const struct bookie_extent_scan *scan, uint64_t at) {
+static uint64_t header_find(struct bookie_extent_scan *scan, uint64_t at) {
     uint8_t bytes[RT_FILE_ALIGN + BOOKIE_EXTENT_HEADER];
     for (; at < scan->end; at = page_up(at + 1)) {
         struct bookie_extent_head head;
@@ -122,6 +122,7 @@ static uint64_t header_find(const struct bookie_extent_scan *scan, uint64_t at) 
         rt_err err = rt_file_read_now(scan->file, at, bytes, starts + BOOKIE_EXTENT_HEADER, &got);
         for (unsigned i = 1; err && i < READ_ATTEMPTS; i++)
             err = rt_file_read_now(scan->file, at, bytes, starts, &got);
+        scan->has_unread |= err != RT_OK;
         for (size_t i = 0; !err && i < starts && i + BOOKIE_EXTENT_HEADER <= got; i++) {
             if (!bookie_extent_head_decode(RT_BYTES(bytes + i, BOOKIE_EXTENT_HEADER), &head))
                 return at + i;
@@ -145,6 +146,7 @@ rt_err bookie_extent_scan_search_now(struct bookie_extent_scan *scan, bool *has_
             err = bookie_extent_scan_next_now(scan);
         }
         if (err != RT_ECORRUPT && err != RT_EIO) return err;
+        scan->has_unread |= err == RT_EIO;
         // An entry may contain what looks like an extent, so it is searched only if necessary.
         if (!is_size_plausible(scan)) scan->at = header_find(scan, scan->offset + 1);
     }

@@ -15,7 +15,8 @@ struct bookie_extent_scan {
     struct bookie_extent_head head;
     struct bookie_extent extent;  // if it is valid; borrows from `stored` or `plain`
     uint64_t offset;
-    bool is_live;  // the index contains this extent
+    bool is_live;     // the index contains this extent
+    bool has_unread;  // a search has passed over bytes that it could not read
     uint64_t seen_bytes;
 };
 

@@ -74,7 +74,8 @@ static char *file_path(const struct bookie_rebuild *rebuild,
     return bookie_file_path(current, record->id);
 }
 
-// Advances `size` to the end of the last intact extent. What follows it may be a torn write.
+// Advances `size` to the end of the last intact extent. What follows it may be a torn write. If it
+// cannot be read, it may also be intact: it counts as damage, and stays a part of the file.
 static rt_err extents_read(struct bookie_rebuild *rebuild, struct bookie_extent_scan *walk,
                            uint64_t *size, struct rt_why *why) {
     struct rt_kv_batch *batch = rt_kv_batch_new(rebuild->kv);
@@ -83,12 +84,18 @@ static rt_err extents_read(struct bookie_rebuild *rebuild, struct bookie_extent_
     walk->at = *size;
     while ((err = bookie_extent_scan_search_now(walk, &has_skipped)) == RT_OK) {
         rebuild->damages += has_skipped;
+        walk->has_unread = false;
         extent_put(rebuild, walk, batch);
         *size = page_up(walk->at);
         err = batch_write(rebuild, batch, BATCH_MAX, why);
         if (err) break;
     }
-    rebuild->torn_ends += has_skipped;
+    if (walk->has_unread) {
+        rebuild->damages++;
+        *size = page_up(walk->end);
+    } else {
+        rebuild->torn_ends += has_skipped;
+    }
     if (err == RT_ENOTFOUND) err = batch_write(rebuild, batch, 1, why);
     rt_kv_batch_free(batch);
     return err;

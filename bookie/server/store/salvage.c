@@ -47,6 +47,9 @@ static rt_err rebuild_open(struct rt_machine *machine, const struct bookie_store
                 options->index_dir);
     err = bookie_rebuild_open_now(machine, options->ledger_dirs, options->ledger_dir_count, path,
                                   rebuild, why);
+    // Headers that could not be read may name their owner again later.
+    if (!rebuild->has_owner && rebuild->file_count > 0 && options->watermark)
+        rebuild->state.owner = options->watermark->owner;
     memcpy(rebuild->state.marks, salvage->journal_begins, sizeof(rebuild->state.marks));
     if (salvage->was_at_risk) rebuild->flags = BOOKIE_STORE_AT_RISK;
     return err;

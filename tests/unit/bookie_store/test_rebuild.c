@@ -12,7 +12,15 @@ static struct {
     struct bookie_rebuild result;
     int64_t named;  // id of a ledger that exists in the metadata; -1: none
     char path[160];
+    bool reads_fail;  // while the ledger files are read
 } run;
+
+static void reads_fail_set(struct fixture *fixture, bool fail) {
+    struct rt_sim_disk disk = rt_sim_disk_get(fixture->world.node);
+    disk.read_fail_per_million = fail ? 1000000 : 0;
+    rt_sim_disk_set(fixture->world.node, &disk);
+    run.reads_fail = fail;
+}
 
 // Rebuilds in place, because the directories of the fixture are new.
 static void rebuild_piece(struct fixture *fixture) {
@@ -22,6 +30,7 @@ static void rebuild_piece(struct fixture *fixture) {
     rt_err err = bookie_rebuild_open_now(fixture_machine(fixture), fixture->dir_list,
                                          fixture->options.ledger_dir_count, run.path, &run.result,
                                          &fixture->why);
+    if (run.reads_fail) reads_fail_set(fixture, false);
     if (!err) err = bookie_rebuild_ledgers_now(&run.result, &fixture->why);
     if (!err && run.named >= 0)
         err = bookie_rebuild_ledger_now(&run.result, run.named, &fixture->why);
@@ -95,6 +104,19 @@ REBUILD_CASE(rebuilding_from_an_empty_directory_gives_an_empty_index) {
     cr_assert_eq(run.result.ledgers, 0);
     fixture_open(fixture);
     fixture_put_range(fixture, 1, 0, 3);
+}
+
+SIM_CASE(bookie_store_rebuild, unreadable_files_count_as_damage_and_keep_their_bytes) {
+    fill(fixture);
+    fixture_close(fixture);
+    reads_fail_set(fixture, true);
+    cr_assert_eq(rebuild(fixture, -1), RT_OK, "%s", fixture->why.text);
+    cr_expect_gt(run.result.damages, 0);
+    fixture_open(fixture);
+    fixture_close(fixture);
+    cr_assert_eq(rebuild(fixture, -1), RT_OK, "%s", fixture->why.text);
+    fixture_open(fixture);
+    for (int64_t ledger = 1; ledger <= 4; ledger++) fixture_expect(fixture, ledger, 0, 179, 0);
 }
 
 // A VIEW
