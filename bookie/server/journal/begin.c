@@ -203,11 +203,25 @@ static rt_err parents_sync_now(struct bookie_journal *journal, struct rt_why *wh
 
 // BEGINNING ANEW
 
+#define DAMAGED_SUFFIX ".damaged"
+
+// Only the last damaged journal is kept, or starts that end early would fill the disk.
+static void evidence_remove_now(const struct bookie_journal *journal,
+                                const struct rt_dir_listing *listing) {
+    for (size_t i = 0; i < listing->count; i++) {
+        const char *suffix = strrchr(listing->entries[i].name, '.');
+        if (!suffix || strcmp(suffix, DAMAGED_SUFFIX) != 0) continue;
+        char *path = bookie_journal_path(journal, listing->entries[i].name);
+        RT_IGNORE(rt_path_remove_now(journal->machine, path));  // the file only takes space
+        rt_free(path);
+    }
+}
+
 static rt_err segment_abandon_now(const struct bookie_journal *journal, const char *name,
                                   struct rt_why *why) {
     struct rt_buf kept = {0};
     char *path = bookie_journal_path(journal, name);
-    rt_buf_print(&kept, "%s.damaged%c", path, 0);
+    rt_buf_print(&kept, "%s" DAMAGED_SUFFIX "%c", path, 0);
     rt_err err = rt_path_rename_now(journal->machine, path, (const char *)kept.data);
     if (err) rt_why_set(why, err, "cannot rename %s: %s", path, rt_err_text(err));
     rt_buf_fini(&kept);
@@ -223,6 +237,7 @@ rt_err bookie_journal_abandon_now(struct bookie_journal *journal, struct rt_why 
     struct rt_dir_listing listing;
     rt_err err = rt_dir_list_now(journal->machine, journal->directory, &listing, why);
     if (err) return err;
+    evidence_remove_now(journal, &listing);
     for (size_t i = 0; i < listing.count && !err; i++) {
         uint64_t number = 0;
         const char *name = listing.entries[i].name;

@@ -9,7 +9,7 @@
 //           .journal   a segment
 //           .spare     a released file, for a later use
 //           .new       a segment that is being created
-//           .journal.damaged   a segment of a damaged journal, kept for an analysis
+//           .journal.damaged   a segment of the last damaged journal, kept for an analysis
 //
 // A file is written under the name ".new" until its header page is durable, and renamed then. So a
 // segment whose header does not verify is damaged. The batches follow the header page. Each begins

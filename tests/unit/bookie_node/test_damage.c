@@ -215,6 +215,38 @@ Test(bookie_node_damage, one_replaced_disk_costs_only_its_own_entries) {
     }
 }
 
+static size_t evidence_count;
+
+static void journal_lose(struct rt_machine *machine) {
+    struct rt_dir_listing listing;
+    cr_assert_not(rt_dir_list_now(machine, "j/current", &listing, NULL));
+    evidence_count = 0;
+    for (size_t i = 0; i < listing.count; i++) {
+        char path[128];
+        struct rt_file *file;
+        const char *suffix = strrchr(listing.entries[i].name, '.');
+        evidence_count += suffix && strcmp(suffix, ".damaged") == 0;
+        if (!suffix || strcmp(suffix, ".journal") != 0) continue;
+        snprintf(path, sizeof(path), "j/current/%s", listing.entries[i].name);
+        cr_assert_not(rt_path_remove_now(machine, path));
+        cr_assert_not(rt_file_open_now(machine, path, RT_FILE_WRITE | RT_FILE_CREATE, &file, NULL));
+        rt_file_close_now(file);
+    }
+    rt_dir_listing_fini(&listing);
+}
+
+Test(bookie_node_damage, damaged_journals_do_not_pile_up) {
+    struct cluster *cluster = filled_and_ended(1, KILL);
+    struct cluster_bookie *bookie = &cluster->bookies[0];
+    for (unsigned life = 0; life < 8; life++) {
+        bookie->prepare = journal_lose;
+        bookie_start(bookie);
+        bookie_kill(bookie, RT_SIM_KILL);
+    }
+    cr_assert(evidence_count >= 1 && evidence_count <= 3, "%zu files", evidence_count);
+    cluster_free(cluster);
+}
+
 Test(bookie_node_damage, a_crash_alone_fences_nothing) {
     for (unsigned seed = 0; seed < 4 * ENDS; seed++) {
         struct cluster *cluster = filled_and_ended(seed + 1, (enum end)(seed % ENDS));
