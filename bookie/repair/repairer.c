@@ -209,7 +209,8 @@ static void missing_find(struct ledger_repairer *repairer) {
         return repair_continue(repairer);
     bookies_send(repairer->access.bookies, &repairer->op, own_id(repairer),
                  &(struct bookies_request){.kind = PROTO_BK_LIST_ENTRIES,
-                                           .ledger = repairer->repair_request->ledger},
+                                           .ledger = repairer->repair_request->ledger,
+                                           .timeout_ms = entry_list_timeout_ms(repairer->metadata)},
                  listed);
 }
 

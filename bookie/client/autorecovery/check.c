@@ -1,5 +1,6 @@
 #include "bookie/client/autorecovery/check.h"
 
+#include "bookie/client/autorecovery/copy.h"
 #include "bookie/client/features.h"
 #include "runtime/log.h"
 
@@ -75,8 +76,10 @@ static void probe(struct segment_check *check, enum proto_bk_kind kind, unsigned
     bool reads = kind == PROTO_BK_READ;
     *one = (struct segment_probe){.check = check, .slot = slot, .entry = entry};
     bookies_send(check->access->bookies, &one->op, check->ensemble[slot],
-                 &(struct bookies_request){
-                     .kind = kind, .ledger = check->ledger, .entry = reads ? entry : 0},
+                 &(struct bookies_request){.kind = kind,
+                                           .ledger = check->ledger,
+                                           .entry = reads ? entry : 0,
+                                           .timeout_ms = reads ? 0 : check->list_timeout_ms},
                  reads ? probed : listed);
 }
 
@@ -155,6 +158,7 @@ void segment_check_start(struct segment_check *check, struct ledger_access *acce
         .ledger = ledger,
         .first = metadata->segments[segment].first_entry,
         .last = segment_last(metadata, segment),
+        .list_timeout_ms = entry_list_timeout_ms(metadata),
         .shape = {metadata->ensemble_size, metadata->write_quorum, metadata->ack_quorum},
         .ensemble = metadata->segments[segment].bookies,
         .password = metadata->password,

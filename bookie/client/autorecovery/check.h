@@ -29,6 +29,7 @@ struct segment_check {
     struct ledger_access *access;  // private, as are all below
     int64_t ledger, first, last;
     int64_t last_listed;  // up to this entry, each replica has to be in its bookie's list
+    int64_t list_timeout_ms;
     struct ledger_shape shape;
     struct proto_ledger_keys keys;
     const struct rt_bytes *ensemble;

@@ -193,3 +193,11 @@ void segment_copy_stop(struct segment_copy *copy) {
     copy->err = RT_ECANCELED;
     copy->failed = copy->next;
 }
+
+int64_t entry_list_timeout_ms(const struct proto_ledger_metadata *metadata) {
+    enum { BYTES_PER_MS = 10 << 10, OPEN_MS = 60000, LONGEST_MS = 600000 };
+    if (metadata->ensemble_size == metadata->write_quorum) return 0;
+    if (metadata->state != PROTO_LEDGER_CLOSED) return OPEN_MS;  // its length is not known
+    int64_t ms = metadata->length / BYTES_PER_MS;
+    return ms < LONGEST_MS ? ms : LONGEST_MS;
+}

@@ -8,6 +8,7 @@
 #include "bookie/client/bookies.h"
 #include "bookie/client/quorum.h"
 #include "proto/bookkeeper/ledger_entry.h"
+#include "proto/bookkeeper/ledger_metadata.h"
 
 // Limits for the entries that are copied at the same time, by number and by bytes. Enough for the
 // target to write many entries with each sync, whatever their size.
@@ -65,5 +66,9 @@ struct segment_copy {
 };
 void segment_copy_start(struct segment_copy *copy, struct rt_loop *loop);
 void segment_copy_stop(struct segment_copy *copy);  // `done` follows early, with RT_ECANCELED
+
+// The `timeout_ms` of a request for the list of a ledger's entries. The index of a bookie has only
+// the ranges of a striped ledger, so the bookie reads all of its entries for the list.
+int64_t entry_list_timeout_ms(const struct proto_ledger_metadata *metadata);
 
 #endif
