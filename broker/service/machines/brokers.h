@@ -12,6 +12,10 @@
 
 #include "broker/service/resolve.h"
 
+// Calls of this handler have connections of their own, since a broker does not read a connection
+// with too many unanswered calls.
+#define BROKER_PROBE_HANDLER "broker.reach"
+
 // Appends the name of this broker; nothing if it does not listen yet.
 void broker_remote_own_name(const struct broker_service *service, struct rt_buf *name);
 bool broker_remote_is_own_name(const struct broker_service *service, struct rt_bytes name);

@@ -20,7 +20,7 @@ struct broker_remote {
     struct broker_service_hook hook;
     struct broker_remote_handler handlers[HANDLERS_MAX];
     size_t handler_count;
-    struct client *client;  // opened for the first call to another broker
+    struct client *client, *probes;  // each is opened for its first call to another broker
     struct replication_cluster_data access;
     struct rt_arena arena;
     struct rt_list sent;  // routes that wait for another broker
@@ -133,19 +133,24 @@ static void on_handler_loop(struct rt_task *task) {
 
 // TO ANOTHER BROKER
 
-static rt_err client_ensure(struct broker_remote *remote, struct rt_why *why) {
-    struct broker_service *service = remote->service;
-    if (remote->client) return RT_OK;
+static rt_err access_read(struct broker_remote *remote, struct rt_why *why) {
+    const struct broker_service *service = remote->service;
     const struct broker_address *own = broker_service_address(service, "pulsar");
     if (!own) return rt_why_set(why, RT_EAGAIN, "The broker is starting");
     rt_arena_clear(&remote->arena);
-    rt_err err = replication_cluster_data_own(own->url, own->url_tls, service->config,
-                                              &remote->arena, &remote->access, why);
+    return replication_cluster_data_own(own->url, own->url_tls, service->config, &remote->arena,
+                                        &remote->access, why);
+}
+
+static rt_err client_ensure(struct broker_remote *remote, struct client **client,
+                            struct rt_why *why) {
+    if (*client) return RT_OK;
+    rt_err err = remote->client || remote->probes ? RT_OK : access_read(remote, why);
     if (err) return err;
     struct client_options options = replication_own_client_options(&remote->access);
     options.keep_alive_ms = KEEP_ALIVE_MS;
     options.operation_timeout_ms = BROKER_REMOTE_PATIENCE_MS;
-    return client_open(service->loop, &options, &remote->client, why);
+    return client_open(remote->service->loop, &options, client, why);
 }
 
 static void command_fill(void *owner, uint64_t request_id, struct proto_pulsar_command *command) {
@@ -179,15 +184,16 @@ static void on_response(void *owner, client_result result, const char *why,
 }
 
 static struct client_topic_request *request_send(const struct broker_remote *remote,
+                                                 struct client *client,
                                                  struct broker_remote_route *route) {
     static const struct client_topic_request_events events = {command_fill, on_response};
     if (!route->broker.size)
-        return client_topic_request_send(
-            remote->client, rt_arena_text(&route->arena, route->topic.full), &events, route);
+        return client_topic_request_send(client, rt_arena_text(&route->arena, route->topic.full),
+                                         &events, route);
     bool uses_tls = rt_bytes_starts_with(rt_bytes_of(remote->access.service_url),
                                          RT_BYTES_LITERAL("pulsar+ssl:"));
-    return client_topic_request_send_to(
-        remote->client, broker_remote_name_url(route->broker, uses_tls), &events, route);
+    return client_topic_request_send_to(client, broker_remote_name_url(route->broker, uses_tls),
+                                        &events, route);
 }
 
 static void route_send(struct broker_remote_route *route) {
@@ -197,9 +203,11 @@ static void route_send(struct broker_remote_route *route) {
     struct rt_why why;
     if (route->stays) return route_fail(route, "Another broker owns the topic");
     if (!remote) return route_return(route, &unserved);
-    if (client_ensure(remote, &why)) return route_fail(route, why.text);
+    struct client **client =
+        strcmp(route->handler, BROKER_PROBE_HANDLER) == 0 ? &remote->probes : &remote->client;
+    if (client_ensure(remote, client, &why)) return route_fail(route, why.text);
     broker_remote_call_encode(&call, &route->encoded);
-    route->sending = request_send(remote, route);
+    route->sending = request_send(remote, *client, route);
     if (!route->sending)
         return route_fail(route, "The broker has no port that matches brokerClientTlsEnabled");
     rt_list_push_back(&remote->sent, &route->link);
@@ -304,6 +312,13 @@ static void remote_free(struct rt_task *task) {
     broker_service_unref(service);
 }
 
+static void probes_close(struct rt_task *task) {
+    struct broker_remote *remote = rt_container_of(task, struct broker_remote, closed);
+    if (!remote->probes) return remote_free(task);
+    rt_task_init(task, remote_free, "broker.probes_closed");
+    client_close(remote->probes, task);
+}
+
 static void remote_close(struct broker_service_hook *hook) {
     struct broker_remote *remote = rt_container_of(hook, struct broker_remote, hook);
     remote->service->remote = NULL;
@@ -312,8 +327,8 @@ static void remote_close(struct broker_service_hook *hook) {
         client_topic_request_cancel(route->sending);
         route_return(route, &unserved);
     }
-    rt_task_init(&remote->closed, remote_free, "broker.remote_closed");
-    if (!remote->client) return remote_free(&remote->closed);
+    rt_task_init(&remote->closed, probes_close, "broker.remote_closed");
+    if (!remote->client) return probes_close(&remote->closed);
     client_close(remote->client, &remote->closed);
 }
 

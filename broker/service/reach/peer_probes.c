@@ -2,9 +2,12 @@
 
 #include <string.h>
 
+#include "broker/topic/topic.h"
+
 enum {
-    KEPT_TICKS = 1200,  // without a report; a broker that restarts still counts as reached before
-    RETRY_TICKS = 64    // the longest time between probes of a broker that was never reached
+    KEPT_TICKS = 1200,   // without a report; a broker that restarts still counts as reached before
+    FORGET_TICKS = 300,  // of silence of a broker that is aside, and does not miss this one
+    RETRY_TICKS = 64     // the longest time between probes of a broker that was never reached
 };
 
 struct reach_peer *reach_peer_get(struct reach_peers *peers, struct rt_bytes id) {
@@ -56,10 +59,21 @@ static void peer_probe(struct broker_service *service, struct reach_peer *peer) 
     broker_remote_call_start(service, &peer->call);
 }
 
+// Its address may lead through a load balancer or a DNS name that drops unready brokers. Then it
+// cannot be reached before it returns.
+static bool may_wait_for_ever(const struct reach_peers *peers, const struct reach_peer *peer) {
+    return peer->probe.ticks >= FORGET_TICKS &&
+           json_is_true(json_object_get(peer->record, "steppedAside")) &&
+           !json_is_true(json_object_get(peer->record, "lacksBookies")) &&
+           !broker_json_has_text(json_object_get(peer->record, "unreachable"),
+                                 broker_owners_id(peers->service->topics->owners));
+}
+
 void reach_peers_tick(struct reach_peers *peers) {
     struct reach_peer *peer, *next;
     HASH_ITER (hh, peers->items, peer, next) {
         if (peer->record_ticks < KEPT_TICKS) peer->record_ticks++;
+        if (may_wait_for_ever(peers, peer)) peer->was_reached = false;
         if (peer->record)
             peer_probe(peers->service, peer);
         else if (peer->record_ticks < KEPT_TICKS)

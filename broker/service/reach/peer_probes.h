@@ -5,13 +5,14 @@
 #define GEMINGA_BROKER_SERVICE_REACH_PEER_PROBES_H
 
 #include "broker/json.h"
+#include "broker/service/machines/brokers.h"
 #include "broker/service/machines/remote.h"
 #include "broker/service/reach/probe.h"
 #include "runtime/hash.h"
 
 // A probe has no content. Its answer is one byte: 1 if the broker serves, and reaches the metadata
 // service and its bookies.
-#define REACH_HANDLER "broker.reach"
+#define REACH_HANDLER BROKER_PROBE_HANDLER
 
 struct reach_peer {
     json_t *record;         // its report; NULL: it has none now
@@ -22,7 +23,7 @@ struct reach_peer {
 
     struct reach_probe probe;
     struct broker_remote_call call;
-    bool was_reached;  // at any time
+    bool was_reached;  // at any time, unless that was forgotten
     bool is_sound;     // by its last answer
     UT_hash_handle hh;
     char id[];

@@ -37,6 +37,7 @@ struct broker_reach {
     unsigned state_ticks;      // since it has stepped aside or returned
     unsigned contrary_ticks;   // in a row whose verdict was against the state
     unsigned return_ticks;
+    bool had_metadata;  // in the last tick
     bool lacks_bookies;
     bool has_written_problem;
 
@@ -156,6 +157,10 @@ static void state_change(struct broker_reach *self, enum reach_verdict state) {
 static void verdict_follow(struct broker_reach *self, enum reach_verdict verdict,
                            const struct survey *survey) {
     if (self->state_ticks < CALM_TICKS) self->state_ticks++;
+    // Ticks without metadata must not count towards the shorter wait that holds with them: as an
+    // outage ends, the links do not all return at once.
+    if (has_metadata(self) && !self->had_metadata) self->contrary_ticks = 0;
+    self->had_metadata = has_metadata(self);
     if ((verdict == REACH_SERVES) == (self->state == REACH_SERVES)) {
         self->state = verdict;
         self->contrary_ticks = 0;

@@ -6,6 +6,10 @@
 
 #include "runtime/mem.h"
 
+// If less than one in so many brokers would be left to bear the load, cut links between brokers
+// are an outage of all.
+enum { SERVING_PARTS = 3 };
+
 struct candidate {
     const struct reach_report *report;
     unsigned cut_links;  // in either direction
@@ -65,12 +69,16 @@ enum reach_verdict reach_verdict_of(const struct reach_report *reports, size_t c
     struct candidate *ranked = candidates_rank(reports, count);
     enum reach_verdict own = REACH_SERVES;
     bool has_successor = false;
+    size_t serving = 0, with_bookies = 0;
     for (size_t rank = 0; rank < count; rank++) {
         enum reach_verdict verdict = candidate_judge(ranked, rank);
         ranked[rank].serves = verdict == REACH_SERVES;
         has_successor |= ranked[rank].serves && !ranked[rank].report->is_aside;
+        serving += ranked[rank].serves;
+        with_bookies += verdict != REACH_NO_BOOKIES;
         if (ranked[rank].report == reports) own = verdict;
     }
     rt_free(ranked);
+    if (own == REACH_NO_BROKERS && serving * SERVING_PARTS < with_bookies) return REACH_SERVES;
     return has_successor ? own : REACH_SERVES;
 }

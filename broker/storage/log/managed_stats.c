@@ -29,11 +29,11 @@ void managed_ledger_stats(const struct managed_ledger *ledger, struct managed_st
     stats->open_since_ms = ledger->current_since_ms;
 }
 
-// The record contains the size of closed ledgers only.
 uint64_t managed_ledger_stalled_ns(const struct managed_ledger *ledger) {
     return ledger->pending_bytes ? rt_loop_now(ledger->context->loop) - ledger->progress_ns : 0;
 }
 
+// The record contains the size of closed ledgers only.
 struct managed_size managed_ledger_size(const struct managed_ledger *ledger, size_t index) {
     const struct proto_ml_info *info = managed_ledger_stored(ledger);
     const struct proto_ml_ledger *item = &info->ledgers[index];

@@ -1,4 +1,6 @@
 // A broker that is cut off steps aside, and returns (broker/service/reach).
+#include "broker/service/machines/brokers.h"
+#include "broker/service/machines/remote.h"
 #include "tests/sim/kafka/client.h"
 #include "tests/sim/service/fetching.h"
 
@@ -197,5 +199,93 @@ Test(sim_reach, a_broker_stops_while_it_has_stepped_aside) {
     cluster_pass_ms(SETTLE_MS);
     cr_assert_eq(readiness(1), UNREADY);
     cluster_stop(1);
+    cluster_close();
+}
+
+static void metadata_return_first(uint64_t phase_ms) {
+    cluster_open(1, (const char *[]){"--metadataStoreSessionTimeoutMillis=30000", NULL});
+    cluster_pass_ms(5000);
+    for (unsigned i = 0; i < CLUSTER_BROKERS; i++) cut(i, BOOKIES, BOTH_WAYS);
+    cluster_pass_ms(10000 + phase_ms);  // the brokers have begun to exchange reports
+    rt_sim_heal_all(cluster.world.sim);
+    cut(0, BOOKIES | METADATA, BOTH_WAYS);
+    cluster_pass_ms(12000);
+    rt_sim_heal_all(cluster.world.sim);
+    cut(0, BOOKIES, BOTH_WAYS);
+    expect_readiness(READY, READY, 2000);
+    rt_sim_heal_all(cluster.world.sim);
+    expect_readiness(READY, READY, SETTLE_MS);
+    cluster_close();
+}
+
+Test(sim_reach, a_broker_stays_if_the_metadata_return_just_before_the_bookies) {
+    for (uint64_t phase_ms = 0; phase_ms < 1000; phase_ms += 125) metadata_return_first(phase_ms);
+}
+
+// So it looks if the broker's address is that of a load balancer which follows its readiness.
+Test(sim_reach, a_broker_that_only_others_miss_does_not_stay_aside_for_ever) {
+    cluster_open(1, NULL);
+    cluster_pass_ms(5000);
+    cut(0, BROKERS, BOTH_WAYS);
+    cluster_kill(1);
+    cluster_start(1);
+    cluster_pass_ms(SETTLE_MS);
+    cr_assert_eq(readiness(1), UNREADY);
+    cluster_pass_ms(3 * LONG_MS);
+    expect_readiness(READY, READY, SETTLE_MS);
+    cluster_close();
+}
+
+// A BUSY CONNECTION. It has more unanswered calls than a broker reads from one connection.
+
+enum { CALLS = 6000 };
+static struct broker_remote_request *held[CALLS];
+static size_t held_count;
+static bool holds_calls = true;
+
+static void on_held_call(struct broker_remote_request *request) {
+    if (!holds_calls) return broker_remote_answer(request, NULL, RT_BYTES(NULL, 0));
+    held[held_count++] = request;
+}
+
+static void handler_add(void *service) {
+    static const struct broker_remote_handler handler = {
+        .name = "test.held", .run = on_held_call, .is_of_broker = true};
+    broker_remote_handler_add(service, &handler);
+}
+
+static void calls_send(void *service) {
+    struct rt_buf name = {0};
+    broker_remote_own_name(cluster_service(1, 0), &name);
+    for (unsigned i = 0; i < CALLS; i++) {
+        struct broker_remote_call call = {.handler = "test.held", .broker = rt_buf_bytes(&name)};
+        broker_remote_call_start(service, &call);
+        broker_remote_call_abandon(&call);
+    }
+    rt_buf_fini(&name);
+}
+
+static void calls_answer(void *service) {
+    (void)service;
+    holds_calls = false;
+    while (held_count) on_held_call(held[--held_count]);
+}
+
+static void first_loop_run(unsigned broker, void (*body)(void *service)) {
+    cluster_run(cluster_service(broker, 0)->loop, body, cluster_service(broker, 0));
+}
+
+Test(sim_reach, a_backlog_of_calls_between_brokers_is_no_cut_link) {
+    cluster_open(1, NULL);
+    cluster_pass_ms(5000);
+    for (unsigned i = 0; i < CLUSTER_BROKERS * CLUSTER_LOOPS; i++) {
+        struct broker_service *service = cluster_service(i / CLUSTER_LOOPS, i % CLUSTER_LOOPS);
+        cluster_run(service->loop, handler_add, service);
+    }
+    first_loop_run(0, calls_send);
+    expect_readiness(READY, READY, 2 * SETTLE_MS);
+    cr_assert(held_count > 0 && held_count < CALLS);
+    first_loop_run(1, calls_answer);
+    cluster_pass_ms(1000);
     cluster_close();
 }

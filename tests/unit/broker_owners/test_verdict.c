@@ -49,11 +49,21 @@ static bool is_sound(const struct situation *at) {
     return is_right;
 }
 
+// No broker steps aside if only one of four would be left.
+static bool is_outage_of_all(const struct situation *at) {
+    bool are_all_cut = at->count == BROKERS_MAX && !at->aside;
+    for (unsigned from = 0; from < at->count; from++) {
+        for (unsigned to = 0; to < from; to++)
+            are_all_cut &= is_cut(at, from, to) || is_cut(at, to, from);
+    }
+    return are_all_cut;
+}
+
 // Returns whether the brokers come to rest in a sound state, and never are all aside.
 static bool settles(struct situation at) {
     for (unsigned round = 0; round < 4; round++) {
         unsigned next = verdicts(&at);
-        if (next == at.aside) return is_sound(&at);
+        if (next == at.aside) return is_sound(&at) || is_outage_of_all(&at);
         if (next == (1u << at.count) - 1) return false;
         at.aside = next;
     }
@@ -79,6 +89,11 @@ Test(reach_verdict, four_brokers_settle_after_every_set_of_cuts) {
 Test(reach_verdict, the_broker_with_most_cut_links_steps_aside_whoever_dials) {
     cr_expect_eq(verdicts(&(struct situation){.count = 3, .cuts = 0006}), 1);  // a reaches none
     cr_expect_eq(verdicts(&(struct situation){.count = 3, .cuts = 0110}), 1);  // none reaches a
+}
+
+Test(reach_verdict, one_broker_does_not_take_the_work_of_four) {
+    cr_expect_eq(verdicts(&(struct situation){.count = 4, .cuts = 0x7bde}), 0);
+    cr_expect_eq(verdicts(&(struct situation){.count = 4, .cuts = 0x7bde, .lacking = 8}), 14);
 }
 
 Test(reach_verdict, brokers_do_not_swap_their_roles) {
