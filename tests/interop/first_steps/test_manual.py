@@ -49,6 +49,8 @@ class FirstExamples(TranscriptCase):
                     servers.enter_context(serving(["bash", "-c", f"exec env {line}"], self.folder, self.environment))
                 else:
                     self.assert_prints(line, "")
+            # A standalone is ready for clients a moment before its broker is elected as the leader.
+            self.assert_prints("until geminga admin brokers leader-broker; do sleep 0.05; done", "…127.0.0.1…")
             for language, text in example:
                 if language == "python":
                     self.assert_prints(f"venv/bin/python -c {shlex.quote(text)}", "…")
