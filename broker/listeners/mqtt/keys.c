@@ -44,6 +44,9 @@ static const struct rt_option keys[] = {
             "Clients of MQTT 5 with a longer keep-alive, or none, get this one. 0: no limit.")},
     {NUMBER("geminga.mqttMaxConnectsPerSecond", connections_per_s, "0", 0, 1000000,
             "A server refuses MQTT clients that connect beyond this rate. 0: no limit.")},
+    {KEY("geminga.mqttCloseOnDeniedPublish", closes_on_denial, RT_OPTION_BOOL, "false",
+         "A publish of MQTT 3 with QoS 1 or 2 that is not permitted closes the connection. "
+         "Otherwise it is acknowledged and dropped.")},
 
     // LINKS
     {MILLISECONDS("geminga.mqttClaimTimeoutMs", claim_ms, "10000", 1,

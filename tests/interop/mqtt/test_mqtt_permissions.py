@@ -78,10 +78,9 @@ class Permissions(unittest.TestCase):
         self.assertEqual(device.subscribe_all(filters), [1, *[NOT_AUTHORIZED] * 3])
         self.assertEqual([device.publish("f/d2/up", qos=qos) for qos in (0, 1, 2)], [0, *[NOT_AUTHORIZED] * 2])
         self.assertEqual(old.subscribe("#"), 0x80)
-        old.start_publish("f/d2/up", qos=1)
-        self.assertEqual((old.wait_closed(), old.passed), (None, []))
+        self.assertEqual([old.publish(name, qos=qos) for qos in (1, 2) for name in ("f/d2/up", "f/d3/up")], [0] * 4)
         self.assertEqual(device.publish("f/d1/up", qos=1), 0)
-        self.assertEqual([message.topic for message in admin.drain()], ["f/d1/up"])
+        self.assertEqual([message.topic for message in admin.drain()], ["f/d3/up", "f/d3/up", "f/d1/up"])
 
     def test_any_role_of_a_token_counts_also_at_delivery(self):
         self.set_patterns(EVERYTHING | {"role": "second"})
@@ -218,6 +217,9 @@ class Permissions(unittest.TestCase):
         self.assertEqual(device.receive().payload, b"granted")
         self.root.pulsar("DELETE", grant)
         wait_until("the rule is suspended", lambda: writer.publish("news", qos=1) == NOT_AUTHORIZED)
+        old = self.connect("d", version=4)
+        old.start_publish("news", qos=1)
+        self.assertEqual((old.wait_closed(), old.passed), (None, []))
         producer.send(b"revoked", partition_key="news")
         self.assertNotIn(b"revoked", [message.payload for message in device.drain()])
         self.assertIn("ruleSuspended", self.owner.why(device.client_id))

@@ -15,6 +15,7 @@ struct mqtt_settings {
     int64_t output_bytes_max;  // queued for one device
     int64_t connect_timeout_ms, stop_ms;
     int64_t keep_alive_max_s, connections_per_s;  // 0: no limit
+    bool closes_on_denial;
 
     // LINKS
     int64_t claim_ms;

@@ -76,12 +76,24 @@ uint8_t mqtt_publish_refusal(const struct mqtt_conn *conn, const struct mqtt_dev
     return permission_refusal(conn, mqtt_may_publish(mqtt_conn_rules(conn), &actor, name));
 }
 
-// Before MQTT 5 an acknowledgement cannot fail, and it would say that the message is stored.
-static void publish_refuse(struct mqtt_conn *conn, const struct mqtt_request *request) {
+// A suspended rule also refuses devices that have the permission, so they keep their messages.
+static bool denial_is_acknowledged(const struct mqtt_conn *conn,
+                                   const struct mqtt_request *request) {
+    return request->code == PROTO_MQTT_NOT_AUTHORIZED && !conn->front->settings->closes_on_denial &&
+           !mqtt_name_is_suspended(mqtt_conn_rules(conn), request->message.topic);
+}
+
+// Before MQTT 5 an acknowledgement cannot fail, so a refusal closes the connection. A device would
+// repeat a denied message for ever, and send no other: that one is acknowledged (MQTT-3.3.5-2).
+static void publish_refuse(struct mqtt_conn *conn, struct mqtt_request *request) {
     const char *reason = proto_mqtt_code_text(request->code);
     uint8_t qos = request->message.qos;
     mqtt_conn_log(conn, "refused a message", reason);
     if (qos && conn->version == PROTO_MQTT_V5) return request_send(conn, request, true);
+    if (qos && denial_is_acknowledged(conn, request)) {
+        request->code = PROTO_MQTT_NO_SUBSCRIBERS;  // answered in order, and not stored
+        return request_send(conn, request, true);
+    }
     if (qos || request->code != PROTO_MQTT_NOT_AUTHORIZED)
         mqtt_conn_finish(conn, request->code, NULL);
 }

@@ -111,6 +111,10 @@ bool mqtt_may_publish(const struct mqtt_rules *rules, const struct mqtt_actor *a
            (rule->has_levels && may_produce_by_levels(rules, actor, name));
 }
 
+bool mqtt_name_is_suspended(const struct mqtt_rules *rules, struct rt_bytes name) {
+    return mqtt_document_rule(&rules->document, name)->is_suspended;
+}
+
 bool mqtt_may_subscribe(const struct mqtt_rules *rules, const struct mqtt_actor *actor,
                         struct rt_bytes filter) {
     struct rt_bytes group, inner;

@@ -21,6 +21,8 @@ bool mqtt_may_connect(const struct mqtt_rules *rules, const struct mqtt_actor *a
 // $SYS and $share, and names that only come from Pulsar.
 bool mqtt_may_publish(const struct mqtt_rules *rules, const struct mqtt_actor *actor,
                       struct rt_bytes name);
+// Whether the name's rule refuses every device for now, whatever its permissions.
+bool mqtt_name_is_suspended(const struct mqtt_rules *rules, struct rt_bytes name);
 // `filter` may begin with "$share/NAME/".
 bool mqtt_may_subscribe(const struct mqtt_rules *rules, const struct mqtt_actor *actor,
                         struct rt_bytes filter);

@@ -67,7 +67,7 @@ class WebSockets(unittest.TestCase):
 
 @mosquitto_differs("it has no tokens")
 class Logins(MqttCase):
-    config = GUARDED
+    config = (*GUARDED, "geminga.mqttCloseOnDeniedPublish=true")
 
     @classmethod
     def setUpClass(cls):
