@@ -23,7 +23,6 @@ from tests.interop.support.servers import WORK
 
 PACKAGE, VERSION = "github.com/rabbitmq/amqp091-go", "v1.17.0"
 AMQP_PORT, MANAGEMENT_PORT = 5672, 15672
-CONFIG = ["geminga.amqpProduct=RabbitMQ"]  # otherwise three tests check nothing and leak their connection
 LOGS = WORK / "amqp091-go-logs"
 TEST = re.compile(r"^func (Test\w+)\(\w+ \*testing\.T\)", re.MULTILINE)
 
@@ -74,7 +73,7 @@ def main():
         os.execvpe(command[0], command, os.environ | {INSIDE: "1"})
     start_loopback()
     LOGS.mkdir(exist_ok=True)
-    server = ManagedRabbitMq() if options.rabbitmq else AmqpStandalone(CONFIG, management=True)
+    server = ManagedRabbitMq() if options.rabbitmq else AmqpStandalone(management=True)
     server.amqp_port, server.management_port = AMQP_PORT, MANAGEMENT_PORT
     with server:
         counts = Counter(run_test(folder / "suite", name, options)

@@ -198,7 +198,7 @@ static void definitions_export(struct amqp_call *call) {
     bool is_whole = call->is_of_all_vhosts;
     json_t *file = call->answer =
         json_pack("{s:s, s:s, s:s, s:s, s:s}", "rabbit_version", settings->version,
-                  "rabbitmq_version", settings->version, "product_name", settings->product,
+                  "rabbitmq_version", settings->version, "product_name", "Geminga",
                   "product_version", call->server->service->version, "rabbitmq_definition_format",
                   is_whole ? "cluster" : "single_virtual_host");
     if (is_whole)

@@ -115,7 +115,7 @@ static void overview_collect(struct amqp_call *call) {
     json_t *queues = json_pack("{s:i, s:i, s:i, s:i, s:{}}", "messages", 0, "messages_ready", 0,
                                "messages_unacknowledged", 0, "consumers", 0, "message_stats");
     json_t *overview =
-        json_pack("{s:s, s:s, s:s, s:s, s:s, s:s?, s:s}", "product_name", settings->product,
+        json_pack("{s:s, s:s, s:s, s:s, s:s, s:s?, s:s}", "product_name", "Geminga",
                   "product_version", service->version, "rabbitmq_version", settings->version,
                   "management_version", settings->version, "cluster_name",
                   broker_service_cluster(service), "node", call->node, "rates_mode", "basic");
