@@ -64,6 +64,24 @@ class Management(AmqpCase):
             AmqpStandalone(["geminga.amqpStatisticsIntervalMs=200"], flags=["--loops=2"], management=True))
         cls.api = Api(cls.server.management_port)
 
+    def test_celery_finds_the_product_that_it_needs_for_a_global_prefetch(self):
+        properties = self.connect().start.peer
+        self.assertEqual((properties["product"], self.api.get("overview")["product_name"]), ("RabbitMQ", "Geminga"))
+        self.assertIn("geminga_version", properties)
+
+    def test_dead_letters_that_a_policy_keeps_are_counted(self):
+        definition = {"dead-letter-strategy": "at-least-once", "overflow": "reject-publish",
+                      "dead-letter-exchange": self.exchange, "message-ttl": 0}
+        self.api(201, "PUT", f"policies/%2F/{self.queue}", {"pattern": self.queue, "definition": definition})
+        self.addCleanup(self.api, 204, "DELETE", f"policies/%2F/{self.queue}")
+        path = f"queues/%2F/{self.queue}"
+        self.api(201, "PUT", path, DURABLE | {"arguments": {"x-queue-type": "quorum"}})
+        self.api(200, "POST", "exchanges/%2F//publish", message(self.queue))
+        wait_until("it has expired", lambda: not self.api.get(path)["messages_ready"])
+        self.assertIn("not empty", self.api(400, "DELETE", f"{path}?if-empty=true")["reason"])
+        self.assertEqual([self.api.get(path)[key] for key in ("messages", "messages_dlx")], [1, 1])
+        self.api(204, "DELETE", path)
+
     def test_a_queue_is_declared_counted_purged_and_deleted(self):
         name = self.queue + " /ä%+"
         path = f"queues/%2F/{quote(name, safe='')}"

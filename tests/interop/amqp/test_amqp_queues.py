@@ -8,6 +8,7 @@ from tests.interop.support.amqp_wire import Closed, unique
 from tests.interop.support.servers import wait_until
 
 QUORUM = {"x-queue-type": "quorum"}
+AT_LEAST_ONCE = QUORUM | {"x-dead-letter-strategy": "at-least-once", "x-overflow": "reject-publish"}
 TEN_YEARS_MS = 315_360_000_000
 
 
@@ -285,6 +286,47 @@ class QuorumQueues(QueueCase):
             self.main.reject(taken[at].tag)
         wait_until("the count", lambda: self.main.count(self.queue) == 3)
         self.assertEqual(self.drained(), "CAd")
+
+    def test_without_a_delivery_limit_a_requeued_message_goes_to_the_end(self):
+        self.declare(QUORUM | {"x-delivery-limit": -1})
+        self.publish("abc")
+        channel = self.consumer(prefetch=1)
+        for expected, settle in (("a", channel.nack), ("b", channel.reject), ("c", channel.ack)):
+            message = channel.receive()
+            self.assertEqual(text_of([message]), expected)
+            settle(message.tag)
+        self.assertEqual(text_of([channel.receive()]), "A")
+        self.publish("d")
+        channel.close()
+        wait_until("the count", lambda: self.main.count(self.queue) == 3)
+        self.assertEqual(self.drained(), "ABd")
+
+    @rabbitmq_differs("it tries again only after three minutes")
+    def test_at_least_once_keeps_dead_letters_until_they_have_a_route(self):
+        self.declare(AT_LEAST_ONCE | {"x-dead-letter-exchange": self.exchange, "x-max-length": 1})
+        self.assertEqual(self.publish("ab"), "")
+        for _ in "ab":
+            self.main.reject(self.main.get(self.queue).tag, requeue=False)
+        self.assert_letters_wait()
+        self.assertEqual(self.publish("c"), "c")
+        self.main.declare_exchange(self.exchange, "fanout")
+        self.assert_letters_wait()
+        target = self.declare(queue=unique())
+        self.main.bind(target, self.exchange)
+        self.assertCountEqual(text_of(receive(self.consumer(queue=target), 2)), "ab")
+        wait_until("there is room", lambda: not self.publish("d"))
+
+    @rabbitmq_differs("it has no if-empty for quorum queues")
+    def test_at_least_once_keeps_a_dead_letter_that_would_cycle(self):
+        self.declare(AT_LEAST_ONCE | {"x-dead-letter-exchange": "", "x-message-ttl": 0})
+        self.publish("a")
+        wait_until("it has expired", lambda: not self.main.count(self.queue))
+        self.assert_letters_wait()
+
+    def assert_letters_wait(self):
+        """The delete waits a second for them."""
+        with self.refused(406):
+            self.client.channel().call("queue.delete", queue=self.queue, if_empty=True)
 
     def test_a_length_limit_is_less_strict(self):
         refusing = self.declare(QUORUM | {"x-max-length": 2, "x-overflow": "reject-publish"}, unique())

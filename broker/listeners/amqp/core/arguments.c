@@ -102,6 +102,9 @@ static void fixed_terms_read(struct amqp_queue_terms *terms, struct rt_bytes arg
 static void quorum_terms_read(struct amqp_queue_terms *terms, const struct rt_bytes *tables) {
     static const char type[] = "x-delayed-retry-type";
     terms->delivery_limit = number_of(tables, "x-delivery-limit", DELIVERY_LIMIT_DEFAULT);
+    // As in RabbitMQ, the strategy needs reject-publish, by which a limit bounds waiting letters.
+    terms->is_at_least_once = terms->overflow == AMQP_OVERFLOW_REJECT_PUBLISH &&
+                              text_is(tables, "x-dead-letter-strategy", "at-least-once");
     terms->retry_min_ms = number_of(tables, "x-delayed-retry-min", 0);
     terms->retry_max_ms = number_of(tables, "x-delayed-retry-max", terms->retry_min_ms);
     if (!terms->retry_min_ms) return;

@@ -23,6 +23,7 @@ struct amqp_queue_terms {
     uint64_t delivery_limit;  // a quorum queue has 20 by default
     enum amqp_overflow overflow;
     bool has_dead_letter_exchange, has_dead_letter_key;
+    bool is_at_least_once;  // a dead letter without a route stays in its queue
     struct rt_bytes dead_letter_exchange, dead_letter_key;
     unsigned retries;  // AMQP_RETRY_...
     uint64_t retry_min_ms, retry_max_ms;

@@ -217,6 +217,7 @@ void amqp_queue_consumer_hold(struct amqp_queue_consumer *consumer, struct amqp_
     amqp_taken_drop_body(taken);
     taken->holder = consumer;
     taken->awaits_claim = false;
+    taken->turn = 0;
     rt_list_push_back(&consumer->held, &taken->link);
     consumer->held_count++;
 }
@@ -248,7 +249,9 @@ void amqp_queue_consumer_close(struct amqp_queue_consumer *consumer) {
     amqp_queue_consumer_cancel(consumer);
     amqp_queue_consumer_release_unclaimed(consumer);
     rt_list_each_safe (node, &consumer->held) {
-        held_settle(rt_container_of(node, struct amqp_taken, link), AMQP_OUTCOME_FAIL);
+        consumer->held_count--;
+        amqp_taken_abandon(consumer->attachment->queue,
+                           rt_container_of(node, struct amqp_taken, link));
     }
     consumer->open_gets = 0;
 }

@@ -36,6 +36,7 @@ struct letter {
     size_t size, answers_missing;
     bool is_retry, has_failed;
     bool is_in_doubt;  // a copy that has failed may be stored
+    bool needs_copy;   // It is at-least-once, and no queue has stored it yet.
 };
 
 struct amqp_dead_letters {
@@ -125,7 +126,8 @@ static void failed_add(struct amqp_dead_letters *letters, struct amqp_taken *tak
     letters->warning_ns = now_ns + WARNING_INTERVAL_S * RT_NS_PER_S;
     if (!rt_log_allows(&queue->server->queues->log_limit, "amqp")) return;
     rt_log_warn("amqp",
-                "dead letters wait for a full or unreachable target namespace=%.*s queue=%.*s",
+                "dead letters wait for a full, unreachable or missing target namespace=%.*s "
+                "queue=%.*s",
                 AMQP_TEXT(address->space), AMQP_TEXT(address->name));
 }
 
@@ -161,6 +163,7 @@ static void letter_end(struct letter *letter) {
     struct amqp_dead_letters *letters = letter->letters;
     sent_hand_over(letters);
     rt_list_remove(&letter->link);
+    letter->has_failed |= letter->needs_copy;
     if (letter->handover)
         amqp_handover_resolve(letter->handover, letter->handover_index, !letter->has_failed);
     if (letter->taken && letters->queue->state == AMQP_STATE_OPEN) {
@@ -183,12 +186,15 @@ static void letter_end(struct letter *letter) {
 static void on_copy_answered(void *context, uint64_t target,
                              const struct amqp_queue_event *answer) {
     struct letter *letter = context;
-    if (answer->result != AMQP_QUEUE_OK && answer->result != AMQP_QUEUE_DELETED) {
+    if (answer->result == AMQP_QUEUE_OK) {
+        letter->needs_copy = false;
+        if (letter->taken && letter->letters->queue->state == AMQP_STATE_OPEN) {
+            struct amqp_copies *copies = letter->taken->copies;
+            copies->queues[copies->count++] = target;
+        }
+    } else if (answer->result != AMQP_QUEUE_DELETED) {
         letter->has_failed = true;
         letter->is_in_doubt |= answer->result == AMQP_QUEUE_FAILED;
-    } else if (letter->taken && letter->letters->queue->state == AMQP_STATE_OPEN) {
-        struct amqp_copies *copies = letter->taken->copies;
-        copies->queues[copies->count++] = target;
     }
     if (--letter->answers_missing == 0) letter_end(letter);
 }
@@ -243,6 +249,8 @@ static bool letter_route(struct letter *letter) {
     bool is_final = letter->number <= letters->synced_number || (route.count && !route.needs_sync);
     if (is_final) {
         if (taken) copies_reserve(taken, route.count);
+        letter->needs_copy =
+            taken && letters->queue->terms->is_at_least_once && !taken->copies->count;
         for (size_t i = 0; i < route.count; i++) copy_publish(letter, message, &route.targets[i]);
         if (taken) amqp_taken_drop_body(taken);
     } else {

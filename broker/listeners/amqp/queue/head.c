@@ -40,6 +40,9 @@ enum amqp_head_state amqp_head_find(struct amqp_queue *queue, bool wants_bodies,
     struct amqp_taken *returned = returned_first(queue, wants_bodies);
     if (returned && returned->is_unread) return AMQP_HEAD_UNREAD;
     if (returned) amqp_taken_note_failures(queue, returned);
+    if (returned && returned->turn > queue->taken.head_total &&
+        backlog->kind->counts(backlog).ready)
+        returned = NULL;
     bool is_returned_first = returned && queue->terms->is_quorum;
 
     const struct amqp_backlog_item *item = backlog->kind->peek(backlog);
@@ -60,5 +63,6 @@ struct amqp_taken *amqp_head_take(struct amqp_queue *queue, const struct amqp_he
     struct amqp_taken *taken = amqp_taken_add(queue, &head->traits);
     taken->message = amqp_message_hold(head->message);
     queue->backlog->kind->take(queue->backlog);
+    queue->taken.head_total++;
     return taken;
 }

@@ -42,12 +42,16 @@ static enum verdict verdict_of(const struct amqp_queue *queue, size_t size) {
     struct amqp_backlog_counts counts = amqp_queue_counts(queue);
     uint64_t length = counts.ready + queue->publishes.appending;
     uint64_t bytes = counts.ready_bytes + queue->publishes.appending_bytes;
+    bool may_shrink = length && (queue->consumers.with_room || amqp_queue_is_paused(queue));
+    if (terms->is_at_least_once) {
+        length += queue->taken.dead;
+        bytes += queue->taken.dead_bytes;
+    }
     // As in RabbitMQ, a quorum queue still accepts the message that takes it over its limit.
     bool fits = terms->is_quorum ? length <= terms->length_max && bytes <= terms->bytes_max
                                  : length < terms->length_max && bytes + size <= terms->bytes_max;
     if (fits) return VERDICT_APPEND;
-    bool may_shrink = queue->consumers.with_room || amqp_queue_is_paused(queue);
-    return length && may_shrink ? VERDICT_WAIT : VERDICT_REFUSE;
+    return may_shrink ? VERDICT_WAIT : VERDICT_REFUSE;
 }
 
 static void answers_send(struct amqp_queue *queue) {

@@ -77,7 +77,8 @@ struct amqp_queue {
         struct amqp_taken *by_id;
         struct amqp_heap returned, prefetched, resting;
         uint64_t returned_bytes;  // includes the prefetched messages
-        uint64_t prefetched_bytes, held, held_bytes, dead;
+        uint64_t prefetched_bytes, held, held_bytes, dead, dead_bytes;
+        uint64_t head_total;    // messages ever taken from the head of the backlog
         struct rt_list unsent;  // dead messages for dead_letters.c to begin with
         uint64_t unsent_total;  // ever added there
         uint64_t ended_total;   // how many of these attempts have ended

@@ -2,6 +2,11 @@
 
 #include <assert.h>
 
+// With so many returned messages in memory, no more are put behind the backlog.
+enum { RETURNED_MAX = 100000 };
+// In the rank of a returned message: it follows all that went to the front.
+#define ORDER_AT_END (UINT64_C(1) << 63)
+
 struct fetch {
     struct amqp_backlog_op op;
     struct amqp_queue *queue;
@@ -99,7 +104,10 @@ static void place_count(struct amqp_queue *queue, const struct amqp_taken *taken
         queue->taken.returned_bytes += bytes;
         break;
     case AMQP_PLACE_RETURNED: queue->taken.returned_bytes += bytes; break;
-    case AMQP_PLACE_DEAD: queue->taken.dead += count; break;
+    case AMQP_PLACE_DEAD:
+        queue->taken.dead += count;
+        queue->taken.dead_bytes += bytes;
+        break;
     case AMQP_PLACE_RESTING:
     case AMQP_PLACE_NONE: break;
     }
@@ -237,10 +245,16 @@ static uint64_t retry_delay_ms(const struct amqp_queue_terms *terms, enum amqp_o
     return terms->retry_min_ms > max_ms / failures ? max_ms : terms->retry_min_ms * failures;
 }
 
+// Without a delivery limit, a message that its consumer always refuses would block the others.
+static bool requeues_to_end(const struct amqp_queue *queue) {
+    return queue->terms->delivery_limit == AMQP_NO_LIMIT &&
+           queue->taken.returned.count < RETURNED_MAX;
+}
+
 // A classic queue puts the message back to its old place. A quorum queue counts the failure, and
-// delivers returned messages in the order of their return.
+// delivers returned messages in the order of their return: first, or after those that are ready.
 static void taken_requeue(struct amqp_queue *queue, struct amqp_taken *taken,
-                          enum amqp_outcome outcome) {
+                          enum amqp_outcome outcome, bool is_to_end) {
     struct amqp_traits *traits = &taken->traits;
     traits->is_redelivered = true;
     if (!queue->terms->is_quorum) return amqp_taken_move(queue, taken, AMQP_PLACE_RETURNED);
@@ -253,6 +267,10 @@ static void taken_requeue(struct amqp_queue *queue, struct amqp_taken *taken,
     uint64_t delay_ms = retry_delay_ms(queue->terms, outcome, traits->failures);
     taken->order =
         delay_ms ? amqp_queue_now_ns(queue) / RT_NS_PER_MS + 1 + delay_ms : ++queue->last_number;
+    if (is_to_end && !delay_ms) {
+        taken->order |= ORDER_AT_END;
+        taken->turn = queue->taken.head_total + queue->backlog->kind->counts(queue->backlog).ready;
+    }
     amqp_taken_move(queue, taken, delay_ms ? AMQP_PLACE_RESTING : AMQP_PLACE_RETURNED);
 }
 
@@ -264,12 +282,18 @@ void amqp_taken_settle(struct amqp_queue *queue, struct amqp_taken *taken,
     switch (outcome) {
     case AMQP_OUTCOME_ACK: queue->totals.acked++; return amqp_taken_ack(queue, taken);
     case AMQP_OUTCOME_REQUEUE:
-    case AMQP_OUTCOME_FAIL: return taken_requeue(queue, taken, outcome);
+    case AMQP_OUTCOME_FAIL: return taken_requeue(queue, taken, outcome, requeues_to_end(queue));
     case AMQP_OUTCOME_REJECT: return amqp_taken_kill(queue, taken, AMQP_DEATH_REJECTED);
     case AMQP_OUTCOME_RELEASE: return amqp_taken_move(queue, taken, AMQP_PLACE_RETURNED);
     case AMQP_OUTCOME_COUNT: break;
     }
     rt_panic("a settlement has the unknown outcome %d", (int)outcome);
+}
+
+void amqp_taken_abandon(struct amqp_queue *queue, struct amqp_taken *taken) {
+    assert(taken->place == AMQP_PLACE_HELD);
+    if (taken->has_died) return dead_add(queue, taken, taken->reason);
+    taken_requeue(queue, taken, AMQP_OUTCOME_FAIL, false);
 }
 
 void amqp_taken_retry_due(struct amqp_queue *queue) {

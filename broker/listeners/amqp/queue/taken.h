@@ -31,6 +31,8 @@ struct amqp_taken {
     UT_hash_handle hh;
     const struct amqp_message *message;  // NULL: it has to be fetched
     uint64_t order;  // while it rests, the end in ms of the loop; else the rank among the returned
+    // While the backlog has ready messages, it waits until `taken.head_total` has reached this.
+    uint64_t turn;
     uint8_t place;   // enum amqp_place
     uint8_t reason;  // enum amqp_death_reason
     bool is_unread;  // It was claimed, and its traits are unknown until a fetch.
@@ -73,12 +75,14 @@ void amqp_taken_drop_body(struct amqp_taken *taken);
 // Stores a new count of failures. That of a claimed message is known only after a fetch.
 void amqp_taken_note_failures(struct amqp_queue *queue, struct amqp_taken *taken);
 
-// These three may free the message.
+// These four may free the message.
 void amqp_taken_ack(struct amqp_queue *queue, struct amqp_taken *taken);
 void amqp_taken_kill(struct amqp_queue *queue, struct amqp_taken *taken,
                      enum amqp_death_reason reason);
 void amqp_taken_settle(struct amqp_queue *queue, struct amqp_taken *taken,
                        enum amqp_outcome outcome);
+// The holder's channel has closed.
+void amqp_taken_abandon(struct amqp_queue *queue, struct amqp_taken *taken);
 
 // Takes over the dead letters that were waiting at the last owner. Only the first call acts.
 void amqp_taken_restore_dead(struct amqp_queue *queue);
