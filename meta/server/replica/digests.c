@@ -7,6 +7,8 @@
 #include <inttypes.h>
 
 #include "meta/server/replica/replica_internal.h"
+#include "meta/server/tree/state_digest.h"
+#include "runtime/digest/crc32c.h"
 
 enum { SEND_MS = 2000, REMEMBERED = 4096 };
 
@@ -30,10 +32,27 @@ struct replica_digests *replica_digests_new(void) {
     return RT_NEW(struct replica_digests);
 }
 
+static uint64_t bytes_digest(struct rt_bytes bytes) {
+    return meta_payload_digest(bytes.size, rt_crc32c(0, bytes));
+}
+
+// Leaves out /zookeeper/config. Each founding member fills it from its own server lines, whose
+// client addresses and election ports may differ.
+static struct own_digest tree_digest(struct meta_store *store) {
+    const struct rt_bytes path = RT_BYTES_LITERAL("/zookeeper/config");
+    const struct meta_znode *lines = meta_store_find_now(store, path);
+    struct meta_store_totals totals = meta_store_totals(store);
+    if (meta_store_failure(store)) return (struct own_digest){0};
+    if (lines)
+        totals.digest -= meta_znode_digest(meta_path_digest(path), lines, bytes_digest(lines->data),
+                                           bytes_digest(lines->acl));
+    return (struct own_digest){totals.applied.index, totals.digest};
+}
+
 void replica_digests_note(struct meta_replica *replica) {
-    struct meta_store_totals totals = meta_store_totals(replica->store);
-    replica->digests->own[totals.applied.index % REMEMBERED] =
-        (struct own_digest){totals.applied.index, totals.digest};
+    if (raft_config(replica->raft)->count == 1) return;
+    struct own_digest own = tree_digest(replica->store);
+    replica->digests->own[own.index % REMEMBERED] = own;
 }
 
 static struct peer_digest *peer_find(const struct meta_replica *replica, uint64_t id) {
@@ -98,9 +117,9 @@ static bool compare(struct meta_replica *replica, struct peer_digest *peer) {
 
 static void digest_send(struct meta_replica *replica) {
     const struct raft_config *config = raft_config(replica->raft);
-    struct meta_store_totals totals = meta_store_totals(replica->store);
-    const struct meta_peer_digest own = {totals.applied.index, totals.digest,
-                                         is_confirmed(replica)};
+    if (config->count == 1) return;
+    const struct own_digest tree = tree_digest(replica->store);
+    const struct meta_peer_digest own = {tree.index, tree.digest, is_confirmed(replica)};
     rt_buf_clear(&replica->frame);
     struct rt_writer w = rt_writer_into(&replica->frame);
     meta_peer_digest_encode(&own, &w);

@@ -301,6 +301,23 @@ Test(meta_replica_damage, members_keep_their_trees_if_none_has_a_majority) {
     stage_close(&stage);
 }
 
+Test(meta_replica_damage, member_with_another_client_address_in_its_line_keeps_its_tree) {
+    static struct stage stage;
+    static struct meta_member own_lines[3];
+    stage_open(&stage, 3, 3, SEED);
+    memcpy(own_lines, stage.members, sizeof(own_lines));
+    snprintf(own_lines[2].address, sizeof(own_lines[2].address), "m3:2888:3888:participant;2181");
+    stage.nodes[2].options.members = own_lines;
+    stage_start_all(&stage);
+    stage_session(&stage, stage_leader(&stage), 77, 600000);
+    stage_pass(&stage, 2 * LONG_MS);
+    for (unsigned i = 0; i < 3; i++) {
+        cr_assert_not(stage.nodes[i].has_failed, "%s", stage.nodes[i].failure);
+        cr_assert_null(stage_status(&stage.nodes[i]).problem);
+    }
+    stage_close(&stage);
+}
+
 // With both disks lost, nobody can know of the entries that node 2 has. It finds out later.
 Test(meta_replica_damage, member_whose_committed_entries_the_cluster_lacks_is_repaired) {
     static struct stage stage;
