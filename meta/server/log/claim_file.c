@@ -69,7 +69,8 @@ rt_err meta_log_claim_file_open_now(struct meta_log *log, const char *path, stru
 static void written(struct rt_file_op *op, rt_err err) {
     struct meta_log *log = rt_container_of(op, struct meta_log, claim_file.op);
     log->claim_file.is_writing = false;
-    if (err) meta_log_fail(log, err, "writing the claim file");
+    // A file system that copies on write needs space even for this. An older claim does no harm.
+    if (err && err != RT_ENOSPACE) meta_log_fail(log, err, "writing the claim file");
     if (log->claim_file.is_wanted) meta_log_claim_file_write(log);
     meta_log_maybe_close(log);
 }
