@@ -13,6 +13,8 @@
 #include "runtime/text/comma_list.h"
 
 enum { META_SERVER_COUNT = 3, FILES_MAX = 3 };
+// The services' user must be able to read what root writes here. The files have no secrets.
+enum { FILE_MODE = 0644, FOLDER_MODE = 0755 };
 
 struct host {
     const char *name;
@@ -213,7 +215,9 @@ static rt_err existing_data_check(struct plan *plan, struct rt_machine *machine)
             rt_arena_print(&plan->arena, "%s/%s", plan->config->data_dir, folders[i]);
         struct rt_dir_listing listing = {0};
         rt_err err = rt_dir_list_now(machine, path, &listing, &plan->why);
-        const bool has_data = listing.count > 0;
+        bool has_data = false;
+        for (size_t j = 0; j < listing.count; j++)
+            has_data |= strcmp(listing.entries[j].name, "lost+found") != 0;
         rt_dir_listing_fini(&listing);
         if (err && err != RT_ENOTFOUND) return err;
         if (has_data)
@@ -223,13 +227,22 @@ static rt_err existing_data_check(struct plan *plan, struct rt_machine *machine)
     return RT_OK;
 }
 
-// Uses stdio because the services' user must be able to read what root writes here.
+static rt_err folder_ensure(struct plan *plan, struct rt_machine *machine) {
+    const char *path = plan->config->config_dir;
+    bool exists = false;
+    rt_err err = rt_path_exists_now(machine, path, &exists);
+    if (err) return rt_why_set(&plan->why, err, "%s: %s", path, rt_err_text(err));
+    err = rt_dir_create_now(machine, path, &plan->why);
+    if (err || exists || rt_host_mode_set(path, FOLDER_MODE)) return err;
+    return rt_why_set(&plan->why, RT_EIO, "%s: %s", path, rt_host_last_error());
+}
+
 static rt_err file_write(struct plan *plan, struct rt_machine *machine, const struct file *file) {
     const char *draft = rt_arena_print(&plan->arena, "%s.new", file->path);
     FILE *out = fopen(draft, "w");
     bool is_written = out && fwrite(file->text.data, file->text.size, 1, out) == 1;
     if (out && fclose(out)) is_written = false;
-    if (!is_written)
+    if (!is_written || !rt_host_mode_set(draft, FILE_MODE))
         return rt_why_set(&plan->why, RT_EIO, "%s cannot be written: %s", file->path,
                           rt_host_last_error());
     rt_err err = rt_path_rename_now(machine, draft, file->path);
@@ -251,7 +264,7 @@ static rt_err files_write(struct plan *plan, struct rt_machine *machine) {
         return RT_OK;
     }
     rt_err err = existing_data_check(plan, machine);
-    if (!err) err = rt_dir_create_now(machine, plan->config->config_dir, &plan->why);
+    if (!err) err = folder_ensure(plan, machine);
     for (size_t i = 0; !err && i < plan->file_count; i++)
         err = file_write(plan, machine, &plan->files[i]);
     return err;

@@ -75,6 +75,7 @@ const char *rt_version_compiler(void);
 
 // For commands that use stdio. The first returns false if the path is not known or does not fit.
 bool rt_host_working_dir(char *path, size_t size);
+bool rt_host_mode_set(const char *path, unsigned mode);  // whatever the umask is
 const char *rt_host_last_error(void);  // why the last call of the C library on this thread failed
 
 #endif

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/resource.h>
+#include <sys/stat.h>
 #include <sys/utsname.h>
 #include <time.h>
 #include <unistd.h>
@@ -148,6 +149,10 @@ void rt_host_look(struct rt_host *host) {
 
 bool rt_host_working_dir(char *path, size_t size) {
     return getcwd(path, size) != NULL;
+}
+
+bool rt_host_mode_set(const char *path, unsigned mode) {
+    return chmod(path, (mode_t)mode) == 0;
 }
 
 const char *rt_host_last_error(void) {

@@ -1,5 +1,6 @@
 """`geminga init --hosts`: the files that it writes, those that it leaves alone, and a cluster that runs with them."""
 
+import os
 import shutil
 import subprocess
 import tempfile
@@ -69,6 +70,16 @@ class InitHosts(unittest.TestCase):
         (self.data / "bookie/journal").mkdir(parents=True)
         self.assertIn("has data", self.init(THREE, "--host", "10.0.0.1", status=1))
         self.assertEqual(self.files(), {})
+
+    def test_an_empty_disk_has_no_data(self):
+        (self.data / "bookie/lost+found").mkdir(parents=True)
+        self.assertIn("wrote", self.init(THREE, "--host", "10.0.0.1"))
+
+    def test_the_services_can_read_the_files_whatever_the_umask_is(self):
+        self.addCleanup(os.umask, os.umask(0o077))
+        self.init(THREE, "--host", "10.0.0.1")
+        self.assertEqual(self.config.stat().st_mode & 0o777, 0o755)
+        self.assertEqual({path.stat().st_mode & 0o777 for path in self.config.iterdir()}, {0o644})
 
     def test_a_fourth_machine_has_no_metadata_server(self):
         self.assertNotIn("geminga-meta", self.init("a,b,c,d", "--host", "d"))
