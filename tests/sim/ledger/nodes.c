@@ -20,7 +20,8 @@ const char *world_name(const struct world *world, const char *name) {
 }
 
 const char *world_servers(struct world *world) {
-    snprintf(world->servers, sizeof(world->servers), "%s:2181", world_name(world, "m"));
+    if (!world->servers[0])  // else the test has its own metadata servers
+        snprintf(world->servers, sizeof(world->servers), "%s:2181", world_name(world, "m"));
     return world->servers;
 }
 
@@ -139,6 +140,7 @@ static void bookie_boot(struct rt_sim_program *program, struct rt_machine *machi
                                                 .failed = bookie_failed,
                                                 .owner = &self->owner};
     rt_err err = bookie_node_open_now(machine, &options, &self->node, &why);
+    if (err) self->why = why;
     if (err && self->world->options.disks_fail) return bookie_end(self);
     if (err) rt_sim_fail(self->world->sim, "a bookie does not start: %s", why.text);
 }

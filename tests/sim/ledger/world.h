@@ -29,6 +29,7 @@ struct world_bookie {
     struct ledger_repairer repairer;
     struct rt_http_owner owner;
     struct rt_sim_event restart;
+    struct rt_why why;  // of the last start that has failed
     bool has_failed;
     bool has_new_disks;  // set by tests: the bookie starts with empty directories
 };

@@ -1,9 +1,9 @@
 # The model of the whole system: two regions and an object store.
 gem_sim_test(system
     SOURCES
-        acts.c audiences.c clients.c disks.c disturbances.c ending.c faults.c features.c fetchers.c halves.c library.c
-        listener.c machines.c nng_clients.c nng_one_way.c nng_wire.c oracle.c plan.c proxies.c
-        queue_changes.c queue_rules.c queue_setup.c queue_trace.c rest.c run.c servers.c
+        acts.c audiences.c clients.c damage.c disks.c disturbances.c ending.c faults.c features.c fetchers.c halves.c library.c
+        listener.c machines.c metadata.c nng_clients.c nng_one_way.c nng_wire.c oracle.c plan.c proxies.c
+        queue_changes.c queue_rules.c queue_setup.c queue_trace.c replica_faults.c rest.c run.c servers.c
         shrink.c store.c test_system.c tools.c ../ledger/nodes.c
         kafka/acts.c kafka/consumers.c kafka/offsets.c kafka/process.c kafka/producers.c
         kafka/sharers.c ../kafka/link.c ../kafka/requests.c
@@ -16,7 +16,7 @@ gem_sim_test(system
     DEPENDS gem_broker_node gem_broker_amqp gem_broker_mqtt gem_broker_fetch gem_broker_machines gem_broker_proxy
         gem_broker_config gem_client gem_autorecovery gem_bookie_repairer gem_ledger
         gem_bookie_node gem_meta_node gem_meta_client gem_sim gem_proto gem_runtime
-    TIMEOUT 900)
+    TIMEOUT 1500)
 if(TARGET sim_system)
     foreach(name image_of_session record_add_id record_remove_id record_deliver record_clear_will record_connect record_scan)
         target_link_options(sim_system PRIVATE -Wl,--wrap=mqtt_${name})

@@ -330,7 +330,8 @@ static void outage_inspect(const struct step *step) {
 
 static void bookie_drain(const struct step *step) {
     char address[48];
-    if (region_bookie_count(step->region) < 2) return;
+    unsigned ensemble_size = 1U + has_trait(PRODUCTION) + has_trait(THREE_REPLICAS);
+    if (region_bookie_count(step->region) <= ensemble_size) return;
     faults_await_repair(step->region);
     struct rt_sim_node *bookie = region_bookie(step->region, step->number);
     snprintf(address, sizeof(address), "%s:3181", rt_sim_node_name(bookie));

@@ -51,13 +51,20 @@ static void tree_copy(struct rt_machine *machine, const char *from, const char *
     rt_dir_listing_fini(&listing);
 }
 
-void disk_job_run(struct rt_machine *machine, enum disk_job job) {
-    static const char *const directories[][2] = {
-        {"data", "backup-data"}, {"j", "backup-j"}, {"d", "backup-d"}};
+// `from` NULL: only removes.
+void disk_directories_copy(struct rt_machine *machine, const char *from, const char *to) {
+    static const char *const directories[] = {"data", "j", "d"};
+    char source[PATH_SIZE], target[PATH_SIZE];
     for (unsigned i = 0; i < COUNT_OF(directories); i++) {
-        const char *to = directories[i][job == DISKS_BACK_UP];
-        must(rt_path_remove_tree_now(machine, to));
-        if (job != DISKS_ERASE) tree_copy(machine, directories[i][job != DISKS_BACK_UP], to);
+        snprintf(source, sizeof(source), "%s%s", from ? from : "", directories[i]);
+        snprintf(target, sizeof(target), "%s%s", to, directories[i]);
+        must(rt_path_remove_tree_now(machine, target));
+        if (from) tree_copy(machine, source, target);
     }
     must(rt_dir_sync_now(machine, "/"));
+}
+
+void disk_job_run(struct rt_machine *machine, enum disk_job job) {
+    if (job == DISKS_BACK_UP) return disk_directories_copy(machine, "", "backup-");
+    disk_directories_copy(machine, job == DISKS_RESTORE ? "backup-" : NULL, "");
 }

@@ -47,7 +47,8 @@ static void bookie_kill(const struct step *step) {
 }
 
 static void metadata_kill(const struct step *step) {
-    rt_sim_crash(region_metadata(step->region), RT_SIM_POWER_LOSS);
+    for (unsigned i = 0; i < region_member_count(); i++)
+        rt_sim_crash(region_member(step->region, i), RT_SIM_POWER_LOSS);
 }
 
 static void power_cut(const struct step *step) {
@@ -71,12 +72,17 @@ static void link_set(struct rt_sim_node *a, struct rt_sim_node *b, bool is_cut) 
     (is_cut ? rt_sim_cut : rt_sim_heal)(run.sim, b, a);
 }
 
+static void metadata_links_set(const struct step *step, bool is_cut) {
+    for (unsigned i = 0; i < region_member_count(); i++)
+        link_set(region_broker(step->region, step->number), region_member(step->region, i), is_cut);
+}
+
 static void metadata_cut(const struct step *step) {
-    link_set(region_broker(step->region, step->number), region_metadata(step->region), true);
+    metadata_links_set(step, true);
 }
 
 static void metadata_heal(const struct step *step) {
-    link_set(region_broker(step->region, step->number), region_metadata(step->region), false);
+    metadata_links_set(step, false);
 }
 
 // The peer is the other broker, a bookie or the clients of MQTT or AMQP.

@@ -250,11 +250,18 @@ void space_prepare(unsigned region) {
              "{\"serviceUrl\":\"http://x1.%s:8080\",\"brokerServiceUrl\":\"%s\"}", other,
              region_service_url(!region));
     if (uses(REPLICATION)) rest_insist(region, "PUT", body, "/admin/v2/clusters/%s", other);
-    rest_insist(region, "PUT",
-                uses(REPLICATION) ? "{\"allowedClusters\":[\"east\",\"west\"]}"
-                                  : "{\"allowedClusters\":[\"east\"]}",
-                "/admin/v2/tenants/shop");
+    // Clients of Kafka and AMQP also create and change topics, which only an administrator may.
+    bool administers = has_trait(AUTHORIZATION) && (uses(KAFKA) || uses(AMQP));
+    snprintf(body, sizeof(body), "{\"allowedClusters\":[\"east\"%s],\"adminRoles\":[%s]}",
+             uses(REPLICATION) ? ",\"west\"" : "", administers ? "\"application\"" : "");
+    rest_insist(region, "PUT", body, "/admin/v2/tenants/shop");
     rest_insist(region, "PUT", NULL, SPACE_PATH);
+    if (has_trait(AUTHORIZATION))
+        rest_insist(region, "POST", "[\"produce\",\"consume\"]",
+                    SPACE_PATH "/permissions/application");
+    if (has_trait(AUTHORIZATION) && uses(TRANSACTIONS))  // to find the coordinators, as in Pulsar
+        rest_insist(region, "POST", "[\"produce\"]",
+                    "/admin/v2/namespaces/pulsar/system/permissions/application");
     for (unsigned f = 0; f < FEATURES; f++) {
         if (uses((enum feature)f) && feature_rows[f].prepare_space)
             feature_rows[f].prepare_space(region);

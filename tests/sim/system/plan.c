@@ -6,8 +6,11 @@
 #include "tests/sim/system/amqp/acts.h"
 #include "tests/sim/system/mqtt/acts.h"
 
-enum { STEPS_MIN = 8 };
+enum { STEPS_MIN = 8, PRODUCTION_PERCENT = 55, THREE_REPLICAS_PERCENT = 35 };
 static_assert(FEATURES <= 64, "a plan has one bit for each feature");
+
+const char *const trait_names[TRAIT_COUNT] = {"production's shape", "three replicas",
+                                              "authorization"};
 
 static const struct act *row_find(const struct act *rows, unsigned count, const char *name) {
     for (const struct act *act = rows; act < rows + count; act++) {
@@ -19,6 +22,7 @@ static const struct act *row_find(const struct act *rows, unsigned count, const 
 const struct act *act_find(const char *name) {
     const struct act *act = row_find(act_rows, act_row_count, name);
     if (!act) act = row_find(fault_rows, fault_row_count, name);
+    if (!act) act = row_find(replica_fault_rows, replica_fault_row_count, name);
     if (!act) act = row_find(mqtt_act_rows, mqtt_act_row_count, name);
     if (!act) act = row_find(amqp_act_rows, amqp_act_row_count, name);
     assert(act);
@@ -44,12 +48,17 @@ static bool is_chosen(uint64_t seed, const char *name, unsigned percent) {
 void acts_choose(struct choice *choice, const struct plan *plan, const struct act *rows,
                  unsigned count, unsigned percent) {
     for (const struct act *act = rows; act < rows + count; act++) {
-        if (act->needs & ~plan->features) continue;
+        if ((act->needs & ~plan->features) || (act->traits & ~plan->traits)) continue;
         if (!act->is_usual && !is_chosen(plan->seed, act->name, percent)) continue;
         assert(choice->count < CHOICE_MAX);
         choice->acts[choice->count++] = act;
         choice->weight += act->weight;
     }
+}
+
+void faults_choose(struct choice *choice, const struct plan *plan) {
+    acts_choose(choice, plan, fault_rows, fault_row_count, FAULT_PERCENT);
+    acts_choose(choice, plan, replica_fault_rows, replica_fault_row_count, FAULT_PERCENT);
 }
 
 struct step step_draw(const struct choice *choice, struct rt_random *random) {
@@ -69,6 +78,12 @@ struct step step_draw(const struct choice *choice, struct rt_random *random) {
 
 void plan_draw_features(struct plan *plan, uint64_t seed, uint64_t given_features) {
     *plan = (struct plan){.seed = seed, .features = given_features};
+    if (is_chosen(seed, trait_names[0], PRODUCTION_PERCENT)) {
+        plan->traits = PRODUCTION | AUTHORIZATION;
+        plan->traits |=
+            is_chosen(seed, trait_names[1], THREE_REPLICAS_PERCENT) ? THREE_REPLICAS : 0;
+        plan->features |= WITH(TWO_BROKERS);
+    }
     for (unsigned f = 0; f < FEATURES; f++) {
         const struct feature_row *row = &feature_rows[f];
         if (row->excludes & plan->features) continue;
@@ -84,7 +99,7 @@ void plan_draw_steps(struct plan *plan, const struct act *own, unsigned own_coun
     for (const struct act *act = act_rows; act < act_rows + act_row_count; act++) {
         if (!own || act->is_general) acts_choose(&choice, plan, act, 1, ACT_PERCENT);
     }
-    acts_choose(&choice, plan, fault_rows, fault_row_count, FAULT_PERCENT);
+    faults_choose(&choice, plan);
     rt_random_split(&random, plan->seed, "steps");
     plan->step_count = STEPS_MIN + below(&random, STEPS_MAX - STEPS_MIN + 1);
     for (unsigned i = 0; i < plan->step_count; i++) plan->steps[i] = step_draw(&choice, &random);
@@ -102,9 +117,18 @@ void plan_remove_feature(struct plan *plan, enum feature feature) {
     }
 }
 
+void plan_remove_trait(struct plan *plan, unsigned trait) {
+    plan->traits &= ~(trait == PRODUCTION ? PRODUCTION | THREE_REPLICAS : trait);
+}
+
 void plan_print(const struct plan *plan, FILE *out) {
     const char *separator = "";
-    fprintf(out, "  features: %s", plan->features ? "" : "none");
+    fprintf(out, "  features: %s", plan->features || plan->traits ? "" : "none");
+    for (unsigned t = 0; t < TRAIT_COUNT; t++) {
+        if (!(plan->traits >> t & 1)) continue;
+        fprintf(out, "%s%s", separator, trait_names[t]);
+        separator = ", ";
+    }
     for (unsigned f = 0; f < FEATURES; f++) {
         if (!(plan->features & WITH(f))) continue;
         fprintf(out, "%s%s", separator, feature_rows[f].name);

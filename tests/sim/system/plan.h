@@ -82,6 +82,15 @@ enum feature {
     (WITH(FILTERS) | WITH(RETRIES) | WITH(EXPIRY) | WITH(PRIORITIES) | WITH(HALVES) | WITH(TRACE))
 #define FOUR_NEIGHBOURS (WITH(COMPACTION) | WITH(OFFLOAD) | WITH(REPLICATION) | WITH(TRANSACTIONS))
 
+// The shape of the regions. Without any trait a region has one metadata server and one replica.
+enum trait {
+    PRODUCTION = 1 << 0,  // three metadata servers, three bookies, two replicas, two brokers
+    THREE_REPLICAS = 1 << 1,
+    AUTHORIZATION = 1 << 2,
+    TRAIT_COUNT = 3
+};
+extern const char *const trait_names[TRAIT_COUNT];
+
 struct rt_random;
 struct step;
 
@@ -97,6 +106,7 @@ struct act {
     // and the loss of recent acknowledgements in its region; the others excuse nothing.
     void (*repair)(const struct step *step);
     bool is_local;
+    unsigned traits;  // that it needs
 };
 
 struct step {
@@ -110,6 +120,7 @@ struct step {
 struct plan {
     uint64_t seed;
     uint64_t features;
+    unsigned traits;
     unsigned step_count;
     struct step steps[STEPS_MAX];
 };
@@ -208,7 +219,7 @@ struct verdict {
     char text[720];
     bool is_hasty;  // the run has waited less than the rules allow, so this is only a suspicion
     unsigned recovery_ms[RECOVERIES];  // the longest wait that was in vain
-    unsigned deliveries;
+    unsigned deliveries, damages;
     unsigned direct_entries;  // that the bookies have written directly since their last start
     unsigned reached[REACHED_KINDS], kafka_reached[KAFKA_REACHED_KINDS];
     unsigned mqtt_reached[MQTT_REACHED_KINDS], amqp_reached[AMQP_REACHED_KINDS];
@@ -227,6 +238,7 @@ struct choice {
 };
 void acts_choose(struct choice *choice, const struct plan *plan, const struct act *rows,
                  unsigned count, unsigned percent);
+void faults_choose(struct choice *choice, const struct plan *plan);
 struct step step_draw(const struct choice *choice, struct rt_random *random);
 const struct act *act_find(const char *name);  // it must exist
 uint64_t act_listener(const struct act *act);  // WITH(MQTT) or WITH(AMQP) for their tables, or 0
@@ -236,6 +248,7 @@ void plan_draw(struct plan *plan, uint64_t seed, uint64_t given_features);
 void plan_draw_features(struct plan *plan, uint64_t seed, uint64_t given_features);
 void plan_draw_steps(struct plan *plan, const struct act *own, unsigned own_count);
 void plan_remove_feature(struct plan *plan, enum feature feature);  // with all that need it
+void plan_remove_trait(struct plan *plan, unsigned trait);
 void plan_print(const struct plan *plan, FILE *out);
 
 // shrink.c: each run has a process of its own, so a failed assertion is a verdict, too.

@@ -1,6 +1,7 @@
 // The proxy of a region. Applications and the other region's replicators reach the brokers only
 // through it.
 #include "broker/proxy/proxy.h"
+#include "tests/sim/system/roles.h"
 #include "tests/sim/system/system.h"
 
 static struct front {
@@ -14,8 +15,10 @@ static struct front {
 static void front_boot(struct rt_sim_program *program, struct rt_machine *machine) {
     struct front *self = rt_container_of(program, struct front, program);
     char brokers[96], web[96];
-    const char *const flags[] = {brokers, web, "--keepAliveIntervalSeconds=5"};
-    const struct rt_config_source source = {.argc = COUNT_OF(flags), .argv = flags};
+    const char *const flags[] = {brokers, web, "--keepAliveIntervalSeconds=5",
+                                 AUTHENTICATION_FLAGS(PROXY_TOKEN)};
+    const struct rt_config_source source = {
+        .argc = has_trait(AUTHORIZATION) ? (int)COUNT_OF(flags) : 3, .argv = flags};
     struct rt_config_report report = {0};
     struct rt_why why = {{0}};
     snprintf(brokers, sizeof(brokers), "--brokerServiceURL=%s", region_brokers_url(self->region));

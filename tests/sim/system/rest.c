@@ -5,6 +5,7 @@
 
 #include "runtime/stream.h"
 #include "tests/sim/system/oracle.h"
+#include "tests/sim/system/roles.h"
 
 enum { ANSWER_SIZE = 256 << 10, PATH_SIZE = 400, HOPS_MAX = 5, PATIENCE_S = 70 };
 
@@ -14,7 +15,7 @@ static struct {
     struct rt_loop *loop;
     struct rt_task dial;
     struct rt_conn conn;
-    char address[80], request[1400];
+    char address[80], request[1600];
     unsigned calls;
     size_t size;
     bool is_up, is_done;
@@ -65,8 +66,10 @@ static int exchange(const char *host, const char *method, const char *path, cons
     snprintf(http.address, sizeof(http.address), "tcp://%s", host);
     snprintf(http.request, sizeof(http.request),
              "%s %s HTTP/1.0\r\nHost: %s\r\nContent-Type: application/json\r\n"
-             "Content-Length: %zu\r\n\r\n%s",
-             method, path, host, strlen(body), body);
+             "%sContent-Length: %zu\r\n\r\n%s",
+             method, path, host,
+             has_trait(AUTHORIZATION) ? "Authorization: Bearer " ADMIN_TOKEN "\r\n" : "",
+             strlen(body), body);
     http.size = 0;
     http.is_done = false;
     rt_task_init(&http.dial, dial_run, "test.dial");

@@ -57,6 +57,10 @@ bool uses(enum feature feature) {
     return (run.plan->features & WITH(feature)) != 0;
 }
 
+bool has_trait(enum trait trait) {
+    return (run.plan->traits & trait) != 0;
+}
+
 unsigned partition_count(unsigned topic) {
     return run.partitions[topic] ? run.partitions[topic] : 1;
 }
@@ -156,6 +160,7 @@ static void system_build(void) {
 static void step_run(const struct step *planned) {
     struct step step = *planned;
     if ((step.act->needs | act_listener(step.act)) & ~run.plan->features) return;
+    if (step.act->traits & ~run.plan->traits) return;
     run.has_used_mqtt_or_amqp |= act_listener(step.act) != 0;
     step.region %= run.regions;
     trace("STEP %s in %s, %s, number %u", step.act->name, region_names[step.region],

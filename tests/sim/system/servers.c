@@ -1,4 +1,4 @@
-// The servers of a region: a metadata service, bookies, auto-recovery if there are spare bookies,
+// The servers of a region: metadata servers, bookies, auto-recovery if there are several bookies,
 // and brokers. A broker that fails or stops is started again, as by a supervisor.
 #include <string.h>
 
@@ -10,8 +10,9 @@
 #include "tests/sim/system/kafka/acts.h"
 #include "tests/sim/system/listener.h"
 #include "tests/sim/system/mqtt/acts.h"
+#include "tests/sim/system/roles.h"
 
-enum { FLAGS_MAX = 64 };
+enum { FLAGS_MAX = 80 };
 
 struct broker {
     struct rt_sim_program program;
@@ -84,12 +85,33 @@ bool region_broker_is_serving(unsigned region, unsigned number) {
     return self->is_serving && !self->is_stopping && !self->is_over;
 }
 
+#define STORES "http://store0:9000/tier,http://store1:9000/tier"
+
+static int trait_flags_add(const char **flags) {
+    static const char *const quorums[][3] = {
+        {"--managedLedgerDefaultEnsembleSize=1", "--managedLedgerDefaultWriteQuorum=1",
+         "--managedLedgerDefaultAckQuorum=1"},
+        {"--managedLedgerDefaultEnsembleSize=2", "--managedLedgerDefaultWriteQuorum=2",
+         "--managedLedgerDefaultAckQuorum=2"},
+        {"--managedLedgerDefaultEnsembleSize=3", "--managedLedgerDefaultWriteQuorum=3",
+         "--managedLedgerDefaultAckQuorum=2"}};
+    static const char *const authorization[] = {AUTHENTICATION_FLAGS(ADMIN_TOKEN),
+                                                "--authorizationEnabled=true",
+                                                "--superUserRoles=admin,proxy",
+                                                "--proxyRoles=proxy",
+                                                "--managedLedgerOffloadTenantPlaces=" STORES,
+                                                "--managedLedgerOffloadOperatorPlaces=" STORES};
+    const char *const *own = quorums[has_trait(PRODUCTION) + has_trait(THREE_REPLICAS)];
+    int count = 0;
+    for (unsigned i = 0; i < COUNT_OF(quorums[0]); i++) flags[count++] = own[i];
+    for (unsigned i = 0; has_trait(AUTHORIZATION) && i < COUNT_OF(authorization); i++)
+        flags[count++] = authorization[i];
+    return count;
+}
+
 static void config_load(struct broker *self) {
     static const char *const usual[] = {"--metadataStoreSessionTimeoutMillis=6000",
                                         "--keepAliveIntervalSeconds=5",
-                                        "--managedLedgerDefaultEnsembleSize=1",
-                                        "--managedLedgerDefaultWriteQuorum=1",
-                                        "--managedLedgerDefaultAckQuorum=1",
                                         "--managedLedgerMaxEntriesPerLedger=8",
                                         "--managedLedgerMinLedgerRolloverTimeMinutes=0",
                                         "--retentionCheckIntervalInSeconds=1",
@@ -124,6 +146,7 @@ static void config_load(struct broker *self) {
     for (unsigned i = 0; uses(OFFLOAD) && !uses(OFFLOAD_BY_POLICY) && i < COUNT_OF(store); i++)
         flags[count++] = store[i];
     for (unsigned i = 0; kafka_is_on() && i < COUNT_OF(kafka); i++) flags[count++] = kafka[i];
+    count += trait_flags_add(flags + count);
     count += amqp_flags_add(self->region, flags + count);
     count += mqtt_flags_add(self->region, flags + count);
     for (unsigned f = 0; f < FEATURES; f++) {
@@ -173,6 +196,23 @@ static void broker_crashed(struct rt_sim_program *program) {
     self->config = (struct broker_config){0};
 }
 
+// BOOKIES
+
+static bool has_several_bookies(void) {
+    return uses(SPARE_BOOKIES) || has_trait(PRODUCTION);
+}
+
+static void (*plain_bookie_boot)(struct rt_sim_program *program, struct rt_machine *machine);
+
+// A bookie may fail to start only because a call to its disk fails.
+static void bookie_boot(struct rt_sim_program *program, struct rt_machine *machine) {
+    struct world_bookie *self = rt_container_of(program, struct world_bookie, program);
+    disk_boot(machine, self->sim_node);
+    plain_bookie_boot(program, machine);
+    if (self->has_failed && !disk_has_failed_call(self->sim_node))
+        rule_broken("servers start", "%s: %s", rt_sim_node_name(self->sim_node), self->why.text);
+}
+
 // AUTO-RECOVERY
 
 static void recovery_boot(struct rt_sim_program *program, struct rt_machine *machine) {
@@ -200,10 +240,6 @@ struct rt_sim_node *region_broker(unsigned region, unsigned number) {
     return regions[region].brokers[number % region_broker_count()].sim_node;
 }
 
-struct rt_sim_node *region_metadata(unsigned region) {
-    return regions[region].base.service.sim_node;
-}
-
 unsigned region_bookie_count(unsigned region) {
     return regions[region].bookie_count;
 }
@@ -212,16 +248,20 @@ struct rt_sim_node *region_bookie(unsigned region, unsigned number) {
     return regions[region].bookies[number % regions[region].bookie_count];
 }
 
+struct rt_sim_node *region_bookie_named(unsigned region, unsigned number) {
+    const struct region *self = &regions[region];
+    for (unsigned i = 0; i < self->bookie_count; i++) {
+        if (self->bookies[i] == self->base.sim_nodes[number]) return self->bookies[i];
+    }
+    return NULL;
+}
+
 void region_bookie_retire(unsigned region, struct rt_sim_node *bookie) {
     struct region *self = &regions[region];
     unsigned at = 0;
     while (self->bookies[at] != bookie) at++;
     self->bookies[at] = self->bookies[--self->bookie_count];
     rt_sim_crash(bookie, RT_SIM_KILL);
-}
-
-const char *region_metadata_address(unsigned region) {
-    return world_servers(&regions[region].base);
 }
 
 const char *region_brokers_url(unsigned region) {
@@ -242,13 +282,17 @@ void region_create(unsigned region) {
     struct region *self = &regions[region];
     self->base.suffix = region == EAST ? ".east" : ".west";
     self->base.sim = run.sim;
+    self->base.options.disks_fail = true;
     self->base.options.has_shards = uses(BOOKIE_SHARDS);
     self->base.options.writes_directly = uses(DIRECT_WRITES);
-    world_service_init(&self->base);
-    self->bookie_count = uses(SPARE_BOOKIES) ? BOOKIES_MAX : 1;
+    snprintf(self->base.servers, sizeof(self->base.servers), "%s", region_metadata_address(region));
+    region_members_create(region);
+    self->bookie_count = has_several_bookies() ? BOOKIES_MAX : 1;
     for (unsigned i = 0; i < self->bookie_count; i++) {
         world_bookie_init(&self->base, i);
         self->bookies[i] = self->base.sim_nodes[i];
+        plain_bookie_boot = self->base.bookies[i].program.boot;
+        self->base.bookies[i].program.boot = bookie_boot;
     }
     self->recovery_program.boot = recovery_boot;
     self->recovery_node =
@@ -271,14 +315,19 @@ void region_kill(unsigned region, enum rt_sim_crash_kind kind) {
         rt_sim_crash(region_broker(region, i), kind);
     for (unsigned i = 0; i < self->bookie_count; i++) rt_sim_crash(self->bookies[i], kind);
     rt_sim_crash(self->recovery_node, kind);
-    rt_sim_crash(region_metadata(region), kind);
+    for (unsigned i = 0; i < region_member_count(); i++)
+        rt_sim_crash(region_member(region, i), kind);
+}
+
+static void members_start(unsigned region) {
+    for (unsigned i = 0; i < region_member_count(); i++) rt_sim_start(region_member(region, i));
 }
 
 static void storage_start(unsigned region) {
     struct region *self = &regions[region];
-    rt_sim_start(region_metadata(region));
+    members_start(region);
     for (unsigned i = 0; i < self->bookie_count; i++) rt_sim_start(self->bookies[i]);
-    if (uses(SPARE_BOOKIES)) rt_sim_start(self->recovery_node);
+    if (has_several_bookies()) rt_sim_start(self->recovery_node);
 }
 
 void region_start(unsigned region) {
@@ -287,7 +336,7 @@ void region_start(unsigned region) {
 }
 
 void region_found(unsigned region) {
-    rt_sim_start(region_metadata(region));
+    members_start(region);
     tool_found(region);
     storage_start(region);
     time_pass(MILLISECONDS(200));
@@ -325,7 +374,8 @@ void region_disks(unsigned region, enum disk_job job) {
     struct world *base = &regions[region].base;
     region_kill(region, RT_SIM_KILL);
     rescue.job = job;
-    rescue_run(base->service.sim_node, &base->service.program);
+    for (unsigned i = 0; i < region_member_count(); i++)
+        rescue_run(region_member(region, i), region_member_program(region, i));
     for (unsigned i = 0; i < BOOKIES_MAX && base->sim_nodes[i]; i++)
         rescue_run(base->sim_nodes[i], &base->bookies[i].program);
 }

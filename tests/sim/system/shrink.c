@@ -119,6 +119,11 @@ static bool steps_remove(struct shrinking *self, unsigned count) {
 
 static bool features_remove(struct shrinking *self) {
     bool has_shrunk = false;
+    for (unsigned t = 0; t < TRAIT_COUNT; t++) {
+        struct plan candidate = *self->plan;
+        plan_remove_trait(&candidate, 1U << t);
+        if (candidate.traits != self->plan->traits) has_shrunk |= candidate_try(self, &candidate);
+    }
     for (unsigned f = FEATURES; f-- > 0;) {
         // These decide which clients and rules a run has.
         if (self->plan->features & WITH(TOGETHER) ? f == TOGETHER : f == MQTT || f == AMQP)

@@ -23,7 +23,8 @@
 #define SPACE_PATH "/admin/v2/namespaces/" SPACE
 #define TOPIC_PATH "/admin/v2/persistent/" SPACE "/%s"
 
-enum { EAST, WEST, BROKERS_MAX = 2, BOOKIES_MAX = 3, PARTITIONS_AT_FIRST = 2, PARTITIONS_MAX = 4 };
+enum { EAST, WEST, BROKERS_MAX = 2, BOOKIES_MAX = 3, MEMBERS_MAX = 3 };
+enum { PARTITIONS_AT_FIRST = 2, PARTITIONS_MAX = 4 };
 
 // run.c
 
@@ -54,6 +55,7 @@ _Noreturn void rule_broken(const char *rule, const char *format, ...) RT_PRINTF(
 // For a rule that only needs more time, when patience_ns is over. Only these get a patient run.
 #define rule_overdue(...) (run.verdict->is_hasty = !run.is_patient, rule_broken(__VA_ARGS__))
 bool uses(enum feature feature);
+bool has_trait(enum trait trait);
 uint64_t now_ns(void);
 void time_pass(uint64_t duration_ns);
 void time_pass_until(uint64_t time_ns);
@@ -98,10 +100,10 @@ void topic_prepare(unsigned region, unsigned topic);  // with its subscriptions 
 void store_choose(unsigned region, unsigned store);
 bool offload_request(unsigned region, const char *partition);  // false: it has no closed ledger
 
-// acts.c, faults.c
+// acts.c, faults.c, replica_faults.c
 
-extern const struct act act_rows[], fault_rows[];
-extern const unsigned act_row_count, fault_row_count;
+extern const struct act act_rows[], fault_rows[], replica_fault_rows[];
+extern const unsigned act_row_count, fault_row_count, replica_fault_row_count;
 void limits_lift(unsigned region);  // time to live and quotas
 void backup_forget(unsigned region);
 // Clients of the region may be disconnected, but the broker has the time to store what it knows.
@@ -136,14 +138,22 @@ unsigned region_broker_count(void);
 struct rt_sim_node *region_broker(unsigned region, unsigned number);
 void region_broker_stop(unsigned region, unsigned number);        // orderly; it then starts again
 bool region_broker_is_serving(unsigned region, unsigned number);  // and is not stopping
-struct rt_sim_node *region_metadata(unsigned region);
 struct rt_sim_node *region_bookie(unsigned region, unsigned number);  // one that is in service
+// The same bookie throughout a run. NULL: it is out of service.
+struct rt_sim_node *region_bookie_named(unsigned region, unsigned number);
 void region_bookie_retire(unsigned region, struct rt_sim_node *bookie);
 unsigned region_bookie_count(unsigned region);
-const char *region_metadata_address(unsigned region);
 // "pulsar://x1.east:6650,x2.east:6650". Valid until the next call.
 const char *region_brokers_url(unsigned region);
 void region_direct_count(unsigned region);  // adds its bookies' direct writes to the verdict
+
+// metadata.c
+
+void region_members_create(unsigned region);
+unsigned region_member_count(void);
+struct rt_sim_node *region_member(unsigned region, unsigned number);
+struct rt_sim_program *region_member_program(unsigned region, unsigned number);
+const char *region_metadata_address(unsigned region);
 
 // proxies.c
 
@@ -153,6 +163,24 @@ const char *region_service_url(unsigned region);  // of its proxy, or else regio
 
 // disks.c: runs in a node whose server is stopped.
 void disk_job_run(struct rt_machine *machine, enum disk_job job);
+// Copies each of the server's directories, such as "j", from FROM + "j" to TO + "j".
+void disk_directories_copy(struct rt_machine *machine, const char *from, const char *to);
+
+// damage.c
+
+enum disk_harm {
+    HARM_FILE,        // a flipped bit, a zeroed block or end, a cut, or the removal of one file
+    HARM_WIPE,        // all files are gone
+    HARM_KEEP_FILES,  // no harm yet: the next two go back to the files of this moment
+    HARM_OLDER_FILE,
+    HARM_LOST_WRITE
+};
+// The harm is done when the server, which is down, boots again. `number` decides the details.
+void disk_harm_plan(struct rt_sim_node *node, enum disk_harm harm, unsigned number);
+void disk_boot(struct rt_machine *machine, struct rt_sim_node *node);  // before its server opens
+void disk_call_fail(struct rt_sim_node *node, unsigned number);  // from now on, from 1; 0: none
+bool disk_has_failed_call(const struct rt_sim_node *node);
+bool disk_had_fault(const struct rt_sim_node *node);  // of any kind, in this run
 
 // tools.c: operators' commands that speak with the metadata service.
 

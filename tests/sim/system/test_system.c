@@ -12,7 +12,7 @@
 #include "tests/lib/seeds.h"
 #include "tests/sim/system/system.h"
 
-enum { SEEDS = 250, QUEUE_SEEDS = 70, KAFKA_SEEDS = 70 };
+enum { SEEDS = 160, QUEUE_SEEDS = 70, KAFKA_SEEDS = 70, DAMAGE_SEEDS = 40 };
 
 static bool is_set_to(const char *name, const char *value) {
     const char *text = getenv(name);
@@ -45,7 +45,7 @@ static const struct group {
                         {"all four", FOUR_NEIGHBOURS}};
 
 struct totals {
-    unsigned long long deliveries, direct_entries, failures;
+    unsigned long long deliveries, direct_entries, damages, failures;
     unsigned long long seeds_with[FEATURES], reached[REACHED_KINDS];
     unsigned long long kafka_reached[KAFKA_REACHED_KINDS];
     unsigned long long seeds_of[COUNT_OF(queue_groups)][COUNT_OF(neighbour_groups)];
@@ -88,6 +88,10 @@ void plan_narrow(struct plan *plan) {
         snprintf(name, sizeof(name), ",%s,", feature_rows[f].name);
         if (strstr(list, name)) plan_remove_feature(plan, (enum feature)f);
     }
+    for (unsigned t = 0; t < TRAIT_COUNT; t++) {
+        snprintf(name, sizeof(name), ",%s,", trait_names[t]);
+        if (strstr(list, name)) plan_remove_trait(plan, 1U << t);
+    }
 }
 
 static struct totals seeds_judge(struct test_seeds seeds, uint64_t given_features) {
@@ -100,6 +104,7 @@ static struct totals seeds_judge(struct test_seeds seeds, uint64_t given_feature
         struct verdict verdict = plan_judge(&plan, 0, true);
         totals.deliveries += verdict.deliveries;
         totals.direct_entries += verdict.direct_entries;
+        totals.damages += verdict.damages;
         features_count(&totals, plan.features);
         for (unsigned r = 0; r < REACHED_KINDS; r++) totals.reached[r] += verdict.reached[r];
         for (unsigned r = 0; r < KAFKA_REACHED_KINDS; r++)
@@ -108,8 +113,8 @@ static struct totals seeds_judge(struct test_seeds seeds, uint64_t given_feature
         totals.failures++;
         if (!plan_report_failure(&plan, &verdict)) break;
     }
-    fprintf(stderr, "%llu deliveries, %llu entries written directly\n", totals.deliveries,
-            totals.direct_entries);
+    fprintf(stderr, "%llu deliveries, %llu entries written directly, %llu damages\n",
+            totals.deliveries, totals.direct_entries, totals.damages);
     recoveries_print();
     return totals;
 }
@@ -123,6 +128,7 @@ Test(sim_system, no_message_is_lost_or_stuck_where_features_meet, .timeout = 100
     struct totals totals = seeds_judge(seeds, 0);
     cr_assert_eq(totals.failures, 0, "%llu seeds have broken a rule", totals.failures);
     cr_assert(seeds.count < 16 || totals.direct_entries > 0, "no seed has reached direct writes");
+    cr_assert(seeds.count < 32 || totals.damages > 0, "no seed has damaged a disk");
 }
 
 Test(sim_system, queues_keep_their_rules_where_features_meet, .timeout = 100000,
@@ -232,6 +238,35 @@ Test(sim_system, acknowledgements_on_a_shadow_topic_outlast_its_unload) {
     }
 }
 
+// Runs three steps in production's shape with each seed: publish, the fault, publish.
+static void damage_judge(const char *fault, unsigned duration_ms, unsigned pause_ms) {
+    struct test_seeds seeds = test_seeds_begin(DAMAGE_SEEDS, NULL, 0);
+    for (uint64_t seed = 0; test_seeds_next(&seeds, &seed);) {
+        const unsigned number = (unsigned)(seed % 1000);
+        const struct plan plan = {
+            .seed = seed,
+            .traits = PRODUCTION,
+            .step_count = 3,
+            .steps = {
+                {act_find("publish"), .number = number, .pause_ms = 100},
+                {act_find(fault), .number = number, .duration_ms = duration_ms,
+                 .pause_ms = pause_ms},
+                {act_find("publish"), .topic = 1, .number = number, .pause_ms = duration_ms}}};
+        struct verdict verdict = plan_judge(&plan, 0, true);
+        cr_expect_str_empty(verdict.rule, "seed %llu: %s: %s", (unsigned long long)seed,
+                            verdict.rule, verdict.text);
+    }
+}
+
+Test(sim_system, damage_to_one_bookie_loses_nothing, .description = TEST_SEEDED) {
+    damage_judge("damage a file of a bookie", 1, 100);
+}
+
+Test(sim_system, damage_to_one_metadata_server_loses_nothing_while_another_is_behind,
+     .description = TEST_SEEDED) {
+    damage_judge("leave a metadata server behind, then damage another", 8000, 4000);
+}
+
 Test(sim_system, a_planted_bug_is_found_and_shrunk_to_a_few_steps) {
     struct verdict verdict = {.deliveries = 0};
     struct plan plan;
@@ -239,6 +274,7 @@ Test(sim_system, a_planted_bug_is_found_and_shrunk_to_a_few_steps) {
         cr_assert_leq(seed, 200, "no seed notices that acknowledgements are not stored");
         plan_draw(&plan, seed, 0);
         for (unsigned f = 0; f < FEATURES; f++) plan_remove_feature(&plan, (enum feature)f);
+        plan.traits = 0;
         verdict = plan_judge(&plan, BROKER_BUG_UNWRITTEN_ACKS, true);
     }
     plan_shrink(&plan, BROKER_BUG_UNWRITTEN_ACKS, &verdict);

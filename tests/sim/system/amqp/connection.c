@@ -81,10 +81,11 @@ static void log_in(struct connection *self) {
     const size_t begun = proto_amqp_put_begin(&properties, "capabilities", PROTO_AMQP_TABLE);
     proto_amqp_put_bool(&properties, "consumer_cancel_notify", true);
     proto_amqp_put_end(&properties, begun);
-    send_at_once(self, METHOD(CONNECTION_START_OK, .properties = rt_buf_bytes(&properties),
-                              .mechanism = rt_bytes_of("PLAIN"),
-                              .response = RT_BYTES_LITERAL("\0guest\0guest"),
-                              .locale = rt_bytes_of("en_US")));
+    send_at_once(self,
+                 METHOD(CONNECTION_START_OK, .properties = rt_buf_bytes(&properties),
+                        .mechanism = rt_bytes_of(has_trait(AUTHORIZATION) ? "ANONYMOUS" : "PLAIN"),
+                        .response = RT_BYTES_LITERAL("\0guest\0guest"),
+                        .locale = rt_bytes_of("en_US")));
     rt_buf_fini(&properties);
 }
 

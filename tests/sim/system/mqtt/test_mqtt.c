@@ -103,6 +103,7 @@ static void expect_found(unsigned bug, const char *rule) {
     for (uint64_t seed = 1; seed <= SEEDS_FOR_A_BUG; seed++) {
         struct plan plan;
         mqtt_plan_draw(&plan, seed);
+        plan.traits = 0;  // they only cost time here
         struct verdict verdict = plan_judge(&plan, bug, true);
         if (!verdict.rule[0]) continue;
         fprintf(stderr, "bug %#x in run %u: %s\n", bug, (unsigned)seed, verdict.rule);

@@ -104,13 +104,13 @@ void together_plan_draw(struct plan *plan, uint64_t seed) {
     rt_random_split(&random, seed, "steps");
     acts_choose(&choice, plan, act_rows, act_row_count, ACT_PERCENT);
     acts_choose(&choice, plan, own_rows, COUNT_OF(own_rows), ACT_PERCENT);
-    acts_choose(&choice, plan, fault_rows, fault_row_count, FAULT_PERCENT);
+    faults_choose(&choice, plan);
     if (seed % RESTORE_ONE_IN == 0) restore_append(plan, &choice, &random);
     for (unsigned i = 0; i < COUNT_OF(openings); i++) named_step_append(plan, openings[i], &random);
     acts_choose(&choice, plan, mqtt_act_rows, mqtt_act_row_count, ACT_PERCENT);
     amqp_acts_choose(&choice, plan);
     // The faults count twice, to keep their share among so many acts.
-    acts_choose(&choice, plan, fault_rows, fault_row_count, FAULT_PERCENT);
+    faults_choose(&choice, plan);
     const uint64_t count = rt_random_between(&random, STEPS_MIN, STEPS_MAX);
     while (plan->step_count < count) step_append(plan, &choice, &random);
 }

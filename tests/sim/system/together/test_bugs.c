@@ -30,6 +30,7 @@ static void expect_found(unsigned bug, const char *rule) {
     for (uint64_t seed = 1; seed <= SEEDS_FOR_A_BUG; seed++) {
         struct plan plan;
         together_plan_draw(&plan, seed);
+        plan.traits = 0;  // they only cost time here
         const struct verdict verdict = plan_judge(&plan, bug, true);
         if (strcmp(verdict.rule, rule) == 0 && !plan_judge(&plan, 0, true).rule[0]) return;
     }
