@@ -361,6 +361,13 @@ const char *client_producer_name(const struct client_producer *producer) {
     return (const char *)producer->parts[0]->sender.name.data;
 }
 
+bool client_producer_is_unretained(const struct client_producer *producer) {
+    for (uint32_t i = 0; i < producer->part_count; i++) {
+        if (producer->parts[i]->sender.is_unretained) return true;
+    }
+    return false;
+}
+
 int64_t client_producer_last_sequence(const struct client_producer *producer) {
     int64_t last = -1;
     for (uint32_t i = 0; i < producer->part_count; i++) {

@@ -152,5 +152,8 @@ void client_producer_flush(struct client_producer *producer, struct client_call 
 uint32_t client_producer_partitions(const struct client_producer *producer);
 const char *client_producer_name(const struct client_producer *producer);  // set when it is open
 int64_t client_producer_last_sequence(const struct client_producer *producer);
+// Whether the topic, or a partition, had neither a subscription nor a retention when the producer
+// connected. Only Geminga reports it, to a producer with the property geminga.reportUnretained.
+bool client_producer_is_unretained(const struct client_producer *producer);
 
 #endif

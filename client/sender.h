@@ -55,7 +55,7 @@ struct client_sender {
     uint64_t epoch, topic_epoch, next_sequence;
     int64_t last_acknowledged;
     bool has_given_ids;  // the application has chosen sequence ids, and may use one again
-    bool has_topic_epoch, is_open, was_opened, was_refused;
+    bool has_topic_epoch, is_open, was_opened, was_refused, is_unretained;
     client_result failure;  // set: accepts no more messages
     size_t message_size_max;
     struct client_batch batch;

@@ -7,6 +7,7 @@
 #include "cli/messages/message_files.h"
 #include "cli/messages/transaction_run.h"
 #include "cli/shared/pulsar_run.h"
+#include "proto/pulsar/pulsar_commands.h"
 #include "runtime/host.h"
 
 struct produce_config {
@@ -323,6 +324,11 @@ static void on_opened(struct client_producer_owner *owner, client_result result,
         pulsar_run_explain(&produce->run, result, why);
         return finish(produce);
     }
+    if (client_producer_is_unretained(produce->producer))
+        pulsar_complain("produce",
+                        "warning: %s has no subscription and no retention, so its messages may be "
+                        "deleted unread; add --initial-subscription NAME to keep them",
+                        produce->topic);
     produce->started_ns = rt_loop_now(produce->run.loop);
     if (produce->config->transaction_ms)
         pulsar_txn_begin(&produce->txn, produce->run.client, produce->config->transaction_ms);
@@ -348,9 +354,13 @@ static void closed_run(struct rt_task *task) {
 static void on_start(struct pulsar_run *run) {
     struct produce *produce = rt_container_of(run, struct produce, run);
     const struct produce_config *config = produce->config;
+    const struct proto_pulsar_property report = {
+        .key = RT_BYTES_LITERAL(PROTO_PULSAR_REPORT_UNRETAINED), .value = RT_BYTES_LITERAL("true")};
     struct client_producer_options producing = {
         .topic = produce->topic,
         .initial_subscription = config->subscription[0] ? config->subscription : NULL,
+        .properties = &report,
+        .properties_count = 1,
         .compression = (enum proto_pulsar_compression)config->compression,
         // A batch with several keys would go to one consumer of a Key_Shared subscription.
         .no_batching = config->no_batching || config->chunking || config->json,

@@ -173,7 +173,11 @@ struct proto_pulsar_producer_success {
     int64_t last_sequence_id;
     bool producer_ready;
     bool has_last_sequence_id, has_schema_version, has_topic_epoch, has_producer_ready;
+    // Geminga's, for a producer with the property PROTO_PULSAR_REPORT_UNRETAINED: the topic has
+    // neither a subscription nor a retention.
+    bool is_unretained, has_is_unretained;
 };
+#define PROTO_PULSAR_REPORT_UNRETAINED "geminga.reportUnretained"
 
 struct proto_pulsar_send {
     uint64_t producer_id, sequence_id, txnid_least_bits, txnid_most_bits, highest_sequence_id;

@@ -37,6 +37,7 @@ static const struct proto_pb_field producer_success_fields[] = {
     MAY(struct proto_pulsar_producer_success, topic_epoch, 5, "topic_epoch", UINT64),
     MAY(struct proto_pulsar_producer_success, producer_ready, 6, "producer_ready", BOOL,
         .preset = 1),
+    MAY(struct proto_pulsar_producer_success, is_unretained, 1000, "geminga_unretained", BOOL),
 };
 const struct proto_pb_message proto_pulsar_producer_success_message = PROTO_PB_MESSAGE_OF(
     struct proto_pulsar_producer_success, producer_success_fields, .has_presets = true);

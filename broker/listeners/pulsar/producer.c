@@ -28,6 +28,7 @@ struct conn_producer {
     unsigned pending;  // SENDs without an answer
     bool is_loading;   // it counts in conn->loads
     bool wants_index;  // it is a writer of another broker, and its receipts name the message index
+    bool reports_unretained;
 };
 
 // What is kept with each publish.
@@ -200,6 +201,8 @@ static void send_success(const struct conn_producer *producer) {
                              .has_topic_epoch = info.has_topic_epoch,
                              .producer_ready = is_ready(producer),
                              .has_producer_ready = true}};
+    if (producer->reports_unretained && service_producer_is_unretained(producer->attached))
+        answer.producer_success.is_unretained = answer.producer_success.has_is_unretained = true;
     broker_conn_send(producer->conn, &answer);
 }
 
@@ -292,9 +295,12 @@ static void producer_create(struct broker_conn *conn, const struct proto_pulsar_
     producer->conn = conn;
     producer->request = request->request_id;
     producer->is_loading = true;
-    for (size_t i = 0; i < request->metadata_count; i++)
-        producer->wants_index |=
-            rt_bytes_equal(request->metadata[i].key, RT_BYTES_LITERAL("geminga.receiptIndex"));
+    for (size_t i = 0; i < request->metadata_count; i++) {
+        const struct rt_bytes key = request->metadata[i].key;
+        producer->wants_index |= rt_bytes_equal(key, RT_BYTES_LITERAL("geminga.receiptIndex"));
+        producer->reports_unretained |=
+            rt_bytes_equal(key, RT_BYTES_LITERAL(PROTO_PULSAR_REPORT_UNRETAINED));
+    }
     HASH_ADD(hh, conn->producers, id, sizeof(producer->id), producer);
     conn->attached++;
     broker_conn_hold(conn);

@@ -12,6 +12,7 @@
 #include "broker/parts/transactions/transactions.h"
 #include "broker/service/attach/producer_state.h"
 #include "broker/service/attach/replicator_name.h"
+#include "broker/topic/log_rules.h"
 
 enum { PROPERTIES_SIZE_MAX = 64 << 10 };  // or maxConsumerMetadataSize, if that is larger
 enum { FIRST_PAUSE_MAX_MS = 5000 };       // well below the time-outs of clients
@@ -319,6 +320,14 @@ struct service_producer_info service_producer_info(const struct service_producer
         .topic_epoch = core->topic_epoch,
         .has_topic_epoch = was_ready && core->has_topic_epoch,
         .partition = producer->partition};
+}
+
+bool service_producer_is_unretained(const struct service_producer *producer) {
+    if (!service_producer_is_ready(producer)) return false;
+    const struct broker_topic *topic = producer->core.topic;
+    const struct broker_retention retention = broker_topic_retention(topic);
+    if (topic->subscriptions || topic->cursors) return false;
+    return !topic->name.is_persistent || !retention.ms || !retention.bytes;
 }
 
 int64_t service_producer_start_offset(const struct service_producer *producer) {

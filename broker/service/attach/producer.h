@@ -107,6 +107,8 @@ struct service_producer_info {
 struct service_producer_info service_producer_info(const struct service_producer *producer);
 // Returns the first offset of its topic; -1: that is not known, or the producer is not ready.
 int64_t service_producer_start_offset(const struct service_producer *producer);
+// Whether the producer is ready, and no subscription, replicator or retention keeps its messages.
+bool service_producer_is_unretained(const struct service_producer *producer);
 // Whether the transaction has messages on the topic of this ready producer, and takes more.
 bool service_producer_is_in_txn(const struct service_producer *producer,
                                 const struct broker_txn_id *txn);

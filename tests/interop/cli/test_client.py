@@ -72,9 +72,22 @@ class FirstMessages(ClientCase):
         return subprocess.run([program(), "produce", self.topic, *flags, "--url", self.server.url], check=True,
                               stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=PATIENCE_S).stderr
 
-    def test_produce_creates_a_subscription_that_keeps_the_messages(self):
-        self.run_command("produce", self.topic, "-m", "a", "--initial-subscription", "s")
-        self.assertIn(b"content:a", self.run_command("consume", self.topic, "-s", "s"))
+    def test_produce_warns_until_a_subscription_keeps_the_messages(self):
+        self.assertIn("no subscription and no retention", self.warnings("-m", "a"))
+        self.assertEqual(self.warnings("-m", "b", "--initial-subscription", "s"), "")
+        self.assertEqual(self.warnings("-m", "c"), "")
+        self.assertEqual(self.run_command("consume", self.topic, "-s", "s", "-n", "3").count(b"content:"), 3)
+
+    def test_produce_does_not_warn_with_a_retention(self):
+        self.admin("namespaces", "create", "public/retained")
+        self.admin("namespaces", "set-retention", "public/retained", "--time", "1h", "--size", "-1")
+        self.topic = f"public/retained/{self.topic}"
+        self.assertEqual(self.warnings("-m", "a"), "")
+
+    def test_produce_warns_if_one_partition_keeps_nothing(self):
+        self.admin("topics", "create-partitioned-topic", self.topic, "-p", "2")
+        self.admin("topics", "create-subscription", f"{self.topic}-partition-0", "-s", "s")
+        self.assertEqual(self.warnings("-m", "a").count("no subscription"), 1)
 
     def test_produce_warns_when_it_splits_a_json_document(self):
         self.subscribe()
