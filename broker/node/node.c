@@ -185,7 +185,8 @@ static void listeners_open(struct broker_node *node) {
                                            .bind_address = node->bind_address,
                                            .tls = &node->tls,
                                            .pulsar_listen = node->listen,
-                                           .pulsar_listen_tls = node->listen_tls};
+                                           .pulsar_listen_tls = node->listen_tls,
+                                           .is_standalone = node->options.is_alone};
     struct rt_why why = {{0}};
     if (start_is_over(node)) return;
     rt_loop_may_block(node->loop);

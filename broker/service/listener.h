@@ -28,7 +28,8 @@ struct broker_listener {
     const struct rt_tls *tls;       // the broker's certificate and its rules for those of clients
     const char *pulsar_listen;      // "tcp://0.0.0.0:6650"
     const char *pulsar_listen_tls;  // NULL: none
-    void *state;                    // the listener's own; set by `open`
+    bool is_standalone;
+    void *state;  // the listener's own; set by `open`
 
     struct broker_connection_gate *gate;  // private from here
     struct broker_listener_meters *meters;

@@ -1,6 +1,7 @@
 // LOOKUP: tells a client which broker serves a topic, or which broker to ask next.
 #include "broker/listeners/pulsar/commands.h"
 #include "broker/service/resolve.h"
+#include "runtime/address.h"
 
 struct lookup_request {
     struct broker_owner_query query;
@@ -38,9 +39,20 @@ static void missing_network_send(struct broker_conn *conn, uint64_t request,
     rt_buf_fini(&why);
 }
 
+// A standalone in a container listens on all addresses and advertises a loopback address, which is
+// wrong behind a mapped port and in other containers. As with Pulsar's standalone, the client is
+// told to keep the address that it has connected to.
+static bool keeps_service_url(const struct broker_conn *conn, struct rt_bytes network) {
+    const struct broker_listener *listener = conn->server->listener;
+    return listener->is_standalone && !network.size &&
+           rt_host_is_wildcard(listener->bind_address) &&
+           rt_host_is_loopback(listener->service->host);
+}
+
 static void location_send(struct broker_conn *conn, uint64_t request, struct rt_bytes network,
                           const struct broker_location *location) {
     if (!location->has_listener) return missing_network_send(conn, request, network);
+    const bool keeps_url = keeps_service_url(conn, network);
     const struct proto_pulsar_command answer = {
         .type = PROTO_PULSAR_LOOKUP_RESPONSE,
         .lookup_response = {.request_id = request,
@@ -52,6 +64,8 @@ static void location_send(struct broker_conn *conn, uint64_t request, struct rt_
                             .has_broker_service_url = location->url[0] != '\0',
                             .broker_service_url_tls = rt_bytes_of(location->url_tls),
                             .has_broker_service_url_tls = location->url_tls[0] != '\0',
+                            .proxy_through_service_url = keeps_url,
+                            .has_proxy_through_service_url = keeps_url,
                             .authoritative = location->is_authoritative,
                             .has_authoritative = true}};
     broker_conn_send(conn, &answer);

@@ -69,7 +69,7 @@ class Containers(unittest.TestCase):
 
     @in_own_machine
     def test_the_standalone_works_through_ports_with_other_numbers(self):
-        ports = {"pulsar": 6650, "http": 18080, "kafka": 19092, "mqtt": 11883, "amqp": 25672}
+        ports = {"pulsar": 16650, "http": 18080, "kafka": 19092, "mqtt": 11883, "amqp": 25672}
         self.up(self.project("compose.yaml", **{f"{name.upper()}_PORT": port for name, port in ports.items()}))
         self.send_in_each_protocol(RunningListeners(**ports))
         self.check_each_protocol_gets_all(RunningListeners(**ports))
