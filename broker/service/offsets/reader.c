@@ -153,6 +153,9 @@ static enum broker_sight entry_sight(const struct broker_offset_reader *self,
     for (; *kind && !sight; kind++) {
         if (!(*kind)->sees || (*kind == &broker_part_transactions && self->reads_uncommitted))
             continue;
+        // Records that were deleted during the read are not passed over: the client has to learn
+        // of them by an offset that is out of range.
+        if (*kind == &broker_part_offsets) continue;
         if (entry->behind.compacted_ledger < 0 || (*kind)->sees_compacted)
             sight = (*kind)->sees(subscription, entry->stored, facts);
     }
