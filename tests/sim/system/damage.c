@@ -138,7 +138,7 @@ static void write_lose(struct rt_machine *machine, const char *path, struct rt_b
     while (former->size < content.size) rt_buf_append(former, RT_BYTES("", 1));
     for (size_t at = 0; at < content.size; at += BLOCK_SIZE) {
         size_t size = content.size - at < BLOCK_SIZE ? content.size - at : BLOCK_SIZE;
-        if (!memcmp(content.data + at, former->data + at, size)) continue;
+        if (memcmp(content.data + at, former->data + at, size) == 0) continue;
         if (rt_random_below(random, ++changed)) continue;
         chosen = at;
         chosen_size = size;
