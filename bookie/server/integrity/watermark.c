@@ -38,14 +38,16 @@ static uint32_t crc_of(const uint8_t sector[static SECTOR]) {
 
 // READING
 
-// On success `r` reads the numbers.
-static bool sector_read_now(struct rt_machine *machine, const char *path,
-                            uint8_t sector[static SECTOR], struct rt_reader *r) {
+// On success `r` reads the numbers. Sets `missing` to `name` if there is no such file.
+static bool sector_read_now(struct rt_machine *machine, const char *directory, const char *name,
+                            uint8_t sector[static SECTOR], struct rt_reader *r,
+                            const char **missing) {
+    char path[PATH_SIZE];
     struct rt_file *file;
     size_t size = 0;
     rt_err err = RT_EIO;
     for (unsigned i = 0; err == RT_EIO && i < READ_ATTEMPTS; i++) {
-        err = rt_file_open_now(machine, path, RT_FILE_READ, &file, NULL);
+        err = rt_file_open_now(machine, path_in(directory, name, path), RT_FILE_READ, &file, NULL);
         if (err) continue;
         err = rt_file_read_now(file, 0, sector, SECTOR, &size);
         rt_file_close_now(file);
@@ -53,6 +55,7 @@ static bool sector_read_now(struct rt_machine *machine, const char *path,
     *r = rt_reader_over(RT_BYTES(sector, size));
     if (!err && size == SECTOR && rt_read_be32(r) == crc_of(sector))
         return rt_read_be32(r) == VERSION;
+    if (err == RT_ENOTFOUND) *missing = name;
     if (err != RT_ENOTFOUND && (err || size))
         rt_log_info("bookie", "a watermark cannot be used, and is written anew path=%s", path);
     return false;
@@ -60,18 +63,17 @@ static bool sector_read_now(struct rt_machine *machine, const char *path,
 
 void bookie_watermarks_read_now(struct rt_machine *machine, const char *index_dir,
                                 const char *journal_dir, struct bookie_watermarks *watermarks) {
-    char path[PATH_SIZE];
     uint8_t sector[SECTOR];
     struct rt_reader r;
     *watermarks = (struct bookie_watermarks){0};
     bool has_journals =
-        sector_read_now(machine, path_in(index_dir, JOURNAL_NAME, path), sector, &r);
+        sector_read_now(machine, index_dir, JOURNAL_NAME, sector, &r, &watermarks->missing);
     for (unsigned i = 0; has_journals && i < BOOKIE_JOURNALS_MAX; i++) {
         watermarks->journals[i].segment = rt_read_be64(&r);
         watermarks->journals[i].offset = rt_read_be64(&r);
     }
     watermarks->has_store =
-        sector_read_now(machine, path_in(journal_dir, STORE_NAME, path), sector, &r);
+        sector_read_now(machine, journal_dir, STORE_NAME, sector, &r, &watermarks->missing);
     if (!watermarks->has_store) return;
     watermarks->store.owner = rt_read_be64(&r);
     watermarks->store.commit = rt_read_be64(&r);
@@ -219,6 +221,10 @@ struct bookie_watermark_writer *bookie_watermark_open_journals_now(struct rt_loo
 struct bookie_watermark_writer *bookie_watermark_open_store_now(struct rt_loop *loop,
                                                                 const char *journal_dir) {
     return open_now(loop, journal_dir, STORE_NAME);
+}
+
+bool bookie_watermark_is_kept(const struct bookie_watermark_writer *writer) {
+    return !writer->has_failed;
 }
 
 void bookie_watermark_close(struct bookie_watermark_writer *writer, struct rt_task *closed) {

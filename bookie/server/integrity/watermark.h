@@ -12,6 +12,7 @@
 //
 // A file has one sector: a CRC32C of the rest, the version 1 in 4 bytes, the numbers above in 8
 // bytes each, and zeroes; all big-endian. A file that is missing or does not verify proves nothing.
+// A crash can leave one that does not verify, but removes none: see node/salvage.h.
 // Earlier releases ignore these files, which are then behind, and still true.
 //
 // Loop: the shard's.
@@ -25,6 +26,7 @@ struct bookie_watermarks {
     struct bookie_mark journals[BOOKIE_JOURNALS_MAX];
     struct bookie_store_watermark store;
     bool has_store;
+    const char *missing;  // the name of a file that does not exist; NULL: none
 };
 
 void bookie_watermarks_read_now(struct rt_machine *machine, const char *index_dir,
@@ -41,6 +43,8 @@ struct bookie_watermark_writer *bookie_watermark_open_journals_now(struct rt_loo
                                                                    const char *index_dir);
 struct bookie_watermark_writer *bookie_watermark_open_store_now(struct rt_loop *loop,
                                                                 const char *journal_dir);
+// Whether the file exists durably, and no write has failed.
+bool bookie_watermark_is_kept(const struct bookie_watermark_writer *writer);
 void bookie_watermark_set_journals(struct bookie_watermark_writer *writer,
                                    const struct bookie_mark marks[static BOOKIE_JOURNALS_MAX]);
 void bookie_watermark_set_store(struct bookie_watermark_writer *writer,

@@ -22,4 +22,14 @@ RT_CHECK
 rt_err bookie_salvage_journal_open_now(struct bookie_shard *shard, unsigned index,
                                        struct bookie_journal_options *options, struct rt_why *why);
 
+// A flag of the store, besides those of enum bookie_store_flag: both watermark files were created
+// durably. A new store and a rebuilt index lack it, and earlier releases clear it.
+enum { BOOKIE_SHARD_HAS_WATERMARKS = 1 << 5 };
+
+// A watermark that has vanished is damage, because journal or index may have lost their ends
+// unnoticed. A bookie that has the only replicas just reports it. Needs the store; call it before
+// the watermarks are created again.
+RT_CHECK
+rt_err bookie_salvage_watermarks_check_now(struct bookie_shard *shard, struct rt_why *why);
+
 #endif

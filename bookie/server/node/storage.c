@@ -330,8 +330,11 @@ static void replayed_flushed(struct bookie_flush_op *op, rt_err err) {
     if (shard->is_stopped) return;
     // The results of the loss check are durable now, so the next start does not repeat it.
     unsigned kept = BOOKIE_STORE_IN_DOUBT | BOOKIE_STORE_LOST_FILES;
-    bookie_store_set_flags(shard->store,
-                           (bookie_store_flags(shard->store) & kept) | risk_of(shard));
+    unsigned flags = (bookie_store_flags(shard->store) & kept) | risk_of(shard);
+    if (bookie_watermark_is_kept(shard->journal_watermark) &&
+        bookie_watermark_is_kept(shard->store_watermark))
+        flags |= BOOKIE_SHARD_HAS_WATERMARKS;
+    bookie_store_set_flags(shard->store, flags);
     if (shard->options.finds_last_ledger && !shard->is_ready) return last_ledger_find(shard);
     bookie_shard_report_ready(shard, INT64_MAX);
 }
@@ -403,6 +406,7 @@ void bookie_shard_storage_open(struct bookie_shard *shard) {
     bookie_watermarks_read_now(shard->machine, shard->config.index_dir,
                                shard->config.journal_dirs[0], &shard->watermarks);
     if (!err) err = store_open(shard, &why);
+    if (!err) err = bookie_salvage_watermarks_check_now(shard, &why);
     if (!err) {
         core_open(shard);
         err = journals_open(shard, &why);

@@ -196,6 +196,26 @@ Test(bookie_node_damage, a_damaged_watermark_costs_nothing) {
     table_run("d0", ".watermark", 0, 0);
 }
 
+static void watermarks_remove(struct rt_machine *machine) {
+    if (strchr(plan.ending, 'J'))
+        cr_assert_not(rt_path_remove_now(machine, "d0/JOURNAL.watermark"));
+    if (strchr(plan.ending, 'S')) cr_assert_not(rt_path_remove_now(machine, "j/STORE.watermark"));
+}
+
+Test(bookie_node_damage, without_a_watermark_no_entry_is_denied) {
+    static const char *const removed[] = {"J", "S", "JS"};
+    for (unsigned seed = 0; seed < 3 * ENDS; seed++) {
+        struct cluster *cluster = filled_and_ended(seed + 1, (enum end)(seed % ENDS));
+        struct cluster_bookie *bookie = &cluster->bookies[0];
+        plan.ending = removed[seed / ENDS];
+        bookie->prepare = watermarks_remove;
+        bookie_start(bookie);
+        cr_assert_eq(promises_check(bookie), 0);
+        cr_assert_eq(bookie_read(bookie, SMALL, ENTRIES, 0), PROTO_BK_UNKNOWN_LEDGER_STATE);
+        cluster_free(cluster);
+    }
+}
+
 static void disk_replace(struct rt_machine *machine) {
     cr_assert_not(rt_path_remove_tree_now(machine, plan.directory));
     snprintf(plan.what, sizeof(plan.what), "the loss of %s", plan.directory);
