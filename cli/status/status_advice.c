@@ -222,6 +222,12 @@ static void bookie_check(json_t *problems, const json_t *bookie) {
             problems, "bookieDown",
             "Bookie %s is registered, but does not answer the broker (%s). Look at its log.", id,
             status_text_of(bookie, "fault"));
+    if (json_is_true(json_object_get(bookie, "inDoubt")))
+        status_finding_add(problems, "bookieInDoubt",
+                           "Bookie %s may have lost entries, and copies them from other replicas. "
+                           "Take no other bookie away until it has them. If this lasts, start the "
+                           "other bookies and look at its log.",
+                           id);
     if (strcmp(state, "readOnly") == 0)
         status_finding_add(
             problems, "bookieReadOnly",

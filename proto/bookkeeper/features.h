@@ -5,5 +5,8 @@
 
 // The bookie answers PROTO_BK_LIST_ENTRIES. Apache's default ledger storage does not.
 #define PROTO_BOOKIE_LISTS_ENTRIES "geminga.listsEntries"
+// The bookie may have lost entries, and has not yet copied them from other replicas. It removes the
+// property when it has.
+#define PROTO_BOOKIE_IN_DOUBT "geminga.inDoubt"
 
 #endif

@@ -219,6 +219,7 @@ void bookie_node_close(struct bookie_node *node, struct rt_task *closed) {
     node->phase = BOOKIE_CLOSING;
     bookie_node_mode_changes_reply(node);
     if (node->metrics) bookie_metrics_stop(node->metrics);
+    if (node->is_in_doubt) rt_timer_cancel(&node->doubt_timer);
     meta_damage_sender_stop(&node->damage_sender);
     bookie_node_shards_stop(node);
     if (node->cookie_check)

@@ -52,6 +52,11 @@ struct bookie_node {
     struct rt_http_gate http_gate;
     struct rt_http_closing http_closing;
 
+    bool is_in_doubt;     // of any shard; `doubt_timer` and `doubt_visit` look for its end
+    bool has_seen_doubt;  // belongs to the visit that looks
+    struct rt_timer doubt_timer;
+    struct bookie_visit doubt_visit;
+
     bool served, has_failed;
     bool forced_read_only;        // by the configuration or an operator
     bool is_drained;              // an operator moves the replicas to other bookies

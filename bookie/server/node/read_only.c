@@ -64,6 +64,9 @@ static void mode_send(struct bookie_node *node, bool is_of_disk_check) {
     mode->is_read_only = bookie_node_is_read_only(node);
     mode->has_room_for_recovery =
         mode->space.free_bytes >= node->options.config->values.usable_for_recovery;
+    // The registration of an earlier process may still exist, and does not show the doubt. So a
+    // bookie in doubt tells its clients of no disk until it has registered.
+    if (node->is_in_doubt && !node->served) mode->space = (struct rt_disk_space){0};
     mode->is_of_disk_check = is_of_disk_check;
     mode->is_any_full = bookie_node_is_full(node) || bookie_disk_reserve_is_used(node->reserve);
     for (unsigned i = 0; i < count; i++) {

@@ -20,7 +20,8 @@ enum step {
     STEP_CREATE,
     STEP_OWNER,
     STEP_EVICT,
-    STEP_REMOVE
+    STEP_REMOVE,
+    STEP_UPDATE  // of the data of a complete registration
 };
 
 struct bookie_registrar {
@@ -37,6 +38,7 @@ struct bookie_registrar {
     struct meta_client_owner owner;
     struct meta_client_op op;
     enum step step;
+    bool has_new_info;      // the node may still have older data
     bool wants_read_only;   // requested mode
     bool making_read_only;  // mode of the registration in progress
     bool is_registered, is_read_only, is_connected, is_failed;
@@ -73,7 +75,10 @@ static void fail(struct bookie_registrar *registrar, rt_err err, const char *wha
 static void begin(struct bookie_registrar *registrar) {
     if (registrar->step != STEP_IDLE || !registrar->is_connected || registrar->closed) return;
     if (!registrar->drain.is_known) return;  // drain_changed() continues
-    if (registrar->is_registered && registrar->is_read_only == registrar->wants_read_only) return;
+    if (registrar->is_registered && registrar->is_read_only == registrar->wants_read_only) {
+        if (registrar->has_new_info) step_run(registrar, STEP_UPDATE);
+        return;
+    }
     registrar->making_read_only = registrar->wants_read_only;
     step_run(registrar, STEP_AVAILABLE);
 }
@@ -120,6 +125,15 @@ static void registered(struct bookie_registrar *registrar) {
     registrar->has_joined_migrations = true;
     registrar->events->registered(registrar->events, registrar->is_read_only);
     begin(registrar);  // the requested mode may have changed meanwhile
+}
+
+static void update_done(struct meta_client_op *op, rt_err err, const struct proto_zk_reply *reply) {
+    struct bookie_registrar *registrar = rt_container_of(op, struct bookie_registrar, op);
+    (void)reply;
+    registrar->has_new_info |= err != RT_OK;
+    if (err) return retry_later(registrar);
+    registrar->step = STEP_IDLE;
+    begin(registrar);
 }
 
 static void remove_done(struct meta_client_op *op, rt_err err, const struct proto_zk_reply *reply) {
@@ -254,6 +268,11 @@ static void step_run(struct bookie_registrar *registrar, enum step step) {
                            rt_bytes_of(path_of(registrar, path, !registrar->making_read_only)), -1,
                            remove_done);
         break;
+    case STEP_UPDATE:
+        registrar->has_new_info = false;
+        meta_client_set(registrar->client, &registrar->op, own, rt_buf_bytes(&registrar->info), -1,
+                        update_done);
+        break;
     case STEP_IDLE: break;
     }
 }
@@ -356,12 +375,20 @@ void bookie_registrar_set_read_only(struct bookie_registrar *registrar, bool rea
     begin(registrar);
 }
 
+void bookie_registrar_set_info(struct bookie_registrar *registrar, struct rt_bytes info) {
+    rt_buf_clear(&registrar->info);
+    rt_buf_append(&registrar->info, info);
+    registrar->has_new_info = true;
+    begin(registrar);
+}
+
 bool bookie_registrar_is_registered(const struct bookie_registrar *registrar) {
     return registrar->is_registered;
 }
 
 bool bookie_registrar_is_changing(const struct bookie_registrar *registrar) {
-    bool is_done = registrar->is_registered && registrar->step == STEP_IDLE &&
+    bool is_done = registrar->is_registered &&
+                   (registrar->step == STEP_IDLE || registrar->step == STEP_UPDATE) &&
                    registrar->is_read_only == registrar->wants_read_only;
     return registrar->is_connected && !is_done;
 }

@@ -42,6 +42,8 @@ rt_err bookie_registrar_open(struct rt_machine *machine, struct rt_loop *loop,
                              const struct bookie_registrar_options *options,
                              struct bookie_registrar **registrar, struct rt_why *why);
 void bookie_registrar_set_read_only(struct bookie_registrar *registrar, bool read_only);
+// Replaces the data of the node, in the background. `info` is copied.
+void bookie_registrar_set_info(struct bookie_registrar *registrar, struct rt_bytes info);
 bool bookie_registrar_is_registered(const struct bookie_registrar *registrar);
 // Whether the metadata service is being told of another mode. `registered` is called at the end.
 bool bookie_registrar_is_changing(const struct bookie_registrar *registrar);

@@ -69,6 +69,7 @@ static void registered(struct bookie_registrar_events *events, bool read_only) {
     bookie_node_mode_changes_reply(node);
     if (node->served) return;
     node->served = true;
+    if (node->is_in_doubt) bookie_node_apply_read_only(node);  // publishes the disk space
     // A reserve that was released is created again now. A missing one waits for the next disk
     // check, to reduce load while a cluster starts.
     if (!bookie_node_is_full(node) && bookie_disk_reserve_is_used(node->reserve))
@@ -105,10 +106,11 @@ static void info_make(const struct bookie_node *node, struct rt_buf *out) {
          .host = rt_bytes_of(node->host),
          .protocol = RT_BYTES_LITERAL("http"),
          .port = node->http ? rt_http_server_port(node->http) : 0}};
-    const struct proto_ledger_custom feature = {.key =
-                                                    RT_BYTES_LITERAL(PROTO_BOOKIE_LISTS_ENTRIES)};
-    const struct proto_bookie_info info = {.properties = &feature,
-                                           .property_count = 1,
+    const struct proto_ledger_custom properties[] = {
+        {.key = RT_BYTES_LITERAL(PROTO_BOOKIE_LISTS_ENTRIES)},
+        {.key = RT_BYTES_LITERAL(PROTO_BOOKIE_IN_DOUBT)}};
+    const struct proto_bookie_info info = {.properties = properties,
+                                           .property_count = node->is_in_doubt ? 2 : 1,
                                            .endpoints = endpoints,
                                            .endpoint_count =
                                                node->options.config->values.http_enabled ? 2 : 1};
@@ -143,10 +145,44 @@ static struct meta_client *damage_client(struct meta_damage_sender *sender) {
     return bookie_registrar_client(node->registrar);
 }
 
+// DOUBT begins only at a start. The registration shows it until no shard has it any more.
+
+enum { DOUBT_INTERVAL_MS = 250 };
+
+static void doubt_read(struct bookie_visit *visit, struct bookie_shard *shard) {
+    if (shard->store && (bookie_store_flags(shard->store) & (unsigned)BOOKIE_STORE_IN_DOUBT))
+        visit->node->has_seen_doubt = true;
+}
+
+static void doubt_visited(struct bookie_visit *visit) {
+    struct bookie_node *node = visit->node;
+    struct rt_buf info = {0};
+    if (node->closed || node->has_failed) return;
+    if (node->has_seen_doubt || !node->served)
+        return rt_timer_after(&node->doubt_timer, DOUBT_INTERVAL_MS * RT_NS_PER_MS);
+    node->is_in_doubt = false;
+    info_make(node, &info);
+    bookie_registrar_set_info(node->registrar, rt_buf_bytes(&info));
+    rt_buf_fini(&info);
+}
+
+static void doubt_look(struct rt_timer *timer) {
+    struct bookie_node *node = rt_container_of(timer, struct bookie_node, doubt_timer);
+    node->has_seen_doubt = false;
+    node->doubt_visit = (struct bookie_visit){.at_shard = doubt_read, .done = doubt_visited};
+    bookie_node_visit(node, &node->doubt_visit);
+}
+
+static void doubt_follow(struct bookie_node *node) {
+    node->is_in_doubt = true;
+    rt_timer_init(&node->doubt_timer, node->loop, doubt_look, "bookie.doubt");
+    rt_timer_after(&node->doubt_timer, DOUBT_INTERVAL_MS * RT_NS_PER_MS);
+}
+
 // STARTING
 
 static void upkeep_open(struct bookie_visit *visit, struct bookie_shard *shard) {
-    (void)visit;
+    doubt_read(visit, shard);
     bookie_shard_upkeep_open(shard);
 }
 
@@ -155,6 +191,7 @@ static void upkeep_opened(struct bookie_visit *visit) {
     struct bookie_node *node = visit->node;
     struct rt_why why = {{0}};
     if (node->closed || node->has_failed) return;
+    if (node->has_seen_doubt) doubt_follow(node);
     rt_err err = server_open(node, &why);
     if (!err) err = register_start(node, &why);
     if (err) return bookie_node_fail(node, err, why.text);

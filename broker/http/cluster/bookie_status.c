@@ -4,6 +4,8 @@
 #include "bookie/client/registry.h"
 #include "broker/http/call/call.h"
 #include "broker/http/call/fields.h"
+#include "proto/bookkeeper/features.h"
+#include "proto/bookkeeper/ledger_metadata.h"
 #include "runtime/random.h"
 
 enum { PATIENCE_MS = 5000, LEDGERS_MAX = 100 };  // LEDGERS_MAX: ids in the answer; all are counted
@@ -11,6 +13,8 @@ enum { PATIENCE_MS = 5000, LEDGERS_MAX = 100 };  // LEDGERS_MAX: ids in the answ
 struct bookie {
     struct status *status;
     struct bookies_op op;
+    struct meta_record_op registration;
+    struct rt_bytes path;  // of the registration
     json_t *json;
 };
 
@@ -21,6 +25,7 @@ struct status {
     size_t left, marked;
     struct mark_scan scan;
     struct rt_random random;
+    bool is_late;
     bool is_scanned;  // all marks were found
     struct rt_timer patience;
 };
@@ -61,18 +66,47 @@ static void marks_find(struct status *self) {
     mark_scan_start(&self->scan);
 }
 
-// DISKS
+// DISKS AND DOUBT
 
+static bool shows_doubt(struct rt_bytes registration, struct rt_arena *arena) {
+    struct proto_bookie_info info;
+    if (registration.size == 0 || proto_bookie_info_decode(registration, arena, &info))
+        return false;
+    for (size_t i = 0; i < info.property_count; i++) {
+        if (rt_bytes_equal(info.properties[i].key, RT_BYTES_LITERAL(PROTO_BOOKIE_IN_DOUBT)))
+            return true;
+    }
+    return false;
+}
+
+static void on_registration(struct meta_record_op *op, rt_err err) {
+    struct bookie *bookie = rt_container_of(op, struct bookie, registration);
+    if (err)
+        field_text(bookie->json, "fault", RT_BYTES_LITERAL("its registration cannot be read"));
+    else
+        json_object_set_new(bookie->json, "inDoubt",
+                            json_boolean(shows_doubt(op->data, bookie->status->call.arena)));
+    part_end(bookie->status);
+}
+
+// A bookie in doubt tells of no disk until its registration shows the doubt. So the registration is
+// read after the answer, and not taken from the registry, which may be behind.
 static void on_info(struct bookies_op *op, enum bookies_result result,
                     const struct bookies_answer *answer) {
     struct bookie *bookie = rt_container_of(op, struct bookie, op);
-    if (result == BOOKIES_OK) {
+    struct status *self = bookie->status;
+    if (result == BOOKIES_OK && answer->total_bytes == 0) {
+        json_object_set_new(bookie->json, "inDoubt", json_true());
+    } else if (result == BOOKIES_OK) {
         field_int(bookie->json, "totalBytes", (uint64_t)answer->total_bytes);
         field_int(bookie->json, "freeBytes", (uint64_t)answer->free_bytes);
+        if (self->is_late) return on_registration(&bookie->registration, RT_ETIMEDOUT);
+        return meta_record_follow(access_of(self)->records, &bookie->registration, bookie->path,
+                                  self->call.arena, NULL, on_registration);
     } else {
         field_text(bookie->json, "fault", rt_bytes_of(bookies_result_text(result)));
     }
-    part_end(bookie->status);
+    part_end(self);
 }
 
 // A bookie that is not registered is stopped, or has lost its session.
@@ -90,6 +124,9 @@ static void bookie_ask(struct status *self, struct bookie *bookie, const char *i
                                               : "writable"));
     if (!found) return;
     field_text(bookie->json, "address", rt_bytes_of(found->address));
+    bookie->path =
+        rt_bytes_of(rt_arena_print(self->call.arena, "%s/available/%s%s", access_of(self)->root,
+                                   found->read_only ? "readonly/" : "", id));
     self->left++;
     bookies_send(access_of(self)->bookies, &bookie->op, rt_bytes_of(id), &request, on_info);
 }
@@ -97,8 +134,11 @@ static void bookie_ask(struct status *self, struct bookie *bookie, const char *i
 static void on_patience(struct rt_timer *timer) {
     struct status *self = rt_container_of(timer, struct status, patience);
     meta_record_cancel(&self->scan.op);
-    for (size_t i = 0; i < json_array_size(self->list); i++)
+    self->is_late = true;
+    for (size_t i = 0; i < json_array_size(self->list); i++) {
         bookies_cancel(access_of(self)->bookies, &self->bookies[i].op);
+        meta_record_cancel(&self->bookies[i].registration);
+    }
 }
 
 static void bookies_listed(struct admin_call *call, rt_err err) {

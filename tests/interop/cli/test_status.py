@@ -30,8 +30,8 @@ def frozen(server):
 
 
 class Status(unittest.TestCase):
-    def start(self, brokers):
-        self.tiers = Tiers(self.enterContext(tempfile.TemporaryDirectory()), brokers=brokers)
+    def start(self, brokers, bookies=1):
+        self.tiers = Tiers(self.enterContext(tempfile.TemporaryDirectory()), brokers=brokers, bookies=bookies)
         self.addCleanup(self.tiers.close)
         self.tiers.start()
         self.broker, self.bookie, self.meta = self.tiers.brokers[0], self.tiers.bookies[0], self.tiers.metas[0]
@@ -68,6 +68,19 @@ class Status(unittest.TestCase):
                 self.assertIn(TOPIC, self.problems()["topicsStalled"])
             finally:
                 producer.kill()
+
+    def test_a_bookie_is_a_problem_while_it_is_in_doubt(self):
+        self.start(brokers=1, bookies=2)
+        other = self.tiers.bookies[1]
+        self.assertNotIn("bookieInDoubt", self.problems())
+        other.stop()
+        self.bookie.stop()
+        (self.bookie.folder / "ledgers/JOURNAL.watermark").unlink()
+        self.bookie.start()
+        wait_until("the doubt is shown", lambda: "bookieInDoubt" in self.problems())
+        self.assertEqual(self.status().returncode, 1)
+        other.start()
+        wait_until("the doubt has ended", lambda: not {"bookieInDoubt", "bookieDown"} & set(self.problems()))
 
     def test_damage_is_a_problem_until_it_is_acknowledged(self):
         self.start(brokers=1)
