@@ -25,14 +25,23 @@ static uint64_t page_up(uint64_t offset) {
     return (offset + RT_FILE_ALIGN - 1) / RT_FILE_ALIGN * RT_FILE_ALIGN;
 }
 
+// What a search cannot read is given up, so it takes only a lasting error for damage.
+static rt_err file_read(struct bookie_extent_scan *scan, uint64_t at, void *bytes, size_t size,
+                        size_t *got) {
+    rt_err err = rt_file_read_now(scan->file, at, bytes, size, got);
+    for (unsigned i = 1; err == RT_EIO && scan->is_searching && i < BOOKIE_SEARCH_READS; i++)
+        err = rt_file_read_now(scan->file, at, bytes, size, got);
+    scan->has_read_failed = err != RT_OK;
+    return err;
+}
+
 // Appends `size` bytes of the current extent to `stored`. RT_ECORRUPT: the file ends before.
 static rt_err bytes_read(struct bookie_extent_scan *scan, size_t size) {
     size_t got = 0;
     uint64_t at = scan->at + scan->stored.size;
     if (size > scan->end - at) return RT_ECORRUPT;
     rt_buf_reserve(&scan->stored, size);
-    rt_err err =
-        rt_file_read_now(scan->file, at, scan->stored.data + scan->stored.size, size, &got);
+    rt_err err = file_read(scan, at, scan->stored.data + scan->stored.size, size, &got);
     scan->stored.size += got;
     if (err) return err;
     return got == size ? RT_OK : RT_ECORRUPT;
@@ -46,7 +55,7 @@ static rt_err padding_skip(struct bookie_extent_scan *scan) {
     size_t got = 0;
     if (left == 0 || scan->at >= scan->end) return RT_OK;
     size_t size = left < sizeof(bytes) ? (size_t)left : sizeof(bytes);
-    rt_err err = rt_file_read_now(scan->file, scan->at, bytes, size, &got);
+    rt_err err = file_read(scan, scan->at, bytes, size, &got);
     if (err) return err;
     for (size_t i = 0; i < got; i++) {
         if (bytes[i] != 0) return RT_OK;
@@ -111,17 +120,14 @@ rt_err bookie_extent_scan_next_now(struct bookie_extent_scan *scan) {
 
 // SEARCHING
 
-enum { READ_ATTEMPTS = 3 };
-
 // Returns the first offset from `at` on where the header of an extent may begin, or the end.
 static uint64_t header_find(struct bookie_extent_scan *scan, uint64_t at) {
     uint8_t bytes[RT_FILE_ALIGN + BOOKIE_EXTENT_HEADER];
     for (; at < scan->end; at = page_up(at + 1)) {
         struct bookie_extent_head head;
         size_t got = 0, starts = (size_t)(page_up(at + 1) - at);
-        rt_err err = rt_file_read_now(scan->file, at, bytes, starts + BOOKIE_EXTENT_HEADER, &got);
-        for (unsigned i = 1; err && i < READ_ATTEMPTS; i++)
-            err = rt_file_read_now(scan->file, at, bytes, starts, &got);
+        rt_err err = file_read(scan, at, bytes, starts + BOOKIE_EXTENT_HEADER, &got);
+        if (err) err = file_read(scan, at, bytes, starts, &got);
         scan->has_unread |= err != RT_OK;
         for (size_t i = 0; !err && i < starts && i + BOOKIE_EXTENT_HEADER <= got; i++) {
             if (!bookie_extent_head_decode(RT_BYTES(bytes + i, BOOKIE_EXTENT_HEADER), &head))
@@ -138,14 +144,11 @@ static bool is_size_plausible(struct bookie_extent_scan *scan) {
 }
 
 rt_err bookie_extent_scan_search_now(struct bookie_extent_scan *scan, bool *has_skipped) {
+    scan->is_searching = true;
     for (*has_skipped = false;; *has_skipped = true) {
-        uint64_t from = scan->at;
-        rt_err err = RT_EIO;
-        for (unsigned i = 0; err == RT_EIO && i < READ_ATTEMPTS; i++) {
-            scan->at = from;
-            err = bookie_extent_scan_next_now(scan);
-        }
-        if (err != RT_ECORRUPT && err != RT_EIO) return err;
+        rt_err err = bookie_extent_scan_next_now(scan);
+        // An error of the index says nothing about the file.
+        if (err != RT_ECORRUPT && !(err == RT_EIO && scan->has_read_failed)) return err;
         scan->has_unread |= err == RT_EIO;
         // An entry may contain what looks like an extent, so it is searched only if necessary.
         if (!is_size_plausible(scan)) scan->at = header_find(scan, scan->offset + 1);

@@ -5,6 +5,9 @@
 #include "bookie/server/store/index.h"
 #include "bookie/server/store/ledger_file.h"
 
+// So many reads of a place must fail in a row before a search takes it for damaged.
+enum { BOOKIE_SEARCH_READS = 24 };
+
 struct bookie_extent_scan {
     struct rt_kv *kv;
     struct rt_file *file;
@@ -15,8 +18,9 @@ struct bookie_extent_scan {
     struct bookie_extent_head head;
     struct bookie_extent extent;  // if it is valid; borrows from `stored` or `plain`
     uint64_t offset;
-    bool is_live;     // the index contains this extent
-    bool has_unread;  // a search has passed over bytes that it could not read
+    bool is_live;                        // the index contains this extent
+    bool has_unread;                     // a search has passed over bytes that it could not read
+    bool is_searching, has_read_failed;  // private
     uint64_t seen_bytes;
 };
 
