@@ -47,6 +47,20 @@ static bool totals_print(const struct totals *totals) {
     return has_all;
 }
 
+// A chart owes a message only if no fault or move comes near it, which few drawn plans allow.
+static void calm_chart_judge(struct totals *totals) {
+    struct plan plan = {.seed = 4,
+                        .features = WITH(TOGETHER),
+                        .traits = PRODUCTION | AUTHORIZATION,
+                        .step_count = 2};
+    plan.steps[0] = (struct step){act_find("publish"), .number = 1, .pause_ms = 1200};
+    plan.steps[1] = (struct step){
+        &(struct act){"look at the last hour", trends_inspect, .weight = 1}, .number = 1};
+    struct verdict verdict = plan_judge(&plan, 0, true);
+    cr_expect_str_empty(verdict.rule, "%s", verdict.text);
+    totals_add(totals, &verdict);
+}
+
 Test(sim_system, all_protocols_keep_their_rules_in_one_system, .timeout = 100000,
      .description = TEST_SEEDED) {
     static const uint64_t known[] = {
@@ -69,6 +83,7 @@ Test(sim_system, all_protocols_keep_their_rules_in_one_system, .timeout = 100000
         totals_add(&totals, &verdict);
         if (verdict.rule[0] && !plan_report_failure(&plan, &verdict)) break;
     }
+    calm_chart_judge(&totals);
     const bool has_all = totals_print(&totals);
     recoveries_print();
     cr_assert_eq(totals.failures, 0, "%llu seeds have broken a rule", totals.failures);
