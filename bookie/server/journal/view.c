@@ -19,7 +19,7 @@ struct view_state {
 static rt_err header_read_now(const struct view_state *view_state, struct found *item,
                               struct rt_why *why) {
     struct journal_segment *segment = item->segment;
-    struct journal_header header;
+    struct journal_header header = {0};
     struct rt_file *file;
     uint8_t bytes[JOURNAL_BATCH_HEADER_SIZE];
     size_t size = 0;
