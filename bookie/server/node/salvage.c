@@ -113,6 +113,19 @@ static rt_err doubt_store(struct bookie_store *store, struct rt_why *why) {
     return err ? rt_why_set(why, err, "flags of the index: %s", rt_err_text(err)) : RT_OK;
 }
 
+// Opening a journal also writes. A failed write says nothing about the records that it has.
+static bool journal_verifies(const struct bookie_shard *shard,
+                             const struct bookie_journal_options *options,
+                             struct bookie_mark from) {
+    enum { READ_ATTEMPTS = 24 };
+    struct rt_why why = {{0}};
+    rt_err err = RT_EIO;
+    for (unsigned i = 0; err == RT_EIO && i < READ_ATTEMPTS; i++)
+        err = bookie_journal_check_now(shard->machine, options->directory, from, options->watermark,
+                                       &why);
+    return !err;
+}
+
 // The index keeps its old mark until a flush of the new journal. A start before that salvages
 // again.
 rt_err bookie_salvage_journal_open_now(struct bookie_shard *shard, unsigned index,
@@ -122,7 +135,7 @@ rt_err bookie_salvage_journal_open_now(struct bookie_shard *shard, unsigned inde
     rt_err err = RT_EIO;
     for (unsigned i = 0; err == RT_EIO && i < ATTEMPTS; i++)
         err = bookie_journal_open_now(shard->machine, shard->loop, options, from, journal, why);
-    if (!is_damage(err)) return err;
+    if (!is_damage(err) || (err == RT_EIO && journal_verifies(shard, options, from))) return err;
     const struct rt_why damage = *why;
     struct journal_salvage salvage = {{.segment = segment_check}, shard, index, options->owner};
     err = bookie_journal_salvage_now(shard->machine, options->directory, from, &salvage.view, why);
