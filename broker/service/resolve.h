@@ -70,6 +70,7 @@ struct broker_location {
     const char *web_url, *web_url_tls;  // of another broker; otherwise ""
     bool has_listener;                  // false: the broker lacks that listener or network
     bool is_authoritative;              // for the next query, at that broker
+    int64_t epoch;  // each later owner of the topic has a higher one; 0: not known
 };
 
 struct broker_owner_query {

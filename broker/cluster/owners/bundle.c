@@ -85,6 +85,7 @@ static void answer_self(struct owned *owned) {
         struct broker_ask *ask =
             rt_container_of(rt_list_pop_front(&owned->waiting), struct broker_ask, link);
         ask->owner = BROKER_OWNER_SELF;
+        ask->epoch = owned->claim.made_zxid;
         owners_ask_end(ask, RT_OK);
     }
 }
@@ -104,6 +105,16 @@ void owned_answer(struct owned *owned, enum broker_owner owner, const json_t *re
                   bool is_assigned) {
     owned_reply(owned, owner, record, is_assigned);
     owned_over(owned);
+}
+
+// An invalid record has no addresses.
+static void answer_other(struct owned *owned, struct rt_bytes found, int64_t made_zxid) {
+    json_t *record = NULL;
+    RT_IGNORE(broker_json_parse(found, &record, NULL));
+    rt_list_each (node, &owned->waiting)
+        rt_container_of(node, struct broker_ask, link)->epoch = made_zxid;
+    owned_answer(owned, BROKER_OWNER_OTHER, record, false);
+    json_decref(record);
 }
 
 void owned_refuse(struct owned *owned, rt_err err) {
@@ -194,15 +205,11 @@ void owned_held(struct owned *owned) {
 }
 
 static void taken(struct owned *owned) {
-    json_t *record = NULL;
     if (owned->state == OWNED_HELD) {
         rt_log_warn("broker", "another broker has taken a bundle name=%s", owned->name);
         return owned_leave(owned);
     }
-    // An invalid record has no addresses.
-    RT_IGNORE(broker_json_parse(owned->claim.found, &record, NULL));
-    owned_answer(owned, BROKER_OWNER_OTHER, record, false);
-    json_decref(record);
+    answer_other(owned, owned->claim.found, owned->claim.made_zxid);
 }
 
 static void on_claim(struct broker_claim *claim) {
@@ -340,13 +347,10 @@ static bool needs_sync(const struct owned *owned) {
 
 static void on_owner_life(struct broker_life_wait *wait, bool is_dead) {
     struct owned *owned = rt_container_of(wait, struct owned, life);
-    json_t *record = NULL;
     owned->asks_life = false;
     if (is_over(owned)) return;
     if (is_dead || needs_sync(owned)) return look(owned);
-    RT_IGNORE(broker_json_parse(owned->op.data, &record, NULL));  // invalid: it has no addresses
-    owned_answer(owned, BROKER_OWNER_OTHER, record, false);
-    json_decref(record);
+    answer_other(owned, owned->op.data, owned->op.made_zxid);
 }
 
 static void on_look(struct meta_record_op *op, rt_err err) {

@@ -75,6 +75,7 @@ static void settle(struct broker_claim *claim, enum broker_claim_state state) {
     bool is_new = claim->state != state || state == BROKER_CLAIM_TAKEN;
     claim->state = state;
     claim->found = claim->op.data;
+    claim->made_zxid = claim->op.made_zxid;
     if (is_new) claim->changed(claim);  // the callback may close the claim
     if (claim->looks_again && !claim->is_busy && !claim->closed) look(claim);
 }

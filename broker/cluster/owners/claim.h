@@ -31,6 +31,7 @@ enum broker_claim_move broker_claim_next(bool is_wanted, const struct broker_cla
 struct broker_claim {
     enum broker_claim_state state;
     struct rt_bytes found;  // the record of the other broker; valid during `changed`
+    int64_t made_zxid;      // created the record that was last found HELD or TAKEN
     void (*changed)(struct broker_claim *claim);
     bool (*is_former)(const struct broker_claim *claim, const struct meta_record_op *read);
     bool is_personal;  // no other broker creates this record

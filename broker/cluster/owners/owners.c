@@ -125,6 +125,7 @@ bool broker_owner_matters(const struct broker_name *name) {
 void broker_owners_ask(struct broker_owners *owners, struct rt_loop *loop, struct broker_ask *ask) {
     ask->owners = owners;
     ask->loop = loop;
+    ask->epoch = 0;
     ask->wait.done = on_bounds;
     rt_list_init(&ask->link);
     rt_list_init(&ask->open);
@@ -136,16 +137,26 @@ void broker_owners_ask(struct broker_owners *owners, struct rt_loop *loop, struc
         rt_post(owners->loop, &ask->task);
 }
 
-bool broker_owners_have(const struct broker_owners *owners, const struct rt_loop *loop,
-                        const struct broker_ask *ask) {
+static const struct owned *held_find(const struct broker_owners *owners,
+                                     const struct broker_ask *ask) {
     struct broker_range range = {0, 0};
-    if (loop != owners->loop || !owners->is_started || owners->is_stopping) return false;
-    if (owners->ways && ask->is_of_leader) return owners->ways->lead(owners);
     const struct broker_bundle_ranges_space *space =
         broker_bundle_ranges_known(&owners->bounds, ask->space);
-    if (!space || !broker_bundle_of(space->bundles, ask->hash, &range)) return false;
+    if (!space || !broker_bundle_of(space->bundles, ask->hash, &range)) return NULL;
     const struct owned *owned = owned_find(owners, ask->space, &range);
-    return owned && owned->state == OWNED_HELD;
+    return owned && owned->state == OWNED_HELD ? owned : NULL;
+}
+
+bool broker_owners_have(const struct broker_owners *owners, const struct rt_loop *loop,
+                        const struct broker_ask *ask) {
+    if (loop != owners->loop || !owners->is_started || owners->is_stopping) return false;
+    if (owners->ways && ask->is_of_leader) return owners->ways->lead(owners);
+    return held_find(owners, ask) != NULL;
+}
+
+int64_t broker_owners_own_epoch(const struct broker_owners *owners, const struct broker_ask *ask) {
+    const struct owned *owned = owners->is_started ? held_find(owners, ask) : NULL;
+    return owned ? owned->claim.made_zxid : 0;
 }
 
 // LOAD REPORTS. Other brokers use them to choose a broker for a bundle.

@@ -140,6 +140,9 @@ struct broker_ask {
     bool has_listener;          // the other broker has the requested listener
     bool is_assigned;           // this broker is the leader and has chosen the other one
     struct rt_arena arena;      // to be released by the caller
+    // The zxid that created the owner's record, so each later owner of a topic has a higher one.
+    // 0: not known, as with an ownership table.
+    int64_t epoch;
 
     struct broker_owners *owners;  // private from here
     struct rt_loop *loop;
@@ -158,6 +161,8 @@ void broker_owners_ask(struct broker_owners *owners, struct rt_loop *loop, struc
 // Returns true if this broker is known to own the topic. False: use broker_owners_ask.
 bool broker_owners_have(const struct broker_owners *owners, const struct rt_loop *loop,
                         const struct broker_ask *ask);
+// Returns the `epoch` of this broker for the topic; 0: it has none. Only on the owners' loop.
+int64_t broker_owners_own_epoch(const struct broker_owners *owners, const struct broker_ask *ask);
 
 // GIVING UP all bundles of a namespace that overlap a range. Their topics are closed, then any
 // broker may take ownership, also this one. `done` is called when this is complete. Only on the

@@ -74,7 +74,7 @@ static struct broker_location location_of(struct broker_owner_search *search, bo
         return location_here(search->service, ask->protocol, rt_bytes_of(ask->listener),
                              &ask->arena);
     if (ask->owner == BROKER_OWNER_NOBODY)
-        return (struct broker_location){BROKER_LOCATION_NOWHERE, "", "", "", "", false, false};
+        return (struct broker_location){BROKER_LOCATION_NOWHERE, "", "", "", "", false, false, 0};
     return (struct broker_location){.kind = is_chosen ? BROKER_LOCATION_ASK_THERE
                                                       : BROKER_LOCATION_THERE,
                                     .url = ask->urls.service,
@@ -99,6 +99,7 @@ static void owner_answer(struct broker_owner_search *search, rt_err err) {
     case RT_OK:
     case RT_ENOTFOUND:
         search->query->location = location_of(search, !err);
+        search->query->location.epoch = search->ask.epoch;
         return query_answer(search, RT_OK, NULL);
     case RT_EINVAL: return query_answer(search, err, "Invalid topic name");
     case RT_ECANCELED: return query_answer(search, err, "The broker is stopping, or is cut off");
