@@ -259,9 +259,9 @@ endif()
 
 # Transactions on the topics and subscriptions of a broker.
 gem_sim_test(transactions
-    SOURCES test_transactions.c transactions/client.c transactions/copying.c ledger/founder.c ledger/nodes.c
-        ledger/stack.c
-    DEPENDS gem_broker_node gem_broker_config gem_bookie_repairer gem_client gem_ledger gem_bookie_node
+    SOURCES test_transactions.c transactions/client.c transactions/copying.c transactions/test_former_owner.c
+        queues/split/driver.c service/cluster.c ledger/founder.c ledger/nodes.c ledger/stack.c
+    DEPENDS gem_test_lib gem_broker_node gem_broker_config gem_bookie_repairer gem_client gem_ledger gem_bookie_node
         gem_meta_node gem_meta_client gem_sim gem_proto gem_runtime
     TIMEOUT 600)
 

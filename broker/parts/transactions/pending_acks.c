@@ -270,6 +270,13 @@ static void abort_forgotten(struct pending_acks *self) {
     txn_end(self, oldest, false, NULL);
 }
 
+// The subscription has nothing of the transaction. The topic may have another owner by now, which
+// has, and only a write that is fenced would show that. So a commit leaves a marker in the topic.
+static void unknown_end(struct broker_topic *topic, struct broker_txn_end *end) {
+    if (end->commits) return broker_txn_end_on_topic(topic, end);
+    broker_txn_end_answer(topic, end, RT_OK);
+}
+
 static void end_handle(struct pending_acks *self, struct broker_txn_end *end) {
     struct broker_acking_txn *txn = broker_held_acks_find(&self->held, &end->id);
     broker_ended_txns_add(&self->ended, &end->id, end->low_watermark);
@@ -278,7 +285,7 @@ static void end_handle(struct pending_acks *self, struct broker_txn_end *end) {
     else if (txn)
         txn_end(self, txn, end->commits, end);
     else
-        broker_txn_end_answer(self->subscription->topic, end, RT_OK);
+        unknown_end(self->subscription->topic, end);
     abort_forgotten(self);
 }
 
@@ -419,8 +426,7 @@ void broker_txn_end_on_subscription(struct broker_topic *topic, struct rt_bytes 
                                     struct broker_txn_end *end) {
     struct broker_subscription *found = broker_topic_subscription(topic, subscription);
     if (topic->state != BROKER_TOPIC_READY) return broker_txn_end_answer(topic, end, RT_EAGAIN);
-    if (!found || !found->cursor || !topic->settings.transacts)
-        return broker_txn_end_answer(topic, end, RT_OK);
+    if (!found || !found->cursor || !topic->settings.transacts) return unknown_end(topic, end);
     struct pending_acks *self = acks_get(found);
     if (self->log.state != BROKER_ACK_LOG_READY && self->log.state != BROKER_ACK_LOG_NONE)
         return rt_list_push_back(&self->ends, &end->link);
