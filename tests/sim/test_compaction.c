@@ -97,9 +97,25 @@ rt_err __wrap_ledger_append(struct ledger *ledger, struct ledger_add *add, struc
     return __real_ledger_append(ledger, add, payload, done);
 }
 
-FATAL_VOID(ledger_read,
-           (struct ledger * ledger, struct ledger_read *read, ledger_read_done_fn *done),
-           ledger->client->loop, (ledger, read, done))
+// The next read learns that no replica has its entry.
+static bool denies_entry;
+static ledger_read_done_fn *denied;
+
+static void on_denied(struct ledger_read *read, rt_err err) {
+    (void)err;
+    denied(read, RT_ENOTFOUND);
+}
+
+__typeof__(ledger_read) __real_ledger_read, __wrap_ledger_read;
+void __wrap_ledger_read(struct ledger *ledger, struct ledger_read *read,
+                        ledger_read_done_fn *done) {
+    compacted_call(ledger->client->loop);
+    if (!denies_entry) return __real_ledger_read(ledger, read, done);
+    denies_entry = false;
+    denied = done;
+    __real_ledger_read(ledger, read, on_denied);
+}
+
 FATAL_VOID(ledger_close, (struct ledger * ledger, struct ledger_op *op, ledger_op_done_fn *done),
            ledger->client->loop, (ledger, op, done))
 
@@ -307,6 +323,27 @@ Test(sim_compaction, a_ledger_that_cannot_be_opened_is_not_taken_for_an_empty_on
     cr_expect(broker_compaction_last(world.topic, end, &last, &index));
     cr_expect_not(broker_compaction_last(world.topic, end + 1, &last, &index));
     cr_expect(!broker_compaction_is_away(world.topic));
+    rt_sim_free(world.base.sim);
+}
+
+static void on_searched(struct managed_read *read, rt_err err) {
+    cr_expect_eq(err, RT_EUNREACHABLE);
+    managed_read_fini(read);
+    world.is_over = true;
+}
+
+static void search_denied(struct rt_task *task) {
+    static struct managed_read read = {.count_max = 1};
+    (void)task;
+    denies_entry = true;
+    broker_compacted_read_from(broker_compaction_of(world.topic)->compacted, &read,
+                               (struct proto_ml_position){0, 0}, on_searched);
+}
+
+// Readers take RT_ENOTFOUND for trimmed entries of the log, and go on at once.
+Test(sim_compaction, a_search_that_misses_a_compacted_entry_reports_no_gap_in_the_log) {
+    world_begin();
+    step(compacted_step(search_denied));
     rt_sim_free(world.base.sim);
 }
 

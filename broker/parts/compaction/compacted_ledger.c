@@ -54,7 +54,8 @@ static void finish(struct reading *reading, rt_err err) {
     ledger_read_fini(&reading->read);
     broker_compacted_drop(reading->compacted);
     rt_free(reading);
-    done(into, err);
+    // Whatever the error, it says nothing about the topic's log.
+    done(into, err == RT_ENOTFOUND ? RT_EUNREACHABLE : err);
 }
 
 static void search(struct reading *reading);
@@ -102,8 +103,7 @@ static void on_read(struct ledger_read *read, rt_err err) {
     struct reading *reading = rt_container_of(read, struct reading, read);
     if (!err) err = entries_take(reading);
     if (err) managed_read_fini(reading->into);
-    // Whatever the error, it says nothing about the topic's log.
-    finish(reading, err == RT_ENOTFOUND ? RT_EUNREACHABLE : err);
+    finish(reading, err);
 }
 
 static void search(struct reading *reading) {
