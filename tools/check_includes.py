@@ -56,7 +56,8 @@ ORDER = {
 APART = {
     "broker/parts": ("parts.h", "parts.c", "replication/replication.h", "replication/remote.h",
                      "replication/cluster_data.h", "replication/schema_versions.h", "replication/shadows.h",
-                     "queues/shared/holders.h", "offsets/offsets.h", "offsets/recount.h", "compaction/compaction.h"),
+                     "queues/shared/holders.h", "offsets/offsets.h", "offsets/recount.h", "compaction/compaction.h",
+                     "dedup/move_mark.h"),
     "broker/coordinators": (),
     "broker/listeners": (),
 }

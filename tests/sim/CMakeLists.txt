@@ -194,7 +194,7 @@ gem_sim_test(halves
         gem_meta_node gem_meta_client gem_sim gem_proto gem_runtime
     TIMEOUT 600)
 if(TARGET sim_halves)
-    target_link_options(sim_halves PRIVATE -Wl,--wrap=managed_absence_judge)
+    target_link_options(sim_halves PRIVATE -Wl,--wrap=managed_absence_judge,--wrap=managed_ledger_append)
 endif()
 
 # Managing topics through broker/service, on two brokers with two loops each.

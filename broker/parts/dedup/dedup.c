@@ -74,7 +74,7 @@ static bool is_lasting_local(struct rt_bytes name) {
 }
 
 // Entries of replicators are always deduplicated, or a restart in either cluster would make copies.
-// So are those of the broker's own producers, and committed half messages.
+// So are those of the broker's own producers, and of movers.
 static bool is_lasting(const struct broker_producer *producer) {
     return producer->is_replicator || is_lasting_local(producer->name);
 }
@@ -489,6 +489,9 @@ static enum broker_turn dedup_publish(struct broker_part *part, struct broker_pu
     if (self->state == BROKER_DEDUP_ON && !sender) return BROKER_TURN_GOES_ON;
     struct broker_sequence_ids ids;
     if (broker_sequence_ids_of(entry, &ids)) return BROKER_TURN_GOES_ON;
+    // A client that passes on a dead letter as it is has not made its mark.
+    if (ids.is_moved && !rt_bytes_equal(ids.producer, publish->producer->name))
+        ids.is_counted = false;
     *note = note_of(&ids);
     if (!sender || self->state != BROKER_DEDUP_ON) return BROKER_TURN_GOES_ON;
     if (publish->producer->is_replicator && !ids.is_replicated)

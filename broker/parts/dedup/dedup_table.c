@@ -343,10 +343,10 @@ bool broker_dedup_is_replicator(struct rt_bytes name) {
     return rt_bytes_starts_with(name, RT_BYTES_LITERAL("pulsar.repl"));
 }
 
-// A mover of half messages has a name for each ledger of its source, so these names expire.
+// A mover takes new names from time to time, so its names expire.
 bool broker_dedup_is_lasting(struct rt_bytes name) {
     return broker_dedup_is_replicator(name) || broker_label_is_own(name) ||
-           rt_bytes_starts_with(name, RT_BYTES_LITERAL("geminga.mover.half."));
+           rt_bytes_starts_with(name, RT_BYTES_LITERAL("geminga.mover."));
 }
 
 static bool ends_with(struct rt_bytes name, const char *suffix) {

@@ -1,4 +1,5 @@
 #include "broker/parts/dedup/dedup_table.h"
+#include "broker/parts/dedup/move_mark.h"
 #include "broker/topic/entry.h"
 #include "proto/pulsar/metadata_fields.h"
 #include "runtime/codec.h"
@@ -88,11 +89,23 @@ static bool source_take(struct rt_bytes metadata, struct rt_bytes cluster,
     return true;
 }
 
+// The low bits count the pieces of a batch that this topic splits. An entry that is stored whole
+// stands for all of them.
+static bool move_take(struct broker_move_mark mark, struct broker_sequence_ids *ids) {
+    if (!mark.producer.size || mark.sequence >= INT64_MAX / BROKER_PIECES_MAX) return false;
+    uint32_t index = ids->piece.count ? ids->piece.index : BROKER_PIECES_MAX - 1;
+    ids->producer = mark.producer;
+    ids->first = ids->last = (int64_t)mark.sequence * BROKER_PIECES_MAX + index % BROKER_PIECES_MAX;
+    ids->is_moved = true;
+    return true;
+}
+
 rt_err broker_sequence_ids_of(struct rt_bytes entry, struct broker_sequence_ids *sequence_ids) {
     struct proto_pulsar_entry parts;
     struct proto_pb_item item;
     struct outside outside = {0};
     struct rt_bytes origin = {0};
+    struct broker_move_mark move = {0};
     bool says_last = false;
     *sequence_ids = (struct broker_sequence_ids){.is_counted = true};
     rt_err err = proto_pulsar_entry_decode(entry, &parts);
@@ -109,6 +122,7 @@ rt_err broker_sequence_ids_of(struct rt_bytes entry, struct broker_sequence_ids 
         if (item.number == PROTO_METADATA_MARKER_TYPE) sequence_ids->is_counted = false;
         if (item.number == BROKER_PIECE_FIELD)
             sequence_ids->piece = broker_piece_mark_decode(item.bytes);
+        if (item.number == BROKER_MOVE_FIELD) move = broker_move_mark_decode(item.bytes);
         says_last |= item.number == PROTO_METADATA_HIGHEST_SEQUENCE_ID;
     }
     if (rt_reader_failed(&r)) return RT_EPROTO;
@@ -119,7 +133,9 @@ rt_err broker_sequence_ids_of(struct rt_bytes entry, struct broker_sequence_ids 
         sequence_ids->is_counted = false;
         return RT_OK;
     }
-    if ((uint64_t)sequence_ids->last == PROTO_METADATA_UNNUMBERED) sequence_ids->is_counted = false;
+    bool is_unnumbered = (uint64_t)sequence_ids->last == PROTO_METADATA_UNNUMBERED;
+    if (is_unnumbered && !origin.size && move_take(move, sequence_ids)) return RT_OK;
+    if (is_unnumbered) sequence_ids->is_counted = false;
     if (sequence_ids->last < sequence_ids->first) sequence_ids->last = sequence_ids->first;
     sequence_ids->is_partial = outside.chunk + 1 < outside.chunks;
     if (says_last || outside.messages < 2 || outside.is_encrypted) return RT_OK;

@@ -529,6 +529,7 @@ void oracle_reset(struct audience_place place, bool is_confirmed) {
     EACH_MESSAGE(m) {
         struct fate *fate = fate_of(m, place);
         if (m->topic != place.topic) continue;
+        m->in[place.region].may_die_twice |= place.audience == SHARED;
         bool may_be_gone = !uses(RETENTION) && (fate->is_done || fate->is_excused);
         may_be_gone |= m->in[place.region].may_be_purged && place.audience != KAFKA_MEMBER;
         bool is_held = fate->txn && fate->txn->state != TXN_COMMITTED;
@@ -606,6 +607,7 @@ void oracle_restore(unsigned region) {
         }
         presence->may_be_twice |= m->region != region;
         presence->is_dead_letter = saved->is_dead_letter;
+        presence->may_die_twice = true;
         for (unsigned a = 0; a < AUDIENCES; a++) {
             struct fate *fate = &presence->fates[a];
             const struct fate *then = &saved->fates[a];

@@ -81,6 +81,12 @@ struct fate {
     struct attempt attempt;         // the last one
 };
 
+// A dead letter, or a letter that was sent back.
+struct letter_copy {
+    uint32_t origin;  // checksum of the id of the entry that was given up
+    struct position position;
+};
+
 // A message in the log of one region.
 struct presence {
     bool is_excused;  // the log need not have it
@@ -90,6 +96,8 @@ struct presence {
     unsigned failures;       // rejections, crashes and transactions of SHARED's consumers
     bool may_be_purged;      // by Kafka's DeleteRecords
     bool is_dead_letter;
+    bool may_die_twice;                    // after a seek or a restore
+    struct letter_copy letter, sent_back;  // the latest of each
     bool has_come_back;  // a letter that was sent back has arrived, or has become a letter again
     struct fate fates[AUDIENCES];
 };

@@ -1,5 +1,6 @@
 // The rules of filters, expiry, retries and priorities. Most are about the moment at which a broker
 // has sent a message. A consumer with a prefetch queue knows only a time before that moment.
+#include "runtime/digest/crc32c.h"
 #include "tests/sim/system/queues.h"
 
 enum {
@@ -147,6 +148,28 @@ static void priority_check(const struct queue_consumer *self, const struct messa
 
 // RETRIES
 
+// Holds for dead letters and for letters that were sent back, which both name their origin.
+static void letter_check_once(struct message *message, struct audience_place place,
+                              const struct client_message *delivered, bool is_sent_back) {
+    struct presence *presence = &message->in[place.region];
+    struct letter_copy *last = is_sent_back ? &presence->sent_back : &presence->letter;
+    const struct client_id *id = &delivered->id;
+    uint32_t origin = 0;
+    for (size_t i = 0; i < delivered->properties_count; i++) {
+        if (rt_bytes_equal(delivered->properties[i].key, RT_BYTES_LITERAL("ORIGIN_MESSAGE_ID")))
+            origin = rt_crc32c(0, delivered->properties[i].value);
+    }
+    bool is_excused =
+        presence->may_die_twice || presence->may_be_twice || oracle_is_lenient(message, place);
+    if (last->position.is_known && last->origin == origin && !position_is_at(last->position, id) &&
+        !is_excused)
+        rule_broken("a letter is stored once", "%s %s at %lld:%lld, and before at %lld:%lld",
+                    message_text(message), is_sent_back ? "has come back" : "is a dead letter",
+                    (long long)id->ledger, (long long)id->entry, (long long)last->position.ledger,
+                    (long long)last->position.entry);
+    *last = (struct letter_copy){origin, {id->ledger, id->entry, true}};
+}
+
 // A fault may hold a message up on its way.
 bool queue_may_have_timed_out(const struct queue_consumer *self) {
     if (!uses(ACK_TIMEOUT) || self->place.audience != SHARED) return false;
@@ -237,6 +260,7 @@ void queue_dead_letter_check(struct audience_place place, const struct client_me
     if (!is_expired && failures_possible(message, place) <= RETRIES_MAX)
         rule_broken("dead letters have a reason", "%s has given up %s after %u failures at most",
                     audience_text(place), message_text(message), failures_possible(message, place));
+    letter_check_once(message, place, delivered, false);
     message->in[place.region].is_dead_letter = true;
     message->in[place.region].has_come_back |= queue_is_sent_back(delivered);
     if (!is_expired && uses(ACK_TIMEOUT) && !message->in[place.region].failures)
@@ -280,7 +304,10 @@ enum reaction queue_delivery_check(struct queue_consumer *self,
                     audience_text(self->place), message_text(message), filter.value);
     run.verdict->reached[REACHED_FILTER] += filter.key != NULL;
     run.verdict->reached[REACHED_SELECTOR] += is_selector(filter);
-    if (!queue_is_sent_back(delivered)) expiry_check(self, message, permitted_ns);
+    if (queue_is_sent_back(delivered))
+        letter_check_once(message, self->place, delivered, true);
+    else
+        expiry_check(self, message, permitted_ns);
     priority_check(self, message, delivered->id.partition, permitted_ns);
     return is_retried(self->place) ? attempt_make(self, message, delivered, is_in_txn)
                                    : ACKNOWLEDGES;

@@ -1,4 +1,6 @@
+#include "broker/parts/dedup/dedup_table.h"
 #include "broker/parts/queues/shared/mover_entry.h"
+#include "broker/parts/queues/split/splitter.h"
 #include "broker/topic/messages.h"
 #include "broker/topic/pieces.h"
 #include "tests/unit/broker_expiry/entries.h"
@@ -23,7 +25,8 @@ static rt_err copy_make(const struct broker_entry_facts *facts, const char *prod
     static const char *const removed[] = {"b", NULL};
     const struct queue_move_edit edit = {
         .added = &added, .added_count = 1, .removed = removed, .removes_delay = true};
-    const struct queue_move_stamp stamp = {77, RT_BYTES_LITERAL("v2"), rt_bytes_of(producer), 9};
+    const struct queue_move_stamp stamp = {77, RT_BYTES_LITERAL("v2"), rt_bytes_of(producer), 9,
+                                           false};
     rt_err err = queue_move_copy(facts, &edit, &stamp, &copy);
     if (err) return err;
     cr_assert(!broker_entry_messages_read(&messages, rt_buf_bytes(&copy)));
@@ -81,6 +84,33 @@ Test(mover_entry, each_message_of_a_batch_is_edited_and_the_batch_is_not_numbere
     properties_expect(1, "c=3 a=new ");
     cr_expect(rt_bytes_equal(messages.items[1].value, RT_BYTES_LITERAL("value")));
     cr_expect_eq(metadata.highest_sequence_id, PROTO_METADATA_UNNUMBERED);
+}
+
+static bool is_taken(struct broker_dedup_producer *sender, struct rt_bytes entry) {
+    struct broker_sequence_ids ids;
+    cr_assert(!broker_sequence_ids_of(entry, &ids));
+    cr_assert(rt_bytes_equal(ids.producer, RT_BYTES_LITERAL("mover")));
+    if (!broker_dedup_producer_sends(sender, &ids)) return false;
+    broker_dedup_producer_sent(sender, &ids, true);
+    return true;
+}
+
+Test(mover_entry, a_marked_batch_is_stored_once_also_if_its_target_splits_it) {
+    const char *const members[] = {"a=1", "c=3", NULL};
+    const struct queue_move_stamp stamp = {.producer = RT_BYTES_LITERAL("mover"), .is_mark = true};
+    struct broker_dedup_producer sender = {.sent = -1, .stored = -1};
+    struct broker_split_batch split;
+    cr_assert(
+        !queue_move_copy(batch_make("", members), &(struct queue_move_edit){0}, &stamp, &copy));
+    cr_assert(broker_split_batch_make(&split, rt_buf_bytes(&copy), 1 << 20));
+    const struct rt_bytes first = RT_BYTES(split.bytes.data, split.ends[0]);
+    const struct rt_bytes second = rt_bytes_skip(rt_buf_bytes(&split.bytes), first.size);
+    cr_expect(is_taken(&sender, first) && !is_taken(&sender, first));
+    cr_expect(is_taken(&sender, second) && !is_taken(&sender, second));
+    sender = (struct broker_dedup_producer){.sent = -1, .stored = -1};
+    cr_expect(is_taken(&sender, rt_buf_bytes(&copy)) && !is_taken(&sender, rt_buf_bytes(&copy)));
+    cr_expect(!is_taken(&sender, first) && !is_taken(&sender, second));
+    broker_split_batch_fini(&split);
 }
 
 Test(mover_entry, an_encrypted_batch_keeps_its_keys_and_its_payload) {

@@ -106,16 +106,9 @@ enum broker_sight expiring_see(struct expiring *self, const struct managed_entry
     return entry_expire(self, ordinal) ? BROKER_SIGHT_SKIPPED : BROKER_SIGHT_SENT;
 }
 
-static struct queue_letter_cause letter_cause(struct queue_dead_letters_owner *owner,
-                                              uint64_t ordinal) {
-    (void)owner, (void)ordinal;
-    return (struct queue_letter_cause){.reason = "expired"};
-}
-
-static void letter_ended(struct queue_dead_letters_owner *owner, uint64_t ordinal,
-                         const struct client_id *id) {
+static void letter_ended(struct queue_dead_letters_owner *owner, uint64_t ordinal) {
     const struct expiring *self = rt_container_of(owner, struct expiring, lettering);
-    (void)ordinal, (void)id;
+    (void)ordinal;
     broker_subscription_wake(self->subscription);
     if (self->sweeper) queue_sweeper_wake(self->sweeper);
 }
@@ -204,7 +197,7 @@ struct expiring *expiring_new(struct broker_subscription *subscription) {
     broker_note_add(&subscription->notes, &self->note, &broker_part_expiry);
     self->subscription = subscription;
     self->sweeping = (struct queue_sweeper_owner){&broker_part_expiry, sweep_removes, NEAR};
-    self->lettering = (struct queue_dead_letters_owner){letter_cause, letter_ended};
+    self->lettering = (struct queue_dead_letters_owner){.ended = letter_ended};
     rt_timer_init(&self->timer, subscription->topic->loop, timer_fire, "broker.expiry");
     return self;
 }

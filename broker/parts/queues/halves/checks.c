@@ -64,11 +64,12 @@ static rt_err copy_append(struct broker_halves *self, const struct broker_entry_
     return err;
 }
 
-// The dead letter comes first: after a crash in between there are two of them instead of none.
+// The dead letter comes first, so that a crash in between cannot leave the message without one.
 static rt_err park(struct broker_halves *self, const struct broker_entry_facts *facts,
-                   const struct half_record *record) {
-    const struct half_record letter = {.kind = HALF_RECORD_LETTER, .at_ms = record->at_ms};
-    rt_err err = copy_append(self, facts, &letter, "undecided");
+                   const struct half_record *record, bool has_letter) {
+    const struct half_record letter = {
+        .kind = HALF_RECORD_LETTER, .key = record->key, .at_ms = record->at_ms};
+    rt_err err = has_letter ? RT_OK : copy_append(self, facts, &letter, HALF_REASON_UNDECIDED);
     if (!err) err = copy_append(self, facts, record, NULL);
     if (!err && rt_log_allows(&self->log_limit, "broker"))
         rt_log_warn("broker",
@@ -100,7 +101,7 @@ static void message_copy(struct broker_halves *self, const struct managed_entry 
         record.due_ms = now_ms + self->settings.check_interval_ms;
     }
     if (kind == HALF_RECORD_PARKED)
-        RT_IGNORE(park(self, &facts, &record));
+        RT_IGNORE(park(self, &facts, &record, item->has_letter));
     else
         RT_IGNORE(copy_append(self, &facts, &record, NULL));
 }

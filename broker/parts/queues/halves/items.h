@@ -36,6 +36,7 @@ struct half_item {
     uint16_t intervals : 4;  // for how many intervals the last check has been unacknowledged
     // The commit was stored before the message, so its record does not prove that there was one.
     uint16_t has_early_commit : 1;
+    uint16_t has_letter : 1;  // it is still open, and the dead letter for its parking is stored
     // These records are on their way to the log.
     uint16_t stores_message : 1, stores_verdict : 1, stores_copy : 1;
 };

@@ -236,7 +236,9 @@ static void letters_open(struct broker_halves *self) {
     rt_buf_print(&target, "%s" BROKER_HALF_LETTERS_SUFFIX, self->part.topic->full);
     const struct queue_mover_options options = {.target = rt_buf_bytes(&target),
                                                 .purpose = QUEUE_MOVER_OF_LETTERS,
-                                                .subscription = RT_BYTES_LITERAL("dead-letters")};
+                                                .subscription = RT_BYTES_LITERAL("dead-letters"),
+                                                .deduplicates = true,
+                                                .uses_mark = true};
     self->letters.mover = queue_mover_new(self->part.topic, &options, &self->letters.owner);
     rt_buf_fini(&target);
 }

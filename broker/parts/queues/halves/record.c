@@ -67,6 +67,12 @@ static bool kind_parse(struct rt_bytes word, enum half_kind *kind) {
     return false;
 }
 
+static bool is_undecided(const struct broker_entry_facts *facts) {
+    struct rt_bytes reason = {0};
+    return property_find(facts, "queue.reason", &reason) &&
+           rt_bytes_equal(reason, RT_BYTES_LITERAL(HALF_REASON_UNDECIDED));
+}
+
 // Later releases may add words.
 bool half_record_read(const struct broker_entry_facts *facts, struct half_record *record) {
     struct rt_bytes stamp = {0}, id = {0};
@@ -79,7 +85,7 @@ bool half_record_read(const struct broker_entry_facts *facts, struct half_record
         !broker_queue_number_parse(word_pop(&stamp), &checks) || checks > UINT16_MAX)
         return false;
     record->checks = (uint16_t)checks;
-    if (record->kind == HALF_RECORD_LETTER) return true;
+    if (record->kind == HALF_RECORD_LETTER && !is_undecided(facts)) return true;
     if (!id_read(facts, &id)) return false;
     record->key = half_key_of(id);
     return true;

@@ -11,6 +11,7 @@
 #define HALF_PROPERTY_CHECK_AFTER "half.checkAfter"
 #define HALF_PROPERTY_CHECK "half.check"
 #define HALF_PROPERTY_RECORD "half.record"
+#define HALF_REASON_UNDECIDED "undecided"  // of the dead letter of a parked message
 
 enum { HALF_ID_MAX = 1024 };
 

@@ -85,6 +85,7 @@ static void message_apply(struct half_table *table, const struct half_record *re
     item->prepared_s = (uint32_t)(record->at_ms / MS_PER_S);
     item->checks = record->checks;
     item->intervals = 0;
+    if (!half_item_is_open(item)) item->has_letter = false;
     item->has_early_commit = record->kind == HALF_RECORD_LATE;
     if (item->has_early_commit) return become(table, item, HALF_MOVING, HALF_LINE_MOVES, ordinal);
     replace(&item->verdict, 0, settled);
@@ -109,6 +110,11 @@ static void verdict_apply(struct half_table *table, const struct half_record *re
     become(table, item, state, HALF_LINE_OUTCOMES, record->at_ms);
 }
 
+static void letter_apply(struct half_table *table, const struct half_record *record) {
+    struct half_item *item = half_items_find(&table->items, record->key);
+    if (item) item->has_letter = true;
+}
+
 static bool has_message(const struct half_record *record) {
     return record->kind <= HALF_RECORD_LATE;
 }
@@ -126,6 +132,8 @@ struct half_settled half_table_apply(struct half_table *table, const struct half
         verdict_apply(table, record, ordinal, &settled);
     else if (record->kind == HALF_RECORD_REPEAT)
         settled.ordinals[settled.count++] = ordinal;
+    else
+        letter_apply(table, record);
     return settled;
 }
 

@@ -42,9 +42,9 @@ enum half_kind {
 
 struct half_record {
     enum half_kind kind;
-    struct half_key key;
-    uint64_t at_ms;   // the wall clock at the prepare, or at the verdict
-    uint64_t due_ms;  // the wall clock of the next check
+    struct half_key key;  // of a letter only if its message is being parked
+    uint64_t at_ms;       // the wall clock at the prepare, or at the verdict
+    uint64_t due_ms;      // the wall clock of the next check
     uint16_t checks;
 };
 

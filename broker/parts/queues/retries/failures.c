@@ -89,20 +89,17 @@ static void due_fire(struct rt_timer *timer) {
 
 // DEAD LETTERS
 
-static struct queue_letter_cause letter_cause(struct queue_dead_letters_owner *owner,
-                                              uint64_t ordinal) {
+static void letter_cause(struct queue_dead_letters_owner *owner, uint64_t ordinal,
+                         struct queue_letter_cause *cause) {
     const struct retrying *self = rt_container_of(owner, struct retrying, letters_owner);
     const struct retry_item *item = retry_table_find(&self->table, ordinal);
-    if (!item) return (struct queue_letter_cause){retry_cause_name(RETRY_REFUSED), 0};
-    return (struct queue_letter_cause){retry_cause_name((enum retry_cause)item->cause),
-                                       item->failures};
+    if (!item || !item->is_dead) return;
+    *cause = (struct queue_letter_cause){retry_cause_name((enum retry_cause)item->cause),
+                                         item->failures};
 }
 
-static void letter_ended(struct queue_dead_letters_owner *owner, uint64_t ordinal,
-                         const struct client_id *id) {
-    struct retrying *self = rt_container_of(owner, struct retrying, letters_owner);
-    (void)id;
-    entry_forget(self, ordinal);
+static void letter_ended(struct queue_dead_letters_owner *owner, uint64_t ordinal) {
+    entry_forget(rt_container_of(owner, struct retrying, letters_owner), ordinal);
 }
 
 static void on_settled(struct retry_store *store, struct retry_item *item) {

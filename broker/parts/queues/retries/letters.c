@@ -3,7 +3,7 @@
 #include "broker/partitions.h"
 #include "broker/parts/parts.h"
 #include "broker/parts/queues/shared/message_properties.h"
-#include "broker/parts/queues/shared/mover.h"
+#include "broker/parts/queues/shared/mover_transfer.h"
 #include "broker/parts/queues/shared/sent_back_name.h"
 #include "broker/topic/events.h"
 
@@ -15,14 +15,8 @@ enum { CALL_S = 20, PATIENCE_S = 15 };
 struct target {
     struct target *next;
     struct walk *walk;
-    struct queue_mover *mover;
-    struct queue_mover_owner owner;
-};
-
-struct move {
-    struct queue_move base;
-    struct rt_list link;
-    bool is_counted;  // it is no later chunk of a large message
+    struct queue_transfer *transfer;
+    struct queue_transfer_owner owner;
 };
 
 struct walk {
@@ -32,8 +26,7 @@ struct walk {
     struct broker_entry_messages messages;
     struct rt_buf chunked;  // with a position: the id of that large message; empty: it is none
     struct target *targets;
-    struct rt_list moves;
-    unsigned move_count;
+    struct broker_ordinal_set later_chunks;  // that are being moved, and count as no letter
     uint64_t began_ns, progress_ns;
     bool is_reading, has_stopped;
     rt_err err;
@@ -56,19 +49,42 @@ static void fail(struct walk *self, rt_err err, const char *why) {
     if (!self->err) self->err = rt_why_set(&self->call->why, err, "%s", why);
 }
 
+static bool is_later_chunk(const struct broker_entry_facts *facts) {
+    struct rt_reader r = rt_reader_over(facts->parts.metadata);
+    struct proto_pb_item item;
+    while (facts->is_chunk && proto_pb_next(&r, &item)) {
+        if (item.number == PROTO_METADATA_CHUNK_ID && item.wire == PROTO_PB_VARINT)
+            return item.value != 0;
+    }
+    return false;
+}
+
 // SENDING BACK
 
-static bool on_prepare(struct queue_mover_owner *owner, struct queue_move *move,
-                       const struct managed_entry *entry, struct rt_arena *arena,
-                       struct queue_move_edit *edit) {
+static const char *target_name(const struct target *target) {
+    return queue_mover_target(queue_transfer_mover(target->transfer));
+}
+
+static uint64_t move_count(const struct walk *self) {
+    uint64_t count = 0;
+    for (const struct target *target = self->targets; target; target = target->next)
+        count += queue_transfer_count(target->transfer);
+    return count;
+}
+
+static void on_prepare(struct queue_transfer_owner *owner, const struct managed_entry *entry,
+                       struct rt_arena *arena, struct queue_move_edit *edit) {
     static const char *const removed[] = {QUEUE_LETTER_TOPIC, QUEUE_LETTER_SUBSCRIPTION,
                                           QUEUE_LETTER_REASON, QUEUE_LETTER_ATTEMPTS, NULL};
     const struct target *target = rt_container_of(owner, struct target, owner);
     struct proto_pulsar_property *only_for = rt_arena_zero(arena, 1, sizeof(*only_for));
     struct broker_entry_facts facts;
     struct rt_buf producer = {0};
-    if (!broker_entry_facts(rt_slice_bytes(entry->payload), &facts))
-        queue_sent_back_name_print(facts.producer, queue_mover_target(target->mover), &producer);
+    if (!broker_entry_facts(rt_slice_bytes(entry->payload), &facts)) {
+        queue_sent_back_name_print(facts.producer, target_name(target), &producer);
+        if (is_later_chunk(&facts))
+            (void)broker_ordinal_set_add(&target->walk->later_chunks, entry->ordinal);
+    }
     only_for->key = RT_BYTES_LITERAL(QUEUE_ONLY_FOR);
     only_for->value = target->walk->call->subscription;
     *edit = (struct queue_move_edit){.added = only_for,
@@ -77,45 +93,35 @@ static bool on_prepare(struct queue_mover_owner *owner, struct queue_move *move,
                                      .removes_delay = true,
                                      .producer = rt_arena_copy(arena, rt_buf_bytes(&producer))};
     rt_buf_fini(&producer);
-    return is_held(target->walk, move->ordinal);
 }
 
-static void move_free(struct walk *self, struct move *move) {
-    rt_list_remove(&move->link);
-    self->move_count--;
-    rt_free(move);
-}
-
-static void on_moved(struct queue_mover_owner *owner, struct queue_move *base, rt_err err,
+static void on_ended(struct queue_transfer_owner *owner, uint64_t ordinal,
                      const struct client_id *id) {
     struct walk *self = rt_container_of(owner, struct target, owner)->walk;
-    struct move *move = rt_container_of(base, struct move, base);
-    struct broker_subscription *holder = holder_of(self);
-    struct broker_topic *topic = self->call->topic;
-    if (!err) {
-        BROKER_HAPPENED(
-            topic, BROKER_EVENT_MOVED, base->ordinal, base->ordinal, .subscription = holder,
-            .position = {id->ledger, id->entry},
-            .text = queue_mover_target(rt_container_of(owner, struct target, owner)->mover));
-        if (holder) (void)broker_subscription_ack(holder, base->ordinal, NULL, 0);
-        self->call->count += move->is_counted;
-    }
-    self->progress_ns = rt_loop_now(topic->loop);
-    move_free(self, move);
-    rt_flush_later(topic->loop, &self->run);
+    struct rt_loop *loop = self->call->topic->loop;
+    bool is_letter = !broker_ordinal_set_remove(&self->later_chunks, ordinal);
+    self->call->count += id && is_letter;
+    self->progress_ns = rt_loop_now(loop);
+    rt_flush_later(loop, &self->run);
 }
 
 static struct target *target_get(struct walk *self, struct rt_bytes name) {
+    const struct broker_letters_call *call = self->call;
     struct target *target = self->targets;
-    while (target && !rt_bytes_equal(name, rt_bytes_of(queue_mover_target(target->mover))))
-        target = target->next;
+    struct rt_buf key = {0};
+    while (target && !rt_bytes_equal(name, rt_bytes_of(target_name(target)))) target = target->next;
     if (target) return target;
-    const struct queue_mover_options options = {
-        .target = name, .purpose = "send-back", .subscription = self->call->subscription};
+    broker_name_encode(call->subscription, &key);
+    rt_buf_print(&key, " %.*s", (int)name.size, (const char *)name.data);
+    const struct queue_transfer_options options = {.subscription = call->holder,
+                                                   .key = rt_buf_bytes(&key),
+                                                   .target = name,
+                                                   .target_subscription = call->subscription,
+                                                   .purpose = "send-back"};
     target = RT_NEW(struct target);
-    *target = (struct target){
-        .next = self->targets, .walk = self, .owner = {.prepare = on_prepare, .moved = on_moved}};
-    target->mover = queue_mover_new(self->call->topic, &options, &target->owner);
+    *target = (struct target){.next = self->targets, .walk = self, .owner = {on_prepare, on_ended}};
+    target->transfer = queue_transfer_new(call->topic, &options, &target->owner);
+    rt_buf_fini(&key);
     return self->targets = target;
 }
 
@@ -131,15 +137,10 @@ static void target_name_print(const struct broker_letters_call *call, struct rt_
                      has_partition ? (uint32_t)name.partition % call->partitions : 0);
 }
 
-static void move_add(struct walk *self, uint64_t ordinal, struct rt_bytes origin, bool is_counted) {
-    struct move *move = RT_NEW(struct move);
-    move->base = (struct queue_move){.ordinal = ordinal, .number = ordinal};
-    move->is_counted = is_counted;
-    rt_list_push_back(&self->moves, &move->link);
-    if (!self->move_count++) self->progress_ns = rt_loop_now(self->call->topic->loop);
+static void move_add(struct walk *self, uint64_t ordinal, struct rt_bytes origin) {
     struct rt_buf name = {0};
     target_name_print(self->call, origin, &name);
-    queue_mover_add(target_get(self, rt_buf_bytes(&name))->mover, &move->base);
+    queue_transfer_add(target_get(self, rt_buf_bytes(&name))->transfer, ordinal);
     rt_buf_fini(&name);
 }
 
@@ -181,16 +182,6 @@ static bool is_asked_for(struct walk *self, const struct managed_entry *entry) {
     return true;
 }
 
-static bool is_later_chunk(const struct broker_entry_facts *facts) {
-    struct rt_reader r = rt_reader_over(facts->parts.metadata);
-    struct proto_pb_item item;
-    while (facts->is_chunk && proto_pb_next(&r, &item)) {
-        if (item.number == PROTO_METADATA_CHUNK_ID && item.wire == PROTO_PB_VARINT)
-            return item.value != 0;
-    }
-    return false;
-}
-
 // Readers do not get markers and aborted messages, so these are no letters.
 static bool is_hidden(struct walk *self, const struct managed_entry *entry,
                       const struct broker_entry_facts *facts) {
@@ -211,7 +202,7 @@ static void entry_consider(struct walk *self, const struct managed_entry *entry)
     if (!is_held(self, entry->ordinal) || is_hidden(self, entry, &facts)) return;
     if ((call->before_ms && facts.publish_ms >= call->before_ms) || !origin_find(self, &origin))
         return;
-    if (!call->found) return move_add(self, entry->ordinal, origin, !is_later_chunk(&facts));
+    if (!call->found) return move_add(self, entry->ordinal, origin);
     const struct broker_letter letter = {entry->position, &facts, &self->messages,
                                          self->messages.items[0].properties};
     if (!is_later_chunk(&facts)) self->has_stopped = !call->found(call, &letter);
@@ -222,6 +213,7 @@ static void entry_consider(struct walk *self, const struct managed_entry *entry)
 static void on_read(struct managed_read *read, rt_err err) {
     struct walk *self = rt_container_of(read, struct walk, read);
     self->is_reading = false;
+    if (!move_count(self)) self->progress_ns = rt_loop_now(self->call->topic->loop);
     if (err == RT_ENOTFOUND && read->gone >= read->first)
         self->next = read->gone + 1;
     else if (err)
@@ -240,10 +232,10 @@ static void walk_end(struct walk *self) {
     rt_err err = self->err;
     for (struct target *target = self->targets, *next; target; target = next) {
         next = target->next;
-        queue_mover_close(target->mover);
+        queue_transfer_close(target->transfer);
         rt_free(target);
     }
-    while (self->move_count) move_free(self, rt_container_of(self->moves.next, struct move, link));
+    broker_ordinal_set_clear(&self->later_chunks);
     call->is_complete = !err && !self->has_stopped;
     rt_timer_cancel(&self->tick);
     rt_flush_forget(call->topic->loop, &self->run);
@@ -273,8 +265,8 @@ static void walk_run(struct rt_flush *flush) {
         self->next = broker_acks_next_open(broker_subscription_acks(holder), self->next);
     if (self->next <= self->last && is_late(self)) self->has_stopped = true;
     if (self->next > self->last || self->has_stopped) {
-        if (!self->move_count) walk_end(self);
-    } else if (self->move_count + READ_COUNT <= MOVES_MAX) {
+        if (!move_count(self)) walk_end(self);
+    } else if (move_count(self) + READ_COUNT <= MOVES_MAX) {
         self->is_reading = true;
         self->read = (struct managed_read){
             .first = self->next, .count_max = READ_COUNT, .size_max = READ_BYTES};
@@ -285,13 +277,12 @@ static void walk_run(struct rt_flush *flush) {
 static void tick_fire(struct rt_timer *timer) {
     struct walk *self = rt_container_of(timer, struct walk, tick);
     struct rt_loop *loop = self->call->topic->loop;
-    if (self->move_count && rt_loop_now(loop) - self->progress_ns > PATIENCE_S * RT_NS_PER_S) {
+    if (move_count(self) && rt_loop_now(loop) - self->progress_ns > PATIENCE_S * RT_NS_PER_S) {
         const struct target *target = self->targets;
-        while (target->next && !*queue_mover_trouble(target->mover)) target = target->next;
+        while (target->next && !*queue_transfer_trouble(target->transfer)) target = target->next;
         if (!self->err)
-            self->err =
-                rt_why_set(&self->call->why, RT_EUNREACHABLE, "%s takes no message: %s",
-                           queue_mover_target(target->mover), queue_mover_trouble(target->mover));
+            self->err = rt_why_set(&self->call->why, RT_EUNREACHABLE, "%s takes no message: %s",
+                                   target_name(target), queue_transfer_trouble(target->transfer));
     }
     rt_timer_after(timer, TICK_MS * RT_NS_PER_MS);
     rt_flush_later(loop, &self->run);
@@ -308,7 +299,6 @@ void broker_letters_start(struct broker_letters_call *call) {
     self->last = self->next ? broker_topic_last_readable(topic) : 0;
     if (!self->next) self->next = 1;
     self->began_ns = rt_loop_now(topic->loop);
-    rt_list_init(&self->moves);
     rt_flush_init(&self->run, walk_run, "broker.letters");
     rt_timer_init(&self->tick, topic->loop, tick_fire, "broker.letters");
     tick_fire(&self->tick);

@@ -3,9 +3,9 @@
 // from.
 //
 // A letter that is sent back becomes a new message of its topic, which all other subscriptions
-// skip. The holder acknowledges the letter only after the receipt, so a crash may copy it, but
-// never loses it. If the letter's subscription was deleted meanwhile, it is created again at the
-// oldest message.
+// skip. The holder acknowledges the letter only after the receipt, and a call that follows a
+// crash first completes the letters that were under way (mover_transfer.h). If the letter's
+// subscription was deleted meanwhile, it is created again at the oldest message.
 //
 // Loop: that of the dead-letter topic.
 #ifndef GEMINGA_BROKER_PARTS_QUEUES_RETRIES_LETTERS_H

@@ -4,6 +4,7 @@
 
 #include "broker/parts/parts.h"
 #include "broker/parts/queues/shared/mover_dead_letters.h"
+#include "broker/parts/queues/shared/mover_plan.h"
 
 #define MARK RT_BYTES_LITERAL("geminga.holdsDeadLetters")
 
@@ -89,7 +90,13 @@ static void holders_closes(struct broker_subscription *subscription, bool delete
     if (deletes && has_mover(subscription)) broker_admission_close(subscription->topic);
 }
 
+// An entry that is delivered again may become a dead letter again, or none.
+static void holders_moved(struct broker_subscription *subscription) {
+    queue_plans_remove(subscription->cursor);
+}
+
 const struct broker_part_kind broker_part_holders = {.name = "holders",
                                                      .arrives = holders_arrives,
                                                      .refuses = holders_refuses,
-                                                     .closes = holders_closes};
+                                                     .closes = holders_closes,
+                                                     .moved = holders_moved};

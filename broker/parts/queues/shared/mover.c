@@ -242,7 +242,7 @@ static bool routing_check(struct queue_mover *self, const struct flight *flight)
 }
 
 void queue_mover_route(struct queue_mover *mover, struct queue_routing routing) {
-    assert(mover->is_rerouting);
+    assert(mover->is_rerouting || !has_moves(mover));
     mover->is_rerouting = false;
     mover->routing = routing;
     wake(mover);
@@ -278,7 +278,8 @@ static const char *copy_send(struct queue_mover *self, struct flight *flight,
     struct mover_link *link = &self->link;
     struct queue_move_stamp stamp = {.publish_ms = broker_stats_now_ms(link->topic->topics),
                                      .schema_version = schema,
-                                     .sequence = (uint64_t)flight->move->order.entry};
+                                     .sequence = (uint64_t)flight->move->order.entry,
+                                     .is_mark = link->uses_mark};
     struct rt_buf made = {0};
     if (link->deduplicates) stamp.producer = rt_bytes_of(client_producer_name(link->producer));
     if (queue_move_copy(facts, edit, &stamp, &made)) return "it is damaged";
@@ -393,6 +394,7 @@ struct queue_mover *queue_mover_new(struct broker_topic *topic,
         .subscription =
             options->subscription.size ? rt_arena_text(&self->texts, options->subscription) : NULL,
         .deduplicates = options->deduplicates,
+        .uses_mark = options->uses_mark,
         .changed = link_changed};
     mover_link_init(&self->link);
     rt_list_init(&self->waiting);

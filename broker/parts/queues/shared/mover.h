@@ -1,6 +1,6 @@
 // A mover copies entries of a topic to another topic of this cluster. It reads them itself, and
 // writes them as a client with the broker's own credentials. Its owner acknowledges the source only
-// after `moved`, so a crash may give a second copy, but never a loss.
+// after `moved`, so a crash gives no loss, and with `deduplicates` no second copy.
 //
 // Moves are sent and completed in the order in which they were added. A move never fails because of
 // the target: while the target is away or refuses, all moves wait, the mover tries again at least
@@ -38,7 +38,7 @@ struct queue_move {
     uint64_t number;
     // With `deduplicates`: a position in the source topic that names this move, such as that of a
     // verdict. It must ascend from move to move, also after the topic was loaded again, but all
-    // chunks of a message have the same one.
+    // chunks of a message have the same one. A transfer gives its series and a sequence id instead.
     struct proto_ml_position order;
     bool may_be_stored;  // by a former owner of the topic. The mover sets it when it sends the move
     struct rt_list link;  // private
@@ -80,9 +80,13 @@ struct queue_mover_options {
     struct rt_bytes subscription;
     enum client_hashing hashing;  // of keys, for a partitioned target
     // If the target deduplicates the mover, it stores a move only once (queue_move.order). Batches
-    // are never deduplicated. The owner calls managed_ledger_date_new_ledgers when the topic is
+    // need `uses_mark`. The owner calls managed_ledger_date_new_ledgers when the topic is
     // loaded, since a restored cluster uses positions again.
     bool deduplicates;
+    // With `deduplicates`: copies keep their producer and sequence id, and have the mover's in a
+    // mark (dedup/move_mark.h), so batches count, too. A target that had partitions may be created
+    // without them.
+    bool uses_mark;
     struct queue_routing routing;  // with `deduplicates`: the last one that the owner has stored
 };
 
@@ -91,6 +95,7 @@ struct queue_mover *queue_mover_new(struct broker_topic *topic,
                                     struct queue_mover_owner *owner);
 // The caller has set the public members of `move`. Any number of moves may wait.
 void queue_mover_add(struct queue_mover *mover, struct queue_move *move);
+// After `reroute`, or while the mover has no moves.
 void queue_mover_route(struct queue_mover *mover, struct queue_routing routing);
 // Forgets all moves, of which some may have been stored, and calls the owner no more. The mover
 // frees itself later. Required before the topic ends; only a read under way delays the topic.

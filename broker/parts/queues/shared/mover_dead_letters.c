@@ -1,86 +1,80 @@
 #include "broker/parts/queues/shared/mover_dead_letters.h"
+#include "broker/parts/parts.h"
 
 #include <inttypes.h>
 
 #include "broker/parts/queues/shared/figures.h"
 #include "broker/parts/queues/shared/mover_targets.h"
+#include "broker/parts/queues/shared/mover_transfer.h"
 #include "broker/parts/queues/shared/queue_settings.h"
 #include "broker/topic/blocked_reason.h"
 #include "broker/topic/events.h"
 #include "broker/topic/properties.h"
 #include "runtime/log.h"
 
-enum { MOVES_MAX = 1000, PROPERTIES_MAX = 5 };
+enum { PROPERTIES_MAX = 5 };
 
 static const char default_subscription[] = "dead-letters";
 
-struct letter {
-    struct queue_move move;
-    struct rt_list link;
-};
-
-struct queue_dead_letters {
+// What the instances of one subscription share. An entry can expire after its last retry, and must
+// not become two letters.
+struct outbox {
+    struct broker_note note;
     struct broker_subscription *subscription;
-    struct queue_dead_letters_owner *owner;
-    struct broker_ordinal_set all;
-    struct broker_ordinal_set waiting;  // the mover does not have these yet
-    struct rt_list letters;             // the others
-    unsigned letter_count;
-    struct queue_mover *mover;
-    struct queue_mover_owner events;
+    struct rt_list instances;
+    struct queue_transfer *transfer;
+    struct queue_transfer_owner events;
     struct rt_buf kept_by;  // the subscription that the mover creates
-    struct rt_flush feed;
     const char *objection;  // to the topic in the settings; NULL: none
     uint64_t stored;
     uint64_t failures;  // of former movers, and names that were not permitted
 };
 
-static struct queue_dead_letters *letters_of(struct queue_mover_owner *events) {
-    return rt_container_of(events, struct queue_dead_letters, events);
+struct queue_dead_letters {
+    struct rt_list link;
+    struct outbox *outbox;
+    struct queue_dead_letters_owner *owner;
+    struct broker_ordinal_set all;
+};
+
+static struct queue_dead_letters *instance_of(struct rt_list *node) {
+    return rt_container_of(node, struct queue_dead_letters, link);
 }
 
-static bool is_acked(const struct queue_dead_letters *self, uint64_t ordinal) {
-    return broker_acks_has(broker_subscription_acks(self->subscription), ordinal);
+static const char *target_of(const struct outbox *self) {
+    return queue_mover_target(queue_transfer_mover(self->transfer));
 }
 
 // MOVING
 
-static void letter_free(struct queue_dead_letters *self, struct letter *letter) {
-    rt_list_remove(&letter->link);
-    self->letter_count--;
-    rt_free(letter);
-}
-
-static void entry_end(struct queue_dead_letters *self, uint64_t ordinal,
-                      const struct client_id *id) {
-    struct broker_subscription *subscription = self->subscription;
-    (void)broker_ordinal_set_remove(&self->all, ordinal);
-    if (id) {
-        self->stored++;
-        BROKER_HAPPENED(subscription->topic, BROKER_EVENT_MOVED, ordinal, ordinal,
-                        .subscription = subscription, .text = queue_mover_target(self->mover),
-                        .position = {id->ledger, id->entry});
-    }
-    (void)broker_subscription_ack(subscription, ordinal, NULL, 0);
-    if (self->owner->ended) self->owner->ended(self->owner, ordinal, id);
-}
-
-static void on_moved(struct queue_mover_owner *events, struct queue_move *move, rt_err err,
+static void on_ended(struct queue_transfer_owner *events, uint64_t ordinal,
                      const struct client_id *id) {
-    struct queue_dead_letters *self = letters_of(events);
-    uint64_t ordinal = move->ordinal;
-    letter_free(self, rt_container_of(move, struct letter, move));
-    entry_end(self, ordinal, err ? NULL : id);
-    rt_flush_later(self->subscription->topic->loop, &self->feed);
+    struct outbox *self = rt_container_of(events, struct outbox, events);
+    self->stored += id != NULL;
+    rt_list_each (node, &self->instances) {
+        struct queue_dead_letters *instance = instance_of(node);
+        (void)broker_ordinal_set_remove(&instance->all, ordinal);
+        instance->owner->ended(instance->owner, ordinal);
+    }
+}
+
+// An entry of an earlier plan may have no instance yet. Retries know all their entries from the
+// start, while expiry finds them one by one.
+static struct queue_letter_cause cause_of(const struct outbox *self, uint64_t ordinal) {
+    struct queue_letter_cause cause = {.reason = "expired"};
+    rt_list_each (node, &self->instances) {
+        struct queue_dead_letters_owner *owner = instance_of(node)->owner;
+        if (owner->cause) owner->cause(owner, ordinal, &cause);
+    }
+    return cause;
 }
 
 static struct proto_pulsar_property property(const char *name, const char *value) {
     return (struct proto_pulsar_property){rt_bytes_of(name), rt_bytes_of(value)};
 }
 
-static bool on_prepare(struct queue_mover_owner *events, struct queue_move *move,
-                       const struct managed_entry *entry, struct rt_arena *arena,
-                       struct queue_move_edit *edit) {
+static void on_prepare(struct queue_transfer_owner *events, const struct managed_entry *entry,
+                       struct rt_arena *arena, struct queue_move_edit *edit) {
     static const char *const removed[] = {QUEUE_TTL,
                                           QUEUE_EXPIRES_AT,
                                           QUEUE_JMS_EXPIRATION,
@@ -88,10 +82,9 @@ static bool on_prepare(struct queue_mover_owner *events, struct queue_move *move
                                           QUEUE_LETTER_ATTEMPTS,
                                           QUEUE_ONLY_FOR,
                                           NULL};
-    struct queue_dead_letters *self = letters_of(events);
+    const struct outbox *self = rt_container_of(events, struct outbox, events);
     const struct broker_topic *topic = self->subscription->topic;
-    if (is_acked(self, move->ordinal)) return false;
-    struct queue_letter_cause cause = self->owner->cause(self->owner, move->ordinal);
+    struct queue_letter_cause cause = cause_of(self, entry->ordinal);
     struct proto_pulsar_property *added = rt_arena_zero(arena, PROPERTIES_MAX, sizeof(*added));
     size_t count = 0;
     added[count++] = property(QUEUE_LETTER_TOPIC, topic->full);
@@ -110,25 +103,6 @@ static bool on_prepare(struct queue_mover_owner *events, struct queue_move *move
     edit->uuid_suffix =
         rt_arena_print(arena, "-%08" PRIx32 "%08" PRIx32, broker_key_hash(topic->name.full),
                        broker_key_hash(rt_bytes_of(self->subscription->name)));
-    return true;
-}
-
-static void feed_run(struct rt_flush *flush) {
-    struct queue_dead_letters *self = rt_container_of(flush, struct queue_dead_letters, feed);
-    for (unsigned i = 0; self->waiting.count && self->letter_count < MOVES_MAX; i++) {
-        // Acknowledged entries go to the mover, too, once this turn has handled enough of them.
-        uint64_t ordinal = broker_ordinal_set_next(&self->waiting, 1);
-        (void)broker_ordinal_set_remove(&self->waiting, ordinal);
-        if (i < 100 * MOVES_MAX && is_acked(self, ordinal)) {
-            entry_end(self, ordinal, NULL);
-            continue;
-        }
-        struct letter *letter = RT_NEW(struct letter);
-        letter->move = (struct queue_move){.ordinal = ordinal, .number = ordinal};
-        rt_list_push_back(&self->letters, &letter->link);
-        self->letter_count++;
-        queue_mover_add(self->mover, &letter->move);
-    }
 }
 
 // THE TARGET
@@ -157,21 +131,14 @@ struct rt_bytes queue_dead_letters_holder(const struct broker_topic *topic) {
     return given.size ? given : rt_bytes_of(default_subscription);
 }
 
-// The entries that the mover had wait for the next one.
-static void mover_end(struct queue_dead_letters *self) {
-    if (!self->mover) return;
-    self->failures += queue_mover_failures(self->mover);
-    queue_mover_close(self->mover);
-    self->mover = NULL;
-    while (!rt_list_is_empty(&self->letters)) {
-        struct letter *letter = rt_container_of(self->letters.next, struct letter, link);
-        (void)broker_ordinal_set_add(&self->waiting, letter->move.ordinal);
-        letter_free(self, letter);
-    }
+static void transfer_end(struct outbox *self) {
+    if (!self->transfer) return;
+    self->failures += queue_mover_failures(queue_transfer_mover(self->transfer));
+    queue_transfer_close(self->transfer);
+    self->transfer = NULL;
 }
 
-static void objection_note(struct queue_dead_letters *self, const char *objection,
-                           struct rt_bytes target) {
+static void objection_note(struct outbox *self, const char *objection, struct rt_bytes target) {
     if (objection && objection != self->objection) {
         self->failures++;
         rt_log_error("broker",
@@ -183,56 +150,79 @@ static void objection_note(struct queue_dead_letters *self, const char *objectio
     self->objection = objection;
 }
 
-void queue_dead_letters_configure(struct queue_dead_letters *letters) {
-    if (!letters) return;
-    struct broker_topic *topic = letters->subscription->topic;
-    struct rt_buf target = {0};
-    const char *objection = queue_dead_letters_name(
-        topic, letters->subscription, rt_bytes_of(letters->subscription->name), &target);
-    struct queue_mover_options options = {.target = rt_buf_bytes(&target),
-                                          .purpose = QUEUE_MOVER_OF_LETTERS,
-                                          .subscription = queue_dead_letters_holder(topic)};
-    objection_note(letters, objection, options.target);
-    if (!letters->mover ||
-        !rt_bytes_equal(options.target, rt_bytes_of(queue_mover_target(letters->mover))) ||
-        !rt_bytes_equal(options.subscription, rt_buf_bytes(&letters->kept_by))) {
-        mover_end(letters);
-        rt_buf_clear(&letters->kept_by);
-        rt_buf_append(&letters->kept_by, options.subscription);
-        letters->mover = queue_mover_new(topic, &options, &letters->events);
-        rt_flush_later(topic->loop, &letters->feed);
+static void transfer_begin(struct outbox *self, const struct queue_transfer_options *options) {
+    transfer_end(self);
+    rt_buf_clear(&self->kept_by);
+    rt_buf_append(&self->kept_by, options->target_subscription);
+    self->transfer = queue_transfer_new(self->subscription->topic, options, &self->events);
+    rt_list_each (node, &self->instances) {
+        const struct broker_ordinal_set *all = &instance_of(node)->all;
+        for (uint64_t ordinal = 0; (ordinal = broker_ordinal_set_next(all, ordinal + 1));)
+            queue_transfer_add(self->transfer, ordinal);
     }
+}
+
+static void outbox_configure(struct outbox *self) {
+    struct broker_topic *topic = self->subscription->topic;
+    struct rt_bytes name = rt_bytes_of(self->subscription->name);
+    struct rt_buf target = {0};
+    const char *objection = queue_dead_letters_name(topic, self->subscription, name, &target);
+    const struct queue_transfer_options options = {.subscription = name,
+                                                   .key = RT_BYTES_LITERAL(QUEUE_MOVER_OF_LETTERS),
+                                                   .target = rt_buf_bytes(&target),
+                                                   .target_subscription =
+                                                       queue_dead_letters_holder(topic),
+                                                   .purpose = QUEUE_MOVER_OF_LETTERS};
+    objection_note(self, objection, options.target);
+    if (!self->transfer || !rt_bytes_equal(options.target, rt_bytes_of(target_of(self))) ||
+        !rt_bytes_equal(options.target_subscription, rt_buf_bytes(&self->kept_by)))
+        transfer_begin(self, &options);
     rt_buf_fini(&target);
+}
+
+void queue_dead_letters_configure(struct queue_dead_letters *letters) {
+    if (letters) outbox_configure(letters->outbox);
 }
 
 // LIFE
 
+static struct outbox *outbox_get(struct broker_subscription *subscription) {
+    struct broker_note *note = broker_note_of(subscription->notes, &broker_part_holders);
+    if (note) return rt_container_of(note, struct outbox, note);
+    struct outbox *self = RT_NEW(struct outbox);
+    self->subscription = subscription;
+    self->events = (struct queue_transfer_owner){on_prepare, on_ended};
+    rt_list_init(&self->instances);
+    broker_note_add(&subscription->notes, &self->note, &broker_part_holders);
+    outbox_configure(self);
+    return self;
+}
+
 struct queue_dead_letters *queue_dead_letters_new(struct broker_subscription *subscription,
                                                   struct queue_dead_letters_owner *owner) {
-    struct queue_dead_letters *self = RT_NEW(struct queue_dead_letters);
-    self->subscription = subscription;
-    self->owner = owner;
-    self->events = (struct queue_mover_owner){.prepare = on_prepare, .moved = on_moved};
-    rt_list_init(&self->letters);
-    rt_flush_init(&self->feed, feed_run, "broker.dead_letters");
-    queue_dead_letters_configure(self);
-    return self;
+    struct queue_dead_letters *letters = RT_NEW(struct queue_dead_letters);
+    letters->outbox = outbox_get(subscription);
+    letters->owner = owner;
+    rt_list_push_back(&letters->outbox->instances, &letters->link);
+    return letters;
 }
 
 void queue_dead_letters_close(struct queue_dead_letters *letters) {
     if (!letters) return;
-    mover_end(letters);
-    rt_flush_forget(letters->subscription->topic->loop, &letters->feed);
+    struct outbox *self = letters->outbox;
+    rt_list_remove(&letters->link);
     broker_ordinal_set_clear(&letters->all);
-    broker_ordinal_set_clear(&letters->waiting);
-    rt_buf_fini(&letters->kept_by);
     rt_free(letters);
+    transfer_end(self);
+    if (!rt_list_is_empty(&self->instances)) return outbox_configure(self);
+    broker_note_remove(&self->subscription->notes, &self->note);
+    rt_buf_fini(&self->kept_by);
+    rt_free(self);
 }
 
 void queue_dead_letters_add(struct queue_dead_letters *letters, uint64_t ordinal) {
-    if (!broker_ordinal_set_add(&letters->all, ordinal)) return;
-    (void)broker_ordinal_set_add(&letters->waiting, ordinal);
-    rt_flush_later(letters->subscription->topic->loop, &letters->feed);
+    if (broker_ordinal_set_add(&letters->all, ordinal))
+        queue_transfer_add(letters->outbox->transfer, ordinal);
 }
 
 // QUERIES
@@ -247,26 +237,30 @@ uint64_t queue_dead_letters_count(const struct queue_dead_letters *letters) {
 
 uint64_t queue_dead_letters_first(const struct queue_dead_letters *letters) {
     if (!letters) return 0;
-    uint64_t done = broker_subscription_acks(letters->subscription)->done;
+    uint64_t done = broker_subscription_acks(letters->outbox->subscription)->done;
     return broker_ordinal_set_next(&letters->all, done + 1);
 }
 
 const char *queue_dead_letters_topic(const struct queue_dead_letters *letters) {
-    return queue_mover_target(letters->mover);
+    return target_of(letters->outbox);
 }
 
 void queue_dead_letters_figures(const struct queue_dead_letters *letters,
                                 struct broker_figures *figures) {
-    broker_figure_add(figures, BROKER_FIGURE_DEAD_LETTERED, letters ? letters->stored : 0);
+    // The first instance counts for all.
+    const struct outbox *self =
+        letters && letters->outbox->instances.next == &letters->link ? letters->outbox : NULL;
+    uint64_t failures =
+        self ? self->failures + queue_mover_failures(queue_transfer_mover(self->transfer)) : 0;
+    broker_figure_add(figures, BROKER_FIGURE_DEAD_LETTERED, self ? self->stored : 0);
     broker_figure_add(figures, BROKER_FIGURE_DEAD_LETTERS_WAITING,
                       queue_dead_letters_count(letters));
-    broker_figure_add(figures, BROKER_FIGURE_DEAD_LETTER_FAILURES,
-                      letters ? letters->failures + queue_mover_failures(letters->mover) : 0);
+    broker_figure_add(figures, BROKER_FIGURE_DEAD_LETTER_FAILURES, failures);
 }
 
 bool queue_dead_letters_explain(const struct queue_dead_letters *letters,
                                 struct broker_blocked_reason *why) {
-    const char *trouble = letters ? queue_mover_trouble(letters->mover) : "";
+    const char *trouble = letters ? queue_transfer_trouble(letters->outbox->transfer) : "";
     if (!*trouble) return false;
     *why = (struct broker_blocked_reason){
         .block = BROKER_BLOCK_MOVE_STUCK, .count = letters->all.count, .detail = trouble};

@@ -7,8 +7,8 @@
 // letters. A letter has no delivery time and no time to live, and gets properties that name its
 // origin.
 //
-// Entries wait in a set of ordinals, so a million of them cost little. Nothing is stored: after an
-// unload the row finds the entries again.
+// Entries wait in a set of ordinals, so a million of them cost little. After an unload the row
+// finds the entries again. A transfer (mover_transfer.h) sees to it that each is stored once.
 //
 // Loop: the topic's.
 #ifndef GEMINGA_BROKER_PARTS_QUEUES_SHARED_MOVER_DEAD_LETTERS_H
@@ -26,12 +26,13 @@ struct queue_letter_cause {
 
 // Embedded in the row's state of the subscription. The functions must not close the instance.
 struct queue_dead_letters_owner {
-    // Asked when the copy is made.
-    struct queue_letter_cause (*cause)(struct queue_dead_letters_owner *owner, uint64_t ordinal);
-    // The entry has left the instance and is acknowledged. `id`: of the copy; NULL: there is none,
-    // because the entry was acknowledged, skipped or trimmed before. May be NULL.
-    void (*ended)(struct queue_dead_letters_owner *owner, uint64_t ordinal,
-                  const struct client_id *id);
+    // Asked when a copy is made, also for entries of other instances. Sets the cause if the row has
+    // given the entry up. NULL: its entries have expired.
+    void (*cause)(struct queue_dead_letters_owner *owner, uint64_t ordinal,
+                  struct queue_letter_cause *cause);
+    // An entry of any instance is acknowledged: after its copy, or because it was acknowledged,
+    // skipped or trimmed before.
+    void (*ended)(struct queue_dead_letters_owner *owner, uint64_t ordinal);
 };
 
 // Make it when the first entry is to be added.

@@ -2,6 +2,7 @@
 
 #include "broker/forms/form.h"
 #include "broker/own_names.h"
+#include "broker/parts/dedup/move_mark.h"
 #include "broker/topic/messages.h"
 #include "broker/topic/pieces.h"
 #include "runtime/mem.h"
@@ -108,9 +109,18 @@ static void uuid_extend(struct new_fields *fields, const struct broker_entry_fac
 }
 
 // A target that splits a batch would count the sequence ids within it, so batches are not numbered.
+static bool replaces_producer(const struct queue_move_stamp *stamp,
+                              const struct broker_entry_facts *facts) {
+    return stamp->producer.size && !stamp->is_mark && !facts->is_batch;
+}
+
 static void stamp_set(struct new_fields *fields, const struct queue_move_stamp *stamp,
                       const struct broker_entry_facts *facts) {
-    bool is_numbered = stamp->producer.size && !facts->is_batch;
+    bool is_numbered = replaces_producer(stamp, facts);
+    if (stamp->is_mark) {
+        struct rt_writer w = rt_writer_into(&fields->encoded);
+        broker_move_mark_write(&(struct broker_move_mark){stamp->producer, stamp->sequence}, &w);
+    }
     number_set(fields, PROTO_METADATA_PUBLISH_TIME, stamp->publish_ms);
     if (queue_entry_field(facts, PROTO_METADATA_SCHEMA_VERSION).size)
         fields->replaced |= BROKER_METADATA_BIT(PROTO_METADATA_SCHEMA_VERSION);
@@ -134,13 +144,14 @@ static void own_producer_replace(struct new_fields *fields, struct rt_bytes prod
 }
 
 // The other pieces of a split batch are not beside the copy, so it is no piece. Nor has a Kafka
-// producer sent it, and the headers of that would hide the new properties.
+// producer sent it, and the headers of that would hide the new properties. The mark of an
+// earlier move is void.
 static rt_err unmarked_write(struct rt_bytes metadata, struct rt_buf *out) {
     struct rt_reader r = rt_reader_over(metadata);
     struct proto_pb_item item;
     for (const uint8_t *begin = r.at; proto_pb_next(&r, &item); begin = r.at) {
         if (item.number != BROKER_PIECE_FIELD && item.number != BROKER_FORM_MARK_FIELD &&
-            item.number != BROKER_FORM_HEADERS_FIELD)
+            item.number != BROKER_FORM_HEADERS_FIELD && item.number != BROKER_MOVE_FIELD)
             rt_buf_append(out, RT_BYTES(begin, (size_t)(r.at - begin)));
     }
     return rt_reader_failed(&r) ? RT_EPROTO : RT_OK;
@@ -171,9 +182,9 @@ rt_err queue_move_copy(const struct broker_entry_facts *facts, const struct queu
         number_set(&fields, PROTO_METADATA_UNCOMPRESSED_SIZE, plain_size);
     }
     if (edit->removes_delay) fields.replaced |= BROKER_METADATA_BIT(PROTO_METADATA_DELIVER_AT_TIME);
-    if (edit->producer.size && !stamp->producer.size)
+    if (edit->producer.size && !replaces_producer(stamp, facts))
         bytes_set(&fields, PROTO_METADATA_PRODUCER_NAME, edit->producer);
-    else if (!stamp->producer.size || facts->is_batch)
+    else if (!replaces_producer(stamp, facts))
         own_producer_replace(&fields, facts->producer);
     if (facts->is_chunk && edit->uuid_suffix) uuid_extend(&fields, facts, edit->uuid_suffix);
     stamp_set(&fields, stamp, facts);

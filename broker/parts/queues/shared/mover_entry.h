@@ -22,6 +22,7 @@ struct queue_move_stamp {
     // For deduplication. Empty: the copy keeps its producer and sequence id, and is not counted.
     struct rt_bytes producer;
     uint64_t sequence;
+    bool is_mark;  // both go into a mark, and the copy keeps its producer and sequence id
 };
 
 // Appends the copy, with its checksum. RT_ECORRUPT: the checksum of the entry is wrong.

@@ -128,7 +128,7 @@ static void producer_open(struct mover_link *link) {
     if (link->subscription)
         properties[count++] = (struct proto_pulsar_property){RT_BYTES_LITERAL(QUEUE_MOVER_HOLDER),
                                                              rt_bytes_of(link->subscription)};
-    if (link->series.routing.partitions)
+    if (link->series.routing.partitions && !link->uses_mark)
         properties[count++] = (struct proto_pulsar_property){
             RT_BYTES_LITERAL(QUEUE_MOVER_PARTITIONED), RT_BYTES_LITERAL("true")};
     const struct client_producer_options options = {.topic = link->target,

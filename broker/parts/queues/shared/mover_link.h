@@ -32,7 +32,7 @@ struct mover_link {
     struct broker_topic *topic;
     const char *target, *purpose;
     const char *subscription;  // NULL: none
-    bool deduplicates;
+    bool deduplicates, uses_mark;
     // Sending may be possible now, or the link is over after mover_link_end.
     void (*changed)(struct mover_link *link);
 

@@ -1,12 +1,15 @@
 // Half messages on two whole brokers, under faults that are drawn from a seed.
 #include <stdio.h>
 
+#include "broker/half_names.h"
 #include "broker/parts/queues/halves/halves.h"
 #include "broker/storage/log/managed_internal.h"
 #include "tests/lib/seeds.h"
 #include "tests/sim/queues/halves/shop.h"
 
 #define QUICK_CHECKS "{\"queue.half.checkAfter\":\"500ms\",\"queue.half.checkInterval\":\"1s\""
+
+#define LETTERS COMPANION BROKER_HALF_LETTERS_SUFFIX
 
 enum { ORDERS = 120 };
 
@@ -240,6 +243,44 @@ Test(sim_halves, a_commit_waits_for_a_deleted_target_that_had_partitions) {
     AWAIT(partition_backlog(0) + partition_backlog(1) == 1);
     shop_close();
     cluster_close();
+}
+
+// DEAD LETTERS
+
+static bool refuses_parking;
+static unsigned refused_parkings;
+
+__typeof__(managed_ledger_append) __real_managed_ledger_append, __wrap_managed_ledger_append;
+
+rt_err __wrap_managed_ledger_append(struct managed_ledger *ledger, struct managed_add *add,
+                                    struct rt_slice entry, managed_add_done_fn *done) {
+    if (!refuses_parking || !memmem(entry.data, entry.size, "parked ", strlen("parked ")))
+        return __real_managed_ledger_append(ledger, add, entry, done);
+    refused_parkings++;
+    return RT_EBUSY;
+}
+
+// The broker dies after the letter is moved, the first time before the message is parked.
+Test(sim_halves, a_parked_message_has_one_dead_letter_after_a_kill) {
+    for (unsigned round = 0; round < 2; round++) {
+        world_open(1, false, "{\"queue.half.maxAge\":\"1s\"}");
+        refuses_parking = !round;
+        shop_open(false);
+        shop_order(PLAN_NEVER_KNOWN, false);
+        AWAIT((refuses_parking ? refused_parkings : summary().parked) && summary().trouble &&
+              !summary().letters && shop_topic(LETTERS));
+        unsigned owner = cluster_owner(COMPANION);
+        cluster_kill(owner);
+        refuses_parking = false;
+        cluster_start(owner);
+        AWAIT(has_only_parked(1));
+        cr_assert_eq(shop_admin("GET", COMPANION_PATH BROKER_HALF_LETTERS_SUFFIX "/stats", NULL),
+                     200);
+        cr_assert_eq(broker_ledger_list_last(managed_ledger_spans(shop_topic(LETTERS)->log)), 1,
+                     "round %u", round);
+        shop_close();
+        cluster_close();
+    }
 }
 
 // UNREADABLE ENTRIES

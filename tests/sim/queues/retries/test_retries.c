@@ -1,10 +1,12 @@
 // Retries, step by step, on whole brokers.
+#include <stdio.h>
 #include <string.h>
 
 #include "broker/parts/parts.h"
 #include "broker/parts/queues/retries/retries.h"
 #include "broker/parts/queues/retries/retrying.h"
 #include "broker/parts/queues/shared/figures.h"
+#include "tests/lib/seeds.h"
 #include "tests/sim/queues/retries/workers.h"
 
 static struct worker *const one = &workers.all[0], *const other = &workers.all[1];
@@ -273,5 +275,92 @@ Test(retries, a_consumer_sees_no_count_that_is_not_stored) {
     struct job job = worker_take(own);
     worker_nack(own, &job);
     cr_assert_eq(worker_take(own).count, job.count + 1);
+    driver_close();
+}
+
+// EACH LETTER ONCE
+
+static uint64_t letters_in(const char *suffix) {
+    char path[96], name[96];
+    snprintf(path, sizeof(path), "-s-DLQ%s/lastMessageId?authoritative=true", suffix);
+    snprintf(name, sizeof(name), LETTERS_TOPIC "%s", suffix);
+    driver_admin("GET", path, NULL);
+    const struct broker_topic *topic = cluster_topic(cluster_owner(name), name);
+    return broker_ledger_list_last(managed_ledger_spans(topic->log));
+}
+
+// Later entries die first. The target gets a partition while the source's broker is down.
+Test(retries, a_kill_makes_no_second_letter, .description = TEST_SEEDED) {
+    enum { COUNT = 12 };
+    struct test_seeds seeds = test_seeds_begin(8, NULL, 0);
+    for (uint64_t seed = 0; test_seeds_next(&seeds, &seed);) {
+        workers_open(seed, "{\"queue.retry.max\":\"0\"}", COUNT);
+        driver_admin("PUT", "-s-DLQ/partitions", "2");
+        worker_join(one, BROKER_SUB_SHARED, COUNT);
+        UNTIL(one->received == COUNT);
+        for (unsigned i = COUNT; i--;) {
+            worker_nack(one, &one->inbox[i]);
+            cluster_pass_ms(driver_chance(i == COUNT - 1 ? 400 : 6));
+        }
+        cluster_kill(driver.owner);
+        cluster_start(driver.owner);
+        driver_admin("POST", "-s-DLQ/partitions", "3");
+        workers_kill_broker();
+        worker_join(one, BROKER_SUB_SHARED, COUNT);
+        for (unsigned step = 0; backlog(); step++, cluster_pass_ms(10)) {
+            cr_assert_lt(step, 12000, "seed %llu: %s", driver.seed, workers_blocked_by());
+            if (one->taken < one->received) worker_nack(one, &one->inbox[one->taken++]);
+        }
+        uint64_t letters =
+            letters_in("-partition-0") + letters_in("-partition-1") + letters_in("-partition-2");
+        cr_assert_eq(letters, COUNT, "seed %llu: %u letters", driver.seed, (unsigned)letters);
+        driver_close();
+    }
+}
+
+// From this number on, messages are too large for the dead-letter topic.
+enum { REFUSED = 10 };
+
+static void refused_publish(unsigned count) {
+    driver_admin("PUT", "-s-DLQ", NULL);
+    driver_admin("POST", "-s-DLQ/maxMessageSize", "1");
+    cluster_pass_ms(200);
+    for (unsigned i = 0; i < count; i++) workers_publish(REFUSED + i);
+}
+
+Test(retries, a_waiting_letter_that_expires_stays_one_letter) {
+    enum { COUNT = 20 };
+    workers_open(
+        1, "{\"queue.retry.max\":\"0\",\"queue.ttl\":\"2s\",\"queue.expired\":\"deadLetter\"}", 0);
+    refused_publish(COUNT);
+    worker_join(one, BROKER_SUB_SHARED, COUNT);
+    for (unsigned i = 0; i < COUNT; i++) (void)expect_and_nack(one, REFUSED + i, 0);
+    worker_leave(one, false);
+    UNTIL(workers_figure(BROKER_FIGURE_EXPIRED) == COUNT);
+    driver_admin("DELETE", "-s-DLQ/maxMessageSize", NULL);
+    UNTIL(!backlog());
+    cluster_pass_ms(6000);
+    workers_read_letters(other);
+    cr_assert_eq(other->received, COUNT);
+    for (unsigned i = 0; i < COUNT; i++) cr_assert_str_eq(other->inbox[i].reason, "refused");
+    driver_close();
+}
+
+// The refused letter stays in the stored plan, which the next letter would complete.
+Test(retries, a_seek_takes_back_the_letters_that_were_under_way) {
+    workers_open(1, "{\"queue.retry.max\":\"0\"}", 0);
+    refused_publish(2);
+    worker_join(one, BROKER_SUB_SHARED, 1);
+    (void)expect_and_nack(one, REFUSED, 0);
+    UNTIL(workers_figure(BROKER_FIGURE_DEAD_LETTER_FAILURES));
+    worker_leave(one, false);
+    driver_admin("POST", "/subscription/s/resetcursor", "{\"ledgerId\":-1,\"entryId\":-1}");
+    driver_admin("DELETE", "-s-DLQ/maxMessageSize", NULL);
+    worker_join(one, BROKER_SUB_SHARED, 2);
+    (void)expect(one, REFUSED, 0);
+    (void)expect_and_nack(one, REFUSED + 1, 0);
+    UNTIL(workers_figure(BROKER_FIGURE_DEAD_LETTERED));
+    workers_read_letters(other);
+    cr_assert(other->received == 1 && other->inbox[0].number == REFUSED + 1 && backlog() == 1);
     driver_close();
 }

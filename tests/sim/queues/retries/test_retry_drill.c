@@ -85,6 +85,7 @@ static void letters_check(bool is_letter[MESSAGES]) {
         const struct job *job = &reader->inbox[i];
         CHECK(job->number == POISON || drill.fates[job->number].refusals > LIMIT, job);
         CHECK(strcmp(job->reason, job->number == POISON ? "crashed" : "refused") == 0, job);
+        CHECK(!is_letter[job->number], job);
         is_letter[job->number] = true;
     }
     for (unsigned i = 0; i < MESSAGES; i++)
@@ -121,6 +122,7 @@ static void request_start(void *argument) {
 
 static void send_back_check(bool is_letter[MESSAGES]) {
     struct worker *worker = &workers.all[0];
+    unsigned letters = 0;
     struct cluster_http http = {.broker = cluster_owner(LETTERS_TOPIC)};
     cluster_run(cluster.user_loop, request_start, &http);
     cluster_pass_ms(driver_chance(60));
@@ -136,7 +138,10 @@ static void send_back_check(bool is_letter[MESSAGES]) {
     worker_join(worker, BROKER_SUB_SHARED, INBOX_MAX);
     for (unsigned i = 0; i < MESSAGES; i++) {
         if (is_letter[i]) UNTIL(has_open(worker, i));
+        letters += is_letter[i];
     }
+    uint64_t backlog = broker_subscription_backlog(workers_subscription());
+    cr_assert_eq(backlog, letters, "seed %llu: a letter has come back twice", driver.seed);
 }
 
 static void drill_run(uint64_t seed) {
