@@ -34,10 +34,11 @@ struct broker_schema_rule broker_schema_rule_of(const struct broker_settings *se
     bool is_system = broker_name_is_system(topic);
     enum broker_schema_strategy strategy = settings->schema_strategy;
     if (!strategy) strategy = is_system ? settings->schema_system : settings->schema_standard;
-    return (struct broker_schema_rule){.strategy = strategy ? strategy : BROKER_SCHEMA_FULL,
-                                       .updates = settings->updates_schemas || is_system,
-                                       .demands = settings->demands_schemas ||
-                                                  settings->always_demands_schemas};
+    return (struct broker_schema_rule){
+        .strategy = strategy ? strategy : BROKER_SCHEMA_FULL,
+        .updates = settings->updates_schemas || is_system,
+        .demands = settings->demands_schemas || settings->always_demands_schemas,
+        .is_in_namespace = !broker_namespace_cluster(topic->space).size};
 }
 
 // ENDING

@@ -34,6 +34,7 @@ struct broker_schema_rule {
     // schemaLedgerForceRecovery: a version that cannot be read for any reason counts as lost.
     // Otherwise only one whose ledger or entry does not exist any more.
     bool forces;
+    bool is_in_namespace;  // the id names the namespace, which it does not for a v1 topic
 };
 struct broker_schema_rule broker_schema_rule_of(const struct broker_settings *settings,
                                                 const struct broker_name *topic);

@@ -124,8 +124,9 @@ void schema_store(struct broker_schema_op *op) {
         {RT_BYTES_LITERAL("application"), RT_BYTES_LITERAL("pulsar")},
         {RT_BYTES_LITERAL("component"), RT_BYTES_LITERAL("schema")},
         {RT_BYTES_LITERAL("pulsar/schemaId"), rt_bytes_of(op->id)}};
-    const struct managed_origin origin = {op->path, op->has_node ? op->node_version
-                                                                 : MANAGED_ORIGIN_NO_RECORD};
+    const int32_t first =
+        op->rule.is_in_namespace ? MANAGED_ORIGIN_NO_RECORD : MANAGED_ORIGIN_ANY_VERSION;
+    const struct managed_origin origin = {op->path, op->has_node ? op->node_version : first};
     size_t hash_size = op->kind == SCHEMA_DELETE ? 0 : sizeof(op->hash);
     op->next = (struct proto_schema_version){.version = op->locator.latest.version + 1,
                                              .hash = RT_BYTES(op->hash, hash_size)};

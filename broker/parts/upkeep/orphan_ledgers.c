@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "broker/own_names.h"
 #include "broker/parts/upkeep/orphans.h"
 #include "proto/pulsar/schema_records.h"
 #include "proto/zookeeper/zookeeper_path.h"
@@ -11,6 +12,8 @@
 
 // Bounds the memory of `named`. Ledgers with higher ids are examined one by one.
 enum { NAMED_ID_MAX = INT32_MAX };
+
+#define SCHEMAS_ROOT "/schemas"
 
 void broker_store_id_print(const struct broker_orphans *self, char id[BROKER_STORE_ID_SIZE]) {
     (void)snprintf(id, BROKER_STORE_ID_SIZE, "%" PRIx64 "-%" PRIx64 "%s",
@@ -43,6 +46,13 @@ static bool is_suspect(const struct broker_orphan_ledgers *sweep) {
                    sizeof(sweep->id), id_compare);
 }
 
+// Only the read that can lead to a deletion needs a sync.
+static void record_read(struct broker_orphans *self, const char *path, meta_record_done_fn *done) {
+    self->awaits = BROKER_ORPHANS_AT_RECORD;
+    (is_suspect(&self->ledgers) ? meta_record_follow : meta_record_read)(
+        self->context->records, &self->record, rt_bytes_of(path), &self->arena, NULL, done);
+}
+
 // AN ORPHAN: rules 4 and 5
 
 static void on_deleted(struct ledger_store_op *op, rt_err err) {
@@ -57,14 +67,37 @@ static void on_deleted(struct ledger_store_op *op, rt_err err) {
     ledger_next(self);
 }
 
+static void orphan_delete(struct broker_orphans *self) {
+    self->awaits = BROKER_ORPHANS_AT_LEDGER;
+    ledger_store_delete(self->context->store, &self->op, self->ledgers.id, -1, on_deleted);
+}
+
+// The ledger is the only trace of the records, so it is deleted last.
+static void on_schema_folder_deleted(struct meta_record_op *op, rt_err err) {
+    struct broker_orphans *self = rt_container_of(op, struct broker_orphans, record);
+    if (self->closed || (err && err != RT_ENOTFOUND && err != RT_EBUSY)) return ledger_next(self);
+    orphan_delete(self);
+}
+
+static void on_locator_deleted(struct meta_record_op *op, rt_err err) {
+    struct broker_orphans *self = rt_container_of(op, struct broker_orphans, record);
+    if (self->closed || (err && err != RT_ENOTFOUND)) return ledger_next(self);
+    const char *folder = rt_arena_print(&self->arena, SCHEMAS_ROOT "/%s", self->ledgers.space);
+    meta_record_delete(self->context->records, op, rt_bytes_of(folder), -1,
+                       on_schema_folder_deleted);
+}
+
 static void on_root(struct meta_record_op *op, rt_err err) {
     struct broker_orphans *self = rt_container_of(op, struct broker_orphans, record);
+    const struct broker_orphan_ledgers *sweep = &self->ledgers;
     char id[BROKER_STORE_ID_SIZE];
     if (err || self->closed) return sweep_end(self, err);
     broker_store_id_print(self, id);
     if (strcmp(id, self->store_id) != 0) return sweep_end(self, RT_EREFUSED);
-    self->awaits = BROKER_ORPHANS_AT_LEDGER;
-    ledger_store_delete(self->context->store, &self->op, self->ledgers.id, -1, on_deleted);
+    if (!sweep->space) return orphan_delete(self);
+    if (sweep->locator_version < 0) return on_locator_deleted(op, RT_OK);
+    meta_record_delete(self->context->records, op, rt_bytes_of(sweep->origin.path),
+                       sweep->locator_version, on_locator_deleted);
 }
 
 static void orphan_found(struct broker_orphans *self) {
@@ -123,46 +156,104 @@ static bool locator_names(struct broker_orphans *self) {
     return locator.latest.position.ledger == self->ledgers.id;
 }
 
+// Whether a property of the topic has the id in its list of numbers.
+static bool property_names(struct broker_orphans *self) {
+    struct proto_ml_info info = {0};
+    if (broker_orphans_decode(self, &proto_ml_info_message, &info)) return true;
+    const char *id = rt_arena_print(&self->arena, ",%" PRId64 ",", self->ledgers.id);
+    for (size_t i = 0; i < info.property_count; i++) {
+        struct rt_bytes ids = info.properties[i].value;
+        if (ids.size &&
+            strstr(rt_arena_print(&self->arena, ",%.*s,", (int)ids.size, (const char *)ids.data),
+                   id))
+            return true;
+    }
+    return false;
+}
+
+// The record of a cursor that has a ledger may lag behind that ledger.
+static bool compaction_cursor_names(struct broker_orphans *self) {
+    struct proto_ml_cursor cursor = {0};
+    if (broker_orphans_decode(self, &proto_ml_cursor_message, &cursor) || cursor.cursor_ledger >= 0)
+        return true;
+    for (size_t i = 0; i < cursor.property_count; i++) {
+        if (cursor.properties[i].value == self->ledgers.id) return true;
+    }
+    return false;
+}
+
+static bool is_component(const struct broker_orphans *self, const char *name) {
+    return rt_bytes_equal(managed_custom_value(self->ledgers.metadata, "component"),
+                          rt_bytes_of(name));
+}
+
 static bool record_names(struct broker_orphans *self) {
-    const struct proto_ledger_metadata *metadata = self->ledgers.metadata;
-    struct rt_bytes component = managed_custom_value(metadata, "component");
-    if (rt_bytes_equal(component, rt_bytes_of("schema"))) return locator_names(self);
-    if (!rt_bytes_equal(component, rt_bytes_of("managed-ledger"))) return true;
-    return managed_custom_value(metadata, "pulsar/cursor").size ? cursor_names(self)
-                                                                : topic_names(self);
+    const struct broker_orphan_ledgers *sweep = &self->ledgers;
+    if (is_component(self, "delayed-index-bucket") || is_component(self, "compacted-ledger"))
+        return property_names(self);
+    if (sweep->origin.version == MANAGED_ORIGIN_ANY_VERSION) return true;
+    if (is_component(self, "schema")) return locator_names(self);
+    if (!is_component(self, "managed-ledger")) return true;
+    return managed_custom_value(sweep->metadata, "pulsar/cursor").size ? cursor_names(self)
+                                                                       : topic_names(self);
 }
 
-static void on_namespace(struct meta_record_op *op, rt_err err) {
+// FURTHER RECORDS, for a compacted ledger and for the first version of a schema
+
+static void on_compaction_cursor(struct meta_record_op *op, rt_err err) {
     struct broker_orphans *self = rt_container_of(op, struct broker_orphans, record);
-    if (err == RT_ENOTFOUND && !self->closed) return orphan_found(self);
-    ledger_next(self);
-}
-
-// A slow broker may still create the locator of a schema, as long as its namespace exists.
-static void namespace_read(struct broker_orphans *self) {
-    static const char schemas[] = "/schemas/";
-    const char *path = self->ledgers.origin.path;
-    if (strncmp(path, schemas, strlen(schemas)) != 0) return ledger_next(self);
-    const char *tenant = path + strlen(schemas), *space = strchr(tenant, '/');
-    const char *end = space ? strchr(space + 1, '/') : NULL;
-    if (!end) return ledger_next(self);
-    path = rt_arena_print(&self->arena, "/admin/policies/%.*s", (int)(end - tenant), tenant);
-    meta_record_follow(self->context->records, &self->record, rt_bytes_of(path), &self->arena, NULL,
-                       on_namespace);
-}
-
-static void on_record(struct meta_record_op *op, rt_err err) {
-    struct broker_orphans *self = rt_container_of(op, struct broker_orphans, record);
-    int32_t version = self->ledgers.origin.version;
-    if (self->closed || (err && err != RT_ENOTFOUND)) return ledger_next(self);
-    if (err && version == MANAGED_ORIGIN_NO_RECORD) return namespace_read(self);
-    if (!err &&
-        (version == MANAGED_ORIGIN_ANY_VERSION || version == op->version || record_names(self)))
+    if (self->closed || (err ? err != RT_ENOTFOUND : compaction_cursor_names(self)))
         return ledger_next(self);
     orphan_found(self);
 }
 
-// THE LEDGER: rule 1. Only the read that can lead to a deletion needs a sync.
+static const char *policies_path(struct broker_orphans *self) {
+    return rt_arena_print(&self->arena, "/admin/policies/%s", self->ledgers.space);
+}
+
+static void on_policies(struct meta_record_op *op, rt_err err) {
+    struct broker_orphans *self = rt_container_of(op, struct broker_orphans, record);
+    if (err != RT_ENOTFOUND || self->closed ||
+        !meta_records_are_current(self->context->records, rt_bytes_of(policies_path(self))))
+        return ledger_next(self);
+    orphan_found(self);
+}
+
+static void on_topics_folder(struct meta_record_op *op, rt_err err) {
+    struct broker_orphans *self = rt_container_of(op, struct broker_orphans, record);
+    if (err != RT_ENOTFOUND || self->closed) return ledger_next(self);
+    record_read(self, policies_path(self), on_policies);
+}
+
+// The policies may be in another store, so their absence alone does not count.
+static void namespace_read(struct broker_orphans *self, int32_t locator_version) {
+    static const char schemas[] = SCHEMAS_ROOT "/";
+    struct broker_orphan_ledgers *sweep = &self->ledgers;
+    if (strncmp(sweep->origin.path, schemas, strlen(schemas)) != 0) return ledger_next(self);
+    const char *tenant = sweep->origin.path + strlen(schemas), *space = strchr(tenant, '/');
+    const char *end = space ? strchr(space + 1, '/') : NULL;
+    if (!end) return ledger_next(self);
+    sweep->space = rt_arena_text(&self->arena, RT_BYTES(tenant, (size_t)(end - tenant)));
+    sweep->locator_version = locator_version;
+    record_read(self, rt_arena_print(&self->arena, BROKER_TOPICS_ROOT "/%s", sweep->space),
+                on_topics_folder);
+}
+
+static void on_record(struct meta_record_op *op, rt_err err) {
+    struct broker_orphans *self = rt_container_of(op, struct broker_orphans, record);
+    const struct managed_origin *origin = &self->ledgers.origin;
+    if (self->closed || (err ? err != RT_ENOTFOUND : op->version == origin->version))
+        return ledger_next(self);
+    bool is_named = !err && record_names(self);
+    if (origin->version == MANAGED_ORIGIN_NO_RECORD && (err || is_named))
+        return namespace_read(self, err ? -1 : op->version);
+    if (is_named) return ledger_next(self);
+    if (err || !is_component(self, "compacted-ledger")) return orphan_found(self);
+    record_read(self, rt_arena_print(&self->arena, "%s/" BROKER_COMPACTION_CURSOR, origin->path),
+                on_compaction_cursor);
+}
+
+// THE LEDGER: rule 1
 
 static void on_metadata(struct ledger_store_op *op, rt_err err) {
     struct broker_orphans *self = rt_container_of(op, struct broker_orphans, op);
@@ -172,10 +263,8 @@ static void on_metadata(struct ledger_store_op *op, rt_err err) {
         proto_zk_path_check(rt_bytes_of(sweep->origin.path)))
         return ledger_next(self);
     sweep->metadata = op->metadata;
-    self->awaits = BROKER_ORPHANS_AT_RECORD;
-    (is_suspect(sweep) ? meta_record_follow : meta_record_read)(
-        self->context->records, &self->record, rt_bytes_of(sweep->origin.path), &self->arena, NULL,
-        on_record);
+    sweep->space = NULL;
+    record_read(self, sweep->origin.path, on_record);
 }
 
 static void on_listed(struct ledger_store_op *op, rt_err err) {

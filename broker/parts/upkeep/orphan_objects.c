@@ -88,6 +88,13 @@ static const char *intent_property(struct broker_orphans *self, const char *key)
     return "";
 }
 
+static bool topic_names_any(const struct broker_orphan_objects *sweep) {
+    for (size_t i = 0; i < sweep->intent.ledger_count; i++) {
+        if (managed_info_has_attempt(&sweep->topic, &sweep->intent.ledgers[i])) return true;
+    }
+    return false;
+}
+
 static void on_topic(struct meta_record_op *op, rt_err err) {
     struct broker_orphans *self = orphans_of(op);
     struct broker_orphan_objects *sweep = &self->objects;
@@ -95,9 +102,11 @@ static void on_topic(struct meta_record_op *op, rt_err err) {
     if (self->closed || (err && err != RT_ENOTFOUND) ||
         (!err && broker_orphans_decode(self, &proto_ml_info_message, &sweep->topic)))
         return intent_next(self);
-    // A slow broker may still make the change that it has announced.
+    // A slow broker may still make the change that it has announced. The version alone does not
+    // tell, since a topic that was created again counts from 0.
     sweep->is_pending =
-        !err && op->version == strtol(intent_property(self, MANAGED_INTENT_VERSION), NULL, 10);
+        topic_names_any(sweep) &&
+        op->version == strtol(intent_property(self, MANAGED_INTENT_VERSION), NULL, 10);
     sweep->has_failed = false;
     sweep->next = 0;
     erase_next(self);

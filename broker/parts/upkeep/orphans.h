@@ -8,7 +8,12 @@
 //      does not have the version that this write replaces.
 //   4. The sweep before has found the same, so an operator has an interval to undo a mistake.
 //   5. After that, the store still has its identity.
-// An error or a record that cannot be decoded keeps the ledger.
+// An error or a record that cannot be decoded keeps the ledger. Three kinds have their own rule 3:
+// - A compacted ledger is in a property of its topic from before its creation until the cursor has
+//   been stored. So the cursor, read after the topic, must not name it either.
+// - An index of delayed messages has none: if it is named after all, it is made again from the log.
+// - The first version of a schema can be named for as long as its namespace exists. A locator that
+//   a slow broker has created after the end of the namespace is deleted with the ledger.
 //
 // OBJECTS are deleted only if a broker has stored the intent to do so
 // (broker/storage/log/intent.h), and the topic's record, read after a sync, does not name them.
@@ -56,6 +61,8 @@ struct broker_orphans {
         size_t count, next;
         const struct proto_ledger_metadata *metadata;
         struct managed_origin origin;
+        const char *space;                // of a schema whose namespace may be deleted, or NULL
+        int32_t locator_version;          // of that schema; -1: it has no locator
         struct broker_ordinal_set named;  // by the topics' records that this sweep has read
         struct rt_buf suspects, found;    // ascending ids, of the last sweep and of this one
     } ledgers;

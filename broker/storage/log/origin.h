@@ -13,8 +13,10 @@
 #define MANAGED_ORIGIN_KEY "geminga/origin"
 
 enum {
-    MANAGED_ORIGIN_NO_RECORD = -1,  // the creator of the ledger is going to create the record
-    // The ledger may be in use for as long as the record exists.
+    // The creator of the ledger is going to create the record, in the namespace that its path
+    // names.
+    MANAGED_ORIGIN_NO_RECORD = -1,
+    // Any write of the record may be the first to name the ledger.
     MANAGED_ORIGIN_ANY_VERSION = -2
 };
 

@@ -2,9 +2,12 @@
 
 import re
 import unittest
+from contextlib import suppress
+from datetime import timedelta
 
 import pulsar
 from kazoo.client import KazooClient
+from kazoo.exceptions import NoNodeError
 
 from tests.interop.listeners.test_pulsar_two import SINGLE
 from tests.interop.support.bookies import Cluster
@@ -24,7 +27,8 @@ class Orphans(unittest.TestCase):
         cluster, self.address = self.enterContext(Cluster(1)), Address()
         remote = [f"bookkeeperMetadataServiceUri=zk+hierarchical://localhost:{cluster.meta.port}/ledgers"]
         self.broker = Broker(cluster, self.address, (
-            *SINGLE, "geminga.orphanSweepIntervalSeconds=1", *(remote if is_remote else ())))
+            *SINGLE, "geminga.orphanSweepIntervalSeconds=1", "delayedDeliveryMinIndexCountPerBucket=3",
+            *(remote if is_remote else ())))
         self.addCleanup(self.broker.close)
         self.broker.start()
         self.meta = KazooClient(f"127.0.0.1:{cluster.meta.port}")
@@ -66,6 +70,56 @@ class Orphans(unittest.TestCase):
         self.assertEqual([name for name in names if not self.meta.exists(path_of(ledgers[name]))],
                          ["dropped", "deleted"])
         self.assertEqual(self.broker.end(), 0, self.broker.log())
+
+    def ledger_find(self, *texts):
+        """Returns the path of the ledger whose metadata have all these texts, or None."""
+        for name in self.meta.get_children("/ledgers/00/0000"):
+            with suppress(NoNodeError):
+                data = self.meta.get(f"/ledgers/00/0000/{name}")[0]
+                if all(text.encode() in data for text in texts):
+                    return f"/ledgers/00/0000/{name}"
+        return None
+
+    def side_ledgers_make(self, client, name):
+        """Returns the compacted ledger and the index of delays of a topic that is not loaded."""
+        topic = f"persistent/public/default/{name}"
+        consumer = client.subscribe(name, "later", consumer_type=pulsar.ConsumerType.Shared)
+        producer = client.create_producer(name, batching_enabled=False)
+        for _ in range(8):
+            producer.send(b"0", partition_key="key", deliver_after=timedelta(hours=1))
+        wait_until("delays are stored", lambda: b"geminga.delayed" in self.meta.get(RECORD + name)[0])
+        self.address.ask("PUT", f"{topic}/compaction")
+        wait_until("the compaction ends", lambda: self.meta.exists(f"{RECORD}{name}/__compaction")
+                   and self.ledger_find("compacted-ledger", name)
+                   and b"geminga.compaction" not in self.meta.get(RECORD + name)[0])
+        producer.close()
+        consumer.close()
+        self.address.ask("PUT", f"{topic}/unload")
+        return self.ledger_find("compacted-ledger", name), self.ledger_find("delayed-index-bucket", name)
+
+    def test_ledgers_of_compaction_and_delays_go_while_their_topic_stays(self):
+        self.start()
+        client = pulsar.Client(self.address.url, logger=pulsar.ConsoleLogger(pulsar.LoggerLevel.Error))
+        self.addCleanup(client.close)
+        named, leaked = self.side_ledgers_make(client, "named"), self.side_ledgers_make(client, "leaked")
+        self.meta.delete(RECORD + "leaked/__compaction")
+        self.meta.set(RECORD + "leaked", b"")
+        wait_until("the orphans are deleted", lambda: not any(map(self.meta.exists, leaked)))
+        self.assertTrue(all(map(self.meta.exists, named)))
+
+    def test_a_schema_goes_only_if_nothing_is_left_of_its_namespace(self):
+        self.start()
+        for space in "whole", "used", "gone":
+            self.address.ask("PUT", f"namespaces/public/{space}")
+            self.address.ask("POST", f"schemas/public/{space}/t/schema", {"type": "STRING", "schema": ""})
+        self.meta.ensure_path("/managed-ledgers/public/used")
+        for path in "/admin/policies/public/used", "/admin/policies/public/gone", "/managed-ledgers/public/gone":
+            self.meta.delete(path, recursive=True)
+        wait_until("the last ledger is deleted", lambda: not self.ledger_find("/schemas/public/gone/t"))
+        self.assertIsNone(self.meta.exists("/schemas/public/gone"))
+        for space in "whole", "used":
+            self.assertTrue(self.meta.exists(f"/schemas/public/{space}/t"))
+            self.assertTrue(self.ledger_find(f"/schemas/public/{space}/t"))
 
     def test_an_orphan_on_other_servers_is_only_logged(self):
         self.start(is_remote=True)
