@@ -52,7 +52,7 @@ static void aged_clear(const struct broker_topic *topic) {
 // `done`: where the backlog begins.
 static bool is_too_large(const struct broker_topic *topic, uint64_t done) {
     int64_t max = topic->settings.quota_bytes;
-    if (topic->settings.ignores_quotas) return false;
+    if (topic->settings.ignores_quotas || broker_topic_is_system(topic)) return false;
     return max >= 0 && managed_ledger_bytes_behind(topic->log, done) > (uint64_t)max;
 }
 

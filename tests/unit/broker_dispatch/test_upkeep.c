@@ -304,6 +304,20 @@ Test(broker_upkeep, messages_expire_for_replication_but_not_for_compaction) {
     close_all(&stage);
 }
 
+// Such as the global policies that __change_events has not yet sent to another cluster.
+Test(broker_upkeep, a_quota_evicts_nothing_from_a_system_topic) {
+    struct stage stage;
+    open_filled(&stage);
+    stage_turn(&stage, cursors_add);
+    stage.topic.name.local = RT_BYTES_LITERAL("__change_events");
+    stage.topic.settings.quota_bytes = 1;
+    stage.topic.settings.quota_bytes_policy = BROKER_QUOTA_EVICT;
+    pass_s(&stage, 3);
+    cr_expect_eq(done_of(one), 0);
+    cr_expect_eq(done_of(replication), 0);
+    close_all(&stage);
+}
+
 static void replicator_add(struct stage *stage) {
     reader_drop(stage);
     replication = stage_cursor(stage, "pulsar.repl.west");
