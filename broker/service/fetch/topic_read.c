@@ -2,6 +2,7 @@
 
 #include <assert.h>
 
+#include "broker/own_names.h"
 #include "broker/parts/compaction/compacted_ledger.h"
 #include "broker/parts/upkeep/upkeep.h"
 #include "broker/topic/allowance.h"
@@ -89,6 +90,16 @@ static bool parts_wait(const struct broker_topic_read *self) {
     return false;
 }
 
+// Holders read by fetches. Like a subscription, a hold keeps its backlog below a new log start.
+static bool is_held(const struct broker_topic *topic, uint64_t ordinal) {
+    for (const struct broker_subscription *at = topic->subscriptions; at; at = at->hh.next) {
+        if (broker_label_is_hold(rt_bytes_of(at->name)) &&
+            broker_subscription_acks(at)->done < ordinal)
+            return true;
+    }
+    return false;
+}
+
 static enum broker_sight parts_see(struct broker_topic_read *self,
                                    const struct managed_entry *entry,
                                    const struct broker_entry_facts *facts) {
@@ -99,6 +110,8 @@ static enum broker_sight parts_see(struct broker_topic_read *self,
         if (self->is_from_part && !(*kind)->sees_compacted) continue;
         if ((*kind)->sees && is_asked(self, *kind))
             sight = (*kind)->sees(&self->subscription, entry, facts);
+        if (sight && *kind == &broker_part_offsets && is_held(self->topic, entry->ordinal))
+            sight = BROKER_SIGHT_SENT;
     }
     return sight;
 }

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "broker/parts/compaction/compaction.h"
+#include "broker/parts/offsets/offsets.h"
 #include "broker/service/handles/handle.h"
 #include "broker/service/identity.h"
 #include "runtime/file.h"
@@ -325,6 +326,40 @@ Test(sim_fetch, ends_when_the_topic_is_unloaded_or_a_broker_ends) {
 }
 
 // FEATURES OF THE TOPIC
+
+struct records_deletion {
+    struct broker_offset_query query;
+    bool is_done;
+};
+
+static void on_records_deleted(struct broker_offset_query *query, rt_err err) {
+    cr_assert_eq(err, RT_OK);
+    rt_container_of(query, struct records_deletion, query)->is_done = true;
+}
+
+static void records_deletion_start(void *query) {
+    broker_offsets_ask(cluster_topic(cluster_owner(TOPIC), TOPIC), query);
+}
+
+static void records_delete_below(int64_t offset) {
+    struct records_deletion deletion = {
+        .query = {.question = {BROKER_OFFSET_DELETE_BELOW, offset}, .done = on_records_deleted}};
+    cluster_run(cluster_topic(cluster_owner(TOPIC), TOPIC)->loop, records_deletion_start,
+                &deletion.query);
+    cluster_await(&deletion.is_done);
+}
+
+Test(sim_fetch, gets_deleted_records_only_if_a_hold_has_not_passed_them) {
+    BEGIN(KEEPS_ALL);
+    records_delete_below(0);
+    publish("a");
+    cr_assert_eq(owner_admin("PUT", TOPIC_PATH "/subscription/geminga.own.mqtt", NULL), 204);
+    publish("b c");
+    records_delete_below(2);
+    expect_words(fetch_here(EARLIEST()), "b c");
+    expect_words(fetch_there(EARLIEST()), "b c");
+    cluster_close();
+}
 
 Test(sim_fetch, gets_committed_messages_unless_it_asks_for_all) {
     struct fetching waiting;
