@@ -55,7 +55,10 @@ static void on_namespace(struct broker_steps *steps, rt_err err) {
     const json_t *own = json_object_get(record, "max_topics_per_namespace");
     int64_t most =
         json_is_integer(own) ? json_integer_value(own) : job->service->config->topics_max;
+    bool is_deleted = json_is_true(json_object_get(record, "deleted"));
     json_decref(record);
+    if (is_deleted)
+        return manage_refuse(job, BROKER_MANAGE_NOT_FOUND, "The namespace is being deleted");
     if (most <= 0 || most > UINT32_MAX || !job->name.is_persistent) return job->then(job);
     new_topics_of(job)->topics_max = (uint32_t)most;
     if (broker_steps_path(steps, "/managed-ledgers/%s/%s/persistent", job->tenant, job->space))

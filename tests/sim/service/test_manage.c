@@ -418,6 +418,34 @@ Test(manage, a_topic_that_is_being_deleted_gets_no_new_partitions) {
     cluster_close();
 }
 
+struct marking {
+    struct meta_record_op op;
+    bool is_done;
+};
+
+static void on_marked(struct meta_record_op *op, rt_err err) {
+    cr_assert_eq(err, RT_OK);
+    rt_container_of(op, struct marking, op)->is_done = true;
+}
+
+static void namespace_mark(void *op) {
+    meta_record_create(broker_service_records(cluster_service(0, 0)), op,
+                       RT_BYTES_LITERAL("/admin/policies/public/n"),
+                       RT_BYTES_LITERAL("{\"deleted\":true}"), on_marked);
+}
+
+// Its deletion may have passed the topics already, and would leave a new one behind.
+Test(manage, a_namespace_that_is_being_deleted_gets_no_new_topics) {
+    struct marking marking = {.is_done = false};
+    cluster_open(10, steady);
+    cluster_run(cluster_service(0, 0)->loop, namespace_mark, &marking.op);
+    cluster_await(&marking.is_done);
+    EXPECT_ERROR(NOT_FOUND, REQUEST(CREATE, .topic = "public/n/t"));
+    EXPECT_ERROR(NOT_FOUND,
+                 REQUEST(CREATE_PARTITIONED, .topic = "public/n/p", .request.partitions = 2));
+    cluster_close();
+}
+
 #define GRANTS "/admin/v2/persistent/public/default/p/permissions"
 
 static bool role_is_granted(void) {
