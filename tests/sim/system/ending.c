@@ -143,6 +143,21 @@ static void backlogs_await(unsigned region, unsigned topic, unsigned partition) 
     }
 }
 
+// Retention, offsets and replicators would keep the topic.
+static void inactive_topic_await(unsigned region) {
+    static const char policy[] =
+        "{\"inactiveTopicDeleteMode\":\"delete_when_no_subscriptions\","
+        "\"maxInactiveDurationSeconds\":1,\"deleteWhileInactive\":true}";
+    if (!has_trait(PRODUCTION) || uses(RETENTION) || uses(KAFKA) || uses(REPLICATION)) return;
+    rest_insist(region, "PUT", NULL, TOPIC_PATH, "unused");
+    rest_insist(region, "POST", policy, TOPIC_PATH "/inactiveTopicPolicies", "unused");
+    for (uint64_t began_ns = now_ns();
+         rest(region, "GET", NULL, TOPIC_PATH "/stats", "unused") != 404;) {
+        if (!wait_more(began_ns, OF_DELETIONS))
+            rule_overdue("inactive topics are deleted", "%.300s", rest_text());
+    }
+}
+
 static void features_check(unsigned region) {
     for (unsigned t = 0; t < TOPICS; t++) {
         for (unsigned p = 0; p < partition_count(t); p++) backlogs_await(region, t, p);
@@ -150,6 +165,7 @@ static void features_check(unsigned region) {
     for (unsigned f = 0; f < FEATURES; f++) {
         if (uses((enum feature)f) && feature_rows[f].check_end) feature_rows[f].check_end(region);
     }
+    inactive_topic_await(region);
 }
 
 // DELETION

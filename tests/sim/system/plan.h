@@ -260,5 +260,7 @@ void plan_shrink(struct plan *plan, unsigned planted_bugs, struct verdict *verdi
 // test_system.c
 void plan_narrow(struct plan *plan);  // removes the features that GEMINGA_WITHOUT names
 bool plan_report_failure(struct plan *plan, struct verdict *verdict);  // returns whether to go on
+// Whether each rule must have had something to check. Few new seeds can miss one by chance.
+bool seeds_must_cover(uint64_t count);
 
 #endif

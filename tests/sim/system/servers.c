@@ -1,5 +1,5 @@
 // The servers of a region: metadata servers, bookies, auto-recovery if there are several bookies,
-// and brokers. A broker that fails or stops is started again, as by a supervisor.
+// and brokers. A broker that stops is started again, as by a supervisor.
 #include <string.h>
 
 #include "bookie/client/autorecovery/autorecovery.h"
@@ -47,15 +47,11 @@ static void restart_run(struct rt_sim_event *event, struct rt_sim *sim) {
     rt_sim_start(self->sim_node);
 }
 
-static void broker_end(struct broker *self) {
-    if (self->is_over) return;
-    self->is_over = true;
-    rt_sim_schedule(run.sim, &self->restart, MILLISECONDS(200));
-}
-
+// Only a wrong configuration is a reason, and no fault is.
 static void on_failed(struct broker_node *node, rt_err err, const char *what) {
-    trace("a broker has failed: %s: %s", what, rt_err_name(err));
-    broker_end(rt_container_of(broker_node_owner(node), struct broker, owner));
+    const struct broker *self = rt_container_of(broker_node_owner(node), struct broker, owner);
+    rule_broken("brokers do not give up", "%s: %s: %s", rt_sim_node_name(self->sim_node), what,
+                rt_err_name(err));
 }
 
 static void on_serving(struct broker_node *node) {
@@ -63,7 +59,9 @@ static void on_serving(struct broker_node *node) {
 }
 
 static void on_stopped(struct rt_task *task) {
-    broker_end(rt_container_of(task, struct broker, stopped));
+    struct broker *self = rt_container_of(task, struct broker, stopped);
+    self->is_over = true;
+    rt_sim_schedule(run.sim, &self->restart, MILLISECONDS(200));
 }
 
 static void stop_run(struct rt_task *task) {
@@ -104,6 +102,7 @@ static int trait_flags_add(const char **flags) {
     const char *const *own = quorums[has_trait(PRODUCTION) + has_trait(THREE_REPLICAS)];
     int count = 0;
     for (unsigned i = 0; i < COUNT_OF(quorums[0]); i++) flags[count++] = own[i];
+    if (!has_trait(PRODUCTION)) flags[count++] = "--brokerDeleteInactiveTopicsEnabled=false";
     for (unsigned i = 0; has_trait(AUTHORIZATION) && i < COUNT_OF(authorization); i++)
         flags[count++] = authorization[i];
     return count;
@@ -118,7 +117,8 @@ static void config_load(struct broker *self) {
                                         "--geminga.orphanSweepIntervalSeconds=2",
                                         "--geminga.orphanSweepDeletesRemoteLedgers=true",
                                         "--backlogQuotaCheckIntervalInSeconds=1",
-                                        "--brokerDeleteInactiveTopicsEnabled=false",
+                                        "--brokerDeleteInactiveTopicsFrequencySeconds=1",
+                                        "--brokerDeleteInactiveTopicsMaxInactiveDurationSeconds=10",
                                         "--brokerDeduplicationEntriesInterval=10",
                                         "--activeConsumerFailoverDelayTimeMillis=0",
                                         "--defaultNumberOfNamespaceBundles=2",

@@ -12,7 +12,7 @@
 #include "tests/lib/seeds.h"
 #include "tests/sim/system/system.h"
 
-enum { SEEDS = 160, QUEUE_SEEDS = 70, KAFKA_SEEDS = 70, DAMAGE_SEEDS = 40 };
+enum { SEEDS = 160, QUEUE_SEEDS = 70, KAFKA_SEEDS = 70, DAMAGE_SEEDS = 40, COVERING_SEEDS = 1000 };
 
 static bool is_set_to(const char *name, const char *value) {
     const char *text = getenv(name);
@@ -27,6 +27,11 @@ bool plan_report_failure(struct plan *plan, struct verdict *verdict) {
             verdict->text);
     plan_print(plan, stderr);
     return is_set_to("GEMINGA_GO_ON", "1");
+}
+
+bool seeds_must_cover(uint64_t count) {
+    return count >= COVERING_SEEDS ||
+           !(getenv("GEMINGA_SEED") || getenv("GEMINGA_SEEDS") || getenv("GEMINGA_SEEDS_PERCENT"));
 }
 
 // The rows and columns of the table that says how many seeds have combined them.
@@ -122,13 +127,14 @@ static struct totals seeds_judge(struct test_seeds seeds, uint64_t given_feature
 Test(sim_system, no_message_is_lost_or_stuck_where_features_meet, .timeout = 100000,
      .description = TEST_SEEDED) {
     // Other seeds that have found a fault. A new row can change their plans.
-    static const uint64_t known[] = {392, 397, 405, 431,  450,   474,    483,    611,
-                                     652, 686, 709, 1918, 40160, 101235, 111742, 2003799};
+    static const uint64_t known[] = {392, 397, 405,  431,   450,    474,    483,     611,    652,
+                                     686, 709, 1918, 40160, 101235, 111742, 2003799, 9000505};
     struct test_seeds seeds = test_seeds_begin(SEEDS, known, COUNT_OF(known));
     struct totals totals = seeds_judge(seeds, 0);
     cr_assert_eq(totals.failures, 0, "%llu seeds have broken a rule", totals.failures);
-    cr_assert(seeds.count < 16 || totals.direct_entries > 0, "no seed has reached direct writes");
-    cr_assert(seeds.count < 32 || totals.damages > 0, "no seed has damaged a disk");
+    cr_assert(!seeds_must_cover(seeds.count) || totals.direct_entries > 0,
+              "no seed has reached direct writes");
+    cr_assert(!seeds_must_cover(seeds.count) || totals.damages > 0, "no seed has damaged a disk");
 }
 
 Test(sim_system, queues_keep_their_rules_where_features_meet, .timeout = 100000,
@@ -153,12 +159,13 @@ Test(sim_system, queues_keep_their_rules_where_features_meet, .timeout = 100000,
         [REACHED_CHANGE] = {CHANGES, "changes of settings"}};
     static const uint64_t known[] = {708,  851,  1004,  1217,  1346,    2187,   2654,
                                      5060, 9303, 10289, 13235, 1008894, 1022889};
-    struct totals totals =
-        seeds_judge(test_seeds_begin(QUEUE_SEEDS, known, COUNT_OF(known)), WITH(QUEUES));
+    struct test_seeds seeds = test_seeds_begin(QUEUE_SEEDS, known, COUNT_OF(known));
+    struct totals totals = seeds_judge(seeds, WITH(QUEUES));
     features_print(&totals);
     for (unsigned r = 0; r < REACHED_KINDS; r++) {
         fprintf(stderr, "%8llu %s\n", totals.reached[r], situations[r].name);
-        cr_expect(totals.seeds_with[situations[r].feature] < 16 || totals.reached[r] > 0,
+        cr_expect(!seeds_must_cover(seeds.count) || totals.seeds_with[situations[r].feature] < 16 ||
+                      totals.reached[r] > 0,
                   "there were no %s", situations[r].name);
     }
     cr_assert_eq(totals.failures, 0, "%llu seeds have broken a rule", totals.failures);
@@ -180,13 +187,13 @@ Test(sim_system, kafka_keeps_its_rules_where_features_meet, .timeout = 100000,
         [KAFKA_ACCEPTED] = "records that a share group has accepted",
         [KAFKA_ABORT] = "aborted transactions",
         [KAFKA_TXN_OFFSET] = "offsets of transactions that were read"};
-    static const uint64_t known[] = {2437, 2441};
-    struct totals totals =
-        seeds_judge(test_seeds_begin(KAFKA_SEEDS, known, COUNT_OF(known)), WITH(KAFKA));
+    static const uint64_t known[] = {2437, 2441, 9300004};
+    struct test_seeds seeds = test_seeds_begin(KAFKA_SEEDS, known, COUNT_OF(known));
+    struct totals totals = seeds_judge(seeds, WITH(KAFKA));
     for (unsigned r = 0; r < KAFKA_REACHED_KINDS; r++) {
         fprintf(stderr, "%8llu %s\n", totals.kafka_reached[r], situations[r]);
-        cr_expect(totals.seeds_with[KAFKA] < KAFKA_SEEDS || totals.kafka_reached[r] > 0,
-                  "there were no %s", situations[r]);
+        cr_expect(!seeds_must_cover(seeds.count) || totals.kafka_reached[r] > 0, "there were no %s",
+                  situations[r]);
     }
     cr_assert_eq(totals.failures, 0, "%llu seeds have broken a rule", totals.failures);
 }

@@ -45,7 +45,8 @@ Test(sim_system, mqtt_keeps_its_rules_where_features_meet, .timeout = 100000,
     }
     for (unsigned r = 0; r < MQTT_REACHED_KINDS; r++) {
         fprintf(stderr, "%8llu %s\n", reached[r], situations[r]);
-        cr_expect(failures || seeds.count < SEEDS || reached[r], "there were no %s", situations[r]);
+        cr_expect(failures || !seeds_must_cover(seeds.count) || reached[r], "there were no %s",
+                  situations[r]);
     }
     recoveries_print();
     cr_assert_eq(failures, 0, "%llu seeds have broken a rule", failures);

@@ -87,5 +87,5 @@ Test(sim_system, all_protocols_keep_their_rules_in_one_system, .timeout = 100000
     const bool has_all = totals_print(&totals);
     recoveries_print();
     cr_assert_eq(totals.failures, 0, "%llu seeds have broken a rule", totals.failures);
-    cr_assert(seeds.count < SEEDS || has_all, "a protocol or a rule had nothing to do");
+    cr_assert(!seeds_must_cover(seeds.count) || has_all, "a protocol or a rule had nothing to do");
 }
