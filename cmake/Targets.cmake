@@ -22,6 +22,16 @@ function(gem_library name)
     endif()
 endfunction()
 
+# gem_planted_bugs(LIBRARY SOURCE…) builds these sources a second time, with the bugs of runtime/planted.h.
+# A test that depends on LIBRARY_planted links the new objects in place of the library's.
+function(gem_planted_bugs library)
+    set(name ${library}_planted)
+    add_library(${name} OBJECT EXCLUDE_FROM_ALL ${ARGN})
+    target_compile_options(${name} PRIVATE ${GEMINGA_WARNINGS})
+    target_compile_definitions(${name} PRIVATE GEMINGA_PLANTED_BUGS=1)
+    target_link_libraries(${name} PUBLIC ${library})
+endfunction()
+
 # Puts runtime/banned.h in front of every file of a target.
 function(gem_ban_calls name)
     set(banned "${PROJECT_SOURCE_DIR}/runtime/banned.h")

@@ -8,6 +8,7 @@ gem_library(gem_bookie_client
 gem_library(gem_ledger_core
     SOURCES placement.c quorum.c racks_record.c recovery.c search.c writer.c
     DEPENDS gem_runtime)
+gem_planted_bugs(gem_ledger_core recovery.c writer.c)
 
 # Ledger handles: the rules, carried out with real bookies and metadata.
 gem_library(gem_ledger
@@ -15,5 +16,6 @@ gem_library(gem_ledger
         ledger_lac.c ledger_metadata.c ledger_open.c ledger_place.c ledger_read.c ledger_recover.c ledger_space.c
         ledger_slow.c ledger_write.c racks.c
     DEPENDS gem_ledger_core gem_bookie_client gem_proto gem_runtime)
+gem_planted_bugs(gem_ledger ledger_recover.c)
 
 gem_folders(autorecovery)

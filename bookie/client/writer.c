@@ -1,5 +1,6 @@
 #include "bookie/client/writer.h"
 
+#include "runtime/planted.h"
 #include <assert.h>
 #include <string.h>
 
@@ -24,7 +25,7 @@ bool ledger_write_is_idle(const struct ledger_write *write) {
 }
 
 static bool plants(const struct ledger_writer *writer, enum ledger_writer_bug bug) {
-    return writer->options.planted_bugs & bug;
+    return RT_PLANTED(writer->options.planted_bugs & bug);
 }
 
 // COMPLETION

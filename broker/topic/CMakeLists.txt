@@ -51,3 +51,4 @@ gem_library(gem_broker_topic
     DEPENDS gem_broker_topic_policies gem_broker_owners gem_broker_policies gem_broker_managed gem_ledger gem_bookie_client gem_meta_client
         gem_broker_log_configs gem_proto gem_runtime
         gem_broker_storage gem_broker_forms gem_broker_base gem::jansson)
+gem_planted_bugs(gem_broker_topic subscribing.c subscription/consumers.c subscription/redelivery.c)

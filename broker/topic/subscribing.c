@@ -5,6 +5,7 @@
 #include "broker/topic/mirror.h"
 #include "broker/topic/topic.h"
 #include "runtime/log.h"
+#include "runtime/planted.h"
 
 // A cursor that is being opened, closed or deleted. Requests for a subscription of the same name
 // wait until that has ended, because they would find the record of the old cursor.
@@ -134,7 +135,7 @@ void broker_cursor_creation_resume(struct broker_cursor_change *change, rt_err e
     options.start = change->start;
     options.mark = change->mark;
     options.events = &topic->events;
-    if (topic->topics->planted_bugs & (unsigned)BROKER_BUG_UNWRITTEN_ACKS)
+    if (RT_PLANTED(topic->topics->planted_bugs & (unsigned)BROKER_BUG_UNWRITTEN_ACKS))
         options.write_delay_ms = INT32_MAX;
     managed_cursor_open(topic->log, &change->open, (const char *)path.data, &options, on_cursor);
     rt_buf_fini(&path);

@@ -25,6 +25,7 @@
 #include "meta/raft/log_view.h"
 #include "meta/raft/raft.h"
 #include "runtime/arena.h"
+#include "runtime/planted.h"
 #include "runtime/random.h"
 
 enum raft_ballot { RAFT_NO_ANSWER, RAFT_GRANTED, RAFT_REFUSED };
@@ -156,7 +157,7 @@ struct raft {
 };
 
 static inline bool raft_has_bug(const struct raft *raft, enum raft_bug bug) {
-    return (raft->options.planted_bugs & (unsigned)bug) != 0;
+    return RT_PLANTED(raft->options.planted_bugs & (unsigned)bug);
 }
 
 // core.c

@@ -18,7 +18,8 @@ gem_sim_test(sim
 gem_sim_test(ledger_cluster
     SOURCES test_ledger.c test_ledger_handles.c ledger/clients.c ledger/founder.c ledger/nodes.c
         ledger/stack.c
-    DEPENDS gem_bookie_repairer gem_ledger gem_bookie_node gem_meta_node gem_meta_client gem_sim gem_proto
+    DEPENDS gem_ledger_planted gem_ledger_core_planted
+        gem_bookie_repairer gem_ledger gem_bookie_node gem_meta_node gem_meta_client gem_sim gem_proto
         gem_runtime
     TIMEOUT 900)
 
@@ -54,7 +55,8 @@ gem_sim_test(meta_disk
 
 # A bookie's core on real journals and a real store, crashed at any point.
 gem_sim_test(bookie_core SOURCES test_bookie_core.c
-    DEPENDS gem_bookie_core gem_bookie_store gem_bookie_journal gem_sim gem_proto gem_runtime)
+    DEPENDS gem_bookie_journal_planted
+        gem_bookie_core gem_bookie_store gem_bookie_journal gem_sim gem_proto gem_runtime)
 
 # What clients know of ledgers and bookies, on a metadata node.
 gem_sim_test(ledgers
@@ -66,7 +68,8 @@ gem_sim_test(ledgers
 # A whole bookie with its metadata and clients under faults.
 gem_sim_test(bookie
     SOURCES test_bookie.c bookie/clients.c bookie/maker.c bookie/nodes.c bookie/promises.c bookie/world.c
-    DEPENDS gem_bookie_node gem_meta_node gem_meta_client gem_sim gem_proto gem_runtime
+    DEPENDS gem_bookie_node_planted gem_bookie_core_planted gem_bookie_journal_planted gem_bookie_store_planted
+        gem_bookie_node gem_meta_node gem_meta_client gem_sim gem_proto gem_runtime
     TIMEOUT 1200)
 
 # The same bookie, with an error in each single call to its disks, one at a time.
@@ -79,7 +82,8 @@ gem_sim_test(bookie_disk_errors
 # Bookies that lose entries, by rot or for want of a journal, and get them back.
 gem_sim_test(integrity
     SOURCES test_integrity.c ledger/clients.c ledger/founder.c ledger/nodes.c ledger/stack.c
-    DEPENDS gem_bookie_repairer gem_ledger gem_bookie_node gem_meta_node gem_meta_client gem_sim gem_proto
+    DEPENDS gem_bookie_node_planted
+        gem_bookie_repairer gem_ledger gem_bookie_node gem_meta_node gem_meta_client gem_sim gem_proto
         gem_runtime
     TIMEOUT 600)
 
@@ -152,7 +156,8 @@ gem_sim_test(broker
     SOURCES
         test_broker.c broker/checks.c broker/consuming.c broker/drill.c broker/moving.c broker/nodes.c
         broker/peer.c broker/producing.c ledger/founder.c ledger/nodes.c ledger/stack.c
-    DEPENDS gem_broker_node gem_broker_config gem_client gem_bookie_repairer gem_ledger gem_bookie_node
+    DEPENDS gem_broker_service_planted gem_broker_topic_planted
+        gem_broker_node gem_broker_config gem_client gem_bookie_repairer gem_ledger gem_bookie_node
         gem_meta_node gem_meta_client gem_sim gem_proto gem_runtime
     TIMEOUT 900)
 if(TARGET sim_broker)

@@ -6,6 +6,7 @@
 #include "bookie/server/core/core_internal.h"
 #include "proto/bookkeeper/ledger_entry.h"
 #include "runtime/digest/crc32c.h"
+#include "runtime/planted.h"
 
 // A key or fence record that is appended before a call's own record. The call does not wait for its
 // completion, but fencing reads wait for a fence record.
@@ -31,7 +32,7 @@ static rt_err meta_append(struct bookie_core *core, struct bookie_journal_op *op
     bookie_record_head(kind, ledger, body.size, head);
     const struct rt_bytes parts[] = {RT_BYTES(head, sizeof(head)), body};
     struct bookie_journal *journal = journal_of(core, ledger);
-    if (core->options.planted_early_fence && kind == BOOKIE_RECORD_FENCE)
+    if (RT_PLANTED(core->options.planted_early_fence) && kind == BOOKIE_RECORD_FENCE)
         return bookie_journal_append_deferred(journal, op, parts, 2);
     return bookie_journal_append(journal, op, parts, 2);
 }

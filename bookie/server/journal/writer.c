@@ -9,6 +9,7 @@
 
 #include "bookie/server/journal/journal_internal.h"
 #include "runtime/digest/crc32c.h"
+#include "runtime/planted.h"
 
 // Records whose appends complete before the sync (deferred ones, or all with journalSyncData=false)
 // are synced after this time.
@@ -311,8 +312,8 @@ static void write_begin(struct bookie_journal *journal, struct journal_batch *ba
     if (journal->wait_times && batch->since_ns)
         rt_histogram_record(journal->wait_times, journal->begun_ns - batch->since_ns);
     rt_file_write(&journal->op, journal->tail->file, journal->tail->end, journal->parts,
-                  journal->parts[1].size ? 2 : 1, journal->syncs && !journal->planted_no_sync,
-                  op_ended);
+                  journal->parts[1].size ? 2 : 1,
+                  journal->syncs && !RT_PLANTED(journal->planted_no_sync), op_ended);
 }
 
 static void sync_begin(struct bookie_journal *journal) {

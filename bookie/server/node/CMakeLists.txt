@@ -6,3 +6,4 @@ gem_library(gem_bookie_node
         salvage.c shard.c shard_config.c shard_repair.c shard_visit.c shards.c
     DEPENDS gem_bookie_integrity gem_bookie_upkeep gem_bookie_protocol gem_bookie_core gem_bookie_store gem_bookie_journal
         gem_meta_client gem_proto gem_runtime)
+gem_planted_bugs(gem_bookie_node shards.c storage.c)

@@ -10,6 +10,7 @@
 
 #include "bookie/server/node/node_internal.h"
 #include "runtime/log.h"
+#include "runtime/planted.h"
 
 static struct bookie_node *node_of(struct bookie_shard_events *events) {
     return rt_container_of(events, struct bookie_node, shard_events);
@@ -89,7 +90,7 @@ static bool rule_store(struct bookie_node *node) {
 
 static void shards_add(struct bookie_node *node) {
     int64_t from = node->last_ledger + 1;
-    if (node->options.planted_bugs & (unsigned)BOOKIE_BUG_MOVED_LEDGERS) from = 0;
+    if (RT_PLANTED(node->options.planted_bugs & (unsigned)BOOKIE_BUG_MOVED_LEDGERS)) from = 0;
     bookie_shard_rule_grow(&node->cookies.rule, from, node->shards_wanted);
     if (!rule_store(node)) return;
     rt_log_info("bookie", "shards added shards=%u from_ledger=%" PRId64, node->shards_wanted, from);

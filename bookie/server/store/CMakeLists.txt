@@ -6,3 +6,4 @@ gem_library(gem_bookie_store
         compression.c direct.c direct_batch.c direct_files.c direct_replay.c direct_tail.c pace.c single_read.c
         commit.c open_files.c salvage.c
     DEPENDS gem_proto gem_runtime)
+gem_planted_bugs(gem_bookie_store direct.c)

@@ -6,6 +6,7 @@
 
 #include "bookie/server/store/store_internal.h"
 #include "runtime/mem.h"
+#include "runtime/planted.h"
 
 enum {
     RUN_BYTES = 1 << 20,    // a run of this size takes no more entries
@@ -138,7 +139,7 @@ static void write_begin(struct bookie_store *store) {
     direct->writing = batch;
     direct->part = RT_BYTES(batch->memory, batch->size);
     rt_file_write(&direct->file_op, batch->file->handle, batch->offset, &direct->part, 1,
-                  !store->planted_no_sync, batch_written);
+                  !RT_PLANTED(store->planted_no_sync), batch_written);
 }
 
 // The next batch is already being written when the operations complete. Its successor begins at the

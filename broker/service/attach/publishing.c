@@ -8,6 +8,7 @@
 #include "broker/parts/queues/shared/mover.h"
 #include "broker/service/attach/producer_state.h"
 #include "proto/pulsar/metadata_fields.h"
+#include "runtime/planted.h"
 
 enum { REPLICATION_MARKER_FIRST = 10, REPLICATION_MARKER_LAST = 13 };  // marker types
 
@@ -208,7 +209,8 @@ rt_err service_producer_publish(struct service_producer *producer,
     }
     facts.is_intact = true;
     facts.sequenced = publish->sequenced;
-    bool answers_early = core->topic->topics->planted_bugs & (unsigned)BROKER_BUG_EARLY_RECEIPT;
+    bool answers_early =
+        RT_PLANTED(core->topic->topics->planted_bugs & (unsigned)BROKER_BUG_EARLY_RECEIPT);
     struct pending_publish *pending = publish_new(producer);
     pending->origin = origin;
     pending->source = source;

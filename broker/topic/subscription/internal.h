@@ -3,6 +3,7 @@
 #define GEMINGA_BROKER_TOPIC_SUBSCRIPTION_INTERNAL_H
 
 #include "broker/topic/topic.h"
+#include "runtime/planted.h"
 
 static inline const struct broker_ledger_list *spans_of(
     const struct broker_subscription *subscription) {
@@ -14,7 +15,7 @@ static inline struct broker_consumer *consumer_of(struct rt_list *node) {
 }
 
 static inline bool has_bug(const struct broker_subscription *subscription, unsigned bug) {
-    return subscription->topic->topics->planted_bugs & bug;
+    return RT_PLANTED(subscription->topic->topics->planted_bugs & bug);
 }
 
 // progress.c

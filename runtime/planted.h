@@ -1,0 +1,15 @@
+// Tests plant bugs in production code, to prove that they would find such bugs. Only the objects
+// that gem_planted_bugs (cmake/Targets.cmake) builds for these tests have the bugs. In all others
+// the condition is a constant, so the compiler drops the code behind it.
+#ifndef GEMINGA_RUNTIME_PLANTED_H
+#define GEMINGA_RUNTIME_PLANTED_H
+
+#include <stdbool.h>
+
+#ifndef GEMINGA_PLANTED_BUGS
+#    define GEMINGA_PLANTED_BUGS 0
+#endif
+
+#define RT_PLANTED(is_chosen) (GEMINGA_PLANTED_BUGS && (bool)(is_chosen))
+
+#endif
