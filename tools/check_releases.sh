@@ -70,9 +70,21 @@ open_by() {
     unpack "$2" "$scratch/$1" && "$python" "$folder/$1.py" check "$program" "$scratch/$1"
 }
 
+# 0.3 opens what the program has written through all its protocols, up to a kill.
+downgrade() {
+    mkdir "$scratch/downgrade" && "$python" "$folder/protocols.py" write "$program" "$scratch/downgrade" &&
+        "$python" "$folder/protocols.py" check "$1" "$scratch/downgrade"
+}
+
 check "data of c26d964" open_plain "$folder/standalone-c26d964.tar.xz"
 check "data of ccb5162" open_by tiers "$folder/standalone-ccb5162.tar.xz"
 check "data of 292d6dc4" open_by protocols "$folder/standalone-292d6dc4.tar.xz"
+if git cat-file -e 292d6dc4 2>/dev/null; then
+    tools/build_release.sh 292d6dc4
+    check "downgrade to 292d6dc4" downgrade "$PWD/build/releases/292d6dc4/geminga"
+else
+    say "SKIPPED releases: the history lacks release 0.3: the downgrade is not checked"
+fi
 for list in "$folder"/interfaces-*.txt; do
     check "$(basename "$list" .txt)" "$python" "$folder/interfaces.py" "$program" "$list"
 done

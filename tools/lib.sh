@@ -7,6 +7,7 @@ packages_build=(gcc libc6-dev cmake ninja-build python3 uthash-dev
     libssl-dev libcrypt-dev libjemalloc-dev libjansson-dev libcurl4-openssl-dev)
 packages_test=(libcriterion-dev openssl mold python3-venv curl nng-utils kcat mosquitto-clients amqp-tools)
 packages_interop=(default-jdk-headless maven libzookeeper-mt-dev g++ make haproxy libpaho-mqtt-dev)
+packages_interop+=(libjwt-dev)  # for wide/downgrade, which builds release 0.2
 # Node.js is often there from elsewhere, and then Debian's npm cannot be installed beside it.
 command -v npm >/dev/null || packages_interop+=(nodejs npm)
 command -v go >/dev/null || packages_interop+=(golang-go)  # the tests of Kafka's clients are skipped before 1.21

@@ -1,20 +1,16 @@
-"""Large entries are written once, and the way back to a release that does not know direct writes.
-GEMINGA_EARLIER names the program of such a release; without it the way back is not tested."""
+"""Large entries are written once: into a ledger file, and not into the journal."""
 
 import os
-import signal
 import unittest
-from unittest import mock
 
 from tests.interop.support.bookie_wire import HEAD, Wire
 from tests.interop.support.bookies import Cluster
 from tests.interop.support.servers import wait_until
 
-EARLIER = os.environ.get("GEMINGA_EARLIER")
 ENTRIES = 20
 
 
-class DirectWritesTest(unittest.TestCase):
+class DirectWrites(unittest.TestCase):
     def setUp(self):
         self.cluster = Cluster(1, options=("--serverNumIOThreads=1", "--flushInterval=3600000"))
         self.addCleanup(self.cluster.close)
@@ -43,33 +39,14 @@ class DirectWritesTest(unittest.TestCase):
             for entry, payload in enumerate(self.payloads):
                 self.assertEqual(wire.read(1, entry)[HEAD:], payload)
 
-    def start_earlier(self):
-        with mock.patch.dict(os.environ, GEMINGA=EARLIER):
-            self.bookie.start()
 
+class DirectWritesTest(DirectWrites):
     def test_large_entries_are_not_in_the_journal_and_survive_a_kill(self):
         self.fill()
         self.bookie.end()
         journal, files = self.stored("journal/current/*.journal"), self.stored("ledgers/current/*.gel")
         for payload in self.payloads[-ENTRIES:]:
             self.assertEqual((journal.count(payload), files.count(payload)), (0, 1))
-        self.bookie.start()
-        self.check()
-
-    @unittest.skipUnless(EARLIER, "GEMINGA_EARLIER is not set")
-    def test_an_earlier_release_refuses_a_killed_bookie_and_opens_a_stopped_one(self):
-        self.fill()
-        self.bookie.end()
-        with self.assertRaisesRegex(RuntimeError, "later version of geminga"):
-            self.start_earlier()
-        self.bookie.end()
-        self.bookie.start()
-        self.fill()
-        self.bookie.end(signal.SIGTERM)
-        self.start_earlier()
-        self.check()
-        self.add()
-        self.bookie.end(signal.SIGTERM)
         self.bookie.start()
         self.check()
 
