@@ -47,6 +47,10 @@ static const struct rt_option keys[] = {
     {KEY("geminga.mqttCloseOnDeniedPublish", closes_on_denial, RT_OPTION_BOOL, "false",
          "A publish of MQTT 3 with QoS 1 or 2 that is not permitted closes the connection. "
          "Otherwise it is acknowledged and dropped.")},
+    {KEY("mqttAuthenticationEnabled", needs_authentication, RT_OPTION_BOOL, "false",
+         "Refuse to start without authenticationEnabled, which decides for MQTT too.")},
+    {KEY("mqttAuthorizationEnabled", needs_authorization, RT_OPTION_BOOL, "false",
+         "Refuse to start without authorizationEnabled, which decides for MQTT too.")},
 
     // LINKS
     {MILLISECONDS("geminga.mqttClaimTimeoutMs", claim_ms, "10000", 1,

@@ -27,6 +27,10 @@ rt_err mqtt_front_check(const struct broker_config *config, const struct mqtt_se
                         struct rt_why *why) {
     struct rt_arena arena = {0};
     struct mqtt_endpoints endpoints;
+    if (settings->needs_authentication && !config->authenticates)
+        return rt_why_set(why, RT_EINVAL, "mqttAuthenticationEnabled needs authenticationEnabled");
+    if (settings->needs_authorization && !config->authorizes)
+        return rt_why_set(why, RT_EINVAL, "mqttAuthorizationEnabled needs authorizationEnabled");
     rt_err err = mqtt_endpoints_parse(settings, &arena, &endpoints, why);
     for (size_t i = 0; !err && i < endpoints.count; i++) {
         if (endpoints.items[i].has_tls && !broker_config_has_certificate(config))
