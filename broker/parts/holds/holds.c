@@ -7,6 +7,29 @@
 
 // REPORTS
 
+struct holds {
+    struct broker_part part;
+    uint64_t ticket;  // 0: none
+};
+
+static struct holds *holds_of(struct broker_topic *topic) {
+    struct broker_part *part = broker_part_of(topic, &broker_part_holds);
+    if (part) return rt_container_of(part, struct holds, part);
+    struct holds *holds = RT_NEW(struct holds);
+    broker_part_add(topic, &holds->part, &broker_part_holds);
+    return holds;
+}
+
+uint64_t broker_holds_ticket(struct broker_topic *topic) {
+    struct holds *holds = holds_of(topic);
+    while (!holds->ticket) holds->ticket = rt_random_u64(rt_loop_random(topic->loop));
+    return holds->ticket;
+}
+
+void broker_holds_end_ticket(struct broker_topic *topic) {
+    holds_of(topic)->ticket = 0;
+}
+
 static void holds_free(struct broker_part *part, struct broker_subscription *subscription) {
     struct broker_note *note = broker_note_of(subscription->notes, part->kind);
     if (!note) return;
@@ -15,19 +38,14 @@ static void holds_free(struct broker_part *part, struct broker_subscription *sub
 }
 
 static void holds_end(struct broker_part *part) {
-    rt_free(part);
+    rt_free(rt_container_of(part, struct holds, part));
 }
 
 struct broker_hold *broker_hold_of(struct broker_subscription *subscription, uint32_t holders) {
-    struct broker_part *part = broker_part_of(subscription->topic, &broker_part_holds);
     struct broker_note *note = broker_note_of(subscription->notes, &broker_part_holds);
     struct broker_hold *hold = note ? rt_container_of(note, struct broker_hold, note) : NULL;
     if (hold && hold->count == holders) return hold;
-    if (!part) {
-        part = RT_NEW(struct broker_part);
-        broker_part_add(subscription->topic, part, &broker_part_holds);
-    }
-    holds_free(part, subscription);
+    holds_free(&holds_of(subscription->topic)->part, subscription);
     hold = rt_alloc_zero(1, sizeof(*hold) + holders * sizeof(hold->holders[0]));
     hold->count = holders;
     broker_note_add(&subscription->notes, &hold->note, &broker_part_holds);

@@ -23,4 +23,8 @@ struct broker_hold {
 // The result lives as long as the subscription. Another number of holders begins it afresh.
 struct broker_hold *broker_hold_of(struct broker_subscription *subscription, uint32_t holders);
 
+// A random number, not 0, that stays the same until it is ended or the topic is closed.
+uint64_t broker_holds_ticket(struct broker_topic *topic);
+void broker_holds_end_ticket(struct broker_topic *topic);
+
 #endif

@@ -146,8 +146,10 @@ static void hold_move(const struct visit *visit, struct broker_subscription *sub
     const struct broker_hold_report *report = &visit->report;
     uint64_t lowest = UINT64_MAX;
     bool are_all_leaving = true;
-    hold->holders[report->holder] = (struct broker_holder){
-        .ordinal = reported_ordinal(visit), .has_reported = true, .is_leaving = report->is_leaving};
+    hold->holders[report->holder] =
+        (struct broker_holder){.ordinal = reported_ordinal(visit),
+                               .has_reported = true,
+                               .is_leaving = report->is_leaving && !report->delays_end};
     for (uint32_t i = 0; i < hold->count; i++) {
         if (hold->holders[i].ordinal < lowest) lowest = hold->holders[i].ordinal;
         are_all_leaving &= hold->holders[i].is_leaving;
@@ -168,12 +170,16 @@ static void on_flushed(struct managed_op *op, rt_err err) {
 }
 
 static void hold_create(struct visit *visit) {
+    const struct broker_hold_report *report = &visit->report;
     const struct broker_ledger_list *spans = spans_of(visit);
-    if (visit->report.is_leaving) return visit_answer(visit, (struct broker_hold_answer){0});
-    subscription_create(visit, visit->report.name,
-                        visit->report.starts_at_position
-                            ? broker_ordinal_upto(spans, visit->report.position)
-                            : broker_ledger_list_last(spans));
+    if (report->is_leaving) return visit_answer(visit, (struct broker_hold_answer){0});
+    uint64_t start = report->starts_at_position ? broker_ordinal_upto(spans, report->position)
+                                                : broker_ledger_list_last(spans);
+    uint64_t ticket = broker_holds_ticket(visit->topic);
+    if (!report->uses_tickets || report->ticket == ticket)
+        return subscription_create(visit, report->name, start);
+    visit_answer(visit, (struct broker_hold_answer){.position = broker_position_of(spans, start),
+                                                    .ticket = ticket});
 }
 
 // Dependents are created before the report counts, so the hold cannot pass entries that they need.
@@ -184,7 +190,7 @@ static void visit_step(struct visit *visit) {
     struct broker_subscription *own = broker_topic_subscription(visit->topic, report->name);
     if (!own) return hold_create(visit);
     struct broker_hold *hold = broker_hold_of(own, report->holders);
-    hold->is_over &= report->is_leaving;
+    hold->is_over &= report->is_leaving && !report->delays_end;
     if (!hold->is_over && missing_create(visit, broker_subscription_acks(own)->done)) return;
     hold_move(visit, own, hold);
     // Holders forget their positions once the deletion has begun, and a crash may undo that.
@@ -206,6 +212,7 @@ static void on_topic(struct broker_wait *wait, rt_err err) {
     if (err) return visit_refuse(visit, broker_reason_of(err), wait->why);
     visit->topic = wait->topic;
     broker_topic_hold(visit->topic);
+    if (visit->report.is_leaving) broker_holds_end_ticket(visit->topic);
     visit_step(visit);
 }
 

@@ -27,6 +27,11 @@ struct broker_hold_report {
     // The holder wants the hold to end. When all do, it is deleted as soon as they and the
     // dependents have passed the entries of that moment. Such a report creates no hold.
     bool is_leaving;
+    bool delays_end;  // a holder that is leaving does not count as such yet
+    // A missing hold is created only with the partition's present ticket, which an answer has
+    // given. Each leaving report ends that ticket, so a late report brings no hold back.
+    bool uses_tickets;  // false in 0.3
+    uint64_t ticket;
     // At most one holder lists dependents, by ascending number. Unlisted ones whose number is below
     // `dependent_limit` are deleted, so a late report deletes no newer one.
     const struct broker_dependent *dependents;
@@ -40,6 +45,8 @@ struct broker_hold_answer {
     // of the partition.
     bool is_next_silent;
     struct proto_ml_position position;  // the hold keeps all entries behind this one
+    // Not 0: the hold is missing, and the report would have created it at `position` with this.
+    uint64_t ticket;
 };
 
 // A report is a call of remote.h to this handler. The holder repeats it after a refusal.

@@ -67,7 +67,8 @@ enum broker_machine_phase {
 // What a machine with its own log has.
 struct broker_own_log {
     struct broker_watcher watcher;
-    uint64_t base;          // the number of an entry less its ordinal
+    uint64_t base;  // the number of an entry less its ordinal
+    uint64_t owned_ns;
     struct rt_list unsent;  // entries for which the managed ledger has no room yet
     struct managed_read last_read;
     struct managed_op trimming;

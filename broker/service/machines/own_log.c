@@ -9,7 +9,6 @@
 #include "broker/storage/log/managed_rollover.h"
 #include "broker/storage/log/managed_stats.h"
 #include "client/batching.h"
-#include "meta/client/contact.h"
 
 #define PRODUCER RT_BYTES_LITERAL("geminga.machine")
 
@@ -41,12 +40,8 @@ static uint64_t ordinal_of(const struct broker_machine *machine, uint64_t number
     return number > machine->own.base ? number - machine->own.base : 0;
 }
 
-bool broker_own_log_is_in_doubt(const struct broker_service *service, uint64_t owned_ns) {
-    const struct meta_client *meta = service->topics->storage->access.meta;
-    uint64_t contact_ns = meta ? meta_client_contact_since_ns(meta) : UINT64_MAX;
-    if (contact_ns == UINT64_MAX) return true;
-    uint64_t timeout_ns = (uint64_t)meta_client_session_timeout_ms(meta) * RT_NS_PER_MS;
-    return contact_ns > owned_ns && rt_loop_now(service->loop) < contact_ns + timeout_ns;
+uint64_t broker_own_log_owned_ns(const struct broker_machine *machine) {
+    return machine->own.owned_ns;
 }
 
 uint64_t broker_own_log_first(const struct broker_machine *machine) {
@@ -95,6 +90,7 @@ static void on_added(struct managed_add *add, rt_err err) {
         broker_machine_fail(machine, "Another writer has added an entry to the log");
     append_free(append);
     if (!operation_end(machine)) return;
+    machine->own.owned_ns = began_ns;
     broker_stats_published(machine->topic, &machine->producer, &stored);
     broker_stats_written(machine->topic, stored.bytes, began_ns);
     if (!machine->has_origin) {

@@ -23,10 +23,9 @@ void broker_own_log_serve(struct broker_machine *machine);  // calls the kind's 
 // Stops the machine and logs `why`. It is loaded again while this broker owns the partition.
 void broker_own_log_fail(struct broker_machine *machine, const char *why);
 
-// Whether another broker may have taken a partition that this loop owned at the loop time
-// `owned_ns`. Only a stored entry proves the ownership then. The doubt begins when the loop loses
-// contact with the metadata service, and ends one session timeout after the contact has returned.
-bool broker_own_log_is_in_doubt(const struct broker_service *service, uint64_t owned_ns);
+// The loop time at which the newest stored entry of this machine was appended. The next owner
+// fences the log before it replays, so it had not begun then.
+uint64_t broker_own_log_owned_ns(const struct broker_machine *machine);
 
 // The oldest and the newest entry that is stored. An empty log has 1 and 0.
 uint64_t broker_own_log_first(const struct broker_machine *machine);

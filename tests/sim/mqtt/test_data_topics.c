@@ -2,6 +2,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "broker/service/holds/holds.h"
+#include "broker/service/machines/remote.h"
 #include "tests/lib/seeds.h"
 #include "tests/sim/mqtt/scene.h"
 
@@ -81,12 +83,14 @@ static void expect_all(struct device *device) {
         unsigned long number = strtoul(delivery.message.text, NULL, 10);
         bool is_new = number >= story.checked && !seen[number];
         cr_assert(is_new || device == story.member, "message %lu came twice", number);
+        cr_assert(device == story.member || number < story.checked + KEYS || seen[number - KEYS],
+                  "message %lu came before an earlier one of its topic", number);
         seen[number] = true;
         missing -= is_new;
     }
 }
 
-// The session gets each message once, and the group at least once.
+// The session gets each message once and in the order of its topic, and the group at least once.
 static void story_check(void) {
     await_stored();
     expect_all(story.reader);
@@ -224,6 +228,96 @@ static void rules_change(void) {
 Test(mqtt_data_topics, a_topic_without_a_rule_is_read_to_its_end_and_left,
      .description = TEST_SEEDED) {
     stories_run(3, rules_change);
+}
+
+// The shards are behind in the first partition, and would read the other ones at once.
+static void mapping_change(const char *method, const char *path, const char *body) {
+    feed_block();
+    send_some(30);
+    await_stored();
+    admin(method, path, body);
+    cluster_pass_ms(1000);
+    if (rt_random_below(story.random, 2))
+        admin("PUT", "/admin/v2/namespaces/pulsar/system/unload", NULL);
+    send_some(30);
+    cluster_pass_ms(3000);
+    feed_unblock();
+    story_check();
+}
+
+static void mappings_change(void) {
+    mapping_change("POST", TOPICS "mqtt/partitions", "3");
+    mapping_change("PUT", RULES, SIDE_RULE);
+    mapping_change("DELETE", RULES, NULL);
+}
+
+Test(mqtt_data_topics, a_topic_keeps_its_order_when_its_messages_change_their_partition,
+     .description = TEST_SEEDED) {
+    stories_run(3, mappings_change);
+}
+
+// The reports for SIDE. The linker leads them through here.
+static struct {
+    uint8_t bytes[256];
+    size_t size;
+} reports[256];
+static unsigned report_count;
+static bool keeps_reports;
+
+void real_call_start(struct broker_service *service,
+                     struct broker_remote_call *call) __asm__("__real_broker_remote_call_start");
+void wrap_call_start(struct broker_service *service,
+                     struct broker_remote_call *call) __asm__("__wrap_broker_remote_call_start");
+void wrap_call_start(struct broker_service *service, struct broker_remote_call *call) {
+    if (keeps_reports && rt_bytes_equal(call->topic, rt_bytes_of(SIDE))) {
+        cr_assert(report_count < 256 && call->bytes.size <= sizeof(reports[0].bytes));
+        memcpy(reports[report_count].bytes, call->bytes.data, call->bytes.size);
+        reports[report_count++].size = call->bytes.size;
+    }
+    real_call_start(service, call);
+}
+
+static void reports_repeat(void *service) {
+    for (unsigned i = 0; i < report_count; i++) {
+        struct broker_remote_call call = {.handler = BROKER_HOLDS_HANDLER,
+                                          .topic = rt_bytes_of(SIDE),
+                                          .bytes = RT_BYTES(reports[i].bytes, reports[i].size)};
+        real_call_start(service, &call);
+        broker_remote_call_abandon(&call);
+    }
+}
+
+static void reports_come_late(void) {
+    admin("POST", SPACE "/retention", "{\"retentionTimeInMinutes\":-1,\"retentionSizeInMB\":-1}");
+    report_count = 0;
+    keeps_reports = true;
+    admin("PUT", RULES, SIDE_RULE);
+    send_some(20);
+    story_check();
+    keeps_reports = false;
+    admin("DELETE", RULES, NULL);
+    cluster_pass_ms(SETTLING_MS);
+    cluster_run(cluster_service(0, 0)->loop, reports_repeat, cluster_service(0, 0));
+    cluster_pass_ms(1000);
+    cr_assert(report_count && !topic_of(SIDE)->subscriptions);
+    admin("PUT", RULES, SIDE_RULE);
+    send_some(5);
+}
+
+Test(mqtt_data_topics, a_late_report_does_not_bring_an_ended_hold_back,
+     .description = TEST_SEEDED) {
+    stories_run(1, reports_come_late);
+}
+
+static void rule_is_set(void) {
+    admin("PUT", RULES, SIDE_RULE);
+    cr_assert(
+        broker_topic_subscription(topic_of(SIDE), rt_bytes_of("geminga.own.mqtt/public/default")));
+}
+
+Test(mqtt_data_topics, the_topic_of_a_new_rule_is_followed_when_the_operator_gets_the_answer,
+     .description = TEST_SEEDED) {
+    stories_run(1, rule_is_set);
 }
 
 static uint64_t shard_entries(void) {

@@ -2,6 +2,7 @@
 #include <stdio.h>
 
 #include "broker/listeners/mqtt/core/placement.h"
+#include "meta/client/client.h"
 #include "tests/lib/seeds.h"
 #include "tests/sim/mqtt/scene.h"
 
@@ -147,6 +148,121 @@ Test(mqtt_sessions, a_former_owner_stores_nothing_for_a_replaced_connection_afte
     tell(8, publish_at_paused_owner);
 }
 
+static struct eviction {
+    struct meta_client *client;
+    struct meta_client_op ops[8], registration, leadership;
+} eviction;
+
+static void on_owner_deleted(struct meta_client_op *op, rt_err err,
+                             const struct proto_zk_reply *reply) {
+    (void)op;
+    (void)reply;
+    check(!err || op == &eviction.leadership);
+}
+
+static void on_owners_listed(struct meta_client_op *op, rt_err err,
+                             const struct proto_zk_reply *reply) {
+    check(!err);
+    for (size_t i = 0; i < reply->body.names.count; i++) {
+        const struct rt_bytes name = reply->body.names.items[i];
+        char path[80];
+        snprintf(path, sizeof(path), "/namespace/pulsar/system/%.*s", (int)name.size, name.data);
+        meta_client_delete(eviction.client, op + 1 + i, rt_bytes_of(path), -1, on_owner_deleted);
+    }
+}
+
+static void owners_delete(void *former) {
+    char path[80];
+    snprintf(path, sizeof(path), "/loadbalance/brokers/%s:8080",
+             ((const struct cluster_broker *)former)->host);
+    meta_client_delete(eviction.client, &eviction.registration, rt_bytes_of(path), -1,
+                       on_owner_deleted);
+    meta_client_delete(eviction.client, &eviction.leadership, rt_bytes_of("/loadbalance/leader"),
+                       -1, on_owner_deleted);
+    meta_client_children(eviction.client, eviction.ops, rt_bytes_of("/namespace/pulsar/system"),
+                         NULL, on_owners_listed);
+}
+
+// The broker loses the shard as with the session of another loop: the shard's loop notices nothing.
+static void evict(unsigned former) {
+    rt_sim_cut(cluster.world.sim, cluster.world.service.sim_node, cluster.brokers[former].sim_node);
+    eviction.client = cluster_service(!former, 0)->topics->storage->access.meta;
+    cluster_run(cluster_service(!former, 0)->loop, owners_delete, &cluster.brokers[former]);
+    cluster_pass_ms(100);
+    check(cluster_admin(!former, "GET",
+                        "/lookup/v2/topic/persistent/pulsar/system/__mqtt_sessions-partition-0",
+                        NULL) == 200);
+}
+
+static void publish_at_unaware_owner(void) {
+    struct device *watcher = subscriber("watcher", 0);
+    unsigned former = separate_shard_from_data(watcher);
+    scene_leave(watcher, DEVICE_DISCONNECTS);
+    struct device *replaced = scene_device("thing", former);
+    struct device *successor = scene_device("thing", !former);
+    scene_connect(replaced);
+    replaced->reconnects = false;
+    check(scene_publish(replaced, "t/a", "before", 1) == 0);
+    cluster_pass_ms(1200 + seed % 4 * 900);
+    evict(former);
+    check(scene_connect(successor));
+    device_publish(replaced, &(struct device_message){"t/a", "stale", .qos = 1});
+    pass_s(1);
+    rt_sim_heal_all(cluster.world.sim);
+    check(scene_publish(successor, "t/a", "after", 1) == 0);
+    check(scene_connect(watcher));
+    scene_expect(watcher, "before");
+    scene_expect(watcher, "after");
+}
+
+Test(mqtt_sessions, an_unaware_former_owner_stores_nothing_for_a_replaced_connection,
+     .description = TEST_SEEDED) {
+    tell(4, publish_at_unaware_owner);
+}
+
+// The message is stuck between the brokers until the next owner has stopped reading its topic.
+static void acknowledge_at_former_owner(void) {
+    static const char rules[] = "/admin/v3/mqtt/public/default/rules";
+    struct device *watcher = subscriber("watcher", 0);
+    unsigned former = cluster_owner(SHARD);
+    for (unsigned number = 0, owner = former; owner == former; number++) {
+        char text[80];
+        check(number < 20);
+        snprintf(text, sizeof(text), "[{\"filter\":\"#\",\"topic\":\"side%u\"}]", number);
+        check(cluster_admin(0, "PUT", rules, text) < 300);
+        pass_s(1);
+        snprintf(text, sizeof(text), "persistent://public/default/side%u-partition-0", number);
+        owner = cluster_owner(text);
+    }
+    struct device *sender = scene_device("thing", former);
+    struct rt_sim_node *node = cluster.brokers[former].sim_node;
+    scene_connect(sender);
+    sender->reconnects = false;
+    check(scene_publish(sender, "t/a", "before", 1) == 0);
+    scene_expect(watcher, "before");
+    scene_leave(watcher, DEVICE_DISCONNECTS);
+    pass_s(1);
+    rt_sim_cut(cluster.world.sim, node, cluster.brokers[!former].sim_node);
+    for (unsigned i = 0; i < CLUSTER_BOOKIES; i++)
+        rt_sim_cut(cluster.world.sim, node, cluster.world.bookies[i].sim_node);
+    const struct device_request *late =
+        device_publish(sender, &(struct device_message){"t/a", "late", .qos = 1});
+    evict(former);
+    check(cluster_admin(!former, "DELETE", rules, NULL) < 300);
+    cluster_pass_ms(500 + seed % 4 * 800);
+    rt_sim_heal(cluster.world.sim, node, cluster.brokers[!former].sim_node);
+    pass_s(2);
+    rt_sim_heal_all(cluster.world.sim);
+    pass_s(10);
+    check(scene_connect(watcher));
+    if (late->is_answered) scene_expect(watcher, "late");
+}
+
+Test(mqtt_sessions, a_former_owner_acknowledges_nothing_in_the_topic_of_a_removed_rule,
+     .description = TEST_SEEDED) {
+    tell(4, acknowledge_at_former_owner);
+}
+
 // The front reads both CONNECTs at once, and its link breaks before the answers come. Its loops
 // take connections in turn, so the bystander brings the two rivals to one loop.
 static void repeat_rival_connects(void) {
@@ -179,6 +295,38 @@ static void repeat_rival_connects(void) {
 
 Test(mqtt_sessions, a_replaced_connect_is_not_accepted_again, .description = TEST_SEEDED) {
     tell(6, repeat_rival_connects);
+}
+
+// The first CONNECT is repeated when the session that it had, and its rival, have ended.
+static void repeat_forgotten_connect(void) {
+    struct rt_sim *sim = cluster.world.sim;
+    scene_connect(scene_device("loads the shard", 0));
+    unsigned owner = cluster_owner(SHARD);
+    struct device *watcher = subscriber("watcher", owner);
+    scene_connect(scene_device("opens one link", !owner));
+    scene_connect(scene_device("opens the other", !owner));
+    struct device *first = scene_device("thing", !owner), *rival = scene_device("thing", owner);
+    first->will = (struct device_message){"t/will", "first", .qos = 2};
+    first->reconnects = false;
+    rival->session_expiry_s = 0;
+    rt_sim_cut(sim, cluster.brokers[owner].sim_node, cluster.brokers[!owner].sim_node);
+    device_connect(first);
+    cluster_pass_ms(100);
+    scene_connect(rival);
+    scene_leave(rival, DEVICE_DISCONNECTS);
+    rt_sim_half_open(sim, cluster.brokers[!owner].sim_node, cluster.brokers[owner].sim_node);
+    cluster_pass_ms(10);
+    rt_sim_heal_all(sim);
+    scene_expect(watcher, "first");
+    pass_s(3);
+    scene_leave(first, DEVICE_CLOSES);
+    pass_s(3);
+    check(!scene_unread(watcher));
+}
+
+Test(mqtt_sessions, a_repeated_connect_does_not_publish_its_will_again,
+     .description = TEST_SEEDED) {
+    tell(2, repeat_forgotten_connect);
 }
 
 static void disconnect_without_shard(void) {

@@ -7,12 +7,6 @@ static struct mqtt_feeds *feeds_of(const struct mqtt_shard *shard) {
     return shard->parts[MQTT_PART_FEED];
 }
 
-static int32_t partition_read(struct rt_reader *r) {
-    int64_t partition = rt_read_signed_varint(r);
-    if (partition < -1 || partition > INT32_MAX) rt_reader_fail(r);
-    return (int32_t)partition;
-}
-
 // RECORDS
 
 static rt_err topic_apply(struct mqtt_feeds *feeds, uint64_t number, struct rt_reader *r) {
@@ -29,7 +23,7 @@ static rt_err topic_apply(struct mqtt_feeds *feeds, uint64_t number, struct rt_r
 
 static rt_err position_apply(struct mqtt_feed_topic *topic, struct rt_reader *r) {
     struct mqtt_position position, floor;
-    int32_t partition = partition_read(r);
+    int32_t partition = mqtt_partition_read(r);
     mqtt_position_read(r, &position);
     mqtt_position_read(r, &floor);
     if (!rt_reader_done(r)) return RT_ECORRUPT;
@@ -66,28 +60,20 @@ static void feeds_seal(void *state) {
     mqtt_feeds_record_positions(state);
 }
 
-// REMINDERS of the shard before this one
+// CALLS: reminders of the shard before this one, and catch-ups
 
-// A topic that the rules do not name is taken only if it is being left. Otherwise this loop's rules
-// are older than the caller's, and would skip its messages.
 static void feeds_serve(void *state, struct broker_remote_request *request) {
     static const struct broker_refusal invalid = {BROKER_REASON_NOT_ALLOWED,
                                                   "The reminder is not understood"};
     struct mqtt_feeds *feeds = state;
     struct rt_reader r = rt_reader_over(request->bytes);
     const struct rt_bytes space = mqtt_text_read(&r), name = mqtt_text_read(&r);
-    int32_t partition = partition_read(&r);
+    int32_t partition = mqtt_partition_read(&r);
     bool is_leaving = rt_read_u8(&r);
     if (rt_reader_failed(&r) || !broker_namespace_is_valid(space))
         return broker_remote_answer(request, &invalid, RT_BYTES(NULL, 0));
-    struct mqtt_feed *feed = mqtt_feed_of(feeds->shard, space);
-    struct mqtt_feed_topic *topic = NULL;
-    HASH_FIND(hh, feed->topics, name.data, name.size, topic);
-    if (is_leaving) topic = mqtt_feed_topic_of(feed, name);
-    if (topic) {
-        mqtt_tap_report_now(mqtt_tap_of(topic, partition));
-        mqtt_topic_step_later(topic);
-    }
+    if (!name.size) return mqtt_catch_up_serve(feeds, space, &r, request);
+    mqtt_feed_remind(mqtt_feed_of(feeds->shard, space), name, partition, is_leaving);
     broker_remote_answer(request, NULL, RT_BYTES(NULL, 0));
 }
 
@@ -118,9 +104,9 @@ static void feeds_stored(void *state) {
 static void *feeds_open(struct mqtt_shard *shard) {
     struct mqtt_feeds *feeds = RT_NEW(struct mqtt_feeds);
     feeds->shard = shard;
-    feeds->opened_ns = rt_loop_now(shard->loop);
     rt_list_init(&feeds->moved);
     rt_list_init(&feeds->stalled);
+    rt_list_init(&feeds->catch_ups);
     return feeds;
 }
 
@@ -137,6 +123,7 @@ static void feeds_start(void *state) {
 
 static void feeds_close(void *state) {
     struct mqtt_feeds *feeds = state;
+    mqtt_catch_up_answers_fini(feeds);
     while (feeds->by_space) mqtt_feed_free(feeds->by_space);
     rt_free(feeds);
 }

@@ -14,6 +14,12 @@ void mqtt_position_read(struct rt_reader *r, struct mqtt_position *position) {
     position->index = (uint32_t)rt_read_varint(r) - 1;
 }
 
+int32_t mqtt_partition_read(struct rt_reader *r) {
+    int64_t partition = rt_read_signed_varint(r);
+    if (partition < -1 || partition > INT32_MAX) rt_reader_fail(r);
+    return (int32_t)partition;
+}
+
 static void topic_write(struct rt_writer *w, const struct mqtt_feed_topic *topic, uint64_t number) {
     rt_write_varint(w, number);
     mqtt_text_write(w, topic->feed->space);

@@ -2,7 +2,6 @@
 // second after it has moved. If the next shard has not reported, the tap reminds it. So each shard
 // comes to follow every partition that any shard follows.
 #include "broker/listeners/mqtt/feed/state.h"
-#include "broker/service/machines/own_log.h"
 
 enum { REPORT_GAP_MS = 1000, QUIET_FAILURES = 8 };
 
@@ -61,6 +60,21 @@ static void next_shard_remind(struct mqtt_tap *tap) {
 
 // ANSWERS
 
+// The tap neither reads nor counts as held before the next report, which follows the record of its
+// first position. So the next owner knows the hold, and what this one may have offered.
+static void hold_prepare(struct mqtt_tap *tap, const struct broker_hold_answer *answer) {
+    struct mqtt_tap_report *report = &tap->report;
+    tap->is_held = false;
+    report->version = 0;
+    report->ticket = answer->ticket;
+    report->starts_at_position = report->is_urgent = true;
+    mqtt_topic_record_add(tap->topic);
+    if (tap->has_position) return;
+    tap->position = tap->floor = mqtt_position_behind(answer->position);
+    tap->has_position = true;
+    mqtt_tap_note_move(tap);
+}
+
 static void hold_found(struct mqtt_tap *tap, const struct broker_hold_answer *answer) {
     struct mqtt_tap_report *report = &tap->report;
     if (!report->version || tap->is_held == report->is_leaving) mqtt_feed_notify(tap->feed);
@@ -69,12 +83,6 @@ static void hold_found(struct mqtt_tap *tap, const struct broker_hold_answer *an
     report->failures = 0;
     report->starts_at_position = true;
     if (!tap->failures) rt_buf_fini(&tap->failure);
-    mqtt_topic_record_add(tap->topic);
-    if (!tap->has_position) {
-        tap->position = tap->floor = mqtt_position_behind(answer->position);
-        tap->has_position = true;
-        mqtt_tap_note_move(tap);
-    }
     if (answer->is_next_silent) next_shard_remind(tap);
     if (answer->is_next_silent || report->is_leaving) report_soon(tap);
 }
@@ -104,7 +112,9 @@ static void on_answered(struct broker_remote_call *call, const struct broker_ref
         return mqtt_tap_note_failure(tap, refusal ? refusal->why : "The answer is not understood",
                                      report->failures);
     }
-    if (answer.exists)
+    if (answer.ticket || (answer.exists && !tap->has_position))
+        hold_prepare(tap, &answer);
+    else if (answer.exists)
         hold_found(tap, &answer);
     else
         hold_missed(tap);
@@ -135,7 +145,10 @@ static void report_encode(struct mqtt_tap *tap) {
                                         .holders = feed->shard->count,
                                         .position = {-1, -1},
                                         .starts_at_position = tap->report.starts_at_position,
-                                        .is_leaving = tap->report.is_leaving};
+                                        .is_leaving = tap->report.is_leaving,
+                                        .delays_end = mqtt_shard_awaits_former_owner(feed->shard),
+                                        .uses_tickets = true,
+                                        .ticket = tap->report.ticket};
     if (tap->has_position)
         report.position = (struct proto_ml_position){tap->floor.ledger, tap->floor.entry};
     if (feed->list_dependents) feed->list_dependents(feed->dependents_context, &arena, &report);
@@ -144,13 +157,7 @@ static void report_encode(struct mqtt_tap *tap) {
 }
 
 // A former owner of the shard could end a hold that its successor needs, or create one at a
-// position that its successor has passed and forgotten. It cannot write to the log, so its report
-// never leaves.
-static void ownership_prove(const struct mqtt_feeds *feeds) {
-    if (broker_own_log_is_in_doubt(feeds->shard->shards->service, feeds->opened_ns))
-        mqtt_shard_touch(feeds->shard);
-}
-
+// position that its successor has passed and forgotten. So each report follows a write to the log.
 static void report_begin(struct rt_timer *timer) {
     struct mqtt_tap *tap = rt_container_of(timer, struct mqtt_tap, report.timer);
     struct mqtt_tap_report *report = &tap->report;
@@ -163,7 +170,7 @@ static void report_begin(struct rt_timer *timer) {
     tap->is_held &= !report->is_leaving;
     report_encode(tap);
     mqtt_feeds_record_positions(tap->feed->feeds);
-    ownership_prove(tap->feed->feeds);
+    mqtt_shard_touch(tap->feed->shard);
     mqtt_shard_wait(tap->feed->shard, &report->waiter, on_stored);
 }
 

@@ -18,10 +18,10 @@ struct mqtt_feeds {
     struct mqtt_feed *by_space;
     struct mqtt_feed_topic *by_number;  // the topics that the log has
     uint64_t last_number;
-    uint64_t opened_ns;
     mqtt_offer_fn *receivers[MQTT_FEED_RECEIVERS];
-    struct rt_list moved;    // taps whose position the log lacks
-    struct rt_list stalled;  // taps that wait for the end of a pause, or for room in the log
+    struct rt_list moved;      // taps whose position the log lacks
+    struct rt_list stalled;    // taps that wait for the end of a pause, or for room in the log
+    struct rt_list catch_ups;  // calls of other shards and of operators
     bool is_paused;
 };
 
@@ -74,6 +74,7 @@ struct mqtt_tap_report {
     struct rt_buf bytes;
     struct broker_remote_call call, reminder;
     uint64_t sent_version, version;  // of the dependents: under way, and answered; 0: none
+    uint64_t ticket;
     unsigned failures;
     bool is_busy, is_leaving;  // of the report under way
     bool is_urgent;            // another one follows it at once
@@ -143,6 +144,7 @@ void mqtt_topic_record_end(struct mqtt_feed_topic *topic);  // frees the topic
 void mqtt_topic_images_add(const struct mqtt_feed_topic *topic);
 void mqtt_feeds_record_positions(struct mqtt_feeds *feeds);
 void mqtt_position_read(struct rt_reader *r, struct mqtt_position *position);
+int32_t mqtt_partition_read(struct rt_reader *r);
 
 // reports.c
 void mqtt_tap_report_init(struct mqtt_tap *tap);
@@ -168,5 +170,14 @@ struct mqtt_feed_topic *mqtt_feed_topic_of(struct mqtt_feed *feed, struct rt_byt
 void mqtt_feed_topic_free(struct mqtt_feed_topic *topic);
 void mqtt_feed_start(struct mqtt_feed *feed);  // harmless if it has started
 void mqtt_feed_free(struct mqtt_feed *feed);
+void mqtt_feed_remind(struct mqtt_feed *feed, struct rt_bytes name, int32_t partition,
+                      bool is_leaving);
+
+// catch_up.c
+
+// `r` is behind the fields of a reminder.
+void mqtt_catch_up_serve(struct mqtt_feeds *feeds, struct rt_bytes space, struct rt_reader *r,
+                         struct broker_remote_request *request);
+void mqtt_catch_up_answers_fini(struct mqtt_feeds *feeds);
 
 #endif

@@ -81,6 +81,17 @@ void mqtt_feed_topic_free(struct mqtt_feed_topic *topic) {
     rt_free(topic);
 }
 
+// A topic that the rules do not name is taken only if it is being left. Otherwise this loop's rules
+// are older than the caller's, and would skip its messages.
+void mqtt_feed_remind(struct mqtt_feed *feed, struct rt_bytes name, int32_t partition,
+                      bool is_leaving) {
+    struct mqtt_feed_topic *topic =
+        is_leaving ? mqtt_feed_topic_of(feed, name) : topic_find(feed, name);
+    if (!topic) return;
+    mqtt_tap_report_now(mqtt_tap_of(topic, partition));
+    mqtt_topic_step_later(topic);
+}
+
 struct mqtt_feed_topic *mqtt_feed_topic_use(struct mqtt_feed *feed, struct rt_bytes name) {
     struct mqtt_feed_topic *topic = topic_find(feed, name);
     if (topic) topic->uses++;
@@ -105,7 +116,11 @@ bool mqtt_feed_topic_keeps(struct mqtt_feed_topic *topic, int32_t partition) {
 static void topic_configure(struct mqtt_feed_topic *topic, const struct mqtt_data_topic *listed) {
     bool was_read = topic->is_read;
     topic->is_read = listed && listed->is_read;
+    size_t count = 0;
     topic->is_written = listed && listed->is_written;
+    // No session subscribes before the default topic is read, so its history only brings retained
+    // messages, and is read from the beginning.
+    topic->was_resolved |= listed == mqtt_rules_topics(topic->feed->watch.rules, &count);
     topic->partitions.creates = topic->is_read && listed->may_create && !topic->number;
     if (topic->is_read && !was_read) mqtt_partitions_refresh(&topic->partitions);
     for (struct mqtt_tap *tap = topic->taps; tap; tap = tap->hh.next) {

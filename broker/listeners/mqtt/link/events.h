@@ -39,6 +39,7 @@ struct mqtt_connect {
     struct mqtt_message will;
     // Set by the link: how long the CONNECT has waited at the front. 0: it was sent at once.
     uint32_t age_ms;
+    bool is_repeated;  // set by the link: this shard or its predecessor may have accepted it
 };
 
 struct mqtt_filter_request {

@@ -201,6 +201,7 @@ static void connect_send(struct mqtt_channel *channel) {
     struct mqtt_kept_connect *kept = channel->connect;
     struct rt_writer age = rt_writer_over(kept->bytes.data, sizeof(uint32_t));
     rt_write_be32(&age, (uint32_t)((now_ns(channel->end) - kept->asked_ns) / RT_NS_PER_MS));
+    kept->bytes.data[kept->bytes.size - 1] = kept->was_sent;
     mqtt_uplink_send(&channel->trunk->uplink, MQTT_EVENT_CONNECT, channel->number,
                      rt_buf_bytes(&kept->bytes));
     kept->was_sent = true;
@@ -319,6 +320,7 @@ static void connect_keep(struct mqtt_channel *channel, const struct mqtt_connect
     struct rt_writer w = rt_writer_into(&kept->bytes);
     rt_write_be32(&w, 0);  // the place of the age
     mqtt_link_connect_write(&w, connect);
+    rt_write_u8(&w, 0);  // the place of `is_repeated`
     kept->channel = channel;
     kept->asked_ns = now_ns(end);
     rt_list_push_back(&end->connects, &kept->link);

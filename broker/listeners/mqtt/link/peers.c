@@ -156,6 +156,7 @@ static bool on_connect(struct mqtt_peer *peer, struct rt_reader *r) {
     mqtt_link_connect_read(r, &connect);
     if (rt_reader_failed(r) || !belongs_here(peer->peers, &connect.device)) return false;
     connect.age_ms = age_ms;
+    connect.is_repeated = rt_reader_left(r) && rt_read_u8(r);  // a front of 0.3 does not say
     peer->peers->events->connect(peer->peers->context, peer, id_of(peer), &connect);
     return true;
 }

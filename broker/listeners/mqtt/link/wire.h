@@ -67,7 +67,7 @@ struct mqtt_stamp mqtt_link_stamp_read(struct rt_reader *r);
 
 void mqtt_link_device_write(struct rt_writer *w, const struct mqtt_device_facts *device);
 void mqtt_link_device_read(struct rt_reader *r, struct mqtt_device_facts *device);
-// Without `age_ms`.
+// Without `age_ms` and `is_repeated`.
 void mqtt_link_connect_write(struct rt_writer *w, const struct mqtt_connect *connect);
 void mqtt_link_connect_read(struct rt_reader *r, struct mqtt_connect *connect);
 // Without `is_repeated`.

@@ -114,6 +114,20 @@ uint64_t mqtt_shard_last_entry(const struct mqtt_shard *shard) {
     return broker_own_log_last(mqtt_log_of(shard)->machine);
 }
 
+uint64_t mqtt_shard_lease_mark(struct mqtt_shard *shard) {
+    uint64_t owned_ns = broker_own_log_owned_ns(mqtt_log_of(shard)->machine);
+    uint64_t age_ms = (rt_loop_now(shard->loop) - owned_ns) / RT_NS_PER_MS;
+    bool is_writing = mqtt_shard_mark(shard) > mqtt_shard_stored(shard);
+    if (age_ms >= MQTT_LEASE_MS || (age_ms >= MQTT_LEASE_MS / 2 && !is_writing))
+        mqtt_shard_touch(shard);
+    return age_ms < MQTT_LEASE_MS ? 0 : mqtt_shard_mark(shard);
+}
+
+bool mqtt_shard_awaits_former_owner(const struct mqtt_shard *shard) {
+    return shard->epoch > 1 &&
+           rt_loop_now(shard->loop) < shard->opened_ns + MQTT_LEASE_MS * RT_NS_PER_MS;
+}
+
 static struct mqtt_waiter *first_waiter(const struct rt_list *list) {
     return rt_list_is_empty(list) ? NULL : rt_container_of(list->next, struct mqtt_waiter, link);
 }

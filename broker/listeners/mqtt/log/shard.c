@@ -94,6 +94,7 @@ static void *shard_open(struct broker_machine *machine, void *context) {
                                  .loop = broker_machine_loop(machine),
                                  .index = broker_machine_partition(machine),
                                  .count = broker_machine_partitions(machine)};
+    shard->opened_ns = rt_loop_now(shard->loop);
     shard->shards->open_count++;
     log->machine = machine;
     rt_list_init(&shard->link);

@@ -109,6 +109,7 @@ struct mqtt_shard {
     // Is stored, at least 1, and higher than that of each earlier life of this shard.
     uint64_t epoch;
     uint64_t created_ms;           // of the log; if an operator deletes it, epochs begin again
+    uint64_t opened_ns;            // loop time; the former owner was fenced before
     bool is_serving;               // false during the replay and in `close`
     void *parts[MQTT_PART_COUNT];  // their states
     struct rt_list link;           // in `serving`
@@ -144,6 +145,15 @@ uint64_t mqtt_shard_mark(const struct mqtt_shard *shard);
 uint64_t mqtt_shard_stored(const struct mqtt_shard *shard);
 // The number of the newest stored entry. Unlike a mark, it grows over all lives of the shard.
 uint64_t mqtt_shard_last_entry(const struct mqtt_shard *shard);
+
+// THE LEASE. A broker that has lost the shard learns that only from a failed write. It may act
+// without a write for this time after its last stored one, and the next owner waits as long before
+// it does anything that such an act must not follow.
+
+enum { MQTT_LEASE_MS = 2000 };
+// Returns 0 while the lease holds, or else the mark that renews it. Also renews it ahead of time.
+uint64_t mqtt_shard_lease_mark(struct mqtt_shard *shard);
+bool mqtt_shard_awaits_former_owner(const struct mqtt_shard *shard);  // its lease may still hold
 
 // Embedded by the caller, and zeroed at first.
 struct mqtt_waiter {

@@ -1,4 +1,5 @@
 // Shows, sets and removes the rules and the permission patterns of a namespace.
+#include "broker/config/config.h"
 #include "broker/listeners/mqtt/operating/job.h"
 #include "broker/listeners/mqtt/rules/value.h"
 #include "runtime/machine.h"
@@ -41,13 +42,23 @@ static rt_err ends_change(struct broker_document_edit *edit, json_t *document, s
     return RT_OK;
 }
 
+// Producers of other protocols may use the new rules once the operator has the answer.
+static void change_finish(struct mqtt_job *job) {
+    struct mqtt_document document;
+    bool has_rules = json_is_array(json_object_get(job->result, "rules"));
+    if (mqtt_document_parse(has_rules ? job->result : NULL, job->space, &job->arena, &document,
+                            NULL))
+        return mqtt_job_answer(job, NULL);
+    mqtt_job_answer_when_followed(job, mqtt_document_digest(&document));
+}
+
 static void on_ends_stored(struct broker_document_edit *edit, enum broker_manage_error error,
                            const char *why) {
     struct mqtt_job *job = rt_container_of(edit, struct mqtt_job, edit);
     if (error)
         rt_log_warn("mqtt", "former rules apply by publish time namespace=%s why=%s",
                     job->call->space, why);
-    mqtt_job_answer(job, NULL);
+    change_finish(job);
 }
 
 static void on_ends(struct mqtt_ends_search *search) {
@@ -119,7 +130,11 @@ static bool body_take(struct mqtt_job *job, const char *key, struct mqtt_documen
 
 void mqtt_job_set_permissions(struct mqtt_job *job) {
     struct mqtt_document document;
-    if (body_take(job, "permissions", &document)) members_store(job);
+    if (!body_take(job, "permissions", &document)) return;
+    if (!job->server->config->authorizes)
+        rt_log_warn("mqtt", "permissions have no effect without authorizationEnabled namespace=%s",
+                    job->call->space);
+    members_store(job);
 }
 
 void mqtt_job_remove_permissions(struct mqtt_job *job) {

@@ -5,7 +5,7 @@
 
 #include "broker/listeners/mqtt/log/shard.h"
 
-enum { PATIENCE_MS = 10000, RETRY_MS = 200 };
+enum { PATIENCE_MS = 10000, RETRY_MS = 200, CATCH_UP_PATIENCE_MS = 3000 };
 
 struct shard_call {
     struct broker_remote_call remote;
@@ -31,6 +31,7 @@ static void job_free(struct broker_operator_call *call) {
     broker_document_edit_abandon(&job->edit);
     broker_permission_abandon(&job->permission);
     mqtt_ends_search_fini(&job->search);
+    mqtt_catch_up_abandon(&job->catch_up);
     json_decref(job->replaced);
     json_decref(job->question);
     json_decref(job->answers);
@@ -158,8 +159,23 @@ void mqtt_job_ask_session(struct mqtt_job *job, const char *ask, mqtt_job_fn *ne
     mqtt_job_ask_shard(job, ask, mqtt_placement(job->space, client), next);
 }
 
+static void on_caught_up(struct mqtt_catch_up *catch_up) {
+    mqtt_job_answer(rt_container_of(catch_up, struct mqtt_job, catch_up), NULL);
+}
+
+void mqtt_job_answer_when_followed(struct mqtt_job *job, uint32_t digest) {
+    job->catch_up = (struct mqtt_catch_up){.space = job->space,
+                                           .shard_count = mqtt_shards_count(job->server->shards),
+                                           .digest = digest,
+                                           .done = on_caught_up};
+    if (!job->catch_up.shard_count) return mqtt_job_answer(job, NULL);
+    rt_timer_after(&job->deadline, CATCH_UP_PATIENCE_MS * RT_NS_PER_MS);
+    mqtt_catch_up_start(&job->catch_up, job->server->shards);
+}
+
 static void on_deadline(struct rt_timer *deadline) {
     struct mqtt_job *job = rt_container_of(deadline, struct mqtt_job, deadline);
+    if (job->catch_up.calls) return mqtt_job_answer(job, NULL);
     if (job->shard_call_count) return asking_finish(job);
     mqtt_job_refuse(job, BROKER_MANAGE_UNAVAILABLE, "The namespace's MQTT rules cannot be read");
 }

@@ -5,6 +5,7 @@
 #define GEMINGA_BROKER_LISTENERS_MQTT_OPERATING_JOB_H
 
 #include "broker/listeners/mqtt/core/server.h"
+#include "broker/listeners/mqtt/feed/catch_up.h"
 #include "broker/listeners/mqtt/operating/ends.h"
 #include "broker/listeners/mqtt/operating/questions.h"
 #include "broker/listeners/mqtt/rules/watch.h"
@@ -29,6 +30,7 @@ struct mqtt_job {
     struct broker_permission permission;
     json_t *replaced;  // the item of former rules that `edit` has added
     struct mqtt_ends_search search;
+    struct mqtt_catch_up catch_up;
 
     mqtt_job_fn *next;  // private from here
     struct rt_timer deadline, retry;
@@ -53,6 +55,9 @@ void mqtt_job_ask_shard(struct mqtt_job *job, const char *ask, uint32_t placemen
 void mqtt_job_ask_all_shards(struct mqtt_job *job, const char *ask, mqtt_job_fn *next);
 // Asks the shard of the session that the argument `clientId` names.
 void mqtt_job_ask_session(struct mqtt_job *job, const char *ask, mqtt_job_fn *next);
+
+// Answers without a body when all shards follow the rules with this digest, or after a few seconds.
+void mqtt_job_answer_when_followed(struct mqtt_job *job, uint32_t digest);
 
 // OPERATIONS
 

@@ -3,7 +3,6 @@
 #include <assert.h>
 
 #include "broker/listeners/mqtt/publishing/state.h"
-#include "broker/service/machines/own_log.h"
 
 enum {
     // A message takes kilobytes on its way to the bookies, and long turns would starve the feed.
@@ -36,20 +35,14 @@ static void epoch_begin(struct mqtt_publishing *self, uint64_t above_sequence) {
     self->next_sequence = self->epoch << MQTT_EPOCH_SHIFT;
 }
 
-// A broker that was paused or cut off may have lost the shard, and the partition does not know
-// that before the next owner's first message. So a message then waits for a write to the log.
-static uint64_t ownership_mark(struct mqtt_publishing *self) {
-    if (!broker_own_log_is_in_doubt(self->shard->shards->service, self->opened_ns))
-        return self->epoch_mark;
-    mqtt_shard_touch(self->shard);
-    return mqtt_shard_mark(self->shard);
-}
-
+// A partition does not know that the shard has moved before the next owner's first message. So a
+// message needs the lease.
 static void message_number(struct mqtt_line *line, struct mqtt_outgoing *outgoing) {
     struct mqtt_publishing *self = line->publishing;
     if (self->next_sequence >> MQTT_EPOCH_SHIFT != self->epoch) epoch_begin(self, 0);
     outgoing->sequence = self->next_sequence++;
-    outgoing->mark = ownership_mark(self);
+    outgoing->mark = mqtt_shard_lease_mark(self->shard);
+    if (outgoing->mark < self->epoch_mark) outgoing->mark = self->epoch_mark;
     rt_list_remove(&outgoing->link);
     rt_list_push_back(&line->numbered, &outgoing->link);
     if (!outgoing->intent) return;
@@ -131,13 +124,14 @@ static void failure_handle(struct mqtt_line *line) {
 
 // SENDING
 
-// A former owner of the shard gets such a receipt for messages that were never stored, once its
-// successor has used higher ids. So the receipt counts only after a write to the shard's log.
-static void duplicate_prove(struct mqtt_publishing *self, struct mqtt_outgoing *outgoing) {
+// The receipt counts only after a write to the shard's log. A former owner gets that of a duplicate
+// for messages that were never stored, once its successor has used higher ids. After its lease it
+// may get one from a topic that the successor has stopped reading.
+static void receipt_prove(struct mqtt_publishing *self, struct mqtt_outgoing *outgoing) {
     mqtt_shard_touch(self->shard);
     outgoing->mark = mqtt_shard_mark(self->shard);
     rt_list_remove(&outgoing->link);
-    rt_list_push_back(&self->duplicates, &outgoing->link);
+    rt_list_push_back(&self->unproven, &outgoing->link);
 }
 
 static void on_written(struct broker_write *write, const struct broker_write_result *written) {
@@ -149,7 +143,9 @@ static void on_written(struct broker_write *write, const struct broker_write_res
     if (status) failure_log(line, written->result.why);
     line->failures = 0;
     rt_buf_clear(&line->hindrance);
-    if (written->is_duplicate) return duplicate_prove(line->publishing, outgoing);
+    if (written->is_duplicate ||
+        (!status && outgoing->topic && mqtt_shard_lease_mark(line->publishing->shard)))
+        return receipt_prove(line->publishing, outgoing);
     mqtt_outgoing_finish(outgoing, refusal_code(status));
 }
 

@@ -122,6 +122,11 @@ struct mqtt_message mqtt_outgoing_message(const struct mqtt_outgoing *outgoing) 
     return message;
 }
 
+void mqtt_outgoing_use_topic(struct mqtt_outgoing *outgoing, struct rt_bytes topic) {
+    outgoing->topic = mqtt_feed_topic_use(outgoing->publisher->feed, topic);
+    outgoing->publisher->routed_count += outgoing->topic != NULL;
+}
+
 // Leaves the feed alone, which may have closed.
 void mqtt_outgoing_free(struct mqtt_outgoing *outgoing) {
     outgoing->publisher->bytes -= sizeof(*outgoing) + outgoing->size;
@@ -145,11 +150,12 @@ void mqtt_outgoing_finish(struct mqtt_outgoing *outgoing, uint8_t code) {
     rt_list_init(&due);
     if (code) mqtt_count(publisher->shard->shards->server, MQTT_STATISTIC_UNSTORED, 1);
     if (outgoing->topic) mqtt_feed_topic_unuse(outgoing->topic);
+    publisher->routed_count -= outgoing->topic != NULL;
     if (outgoing->intent)
         intent_end(outgoing->intent, code, &due);
     else
         mqtt_outgoing_free(outgoing);
-    if (publisher->was_full && publisher->bytes < ROOM_BYTES)
+    if (publisher->awaits_results || (publisher->was_full && publisher->bytes < ROOM_BYTES))
         rt_flush_later(publisher->shard->loop, &publisher->step);
     if (publish) {
         publish->outgoing = NULL;

@@ -41,7 +41,10 @@ static rt_err publishing_apply(void *state, uint8_t type, struct rt_bytes body) 
     struct rt_reader r = rt_reader_over(body);
     uint64_t number = rt_read_varint(&r);
     if (type == MQTT_PUBLISHING_EPOCH) {
-        self->epoch = number;
+        if (number & MQTT_MAPPING_BIT)
+            mqtt_mappings_apply(self, number);
+        else
+            self->epoch = number;
         return rt_reader_done(&r) ? RT_OK : RT_ECORRUPT;
     }
     struct mqtt_intent *intent = mqtt_intent_find(self, number);
@@ -71,6 +74,7 @@ static void intent_images_add(struct mqtt_shard *shard, const struct mqtt_intent
 static bool publishing_write_images(void *state, bool is_first_step) {
     const struct mqtt_publishing *self = state;
     (void)is_first_step;
+    mqtt_mappings_write_images(self);
     rt_write_varint(mqtt_image_begin(self->shard, MQTT_PART_PUBLISHING, MQTT_PUBLISHING_EPOCH),
                     self->epoch);
     mqtt_record_end(self->shard);
@@ -84,10 +88,9 @@ static bool publishing_write_images(void *state, bool is_first_step) {
 static void *publishing_open(struct mqtt_shard *shard) {
     struct mqtt_publishing *self = RT_NEW(struct mqtt_publishing);
     self->shard = shard;
-    self->opened_ns = rt_loop_now(shard->loop);
     rt_machine_entropy(rt_loop_machine(shard->loop), &self->secret, sizeof(self->secret));
     rt_list_init(&self->gated);
-    rt_list_init(&self->duplicates);
+    rt_list_init(&self->unproven);
     return self;
 }
 
@@ -101,7 +104,7 @@ static void intent_resume(const struct mqtt_intent *intent) {
     if (!outlet) return rt_list_push_back(&publisher->unrouted, &outgoing->link);
     outgoing->is_resent = true;
     outgoing->hash = (uint32_t)intent->partition;
-    outgoing->topic = mqtt_feed_topic_use(publisher->feed, topic);
+    mqtt_outgoing_use_topic(outgoing, topic);
     rt_list_push_back(&mqtt_line_of(outlet, intent->partition)->numbered, &outgoing->link);
 }
 
@@ -115,7 +118,7 @@ static void publishing_stored(void *state) {
     struct mqtt_publishing *self = state;
     uint64_t stored = mqtt_shard_stored(self->shard);
     struct mqtt_outgoing *next;
-    while ((next = mqtt_outgoing_first(&self->duplicates)) != NULL && next->mark <= stored)
+    while ((next = mqtt_outgoing_first(&self->unproven)) != NULL && next->mark <= stored)
         mqtt_outgoing_finish(next, 0);
     for (struct rt_list *node; (node = rt_list_pop_front(&self->gated));)
         mqtt_line_step_later(rt_container_of(node, struct mqtt_line, gated_link));
@@ -124,12 +127,13 @@ static void publishing_stored(void *state) {
 static void publishing_close(void *state) {
     struct mqtt_publishing *self = state;
     struct mqtt_intent *intent, *next;
-    mqtt_outgoings_free(&self->duplicates);
+    mqtt_outgoings_free(&self->unproven);
     HASH_ITER (hh, self->intents, intent, next) {
         // The intents of a replay that has not ended are in no list.
         if (!rt_list_is_linked(&intent->outgoing->link)) mqtt_outgoing_free(intent->outgoing);
     }
     while (self->by_space) mqtt_publisher_free(self->by_space);
+    mqtt_mappings_free(self);
     mqtt_route_fini(&self->route);
     mqtt_conversion_fini(&self->conversion);
     rt_free(self);
@@ -162,12 +166,26 @@ static void line_inspect(const struct mqtt_line *line, mqtt_blocked_fn *visit, v
     rt_buf_fini(&name);
 }
 
+static void mapping_inspect(const struct mqtt_mapping *mapping, struct rt_bytes name,
+                            mqtt_blocked_fn *visit, void *context) {
+    struct rt_buf text = {0};
+    if (!mapping->catch_up.calls) return;
+    rt_buf_append(&text, name);
+    rt_buf_append(&text, RT_BYTES("", 1));
+    visit(context, (const char *)text.data,
+          RT_BYTES_LITERAL("The rules or partitions have changed, and a shard has not read the "
+                           "earlier messages yet"));
+    rt_buf_fini(&text);
+}
+
 void mqtt_publishing_visit_blocked(const struct mqtt_shard *shard, struct rt_bytes space,
                                    mqtt_blocked_fn *visit, void *context) {
     const struct mqtt_publishing *self = shard->parts[MQTT_PART_PUBLISHING];
     for (const struct mqtt_publisher *at = self->by_space; at; at = at->hh.next) {
         if (space.size && !rt_bytes_equal(space, rt_buf_bytes(&at->space))) continue;
+        mapping_inspect(&at->mapping, rt_buf_bytes(&at->space), visit, context);
         for (const struct mqtt_outlet *outlet = at->outlets; outlet; outlet = outlet->hh.next) {
+            mapping_inspect(&outlet->mapping, outlet->partitions.name.full, visit, context);
             for (const struct mqtt_line *line = outlet->lines; line; line = line->hh.next)
                 line_inspect(line, visit, context);
         }

@@ -18,18 +18,26 @@ static void outlet_free(struct mqtt_outlet *outlet) {
     mqtt_outgoings_free(&outlet->waiting);
     HASH_DEL(outlet->publisher->outlets, outlet);
     rt_flush_forget(outlet->publisher->shard->loop, &outlet->step);
+    mqtt_mapping_fini(&outlet->mapping);
     mqtt_partitions_fini(&outlet->partitions);
     rt_free(outlet);
 }
 
-static bool outlet_is_idle(const struct mqtt_outlet *outlet) {
+static bool lines_are_idle(const struct mqtt_outlet *outlet) {
     const struct mqtt_line *line = outlet->lines;
     while (line && mqtt_line_is_idle(line)) line = line->hh.next;
-    return !line && rt_list_is_empty(&outlet->waiting);
+    return !line;
+}
+
+static bool outlet_is_idle(const struct mqtt_outlet *outlet) {
+    return lines_are_idle(outlet) && rt_list_is_empty(&outlet->waiting);
 }
 
 static void waiting_distribute(struct mqtt_outlet *outlet) {
     uint32_t count = outlet->partitions.count;
+    const struct mqtt_outgoing *first = mqtt_outgoing_first(&outlet->waiting);
+    if (first && first->topic && !mqtt_mapping_is_in_use(&outlet->mapping, count))
+        return mqtt_mapping_change(&outlet->mapping, lines_are_idle(outlet));
     for (struct rt_list *node; (node = rt_list_pop_front(&outlet->waiting));) {
         uint32_t hash = rt_container_of(node, struct mqtt_outgoing, link)->hash;
         struct mqtt_line *line = mqtt_line_of(outlet, count ? (int32_t)(hash % count) : -1);
@@ -75,6 +83,7 @@ struct mqtt_outlet *mqtt_outlet_of(struct mqtt_publisher *publisher, struct rt_b
         return NULL;
     }
     outlet->publisher = publisher;
+    mqtt_mapping_init(&outlet->mapping, publisher, topic);
     rt_list_init(&outlet->waiting);
     rt_flush_init(&outlet->step, outlet_step, "mqtt.outlet");
     HASH_ADD_KEYPTR_BYHASHVALUE(hh, publisher->outlets, outlet->partitions.name.full.data,
@@ -99,7 +108,7 @@ static void outlets_sweep(struct rt_timer *timer) {
 // ROUTING
 
 struct destination {
-    struct mqtt_outlet *outlet;  // NULL: the rules are not known yet
+    struct mqtt_outlet *outlet;  // NULL: the rules are not known or not in use yet
     uint32_t hash;
     bool is_read;
 };
@@ -126,17 +135,28 @@ static uint8_t destination_find(struct mqtt_publisher *publisher, struct rt_byte
 static void message_enqueue(struct mqtt_outgoing *outgoing, const struct destination *destination) {
     struct mqtt_publisher *publisher = outgoing->publisher;
     struct mqtt_outlet *outlet = destination->outlet;
-    if (!outlet) return rt_list_push_back(&publisher->unrouted, &outgoing->link);
+    if (!outlet) {
+        if (rt_list_is_empty(&publisher->unrouted))
+            rt_flush_later(publisher->shard->loop, &publisher->step);
+        return rt_list_push_back(&publisher->unrouted, &outgoing->link);
+    }
     outgoing->hash = destination->hash;
-    if (destination->is_read)
-        outgoing->topic = mqtt_feed_topic_use(publisher->feed, outlet->partitions.name.full);
+    if (destination->is_read) mqtt_outgoing_use_topic(outgoing, outlet->partitions.name.full);
     outlet->was_used = true;
     rt_list_push_back(&outlet->waiting, &outgoing->link);
     if (outlet->partitions.state == MQTT_TOPIC_FOUND) return waiting_distribute(outlet);
     rt_flush_later(publisher->shard->loop, &outlet->step);
 }
 
+static bool rules_are_in_use(struct mqtt_publisher *publisher) {
+    const struct mqtt_rules *rules = mqtt_feed_rules(publisher->feed);
+    return rules && mqtt_mapping_is_in_use(&publisher->mapping, mqtt_rules_digest(rules));
+}
+
 static void unrouted_route(struct mqtt_publisher *publisher) {
+    if (rt_list_is_empty(&publisher->unrouted)) return;
+    if (!rules_are_in_use(publisher))
+        return mqtt_mapping_change(&publisher->mapping, !publisher->routed_count);
     for (struct rt_list *node; (node = rt_list_pop_front(&publisher->unrouted));) {
         struct mqtt_outgoing *next = rt_container_of(node, struct mqtt_outgoing, link);
         struct destination destination;
@@ -176,7 +196,7 @@ static uint8_t message_take(struct mqtt_publisher *publisher, const struct mqtt_
                             const uint16_t *packet_id, struct mqtt_publish *publish,
                             mqtt_published_fn *done) {
     struct destination destination = {0};
-    bool routes = mqtt_feed_rules(publisher->feed) && rt_list_is_empty(&publisher->unrouted);
+    bool routes = rt_list_is_empty(&publisher->unrouted) && rules_are_in_use(publisher);
     uint8_t code = routes ? destination_find(publisher, message->topic, &destination) : 0;
     if (code) {
         mqtt_count(publisher->shard->shards->server, MQTT_STATISTIC_UNSTORED, 1);
@@ -203,12 +223,14 @@ uint8_t mqtt_publish_once(struct mqtt_publisher *publisher, const struct mqtt_me
 
 // PUBLISHERS
 
-// The feed has changed, or a full publisher has got results.
+// The feed or a mapping has changed, or results have come that the publisher waits for.
 static void publisher_step(struct rt_flush *flush) {
     struct mqtt_publisher *publisher = rt_container_of(flush, struct mqtt_publisher, step);
     if (!mqtt_feed_rules(publisher->feed)) return;
+    publisher->awaits_results = false;
     unrouted_route(publisher);
     for (struct mqtt_outlet *outlet = publisher->outlets; outlet; outlet = outlet->hh.next) {
+        if (outlet->partitions.state == MQTT_TOPIC_FOUND) waiting_distribute(outlet);
         for (struct mqtt_line *line = outlet->lines; line; line = line->hh.next) {
             if (!mqtt_line_is_idle(line)) mqtt_line_step_later(line);
         }
@@ -244,6 +266,7 @@ struct mqtt_publisher *mqtt_publisher_of(struct mqtt_shard *shard, struct rt_byt
                  (const char *)space.data, broker_service_cluster(shard->shards->service),
                  shard->index, '\0');
     rt_list_init(&publisher->unrouted);
+    mqtt_mapping_init(&publisher->mapping, publisher, RT_BYTES_LITERAL(""));
     rt_flush_init(&publisher->step, publisher_step, "mqtt.publisher");
     rt_timer_init(&publisher->sweep, shard->loop, outlets_sweep, "mqtt.outlets_sweep");
     mqtt_feed_observe(publisher->feed, MQTT_FEED_PUBLISHER, &publisher->step);
@@ -254,6 +277,7 @@ struct mqtt_publisher *mqtt_publisher_of(struct mqtt_shard *shard, struct rt_byt
 void mqtt_publisher_free(struct mqtt_publisher *publisher) {
     while (publisher->outlets) outlet_free(publisher->outlets);
     mqtt_outgoings_free(&publisher->unrouted);
+    mqtt_mapping_fini(&publisher->mapping);
     assert(!publisher->bytes && !publisher->senders);
     rt_flush_forget(publisher->shard->loop, &publisher->step);
     rt_timer_cancel(&publisher->sweep);

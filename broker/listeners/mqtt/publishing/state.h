@@ -5,6 +5,7 @@
 #define GEMINGA_BROKER_LISTENERS_MQTT_PUBLISHING_STATE_H
 
 #include "broker/listeners/mqtt/feed/access.h"
+#include "broker/listeners/mqtt/feed/catch_up.h"
 #include "broker/listeners/mqtt/feed/partitions.h"
 #include "broker/listeners/mqtt/feed/topics.h"
 #include "broker/listeners/mqtt/publishing/publishing.h"
@@ -22,19 +23,32 @@ enum mqtt_publishing_record {
 
 enum { MQTT_EPOCH_SHIFT = 40 };  // a sequence id is the epoch and a counter of this many bits
 
+#define MQTT_MAPPING_BIT (UINT64_C(1) << 63)  // in the record of an epoch: it is a mapping
+
 struct mqtt_publishing {
     struct mqtt_shard *shard;
     struct mqtt_publisher *by_space;
-    uint64_t opened_ns;
-    uint64_t epoch, epoch_mark;
-    uint64_t next_sequence;       // 0: this life of the shard has no epoch yet
+    uint64_t epoch;
+    uint64_t epoch_mark;  // of the epoch and the mappings, which each message waits for
+    struct mqtt_used_mapping *mappings;  // by key
+    uint64_t next_sequence;              // 0: this life of the shard has no epoch yet
     struct mqtt_intent *intents;  // by number; bound ones are in the order of their sequence ids
     uint64_t last_intent;
-    uint64_t secret;            // of the tables whose keys devices choose
-    struct rt_list gated;       // lines whose next message waits for the log
-    struct rt_list duplicates;  // messages whose receipt counts when their mark is stored
+    uint64_t secret;          // of the tables whose keys devices choose
+    struct rt_list gated;     // lines whose next message waits for the log
+    struct rt_list unproven;  // messages whose receipt counts when their mark is stored
     struct mqtt_route route;
     struct mqtt_conversion conversion;
+};
+
+// One step from a name to its partition: the digest of a publisher's rules, or the number of an
+// outlet's partitions.
+struct mqtt_mapping {
+    struct mqtt_publisher *publisher;
+    uint32_t key;
+    const struct mqtt_used_mapping *used;  // NULL: not looked up yet
+    struct mqtt_catch_up catch_up;
+    bool has_caught_up;  // and no message has passed since
 };
 
 struct mqtt_publisher {
@@ -44,6 +58,9 @@ struct mqtt_publisher {
     struct mqtt_feed *feed;
     struct rt_buf space, producer_name;
     struct rt_list unrouted;
+    struct mqtt_mapping mapping;
+    size_t routed_count;          // of messages with a `topic`
+    bool awaits_results;          // a mapping does, so each result requests `step`
     struct mqtt_outlet *outlets;  // by topic
     struct mqtt_sender *senders;  // by client id
     struct rt_flush step;
@@ -60,6 +77,7 @@ struct mqtt_outlet {
     UT_hash_handle hh;
     struct mqtt_publisher *publisher;
     struct mqtt_partitions partitions;
+    struct mqtt_mapping mapping;
     struct rt_list waiting;
     struct mqtt_line *lines;  // by partition
     struct rt_flush step;
@@ -118,10 +136,26 @@ static inline struct mqtt_outgoing *mqtt_outgoing_first(const struct rt_list *li
     return rt_list_is_empty(list) ? NULL : rt_container_of(list->next, struct mqtt_outgoing, link);
 }
 
+// mapping.c
+
+void mqtt_mappings_apply(struct mqtt_publishing *self, uint64_t number);
+void mqtt_mappings_write_images(const struct mqtt_publishing *self);  // before that of the epoch
+void mqtt_mappings_free(struct mqtt_publishing *self);
+// `topic` is empty for the rules.
+void mqtt_mapping_init(struct mqtt_mapping *mapping, struct mqtt_publisher *publisher,
+                       struct rt_bytes topic);
+void mqtt_mapping_fini(struct mqtt_mapping *mapping);
+// If not, messages wait, and the caller calls the next function in each step of the publisher.
+bool mqtt_mapping_is_in_use(struct mqtt_mapping *mapping, uint32_t value);
+// `is_drained`: all messages that have passed the mapping have their results.
+void mqtt_mapping_change(struct mqtt_mapping *mapping, bool is_drained);
+
 // outgoing.c
 // The caller writes the encoded message of this size.
 struct mqtt_outgoing *mqtt_outgoing_new(struct mqtt_publisher *publisher, size_t size);
 struct mqtt_message mqtt_outgoing_message(const struct mqtt_outgoing *outgoing);
+// Has the feed read the topic until the message has its result.
+void mqtt_outgoing_use_topic(struct mqtt_outgoing *outgoing, struct rt_bytes topic);
 void mqtt_outgoing_finish(struct mqtt_outgoing *outgoing, uint8_t code);
 void mqtt_outgoing_free(struct mqtt_outgoing *outgoing);
 void mqtt_outgoings_finish(struct rt_list *list, uint8_t code);

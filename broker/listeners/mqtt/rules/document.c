@@ -1,7 +1,19 @@
 #include "broker/listeners/mqtt/rules/document.h"
 
 #include "proto/mqtt/names.h"
+#include "runtime/digest/siphash.h"
 #include "runtime/text/comma_list.h"
+
+uint32_t mqtt_document_digest(const struct mqtt_document *document) {
+    uint64_t digest = 0;
+    for (size_t i = 0; i < document->rule_count; i++) {
+        const struct mqtt_rule *rule = &document->rules[i];
+        digest = rt_siphash(digest, rule->is_read, rule->filter);
+        digest = rt_siphash(digest, rule->is_written, rule->topic.full);
+        digest = rt_siphash(digest, 0, RT_BYTES(rule->order_levels, rule->order_level_count));
+    }
+    return (uint32_t)digest;
+}
 
 const struct mqtt_rule *mqtt_document_rule(const struct mqtt_document *document,
                                            struct rt_bytes name) {

@@ -56,6 +56,10 @@ RT_CHECK
 rt_err mqtt_document_parse(const json_t *value, struct rt_bytes space, struct rt_arena *arena,
                            struct mqtt_document *document, struct rt_why *why);
 
+// Differs between documents that may give a name another topic, partition or direction. It is
+// stored, and is the same in all releases.
+uint32_t mqtt_document_digest(const struct mqtt_document *document);
+
 // Returns the first rule that matches a valid name.
 const struct mqtt_rule *mqtt_document_rule(const struct mqtt_document *document,
                                            struct rt_bytes name);

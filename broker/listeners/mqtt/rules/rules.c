@@ -68,6 +68,7 @@ rt_err mqtt_rules_new(json_t *snapshot, struct mqtt_rules **rules, struct rt_why
     rule_activate(self, &document->rules[document->rule_count - 1]);
     for (size_t i = 0; i + 1 < document->rule_count; i++) rule_activate(self, &document->rules[i]);
     former_rules_read(self);
+    self->digest = mqtt_document_digest(document);
     *rules = self;
     return RT_OK;
 }
@@ -104,6 +105,10 @@ struct rt_bytes mqtt_rules_space(const struct mqtt_rules *rules) {
 
 bool mqtt_rules_space_exists(const struct mqtt_rules *rules) {
     return rules->snapshot.space_exists;
+}
+
+uint32_t mqtt_rules_digest(const struct mqtt_rules *rules) {
+    return rules->digest;
 }
 
 // DATA TOPICS

@@ -23,6 +23,7 @@ struct rt_bytes mqtt_rules_space(const struct mqtt_rules *rules);  // "tenant/na
 // False: the namespace does not exist or is being deleted. It then has no data topics, and
 // permissions.h refuses everything.
 bool mqtt_rules_space_exists(const struct mqtt_rules *rules);
+uint32_t mqtt_rules_digest(const struct mqtt_rules *rules);  // mqtt_document_digest()
 
 // DATA TOPICS
 

@@ -10,6 +10,7 @@ struct mqtt_rules {
     json_t *source;  // the snapshot, from which the members below borrow
     struct broker_document_snapshot snapshot;
     struct mqtt_document document;
+    uint32_t digest;
     struct mqtt_former_rules *former;  // oldest first
     size_t former_count;
     struct mqtt_data_topic *topics;

@@ -17,7 +17,7 @@ struct mqtt_admission {
     struct mqtt_attachment *conn;
     struct mqtt_session_connect connect;
     struct rt_bytes client;
-    bool clean_start;
+    bool clean_start, is_repeated;
     struct rt_timer check;
     uint8_t memory[];  // of the texts and the will
 };
@@ -42,6 +42,7 @@ void mqtt_admission_open(struct mqtt_attachment *conn, struct mqtt_connection_id
     struct mqtt_admission *admission = conn->admission = rt_alloc(sizeof(*admission) + size);
     admission->conn = conn;
     admission->clean_start = connect->clean_start;
+    admission->is_repeated = connect->is_repeated;
     admission->connect = (struct mqtt_session_connect){
         .id = id,
         .time_ms = mqtt_engine_wall_ms(engine) - connect->age_ms,
@@ -163,6 +164,10 @@ static uint8_t refusal_of(struct mqtt_attachment *conn, const struct mqtt_sessio
     }
     if (conn->admission->connect.will.size && mqtt_publisher_is_overfull(conn->served->publisher))
         return PROTO_MQTT_QUOTA_EXCEEDED;
+    // The first copy may have been accepted and replaced, and its will published. Nothing that is
+    // stored tells, so the device has to connect again.
+    if (conn->admission->is_repeated && conn->admission->connect.will.size)
+        return PROTO_MQTT_SERVER_UNAVAILABLE;
     if (!session) return PROTO_MQTT_SUCCESS;
     if (!role_may_take(conn, session)) {
         mqtt_session_warn(session, "device was refused: the session belongs to another role");
@@ -176,10 +181,13 @@ static uint8_t refusal_of(struct mqtt_attachment *conn, const struct mqtt_sessio
     return PROTO_MQTT_SUCCESS;
 }
 
-static bool will_may_be_cancelled(const struct mqtt_session *session) {
-    return session && session->is_connected && !session->attachment && session->will &&
-           rt_loop_now(session->timer.loop) <
-               session->unclaimed_ns + CLAIM_PATIENCE_MS * RT_NS_PER_MS;
+// An unclaimed connection may still cancel its will, or publish through the shard's former owner.
+static bool predecessor_may_act(const struct mqtt_engine *engine,
+                                const struct mqtt_session *session) {
+    if (!session || !session->is_connected || session->attachment) return false;
+    return mqtt_shard_awaits_former_owner(engine->shard) ||
+           (session->will && rt_loop_now(engine->shard->loop) <
+                                 session->unclaimed_ns + CLAIM_PATIENCE_MS * RT_NS_PER_MS);
 }
 
 // ACCEPTING
@@ -224,7 +232,7 @@ void mqtt_admission_decide(struct mqtt_attachment *conn) {
     conn->answer.code = refusal_of(conn, session);
     if (conn->answer.code)
         mqtt_attachment_close(conn, conn->answer.code);
-    else if (will_may_be_cancelled(session))
+    else if (predecessor_may_act(conn->engine, session))
         rt_timer_after(&conn->admission->check, CLAIM_CHECK_MS * RT_NS_PER_MS);
     else
         admit(conn, session);

@@ -55,23 +55,13 @@ static void publish(const struct step *step) {
     }
 }
 
-// The listener does not read what a topic had before it began to follow it. A SUBACK shows that it
-// has.
-static bool is_data_topic_followed(void) {
-    EACH_OF (interests, interest) {
-        if (!interest->group.size && interest->granted_ns != NEVER) return true;
-    }
-    return false;
-}
-
 static void publish_by_pulsar(const struct step *step) {
     struct rt_random random;
     rt_random_seed(&random, step->number);
     for (uint64_t left = rt_random_between(&random, 1, BURST_MAX); left; left--) {
         struct device_message message = message_draw(&random, true);
         if (uses(MQTT_RULES) && strcmp(message.topic, MAPPED_NAME) == 0) continue;
-        if (!is_state_topic(message.topic) || is_data_topic_followed())
-            backend_publish(step->region, message);
+        backend_publish(step->region, message);
     }
 }
 

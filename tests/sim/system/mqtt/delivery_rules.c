@@ -93,12 +93,6 @@ static void expiry_check(const struct arrival *arrival) {
         arrival_breaks(arrival, "no delivery begins after the expiry", NULL);
 }
 
-// The drain of a bookie fences open ledgers. A shard learns that at its next write, however much
-// later, and is then loaded again as after an unload.
-static bool follows_drain(const struct arrival *arrival) {
-    return run.first_drain_ns[EAST] && run.first_drain_ns[EAST] < arrival->time_ns;
-}
-
 // QoS 0 is owed to a connection that has lasted since the publish, if nothing was disturbed.
 static void order_check(const struct arrival *arrival, const struct interest *interest,
                         const uint8_t *counts) {
@@ -109,9 +103,21 @@ static void order_check(const struct arrival *arrival, const struct interest *in
         if (!is_owed(interest, older, arrival->time_ns)) continue;
         if (qos_of(interest, older))
             arrival_breaks(arrival, "a session passes over no message", older);
-        if (arrival->visit->accepted_ns < older->sent_ns && !follows_drain(arrival) &&
-            region_was_calm(EAST, older->sent_ns, arrival->time_ns))
+        if (arrival->visit->accepted_ns < older->sent_ns &&
+            shards_were_calm(older->sent_ns, arrival->time_ns))
             arrival_breaks(arrival, "QoS 0 lacks nothing without a fault", older);
+    }
+}
+
+// MQTT 5, 4.6: whatever the partitions. An open transaction hides a message from the shards.
+static void topic_order_check(const struct arrival *arrival, const uint8_t *counts) {
+    const struct publication *p = arrival->publication;
+    if (!p->visit || !p->visit->session || p->visit->will == p || uses(TRANSACTIONS)) return;
+    EACH_OF (publications, later) {
+        if (later > p && counts[number_of(later)] && later->visit && later->visit->will != later &&
+            later->visit->session == p->visit->session && later->message.qos == p->message.qos &&
+            strcmp(later->message.topic, p->message.topic) == 0 && p->confirmed_ns != NEVER)
+            arrival_breaks(arrival, "a topic keeps its order", NULL);
     }
 }
 
@@ -140,6 +146,7 @@ static void session_check(const struct session *session) {
             continue;
         if (++counts[number_of(p)] > p->copies)
             arrival_breaks(arrival, "a stored message is delivered once", NULL);
+        if (p->copies == 1) topic_order_check(arrival, counts);
         EACH_OF (interests, interest) {
             if (interest->session == session) order_check(arrival, interest, counts);
         }

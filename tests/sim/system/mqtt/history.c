@@ -2,6 +2,8 @@
 
 #include <stdlib.h>
 
+#include "broker/listeners/mqtt/link/shard_end.h"
+
 struct history history;
 
 unsigned history_grow(unsigned *count, unsigned capacity) {
@@ -44,6 +46,34 @@ const char *publication_text(const struct publication *publication) {
 
 bool is_state_topic(const char *topic) {
     return strncmp(topic, STATE_PREFIX, strlen(STATE_PREFIX)) == 0;
+}
+
+WRAPPED(mqtt_shard_end_open);
+WRAPPED(mqtt_shard_end_close);
+
+void wrap_mqtt_shard_end_close(struct mqtt_shard_end *end) {
+    if (run.first_drain_ns[EAST]) *HISTORY_ADD(reloads) = (struct reload){now_ns(), NEVER};
+    real_mqtt_shard_end_close(end);
+}
+
+struct mqtt_shard_end *wrap_mqtt_shard_end_open(struct rt_loop *loop, uint32_t shard_count,
+                                                const struct mqtt_peer_events *events,
+                                                void *context) {
+    EACH_OF (reloads, reload) {
+        if (reload->opened_ns != NEVER) continue;
+        reload->opened_ns = now_ns();
+        break;
+    }
+    return real_mqtt_shard_end_open(loop, shard_count, events, context);
+}
+
+bool shards_were_calm(uint64_t from_ns, uint64_t until_ns) {
+    enum { CLAIMS_MS = 1000 };  // until fronts have their links again
+    EACH_OF (reloads, reload) {
+        if (reload->closed_ns <= until_ns && from_ns <= reload->opened_ns + MILLISECONDS(CLAIMS_MS))
+            return false;
+    }
+    return region_was_calm(EAST, from_ns, until_ns);
 }
 
 void mqtt_reach(enum mqtt_reached situation) {

@@ -17,6 +17,7 @@ enum {
     ARRIVALS_MAX = 16384,
     VISITS_MAX = 2048,
     INTERESTS_MAX = 1024,
+    RELOADS_MAX = 1024,
     SKEW_MS = 150,  // between two clocks
 };
 
@@ -74,6 +75,12 @@ struct stored {
     int partition;
 };
 
+// The drain of a bookie fences open ledgers. A shard learns that at its next write, however much
+// later, and is then loaded again as after an unload.
+struct reload {
+    uint64_t closed_ns, opened_ns;
+};
+
 extern struct history {
     struct session sessions[VISITS_MAX];
     struct visit visits[VISITS_MAX];
@@ -83,6 +90,8 @@ extern struct history {
     struct stored log[PUBLICATIONS_MAX];
     unsigned sessions_count, visits_count, publications_count, interests_count, arrivals_count,
         log_count;
+    struct reload reloads[RELOADS_MAX];
+    unsigned reloads_count;
     bool has_grown;  // the data topic has got another partition
 } history;
 
@@ -99,6 +108,8 @@ struct publication *publication_add(struct device_message message);  // sets its
 struct publication *publication_of(const struct device_message *message);
 const char *publication_text(const struct publication *publication);  // valid for two calls
 bool is_state_topic(const char *topic);
+// Like region_was_calm(), and no shard was loaded again because of a drain.
+bool shards_were_calm(uint64_t from_ns, uint64_t until_ns);
 void mqtt_reach(enum mqtt_reached situation);
 
 #endif

@@ -50,11 +50,14 @@ static uint32_t partition_before_growth(const struct publication *p) {
     return broker_key_hash_java(rt_bytes_of(p->message.topic)) % PARTITIONS_AT_FIRST;
 }
 
-// Two messages that set out for different partitions have no order. If the topic grows and a fault
-// makes the first one start again, it may get into the partition that already has the second.
+// Messages of two MQTT topics that set out for different partitions have no order (MQTT 5, 4.6). If
+// the rules change or the topic grows, and a fault makes the first one start again, it may get into
+// the partition that already has the second.
 static bool may_have_joined(const struct publication *a, const struct publication *b) {
-    return history.has_grown && (uint32_t)a->partition != partition_before_growth(a) &&
-           (uint32_t)b->partition == partition_before_growth(b) &&
+    bool was_mapped = uses(MQTT_RULES) && strcmp(a->message.topic, MAPPED_NAME) == 0;
+    bool has_moved = history.has_grown && (uint32_t)a->partition != partition_before_growth(a) &&
+                     (uint32_t)b->partition == partition_before_growth(b);
+    return (was_mapped || has_moved) && strcmp(a->message.topic, b->message.topic) != 0 &&
            !region_was_calm(EAST, a->sent_ns, a->confirmed_ns);
 }
 
@@ -65,10 +68,7 @@ static bool must_precede(const struct publication *a, const struct publication *
     if (is_will(b)) return a->visit == b->visit && a->confirmed_ns <= a->visit->left_ns;
     // The next owner of a shard has the messages of QoS 2 in its log, and gets the others again
     // later. The standard orders only messages of one QoS.
-    // A message that is repeated after a change of rules may go to another topic than before.
-    bool may_move = uses(MQTT_RULES) && strcmp(a->message.topic, MAPPED_NAME) == 0;
-    if ((a->message.qos < b->message.qos || may_move) &&
-        !region_was_calm(EAST, a->sent_ns, a->confirmed_ns))
+    if (a->message.qos < b->message.qos && !shards_were_calm(a->sent_ns, a->confirmed_ns))
         return false;
     if (may_have_joined(a, b)) return false;
     return a < b && a->visit->session == b->visit->session && a->message.qos;
@@ -103,7 +103,7 @@ static bool must_be_stored(const struct publication *p) {
     if (p->confirmed_ns != NEVER) return true;
     uint64_t until_ns = p->sent_ns + MILLISECONDS(NOTICED_MS);
     return p->visit && !p->message.qos && p->visit->left_ns > until_ns &&
-           region_was_calm(EAST, p->sent_ns, until_ns);
+           shards_were_calm(p->sent_ns, until_ns);
 }
 
 void stored_find_lack(struct lack *lack) {

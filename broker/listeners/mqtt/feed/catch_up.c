@@ -1,0 +1,149 @@
+// A call is a reminder without a topic, which 0.3 answers at once. The digest of the rules (be32)
+// follows, and then the name and number of each retired partition.
+#include "broker/listeners/mqtt/feed/catch_up.h"
+
+#include <assert.h>
+
+#include "broker/listeners/mqtt/feed/state.h"
+
+enum { CALL_BYTES = BROKER_REMOTE_BYTES_MAX / 2, QUIET_FAILURES = 16 };
+
+// THE CALLER
+
+struct catch_up_call {
+    struct broker_remote_call remote;
+    struct mqtt_catch_up *catch_up;
+    struct rt_timer pause;
+    unsigned failures;
+};
+
+static uint32_t shard_of(const struct catch_up_call *call) {
+    return (uint32_t)(call - call->catch_up->calls);
+}
+
+static void on_answered(struct broker_remote_call *remote, const struct broker_refusal *refusal,
+                        struct rt_bytes answer) {
+    struct catch_up_call *call = rt_container_of(remote, struct catch_up_call, remote);
+    struct mqtt_catch_up *self = call->catch_up;
+    (void)answer;
+    if (refusal && call->failures == QUIET_FAILURES &&
+        rt_log_allows(&self->shards->service->log_limit, "mqtt"))
+        rt_log_warn("mqtt",
+                    "publishes wait for a shard after a change of rules or partitions "
+                    "namespace=%.*s shard=%u why=%s",
+                    (int)self->space.size, (const char *)self->space.data, shard_of(call),
+                    refusal->why);
+    if (refusal) return rt_timer_after(&call->pause, mqtt_retry_ns(call->failures++));
+    if (--self->unanswered) return;
+    mqtt_catch_up_abandon(self);
+    self->done(self);
+}
+
+static void call_send(struct rt_timer *timer) {
+    struct catch_up_call *call = rt_container_of(timer, struct catch_up_call, pause);
+    call->remote = (struct broker_remote_call){.bytes = rt_buf_bytes(&call->catch_up->bytes),
+                                               .done = on_answered};
+    mqtt_shard_call(call->catch_up->shards, shard_of(call), MQTT_PART_FEED, &call->remote);
+}
+
+// A shard that has missed short-lived rules does not know their topics yet.
+static void call_encode(struct mqtt_catch_up *self) {
+    struct rt_writer w = rt_writer_into(&self->bytes);
+    mqtt_text_write(&w, self->space);
+    mqtt_text_write(&w, RT_BYTES(NULL, 0));
+    rt_write_signed_varint(&w, -1);
+    rt_write_u8(&w, false);
+    rt_write_be32(&w, self->digest);
+    const struct mqtt_tap *tap = self->feed ? self->feed->by_source : NULL;
+    for (; tap && w.written < CALL_BYTES; tap = tap->sourced.next) {
+        if (tap->is_dormant || tap->topic->is_read) continue;
+        mqtt_text_write(&w, tap->topic->partitions.name.full);
+        rt_write_signed_varint(&w, tap->partition);
+    }
+}
+
+void mqtt_catch_up_start(struct mqtt_catch_up *catch_up, struct mqtt_shards *shards) {
+    assert(!catch_up->calls && catch_up->shard_count);
+    catch_up->shards = shards;
+    catch_up->unanswered = catch_up->shard_count;
+    catch_up->calls = rt_alloc_zero(catch_up->shard_count, sizeof(*catch_up->calls));
+    call_encode(catch_up);
+    for (uint32_t i = 0; i < catch_up->shard_count; i++) {
+        struct catch_up_call *call = &catch_up->calls[i];
+        call->catch_up = catch_up;
+        rt_timer_init(&call->pause, shards->service->loop, call_send, "mqtt.catch_up");
+        call_send(&call->pause);
+    }
+}
+
+void mqtt_catch_up_abandon(struct mqtt_catch_up *catch_up) {
+    for (uint32_t i = 0; catch_up->calls && i < catch_up->shard_count; i++) {
+        broker_remote_call_abandon(&catch_up->calls[i].remote);
+        rt_timer_cancel(&catch_up->calls[i].pause);
+    }
+    rt_free(catch_up->calls);
+    catch_up->calls = NULL;
+    rt_buf_fini(&catch_up->bytes);
+}
+
+// THE SHARD THAT ANSWERS
+
+struct answering {
+    struct rt_list link;
+    struct mqtt_shard *shard;
+    struct broker_remote_request *request;
+    struct mqtt_feed_wait barrier;
+    struct rt_timer deadline;  // the caller has given up by then, and asks again
+};
+
+static void refuse(struct broker_remote_request *request, const char *why) {
+    broker_remote_answer(request, &(struct broker_refusal){BROKER_REASON_NOT_READY, why},
+                         RT_BYTES(NULL, 0));
+}
+
+static void answering_free(struct answering *self) {
+    rt_list_remove(&self->link);
+    mqtt_feed_wait_abandon(&self->barrier);
+    rt_timer_cancel(&self->deadline);
+    rt_free(self);
+}
+
+// A former owner of the shard must not answer, so the answer follows a write to the log.
+static void on_barrier(struct mqtt_feed_wait *wait) {
+    struct answering *self = rt_container_of(wait, struct answering, barrier);
+    mqtt_shard_touch(self->shard);
+    mqtt_shard_answer(self->shard, self->request, RT_BYTES(NULL, 0));
+    answering_free(self);
+}
+
+static void on_deadline(struct rt_timer *timer) {
+    struct answering *self = rt_container_of(timer, struct answering, deadline);
+    refuse(self->request, "The shard waits for its feed");
+    answering_free(self);
+}
+
+void mqtt_catch_up_serve(struct mqtt_feeds *feeds, struct rt_bytes space, struct rt_reader *r,
+                         struct broker_remote_request *request) {
+    struct mqtt_feed *feed = NULL;
+    HASH_FIND(hh, feeds->by_space, space.data, space.size, feed);
+    if (!feed) return mqtt_shard_answer(feeds->shard, request, RT_BYTES(NULL, 0));
+    if (!feed->watch.rules || mqtt_rules_digest(feed->watch.rules) != rt_read_be32(r))
+        return refuse(request, "The shard has other rules");
+    while (rt_reader_left(r)) {
+        const struct rt_bytes name = mqtt_text_read(r);
+        int32_t partition = mqtt_partition_read(r);
+        if (!rt_reader_failed(r)) mqtt_feed_remind(feed, name, partition, true);
+    }
+    struct answering *self = RT_NEW(struct answering);
+    self->shard = feeds->shard;
+    self->request = request;
+    rt_list_push_back(&feeds->catch_ups, &self->link);
+    rt_timer_init(&self->deadline, feeds->shard->loop, on_deadline, "mqtt.catch_up_deadline");
+    rt_timer_after(&self->deadline, BROKER_REMOTE_PATIENCE_MS * RT_NS_PER_MS);
+    mqtt_feed_barrier(feed, NULL, 0, &self->barrier, on_barrier);
+}
+
+void mqtt_catch_up_answers_fini(struct mqtt_feeds *feeds) {
+    rt_list_each_safe (node, &feeds->catch_ups)
+        answering_free(rt_container_of(node, struct answering, link));
+}

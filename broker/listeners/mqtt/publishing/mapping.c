@@ -1,0 +1,111 @@
+// Keeps the order of an MQTT topic whose messages change their partition. Shards read partitions
+// side by side. So new rules, or a new number of partitions, are used only when the earlier
+// messages are stored and all shards were offered them. The log has what is in use, for the next
+// owner.
+#include "broker/listeners/mqtt/publishing/state.h"
+#include "runtime/digest/siphash.h"
+
+enum { VALUE_BITS = 32 };
+
+struct mqtt_used_mapping {
+    UT_hash_handle hh;
+    uint32_t key;  // has its highest bit set, as the record needs
+    uint32_t value;
+};
+
+static struct mqtt_used_mapping *used_find(const struct mqtt_publishing *self, uint32_t key) {
+    struct mqtt_used_mapping *used = NULL;
+    HASH_FIND(hh, self->mappings, &key, sizeof(key), used);
+    return used;
+}
+
+// RECORDS. 0.3 takes one for an epoch, so the real epoch follows it.
+
+void mqtt_mappings_apply(struct mqtt_publishing *self, uint64_t number) {
+    uint32_t key = (uint32_t)(number >> VALUE_BITS);
+    struct mqtt_used_mapping *used = used_find(self, key);
+    if (!used) {
+        used = RT_NEW(struct mqtt_used_mapping);
+        used->key = key;
+        HASH_ADD(hh, self->mappings, key, sizeof(key), used);
+    }
+    used->value = (uint32_t)number;
+}
+
+static void record_add(struct mqtt_publishing *self, uint32_t key, uint32_t value) {
+    const uint64_t numbers[] = {(uint64_t)key << VALUE_BITS | value, self->epoch};
+    for (size_t i = 0; i < sizeof(numbers) / sizeof(numbers[0]); i++) {
+        rt_write_varint(mqtt_record_begin(self->shard, MQTT_PART_PUBLISHING, MQTT_PUBLISHING_EPOCH),
+                        numbers[i]);
+        mqtt_record_end(self->shard);
+    }
+    self->epoch_mark = mqtt_shard_mark(self->shard);
+}
+
+void mqtt_mappings_write_images(const struct mqtt_publishing *self) {
+    for (const struct mqtt_used_mapping *used = self->mappings; used; used = used->hh.next) {
+        rt_write_varint(mqtt_image_begin(self->shard, MQTT_PART_PUBLISHING, MQTT_PUBLISHING_EPOCH),
+                        (uint64_t)used->key << VALUE_BITS | used->value);
+        mqtt_record_end(self->shard);
+    }
+}
+
+void mqtt_mappings_free(struct mqtt_publishing *self) {
+    struct mqtt_used_mapping *used = self->mappings;
+    HASH_CLEAR(hh, self->mappings);
+    for (struct mqtt_used_mapping *next; used; used = next) {
+        next = used->hh.next;
+        rt_free(used);
+    }
+}
+
+// CHANGES
+
+static void on_caught_up(struct mqtt_catch_up *catch_up) {
+    struct mqtt_mapping *self = rt_container_of(catch_up, struct mqtt_mapping, catch_up);
+    self->has_caught_up = true;
+    rt_flush_later(self->publisher->shard->loop, &self->publisher->step);
+}
+
+void mqtt_mapping_init(struct mqtt_mapping *mapping, struct mqtt_publisher *publisher,
+                       struct rt_bytes topic) {
+    uint64_t hash = rt_siphash(rt_siphash(0, 0, rt_buf_bytes(&publisher->space)), 0, topic);
+    mapping->publisher = publisher;
+    mapping->key = (uint32_t)((hash | MQTT_MAPPING_BIT) >> VALUE_BITS);
+}
+
+void mqtt_mapping_fini(struct mqtt_mapping *mapping) {
+    mqtt_catch_up_abandon(&mapping->catch_up);
+}
+
+// Shards answer only while they have the rules of the call.
+static void catch_up_ensure(struct mqtt_mapping *self) {
+    const struct mqtt_publisher *publisher = self->publisher;
+    uint32_t digest = mqtt_rules_digest(mqtt_feed_rules(publisher->feed));
+    if (self->catch_up.calls && self->catch_up.digest == digest) return;
+    mqtt_catch_up_abandon(&self->catch_up);
+    self->catch_up = (struct mqtt_catch_up){.space = rt_buf_bytes(&publisher->space),
+                                            .shard_count = publisher->shard->count,
+                                            .digest = digest,
+                                            .feed = publisher->feed,
+                                            .done = on_caught_up};
+    mqtt_catch_up_start(&self->catch_up, publisher->shard->shards);
+}
+
+bool mqtt_mapping_is_in_use(struct mqtt_mapping *mapping, uint32_t value) {
+    struct mqtt_publishing *publishing = mapping->publisher->publishing;
+    if (!mapping->used) mapping->used = used_find(publishing, mapping->key);
+    if (!mapping->used || (mapping->has_caught_up && mapping->used->value != value)) {
+        record_add(publishing, mapping->key, value);
+        mapping->used = used_find(publishing, mapping->key);
+    }
+    if (mapping->used->value != value) return false;
+    mapping->has_caught_up = false;
+    if (mapping->catch_up.calls) mqtt_catch_up_abandon(&mapping->catch_up);  // it has changed back
+    return true;
+}
+
+void mqtt_mapping_change(struct mqtt_mapping *mapping, bool is_drained) {
+    if (is_drained) return catch_up_ensure(mapping);
+    mapping->publisher->awaits_results = true;
+}
