@@ -50,7 +50,7 @@ struct meta_client {
     size_t skip_bytes;      // of an oversized reply, still to be dropped
     struct rt_timer timer;  // depends on the phase: next attempt, time limit, next ping
     uint64_t attempts;      // failed connections since the last stable one
-    uint64_t ready_ns, sent_ns, heard_ns, pinged_ns, contact_ns;
+    uint64_t ready_ns, sent_ns, heard_ns, pinged_ns;
 
     int32_t last_xid, close_xid;
     struct rt_list waiting;  // not sent yet: no connection, buffer full, or handshake

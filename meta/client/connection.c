@@ -9,7 +9,6 @@
 #include <string.h>
 
 #include "meta/client/client_internal.h"
-#include "meta/client/contact.h"
 
 enum {
     PING_MS_MAX = 10000,
@@ -35,15 +34,6 @@ static uint64_t ping_interval_ns(const struct meta_client *client) {
 
 static uint64_t silence_deadline_ns(const struct meta_client *client) {
     return client->heard_ns + meta_client_timeout_ns(client) / 3 * 2;
-}
-
-static bool has_contact(const struct meta_client *client) {
-    return client->phase == META_CLIENT_READY &&
-           rt_loop_now(client->loop) < silence_deadline_ns(client);
-}
-
-uint64_t meta_client_contact_since_ns(const struct meta_client *client) {
-    return has_contact(client) ? client->contact_ns : UINT64_MAX;
 }
 
 // FRAMES
@@ -230,7 +220,6 @@ static void oversize_starts(struct meta_client *client, struct rt_bytes header, 
 
 static void on_frame(struct rt_conn *conn, const struct rt_frame *frame) {
     struct meta_client *client = client_of(conn);
-    if (!has_contact(client)) client->contact_ns = rt_loop_now(client->loop);
     client->heard_ns = rt_loop_now(client->loop);
     if (client->skip_bytes > 0) {
         client->skip_bytes -= frame->size;
