@@ -1,7 +1,6 @@
 // The sweep over all ledgers. orphans.h numbers its rules.
 #include <inttypes.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "broker/own_names.h"
@@ -27,29 +26,17 @@ static void sweep_end(struct broker_orphans *self, rt_err err) {
         rt_log_warn("orphans", "the search for orphaned ledgers ended early err=%s",
                     rt_err_name(err));
     broker_ordinal_set_clear(&sweep->named);
-    rt_buf_fini(&sweep->suspects);
-    sweep->suspects = sweep->found;
-    sweep->found = (struct rt_buf){0};
+    broker_suspects_turn(&sweep->suspects);
     self->swept(self);
 }
 
 static void ledger_next(struct broker_orphans *self);
 
-static int id_compare(const void *one, const void *other) {
-    const int64_t *a = one, *b = other;
-    return (*a > *b) - (*a < *b);
-}
-
-static bool is_suspect(const struct broker_orphan_ledgers *sweep) {
-    return sweep->suspects.size &&
-           bsearch(&sweep->id, sweep->suspects.data, sweep->suspects.size / sizeof(sweep->id),
-                   sizeof(sweep->id), id_compare);
-}
-
 // Only the read that can lead to a deletion needs a sync.
 static void record_read(struct broker_orphans *self, const char *path, meta_record_done_fn *done) {
     self->awaits = BROKER_ORPHANS_AT_RECORD;
-    (is_suspect(&self->ledgers) ? meta_record_follow : meta_record_read)(
+    (broker_suspects_have(&self->ledgers.suspects, self->ledgers.id) ? meta_record_follow
+                                                                     : meta_record_read)(
         self->context->records, &self->record, rt_bytes_of(path), &self->arena, NULL, done);
 }
 
@@ -102,8 +89,7 @@ static void on_root(struct meta_record_op *op, rt_err err) {
 
 static void orphan_found(struct broker_orphans *self) {
     struct broker_orphan_ledgers *sweep = &self->ledgers;
-    rt_buf_append(&sweep->found, RT_BYTES(&sweep->id, sizeof(sweep->id)));
-    if (!is_suspect(sweep)) return ledger_next(self);
+    if (!broker_suspects_add(&sweep->suspects, sweep->id)) return ledger_next(self);
     if (!self->are_remote || self->deletes_remote)
         return meta_record_stat(self->context->records, &self->record,
                                 rt_bytes_of(BROKER_TOPICS_ROOT), on_root);

@@ -177,12 +177,11 @@ static void on_listed(struct meta_record_op *op, rt_err err) {
     intent_next(self);
 }
 
-static struct rt_bytes path_take(struct rt_arena *arena, struct rt_bytes parent,
-                                 struct broker_orphan_names *names) {
+const char *broker_orphan_path_take(struct rt_arena *arena, struct rt_bytes parent,
+                                    struct broker_orphan_names *names) {
     struct rt_bytes name = names->items[--names->count];
-    return rt_bytes_of(rt_arena_print(arena, "%.*s/%.*s", (int)parent.size,
-                                      (const char *)parent.data, (int)name.size,
-                                      (const char *)name.data));
+    return rt_arena_print(arena, "%.*s/%.*s", (int)parent.size, (const char *)parent.data,
+                          (int)name.size, (const char *)name.data);
 }
 
 static void intent_next(struct broker_orphans *self) {
@@ -191,10 +190,12 @@ static void intent_next(struct broker_orphans *self) {
     rt_arena_clear(&self->arena);
     if (self->closed || (!sweep->intents.count && !sweep->folders.count)) return sweep_end(self);
     if (sweep->intents.count) {
-        sweep->path = path_take(&self->arena, sweep->folder, &sweep->intents);
+        sweep->path =
+            rt_bytes_of(broker_orphan_path_take(&self->arena, sweep->folder, &sweep->intents));
         return meta_record_read(records, &self->record, sweep->path, &self->arena, NULL, on_intent);
     }
-    sweep->folder = path_take(&sweep->listing, rt_bytes_of(MANAGED_INTENTS_PATH), &sweep->folders);
+    sweep->folder = rt_bytes_of(broker_orphan_path_take(
+        &sweep->listing, rt_bytes_of(MANAGED_INTENTS_PATH), &sweep->folders));
     meta_record_list(records, &self->record, sweep->folder, &sweep->listing, NULL, on_listed);
 }
 

@@ -4,11 +4,16 @@
 
 enum { IDENTIFY_AGAIN_S = 10 };
 
+static void suspects_forget(struct broker_orphans *self) {
+    broker_suspects_forget(&self->ledgers.suspects);
+    broker_suspects_forget(&self->side_logs.suspects);
+}
+
 static bool closing_ends(struct broker_orphans *self) {
     self->awaits = BROKER_ORPHANS_IDLE;
     rt_arena_fini(&self->arena);
     if (!self->closed) return false;
-    rt_buf_fini(&self->ledgers.suspects);
+    suspects_forget(self);
     rt_defer(self->context->loop, self->closed);
     return true;
 }
@@ -25,13 +30,19 @@ static void ledgers_swept(struct broker_orphans *self) {
     broker_orphan_objects_sweep(self);
 }
 
-static void sweep_begin(struct broker_orphans *self) {
-    if (!self->leads(self)) {
-        rt_buf_fini(&self->ledgers.suspects);
-        return objects_swept(self);
-    }
+static void side_logs_swept(struct broker_orphans *self) {
+    if (closing_ends(self)) return;
     self->swept = ledgers_swept;
     broker_orphan_ledgers_sweep(self);
+}
+
+static void sweep_begin(struct broker_orphans *self) {
+    if (!self->leads(self)) {
+        suspects_forget(self);
+        return objects_swept(self);
+    }
+    self->swept = side_logs_swept;
+    broker_orphan_side_logs_sweep(self);
 }
 
 // THE IDENTITY OF THE STORE

@@ -1,5 +1,6 @@
-// Collects orphans: ledgers and offloaded objects that no record refers to. A broker leaves them if
-// it dies or loses its topic between a change of a record and the creation or deletion of the data.
+// Collects orphans: ledgers, offloaded objects and side logs that no record refers to. A broker
+// leaves them if it dies or loses its topic between a change of a record and the creation or
+// deletion of the data.
 //
 // A LEDGER is deleted only if all of this holds:
 //   1. Its origin (broker/storage/log/origin.h) is a record in this cluster's metadata store.
@@ -18,6 +19,10 @@
 // OBJECTS are deleted only if a broker has stored the intent to do so
 // (broker/storage/log/intent.h), and the topic's record, read after a sync, does not name them.
 //
+// A SIDE LOG is deleted if two sweeps in a row find that no property of its topic has its id. That
+// property is stored before the log is created, and no id is used twice. Its ledgers follow as
+// orphans.
+//
 // The identity of a store is the creation of its /managed-ledgers, and whether the ledgers'
 // metadata are on other servers. So if a cluster moves to a copy of its store and leaves the
 // ledgers' metadata behind, a broker that still uses the former store takes the new ledgers for
@@ -28,11 +33,18 @@
 #ifndef GEMINGA_BROKER_PARTS_UPKEEP_ORPHANS_H
 #define GEMINGA_BROKER_PARTS_UPKEEP_ORPHANS_H
 
+#include "broker/parts/upkeep/suspects.h"
 #include "broker/storage/log/managed.h"
 #include "broker/storage/log/origin.h"
 #include "broker/topic/ordinal_set.h"
 
 enum { BROKER_ORPHANS_PAGE = 256, BROKER_STORE_ID_SIZE = 48 };
+enum { BROKER_ORPHANS_DEPTH = 4 };  // the root, a tenant, the cluster of a v1 name, a namespace
+
+struct broker_orphan_names {
+    const struct rt_bytes *items;
+    size_t count;
+};
 
 struct broker_orphans {
     // Set by the caller, who zeroes all others.
@@ -64,16 +76,13 @@ struct broker_orphans {
         const char *space;                // of a schema whose namespace may be deleted, or NULL
         int32_t locator_version;          // of that schema; -1: it has no locator
         struct broker_ordinal_set named;  // by the topics' records that this sweep has read
-        struct rt_buf suspects, found;    // ascending ids, of the last sweep and of this one
+        struct broker_suspects suspects;
     } ledgers;
 
     struct broker_orphan_objects {
         struct rt_arena listing;
-        struct broker_orphan_names {
-            const struct rt_bytes *items;
-            size_t count;
-        } folders, intents;            // that are left
-        struct rt_bytes folder, path;  // of the intent
+        struct broker_orphan_names folders, intents;  // that are left
+        struct rt_bytes folder, path;                 // of the intent
         const char *topic_path;
         struct proto_ml_info intent, topic;
         const struct offload_settings *settings;
@@ -81,6 +90,17 @@ struct broker_orphans {
         size_t next;
         bool is_pending, has_failed, is_hopeless, lacks_namespace;
     } objects;
+
+    struct broker_orphan_side_logs {
+        struct broker_orphan_folder {
+            struct rt_arena arena;
+            const char *path;
+            struct broker_orphan_names left;
+        } folders[BROKER_ORPHANS_DEPTH];  // above `path`
+        unsigned depth;
+        const char *path;
+        struct broker_suspects suspects;  // hashes of paths
+    } side_logs;
 };
 
 void broker_orphans_open(struct broker_orphans *self);
@@ -91,11 +111,15 @@ void broker_orphans_close(struct broker_orphans *self, struct rt_loop *loop,
 // INTERNAL. A sweep calls `swept` at its end, or once its request has ended if `closed` is set.
 void broker_orphan_ledgers_sweep(struct broker_orphans *self);
 void broker_orphan_objects_sweep(struct broker_orphans *self);
+void broker_orphan_side_logs_sweep(struct broker_orphans *self);
 void broker_orphan_objects_abandon(struct broker_orphans *self);  // waits for no object store
 
 #define BROKER_TOPICS_ROOT "/managed-ledgers"
 // Writes the identity of the store, once `record` has found BROKER_TOPICS_ROOT.
 void broker_store_id_print(const struct broker_orphans *self, char id[BROKER_STORE_ID_SIZE]);
+// Removes the last of the names, and returns its path.
+const char *broker_orphan_path_take(struct rt_arena *arena, struct rt_bytes parent,
+                                    struct broker_orphan_names *names);
 // Decodes the record of a topic or a cursor, or an intent.
 RT_CHECK
 rt_err broker_orphans_decode(struct broker_orphans *self, const struct proto_pb_message *message,

@@ -121,6 +121,15 @@ class Orphans(unittest.TestCase):
             self.assertTrue(self.meta.exists(f"/schemas/public/{space}/t"))
             self.assertTrue(self.ledger_find(f"/schemas/public/{space}/t"))
 
+    def test_a_side_log_goes_if_its_topic_does_not_name_it(self):
+        self.start()
+        self.address.ask("PUT", "persistent/public/default/t", {"any": "1-a"})
+        self.meta.create(RECORD + "damaged", b"\x0a\xff")
+        for name in "default/t:1-a", "default/t:2-b", "default/damaged:3-c", "default/gone:4-d", "gone/t:1-a":
+            self.meta.ensure_path(f"/side-logs/public/{name}")
+        wait_until("the empty folder is deleted", lambda: not self.meta.exists("/side-logs/public/gone"))
+        self.assertCountEqual(self.meta.get_children("/side-logs/public/default"), ["t:1-a", "damaged:3-c"])
+
     def test_an_orphan_on_other_servers_is_only_logged(self):
         self.start(is_remote=True)
         ledger = self.topic_make("deleted")
