@@ -2,6 +2,7 @@
 #include <assert.h>
 #include <string.h>
 
+#include "broker/half_names.h"
 #include "broker/partitions.h"
 #include "broker/topic/deleted_partitions.h"
 #include "broker/topic/properties.h"
@@ -287,6 +288,15 @@ static void on_policies(struct broker_topic *topic, rt_err err) {
     rt_buf_fini(&path);
 }
 
+// A namespace that is being deleted has no owners. Any other load would take the topic away from
+// the deletion, and create records behind it.
+static bool is_needed_by_deletion(const struct broker_topic *topic) {
+    rt_list_each (node, &topic->waiting) {
+        if (rt_container_of(node, struct broker_wait, link)->deletes) return true;
+    }
+    return broker_topic_is_internal(&topic->name) || broker_name_is_companion(&topic->name);
+}
+
 static void on_space(struct broker_namespace_wait *wait, const struct broker_namespace *space,
                      rt_err err) {
     struct broker_topic *topic = rt_container_of(wait, struct broker_topic_loading, space)->topic;
@@ -297,6 +307,10 @@ static void on_space(struct broker_namespace_wait *wait, const struct broker_nam
     }
     // The bundle waits for this topic, and the policies may wait for the bundle.
     if (topic->is_evicted) return not_served(topic);
+    if (space->is_deleted && !is_needed_by_deletion(topic)) {
+        broker_topic_fail(topic, RT_ELOCKED, "The namespace is being deleted");
+        return loaded(topic);
+    }
     topic->settings = space->settings;
     topic->loading->topics_max = space->creation.topics_max;
     bool needs_no_policy = topic->is_explicit || broker_topic_is_internal(&topic->name);

@@ -19,7 +19,7 @@ struct broker_namespace {
     const char *name;  // "tenant/namespace"
     struct broker_settings settings;
     struct broker_creation creation;
-    bool is_deleted;    // being deleted: existing topics still work, and no topic is created
+    bool is_deleted;    // being deleted: topics are loaded only for that, and none is created
     bool is_elsewhere;  // see broker_namespace_is_elsewhere
 
     struct broker_namespaces *namespaces;  // private from here

@@ -64,14 +64,16 @@ static void calm_chart_judge(struct totals *totals) {
 Test(sim_system, all_protocols_keep_their_rules_in_one_system, .timeout = 100000,
      .description = TEST_SEEDED) {
     static const uint64_t known[] = {
-        1002535,  // a batch of Kafka with a time to live is split only in the other region
-        1026673,  // a higher priority is confirmed while a whole batch travels to the consumer
-        1027642,  // a higher priority is confirmed while the consumer pauses within a batch
-        1018559,  // the former owner of a Kafka partition names the log start that it last knew
-        1025497,  // the link of an nng publisher to another broker is half-open
-        2022777,  // a waiting retry moves to a broker whose clock is ahead
-        2037679,  // a search waits at the former owner until that has a new metadata session
-        2049512,  // a consumer subscribes to a new partition before its filter is copied there
+        1002535,   // a batch of Kafka with a time to live is split only in the other region
+        1026673,   // a higher priority is confirmed while a whole batch travels to the consumer
+        1027642,   // a higher priority is confirmed while the consumer pauses within a batch
+        1018559,   // the former owner of a Kafka partition names the log start that it last knew
+        1025497,   // the link of an nng publisher to another broker is half-open
+        2022777,   // a waiting retry moves to a broker whose clock is ahead
+        2037679,   // a search waits at the former owner until that has a new metadata session
+        2049512,   // a consumer subscribes to a new partition before its filter is copied there
+        11000421,  // Kafka deletes records while a shard of MQTT is unloaded
+        11000969,  // another broker loads topics while their namespace is deleted
     };
     struct test_seeds seeds = test_seeds_begin(SEEDS, known, COUNT_OF(known));
     struct totals totals = {.failures = 0};
