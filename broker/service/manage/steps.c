@@ -128,11 +128,31 @@ static struct meta_records *step_begin(struct broker_steps *steps, broker_step_f
     return broker_service_records(steps->service);
 }
 
+// Operators create a cluster, a tenant and a namespace one right after the other, and a load
+// balancer sends each call to another broker, whose metadata server may lag. So lists of these
+// records sync first, and so does a read that finds none.
+static bool is_prerequisite(const char *path) {
+    return meta_path_is_within(rt_bytes_of(path), RT_BYTES_LITERAL("/admin/policies")) ||
+           meta_path_is_within(rt_bytes_of(path), RT_BYTES_LITERAL("/admin/clusters"));
+}
+
+static bool is_over(const struct broker_steps *steps) {
+    return steps->has_timed_out || *steps->is_stopping;
+}
+
+static void on_read(struct meta_record_op *op, rt_err err) {
+    struct broker_steps *steps = rt_container_of(op, struct broker_steps, record);
+    if (err != RT_ENOTFOUND || !is_prerequisite(steps->path)) return step_end(steps, err);
+    if (is_over(steps)) return step_end(steps, RT_ECANCELED);
+    meta_record_follow(broker_service_records(steps->service), op, rt_bytes_of(steps->path),
+                       steps->arena, NULL, on_record);
+}
+
 void broker_steps_read(struct broker_steps *steps, broker_step_fn *next) {
     struct meta_records *records = step_begin(steps, next);
     if (!records) return;
     meta_record_read(records, &steps->record, rt_bytes_of(steps->path), steps->arena, NULL,
-                     on_record);
+                     on_read);
 }
 
 void broker_steps_read_current(struct broker_steps *steps, broker_step_fn *next) {
@@ -142,11 +162,19 @@ void broker_steps_read_current(struct broker_steps *steps, broker_step_fn *next)
                        on_record);
 }
 
+static void list_send(struct meta_record_op *op, rt_err err) {
+    struct broker_steps *steps = rt_container_of(op, struct broker_steps, record);
+    if (err || is_over(steps)) return step_end(steps, err ? err : RT_ECANCELED);
+    meta_record_list(broker_service_records(steps->service), op, rt_bytes_of(steps->path),
+                     steps->arena, NULL, on_record);
+}
+
 void broker_steps_list(struct broker_steps *steps, broker_step_fn *next) {
     struct meta_records *records = step_begin(steps, next);
     if (!records) return;
-    meta_record_list(records, &steps->record, rt_bytes_of(steps->path), steps->arena, NULL,
-                     on_record);
+    if (!is_prerequisite(steps->path)) return list_send(&steps->record, RT_OK);
+    meta_record_follow(records, &steps->record, rt_bytes_of(steps->path), steps->arena, NULL,
+                       list_send);
 }
 
 // CHANGES. The record /admin/flags/policies-readonly freezes tenants, namespaces, clusters and
@@ -164,7 +192,7 @@ static void change_send(struct broker_steps *steps, const struct meta_record_arg
 
 static void on_flag(struct meta_record_op *op, rt_err err) {
     struct broker_steps *steps = rt_container_of(op, struct broker_steps, record);
-    if (steps->has_timed_out || *steps->is_stopping) err = RT_ECANCELED;
+    if (is_over(steps)) err = RT_ECANCELED;
     if (err != RT_ENOTFOUND) return step_end(steps, err ? err : RT_EREADONLY);
     change_send(steps, steps->pending);
 }

@@ -310,8 +310,11 @@ static void whole_found(struct broker_steps *steps, rt_err err) {
     if (manage_log_path(job, -1)) broker_steps_read(steps, plain_found);
 }
 
+// A change may follow the creation of the topic at another broker.
 static void topic_find(struct manage_job *job) {
-    if (manage_partitions_path(job)) broker_steps_read(&job->steps, whole_found);
+    if (!manage_partitions_path(job)) return;
+    (own_of(job)->changes ? broker_steps_read_current : broker_steps_read)(&job->steps,
+                                                                           whole_found);
 }
 
 // SHADOW TOPICS that the policy names have to be shadows of this topic. The refusal does not say

@@ -113,6 +113,16 @@ int rest(unsigned region, const char *method, const char *body, const char *form
     return call(region, method, body, path);
 }
 
+// 503 asks for another try. Brokers read a shared configuration store from a copy, which may lag.
+static bool refusal_has_reason(int status, uint64_t asked_ns) {
+    if (status == 503 || (uses(OTHER_STORES) && (status == 404 || status == 412))) return true;
+    for (unsigned r = 0; r < run.regions; r++) {
+        if (!region_was_calm(r, asked_ns, now_ns()) || region_moved_bundle(r, asked_ns, now_ns()))
+            return true;
+    }
+    return false;
+}
+
 void rest_insist(unsigned region, const char *method, const char *body, const char *format, ...) {
     char path[PATH_SIZE];
     va_list args;
@@ -123,6 +133,9 @@ void rest_insist(unsigned region, const char *method, const char *body, const ch
     for (uint64_t began_ns = now_ns();; time_pass(MILLISECONDS(100) + (now_ns() - began_ns) / 4)) {
         int status = call(region, method, body, path);
         if (status / 100 == 2 || status == needless) return;
+        if (!refusal_has_reason(status, began_ns))
+            rule_broken("operators are refused only for a fault", "%s: %s %s answers %d %.300s",
+                        region_names[region], method, path, status, http.body);
         uint64_t calm_ns = oracle_calm_ns(region);
         if (recovery_is_overdue(OF_ADMIN_CALLS, calm_ns > began_ns ? calm_ns : began_ns))
             rule_overdue("operators get answers", "%s: %s %s still answers %d %.300s",
