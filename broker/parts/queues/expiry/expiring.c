@@ -24,9 +24,13 @@ static uint64_t now_ms_of(const struct expiring *self) {
 
 // JUDGING
 
-// Whether an earlier row holds the entry: an open transaction has acknowledged it.
+// Whether an earlier row holds the entry: an open transaction has acknowledged it. Or it has used
+// up its retries, and waits as a dead letter; only Exclusive and Failover consumers would get that.
 static bool is_held(const struct broker_subscription *subscription, uint64_t ordinal) {
     struct broker_part *part = subscription->topic->parts;
+    if ((!subscription->consumer_count || broker_subscription_is_shared(subscription)) &&
+        queue_dead_letters_await(subscription, ordinal))
+        return true;
     for (; part->kind != &broker_part_expiry; part = part->next) {
         const struct broker_batch_acks *left =
             broker_acks_batch(broker_subscription_acks(subscription), ordinal);

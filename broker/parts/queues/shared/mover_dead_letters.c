@@ -231,6 +231,15 @@ bool queue_dead_letters_have(const struct queue_dead_letters *letters, uint64_t 
     return letters && broker_ordinal_set_has(&letters->all, ordinal);
 }
 
+bool queue_dead_letters_await(const struct broker_subscription *subscription, uint64_t ordinal) {
+    struct broker_note *note = broker_note_of(subscription->notes, &broker_part_holders);
+    if (!note) return false;
+    rt_list_each (node, &rt_container_of(note, struct outbox, note)->instances) {
+        if (queue_dead_letters_have(instance_of(node), ordinal)) return true;
+    }
+    return false;
+}
+
 uint64_t queue_dead_letters_count(const struct queue_dead_letters *letters) {
     return letters ? letters->all.count : 0;
 }

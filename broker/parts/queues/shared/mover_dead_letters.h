@@ -49,6 +49,8 @@ void queue_dead_letters_configure(struct queue_dead_letters *letters);
 void queue_dead_letters_add(struct queue_dead_letters *letters, uint64_t ordinal);
 // The row keeps these entries from consumers, in `holds`. NULL has none.
 bool queue_dead_letters_have(const struct queue_dead_letters *letters, uint64_t ordinal);
+// Whether any instance of the subscription has the entry.
+bool queue_dead_letters_await(const struct broker_subscription *subscription, uint64_t ordinal);
 uint64_t queue_dead_letters_count(const struct queue_dead_letters *letters);  // NULL: 0
 uint64_t queue_dead_letters_first(const struct queue_dead_letters *letters);  // 0: there is none
 // For `counts`. NULL adds zeros.

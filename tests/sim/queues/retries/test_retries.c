@@ -328,22 +328,28 @@ static void refused_publish(unsigned count) {
     for (unsigned i = 0; i < count; i++) workers_publish(REFUSED + i);
 }
 
-Test(retries, a_waiting_letter_that_expires_stays_one_letter) {
+Test(retries, a_waiting_letter_is_neither_dropped_nor_doubled_by_its_time_to_live) {
     enum { COUNT = 20 };
-    workers_open(
-        1, "{\"queue.retry.max\":\"0\",\"queue.ttl\":\"2s\",\"queue.expired\":\"deadLetter\"}", 0);
-    refused_publish(COUNT);
-    worker_join(one, BROKER_SUB_SHARED, COUNT);
-    for (unsigned i = 0; i < COUNT; i++) (void)expect_and_nack(one, REFUSED + i, 0);
-    worker_leave(one, false);
-    UNTIL(workers_figure(BROKER_FIGURE_EXPIRED) == COUNT);
-    driver_admin("DELETE", "-s-DLQ/maxMessageSize", NULL);
-    UNTIL(!backlog());
-    cluster_pass_ms(6000);
-    workers_read_letters(other);
-    cr_assert_eq(other->received, COUNT);
-    for (unsigned i = 0; i < COUNT; i++) cr_assert_str_eq(other->inbox[i].reason, "refused");
-    driver_close();
+    static const char *const fates[] = {"{\"queue.expired\":\"drop\"}",
+                                        "{\"queue.expired\":\"deadLetter\"}"};
+    for (size_t fate = 0; fate < 2; fate++) {
+        workers_open(1, "{\"queue.retry.max\":\"0\",\"queue.ttl\":\"2s\"}", 0);
+        driver_admin("PUT", "/properties", fates[fate]);
+        refused_publish(COUNT);
+        worker_join(one, BROKER_SUB_SHARED, COUNT);
+        for (unsigned i = 0; i < COUNT; i++) (void)expect_and_nack(one, REFUSED + i, 0);
+        worker_leave(one, false);
+        cluster_pass_ms(5000);
+        driver_unload();
+        cluster_pass_ms(5000);
+        driver_admin("DELETE", "-s-DLQ/maxMessageSize", NULL);
+        UNTIL(!backlog());
+        cluster_pass_ms(6000);
+        workers_read_letters(other);
+        cr_assert_eq(other->received, COUNT, "%s: %u", fates[fate], other->received);
+        for (unsigned i = 0; i < COUNT; i++) cr_assert_str_eq(other->inbox[i].reason, "refused");
+        driver_close();
+    }
 }
 
 // The refused letter stays in the stored plan, which the next letter would complete.
