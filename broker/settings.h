@@ -59,12 +59,13 @@ struct broker_settings {
     bool creates_subscriptions : 1;   // [true] allowAutoSubscriptionCreation
     // [false] the inverse of subscriptionKeySharedUseConsistentHashing
     bool halves_keys : 1;
-    bool acks_batch_indexes : 1;  // [true here] acknowledgmentAtBatchIndexLevelEnabled
-    bool delays : 1;              // [true] delayedDeliveryEnabled
-    bool hashes_active : 1;       // [false] activeConsumerFailoverConsistentHashing
-    bool replicates : 1;          // [false] other clusters get its messages
-    bool has_shadows : 1;         // [false] shadow topics of this cluster get its messages
-    bool ignores_quotas : 1;      // [false] the inverse of backlogQuotaCheckEnabled
+    bool acks_batch_indexes : 1;   // [true here] acknowledgmentAtBatchIndexLevelEnabled
+    bool pauses_on_ack_state : 1;  // [false] dispatcherPauseOnAckStatePersistentEnabled
+    bool delays : 1;               // [true] delayedDeliveryEnabled
+    bool hashes_active : 1;        // [false] activeConsumerFailoverConsistentHashing
+    bool replicates : 1;           // [false] other clusters get its messages
+    bool has_shadows : 1;          // [false] shadow topics of this cluster get its messages
+    bool ignores_quotas : 1;       // [false] the inverse of backlogQuotaCheckEnabled
     // [false] brokerEntryMetadataInterceptors: what is stored with each entry
     bool adds_broker_times : 1, adds_indexes : 1;
     bool transacts : 1;         // [false] transactionCoordinatorEnabled

@@ -141,6 +141,9 @@ struct ledger_recipe {
     struct rt_bytes password;
     const struct proto_ledger_custom *custom;  // custom metadata
     size_t custom_count;
+    // The ledger's own isolation groups, as the value of BOOKIE_ISOLATION_KEY (racks.h). They
+    // replace those of the client, also when a bookie is replaced. NULL: none.
+    const char *isolation;
     bool delays_changes;  // delayEnsembleChange
     // Bookies acknowledge adds before they are durable, and ledger_force confirms them. If a bookie
     // fails, the writer fails.

@@ -59,7 +59,7 @@ static void change_run(struct ledger *ledger) {
     struct rt_bytes members[LEDGER_ENSEMBLE_MAX], chosen[LEDGER_ENSEMBLE_MAX];
     struct rt_why why = {{0}};
     new_ensemble_get(ledger, members);
-    uint64_t replaced = ledger_place(ledger->client, &ledger->shape, members,
+    uint64_t replaced = ledger_place(ledger->client, ledger->metadata, &ledger->shape, members,
                                      ledger->changes->change.slots, chosen, &why);
     if (!replaced) {
         rt_log_warn(

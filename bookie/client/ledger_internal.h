@@ -130,26 +130,22 @@ void ledger_lacs_init(struct ledger_client *client);  // starts the timer of exp
 
 // Chooses a new ensemble, or successors for the bookies in the slots `failed` of `members`. Writes
 // ids to `chosen`, which borrow from registry and members. Returns the set of slots that have new
-// bookies.
-uint64_t ledger_place(struct ledger_client *client, const struct ledger_shape *shape,
-                      const struct rt_bytes *members, uint64_t failed, struct rt_bytes *chosen,
-                      struct rt_why *why);
+// bookies. `metadata` may name isolation groups.
+uint64_t ledger_place(struct ledger_client *client, const struct proto_ledger_metadata *metadata,
+                      const struct ledger_shape *shape, const struct rt_bytes *members,
+                      uint64_t failed, struct rt_bytes *chosen, struct rt_why *why);
 
 // Chooses new bookies for as few members as possible so that the ensemble is in as many racks as
 // the client's settings ask for. Writes ids to `chosen`, as ledger_place does. Returns the set of
 // slots that have new bookies. 0: the racks are right, or there are no suitable bookies in other
 // racks.
-uint64_t ledger_place_spread(struct ledger_client *client, const struct ledger_shape *shape,
-                             const struct rt_bytes *members, struct rt_bytes *chosen);
+uint64_t ledger_place_spread(struct ledger_client *client,
+                             const struct proto_ledger_metadata *metadata,
+                             const struct ledger_shape *shape, const struct rt_bytes *members,
+                             struct rt_bytes *chosen);
 // True if the ensemble is in as many racks as the client's settings ask for.
 bool ledger_is_spread(struct ledger_client *client, const struct ledger_shape *shape,
                       const struct rt_bytes *members);
-
-// Places replicas of this ledger in the isolation groups that its metadata name, if any, until the
-// caller gives the returned settings to ledger_client_spread. That has to happen in the same turn.
-struct ledger_spread ledger_isolate(struct ledger_client *client,
-                                    const struct proto_ledger_metadata *metadata,
-                                    struct rt_arena *arena);
 
 // The free disk space of bookies (ledger_space.c).
 void ledger_spaces_init(struct ledger_client *client);

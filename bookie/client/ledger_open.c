@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "bookie/client/ledger_internal.h"
+#include "bookie/client/racks.h"
 
 // COMPLETION
 
@@ -82,7 +83,7 @@ static bool ensemble_choose(struct ledger_open *open, struct rt_bytes *bookies) 
     assert(replicas <= LEDGER_ENSEMBLE_MAX);
     for (; replicas >= metadata->write_quorum; replicas--) {
         const struct ledger_shape shape = shape_raise(metadata, replicas, open->wish.ack_quorum);
-        if (!ledger_place(open->client, &shape, NULL, 0, bookies, &open->why)) continue;
+        if (!ledger_place(open->client, metadata, &shape, NULL, 0, bookies, &open->why)) continue;
         metadata->ensemble_size = shape.ensemble_size;
         metadata->write_quorum = shape.write_quorum;
         metadata->ack_quorum = shape.ack_quorum;
@@ -121,6 +122,10 @@ static const struct proto_ledger_custom *custom_copy(struct rt_arena *arena,
         custom[i].key = rt_arena_copy(arena, recipe->custom[i].key);
         custom[i].value = rt_arena_copy(arena, recipe->custom[i].value);
     }
+    if (recipe->isolation)
+        custom[recipe->custom_count] =
+            (struct proto_ledger_custom){RT_BYTES_LITERAL(BOOKIE_ISOLATION_KEY),
+                                         rt_arena_copy(arena, rt_bytes_of(recipe->isolation))};
     return custom;
 }
 
@@ -153,7 +158,7 @@ void ledger_create(struct ledger_client *client, struct ledger_open *open,
         .has_ctime = true,
         .ctime_ms = (int64_t)(wall_ns / RT_NS_PER_MS),
         .custom = custom_copy(&open->arena, recipe),
-        .custom_count = recipe->custom_count};
+        .custom_count = recipe->custom_count + (recipe->isolation != NULL)};
     rt_list_push_back(&client->creations, &open->link);
     creation_go_on(open);
 }

@@ -36,11 +36,10 @@ static enum ledger_isolation isolation_of(const struct ledger_client *client,
     return topology->isolation(topology, bookie->id, rt_bytes_of(groups));
 }
 
-// Excludes bookies outside of the client's isolation groups. While these groups have too few
-// bookies for an ensemble, bookies in secondary groups and in no group are not excluded.
-static void isolation_apply(struct ledger_client *client, const struct ledger_shape *shape,
-                            struct candidates *candidates) {
-    const struct ledger_spread *spread = &client->options.spread;
+// While the isolation groups have too few bookies for an ensemble, bookies in secondary groups and
+// in no group are not excluded.
+static void outsiders_exclude(struct ledger_client *client, const struct ledger_spread *spread,
+                              const struct ledger_shape *shape, struct candidates *candidates) {
     const char *groups = spread->isolation_groups;
     unsigned inside = 0;
     if (!client->options.topology || !groups || !*groups) return;
@@ -58,6 +57,23 @@ static void isolation_apply(struct ledger_client *client, const struct ledger_sh
         if (isolation != LEDGER_ISOLATION_INSIDE && (!is_spare || inside >= shape->ensemble_size))
             bookie->is_excluded = true;
     }
+}
+
+// Applies the isolation groups that the ledger's metadata name, or else those of the client.
+static void isolation_apply(struct ledger_client *client,
+                            const struct proto_ledger_metadata *metadata,
+                            const struct ledger_shape *shape, struct candidates *candidates) {
+    struct ledger_spread spread = client->options.spread;
+    struct rt_arena arena = {0};
+    for (size_t i = 0; i < metadata->custom_count; i++) {
+        const struct proto_ledger_custom *custom = &metadata->custom[i];
+        if (!rt_bytes_equal(custom->key, RT_BYTES_LITERAL(BOOKIE_ISOLATION_KEY))) continue;
+        if (bookie_isolation_decode(custom->value, &arena, &spread.isolation_groups,
+                                    &spread.secondary_isolation_groups))
+            rt_log_warn("ledger", "the isolation groups in the metadata of a ledger are invalid");
+    }
+    outsiders_exclude(client, &spread, shape, candidates);
+    rt_arena_fini(&arena);
 }
 
 static struct candidates candidates_of(struct ledger_client *client, const struct rt_bytes *members,
@@ -110,14 +126,14 @@ static struct placement placement_of(const struct ledger_client *client,
                               .count = candidates->count};
 }
 
-uint64_t ledger_place(struct ledger_client *client, const struct ledger_shape *shape,
-                      const struct rt_bytes *members, uint64_t failed, struct rt_bytes *chosen,
-                      struct rt_why *why) {
+uint64_t ledger_place(struct ledger_client *client, const struct proto_ledger_metadata *metadata,
+                      const struct ledger_shape *shape, const struct rt_bytes *members,
+                      uint64_t failed, struct rt_bytes *chosen, struct rt_why *why) {
     struct candidates candidates =
         candidates_of(client, members, members ? shape->ensemble_size : 0);
     const struct placement placement = placement_of(client, shape, &candidates);
     int indexes[LEDGER_ENSEMBLE_MAX];
-    isolation_apply(client, shape, &candidates);
+    isolation_apply(client, metadata, shape, &candidates);
     for (unsigned i = 0; i < shape->ensemble_size; i++) {
         indexes[i] = members ? index_of(&candidates, members[i]) : PLACEMENT_NONE;
         if (members && (failed & ledger_slot_bit(i)))
@@ -142,12 +158,14 @@ static void members_find(const struct candidates *candidates, const struct ledge
         indexes[i] = index_of(candidates, members[i]);
 }
 
-uint64_t ledger_place_spread(struct ledger_client *client, const struct ledger_shape *shape,
-                             const struct rt_bytes *members, struct rt_bytes *chosen) {
+uint64_t ledger_place_spread(struct ledger_client *client,
+                             const struct proto_ledger_metadata *metadata,
+                             const struct ledger_shape *shape, const struct rt_bytes *members,
+                             struct rt_bytes *chosen) {
     struct candidates candidates = candidates_of(client, members, shape->ensemble_size);
     const struct placement placement = placement_of(client, shape, &candidates);
     int indexes[LEDGER_ENSEMBLE_MAX];
-    isolation_apply(client, shape, &candidates);
+    isolation_apply(client, metadata, shape, &candidates);
     members_find(&candidates, shape, members, indexes);
     uint64_t replaced = placement_spread(&placement, rt_loop_random(client->loop), indexes);
     for (unsigned i = 0; i < shape->ensemble_size; i++)
@@ -165,19 +183,4 @@ bool ledger_is_spread(struct ledger_client *client, const struct ledger_shape *s
     bool is_spread = placement_is_spread(&placement, indexes);
     rt_free(candidates.bookies);
     return is_spread;
-}
-
-struct ledger_spread ledger_isolate(struct ledger_client *client,
-                                    const struct proto_ledger_metadata *metadata,
-                                    struct rt_arena *arena) {
-    struct ledger_spread before = client->options.spread, own = before;
-    for (size_t i = 0; i < metadata->custom_count; i++) {
-        const struct proto_ledger_custom *custom = &metadata->custom[i];
-        if (!rt_bytes_equal(custom->key, RT_BYTES_LITERAL(BOOKIE_ISOLATION_KEY))) continue;
-        if (bookie_isolation_decode(custom->value, arena, &own.isolation_groups,
-                                    &own.secondary_isolation_groups))
-            rt_log_warn("ledger", "the isolation groups in the metadata of a ledger are invalid");
-    }
-    client->options.spread = own;
-    return before;
 }

@@ -30,7 +30,7 @@ static bool may_change(struct ledger *ledger, uint64_t slot) {
     if (ledger->changes && now - ledger->changes->started_ns < PAUSE_S * RT_NS_PER_S) return false;
     for (unsigned i = 0; i < ledger->shape.ensemble_size; i++)
         members[i] = rt_bytes_of(ledger->ensemble[i]);
-    return ledger_place(client, &ledger->shape, members, slot, chosen, &why) &&
+    return ledger_place(client, ledger->metadata, &ledger->shape, members, slot, chosen, &why) &&
            !bookies_is_quarantined(client->options.bookies, chosen[ledger_slot_lowest(slot)]);
 }
 

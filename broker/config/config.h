@@ -151,7 +151,7 @@ struct broker_config {
     int schema_strategy, schema_system_strategy;  // enum broker_schema_strategy
     bool updates_schemas, demands_schemas;
     bool transacts;
-    bool deduplicates, requires_encryption, acks_batch_indexes;
+    bool deduplicates, requires_encryption, acks_batch_indexes, pauses_on_ack_state;
     int64_t dedup_snapshot_entries, dedup_producers_max;
     uint64_t dedup_snapshot_s, dedup_inactive_min;
     bool delays;

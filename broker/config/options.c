@@ -339,6 +339,10 @@ static const struct rt_option options[] = {
          "Refuse producers that do not encrypt their messages."),
     BOOL("acknowledgmentAtBatchIndexLevelEnabled", acks_batch_indexes, "true", FIXED,
          "Let consumers acknowledge single messages of a batch."),
+    BOOL(
+        "dispatcherPauseOnAckStatePersistentEnabled", pauses_on_ack_state, "false", FIXED,
+        "Give Shared and Key_Shared subscriptions no new messages while their acknowledgements are "
+        "almost too large to store."),
     BOOL("delayedDeliveryEnabled", delays, "true", FIXED,
          "Deliver delayed messages at their time. Without it they are delivered at once."),
     TIME("delayedDeliveryTickTimeMillis", delay_tick_ms, "1000", MS, FIXED,

@@ -101,6 +101,7 @@ void broker_config_settings(const struct broker_config *config, struct broker_se
     settings->halves_keys = !config->hashes_keys;
     settings->requires_encryption = config->requires_encryption;
     settings->acks_batch_indexes = config->acks_batch_indexes;
+    settings->pauses_on_ack_state = config->pauses_on_ack_state;
     settings->schema_standard = (enum broker_schema_strategy)config->schema_strategy;
     settings->schema_system = (enum broker_schema_strategy)config->schema_system_strategy;
     settings->updates_schemas = config->updates_schemas;

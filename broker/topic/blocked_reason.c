@@ -64,6 +64,14 @@ uint64_t broker_subscription_throttled(const struct broker_subscription *subscri
     return shared > wait ? shared : wait;
 }
 
+bool broker_subscription_has_full_acks(const struct broker_subscription *subscription) {
+    if (!subscription->topic->settings.pauses_on_ack_state || !subscription->cursor ||
+        !broker_subscription_is_shared(subscription))
+        return false;
+    uint64_t full_until = managed_cursor_full_until(subscription->cursor);
+    return full_until && subscription->next > full_until;
+}
+
 uint64_t broker_subscription_waiting_max(const struct broker_subscription *subscription) {
     const struct broker_topics *topics = subscription->topic->topics;
     const struct broker_settings *settings = &subscription->topic->settings;
@@ -153,6 +161,8 @@ static void limits_look(const struct broker_subscription *subscription, struct l
     if (max && subscription->unacked >= max)
         add(list, (struct broker_blocked_reason){.block = BROKER_BLOCK_UNACKED,
                                                  .count = subscription->unacked});
+    if (broker_subscription_has_full_acks(subscription))
+        add(list, (struct broker_blocked_reason){.block = BROKER_BLOCK_ACK_STATE});
     // A feature may have a rate limit of its own, or wait for its log. Its other reasons matter
     // only without others.
     for (const struct broker_part *part = topic->parts; part && !wait_ns; part = part->next) {
@@ -303,6 +313,8 @@ static void storage_why_print(const struct broker_blocked_reason *why, struct rt
         return rt_buf_print(out,
                             "The next entry is damaged in all copies, on bookies and in tiered "
                             "storage. Skip it to go on");
+    case BROKER_BLOCK_ACK_STATE:
+        return rt_buf_print(out, "Its acknowledgements have too many gaps to store more of them");
     case BROKER_BLOCK_CHUNKS:
         return rt_buf_print(out, "%" PRIu64 " chunks wait for the rest of their messages",
                             why->count);

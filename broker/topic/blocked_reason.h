@@ -16,6 +16,7 @@
     X(BROKER_BLOCK_MIRROR, "kafkaGroup", "it mirrors a group with members; count: entries")     \
     X(BROKER_BLOCK_RATE, "rateLimit", "until_ms")                                               \
     X(BROKER_BLOCK_UNACKED, "subscriptionUnacked", "the limit; count: messages")                \
+    X(BROKER_BLOCK_ACK_STATE, "ackStateFull", "dispatcherPauseOnAckStatePersistent")            \
     X(BROKER_BLOCK_INACTIVE, "inactive", "another consumer is active")                          \
     X(BROKER_BLOCK_TAKEOVER, "takeover", "the active consumer has changed just now")            \
     X(BROKER_BLOCK_NO_PERMITS, "noPermits", "the consumer asks for nothing")                    \
@@ -69,6 +70,9 @@ void broker_blocked_reason_print(const struct broker_blocked_reason *why, struct
 
 // Returns the nanoseconds until rate limits permit a delivery; 0: now.
 uint64_t broker_subscription_throttled(const struct broker_subscription *subscription);
+// Whether new entries wait, because their acknowledgements might not be stored. Entries in the gaps
+// of the acknowledgements never wait, since only they can make the state smaller.
+bool broker_subscription_has_full_acks(const struct broker_subscription *subscription);
 // Key_Shared: with this many entries that wait for the consumer of their key, no new entries are
 // read (keySharedLookAheadMsgInReplayThresholdPer...).
 uint64_t broker_subscription_waiting_max(const struct broker_subscription *subscription);

@@ -21,6 +21,8 @@ enum { FAR_COUNT_MAX = 1000 };
 // MEMORY. Consumers that take no entries must not use up the memory that others need. Read entries
 // that no consumer takes for HOLD_MS are released and read again later.
 enum { HOLD_MS = 1000 };
+// A cursor learns that its state has become smaller when it writes it, and wakes no dispatch.
+enum { FULL_ACKS_WAIT_MS = 200 };
 
 static bool takes(const struct broker_consumer *consumer) {
     return broker_consumer_block(consumer) == BROKER_GOES_ON;
@@ -493,6 +495,8 @@ static void read_more(struct broker_subscription *subscription, int64_t permits)
     }
     subscription->next = next_new(subscription);
     if (subscription->next > last && !subscription->place) return;
+    if (broker_subscription_has_full_acks(subscription))
+        return rt_timer_after(&subscription->throttle, FULL_ACKS_WAIT_MS * RT_NS_PER_MS);
     read_start(subscription, BROKER_READS_NEW, subscription->next, (uint64_t)permits);
 }
 

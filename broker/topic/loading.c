@@ -5,6 +5,7 @@
 #include "broker/half_names.h"
 #include "broker/partitions.h"
 #include "broker/topic/deleted_partitions.h"
+#include "broker/topic/log_rules.h"
 #include "broker/topic/properties.h"
 #include "broker/topic/queue_topic.h"
 #include "broker/topic/topic.h"
@@ -137,10 +138,7 @@ static void log_open(struct broker_topic *topic) {
         options.shadow_source = (const char *)topic->loading->shadow_source.data;
     options.retention_ms = topic->settings.retention_ms;
     options.retention_bytes = topic->settings.retention_bytes;
-    if (topic->settings.ensemble) {
-        options.recipe.shape = (struct ledger_shape){
-            topic->settings.ensemble, topic->settings.write_quorum, topic->settings.ack_quorum};
-    }
+    options.recipe = broker_topic_ledger_recipe(topic);
     options.events = &topic->events;
     topic->events =
         (struct managed_events){.lost = on_lost, .rolled = on_rolled, .followed = on_followed};

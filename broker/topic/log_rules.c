@@ -33,15 +33,18 @@ struct broker_retention broker_topic_retention(const struct broker_topic *topic)
     return retention;
 }
 
-struct ledger_shape broker_topic_ledger_shape(const struct broker_topic *topic) {
+struct ledger_recipe broker_topic_ledger_recipe(const struct broker_topic *topic) {
     const struct broker_settings *settings = &topic->settings;
-    if (!settings->ensemble) return topic->topics->options.recipe.shape;
-    return (struct ledger_shape){settings->ensemble, settings->write_quorum, settings->ack_quorum};
-}
-
-struct ledger_wish broker_topic_ledger_wish(const struct broker_topic *topic) {
+    struct ledger_recipe recipe = topic->topics->options.recipe;
+    if (settings->ensemble)
+        recipe.shape =
+            (struct ledger_shape){settings->ensemble, settings->write_quorum, settings->ack_quorum};
+    recipe.isolation = broker_namespace_isolation(&topic->topics->spaces, &topic->name);
+    if (!topic->log) return recipe;
     const struct broker_log_configs configs = broker_topic_log_configs(topic);
-    return (struct ledger_wish){(unsigned)configs.replicas, (unsigned)configs.replicas_in_sync};
+    recipe.wish =
+        (struct ledger_wish){(unsigned)configs.replicas, (unsigned)configs.replicas_in_sync};
+    return recipe;
 }
 
 // Returns whether it has lowered the limit. A negative `wanted` is none.
@@ -70,7 +73,7 @@ static void rollover_configure(struct broker_topic *topic, struct broker_retenti
 void broker_topic_log_rules_apply(struct broker_topic *topic) {
     const struct broker_retention retention = broker_topic_retention(topic);
     managed_ledger_retain(topic->log, retention.ms, retention.bytes);
-    managed_ledger_replicate_by(topic->log, broker_topic_ledger_shape(topic),
-                                broker_topic_ledger_wish(topic));
+    const struct ledger_recipe recipe = broker_topic_ledger_recipe(topic);
+    managed_ledger_replicate_by(topic->log, &recipe);
     if (broker_topic_is_read_by_offset(topic)) rollover_configure(topic, retention);
 }

@@ -16,10 +16,9 @@ struct broker_topic;
 bool broker_topic_is_read_by_offset(const struct broker_topic *topic);
 struct broker_log_configs broker_topic_log_configs(const struct broker_topic *topic);
 struct broker_retention broker_topic_retention(const struct broker_topic *topic);
-// The replicas of the topic's ledgers: the persistence policy sets the least, and a replication
-// factor asks for more.
-struct ledger_shape broker_topic_ledger_shape(const struct broker_topic *topic);
-struct ledger_wish broker_topic_ledger_wish(const struct broker_topic *topic);
+// For all ledgers of the topic. The persistence policy sets the least number of replicas, and a
+// replication factor asks for more, once the log is open. The namespace may name their bookies.
+struct ledger_recipe broker_topic_ledger_recipe(const struct broker_topic *topic);
 // Passes the retention, and the limits and replicas of ledgers on to the log.
 void broker_topic_log_rules_apply(struct broker_topic *topic);
 

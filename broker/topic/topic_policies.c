@@ -41,7 +41,7 @@ static void half_settings_force(const struct broker_name *name, struct broker_se
 
 // A queue has its own limits and times to live, and belongs to one cluster.
 static void queue_settings_force(struct broker_settings *settings) {
-    settings->deletes_idle = settings->replicates = false;
+    settings->deletes_idle = settings->replicates = settings->pauses_on_ack_state = false;
     settings->delays = true;
     settings->ttl_s = 0;
     settings->compaction_bytes = 0;

@@ -191,8 +191,6 @@ Test(ledger_racks, auto_recovery_places_replicas_in_the_isolation_groups_of_the_
         "3", "/r") "},\"other\":{" AT("4", "/r") "," AT("5", "/r") "}}");
     cr_assert_eq(tester_act(racks_act), RT_OK);
     rt_sim_run_for(world.sim, 6 * RT_NS_PER_S);
-    tester.spread = (struct ledger_spread){.isolation_groups = "own"};
-    cr_assert_eq(tester_act(spread_act), RT_OK);
     tester.custom = (struct proto_ledger_custom){
         RT_BYTES_LITERAL("EnsemblePlacementPolicyConfig"),
         RT_BYTES_LITERAL(

@@ -91,14 +91,12 @@ static void ledger_was_read(struct ledger_store_op *op, rt_err err) {
         return ledger_next(check);
     const struct ledger_shape shape = {metadata->ensemble_size, metadata->write_quorum,
                                        metadata->ack_quorum};
-    const struct ledger_spread before = ledger_isolate(client, metadata, &check->arena);
     for (size_t i = 0; i < metadata->segment_count; i++) {
         struct rt_bytes chosen[LEDGER_ENSEMBLE_MAX];
         const struct rt_bytes *bookies = metadata->segments[i].bookies;
         is_spread &= ledger_is_spread(client, &shape, bookies);
-        can_move |= ledger_place_spread(client, &shape, bookies, chosen) != 0;
+        can_move |= ledger_place_spread(client, metadata, &shape, bookies, chosen) != 0;
     }
-    ledger_client_spread(client, &before);
     check->ledgers += !is_spread;
     if (!can_move || !check->options.repairs) return ledger_next(check);
     mark_pool_add(&check->marks, check->ids[check->id_at - 1], RT_BYTES(NULL, 0), marked);

@@ -160,11 +160,8 @@ static uint64_t successors_choose(struct ledger_repair *repair, size_t segment, 
     const struct ledger_shape shape = {metadata->ensemble_size, metadata->write_quorum,
                                        metadata->ack_quorum};
     struct ledger_client *client = repair->access->ledgers;
-    const struct ledger_spread before = ledger_isolate(client, metadata, &repair->arena);
-    uint64_t replaced = slots ? ledger_place(client, &shape, ensemble, slots, chosen, why)
-                              : ledger_place_spread(client, &shape, ensemble, chosen);
-    ledger_client_spread(client, &before);
-    return replaced;
+    return slots ? ledger_place(client, metadata, &shape, ensemble, slots, chosen, why)
+                 : ledger_place_spread(client, metadata, &shape, ensemble, chosen);
 }
 
 // Restores the copies of the first slot in `lacking` on a new bookie, or else on the bookie that

@@ -194,6 +194,11 @@ void broker_apply_delayed_delivery(const json_t *delays, struct broker_settings 
                          &settings->delay_max_ms);
 }
 
+// The policy can only be switched on; removing it may leave `false` in the record.
+void broker_apply_ack_state_pause(const json_t *value, struct broker_settings *settings) {
+    settings->pauses_on_ack_state |= json_is_true(value);
+}
+
 // A list of one cluster replicates nothing, whatever the cluster is. broker/parts/replication reads
 // the names.
 void broker_apply_clusters(const json_t *names, struct broker_settings *settings) {

@@ -22,6 +22,7 @@ void broker_apply_encryption(const json_t *value, struct broker_settings *settin
 void broker_apply_subscription_creation(const json_t *value, struct broker_settings *settings);
 void broker_apply_subscription_types(const json_t *names, struct broker_settings *settings);
 void broker_apply_delayed_delivery(const json_t *delays, struct broker_settings *settings);
+void broker_apply_ack_state_pause(const json_t *value, struct broker_settings *settings);
 void broker_apply_clusters(const json_t *names, struct broker_settings *settings);
 void broker_apply_shadows(const json_t *names, struct broker_settings *settings);
 void broker_apply_message_size(const json_t *value, struct broker_settings *settings);

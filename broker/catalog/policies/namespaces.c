@@ -99,11 +99,57 @@ const json_t *broker_namespace_properties(const struct broker_namespaces *namesp
     return namespace ? namespace->properties : NULL;
 }
 
+const char *broker_namespace_isolation(const struct broker_namespaces *namespaces,
+                                       const struct broker_name *topic) {
+    const struct broker_namespace *namespace = namespace_of(namespaces, topic);
+    return namespace ? namespace->isolation : NULL;
+}
+
 bool broker_namespace_is_elsewhere(const struct broker_namespaces *namespaces,
                                    const struct broker_name *topic) {
     if (!namespaces->are_shared || broker_name_is_system(topic)) return false;
     const struct broker_namespace *namespace = namespace_of(namespaces, topic);
     return namespace && namespace->is_elsewhere;
+}
+
+// THE BOOKIE AFFINITY GROUP
+
+static const char *isolation_keep(struct broker_namespaces *namespaces, struct rt_bytes text) {
+    size_t i = 0;
+    json_t *known;
+    if (!namespaces->isolations) namespaces->isolations = json_array();
+    json_array_foreach(namespaces->isolations, i, known) {
+        if (rt_bytes_equal(rt_bytes_of(json_string_value(known)), text))
+            return json_string_value(known);
+    }
+    known = json_stringn_nocheck((const char *)text.data, text.size);
+    json_array_append_new(namespaces->isolations, known);
+    return json_string_value(known);
+}
+
+// The text has the form in which Pulsar's brokers store the group with a ledger, so that Apache's
+// auto-recovery keeps to it, too. Local policies that are invalid count as empty.
+static const char *isolation_of(struct broker_namespaces *namespaces, struct rt_bytes local) {
+    json_t *record = NULL;
+    struct rt_buf text = {0};
+    RT_IGNORE(broker_json_parse(local, &record, NULL));
+    const json_t *group = json_object_get(record, "bookieAffinityGroup");
+    json_t *primary = json_object_get(group, "bookkeeperAffinityGroupPrimary");
+    const char *secondary =
+        json_string_value(json_object_get(group, "bookkeeperAffinityGroupSecondary"));
+    if (json_string_length(primary)) {
+        json_t *config = json_pack(
+            "{s:s, s:{s:O, s:s}}", "policyClass",
+            "org.apache.pulsar.bookie.rackawareness.IsolatedBookieEnsemblePlacementPolicy",
+            "properties", "isolationBookieGroups", primary, "secondaryIsolationBookieGroups",
+            secondary ? secondary : "");
+        broker_json_print(config, &text);
+        json_decref(config);
+    }
+    const char *isolation = text.size ? isolation_keep(namespaces, rt_buf_bytes(&text)) : NULL;
+    rt_buf_fini(&text);
+    json_decref(record);
+    return isolation;
 }
 
 // ANSWERING
@@ -123,7 +169,7 @@ static void waiters_answer_run(struct rt_task *task) {
     struct broker_namespace *namespace = rt_container_of(task, struct broker_namespace, answer);
     namespace->is_answering = false;
     if (namespace->is_known) waiters_answer(namespace, RT_OK);
-    // If the record is not known, it is being read again, and on_read answers.
+    // If the record is not known, it is being read again, and records_take answers.
     reading_end(namespace->namespaces);
 }
 
@@ -134,15 +180,11 @@ static bool needs_no_record(const struct broker_namespace *namespace) {
     return broker_namespace_needs_no_record(rt_bytes_of(name));
 }
 
-static void on_read(struct meta_record_op *op, rt_err err) {
-    struct broker_namespace *namespace = rt_container_of(op, struct broker_namespace, op);
+static void records_take(struct broker_namespace *namespace, struct rt_bytes local, rt_err err) {
     struct broker_namespaces *namespaces = namespace->namespaces;
     bool is_first = namespace->record.size == 0;
     bool is_missing = err == RT_ENOTFOUND && needs_no_record(namespace);
-    if (is_missing) {
-        op->data = RT_BYTES(NULL, 0);
-        err = RT_OK;
-    }
+    if (is_missing) err = RT_OK;
     namespace->is_reading = false;
     if (namespaces->closed) err = RT_ECANCELED;
     if (!err && namespace->reads_again) {
@@ -150,12 +192,15 @@ static void on_read(struct meta_record_op *op, rt_err err) {
         return reading_end(namespaces);
     }
     struct rt_buf kept = {0};
-    if (!err) err = record_check(namespace, op->data, &kept);
+    if (!err) err = record_check(namespace, namespace->fresh, &kept);
     namespace->is_known = !err && !is_missing;
     struct rt_bytes record = kept.size ? rt_buf_bytes(&kept) : RT_BYTES_LITERAL("{}");
+    const char *isolation = err ? namespace->isolation : isolation_of(namespaces, local);
     // Topics may ask for the namespace again when its policies change. A namespace without a record
     // is read each time, so this would go on for ever if it counted as changed.
-    if (!err && !rt_bytes_equal(record, rt_buf_bytes(&namespace->record))) {
+    if (!err && (isolation != namespace->isolation ||
+                 !rt_bytes_equal(record, rt_buf_bytes(&namespace->record)))) {
+        namespace->isolation = isolation;
         rt_buf_clear(&namespace->record);
         rt_buf_append(&namespace->record, record);
         settings_update(namespace);
@@ -172,6 +217,22 @@ static void on_read(struct meta_record_op *op, rt_err err) {
         err && !is_kept && rt_list_is_empty(&namespace->waiting) && !namespace->is_reading;
     if (is_over && !namespace->is_answering) namespace_free(namespace);
     reading_end(namespaces);
+}
+
+static void on_local_read(struct meta_record_op *op, rt_err err) {
+    records_take(rt_container_of(op, struct broker_namespace, op),
+                 err ? RT_BYTES(NULL, 0) : op->data, err == RT_ENOTFOUND ? RT_OK : err);
+}
+
+static void on_read(struct meta_record_op *op, rt_err err) {
+    struct broker_namespace *namespace = rt_container_of(op, struct broker_namespace, op);
+    struct broker_namespaces *namespaces = namespace->namespaces;
+    namespace->fresh = err ? RT_BYTES(NULL, 0) : op->data;
+    if (err || namespaces->closed) return records_take(namespace, RT_BYTES(NULL, 0), err);
+    const char *path =
+        rt_arena_print(&namespace->arena, "/admin/local-policies/%s", namespace->name);
+    meta_record_follow(namespaces->access->records, op, rt_bytes_of(path), &namespace->arena,
+                       &namespace->watch, on_local_read);
 }
 
 static void namespace_read(struct broker_namespace *namespace) {
@@ -254,6 +315,8 @@ static void maybe_closed(struct broker_namespaces *namespaces) {
     struct broker_namespace *namespace, *next;
     if (!namespaces->closed || namespaces->reading) return;
     HASH_ITER (hh, namespaces->items, namespace, next) namespace_free(namespace);
+    json_decref(namespaces->isolations);
+    namespaces->isolations = NULL;
     rt_defer(namespaces->loop, namespaces->closed);
 }
 

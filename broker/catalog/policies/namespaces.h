@@ -1,5 +1,5 @@
 // Policies of the namespaces whose topics are loaded. They are read when they are first needed and
-// again when the record changes; then `changed` is called.
+// again when its record or its local policies change; then `changed` is called.
 //
 // Loop: the broker's.
 #ifndef GEMINGA_BROKER_CATALOG_POLICIES_NAMESPACES_H
@@ -28,8 +28,10 @@ struct broker_namespace {
     struct meta_record_op op;
     struct meta_client_watch watch;
     struct rt_arena arena;
-    struct rt_buf record;  // the record as it was read last
-    json_t *properties;    // of that record; NULL: none
+    struct rt_buf record;   // the record as it was read last
+    json_t *properties;     // of that record; NULL: none
+    struct rt_bytes fresh;  // the record, in the arena, while the local policies are read
+    const char *isolation;  // see broker_namespace_isolation
     struct rt_task answer;
     struct rt_timer retry;  // after a known record could not be read again
     bool is_reading, reads_again, is_answering;
@@ -49,6 +51,7 @@ struct broker_namespaces {
     // The policies of a namespace have changed. Set by the caller.
     void (*changed)(struct broker_namespaces *namespaces, const struct broker_namespace *namespace);
     struct broker_namespace *items;  // private from here
+    json_t *isolations;              // each text that a namespace has had, since logs borrow them
     unsigned reading;
     struct rt_task *closed;
 };
@@ -63,6 +66,10 @@ struct rt_bytes broker_namespace_record(const struct broker_namespaces *namespac
 // Returns the properties of a topic's namespace, valid during this turn. NULL: none, or not known.
 const json_t *broker_namespace_properties(const struct broker_namespaces *namespaces,
                                           const struct broker_name *topic);
+// Returns the bookie affinity group of a topic's namespace, for `isolation` of a ledger's recipe.
+// Valid until the namespaces are closed. NULL: none, or not known.
+const char *broker_namespace_isolation(const struct broker_namespaces *namespaces,
+                                       const struct broker_name *topic);
 // Whether the namespace of a users' topic is in a shared store and names only other clusters. Then
 // the topic gets no clients here, and keeps what it has. False if the namespace was not read.
 bool broker_namespace_is_elsewhere(const struct broker_namespaces *namespaces,

@@ -70,14 +70,11 @@ static void on_named(struct managed_op *op, rt_err err) {
         {RT_BYTES_LITERAL("component"), RT_BYTES_LITERAL(BROKER_COMPACTED_COMPONENT)},
         {RT_BYTES_LITERAL(BROKER_COMPACTED_TOPIC_KEY), rt_bytes_of(topic->full)},
         {RT_BYTES_LITERAL("pulsar/compactedTo"), rt_buf_bytes(&self->last_id)}};
-    const struct ledger_recipe *usual = &topic->topics->options.recipe;
-    const struct ledger_recipe recipe = {.shape = broker_topic_ledger_shape(topic),
-                                         .wish = broker_topic_ledger_wish(topic),
-                                         .digest = PROTO_DIGEST_CRC32,
-                                         .custom = usual->custom,
-                                         .custom_count = usual->custom_count,
-                                         .has_id = true,
-                                         .id = self->id};
+    struct ledger_recipe recipe = broker_topic_ledger_recipe(topic);
+    recipe.digest = PROTO_DIGEST_CRC32;
+    recipe.password = RT_BYTES(NULL, 0);
+    recipe.has_id = true;
+    recipe.id = self->id;
     const struct managed_origin origin = {managed_ledger_path(topic->log),
                                           MANAGED_ORIGIN_ANY_VERSION};
     managed_origin_create(ledgers_of(self), &self->open, recipe, custom,

@@ -9,6 +9,7 @@
 
 #include "broker/parts/delayed/delaying.h"
 #include "broker/storage/log/origin.h"
+#include "broker/topic/log_rules.h"
 #include "broker/topic/topic.h"
 #include "runtime/log.h"
 
@@ -142,8 +143,9 @@ static void file_create(struct broker_delay_file *file) {
     const struct managed_origin origin = {managed_ledger_path(topic->log),
                                           MANAGED_ORIGIN_ANY_VERSION};
     begin(file);
-    managed_origin_create(ledgers_of(file->delaying), &file->open, topic->topics->options.recipe,
-                          custom, sizeof(custom) / sizeof(custom[0]), origin, on_created);
+    managed_origin_create(ledgers_of(file->delaying), &file->open,
+                          broker_topic_ledger_recipe(topic), custom,
+                          sizeof(custom) / sizeof(custom[0]), origin, on_created);
 }
 
 // THE TOPIC'S PROPERTY that lists the ledgers

@@ -1,5 +1,6 @@
 #include "broker/parts/transactions/ack_log.h"
 
+#include "broker/topic/log_rules.h"
 #include "runtime/log.h"
 
 enum { RETRY_FIRST_MS = 100, RETRY_MAX_MS = 30000, READ_COUNT = 500, READ_BYTES = 1 << 20 };
@@ -172,6 +173,7 @@ static void on_found(struct broker_ack_log_search *search, rt_err err) {
     if (err) return fail(self, err, "its record cannot be read");
     if (!search->exists && !self->creates) return opened(self, BROKER_ACK_LOG_NONE);
     name_set(self);
+    options.recipe = broker_topic_ledger_recipe(self->topic);
     options.creates = self->creates;
     options.events = &self->lost;
     options.retention_ms = options.retention_bytes = 0;

@@ -52,6 +52,7 @@ struct managed_cursor {
     struct ledger *own_ledger;
     uint64_t own_ledger_entries, switched_ms;
     bool is_own_ledger_recorded;  // the record may contain the id of `own_ledger`
+    uint64_t full_until;          // see managed_cursor_full_until
     struct ledger_add add;
     struct cursor_work *work;  // NULL while no operation needs it
 

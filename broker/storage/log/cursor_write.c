@@ -12,7 +12,9 @@ enum {
     // than these are left out, because they may be those of thousands of producers.
     RECORD_NUMBERS_MAX = 64,
     // Smaller than the largest frame that bookies accept by default, 5 MiB.
-    ENTRY_BYTES_MAX = (5 << 20) - (4 << 10)
+    ENTRY_BYTES_MAX = (5 << 20) - (4 << 10),
+    // The rest is for acknowledgements of entries that consumers have when the state becomes full.
+    FULL_BYTES = 4 << 20
 };
 
 // ENCODING
@@ -26,6 +28,20 @@ static bool has_many_holes(const struct broker_acks *acks) {
         at = broker_acks_next_open(acks, at);
     }
     return true;
+}
+
+static uint64_t last_touched(const struct broker_acks *acks) {
+    uint64_t last = acks->done;
+    for (uint64_t run; (run = broker_acks_next_acked(acks, last + 1));)
+        last = broker_acks_next_open(acks, run) - 1;
+    for (const struct broker_batch_acks *batch = acks->batches; batch; batch = batch->hh.next) {
+        if (batch->ordinal > last) last = batch->ordinal;
+    }
+    return last;
+}
+
+uint64_t managed_cursor_full_until(const struct managed_cursor *cursor) {
+    return cursor->full_until;
 }
 
 static void record_encode(struct managed_cursor *cursor, const struct proto_ml_acks *acks,
@@ -68,7 +84,9 @@ void managed_cursor_encode(struct managed_cursor *cursor, bool in_record) {
     acks.properties = cursor->numbers;
     acks.property_count = cursor->number_count;
     if (in_record) return record_encode(cursor, &acks, &w);
-    while (proto_pb_size(&proto_ml_acks_message, &acks) > ENTRY_BYTES_MAX) {
+    bool is_full = proto_pb_size(&proto_ml_acks_message, &acks) > FULL_BYTES;
+    cursor->full_until = is_full ? last_touched(&cursor->acks) : 0;
+    while (is_full && proto_pb_size(&proto_ml_acks_message, &acks) > ENTRY_BYTES_MAX) {
         rt_log_warn("managed",
                     "the state of a subscription is too large to store, so acknowledgements of its "
                     "newest entries are left out path=%s",
@@ -211,6 +229,7 @@ static bool state_record(struct managed_cursor *cursor, meta_record_done_fn *don
         cursor->stored = cursor->former;
         return false;
     }
+    cursor->full_until = 0;
     meta_record_write(cursor->context->records, &managed_cursor_work(cursor)->record,
                       rt_bytes_of(cursor->path), rt_buf_bytes(&cursor->bytes), cursor->version,
                       done);

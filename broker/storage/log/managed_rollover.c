@@ -204,13 +204,15 @@ void managed_ledger_roll(struct managed_ledger *ledger) {
     managed_run_later(ledger);
 }
 
-void managed_ledger_replicate_by(struct managed_ledger *ledger, struct ledger_shape shape,
-                                 struct ledger_wish wish) {
+void managed_ledger_replicate_by(struct managed_ledger *ledger,
+                                 const struct ledger_recipe *wanted) {
     struct ledger_recipe *recipe = &ledger->options.recipe;
-    bool has_changed = wish.write_quorum != recipe->wish.write_quorum ||
-                       wish.ack_quorum != recipe->wish.ack_quorum;
-    recipe->shape = shape;
-    recipe->wish = wish;
+    bool has_changed = wanted->wish.write_quorum != recipe->wish.write_quorum ||
+                       wanted->wish.ack_quorum != recipe->wish.ack_quorum ||
+                       wanted->isolation != recipe->isolation;
+    recipe->shape = wanted->shape;
+    recipe->wish = wanted->wish;
+    recipe->isolation = wanted->isolation;
     if (has_changed && ledger->current) managed_ledger_roll(ledger);
 }
 

@@ -7,8 +7,8 @@
 // The current ledger counts as full. Later appends go to the next one, unless the metadata service
 // is slow.
 void managed_ledger_roll(struct managed_ledger *ledger);
-// Sets the replicas of later ledgers. If the wish has changed, the current ledger counts as full.
-void managed_ledger_replicate_by(struct managed_ledger *ledger, struct ledger_shape shape,
-                                 struct ledger_wish wish);
+// Takes shape, wish and isolation for later ledgers. If one of the last two has changed, the
+// current ledger counts as full.
+void managed_ledger_replicate_by(struct managed_ledger *ledger, const struct ledger_recipe *wanted);
 
 #endif

@@ -145,6 +145,10 @@ struct broker_subscription *stage_cursor(struct stage *stage, const char *name) 
     return made;
 }
 
+void stage_make_durable(struct stage *stage) {
+    stage->subscription = stage_cursor(stage, "durable");
+}
+
 static void cursors_free(struct broker_subscription **table) {
     struct broker_subscription *item, *next;
     HASH_ITER (hh, *table, item, next) {
@@ -160,9 +164,10 @@ static void cursors_free(struct broker_subscription **table) {
 static void close_now(struct stage *stage) {
     if (stage->topic.retry) rt_timer_cancel(&stage->topic.retry->timer);
     rt_free(stage->topic.retry);
+    broker_subscription_disconnect(stage->subscription);
+    stage->subscription = broker_topic_subscription(&stage->topic, RT_BYTES_LITERAL("s"));
     cursors_free(&stage->topic.subscriptions);
     cursors_free(&stage->topic.cursors);
-    broker_subscription_disconnect(stage->subscription);
     HASH_DEL(stage->topic.subscriptions, stage->subscription);
     broker_subscription_free(stage->subscription);
     for (struct broker_part *part = stage->topic.parts; part; part = part->next) {

@@ -74,6 +74,8 @@ void stage_store(struct stage *stage, struct rt_slice payload);
 // Only within stage_turn(): adds a durable subscription, or one of Pulsar's internal cursors if the
 // name is reserved.
 struct broker_subscription *stage_cursor(struct stage *stage, const char *name);
+// A body for stage_turn(): consumers join a durable subscription from now on.
+void stage_make_durable(struct stage *stage);
 
 // Reads of these ordinals fail with `err` from now on; RT_OK: they succeed again.
 void stage_fail_reads(uint64_t first, uint64_t last, rt_err err);

@@ -92,3 +92,22 @@ Test(broker_limits, exclusive_consumer_may_ask_for_a_range_of_key_slots) {
     }
     cr_expect_eq(received, KEYS);
 }
+
+Test(broker_limits, full_acknowledgements_pause_new_entries_but_not_those_in_the_gaps) {
+    struct stage stage;
+    stage_open(&stage);
+    stage_turn(&stage, stage_make_durable);
+    stage.topic.settings.pauses_on_ack_state = true;
+    stage.subscription->cursor->full_until = 2;
+    stage_append(&stage, 2, (struct stage_message){0});
+    stage_join(&stage, 0, BROKER_SUB_SHARED, 100);
+    stage_append(&stage, 3, (struct stage_message){0});
+    stage_nack(&stage, 0, 1);
+    stage_pass_ms(&stage, 1000);
+    cr_assert_eq(stage.consumers[0].count, 3);
+    cr_assert_eq(stage_why(&stage).block, BROKER_BLOCK_ACK_STATE);
+    stage.subscription->cursor->full_until = 0;
+    stage_pass_ms(&stage, 1000);
+    cr_assert_eq(stage.consumers[0].count, 6);
+    stage_close(&stage);
+}

@@ -6,6 +6,7 @@ const reasons = {
     noPermits: ["Consumer does not receive", "See whether the application hangs or works on earlier messages."],
     notAcknowledged: ["Does not acknowledge", "See whether the application acknowledges them."],
     consumerUnacked: ["Too many unacknowledged", "See whether the application hangs or forgets to acknowledge."],
+    ackStateFull: ["Too many gaps in the acknowledgements", "Acknowledge or skip the oldest messages."],
     subscriptionUnacked: ["Too many unacknowledged", "See whether the application hangs or forgets to acknowledge."],
     inactive: ["Another consumer is active", "This is normal with Exclusive and Failover."],
     takeover: ["Changes its active consumer", "This ends in a moment."],

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "broker/parts/queues/shared/side_log_state.h"
+#include "broker/topic/log_rules.h"
 #include "runtime/log.h"
 
 enum { RETRY_FIRST_MS = 100, RETRY_MAX_MS = 10000, READ_COUNT = 500, READ_BYTES = 1 << 20 };
@@ -104,7 +105,6 @@ static void path_print(const struct broker_side_log *self, struct rt_buf *out) {
 
 static void ledger_open_start(struct broker_side_log *self) {
     const struct broker_topic *topic = self->topic;
-    const struct broker_settings *settings = &topic->settings;
     struct managed_options options = topic->topics->options;
     struct rt_buf path = {0};
     options.creates = !self->deletes;
@@ -117,9 +117,7 @@ static void ledger_open_start(struct broker_side_log *self) {
     options.pending_bytes_max = BROKER_SIDE_PENDING_MAX;
     options.retention_ms = self->options.keep_ms ? (int64_t)self->options.keep_ms : -1;
     options.retention_bytes = self->options.keep_bytes ? (int64_t)self->options.keep_bytes : -1;
-    if (settings->ensemble)
-        options.recipe.shape =
-            (struct ledger_shape){settings->ensemble, settings->write_quorum, settings->ack_quorum};
+    options.recipe = broker_topic_ledger_recipe(topic);
     path_print(self, &path);
     self->is_busy = true;
     managed_ledger_open(&topic->topics->storage->context, &self->open, (const char *)path.data,
