@@ -45,6 +45,7 @@ static struct client_chunked_message *message_new(struct client_chunk_assembly *
                                                   const struct proto_pulsar_metadata *metadata) {
     struct client_chunked_message *message = RT_NEW(struct client_chunked_message);
     message->count = metadata->num_chunks_from_msg;
+    message->published_ms = metadata->publish_time;
     rt_buf_append(&message->uuid, metadata->uuid);
     if (assembly->incomplete_count == CLIENT_INCOMPLETE_MAX)
         message_drop(assembly, rt_container_of(assembly->incomplete.next,
@@ -78,6 +79,12 @@ struct client_chunked_message *client_chunk_assembly_add(
     struct client_chunk_assembly *assembly, const struct proto_pulsar_metadata *metadata,
     struct rt_bytes payload, const struct client_id *id, bool *is_spare) {
     struct client_chunked_message *message = message_find(assembly, metadata->uuid);
+    // A producer that starts again under its name uses the uuid of the message that it broke off.
+    if (message && !metadata->chunk_id && metadata->publish_time != message->published_ms) {
+        assembly->incomplete_count--;
+        client_chunk_assembly_forget(message);
+        message = NULL;
+    }
     bool is_known = message && metadata->chunk_id < message->next;
     assembly->newest = *id;
     assembly->has_newest = true;

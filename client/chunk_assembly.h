@@ -14,6 +14,7 @@ struct client_chunked_message {
     int32_t next, count;       // next: number of chunks received
     struct client_id *chunks;  // their positions, `next` of them
     int32_t chunks_room;
+    uint64_t published_ms;  // of the first chunk
 };
 
 // Zero-initialise it, then call client_chunk_assembly_init().

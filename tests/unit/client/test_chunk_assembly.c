@@ -73,3 +73,16 @@ Test(client_chunk_assembly, the_oldest_incomplete_message_is_dropped_at_the_limi
     cr_assert(add(&f, "b", 1, 2, 51));
     client_chunk_assembly_clear(&f.assembly);
 }
+
+Test(client_chunk_assembly, a_new_message_with_the_uuid_of_an_incomplete_one_is_not_joined_to_it) {
+    struct fixture f = {.is_spare = false};
+    const struct proto_pulsar_metadata earlier = {
+        .uuid = rt_bytes_of("x"), .num_chunks_from_msg = 2, .publish_time = 1};
+    client_chunk_assembly_init(&f.assembly);
+    client_chunk_assembly_add(&f.assembly, &earlier, rt_bytes_of("?"), &(struct client_id){0},
+                              &f.is_spare);
+    cr_assert(!add(&f, "x", 0, 2, 1) && !f.is_spare);
+    const struct client_chunked_message *whole = add(&f, "x", 1, 2, 2);
+    cr_assert(whole && rt_bytes_equal(rt_buf_bytes(&whole->body), rt_bytes_of("ab")));
+    client_chunk_assembly_clear(&f.assembly);
+}
