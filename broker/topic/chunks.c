@@ -150,6 +150,7 @@ static void copies_discard(struct broker_chunking *self,
 // Returns the first ordinal that is neither acknowledged nor loose. No entry before it can add a
 // chunk to a group any more.
 static uint64_t first_unsettled(const struct broker_chunking *self) {
+    if (broker_place_is_before_log(self->subscription)) return 0;
     const struct broker_acks *acks = broker_subscription_acks(self->subscription);
     uint64_t ordinal = broker_acks_next_open(acks, acks->done + 1);
     while (broker_ordinal_set_has(&self->loose, ordinal))
@@ -176,19 +177,31 @@ static void copies_review(struct broker_chunking *self, const struct broker_loos
     }
 }
 
+static bool parts_keep(struct broker_subscription *subscription, struct broker_chunk_key key,
+                       uint64_t ordinal) {
+    key.slot = 0;
+    for (const struct broker_part *part = subscription->topic->parts; part; part = part->next) {
+        if (part->kind->keeps_chunk && part->kind->keeps_chunk(subscription, &key, ordinal))
+            return true;
+    }
+    return false;
+}
+
 // Another cluster sends the rest of a message after an outage of any length, so its messages are
-// never abandoned.
+// never abandoned. The consumer of an ordered subscription has the first chunk already.
 static void group_review(struct broker_chunking *self, struct broker_loose_group *group,
                          uint64_t unsettled) {
     const struct broker_topic *topic = self->subscription->topic;
     uint64_t age_s = (rt_loop_now(topic->loop) - group->grown_ns) / RT_NS_PER_S;
     if (age_s < HEADLESS_S) return;
-    if (age_s >= ABANDONED_S && !group->horizon && !group->is_replicated)
+    if (age_s >= ABANDONED_S && !group->horizon && !group->is_replicated &&
+        broker_subscription_is_shared(self->subscription))
         group->horizon = broker_ledger_list_last(managed_ledger_spans(topic->log));
     if (!group->items[0].index && group->horizon && group->horizon < unsettled)
         first_chunk_abandon(self, group);
     for (uint32_t i = 0; i < group->count; i++) {
         if (!group->items[i].index || group->items[i].ordinal >= unsettled) break;
+        if (parts_keep(self->subscription, group->key, group->items[i].ordinal)) break;
         self->discard(self->subscription, group->items[i].ordinal);
     }
     (void)group_prune(self, group);
@@ -211,12 +224,11 @@ bool broker_chunking_take_abandoned(struct broker_chunking *chunks, uint64_t ord
 
 // COMPLETE MESSAGES
 
-struct broker_chunked_message *broker_chunking_add(struct broker_chunking *chunks,
-                                                   const struct broker_chunk *chunk,
-                                                   uint64_t ordinal,
-                                                   struct broker_consumer *consumer) {
+// Adds a loose chunk. If that completes a message, returns it; its chunks are loose no longer.
+static struct broker_chunked_message *message_complete(struct broker_chunking *chunks,
+                                                       const struct broker_chunk *chunk,
+                                                       uint64_t ordinal) {
     uint32_t count = chunk->key.count;
-    if (broker_chunked_of(chunks->subscription, ordinal)) return NULL;
     struct broker_loose_group *group = broker_ordinal_set_has(&chunks->loose, ordinal)
                                            ? group_find(chunks, &chunk->key)
                                            : loose_add(chunks, chunk, ordinal);
@@ -224,21 +236,37 @@ struct broker_chunked_message *broker_chunking_add(struct broker_chunking *chunk
         return NULL;
     struct broker_chunked_message *message =
         rt_alloc_zero(1, sizeof(*message) + count * sizeof(message->chunks[0]));
-    message->consumer = consumer;
     message->key = chunk->key;
-    message->holds = count;
     (void)chain_find(group, message);
-    for (uint32_t i = 0; i < count; i++) {
-        struct broker_chunked_entry *entry = &message->chunks[i];
-        entry->message = message;
-        HASH_ADD(hh, chunks->entries, ordinal, sizeof(entry->ordinal), entry);
-        (void)broker_ordinal_set_remove(&chunks->loose, entry->ordinal);
-    }
+    for (uint32_t i = 0; i < count; i++)
+        (void)broker_ordinal_set_remove(&chunks->loose, message->chunks[i].ordinal);
     uint64_t last = broker_chunked_last(message);
     for (uint32_t i = 0; i < group->count && group->items[i].ordinal < last; i++) {
         if (!group->items[i].until) group->items[i].until = last;
     }
     (void)group_prune(chunks, group);
+    return message;
+}
+
+void broker_chunking_follow(struct broker_chunking *chunks, const struct broker_chunk *chunk,
+                            uint64_t ordinal) {
+    rt_free(message_complete(chunks, chunk, ordinal));
+}
+
+struct broker_chunked_message *broker_chunking_add(struct broker_chunking *chunks,
+                                                   const struct broker_chunk *chunk,
+                                                   uint64_t ordinal,
+                                                   struct broker_consumer *consumer) {
+    if (broker_chunked_of(chunks->subscription, ordinal)) return NULL;
+    struct broker_chunked_message *message = message_complete(chunks, chunk, ordinal);
+    if (!message) return NULL;
+    message->consumer = consumer;
+    message->holds = message->key.count;
+    for (uint32_t i = 0; i < message->key.count; i++) {
+        struct broker_chunked_entry *entry = &message->chunks[i];
+        entry->message = message;
+        HASH_ADD(hh, chunks->entries, ordinal, sizeof(entry->ordinal), entry);
+    }
     rt_list_push_back(&chunks->sending, &message->link);
     broker_note_add(&consumer->notes, &message->note, &note_kind);
     return message;

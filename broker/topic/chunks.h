@@ -1,14 +1,19 @@
-// Chunked messages on Shared and Key_Shared. A client needs all chunks of a message, in their
-// order, and it acknowledges the chunks of an incomplete message after a minute. See
+// Chunked messages. A client needs all chunks of a message, in their order, and it acknowledges the
+// chunks of an incomplete message after a minute. See
 // docs/protocols/pulsar-wire-behaviour.md, 8.4.
 //
-// So dispatch only notes the ordinal of a chunk, which is then *loose*, and goes on. The chunk that
-// completes a message chooses the consumer. All chunks become pending there at once, are read again
-// (delivery.h), and come back together. Like a batch, they may exceed permits and limits.
+// So Shared and Key_Shared only note the ordinal of a chunk, which is then *loose*, and go on. The
+// chunk that completes a message chooses the consumer. All chunks become pending there at once, are
+// read again (delivery.h), and come back together. Like a batch, they may exceed permits and
+// limits.
+//
+// Exclusive and Failover send each chunk at once. A durable subscription still notes it as loose
+// until its message is complete.
 //
 // A loose chunk is acknowledged if no message can need it: it is a second copy within an
 // acknowledged message, or the first chunk of its message is gone. If a message stays incomplete
-// for an hour, its first chunk is sent alone, and the client decides.
+// for an hour, its first chunk is sent alone. Only a client gives a first chunk up, since the
+// producer may send the rest after any time.
 //
 // The state is a note of the subscription, from its first chunk until its last consumer leaves.
 //
@@ -97,6 +102,10 @@ struct broker_chunked_message *broker_chunking_add(struct broker_chunking *chunk
                                                    const struct broker_chunk *chunk,
                                                    uint64_t ordinal,
                                                    struct broker_consumer *consumer);
+
+// Notes a chunk that Exclusive or Failover sends.
+void broker_chunking_follow(struct broker_chunking *chunks, const struct broker_chunk *chunk,
+                            uint64_t ordinal);
 
 // Returns the message at a consumer that has this entry as a chunk, or NULL.
 struct broker_chunked_message *broker_chunked_of(const struct broker_subscription *subscription,

@@ -115,6 +115,17 @@ static uint32_t delivery_count(struct broker_consumer *consumer, struct broker_d
 static void chunk_discard(struct broker_subscription *subscription, uint64_t ordinal) {
     broker_subscription_discard(subscription, ordinal);
     broker_subscription_forget(subscription, ordinal);
+    broker_place_update(subscription);
+}
+
+// The cursor `__compaction` moves only when its compactor says so.
+static void chunk_follow(struct broker_subscription *subscription,
+                         const struct broker_delivery *delivery) {
+    struct broker_chunk chunk;
+    uint64_t ordinal = delivery->entry->ordinal;
+    if (subscription->cursor && !subscription->is_system && ordinal &&
+        broker_chunk_read(delivery->facts, &chunk))
+        broker_chunking_follow(broker_chunking_get(subscription, chunk_discard), &chunk, ordinal);
 }
 
 // Returns false if the entry is to be sent on its own.
@@ -162,6 +173,7 @@ void broker_consumer_hand_over(struct broker_consumer *consumer, struct broker_d
     bool is_shared = broker_subscription_is_shared(subscription);
     if (subscription->is_filtered) (void)broker_parts_cut(consumer, delivery);
     if (delivery->facts->is_chunk && is_shared && chunk_collect(consumer, delivery, slot)) return;
+    if (delivery->facts->is_chunk && !is_shared) chunk_follow(subscription, delivery);
     uint32_t messages = delivery_count(consumer, delivery);
     if (is_shared)
         pending_add(subscription, &(struct broker_pending){.ordinal = delivery->entry->ordinal,

@@ -12,6 +12,7 @@
 #include "runtime/list.h"
 
 struct broker_batch_acks;
+struct broker_chunk_key;
 struct broker_consumer;
 struct broker_cursor_change;
 struct broker_delivery;
@@ -216,6 +217,10 @@ struct broker_part_kind {
     // later features are not asked. Dispatch starts again at the mark-delete position when the last
     // consumer has left, so `next` or `holds` has to keep the entry back, too.
     bool (*returned)(struct broker_part *part, const struct broker_returned *returned);
+    // A chunk is about to be acknowledged, because the first chunk of its message is gone
+    // (chunks.h). Returns true if the feature still needs it, and acknowledges it later.
+    bool (*keeps_chunk)(struct broker_subscription *subscription,
+                        const struct broker_chunk_key *key, uint64_t ordinal);
     // An entry is about to be sent. The feature may replace the count of its redeliveries.
     void (*attempts)(struct broker_part *part, struct broker_consumer *consumer, uint64_t ordinal,
                      uint32_t *count);

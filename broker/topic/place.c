@@ -147,13 +147,19 @@ bool broker_place_skip(struct broker_subscription *subscription, bool is_all) {
     return true;
 }
 
+bool broker_place_is_before_log(const struct broker_subscription *subscription) {
+    if (!is_tracked(subscription)) return false;
+    const struct broker_ledger_list *spans = spans_of(subscription);
+    struct proto_ml_position first = broker_position_of(spans, broker_ledger_list_first(spans));
+    return broker_position_compare(subscription->place->start, first) < 0;
+}
+
 // Follows the mark-delete position as long as its entry is in the log, unless compacted entries
 // from before the log are still to be acknowledged.
 static void mark_follow_within_log(struct broker_subscription *subscription) {
     const struct broker_ledger_list *spans = spans_of(subscription);
-    struct proto_ml_position first = broker_position_of(spans, broker_ledger_list_first(spans));
     if (!is_tracked(subscription)) return broker_place_follow_mark(subscription);
-    if (broker_position_compare(subscription->place->start, first) >= 0 &&
+    if (!broker_place_is_before_log(subscription) &&
         broker_subscription_acks(subscription)->done > broker_ledger_list_first(spans))
         start_raise(subscription, behind_mark(subscription));
 }

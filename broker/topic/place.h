@@ -40,6 +40,10 @@ void broker_place_free(struct broker_place *place);
 // dispatch has to be rewound, since it is at skipped entries.
 bool broker_place_skip(struct broker_subscription *subscription, bool is_all);
 
+// Whether a durable subscription may have to acknowledge compacted entries that were trimmed from
+// the log.
+bool broker_place_is_before_log(const struct broker_subscription *subscription);
+
 // The following do nothing for a subscription without a place.
 // Dispatch begins again at the first position that is not acknowledged.
 void broker_place_rewind(struct broker_subscription *subscription);

@@ -113,16 +113,6 @@ static json_int_t waiting_chunks_max(unsigned region, unsigned topic) {
     return count;
 }
 
-// An ordered subscription keeps the chunks whose first one was skipped or acknowledged. Its
-// consumer cannot tell them from those whose first one is held by a transaction that may abort.
-static bool may_keep_chunks(enum audience audience, unsigned topic) {
-    if (!uses(CHUNKS) || audience_rows[audience].is_shared) return false;
-    for (const struct message *m = messages; m < messages + message_count; m++) {
-        if (m->topic == topic && m->sent_ns && m->size > CHUNK_SIZE) return true;
-    }
-    return false;
-}
-
 // A subscription that acknowledges all that it gets has no backlog, which would hold ledgers.
 static void backlogs_await(unsigned region, unsigned topic, unsigned partition) {
     const char *name = partition_name(topic, partition);
@@ -131,7 +121,7 @@ static void backlogs_await(unsigned region, unsigned topic, unsigned partition) 
     for (enum audience a = ORDERED; a <= TABLE;) {
         json_int_t backlog = json_integer_value(
             rest_json("subscriptions", audience_rows[a].name, "msgBacklog", NULL));
-        if (backlog <= waiting_chunks_max(region, topic) || may_keep_chunks(a, topic)) {
+        if (backlog <= waiting_chunks_max(region, topic)) {
             a++;
             continue;
         }

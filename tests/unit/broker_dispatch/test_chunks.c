@@ -1,4 +1,4 @@
-// Chunked messages on Shared and Key_Shared subscriptions.
+// Chunked messages on all types of subscriptions.
 #include <stdio.h>
 
 #include "broker/topic/chunks.h"
@@ -268,6 +268,60 @@ Test(broker_chunks, a_message_whose_rest_lies_behind_a_slow_consumer_is_not_give
     for (unsigned i = 0; i < 3; i++) stage_pass_ms(&stage, HOUR_MS);
     stage_flow(&stage, 0, 1);
     expect_got(0, "1 3 4");
+    stage_close(&stage);
+}
+
+static void ordered_open(void) {
+    stage_open(&stage);
+    stage.topic.name.is_persistent = true;
+    stage_turn(&stage, stage_make_durable);
+    stage_join(&stage, 0, BROKER_SUB_EXCLUSIVE, 100);
+}
+
+Test(broker_chunks, an_ordered_subscription_drops_chunks_without_a_first_one_and_copies) {
+    ordered_open();
+    publish("a1 a2 b0 b1 b0 b1 b2 b2");
+    expect_got(0, "1 2 3 4 5 6 7 8");
+    stage_pass_ms(&stage, HOUR_MS);
+    cr_assert_eq(backlog(), 6);
+    ack(0, 5, 7);
+    stage_pass_ms(&stage, REVIEW_MS);
+    cr_assert_eq(backlog(), 0);
+    stage_close(&stage);
+}
+
+Test(broker_chunks, an_ordered_subscription_keeps_a_message_whose_rest_may_come) {
+    ordered_open();
+    publish("a0 a1 x0");
+    ack(0, 3, 3);
+    for (unsigned i = 0; i < 3; i++) stage_pass_ms(&stage, HOUR_MS);
+    publish("a2");
+    expect_got(0, "1 2 3 4");
+    stage_nack(&stage, 0, 1);
+    stage_pass_ms(&stage, HOUR_MS);
+    expect_got(0, "1 2 4");
+    cr_assert_eq(backlog(), 3);
+    stage_close(&stage);
+}
+
+static void first_entry_hold(struct stage *self) {
+    self->subscription->next = 2;
+}
+
+static void first_entry_return(struct stage *self) {
+    broker_subscription_return(self->subscription, 1);
+}
+
+// As a transaction that has acknowledged it, and aborts.
+Test(broker_chunks, an_ordered_subscription_keeps_the_chunks_behind_a_first_one_that_is_held) {
+    ordered_open();
+    stage_turn(&stage, first_entry_hold);
+    publish("a0 a1 a2");
+    expect_got(0, "2 3");
+    stage_pass_ms(&stage, HOUR_MS);
+    stage_turn(&stage, first_entry_return);
+    stage_pass_ms(&stage, HOUR_MS);
+    cr_assert_eq(backlog(), 3);
     stage_close(&stage);
 }
 

@@ -110,6 +110,22 @@ enum broker_sight expiring_see(struct expiring *self, const struct managed_entry
     return entry_expire(self, ordinal) ? BROKER_SIGHT_SKIPPED : BROKER_SIGHT_SENT;
 }
 
+// An earlier owner may have made the first chunk a dead letter, which needs the others.
+bool expiring_keeps_chunk(struct broker_subscription *subscription,
+                          const struct broker_chunk_key *key, uint64_t ordinal) {
+    struct expiring *self = expiring_of(subscription);
+    if (!self) return false;
+    if (self->makes_letters && broker_ordinal_set_has(&self->chunks.live, ordinal)) {
+        struct expiry_chunked *message =
+            expiry_chunks_get(&self->chunks, key, broker_subscription_acks(subscription));
+        if (!message->has_first) {
+            message->fate = EXPIRY_EXPIRED;
+            other_chunks_expire(self, message, 0);
+        }
+    }
+    return queue_dead_letters_have(self->letters, ordinal);
+}
+
 static void letter_ended(struct queue_dead_letters_owner *owner, uint64_t ordinal) {
     const struct expiring *self = rt_container_of(owner, struct expiring, lettering);
     (void)ordinal;

@@ -218,6 +218,7 @@ const struct broker_part_kind broker_part_expiry = {
     .stamps = expiry_stamps,
     .woken = expiry_woken,
     .holds = expiry_holds,
+    .keeps_chunk = expiring_keeps_chunk,
     .frees = expiry_frees,
     .explains = expiry_explains,
     .counts = expiry_counts,

@@ -82,10 +82,10 @@ Test(expiry, chunks_become_dead_letters_in_their_order) {
     enum { COUNT = 100 };
     stage_open(1, "{\"queue.expired\":\"deadLetter\"}");
     for (unsigned i = 0; i < COUNT; i++) {
-        users_send_chunk((struct lone_chunk){i, 0, 100});
-        users_send_chunk((struct lone_chunk){i, 1, 5000});
+        users_send_chunk((struct lone_chunk){i, 0, 100, 0});
+        users_send_chunk((struct lone_chunk){i, 1, 5000, 0});
         cluster_pass_ms(100 + 3 * i);
-        users_send_chunk((struct lone_chunk){i, 2, i % 2 ? -100 : 5000});
+        users_send_chunk((struct lone_chunk){i, 2, i % 2 ? -100 : 5000, 0});
     }
     AWAIT(!backlog());
     receiver_open(&letters);
@@ -96,13 +96,13 @@ Test(expiry, chunks_become_dead_letters_in_their_order) {
 Test(expiry, later_chunks_follow_a_dead_letter_also_after_a_load) {
     for (unsigned type = 0; type < 4; type++) {
         stage_open(1, "{\"queue.expired\":\"deadLetter\"}");
-        users_send_chunk((struct lone_chunk){0, 0, -1000});
+        users_send_chunk((struct lone_chunk){0, 0, -1000, 0});
         AWAIT(!backlog());
-        users_send_chunk((struct lone_chunk){2, 0, 600000});
+        users_send_chunk((struct lone_chunk){2, 0, 600000, 0});
         users_admin("PUT", TOPIC_PATH("t/unload"), NULL);
         for (unsigned i = 1; i < 3; i++) {
-            users_send_chunk((struct lone_chunk){0, i, 600000});
-            users_send_chunk((struct lone_chunk){2, i, 600000});
+            users_send_chunk((struct lone_chunk){0, i, 600000, 0});
+            users_send_chunk((struct lone_chunk){2, i, 600000, 0});
         }
         consumer.type = (enum proto_pulsar_subscription_type)type;
         receiver_open(&consumer);
@@ -112,11 +112,27 @@ Test(expiry, later_chunks_follow_a_dead_letter_also_after_a_load) {
     }
 }
 
+// Expiry does not see a delayed entry before its time, and so cannot tell that it is no first
+// chunk.
+Test(expiry, later_chunks_follow_a_dead_letter_also_behind_a_delayed_message) {
+    stage_open(1, "{\"queue.expired\":\"deadLetter\"}");
+    users_send_chunk((struct lone_chunk){0, 0, -1000, 0});
+    AWAIT(!backlog());
+    users_admin("PUT", TOPIC_PATH("t/unload"), NULL);
+    consumer.type = PROTO_PULSAR_SUB_SHARED;
+    receiver_open(&consumer);
+    for (unsigned i = 0; i < 3; i++) users_send_chunk((struct lone_chunk){1, i, 600000, 20000});
+    for (unsigned i = 1; i < 3; i++) users_send_chunk((struct lone_chunk){0, i, 600000, 0});
+    receiver_open(&letters);
+    AWAIT(letters.acked[0] && consumer.acked[1] && !backlog());
+    stage_close();
+}
+
 Test(expiry, chunks_of_two_origins_stay_apart_in_one_topic) {
     stage_open(1, "{\"queue.expired\":\"deadLetter\",\"queue.deadLetterTopic\":\"t-s-DLQ\"}");
     users_admin("PUT", TOPIC_PATH("t/subscription/other"), NULL);
     for (unsigned i = 0; i < 3; i++) {
-        users_send_chunk((struct lone_chunk){0, i, -1000});
+        users_send_chunk((struct lone_chunk){0, i, -1000, 0});
         AWAIT(!backlog() && !users_backlog(TOPIC("t"), "other"));
     }
     receiver_open(&letters);

@@ -154,6 +154,9 @@ static void chunk_start(void *argument) {
                                                    .properties_count = 1,
                                                    .uuid = rt_bytes_of(data),
                                                    .has_uuid = true,
+                                                   .deliver_at_time =
+                                                       (int64_t)(wall_ms() + chunk->delay_ms),
+                                                   .has_deliver_at_time = chunk->delay_ms > 0,
                                                    .chunk_id = (int32_t)chunk->index,
                                                    .has_chunk_id = true,
                                                    .num_chunks_from_msg = 3,

@@ -39,6 +39,7 @@ void users_send(struct numbered message);
 struct lone_chunk {
     unsigned number, index;
     int expires_in_ms;
+    unsigned delay_ms;
 };
 void users_send_chunk(struct lone_chunk chunk);
 
