@@ -29,6 +29,7 @@ struct conn_producer {
     bool is_loading;   // it counts in conn->loads
     bool wants_index;  // it is a writer of another broker, and its receipts name the message index
     bool reports_unretained;
+    bool may_renumber;  // see last_sequence_of
 };
 
 // What is kept with each publish.
@@ -187,13 +188,22 @@ rt_err on_send(struct broker_conn *conn, const struct proto_pulsar_send *send,
 
 // THE OTHER EVENTS
 
+// Until its first receipt, the C++ client numbers its next message by this answer also when it
+// reconnects. It would use the ids of its pending messages again, and deduplication would drop the
+// new ones. So it is told an id beyond them, if no application can resume by it: the broker has
+// chosen the producer's name.
+static int64_t last_sequence_of(const struct conn_producer *producer, int64_t stored) {
+    const int64_t pending_max = UINT32_MAX;
+    return producer->may_renumber && stored < INT64_MAX / 2 ? stored + pending_max : stored;
+}
+
 static void send_success(const struct conn_producer *producer) {
     const struct service_producer_info info = service_producer_info(producer->attached);
     struct proto_pulsar_command answer = {
         .type = PROTO_PULSAR_PRODUCER_SUCCESS,
         .producer_success = {.request_id = producer->request,
                              .producer_name = info.name,
-                             .last_sequence_id = info.last_sequence,
+                             .last_sequence_id = last_sequence_of(producer, info.last_sequence),
                              .has_last_sequence_id = true,
                              .schema_version = info.schema_version,
                              .has_schema_version = true,
@@ -295,6 +305,9 @@ static void producer_create(struct broker_conn *conn, const struct proto_pulsar_
     producer->conn = conn;
     producer->request = request->request_id;
     producer->is_loading = true;
+    producer->may_renumber =
+        request->producer_name.size && !request->user_provided_producer_name &&
+        rt_bytes_starts_with(rt_bytes_of(conn->client), RT_BYTES_LITERAL("Pulsar-CPP"));
     for (size_t i = 0; i < request->metadata_count; i++) {
         const struct rt_bytes key = request->metadata[i].key;
         producer->wants_index |= rt_bytes_equal(key, RT_BYTES_LITERAL("geminga.receiptIndex"));

@@ -50,6 +50,16 @@ class Deduplicating(unittest.TestCase):
         other.close()
         self.assertEqual(self.all_of("copies"), [0, 1, 2, 5, 6, 0])
 
+    def test_an_unnamed_producer_loses_nothing_if_it_reconnects_before_its_first_receipt(self):
+        producer = self.client.create_producer("early", batching_enabled=False)
+        self.server.end(signal.SIGKILL)
+        for i in range(3):
+            producer.send_async(str(i).encode(), lambda *_: None)
+        self.server.start()
+        producer.flush()
+        producer.send(b"3")
+        self.assertEqual(self.all_of("early"), [0, 1, 2, 3])
+
     def test_messages_are_stored_once_after_kill_9(self):
         # A client that goes on by itself, and one that is gone and sends everything again.
         steady = self.client.create_producer("steady", producer_name="p",
