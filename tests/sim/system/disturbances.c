@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "tests/sim/system/system.h"
+#include "tests/sim/system/oracle.h"
 
 static struct disturbance {
     unsigned region;
@@ -39,11 +39,19 @@ bool region_was_faultless(unsigned region, uint64_t from_ns, uint64_t until_ns) 
 }
 
 void disturbance_read_log(const char *line) {
-    if (!strstr(line, "] broker: load manager: move ")) return;
-    for (unsigned region = 0; region < REGIONS && move_count < COUNT_OF(moves); region++) {
+    static const char evicted[] = "] broker: backlog evicted topic=persistent://" SPACE "/";
+    const char *eviction = strstr(line, evicted);
+    if (!eviction && !strstr(line, "] broker: load manager: move ")) return;
+    for (unsigned region = 0; region < REGIONS; region++) {
         char node_suffix[16];
         snprintf(node_suffix, sizeof(node_suffix), ".%s] ", region_names[region]);
-        if (strstr(line, node_suffix)) moves[move_count++] = (struct move){region, now_ns()};
+        if (!strstr(line, node_suffix)) continue;
+        if (eviction) {
+            const char *name = eviction + strlen(evicted);
+            oracle_eviction(region, RT_BYTES(name, strcspn(name, " \n")));
+        } else if (move_count < COUNT_OF(moves)) {
+            moves[move_count++] = (struct move){region, now_ns()};
+        }
     }
 }
 

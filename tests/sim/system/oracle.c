@@ -63,17 +63,43 @@ static void outcome_await(struct audience_place place) {
 // WHAT IS OWED
 
 // A time to live or a quota takes messages from subscriptions and from the replicator.
+static void backlogs_excuse(struct message *message, unsigned region) {
+    for (unsigned a = 0; a < AUDIENCES; a++)
+        message->in[region].fates[a].is_excused |= !audience_rows[a].is_reader;
+    if (message->region == region) message->in[!region].is_excused = true;
+}
+
 void oracle_limits_apply(void) {
     for (unsigned r = 0; r < run.regions; r++) {
-        const struct limits *limits = &facts[r].limits;
-        if (!limits->evicts && !limits->ttl_s) continue;
+        uint64_t ttl_ns = SECONDS(facts[r].limits.ttl_s);
+        if (!ttl_ns) continue;
         EACH_MESSAGE(m) {
-            uint64_t age_ns = now_ns() - m->queued_ns + MILLISECONDS(CLOCK_SKEW_MS);
-            if (!limits->evicts && age_ns < SECONDS(limits->ttl_s)) continue;
-            for (unsigned a = 0; a < AUDIENCES; a++)
-                m->in[r].fates[a].is_excused |= !audience_rows[a].is_reader;
-            if (m->region == r) m->in[!r].is_excused = true;
+            if (now_ns() - m->queued_ns + MILLISECONDS(CLOCK_SKEW_MS) >= ttl_ns)
+                backlogs_excuse(m, r);
         }
+    }
+}
+
+// Whether the message may lie in the topic with this local name. A topic of dead letters or a
+// shadow may have any message.
+static bool may_lie_in(const struct message *message, struct rt_bytes name) {
+    bool is_placed = message->state == CONFIRMED && !message->is_half && message->partition >= 0;
+    char text[64];
+    for (unsigned t = 0; t < TOPICS; t++) {
+        for (unsigned p = 0; p < partition_count(t); p++) {
+            int size = snprintf(text, sizeof(text), run.partitions[t] ? "%s-partition-%u" : "%s",
+                                topic_names[t], p);
+            if (rt_bytes_equal(name, RT_BYTES(text, (size_t)size)))
+                return message->topic == t && (!is_placed || (unsigned)message->partition == p);
+        }
+    }
+    return true;
+}
+
+void oracle_eviction(unsigned region, struct rt_bytes topic) {
+    if (!facts[region].limits.evicts) return;
+    EACH_MESSAGE(m) {
+        if (may_lie_in(m, topic)) backlogs_excuse(m, region);
     }
 }
 

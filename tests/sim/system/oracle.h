@@ -195,7 +195,10 @@ struct limits {
 };
 void oracle_limit(unsigned region, struct limits limits);
 struct limits oracle_limits(unsigned region);
-void oracle_limits_apply(void);  // excuses what they may have removed by now
+void oracle_limits_apply(void);  // excuses what a time to live may have removed by now
+// A broker has logged an eviction from the topic with this local name. Under an evicting quota
+// that excuses the messages which the topic may have now.
+void oracle_eviction(unsigned region, struct rt_bytes topic);
 
 // RULES, besides those for each delivery
 
