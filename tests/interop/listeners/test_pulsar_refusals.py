@@ -12,7 +12,7 @@ from tests.interop.support.pulsar_wire import (CONNECT, fields, frame, message_f
 from tests.interop.listeners.test_pulsar_python import PulsarCase, Standalone
 
 CONNECTED, SUBSCRIBE, PRODUCER, RECEIPT, MESSAGE, FLOW, SUCCESS, ERROR = 3, 4, 5, 7, 9, 11, 13, 14
-PRODUCER_SUCCESS, PARTITIONS, PARTITIONS_RESPONSE = 17, 21, 22
+SEND_ERROR, PRODUCER_SUCCESS, PARTITIONS, PARTITIONS_RESPONSE = 8, 17, 21, 22
 PRODUCER_BUSY, NOT_ALLOWED, TOPIC_NOT_FOUND = 16, 22, 11
 EXCLUSIVE, SHARED = 0, 1
 NOBODY = (1 << 64) - 1  # no request
@@ -90,6 +90,30 @@ class Refusals(Wire):
         again = [read_command(peer, MESSAGE)[2] for _ in range(3)]
         self.assertEqual(sorted(again)[:2], sorted(first))
         self.assertEqual(len({tuple(each) for each in again}), 3)
+
+    def test_a_consumer_may_ask_for_no_new_topic_and_gets_its_epoch_back(self):
+        peer, topic = self.connect(), b"persistent://public/default/epoch"
+        subscribe = {"f1": topic, "f2": b"s", "f3": EXCLUSIVE, "f4": 1, "f13": 1, "f15": 0, "f19": 7}
+        peer.sendall(frame(SUBSCRIBE, **subscribe, f5=1))
+        self.assertEqual(read_command(peer, ERROR)[2], [TOPIC_NOT_FOUND])
+        self.publish(peer, topic, 1)
+        peer.sendall(frame(SUBSCRIBE, **subscribe, f5=2))
+        read_command(peer, SUCCESS)
+        peer.sendall(frame(FLOW, f1=1, f2=1))
+        self.assertEqual(read_command(peer, MESSAGE)[5], [7])
+
+    def test_a_delay_beyond_the_policy_is_refused(self):
+        space = f"http://127.0.0.1:{self.server.http_port}/admin/v2/namespaces/public/soon"
+        for method, path, body in (("PUT", "", b"{}"),
+                                   ("POST", "/delayedDelivery", b'{"active":true,"maxDeliveryDelayInMillis":1000}')):
+            urllib.request.urlopen(urllib.request.Request(space + path, body, {"Content-Type": "application/json"},
+                                                          method=method), timeout=60).close()
+        peer = self.connect()
+        self.publish(peer, b"persistent://public/soon/t", 0)
+        peer.sendall(message_frame(1, 0, b"x", fields(f19=1001)))  # its publish time is 1
+        read_command(peer, RECEIPT)
+        peer.sendall(message_frame(1, 1, b"x", fields(f19=1002)))
+        self.assertEqual(read_command(peer, SEND_ERROR)[3], [NOT_ALLOWED])
 
 
 class SeveralTopics(PulsarCase):

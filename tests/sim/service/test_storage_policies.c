@@ -18,6 +18,7 @@ static struct broker_topic *topic_now(void) {
 // Publishes over several ledgers, and returns a bit for each bookie that has got an entry.
 static unsigned bookies_used(void) {
     unsigned used = 0;
+    publish("a");  // an empty ledger is not replaced
     for (unsigned i = 0; i < 100; i++) {
         publish("a");
         const struct managed_handle *current = topic_now()->log->current;
@@ -55,7 +56,40 @@ Test(storage_policies, ledgers_lie_on_the_bookies_of_the_affinity_group) {
     cluster_close();
 }
 
-enum { LARGE_BATCHES = 7, BATCH_WORDS = 1 << 16 };
+static void folder_create(void *loop) {
+    cr_assert(!rt_dir_create_now(rt_loop_machine(loop), "/tier", NULL));
+}
+
+static const struct proto_ml_ledger *oldest_after(uint64_t seconds) {
+    cluster_pass_ms(seconds * 1000);
+    return &managed_ledger_info(topic_now()->log)->ledgers[0];
+}
+
+Test(storage_policies, ledgers_are_offloaded_by_age_and_leave_the_bookies_after_the_lag) {
+    BEGIN(KEEPS_ALL, "--managedLedgerOffloadDriver=filesystem", "--fileSystemURI=file:///tier");
+    cluster_run(topic_now()->loop, folder_create, topic_now()->loop);
+    change("PUT", SPACE_PATH "/offloadThresholdInSeconds", "20");
+    change("PUT", SPACE_PATH "/offloadDeletionLagMs", "30000");
+    publish_numbers(0, 15);
+    cr_expect_not(oldest_after(10)->offload.complete);
+    cr_expect(oldest_after(20)->offload.complete);
+    cr_expect_not(oldest_after(10)->offload.bookkeeper_deleted);
+    cr_expect(oldest_after(30)->offload.bookkeeper_deleted);
+    producer_close();
+    cluster_close();
+}
+
+Test(storage_policies, a_topic_is_replicated_only_to_the_allowed_clusters_of_its_namespace) {
+    BEGIN(KEEPS_ALL);
+    change("PUT", "/admin/v2/clusters/far", "{}");
+    change("POST", "/admin/v2/tenants/public", "{\"allowedClusters\":[\"c\",\"far\"]}");
+    change("POST", SPACE_PATH "/allowedClusters", "[\"c\"]");
+    cr_expect_eq(owner_admin("POST", TOPIC_PATH "/replication", "[\"c\",\"far\"]"), 403);
+    producer_close();
+    cluster_close();
+}
+
+enum { LARGE_BATCHES = 7, BATCH_WORDS = 60000 };
 
 static struct broker_subscription *subscription_now(void) {
     return broker_topic_subscription(topic_now(), RT_BYTES_LITERAL("s"));
