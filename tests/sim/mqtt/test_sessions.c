@@ -263,6 +263,43 @@ Test(mqtt_sessions, a_former_owner_acknowledges_nothing_in_the_topic_of_a_remove
     tell(4, acknowledge_at_former_owner);
 }
 
+// The shard moves when only the partitions of its own broker have answered for a new rule.
+static void move_while_following(void) {
+    static const char rules[] = "/admin/v3/mqtt/public/default/rules";
+    scene_connect(scene_device("loads the shard", 0));
+    unsigned owner = cluster_owner(SHARD);
+    struct device *watcher = subscriber("watcher", owner);
+    check(cluster_admin(0, "POST", "/admin/v2/namespaces/public/default/retention",
+                        "{\"retentionTimeInMinutes\":-1,\"retentionSizeInMB\":-1}") < 300);
+    check(cluster_admin(0, "PUT", "/admin/v2/persistent/public/default/side/partitions", "8") <
+          300);
+    check(cluster_admin(0, "PUT", rules,
+                        "[{\"filter\":\"#\",\"topic\":\"side\",\"direction\":\"to-pulsar\"}]") <
+          300);
+    pass_s(1);
+    for (char name[] = "t/0"; name[2] < '8'; name[2]++)
+        check(scene_publish(watcher, name, "history", 1) == 0);
+    rt_sim_cut(cluster.world.sim, cluster.brokers[owner].sim_node,
+               cluster.brokers[!owner].sim_node);
+    device_leave(watcher, DEVICE_DISCONNECTS);
+    check(cluster_admin(owner, "PUT", rules, "[{\"filter\":\"#\",\"topic\":\"side\"}]") < 300);
+    pass_s(1);
+    move_shard();
+    rt_sim_reset_connections(cluster.world.sim, cluster.brokers[0].sim_node,
+                             cluster.brokers[1].sim_node);
+    pass_s(1);
+    rt_sim_heal_all(cluster.world.sim);
+    pass_s(10);
+    scene_connect(watcher);
+    check(scene_publish(watcher, "t/a", "new", 1) == 0);
+    scene_expect(watcher, "new");
+}
+
+Test(mqtt_sessions, a_move_does_not_send_the_history_of_a_new_data_topic,
+     .description = TEST_SEEDED) {
+    tell(2, move_while_following);
+}
+
 // The front reads both CONNECTs at once, and its link breaks before the answers come. Its loops
 // take connections in turn, so the bystander brings the two rivals to one loop.
 static void repeat_rival_connects(void) {

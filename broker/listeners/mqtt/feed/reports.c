@@ -60,19 +60,35 @@ static void next_shard_remind(struct mqtt_tap *tap) {
 
 // ANSWERS
 
+// A replay takes a partition without a position for a new one, and would offer its history.
+static bool topic_lacks_positions(const struct mqtt_feed_topic *topic) {
+    for (const struct mqtt_tap *tap = topic->taps; tap; tap = tap->hh.next) {
+        if (!tap->is_dormant && !tap->has_position && !tap->report.starts_at_position) return true;
+    }
+    return topic->is_read && !topic->was_resolved;
+}
+
+static void position_record(struct mqtt_tap *tap) {
+    mqtt_tap_report_now(tap);
+    mqtt_tap_note_move(tap);
+}
+
 // The tap neither reads nor counts as held before the next report, which follows the record of its
 // first position. So the next owner knows the hold, and what this one may have offered.
 static void hold_prepare(struct mqtt_tap *tap, const struct broker_hold_answer *answer) {
-    struct mqtt_tap_report *report = &tap->report;
+    struct mqtt_feed_topic *topic = tap->topic;
     tap->is_held = false;
-    report->version = 0;
-    report->ticket = answer->ticket;
-    report->starts_at_position = report->is_urgent = true;
-    mqtt_topic_record_add(tap->topic);
-    if (tap->has_position) return;
-    tap->position = tap->floor = mqtt_position_behind(answer->position);
+    tap->report.version = 0;
+    tap->report.ticket = answer->ticket;
+    tap->report.starts_at_position = true;
+    if (!tap->has_position) tap->position = tap->floor = mqtt_position_behind(answer->position);
     tap->has_position = true;
-    mqtt_tap_note_move(tap);
+    if (topic->number) return position_record(tap);
+    if (topic_lacks_positions(topic)) return report_soon(tap);
+    mqtt_topic_record_add(topic);
+    for (struct mqtt_tap *other = topic->taps; other; other = other->hh.next) {
+        if (other->has_position) position_record(other);
+    }
 }
 
 static void hold_found(struct mqtt_tap *tap, const struct broker_hold_answer *answer) {
@@ -112,7 +128,7 @@ static void on_answered(struct broker_remote_call *call, const struct broker_ref
         return mqtt_tap_note_failure(tap, refusal ? refusal->why : "The answer is not understood",
                                      report->failures);
     }
-    if (answer.ticket || (answer.exists && !tap->has_position))
+    if (answer.ticket || (answer.exists && (!tap->has_position || !tap->topic->number)))
         hold_prepare(tap, &answer);
     else if (answer.exists)
         hold_found(tap, &answer);
@@ -148,7 +164,7 @@ static void report_encode(struct mqtt_tap *tap) {
                                         .is_leaving = tap->report.is_leaving,
                                         .delays_end = mqtt_shard_awaits_former_owner(feed->shard),
                                         .uses_tickets = true,
-                                        .ticket = tap->report.ticket};
+                                        .ticket = tap->topic->number ? tap->report.ticket : 0};
     if (tap->has_position)
         report.position = (struct proto_ml_position){tap->floor.ledger, tap->floor.entry};
     if (feed->list_dependents) feed->list_dependents(feed->dependents_context, &arena, &report);
