@@ -63,7 +63,7 @@ static void create_answered(struct meta_record_request *request, int32_t zk_err,
         return meta_request_go(request, compare_step);
     if (zk_err == PROTO_ZK_ERR_NONODE) {
         const uint8_t *next = memchr(request->path.data + 1, '/', request->path.size - 1);
-        if (!next) return meta_request_end(request, RT_ENOTFOUND);
+        if (!next || request->needs_parent) return meta_request_end(request, RT_ENOTFOUND);
         request->parent_size = (size_t)(next - request->path.data);
         return meta_request_go(request, parent_step);
     }
@@ -87,13 +87,16 @@ static void data_keep(struct meta_record_request *request, struct rt_bytes data)
     rt_buf_append(&request->data, data);
 }
 
+enum creation { WITH_PARENTS, EPHEMERAL, CHILD_ONLY };
+
 static void create(struct meta_records *records, struct meta_record_op *op, struct rt_bytes path,
-                   struct rt_bytes data, bool is_ephemeral, meta_record_done_fn *done) {
+                   struct rt_bytes data, enum creation creation, meta_record_done_fn *done) {
     assert(path.size > 1 && path.data[0] == '/');
     struct meta_record_request *request = meta_request_new(records, op, path, done);
     data_keep(request, data);
     request->version = -1;
-    request->is_ephemeral = is_ephemeral;
+    request->is_ephemeral = creation == EPHEMERAL;
+    request->needs_parent = creation == CHILD_ONLY;
     meta_request_go(request, create_step);
 }
 
@@ -101,13 +104,19 @@ void meta_record_create(struct meta_records *records, struct meta_record_op *op,
                         struct rt_bytes path, struct rt_bytes data, meta_record_done_fn *done) {
     const struct meta_record_arguments arguments = {META_RECORD_CREATE, path, data, .done = done};
     if (meta_records_mount_start(records, op, &arguments)) return;
-    create(records, op, path, data, false, done);
+    create(records, op, path, data, WITH_PARENTS, done);
+}
+
+void meta_record_create_child(struct meta_records *records, struct meta_record_op *op,
+                              struct rt_bytes path, struct rt_bytes data,
+                              meta_record_done_fn *done) {
+    create(records, op, path, data, CHILD_ONLY, done);
 }
 
 void meta_record_create_ephemeral(struct meta_records *records, struct meta_record_op *op,
                                   struct rt_bytes path, struct rt_bytes data,
                                   meta_record_done_fn *done) {
-    create(records, op, path, data, true, done);
+    create(records, op, path, data, EPHEMERAL, done);
 }
 
 // WRITING AND DELETING

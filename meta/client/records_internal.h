@@ -20,6 +20,7 @@ struct meta_record_request {
     int32_t creates;             // nodes that its parent has ever had
     unsigned rounds;
     bool is_ephemeral;   // create an ephemeral node
+    bool needs_parent;   // create no parent
     size_t parent_size;  // length of the path of the parent that is being created
     size_t name_room;    // list: capacity of op->names
     struct rt_buf path, data;

@@ -47,6 +47,10 @@ void meta_record_change(struct meta_records *records, struct meta_record_op *op,
 // Like meta_record_read, but always from the service of `records` itself.
 void meta_record_read_here(struct meta_records *records, struct meta_record_op *op,
                            struct rt_bytes path, struct rt_arena *arena, meta_record_done_fn *done);
+// Like meta_record_create, but a missing parent gives RT_ENOTFOUND. Not for the paths of a mount.
+void meta_record_create_child(struct meta_records *records, struct meta_record_op *op,
+                              struct rt_bytes path, struct rt_bytes data,
+                              meta_record_done_fn *done);
 // Whether `path` is `root` or below it. `root` is not "/".
 bool meta_path_is_within(struct rt_bytes path, struct rt_bytes root);
 // Calls op->done in a later turn.

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "broker/storage/log/cursor_internal.h"
+#include "meta/client/records_mount.h"
 #include "runtime/log.h"
 
 void managed_cursor_options_init(struct managed_cursor_options *options) {
@@ -218,6 +219,10 @@ static void retry_fire(struct rt_timer *timer) {
 static void on_created(struct meta_record_op *op, rt_err err) {
     struct managed_cursor *cursor = rt_container_of(op, struct cursor_work, record)->owner;
     if (err == RT_EEXIST) return record_read(cursor);  // another broker created it at the same time
+    if (err == RT_ENOTFOUND) {                         // another broker has deleted the topic
+        err = RT_ELOCKED;
+        managed_topic_lost(cursor->ledger, err);
+    }
     cursor->version = op->version;
     opened(cursor, err);
 }
@@ -231,8 +236,8 @@ static void create(struct managed_cursor *cursor) {
         managed_cursor_copy_position_properties(cursor, &mark, 1);
     }
     managed_cursor_encode(cursor, true);
-    meta_record_create(cursor->context->records, &managed_cursor_work(cursor)->record,
-                       rt_bytes_of(cursor->path), rt_buf_bytes(&cursor->bytes), on_created);
+    meta_record_create_child(cursor->context->records, &managed_cursor_work(cursor)->record,
+                             rt_bytes_of(cursor->path), rt_buf_bytes(&cursor->bytes), on_created);
 }
 
 static rt_err record_take(struct managed_cursor *cursor, struct rt_bytes data) {

@@ -190,6 +190,12 @@ DRILLED(void, meta_record_create, struct meta_records *records, struct meta_reco
         __real_meta_record_create(records, op, path, data, done);
 }
 
+DRILLED(void, meta_record_create_child, struct meta_records *records, struct meta_record_op *op,
+        struct rt_bytes path, struct rt_bytes data, meta_record_done_fn *done) {
+    if (!record_fails(records, op, done, __func__))
+        __real_meta_record_create_child(records, op, path, data, done);
+}
+
 DRILLED(void, meta_record_create_ephemeral, struct meta_records *records, struct meta_record_op *op,
         struct rt_bytes path, struct rt_bytes data, meta_record_done_fn *done) {
     if (!record_fails(records, op, done, __func__))

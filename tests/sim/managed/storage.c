@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "broker/storage/log/intent.h"
+#include "meta/client/records_mount.h"
 #include "runtime/digest/crc32c.h"
 
 // There is one storage at a time, so the clients that callers pass are not used.
@@ -400,6 +401,25 @@ void meta_record_create(struct meta_records *records, struct meta_record_op *op,
                         struct rt_bytes path, struct rt_bytes data, meta_record_done_fn *done) {
     (void)records;
     rt_buf_append(&record_call(record_created, op, path, done)->data, data);
+}
+
+static void child_created(struct call *call, rt_err err) {
+    struct storage_record *record = record_of(&call->path);
+    size_t parent_size = (size_t)(strrchr(record->path, '/') - record->path);
+    for (const struct storage_record *at = the->records; at < the->records + STORAGE_RECORDS;
+         at++) {
+        if (at->is_there &&
+            rt_bytes_equal(rt_bytes_of(at->path), RT_BYTES(record->path, parent_size)))
+            return record_created(call, err);
+    }
+    record_end(call, record, err ? err : RT_ENOTFOUND);
+}
+
+void meta_record_create_child(struct meta_records *records, struct meta_record_op *op,
+                              struct rt_bytes path, struct rt_bytes data,
+                              meta_record_done_fn *done) {
+    (void)records;
+    rt_buf_append(&record_call(child_created, op, path, done)->data, data);
 }
 
 static bool is_topic(const struct storage_record *record) {

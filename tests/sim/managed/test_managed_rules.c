@@ -389,6 +389,16 @@ Test(managed_rules, a_slow_former_owner_removes_no_acknowledgements) {
     end();
 }
 
+Test(managed_rules, a_new_cursor_of_a_former_owner_does_not_bring_a_deleted_topic_back) {
+    begin();
+    user_close(&user);
+    cr_assert_eq(user_open_ledger(&user), RT_OK);
+    for (unsigned i = 0; i < STORAGE_RECORDS; i++) user.storage.records[i].is_there = false;
+    cr_expect_eq(user_open_cursor(&user), RT_ELOCKED);
+    cr_expect(user.is_lost);
+    user_fini(&user);
+}
+
 // The cursor's position is in a ledger that the topic's record does not contain any more.
 Test(managed_rules, a_cursor_at_the_end_of_a_trimmed_topic_opens) {
     begin();
