@@ -1,7 +1,7 @@
 // A job plans its change with the keeper's model and writes it at once. Only after a conflict, or
 // before an answer that no write confirms, it syncs and plans again.
 //
-//   queued -> runnable -> writing -> [cascading] -> finished
+//   queued -> runnable -> writing -> [cascading] -> [unannounced] -> finished
 //              ^   |         |
 //              |   v         |
 //             syncing <------+
@@ -160,10 +160,24 @@ void amqp_jobs_expire(struct amqp_keeper *keeper) {
     list_expire(keeper, &keeper->syncing);
     list_expire(keeper, &keeper->cascading);
     if (keeper->end) list_expire(keeper, &keeper->writing);
+    if (keeper->end) list_expire(keeper, &keeper->unannounced);
     repeats_release(keeper);
 }
 
 // RUNNING
+
+// Other brokers notice by themselves that they lack an exchange or a queue, but not a binding or a
+// policy. A repeated bind waits, too, since the first one may not have been answered yet.
+static void job_announce(struct amqp_job *job) {
+    struct amqp_keeper *keeper = job->progress.keeper;
+    enum amqp_action action = job->intent.request.action;
+    bool routes = action == AMQP_BIND || action == AMQP_UNBIND || action == AMQP_PUT_POLICY ||
+                  action == AMQP_DELETE_POLICY;
+    job->progress.clock = keeper->vhost->model.clock;
+    if (!routes || job->is_model_trusted || job->progress.clock <= keeper->announcing.ended_clock)
+        return job_finish(job, RT_OK);
+    job_move(job, &keeper->unannounced);
+}
 
 static void job_succeed(struct amqp_job *job) {
     struct amqp_keeper *keeper = job->progress.keeper;
@@ -179,7 +193,7 @@ static void job_succeed(struct amqp_job *job) {
     bool unbinds =
         action == AMQP_DELETE_EXCHANGE || action == AMQP_DELETE_QUEUE || action == AMQP_UNBIND;
     keeper->sweep.is_wanted |= unbinds;
-    if (!unbinds || rt_list_is_empty(&model->unused)) return job_finish(job, RT_OK);
+    if (!unbinds || rt_list_is_empty(&model->unused)) return job_announce(job);
     job->progress.clock = model->clock;
     job_move(job, &keeper->cascading);
 }
@@ -187,7 +201,7 @@ static void job_succeed(struct amqp_job *job) {
 void amqp_jobs_end_cascades(struct amqp_keeper *keeper, uint64_t clock) {
     while (!rt_list_is_empty(&keeper->cascading) &&
            job_of(keeper->cascading.next)->progress.clock <= clock)
-        job_finish(job_of(keeper->cascading.next), RT_OK);
+        job_announce(job_of(keeper->cascading.next));
 }
 
 static void on_written(struct broker_folder_write *write, rt_err err) {
@@ -254,6 +268,10 @@ static void job_plan(struct amqp_job *job) {
 }
 
 void amqp_jobs_run(struct amqp_keeper *keeper) {
+    rt_list_each_safe (node, &keeper->unannounced) {
+        if (job_of(node)->progress.clock > keeper->announcing.ended_clock) break;
+        job_finish(job_of(node), RT_OK);
+    }
     rt_list_each_safe (node, &keeper->syncing) {
         struct amqp_job *job = job_of(node);
         if (job->progress.ticket > keeper->ticket_done) break;

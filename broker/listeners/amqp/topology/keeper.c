@@ -92,6 +92,7 @@ static void keeper_work(struct amqp_keeper *keeper) {
     if (keeper->ticket_done) {
         amqp_jobs_run(keeper);
         amqp_sweep_run(keeper);
+        amqp_announcing_run(keeper);
     }
     if (!vhost->is_ready && keeper->ticket_done && !keeper->subjects) {
         vhost->is_ready = true;
@@ -106,7 +107,8 @@ static void on_step(struct rt_flush *flush) {
     struct amqp_keeper *keeper = rt_container_of(flush, struct amqp_keeper, step);
     if (!keeper->end) keeper_work(keeper);
     if (keeper->end || keeper->vhost->is_ready) amqp_copies_run(keeper);
-    if (keeper->end && !keeper->copies_awaited) keeper_free(keeper);
+    if (keeper->end && !keeper->copies_awaited && !keeper->announcing.is_listing)
+        keeper_free(keeper);
 }
 
 static void on_tick(struct rt_timer *timer) {
@@ -122,9 +124,9 @@ struct amqp_vhost *amqp_keeper_ensure(struct amqp_server *server, struct rt_byte
     if (vhost) return vhost;
     struct amqp_keeper *keeper =
         rt_alloc_zero(1, sizeof(*keeper) + server->service->count * sizeof(struct amqp_copy));
-    struct rt_list *lists[] = {
-        &keeper->queued,    &keeper->runnable, &keeper->syncing,   &keeper->writing,
-        &keeper->cascading, &keeper->finished, &keeper->answering, NULL};
+    struct rt_list *lists[] = {&keeper->queued,    &keeper->runnable,    &keeper->syncing,
+                               &keeper->writing,   &keeper->cascading,   &keeper->finished,
+                               &keeper->answering, &keeper->unannounced, NULL};
     for (size_t i = 0; lists[i]; i++) rt_list_init(lists[i]);
     keeper->server = server;
     keeper->vhost = amqp_vhost_new(server, space);
@@ -133,6 +135,7 @@ struct amqp_vhost *amqp_keeper_ensure(struct amqp_server *server, struct rt_byte
     keeper->space_watch = (struct broker_document_watch){.changed = on_existence, .is_fresh = true};
     rt_flush_init(&keeper->step, on_step, "amqp.keeper");
     rt_timer_init(&keeper->tick, server->loop, on_tick, "amqp.keeper_tick");
+    amqp_announcing_init(keeper);
     server->topology->refs++;
     broker_document_watch_start(&keeper->space_watch, server->service, &existence, space);
     amqp_keeper_step_soon(keeper);
@@ -144,6 +147,7 @@ void amqp_keeper_end(struct amqp_keeper *keeper, rt_err reason) {
     rt_timer_cancel(&keeper->tick);
     broker_document_watch_end(&keeper->space_watch);
     if (keeper->folder) broker_folder_close(keeper->folder);
+    amqp_announcing_stop(keeper);
     amqp_jobs_expire(keeper);
     amqp_vhost_end(keeper->vhost, reason);
     keeper->vhost = NULL;

@@ -7,6 +7,7 @@
 
 #include "broker/listeners/amqp/topology/state.h"
 #include "broker/service/documents/watch.h"
+#include "broker/service/machines/brokers.h"
 
 // The way to the vhost of another loop.
 struct amqp_copy {
@@ -40,6 +41,7 @@ struct amqp_keeper {
     struct rt_list queued;  // behind another job with its subject
     struct rt_list runnable, syncing, writing;
     struct rt_list cascading;            // until the exchanges that it has left unused are deleted
+    struct rt_list unannounced;          // until the other brokers have its change
     struct rt_list finished, answering;  // before and during the round with its change
     struct amqp_job *subjects;
     unsigned write_count;
@@ -53,6 +55,14 @@ struct amqp_keeper {
         struct amqp_plan plan;  // of the write under way
         struct broker_folder_write write;
     } sweep;
+    struct amqp_announcing {
+        // The model's clock at the start of the last round that has begun, and that has ended.
+        uint64_t begun_clock, ended_clock;
+        struct broker_remote_brokers brokers;
+        bool is_listing;
+        struct rt_list calls;
+        struct rt_timer patience;
+    } announcing;
     uint64_t walked_clock;  // the model's clock at the last walk
 
     unsigned copies_awaited;    // in the round under way
@@ -82,6 +92,13 @@ void amqp_jobs_answer(struct rt_list *jobs);
 
 // sweep.c: deletes unused auto-delete exchanges, orphans and discarded tombstones.
 void amqp_sweep_run(struct amqp_keeper *keeper);
+
+// announcing.c
+void amqp_announcing_serve(struct amqp_server *server);  // on each loop
+void amqp_announcing_init(struct amqp_keeper *keeper);
+// Begins a round for the unannounced jobs, unless one is under way.
+void amqp_announcing_run(struct amqp_keeper *keeper);
+void amqp_announcing_stop(struct amqp_keeper *keeper);
 
 // copies.c
 void amqp_copies_note(struct amqp_keeper *keeper, const struct broker_folder_record *change);

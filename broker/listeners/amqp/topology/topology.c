@@ -53,6 +53,7 @@ void amqp_topology_open(struct amqp_server *server) {
     topology->refs = 1;
     rt_list_init(&topology->ended);
     rt_machine_entropy(rt_loop_machine(server->loop), &topology->secret, sizeof(topology->secret));
+    amqp_announcing_serve(server);
     if (server == server->all) amqp_walk_open(server);
 }
 

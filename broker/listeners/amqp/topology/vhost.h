@@ -1,7 +1,7 @@
 // A vhost on one loop: a copy of its exchanges, queues, bindings and policies. It has every change
-// that this broker has answered, and gets the changes of other brokers a moment later. So a caller
-// syncs before it concludes that something is missing. route.h routes, and change.h changes a
-// vhost.
+// that this broker has answered, and gets the declares and deletes of other brokers a moment later.
+// So a caller syncs before it concludes that something is missing. route.h routes, and change.h
+// changes a vhost.
 //
 // Loop: the server's. Callbacks run in a later turn, and may call all functions of these headers.
 // What a function returns is valid until the caller returns to the loop.

@@ -15,6 +15,9 @@ void amqp_records_find_lack(struct lack *lack);  // there are more than were cou
 extern const struct act amqp_act_rows[];
 extern const unsigned amqp_act_row_count;
 
+// bindings.c
+void amqp_bindings_check(void);
+
 // ending.c
 void amqp_ending_run(void);
 // Its parts before and after the deletion of the namespace.

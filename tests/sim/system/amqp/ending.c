@@ -110,6 +110,7 @@ void amqp_ending_run(void) {
     trace("ENDING");
     faults_repair_all();
     amqp_queues_empty();
+    amqp_bindings_check();
     everything_delete();
     amqp_memory_check();
 }

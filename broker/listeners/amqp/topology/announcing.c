@@ -1,0 +1,150 @@
+// A bind or a policy is answered when the other brokers route by it. In a round, the keeper asks
+// each of them to sync the vhost. A broker that does not answer in time learns of the change from
+// the metadata service, and later rounds leave it out until its call has ended.
+#include "broker/listeners/amqp/topology/keeper.h"
+#include "broker/service/machines/remote.h"
+
+#define HANDLER "amqp.sync"  // A request is the namespace. Release 0.3 refuses it at once.
+
+enum { PATIENCE_MS = 1000 };
+
+// THE BROKER THAT IS ASKED. The calls have no key, so they run on the first loop.
+
+struct sync_request {
+    struct broker_remote_request *remote;
+    struct amqp_vhost_hold hold;
+    struct amqp_vhost_sync sync;
+};
+
+static void request_end(struct sync_request *request, rt_err err) {
+    const struct broker_refusal refusal = {BROKER_REASON_NOT_READY, rt_err_text(err)};
+    amqp_vhost_close(&request->hold);
+    broker_remote_answer(request->remote, err ? &refusal : NULL, RT_BYTES(NULL, 0));
+    rt_free(request);
+}
+
+static void on_synced(struct amqp_vhost_sync *sync, rt_err err) {
+    request_end(rt_container_of(sync, struct sync_request, sync), err);
+}
+
+static void on_opened(struct amqp_vhost_hold *hold, rt_err err) {
+    struct sync_request *request = rt_container_of(hold, struct sync_request, hold);
+    if (err) return request_end(request, err);
+    amqp_vhost_sync_start(&request->sync, hold->vhost);
+}
+
+// A vhost that is opened later begins with a sync.
+static void on_request(struct broker_remote_request *remote) {
+    struct amqp_server *server = remote->context;
+    if (server->is_stopping || !amqp_vhost_find(server, remote->bytes))
+        return broker_remote_answer(remote, NULL, RT_BYTES(NULL, 0));
+    struct sync_request *request = RT_NEW(struct sync_request);
+    *request =
+        (struct sync_request){.remote = remote, .hold.opened = on_opened, .sync.done = on_synced};
+    amqp_vhost_open(&request->hold, server, remote->bytes);
+}
+
+void amqp_announcing_serve(struct amqp_server *server) {
+    const struct broker_remote_handler handler = {
+        .name = HANDLER, .run = on_request, .context = server, .is_of_broker = true};
+    broker_remote_handler_add(server->service, &handler);
+}
+
+// THE BROKER THAT ASKS
+
+struct sync_call {
+    struct rt_list link;
+    struct amqp_keeper *keeper;
+    struct broker_remote_call remote;
+    uint64_t clock;  // of its round
+    char broker[];
+};
+
+static struct sync_call *call_of(struct rt_list *node) {
+    return rt_container_of(node, struct sync_call, link);
+}
+
+static void call_free(struct sync_call *call) {
+    rt_list_remove(&call->link);
+    rt_free(call);
+}
+
+static void round_end(struct amqp_keeper *keeper) {
+    rt_timer_cancel(&keeper->announcing.patience);
+    keeper->announcing.ended_clock = keeper->announcing.begun_clock;
+    amqp_keeper_step_soon(keeper);
+}
+
+// The calls of the present round are the last ones in the list.
+static void round_check(struct amqp_keeper *keeper) {
+    const struct amqp_announcing *self = &keeper->announcing;
+    if (self->is_listing) return;
+    if (rt_list_is_empty(&self->calls) || call_of(self->calls.prev)->clock != self->begun_clock)
+        round_end(keeper);
+}
+
+static void on_answer(struct broker_remote_call *remote, const struct broker_refusal *refusal,
+                      struct rt_bytes answer) {
+    struct sync_call *call = rt_container_of(remote, struct sync_call, remote);
+    struct amqp_keeper *keeper = call->keeper;
+    (void)refusal, (void)answer;
+    call_free(call);
+    round_check(keeper);
+}
+
+static void call_start(struct amqp_keeper *keeper, const char *broker) {
+    struct amqp_announcing *self = &keeper->announcing;
+    rt_list_each (node, &self->calls) {
+        if (strcmp(call_of(node)->broker, broker) == 0) return;
+    }
+    size_t size = strlen(broker) + 1;
+    struct sync_call *call = rt_alloc_zero(1, sizeof(*call) + size);
+    memcpy(call->broker, broker, size);
+    call->keeper = keeper;
+    call->clock = self->begun_clock;
+    call->remote = (struct broker_remote_call){.handler = HANDLER,
+                                               .broker = rt_bytes_of(broker),
+                                               .bytes = keeper->vhost->model.space,
+                                               .done = on_answer};
+    rt_list_push_back(&self->calls, &call->link);
+    broker_remote_call_start(keeper->server->service, &call->remote);
+}
+
+static void on_brokers(struct broker_remote_brokers *query,
+                       const struct broker_remote_broker *brokers, size_t count) {
+    struct amqp_keeper *keeper = rt_container_of(query, struct amqp_keeper, announcing.brokers);
+    keeper->announcing.is_listing = false;
+    if (keeper->end) return amqp_keeper_step_soon(keeper);
+    for (size_t i = 0; i < count; i++) {
+        if (!brokers[i].is_self) call_start(keeper, brokers[i].name);
+    }
+    rt_timer_after(&keeper->announcing.patience, PATIENCE_MS * RT_NS_PER_MS);
+    round_check(keeper);
+}
+
+static void on_patience_over(struct rt_timer *timer) {
+    round_end(rt_container_of(timer, struct amqp_keeper, announcing.patience));
+}
+
+void amqp_announcing_init(struct amqp_keeper *keeper) {
+    struct amqp_announcing *self = &keeper->announcing;
+    self->brokers = (struct broker_remote_brokers){.listener = AMQP_LISTENER, .done = on_brokers};
+    rt_list_init(&self->calls);
+    rt_timer_init(&self->patience, keeper->server->loop, on_patience_over, "amqp.announcing");
+}
+
+void amqp_announcing_run(struct amqp_keeper *keeper) {
+    struct amqp_announcing *self = &keeper->announcing;
+    if (rt_list_is_empty(&keeper->unannounced) || self->begun_clock != self->ended_clock) return;
+    self->begun_clock = keeper->vhost->model.clock;
+    self->is_listing = true;
+    broker_remote_brokers_list(keeper->server->service, &self->brokers);
+}
+
+void amqp_announcing_stop(struct amqp_keeper *keeper) {
+    rt_timer_cancel(&keeper->announcing.patience);
+    rt_list_each_safe (node, &keeper->announcing.calls) {
+        broker_remote_call_abandon(&call_of(node)->remote);
+        call_free(call_of(node));
+    }
+}
