@@ -1,27 +1,31 @@
 // Appending. The producer joins with the first entry, and again after a quota has removed it.
 //
-// Nothing is stored for deduplication beside the entries, which name their publishers. When the
-// first repeat comes, the backlog *recalls* the publishers by reading the end of the log.
+// Nothing is stored for deduplication beside the entries, which name their publishers and
+// identities. When the first repeat comes, the backlog *recalls* them by reading the end of the
+// log.
 #include <assert.h>
 #include <stdio.h>
+#include <stdlib.h>
 
 #include "broker/service/backlogs/state.h"
 #include "broker/storage/log/managed_stats.h"
 #include "broker/topic/entry_properties.h"
 
 enum { SUBMITTED_BYTES_MAX = 16 << 20, RECALL_ENTRIES_MAX = 1 << 17, RECALL_BYTES_MAX = 64 << 20 };
+// An identity is kept at least so long, which covers the failover of its publisher.
+enum { IDENTITY_MS = 600000 };
 
 struct append {
     struct append_head {
         struct rt_list link;
         struct rt_slice entry;  // until it is submitted
-        uint64_t publisher;
-        enum broker_backlog_attempt attempt;
+        struct broker_backlog_origin origin;
         void *tag;
         size_t payload_size;
         int64_t deliver_at_ms;
         rt_err err;
         bool is_urgent, is_over;
+        bool is_noted;  // Its repeats count as stored.
     } head;
     struct broker_publish publish;
 };
@@ -53,6 +57,8 @@ static void on_published(struct broker_publish *publish, rt_err err) {
     struct append_head *head = &rt_container_of(publish, struct append, publish)->head;
     struct broker_backlog *self = backlog_of(publish->producer);
     head->err = err == RT_ETOOBIG ? RT_EREFUSED : err;
+    // A feature has held the entry back and refused it later, so what was noted of it is wrong.
+    if (head->err == RT_EREFUSED && head->is_noted) head->err = err = RT_EAGAIN;
     head->is_over = true;
     self->appends.submitted_bytes -= publish->stored.bytes;
     if (head->err && head->err != RT_EREFUSED) backlog_fail(self, err);
@@ -78,6 +84,31 @@ static void append_end(struct broker_backlog *self, struct append *append, rt_er
 
 // REPEATS
 
+static void identity_note(struct backlog_appends *appends, struct backlog_identities *set,
+                          uint64_t identity) {
+    if (!identity) return;
+    backlog_identities_add(set, identity);
+    if (!rt_timer_is_armed(&appends->aging))
+        rt_timer_after(&appends->aging, IDENTITY_MS * RT_NS_PER_MS);
+}
+
+static void on_aging(struct rt_timer *timer) {
+    struct backlog_appends *appends = rt_container_of(timer, struct backlog_appends, aging);
+    bool has_former = backlog_identities_age(&appends->former_identities);
+    if (backlog_identities_age(&appends->present_identities) || has_former)
+        rt_timer_after(timer, IDENTITY_MS * RT_NS_PER_MS);
+}
+
+static uint64_t identity_of(const struct broker_entry_facts *facts) {
+    char digits[sizeof(uint64_t) * 2 + 1] = "";
+    struct rt_bytes value;
+    if (broker_property_find(broker_entry_properties(&facts->parts),
+                             RT_BYTES_LITERAL(BROKER_BACKLOG_IDENTITY_PROPERTY), &value) &&
+        value.size == sizeof(digits) - 1)
+        memcpy(digits, value.data, value.size);
+    return strtoull(digits, NULL, 16);
+}
+
 static void on_recalled(void *context, const struct managed_read *read, rt_err err) {
     struct broker_backlog *self = context;
     struct backlog_appends *appends = &self->appends;
@@ -91,10 +122,24 @@ static void on_recalled(void *context, const struct managed_read *read, rt_err e
         struct broker_entry_facts facts;
         uint64_t publisher;
         appends->recalled = read->entries[i].ordinal;
-        if (!broker_entry_facts(rt_slice_bytes(read->entries[i].payload), &facts) &&
-            backlog_entry_publisher(&facts, &publisher))
-            backlog_publishers_add(&appends->former, publisher, facts.sequence);
+        if (broker_entry_facts(rt_slice_bytes(read->entries[i].payload), &facts) ||
+            !backlog_entry_publisher(&facts, &publisher))
+            continue;
+        backlog_publishers_add(&appends->former, publisher, facts.sequence);
+        identity_note(appends, &appends->former_identities, identity_of(&facts));
     }
+}
+
+// Publishes wait for the recall, and must not depend on the object store.
+static uint64_t last_off_bookies(const struct broker_backlog *self) {
+    const struct proto_ml_info *info = managed_ledger_info(self->topic->log);
+    for (size_t i = info->ledger_count; i-- > 0;) {
+        if (info->ledgers[i].offload.bookkeeper_deleted)
+            return broker_ordinal_upto(
+                backlog_spans(self),
+                (struct proto_ml_position){info->ledgers[i].ledger, INT64_MAX});
+    }
+    return 0;
 }
 
 // Returns the ordinal behind which the recall begins.
@@ -104,32 +149,38 @@ static uint64_t recall_start(const struct broker_backlog *self) {
     uint64_t count = last < RECALL_ENTRIES_MAX ? last : RECALL_ENTRIES_MAX;
     uint64_t bytes_max = managed_ledger_bytes_behind(log, last) + RECALL_BYTES_MAX;
     while (count > 1 && managed_ledger_bytes_behind(log, last - count) > bytes_max) count /= 2;
-    return last - count;
+    uint64_t offloaded = last_off_bookies(self);
+    return offloaded > last - count ? offloaded : last - count;
 }
 
 // Returns true when the recall is complete.
 static bool recall_advance(struct broker_backlog *self) {
     struct backlog_appends *appends = &self->appends;
-    if (appends->recalled >= appends->former_last) return true;
     if (appends->is_recalling) return false;
     if (!appends->recalled) appends->recalled = recall_start(self);
+    if (appends->recalled >= appends->former_last) return true;
     appends->is_recalling = true;
     backlog_read(self, appends->recalled + 1, appends->former_last, on_recalled, self);
     return false;
 }
 
 static enum backlog_verdict repeat_judge(const struct backlog_appends *appends,
-                                         const struct append_head *head, uint64_t sequence) {
-    if (head->attempt == BROKER_BACKLOG_FIRST) return BACKLOG_NEW;
+                                         const struct broker_backlog_origin *origin,
+                                         uint64_t sequence) {
+    if (origin->identity &&
+        (backlog_identities_have(&appends->present_identities, origin->identity) ||
+         backlog_identities_have(&appends->former_identities, origin->identity)))
+        return BACKLOG_STORED;
+    if (origin->attempt == BROKER_BACKLOG_FIRST) return BACKLOG_NEW;
     enum backlog_verdict former =
-        backlog_publishers_judge(appends->former, head->publisher, sequence);
+        backlog_publishers_judge(appends->former, origin->publisher, sequence);
     if (former == BACKLOG_STORED) return BACKLOG_STORED;
-    if (head->attempt == BROKER_BACKLOG_UNSURE) return BACKLOG_NEW;
+    if (origin->attempt == BROKER_BACKLOG_UNSURE) return BACKLOG_NEW;
     enum backlog_verdict present =
-        backlog_publishers_judge(appends->present, head->publisher, sequence);
+        backlog_publishers_judge(appends->present, origin->publisher, sequence);
     if (present == BACKLOG_STORED) return BACKLOG_STORED;
     bool is_absent = HASH_COUNT(appends->present) < BACKLOG_PUBLISHERS_MAX &&
-                     !backlog_publishers_have(appends->present, head->publisher);
+                     !backlog_publishers_have(appends->present, origin->publisher);
     return present == BACKLOG_NEW || is_absent ? former : BACKLOG_UNKNOWN;
 }
 
@@ -157,10 +208,10 @@ static void append_submit(struct broker_backlog *self, struct append *append) {
     struct broker_entry_facts facts;
     if (broker_entry_facts(rt_slice_bytes(head->entry), &facts))
         return append_end(self, append, RT_EREFUSED);
-    enum backlog_verdict verdict = repeat_judge(appends, head, facts.sequence);
+    enum backlog_verdict verdict = repeat_judge(appends, &head->origin, facts.sequence);
     if (verdict == BACKLOG_STORED) return append_end(self, append, RT_OK);
-    if (head->attempt == BROKER_BACKLOG_PROBE) return append_end(self, append, RT_EREFUSED);
-    if (verdict == BACKLOG_UNKNOWN || head->attempt == BROKER_BACKLOG_COPY)
+    if (head->origin.attempt == BROKER_BACKLOG_PROBE) return append_end(self, append, RT_EREFUSED);
+    if (verdict == BACKLOG_UNKNOWN || head->origin.attempt == BROKER_BACKLOG_COPY)
         copy_mark(self, &head->entry, &facts);
     facts.is_intact = true;
     head->payload_size = facts.parts.payload.size;
@@ -169,7 +220,11 @@ static void append_submit(struct broker_backlog *self, struct append *append) {
     broker_producer_publish(&appends->producer, &append->publish, &facts, head->entry,
                             on_published);
     rt_err err = append->publish.err;
-    if (!err) backlog_publishers_add(&appends->present, head->publisher, facts.sequence);
+    head->is_noted = !err;
+    if (!err) {
+        backlog_publishers_add(&appends->present, head->origin.publisher, facts.sequence);
+        identity_note(appends, &appends->present_identities, head->origin.identity);
+    }
     if (err && err != RT_EREFUSED && err != RT_ETOOBIG) backlog_fail(self, err);
     append_move_on(self, append);
 }
@@ -180,7 +235,7 @@ static bool may_submit(struct broker_backlog *self, const struct append *append)
         broker_topic_produce(self->topic, &appends->producer);
     return appends->producer.state == BROKER_PRODUCER_IN &&
            appends->submitted_bytes < SUBMITTED_BYTES_MAX && !rt_timer_is_armed(&appends->pause) &&
-           (append->head.attempt == BROKER_BACKLOG_FIRST || recall_advance(self));
+           (append->head.origin.attempt == BROKER_BACKLOG_FIRST || recall_advance(self));
 }
 
 static void waiting_submit(struct broker_backlog *self) {
@@ -195,14 +250,10 @@ static void waiting_submit(struct broker_backlog *self) {
 }
 
 void broker_backlog_append(struct broker_backlog *backlog, struct rt_slice entry,
-                           uint64_t publisher, enum broker_backlog_attempt attempt, bool is_urgent,
-                           void *tag) {
+                           struct broker_backlog_origin origin, bool is_urgent, void *tag) {
     struct append *append = rt_alloc(sizeof(*append));
-    append->head = (struct append_head){.entry = entry,
-                                        .publisher = publisher,
-                                        .attempt = attempt,
-                                        .is_urgent = is_urgent,
-                                        .tag = tag};
+    append->head =
+        (struct append_head){.entry = entry, .origin = origin, .is_urgent = is_urgent, .tag = tag};
     backlog->operations++;
     rt_list_push_back(&backlog->appends.waiting, &append->head.link);
     waiting_submit(backlog);
@@ -256,11 +307,15 @@ void backlog_appends_init(struct broker_backlog *self) {
     rt_list_init(&appends->waiting);
     rt_list_init(&appends->submitted);
     rt_timer_init(&appends->pause, self->loop, on_pause_over, "backlog.throttle");
+    rt_timer_init(&appends->aging, self->loop, on_aging, "backlog.identities");
 }
 
 void backlog_appends_end(struct broker_backlog *self) {
     broker_topic_produced(&self->appends.producer);
     rt_timer_cancel(&self->appends.pause);
+    rt_timer_cancel(&self->appends.aging);
+    backlog_identities_clear(&self->appends.former_identities);
+    backlog_identities_clear(&self->appends.present_identities);
     backlog_publishers_clear(&self->appends.former);
     backlog_publishers_clear(&self->appends.present);
 }

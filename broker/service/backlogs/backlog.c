@@ -22,6 +22,7 @@ static void subscription_leave(struct broker_backlog *self) {
     backlog_appends_end(self);
     backlog_taken_fini(&self->taken);
     rt_timer_cancel(&self->census.pause);
+    rt_timer_cancel(&self->horizon.review);
     rt_timer_cancel(&self->patience);
     broker_watcher_remove(&self->watcher);
     self->topic = NULL;
@@ -71,6 +72,7 @@ static void advance_run(struct rt_flush *flush) {
     backlog_census_advance(self);
     backlog_checkpoint_advance(self);
     if (!self->is_open) return opening_advance(self);
+    backlog_horizon_advance(self);
     if (!self->has_changed) return;
     self->has_changed = false;
     self->events->changed(self->context);
@@ -162,12 +164,14 @@ struct broker_backlog *broker_backlog_open(struct broker_service *service,
                                                  .reads_kafka = true},
                                     .watcher.changed = on_topic_changed,
                                     .census.needs_bytes = options->needs_bytes,
+                                    .horizon.is_kept = options->keeps_horizon,
                                     .opening_flush.done = on_opening_flushed};
     broker_service_ref(service);
     rt_flush_init(&self->advance, advance_run, "backlog.advance");
     rt_timer_init(&self->patience, self->loop, on_patience_over, "backlog.patience");
     backlog_census_init(self);
     backlog_checkpoint_init(self);
+    backlog_horizon_init(self);
     backlog_intake_init(self);
     backlog_appends_init(self);
     self->placing->queue_id = options->queue_id;

@@ -69,6 +69,9 @@ struct broker_backlog_options {
     uint64_t queue_id;
     uint8_t priority_max;  // for a new topic, whose entries name theirs in `queue.priority`
     bool needs_bytes;      // see struct broker_backlog_counts
+    // Stores how far messages may have been taken. Otherwise all have `was_delivered` after a
+    // crash.
+    bool keeps_horizon;
     struct broker_backlog_cache *cache;
     const struct broker_backlog_events *events;
     void *context;
@@ -81,6 +84,8 @@ void broker_backlog_replace(struct broker_backlog *backlog);  // deletes the oth
 void broker_backlog_close(struct broker_backlog *backlog);
 // Is stored soon, and when the backlog ends.
 void broker_backlog_set_note(struct broker_backlog *backlog, int64_t note);
+// How often a seek has brought acknowledged messages back.
+uint32_t broker_backlog_rewinds(const struct broker_backlog *backlog);
 
 // APPENDING
 
@@ -103,11 +108,20 @@ struct rt_bytes broker_backlog_producer_name(uint64_t publisher,
 // three turns. A delayed entry does not.
 #define BROKER_BACKLOG_URGENT_PROPERTY "geminga.urgent"
 
-// Takes over the entry: one uncompressed, unnumbered message. A publisher's sequence ids rise in
-// steps of 1. `appended` gets the tag.
+// The entry of a message with an identity has it in this property, in hexadecimal digits.
+#define BROKER_BACKLOG_IDENTITY_PROPERTY "geminga.identity"
+
+struct broker_backlog_origin {
+    uint64_t publisher;  // Its sequence ids rise in steps of 1.
+    // A hash that names the message for all its publishers; 0: none. The entry is dropped if one
+    // with this identity is known to be stored.
+    uint64_t identity;
+    enum broker_backlog_attempt attempt;
+};
+
+// Takes over the entry: one uncompressed, unnumbered message. `appended` gets the tag.
 void broker_backlog_append(struct broker_backlog *backlog, struct rt_slice entry,
-                           uint64_t publisher, enum broker_backlog_attempt attempt, bool is_urgent,
-                           void *tag);
+                           struct broker_backlog_origin origin, bool is_urgent, void *tag);
 
 // TAKING
 
@@ -126,6 +140,8 @@ void broker_backlog_need_bytes(struct broker_backlog *backlog, bool needs_bytes)
 // Returns the oldest ready message of the highest priority, valid until the next call. NULL:
 // `changed` follows when there may be one.
 const struct broker_backlog_message *broker_backlog_peek(struct broker_backlog *backlog);
+// Precedes each take of a backlog with `keeps_horizon`. False: `changed` follows.
+bool broker_backlog_may_take(struct broker_backlog *backlog, struct broker_backlog_id id);
 void broker_backlog_take(struct broker_backlog *backlog);  // what the last peek has returned
 // Takes a message without reading it. Returns false if it is not ready.
 bool broker_backlog_claim(struct broker_backlog *backlog, struct broker_backlog_id id);
@@ -137,6 +153,8 @@ void broker_backlog_set_failures(struct broker_backlog *backlog, struct broker_b
 // marks.
 void broker_backlog_set_mark(struct broker_backlog *backlog, struct broker_backlog_id id,
                              int64_t mark);
+// Stores the marks soon and from then on, until none is left, so that they outlast a crash.
+void broker_backlog_keep_marks(struct broker_backlog *backlog);
 // `visit` may claim and acknowledge its message.
 typedef void broker_backlog_mark_fn(void *context, struct broker_backlog_id id, int64_t mark);
 void broker_backlog_visit_marks(struct broker_backlog *backlog, broker_backlog_mark_fn *visit,

@@ -10,7 +10,7 @@
 #define SURPLUS_MAX (INT64_MAX / 2)  // beyond it the number is damaged, and sums could overflow
 
 enum { FAILURES_MAX = 1000, UNSAVED_ENTRIES_MAX = 10000, DELAY_MS = 100, NAME_SIZE = 96 };
-enum { CLOSED = 1, EXACT_BYTES = 2, IRREGULAR = 4, DELAYS = 8, URGENT = 16 };
+enum { CLOSED = 1, EXACT_BYTES = 2, IRREGULAR = 4, DELAYS = 8, URGENT = 16, HORIZON = 32 };
 enum field {
     FLAGS,
     NOTE,
@@ -22,13 +22,15 @@ enum field {
     SURPLUS,
     BYTES,
     MEAN_SIZE,
+    REWINDS,
     FIELDS
 };
 static const char *const names[FIELDS] = {PREFIX "flags",           PREFIX "note",
                                           PREFIX "countedLedger",   PREFIX "countedEntry",
                                           PREFIX "deliveredLedger", PREFIX "deliveredEntry",
                                           PREFIX "openEntries",     PREFIX "surplus",
-                                          PREFIX "bytes",           PREFIX "meanSize"};
+                                          PREFIX "bytes",           PREFIX "meanSize",
+                                          PREFIX "rewinds"};
 
 struct backlog_failures {
     struct backlog_key key;  // without the batch size
@@ -141,7 +143,11 @@ static void values_fill(const struct broker_backlog *self, int64_t values[FIELDS
     if (self->urgent.ordinals.count) values[FLAGS] |= URGENT;
     values[NOTE] = self->checkpoint.note;
     position_encode(self, census->counted, &values[COUNTED_LEDGER]);
-    position_encode(self, self->checkpoint.delivered, &values[DELIVERED_LEDGER]);
+    bool has_horizon = !(values[FLAGS] & CLOSED) && self->horizon.wanted != BACKLOG_NO_HORIZON;
+    if (has_horizon) values[FLAGS] |= HORIZON;
+    position_encode(self, has_horizon ? self->horizon.wanted : self->checkpoint.delivered,
+                    &values[DELIVERED_LEDGER]);
+    values[REWINDS] = self->checkpoint.rewinds;
     values[OPEN_ENTRIES] = open_entries(self);
     values[SURPLUS] = census->surplus;
     values[BYTES] = (int64_t)census->bytes;
@@ -152,7 +158,10 @@ static void checkpoint_save(struct broker_backlog *self, bool is_closed) {
     struct managed_cursor *cursor = self->subscription->cursor;
     int64_t values[FIELDS] = {[FLAGS] = is_closed ? CLOSED : 0};
     struct rt_arena arena = {0};
-    size_t former_count, mark_count = is_closed ? backlog_marks_stored_count(self) : 0;
+    self->checkpoint.keeps_marks &= self->checkpoint.marks != NULL;
+    size_t former_count, mark_count = is_closed || self->checkpoint.keeps_marks
+                                          ? backlog_marks_stored_count(self)
+                                          : 0;
     const struct proto_ml_number *former =
         managed_cursor_position_properties(cursor, &former_count);
     struct proto_ml_number *numbers = rt_arena_zero(
@@ -176,8 +185,22 @@ static void checkpoint_save(struct broker_backlog *self, bool is_closed) {
     rt_arena_fini(&arena);
 }
 
+void backlog_checkpoint_save(struct broker_backlog *self) {
+    checkpoint_save(self, false);
+}
+
 static void on_delay_over(struct rt_timer *timer) {
-    checkpoint_save(rt_container_of(timer, struct broker_backlog, checkpoint.delay), false);
+    backlog_checkpoint_save(rt_container_of(timer, struct broker_backlog, checkpoint.delay));
+}
+
+void broker_backlog_keep_marks(struct broker_backlog *backlog) {
+    if (!backlog->topic || !backlog->checkpoint.marks) return;
+    backlog->checkpoint.keeps_marks = true;
+    save_soon(backlog);
+}
+
+uint32_t broker_backlog_rewinds(const struct broker_backlog *backlog) {
+    return backlog->checkpoint.rewinds;
 }
 
 void broker_backlog_set_note(struct broker_backlog *backlog, int64_t note) {
@@ -240,14 +263,18 @@ bool backlog_checkpoint_load(struct broker_backlog *self, bool is_new) {
     bool was_rewound = open_entries(self) > values[OPEN_ENTRIES];  // by a seek
     checkpoint->note = values[NOTE];
     checkpoint->was_exact = is_new || was_closed;
+    checkpoint->rewinds = (uint32_t)values[REWINDS] + was_rewound;
+    checkpoint->keeps_marks = true;
+    bool has_position = values[FLAGS] & (CLOSED | HORIZON);
     if (!is_new)
-        checkpoint->delivered = was_closed && !was_rewound
+        checkpoint->delivered = has_position && !was_rewound
                                     ? position_decode(self, &values[DELIVERED_LEDGER])
                                     : broker_ledger_list_last(backlog_spans(self));
+    self->horizon.furthest = checkpoint->delivered;
     backlog_census_begin(self, was_closed && open_entries(self) == values[OPEN_ENTRIES]);
     bool is_damaged = values[SURPLUS] > SURPLUS_MAX || values[SURPLUS] < -SURPLUS_MAX;
     if (was_rewound || is_damaged || (values[FLAGS] & URGENT)) backlog_census_restart(self);
     if (was_rewound || (values[FLAGS] & DELAYS)) census->indexed = 0;
-    if (was_closed) checkpoint_save(self, false);
-    return was_closed;
+    if (has_position) checkpoint_save(self, false);
+    return has_position;
 }

@@ -1,5 +1,5 @@
-// Marks of taken messages. They are stored only when the backlog ends, so they add nothing to the
-// cursor's frequent writes.
+// Marks of taken messages. They are stored only when the backlog ends or its user asks for it, so
+// they usually add nothing to the cursor's frequent writes.
 #include <stdio.h>
 #include <stdlib.h>
 

@@ -3,6 +3,7 @@
 #define GEMINGA_BROKER_SERVICE_BACKLOGS_STATE_H
 
 #include "broker/parts/watchers.h"
+#include "broker/service/backlogs/identities.h"
 #include "broker/service/backlogs/publishers.h"
 #include "broker/service/backlogs/taken.h"
 #include "broker/service/backlogs/unpacking.h"
@@ -58,6 +59,8 @@ struct backlog_appends {
     struct rt_timer pause;
     // Of the entries that were stored before and after the opening.
     struct backlog_publisher *former, *present;
+    struct backlog_identities former_identities, present_identities;
+    struct rt_timer aging;           // of the identities
     uint64_t recalled, former_last;  // ordinals: `former` has the entries up to the first
     bool is_recalling, has_failed, has_marked_copy;
 };
@@ -70,8 +73,21 @@ struct backlog_checkpoint {
     uint64_t counted;    // that of the census, as last stored
     struct backlog_failures *failures;
     struct backlog_mark *marks;
-    bool was_exact;
+    uint32_t rewinds;
+    bool was_exact, keeps_marks;
     struct rt_timer delay;
+};
+
+#define BACKLOG_NO_HORIZON UINT64_MAX
+
+// Ordinals. No entry behind `allowed` is taken, and the stored horizon is never below it.
+struct backlog_horizon {
+    uint64_t allowed;
+    uint64_t wanted;              // to be stored; above `allowed` while that write is under way
+    uint64_t furthest, reviewed;  // that may have been taken: now, and when `review` was armed
+    struct rt_timer review;
+    struct broker_backlog_op flush;
+    bool is_kept, is_flushing;
 };
 
 struct broker_backlog {
@@ -94,6 +110,7 @@ struct broker_backlog {
     struct broker_backlog_cache *cache;
     struct backlog_appends appends;
     struct backlog_checkpoint checkpoint;
+    struct backlog_horizon horizon;
 
     struct rt_flush advance;
     struct rt_timer patience;  // limits the time for which opening waits for the census
@@ -151,10 +168,15 @@ static inline void backlog_census_take(struct backlog_census *census, uint64_t o
 void backlog_checkpoint_init(struct broker_backlog *self);
 // Returns true if the cursor has to be stored before a message is taken.
 bool backlog_checkpoint_load(struct broker_backlog *self, bool is_new);
+void backlog_checkpoint_save(struct broker_backlog *self);  // gives the numbers to the cursor
 void backlog_checkpoint_advance(struct broker_backlog *self);
 void backlog_checkpoint_end(struct broker_backlog *self);
 uint32_t backlog_failures_of(const struct broker_backlog *self, struct backlog_key key);
 void backlog_failures_forget(struct broker_backlog *self, struct backlog_key key);
+
+// horizon.c
+void backlog_horizon_init(struct broker_backlog *self);
+void backlog_horizon_advance(struct broker_backlog *self);
 
 // marks.c
 void backlog_mark_forget(struct broker_backlog *self, struct broker_backlog_id id);

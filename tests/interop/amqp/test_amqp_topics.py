@@ -31,6 +31,10 @@ def bodies_of(messages):
     return [message.body for message in messages]
 
 
+def dead_letters_to(queue):
+    return {"x-dead-letter-exchange": "", "x-dead-letter-routing-key": queue}
+
+
 class TopicCase(AmqpCase):
     @classmethod
     def setUpClass(cls):
@@ -353,11 +357,14 @@ class Operating(TopicCase):
               "backlogQuotaCheckIntervalInSeconds=1", "retentionCheckIntervalInSeconds=1",
               "brokerDeleteInactiveTopicsFrequencySeconds=1",
               "brokerDeleteInactiveTopicsMode=delete_when_subscriptions_caught_up",
-              "maxUnackedMessagesPerConsumer=10")
+              "maxUnackedMessagesPerConsumer=10", "geminga.amqpGraceMs=1000")
 
     def restart(self, number):
         self.server.restart(number)
         self.amqp = self.channel(confirms=True)
+
+    def cursor(self):
+        return self.admin("GET", "/internalStats")["cursors"]["amqp"]
 
     def make_witness(self):
         """Fails if the broker deletes the unused topic in between."""
@@ -430,6 +437,48 @@ class Operating(TopicCase):
         self.assertEqual(messages[0].headers["x-delivery-count"], 1)
         self.restart(signal.SIGKILL)
         self.assertEqual([message.redelivered for message in self.amqp.drain(self.queue)], [True] * 30)
+
+    def test_a_quorum_queue_knows_after_a_crash_what_it_has_never_delivered(self):
+        self.amqp.declare(self.queue, {"x-queue-type": "quorum"})
+        self.publish(numbered(30))
+        first, *_ = [self.amqp.get(self.queue) for _ in range(11)]
+        wait_until("the horizon is drawn back",
+                   lambda: self.cursor()["properties"].get("geminga.backlog.deliveredEntry") == 10)
+        self.amqp.ack(first.tag)
+        self.amqp.close()  # stores the cursor
+        self.restart(signal.SIGKILL)
+        self.assertEqual([message.redelivered for message in self.amqp.drain(self.queue)], [True] * 10 + [False] * 19)
+
+    def test_dead_letters_are_stored_once_through_a_crash(self):
+        target = self.amqp.declare(unique()).queue
+        self.amqp.declare(self.queue, {"x-message-ttl": 0, **dead_letters_to(target)})
+        self.publish(numbered(50))
+        wait_until("the letters are stored", lambda: self.amqp.count(target) == 50)
+        self.restart(signal.SIGKILL)
+        self.publish([b"last"])
+        self.amqp.consume(target)
+        self.assertEqual([self.amqp.receive().body for _ in range(51)], [*numbered(50), b"last"])
+
+    def test_a_message_that_an_operator_brings_back_dies_again(self):
+        target = self.amqp.declare(unique()).queue
+        self.amqp.declare(self.queue, {"x-message-ttl": 0, **dead_letters_to(target)})
+        self.publish([b"a"])
+        wait_until("the letter is stored", lambda: self.cursor()["messagesConsumedCounter"])
+        self.admin("POST", "/subscription/amqp/resetcursor/0")
+        wait_until("the second letter is stored", lambda: self.amqp.count(target) == 2)
+
+    def test_a_crash_does_not_let_an_auto_delete_take_waiting_letters(self):
+        target = self.amqp.declare(unique(), {"x-max-length": 1, "x-overflow": "reject-publish"}).queue
+        self.amqp.publish("", target, b"filler")
+        self.amqp.declare(self.queue, dead_letters_to(target), durable=True, auto_delete=True)
+        self.publish([b"letter"])
+        self.amqp.consume(self.queue)
+        self.amqp.reject(self.amqp.receive().tag, requeue=False)
+        wait_until("the death is noted", lambda: any(".mark." in name for name in self.cursor()["properties"]))
+        self.amqp.close()
+        self.restart(signal.SIGKILL)
+        self.amqp.consume(target, no_ack=True)
+        self.assertEqual([self.amqp.receive().body for _ in range(2)], [b"filler", b"letter"])
 
     def test_the_limit_of_bytes_holds_after_an_unload_with_a_running_task(self):
         self.amqp.declare(self.queue, {"x-max-length-bytes": 60})

@@ -153,17 +153,13 @@ static void copy_complete(const struct later *later) {
     later->completion.done(later->completion.context, later->completion.cookie, &answer);
 }
 
-void amqp_link_publish(struct amqp_server *server, const struct amqp_destination *queue,
-                       const struct amqp_message *message, struct amqp_completion completion) {
+void amqp_link_publish_letter(struct amqp_server *server, const struct amqp_destination *queue,
+                              const struct amqp_message *message, struct amqp_letter letter,
+                              struct amqp_completion completion) {
     struct later *later = later_new(copy_complete, &stage.targets[queue->address.id]);
-    (void)server;
+    (void)server, (void)letter;
     later->completion = completion;
     later->item.message = amqp_message_hold(message);
-}
-
-void amqp_link_publish_copy(struct amqp_server *server, const struct amqp_destination *queue,
-                            const struct amqp_message *message, struct amqp_completion completion) {
-    amqp_link_publish(server, queue, message, completion);
 }
 
 // THE NEXT OWNER. A held message is the address of its flag in `is_acked`.
@@ -214,6 +210,7 @@ static const struct amqp_backlog_item *topic_fetch(struct amqp_backlog *backlog,
     struct later *later = later_new(fetch_complete, op);
     later->item = *stage.memory->fetch(backlog, id, op);
     amqp_message_hold(later->item.message);
+    if (rig.fetch_ms) rt_timer_after(&later->timer, rig.fetch_ms * RT_NS_PER_MS);
     stage.fetches++;
     return NULL;
 }

@@ -29,6 +29,7 @@ struct rig {
     size_t target_count;
     enum amqp_queue_result target_results[RIG_TARGETS];
     uint64_t step_ns;
+    uint64_t fetch_ms;  // 0: a fetch takes some microseconds
     void (*on_delivery)(const struct amqp_queue_event *event);
 
     struct rt_sim *sim;

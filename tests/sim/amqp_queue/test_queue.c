@@ -182,6 +182,21 @@ Test(amqp_queue, declares_gets_and_consumers_keep_a_queue_from_expiring) {
     rig_close();
 }
 
+Test(amqp_queue, a_queue_does_not_expire_while_a_declare_waits_for_its_counts) {
+    open_after_move(1, 1);
+    terms->expires_ms = 100;
+    terms->has_dead_letter_exchange = false;
+    rig.fetch_ms = 500;
+    come_back(0, 0, TERMS(.prefetch = 1), 1);
+    rig_send(0, REQUEST(CLOSE, .consumer = 0));
+    rig_send(0, REQUEST(DECLARE, .consumer = 0));
+    rig_wait_ms(550);
+    cr_assert(rig.ends[0].end == AMQP_QUEUE_OK && rig.ends[0].answer.messages == 1);
+    rig_wait_ms(100);
+    cr_assert_eq(rig.ends[0].end, AMQP_QUEUE_DELETED);
+    rig_close();
+}
+
 // FAULTS AND LIMITS
 
 Test(amqp_queue, a_queue_goes_on_if_its_record_cannot_be_removed) {

@@ -39,6 +39,7 @@ struct amqp_backlog_counts {
 struct amqp_backlog_notes {
     uint32_t holders;  // consumers that would claim their place or messages
     bool has_had_consumer;
+    uint32_t rewinds;  // counted by the backlog: how often a seek has brought messages back
 };
 
 struct amqp_backlog_death {
@@ -70,7 +71,7 @@ struct amqp_backlog {
     const struct amqp_backlog_kind *kind;
 };
 
-// Only `close` is called before `opened`. The members from `note_failures` to `set_terms` may be
+// Only `close` is called before `opened`. The members from `may_take` to `set_terms` may be
 // NULL.
 struct amqp_backlog_kind {
     // Takes its own reference or copy. A delayed message is not ready before its time.
@@ -92,10 +93,13 @@ struct amqp_backlog_kind {
     const struct amqp_backlog_item *(*fetch)(struct amqp_backlog *backlog,
                                              struct amqp_message_id id, struct amqp_backlog_op *op);
     void (*ack)(struct amqp_backlog *backlog, struct amqp_message_id id);  // of a taken message
+    // Is asked before each `take`. False: `changed` follows.
+    bool (*may_take)(struct amqp_backlog *backlog, struct amqp_message_id id);
     // Keeps for later owners how often a taken message has come back. Only for quorum queues.
     void (*note_failures)(struct amqp_backlog *backlog, struct amqp_message_id id, uint32_t count);
     // Keeps over orderly moves that a taken message waits to be stored as a dead letter.
     void (*note_death)(struct amqp_backlog *backlog, struct amqp_backlog_death death);
+    void (*keep_deaths)(struct amqp_backlog *backlog);  // also over a crash, since they wait
     // `visit` may claim and acknowledge its message.
     void (*visit_deaths)(struct amqp_backlog *backlog, amqp_backlog_death_fn *visit, void *context);
     void (*note)(struct amqp_backlog *backlog, struct amqp_backlog_notes notes);

@@ -40,23 +40,36 @@ void amqp_store_append(const struct amqp_store *store, const struct amqp_message
     if (store->priority_max)
         snprintf(level, sizeof(level), "%u",
                  amqp_priority_level(message->priority, store->priority_max));
-    const struct proto_pulsar_property priority = {.key = RT_BYTES_LITERAL("queue.priority"),
-                                                   .value = rt_bytes_of(level)};
-    const struct proto_pulsar_property urgent = {
-        .key = RT_BYTES_LITERAL(BROKER_BACKLOG_URGENT_PROPERTY), .value = RT_BYTES_LITERAL("true")};
     bool is_urgent = store->is_quorum && message->priority >= QUORUM_HIGH_PRIORITY;
+    struct proto_pulsar_property properties[2];
+    size_t count = 0;
+    if (is_urgent)
+        properties[count++] =
+            (struct proto_pulsar_property){.key = RT_BYTES_LITERAL(BROKER_BACKLOG_URGENT_PROPERTY),
+                                           .value = RT_BYTES_LITERAL("true")};
+    else if (store->priority_max)
+        properties[count++] = (struct proto_pulsar_property){
+            .key = RT_BYTES_LITERAL("queue.priority"), .value = rt_bytes_of(level)};
+    char identity[sizeof(uint64_t) * 2 + 1];
+    if (append->origin.identity) {
+        snprintf(identity, sizeof(identity), "%016llx",
+                 (unsigned long long)append->origin.identity);
+        properties[count++] = (struct proto_pulsar_property){
+            .key = RT_BYTES_LITERAL(BROKER_BACKLOG_IDENTITY_PROPERTY),
+            .value = rt_bytes_of(identity)};
+    }
     const struct amqp_entry_options options = {
-        .producer_name = broker_backlog_producer_name(append->publisher, name),
+        .producer_name = broker_backlog_producer_name(append->origin.publisher, name),
         .sequence_id = append->sequence,
         .is_unnumbered = true,
         .publish_time_ms = burst->wall_ms,
         .shares_slab = burst->count > LONG_BURST,
-        .properties = is_urgent ? &urgent : &priority,
-        .property_count = is_urgent || store->priority_max ? 1 : 0};
+        .properties = properties,
+        .property_count = count};
     broker_backlog_append(
         store->backlog,
         amqp_message_to_entry(&store->server->backlogs->converter, message, &options),
-        append->publisher, append->attempt, is_urgent, append->tag);
+        append->origin, is_urgent, append->tag);
 }
 
 // REMOVING

@@ -36,8 +36,8 @@ struct amqp_store {
 uint8_t amqp_priority_level(uint8_t priority, uint8_t priority_max);
 
 struct amqp_append {
-    uint64_t publisher, sequence;
-    enum broker_backlog_attempt attempt;
+    struct broker_backlog_origin origin;
+    uint64_t sequence;
     void *tag;
 };
 void amqp_store_append(const struct amqp_store *store, const struct amqp_message *message,

@@ -93,9 +93,9 @@ static void transfer_start(struct amqp_feed *self, const struct broker_message *
     self->count++;
     self->bytes += transfer->size;
     const struct amqp_append append = {
-        .publisher = (uint64_t)key.ledger * golden_ratio + (uint64_t)key.entry,
+        .origin = {.publisher = (uint64_t)key.ledger * golden_ratio + (uint64_t)key.entry,
+                   .attempt = self->may_repeat ? BROKER_BACKLOG_UNSURE : BROKER_BACKLOG_FIRST},
         .sequence = (uint64_t)(key.index + 1),
-        .attempt = self->may_repeat ? BROKER_BACKLOG_UNSURE : BROKER_BACKLOG_FIRST,
         .tag = &transfer->tag};
     const struct amqp_message *message =
         amqp_message_from_broker(&store->server->backlogs->converter, source, store->address.name);

@@ -110,11 +110,10 @@ static enum broker_backlog_attempt attempt_of(const struct amqp_publish_origin *
 static void topic_append(struct amqp_backlog *backlog, const struct amqp_message *message,
                          const struct amqp_publish_origin *origin) {
     const struct topic_backlog *self = self_of(backlog);
-    const struct amqp_append append = {.publisher = origin->publisher,
-                                       .sequence = origin->sequence,
-                                       .attempt = attempt_of(origin),
-                                       .tag = self->outlet ? amqp_outlet_add(self->outlet, message)
-                                                           : NULL};
+    const struct amqp_append append = {
+        .origin = {origin->publisher, origin->identity, attempt_of(origin)},
+        .sequence = origin->sequence,
+        .tag = self->outlet ? amqp_outlet_add(self->outlet, message) : NULL};
     amqp_store_append(&self->store, message, &append);
 }
 
@@ -140,6 +139,10 @@ static const struct amqp_backlog_item *topic_peek(struct amqp_backlog *backlog) 
     return &self->head;
 }
 
+static bool topic_may_take(struct amqp_backlog *backlog, struct amqp_message_id id) {
+    return broker_backlog_may_take(inner_of(backlog), id_unpack(id));
+}
+
 static void topic_take(struct amqp_backlog *backlog) {
     broker_backlog_take(inner_of(backlog));
 }
@@ -160,6 +163,10 @@ static void topic_note_failures(struct amqp_backlog *backlog, struct amqp_messag
 static void topic_note_death(struct amqp_backlog *backlog, struct amqp_backlog_death death) {
     broker_backlog_set_mark(inner_of(backlog), id_unpack(death.id),
                             (int64_t)death.size << MARK_REASON_BITS | death.reason);
+}
+
+static void topic_keep_deaths(struct amqp_backlog *backlog) {
+    broker_backlog_keep_marks(inner_of(backlog));
 }
 
 struct death_visitor {
@@ -311,8 +318,10 @@ static void on_opened(void *context, int64_t note, bool is_exact) {
     static const struct amqp_feed_events feed_events = {opening_end, on_feed_doubted};
     struct topic_backlog *self = context;
     self->is_exact = is_exact;
-    self->notes = (struct amqp_backlog_notes){.holders = (uint32_t)(note >> NOTE_HOLDERS_SHIFT),
-                                              .has_had_consumer = note & NOTE_HAS_HAD_CONSUMER};
+    self->notes =
+        (struct amqp_backlog_notes){.holders = (uint32_t)(note >> NOTE_HOLDERS_SHIFT),
+                                    .has_had_consumer = note & NOTE_HAS_HAD_CONSUMER,
+                                    .rewinds = broker_backlog_rewinds(self->store.backlog)};
     if (!self->store.pulsar_topic.size) return opening_end(self);
     self->has_feed_doubts = !is_exact || (note & NOTE_FEED_HAS_DOUBTS);
     self->feed = amqp_feed_open(&self->store, self->has_feed_doubts, &feed_events, self);
@@ -353,12 +362,14 @@ static const struct broker_backlog_events inner_events = {.opened = on_opened,
 static const struct amqp_backlog_kind topic_kind = {.append = topic_append,
                                                     .counts = topic_counts,
                                                     .peek = topic_peek,
+                                                    .may_take = topic_may_take,
                                                     .take = topic_take,
                                                     .claim = topic_claim,
                                                     .fetch = topic_fetch,
                                                     .ack = topic_ack,
                                                     .note_failures = topic_note_failures,
                                                     .note_death = topic_note_death,
+                                                    .keep_deaths = topic_keep_deaths,
                                                     .visit_deaths = topic_visit_deaths,
                                                     .note = topic_note,
                                                     .set_terms = topic_set_terms,
@@ -396,6 +407,7 @@ struct amqp_backlog *amqp_topic_backlog_open(const struct amqp_backlog_options *
         .queue_id = options->address.id,
         .priority_max = amqp_priority_level(terms->priority_max, terms->priority_max),
         .needs_bytes = terms->bytes_max != AMQP_NO_LIMIT,
+        .keeps_horizon = terms->is_quorum,
         .cache = &options->server->backlogs->cache,
         .events = &inner_events,
         .context = self};

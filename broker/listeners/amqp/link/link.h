@@ -78,8 +78,8 @@ struct amqp_question {
     UT_hash_handle hh;
 };
 
-void amqp_requests_publish(struct amqp_link *link, const struct amqp_message *message, bool is_copy,
-                           struct amqp_completion completion);
+void amqp_requests_publish(struct amqp_link *link, const struct amqp_message *message,
+                           struct amqp_letter letter, struct amqp_completion completion);
 // The question is valid until its completion begins.
 struct amqp_question *amqp_requests_ask(struct amqp_link *link,
                                         const struct amqp_queue_request *request,

@@ -11,14 +11,14 @@ enum { LOG_BURST = 2 };
 
 void amqp_link_publish(struct amqp_server *server, const struct amqp_destination *queue,
                        const struct amqp_message *message, struct amqp_completion completion) {
-    struct amqp_link *link = amqp_link_get(server->links, queue->address.id, queue);
-    amqp_requests_publish(link, message, false, completion);
+    amqp_link_publish_letter(server, queue, message, (struct amqp_letter){0}, completion);
 }
 
-void amqp_link_publish_copy(struct amqp_server *server, const struct amqp_destination *queue,
-                            const struct amqp_message *message, struct amqp_completion completion) {
+void amqp_link_publish_letter(struct amqp_server *server, const struct amqp_destination *queue,
+                              const struct amqp_message *message, struct amqp_letter letter,
+                              struct amqp_completion completion) {
     struct amqp_link *link = amqp_link_get(server->links, queue->address.id, queue);
-    amqp_requests_publish(link, message, true, completion);
+    amqp_requests_publish(link, message, letter, completion);
 }
 
 void amqp_link_ask(struct amqp_server *server, const struct amqp_destination *queue,

@@ -42,9 +42,13 @@ struct amqp_completion {
 // caller limits how many are under way.
 void amqp_link_publish(struct amqp_server *server, const struct amqp_destination *queue,
                        const struct amqp_message *message, struct amqp_completion completion);
-// Publishes a message that the queue may have already. It is delivered with `redelivered`.
-void amqp_link_publish_copy(struct amqp_server *server, const struct amqp_destination *queue,
-                            const struct amqp_message *message, struct amqp_completion completion);
+struct amqp_letter {
+    uint64_t identity;  // A stored queue drops a dead letter whose identity it has stored lately.
+    bool is_copy;       // The queue may have it already. It is delivered with `redelivered`.
+};
+void amqp_link_publish_letter(struct amqp_server *server, const struct amqp_destination *queue,
+                              const struct amqp_message *message, struct amqp_letter letter,
+                              struct amqp_completion completion);
 // Sends DECLARE, PURGE, DELETE or FIGURES, and reads only `kind` and `deletion`. After any answer
 // but the two above the queue runs, and its topic exists.
 void amqp_link_ask(struct amqp_server *server, const struct amqp_destination *queue,

@@ -140,6 +140,6 @@ void amqp_reply_send(struct amqp_server *server, struct rt_bytes space, struct r
         rt_siphash(links->hash_secret, rt_siphash(links->hash_secret, 0, space), address);
     struct amqp_link *link = amqp_link_get(links, key, &box);
     if (!is_valid && link->state != AMQP_LINK_ENDED) amqp_link_end(link, AMQP_QUEUE_DELETED);
-    if (message) return amqp_requests_publish(link, message, false, completion);
+    if (message) return amqp_requests_publish(link, message, (struct amqp_letter){0}, completion);
     amqp_requests_ask(link, &(struct amqp_queue_request){.kind = AMQP_REQUEST_DECLARE}, completion);
 }

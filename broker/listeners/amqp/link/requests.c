@@ -7,7 +7,7 @@ struct publish {
     struct amqp_completion completion;
     uint64_t sequence;  // given when it is first sent, since a queue takes a gap for a refusal
     uint64_t asked_ns;
-    bool is_copy;
+    struct amqp_letter letter;
 };
 
 static uint64_t now_ns(const struct amqp_link *link) {
@@ -28,8 +28,9 @@ static void publish_send(const struct amqp_link *link, const struct publish *pub
         .publish = {.message = publish->message,
                     .origin = {.publisher = link->publisher,
                                .sequence = publish->sequence,
+                               .identity = publish->letter.identity,
                                .is_repeat = is_repeat,
-                               .is_copy = publish->is_copy}}};
+                               .is_copy = publish->letter.is_copy}}};
     amqp_link_send(link, &request);
 }
 
@@ -44,13 +45,13 @@ static void unsent_send(struct amqp_link *link) {
     rt_list_splice(&link->sent, &link->unsent);
 }
 
-void amqp_requests_publish(struct amqp_link *link, const struct amqp_message *message, bool is_copy,
-                           struct amqp_completion completion) {
+void amqp_requests_publish(struct amqp_link *link, const struct amqp_message *message,
+                           struct amqp_letter letter, struct amqp_completion completion) {
     struct publish *publish = rt_alloc(sizeof(*publish));
     *publish = (struct publish){.message = amqp_message_hold(message),
                                 .completion = completion,
                                 .asked_ns = now_ns(link),
-                                .is_copy = is_copy};
+                                .letter = letter};
     rt_list_push_back(&link->unsent, &publish->node);
     unsent_send(link);
     amqp_link_touch(link);

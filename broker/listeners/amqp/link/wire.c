@@ -118,7 +118,9 @@ static void request_write(struct rt_writer *w, const struct amqp_queue_request *
     enum amqp_request_kind kind = request->kind;
     rt_write_varint(w, kind);
     rt_write_varint(w, request->serial);
-    rt_write_be64(w, request->consumer);
+    // Release 0.3 ignores the consumer of a publish.
+    rt_write_be64(w, kind == AMQP_REQUEST_PUBLISH ? request->publish.origin.identity
+                                                  : request->consumer);
     if (kind == AMQP_REQUEST_PUBLISH) {
         origin_write(w, &request->publish.origin);
     } else if (kind == AMQP_REQUEST_CONSUME) {
@@ -141,6 +143,7 @@ static void request_read(struct rt_reader *r, struct amqp_queue_request *request
     request->consumer = rt_read_be64(r);
     if (kind == AMQP_REQUEST_PUBLISH) {
         origin_read(r, &request->publish.origin);
+        request->publish.origin.identity = request->consumer;
     } else if (kind == AMQP_REQUEST_CONSUME) {
         consume_read(r, &request->consume);
     } else if (kind == AMQP_REQUEST_CREDIT) {

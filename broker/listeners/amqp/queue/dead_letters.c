@@ -6,6 +6,7 @@
 #include "broker/listeners/amqp/link/links.h"
 #include "broker/listeners/amqp/queue/handover.h"
 #include "broker/listeners/amqp/topology/route.h"
+#include "runtime/digest/siphash.h"
 
 enum {
     LETTERS_MAX = 512,  // under way
@@ -114,13 +115,15 @@ static void failed_retry(struct amqp_dead_letters *letters, unsigned count) {
     }
 }
 
-static void failed_add(struct amqp_dead_letters *letters, struct amqp_taken *taken) {
+static void failed_add(struct amqp_dead_letters *letters, struct amqp_taken *taken,
+                       bool is_first_failure) {
     const struct amqp_queue *queue = letters->queue;
     const struct amqp_queue_address *address = &queue->definition->address;
     uint64_t now_ns = amqp_queue_now_ns(queue);
     qsort(taken->copies->queues, taken->copies->count, sizeof(uint64_t), ids_compare);
     if (rt_list_is_empty(&letters->failed)) letters->retry_ns = now_ns + RETRY_MS * RT_NS_PER_MS;
     rt_list_push_back(&letters->failed, &taken->link);
+    if (is_first_failure) amqp_taken_keep_dead(letters->queue);
 
     if (now_ns < letters->warning_ns) return;
     letters->warning_ns = now_ns + WARNING_INTERVAL_S * RT_NS_PER_S;
@@ -170,7 +173,7 @@ static void letter_end(struct letter *letter) {
         letters->queue->taken.ended_total++;
         if (letter->has_failed) {
             letter->taken->traits.may_have_copies |= letter->is_in_doubt;
-            failed_add(letters, letter->taken);
+            failed_add(letters, letter->taken, !letter->is_retry);
         } else {
             amqp_taken_ack(letters->queue, letter->taken);
             if (letter->is_retry) failed_retry(letters, 2);
@@ -199,6 +202,22 @@ static void on_copy_answered(void *context, uint64_t target,
     if (--letter->answers_missing == 0) letter_end(letter);
 }
 
+// A restored cluster uses ids of messages again, so the time belongs to the identity. After a seek
+// a message dies anew.
+static struct amqp_letter letter_describe(const struct letter *letter) {
+    const struct amqp_queue *queue = letter->letters->queue;
+    const struct amqp_taken *taken = letter->taken;
+    uint8_t bytes[3 * sizeof(uint64_t)];
+    if (!taken) return (struct amqp_letter){0};
+    struct rt_writer w = rt_writer_over(bytes, sizeof(bytes));
+    rt_write_be64(&w, (uint64_t)taken->traits.id.high);
+    rt_write_be64(&w, (uint64_t)taken->traits.id.low);
+    rt_write_be64(&w, taken->message->published_ms);
+    return (struct amqp_letter){
+        rt_siphash(queue->id, queue->grace.noted.rewinds, RT_BYTES(bytes, sizeof(bytes))),
+        taken->traits.may_have_copies};
+}
+
 static void copy_publish(struct letter *letter, const struct amqp_message *message,
                          const struct amqp_route_target *target) {
     struct amqp_server *server = letter->letters->queue->server;
@@ -214,10 +233,7 @@ static void copy_publish(struct letter *letter, const struct amqp_message *messa
     }
     letter->answers_missing++;
     const struct amqp_completion completion = {on_copy_answered, letter, destination.address.id};
-    if (letter->taken && letter->taken->traits.may_have_copies)
-        amqp_link_publish_copy(server, &destination, message, completion);
-    else
-        amqp_link_publish(server, &destination, message, completion);
+    amqp_link_publish_letter(server, &destination, message, letter_describe(letter), completion);
     amqp_message_drop(delayed);
 }
 

@@ -123,6 +123,7 @@ void amqp_deletion_check(struct amqp_queue *queue, bool is_calm) {
         !amqp_queue_await(queue, deletion->patience_end_ns))
         return;
     if (queue->taken.dead && !deletion->is_requested) {
+        if (!queue->postponed_total) amqp_taken_keep_dead(queue);
         queue->postponed_total = queue->taken.unsent_total;
         return deletion_give_up(queue);
     }

@@ -66,6 +66,7 @@ static enum step head_kill(struct amqp_queue *queue, const struct amqp_head *hea
     bool has_room = amqp_dead_letters_have_room(queue);
     bool is_in_the_way = queue->consumers.with_room || !rt_list_is_empty(&queue->gets);
     if (queue->taken.dead >= DEAD_MAX || (!has_room && !is_in_the_way)) return STEP_BLOCKED;
+    if (!amqp_head_may_take(queue, head)) return STEP_READING;
     struct amqp_taken *taken = amqp_head_take(queue, head);
     if (!has_room) amqp_taken_drop_body(taken);
     amqp_taken_kill(queue, taken, reason);
@@ -158,7 +159,7 @@ static enum step dispatch_step(struct amqp_queue *queue, uint64_t now_ms) {
         return is_counting ? STEP_READING : STEP_CALM;
     }
 
-    if (!head.message) return STEP_READING;
+    if (!head.message || !amqp_head_may_take(queue, &head)) return STEP_READING;
     if (get && (!queue->consumers.with_room || get->patience_end_ns <= amqp_queue_now_ns(queue)))
         get_serve(queue, get, &head);
     else

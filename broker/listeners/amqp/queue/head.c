@@ -58,6 +58,12 @@ enum amqp_head_state amqp_head_find(struct amqp_queue *queue, bool wants_bodies,
     return AMQP_HEAD_FOUND;
 }
 
+bool amqp_head_may_take(struct amqp_queue *queue, const struct amqp_head *head) {
+    struct amqp_backlog *backlog = queue->backlog;
+    return head->returned || !backlog->kind->may_take ||
+           backlog->kind->may_take(backlog, head->traits.id);
+}
+
 struct amqp_taken *amqp_head_take(struct amqp_queue *queue, const struct amqp_head *head) {
     if (head->returned) return head->returned;
     struct amqp_taken *taken = amqp_taken_add(queue, &head->traits);

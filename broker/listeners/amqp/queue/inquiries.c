@@ -20,7 +20,7 @@ void amqp_inquiry_add(struct amqp_attachment *attachment,
                                      .patience_end_ns = now_ns + PATIENCE_MS * RT_NS_PER_MS,
                                      .dead_total = queue->taken.unsent_total};
     bool is_get = request->kind == AMQP_REQUEST_GET;
-    if (is_get || request->kind == AMQP_REQUEST_DECLARE) queue->used_ns = now_ns;
+    if (is_get) queue->used_ns = now_ns;
     rt_list_push_back(is_get ? &queue->gets : &queue->inquiries, &inquiry->link);
 }
 
@@ -121,6 +121,8 @@ void amqp_inquiries_serve(struct amqp_queue *queue, bool is_calm) {
     rt_list_each_safe (node, &queue->inquiries) {
         struct amqp_inquiry *inquiry = rt_container_of(node, struct amqp_inquiry, link);
         enum amqp_request_kind kind = inquiry->request.kind;
+        // The queue must not expire while a declare waits for its counts.
+        if (kind == AMQP_REQUEST_DECLARE) queue->used_ns = amqp_queue_now_ns(queue);
         if (!inquiry->asker.attachment->on_event)
             amqp_inquiry_forget(inquiry);
         else if (kind == AMQP_REQUEST_FLUSH)

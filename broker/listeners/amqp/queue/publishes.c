@@ -84,9 +84,9 @@ static bool is_probing(const struct amqp_queue *queue) {
     return rt_container_of(queue->publishes.unanswered.prev, struct publish, link)->origin.is_probe;
 }
 
-// A repeat may be one of the messages that fill the queue, which only a topic can tell.
+// A repeat or a copy may be one of the messages that fill the queue, which only a topic can tell.
 static bool needs_probe(const struct amqp_queue *queue, const struct publish *publish) {
-    return publish->origin.is_repeat && queue->definition->topic.size;
+    return (publish->origin.is_repeat || publish->origin.is_copy) && queue->definition->topic.size;
 }
 
 // Returns false if the publish has to wait.

@@ -4,7 +4,7 @@
 
 // With so many returned messages in memory, no more are put behind the backlog.
 enum { RETURNED_MAX = 100000 };
-// In the rank of a returned message: it follows all that went to the front.
+// In the rank of a returned message: it follows the messages that went to the front.
 #define ORDER_AT_END (UINT64_C(1) << 63)
 
 struct fetch {
@@ -236,6 +236,10 @@ void amqp_taken_restore_dead(struct amqp_queue *queue) {
     queue->backlog->kind->visit_deaths(queue->backlog, dead_restore, queue);
 }
 
+void amqp_taken_keep_dead(struct amqp_queue *queue) {
+    if (queue->backlog->kind->keep_deaths) queue->backlog->kind->keep_deaths(queue->backlog);
+}
+
 static uint64_t retry_delay_ms(const struct amqp_queue_terms *terms, enum amqp_outcome outcome,
                                uint32_t failures) {
     unsigned kind = outcome == AMQP_OUTCOME_FAIL ? AMQP_RETRY_FAILED : AMQP_RETRY_RETURNED;
@@ -245,14 +249,15 @@ static uint64_t retry_delay_ms(const struct amqp_queue_terms *terms, enum amqp_o
     return terms->retry_min_ms > max_ms / failures ? max_ms : terms->retry_min_ms * failures;
 }
 
-// Without a delivery limit, a message that its consumer always refuses would block the others.
+// Without a delivery limit, a message that its consumer always refuses would block the queue.
 static bool requeues_to_end(const struct amqp_queue *queue) {
     return queue->terms->delivery_limit == AMQP_NO_LIMIT &&
            queue->taken.returned.count < RETURNED_MAX;
 }
 
 // A classic queue puts the message back to its old place. A quorum queue counts the failure, and
-// delivers returned messages in the order of their return: first, or after those that are ready.
+// delivers returned messages in the order of their return: before the backlog's ready messages, or
+// with `is_to_end` after them.
 static void taken_requeue(struct amqp_queue *queue, struct amqp_taken *taken,
                           enum amqp_outcome outcome, bool is_to_end) {
     struct amqp_traits *traits = &taken->traits;

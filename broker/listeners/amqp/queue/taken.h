@@ -86,6 +86,8 @@ void amqp_taken_abandon(struct amqp_queue *queue, struct amqp_taken *taken);
 
 // Takes over the dead letters that were waiting at the last owner. Only the first call acts.
 void amqp_taken_restore_dead(struct amqp_queue *queue);
+// Stores which messages are dead, so that a crash does not make them ready again.
+void amqp_taken_keep_dead(struct amqp_queue *queue);
 void amqp_taken_retry_due(struct amqp_queue *queue);
 // Acknowledges all requeued messages, and returns their number.
 uint64_t amqp_taken_purge(struct amqp_queue *queue);

@@ -160,9 +160,11 @@ static void ttl_set(const struct step *step) {
 
 static void quota_set(const struct step *step) {
     (void)step;
+    char quota[80];
+    snprintf(quota, sizeof(quota), "{\"limitSize\":%d,\"policy\":\"consumer_backlog_eviction\"}",
+             QUOTA_BYTES);
     run.has_amqp_quota = true;
-    rest(EAST, "POST", "{\"limitSize\":1500,\"policy\":\"consumer_backlog_eviction\"}",
-         SPACE_PATH "/backlogQuota");
+    rest(EAST, "POST", quota, SPACE_PATH "/backlogQuota");
 }
 
 // INTERRUPTIONS. An exchange takes a few milliseconds, so another step seldom hits one.

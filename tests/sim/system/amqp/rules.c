@@ -5,6 +5,7 @@
 enum {
     // A move does not make a message expire for a consumer that had room for it.
     MOVE_ALLOWANCE_MS = 2000,
+    ENTRY_METADATA_BYTES = 300,  // at most
     STORED_S = 5,     // an acknowledgement is stored within this time, also during a move
     TRAVEL_MS = 100,  // from a queue to its client, or back
     CLOCK_MS = 101    // the simulated clocks of two brokers differ by less
@@ -52,6 +53,25 @@ static bool may_wait_for_store(void) {
     return run.has_hanging_store || run.has_refusing_store || run.has_missing_objects;
 }
 
+// Dead letters that return are stored again and again, so their bytes have no bound.
+static bool may_meet_quota(const struct flow *flow) {
+    size_t bytes = 0;
+    EACH_TASK (task) {
+        if (task->publisher->flow != flow) continue;
+        bytes += task->size + ENTRY_METADATA_BYTES;
+        if (flow->second == RETURNS && task->courses[FIRST].was_rejected) bytes += QUOTA_BYTES;
+    }
+    return run.has_amqp_quota && bytes >= QUOTA_BYTES;
+}
+
+static bool has_tap(const struct flow *flow) {
+    for (unsigned i = 0; i < chronicle.application_count; i++) {
+        if (chronicle.applications[i]->flow == flow && chronicle.applications[i]->has_tap)
+            return true;
+    }
+    return false;
+}
+
 static bool has_lost_broker(const struct application *application) {
     return chronicle.restarted_ns[application->broker] >= application->began_ns &&
            !application->closed_ns;
@@ -74,11 +94,11 @@ static bool is_letter(const struct task *task, enum stage stage) {
     return stage == SECOND && task->publisher->flow->second >= LETTERS;
 }
 
-// After a fault, a publish or a dead letter that was under way may be stored twice. A new owner
+// After a fault, a publish that was under way may be stored twice. A new owner
 // recognises repeats by reading the log, for which it may need the object store.
-static bool is_stored_once(const struct task *task, enum stage stage) {
+static bool is_stored_once(const struct task *task) {
     if (may_wait_for_store() && !is_calm(task->sent_ns)) return false;
-    if (is_letter(task, stage) || !task->answered_ns) return is_faultless(task->sent_ns);
+    if (!task->answered_ns) return is_faultless(task->sent_ns);
     return region_was_faultless(EAST, task->sent_ns, task->answered_ns);
 }
 
@@ -106,10 +126,12 @@ void rules_check_answer(struct task *task, bool is_refused) {
     task->answered_ns = now_ns();
     task->was_refused = is_refused;
     if (is_refused) {
-        task_check(publisher->flow->refuses || may_wait_for_store() || run.has_amqp_quota ||
+        task_check(publisher->flow->refuses || may_meet_quota(publisher->flow) ||
                        !is_faultless(task->sent_ns) || has_lost_broker(publisher) ||
                        may_have_lost_queue(publisher),
                    "nothing is refused without a reason", task, FIRST);
+        task->may_be_half_refused =
+            may_meet_quota(publisher->flow) && (task->is_copied || has_tap(publisher->flow));
         amqp_reach(AMQP_REACHED_REFUSAL);
         return;
     }
@@ -147,7 +169,7 @@ void rules_check_count(const struct application *application,
 void rules_check_end(const struct application *application, const char *why) {
     const struct connection *connection = &application->connection;
     if (may_have_lost_queue(application)) return;
-    if (run.has_amqp_quota &&
+    if (may_meet_quota(application->flow) &&
         (application->part == TRANSACTING || application->part == UNCONFIRMED) &&
         connection->channel_code == PROTO_AMQP_PRECONDITION_FAILED)
         return;
@@ -187,10 +209,11 @@ static void repetition_check(const struct task *task, enum stage stage, bool is_
     amqp_reach(AMQP_REACHED_REDELIVERY);
     task_check(is_marked || (!course->unmarked_deliveries && !is_faultless(task->sent_ns)),
                "a repeated message has redelivered", task, stage);
-    if (!is_stored_once(task, stage)) return;
+    if (!is_stored_once(task)) return;
     task_check(!is_running(course), "a running task gets no second worker", task, stage);
     task_check(!is_settled(course), "acknowledgements last", task, stage);
-    task_check(!limit || course->deliveries <= limit || !is_calm(course->first_ns),
+    task_check(!limit || course->deliveries <= limit + course->uncounted ||
+                   !is_faultless(course->first_ns),
                "the delivery limit holds", task, stage);
 }
 
@@ -206,7 +229,6 @@ static void order_check(const struct application *worker, const struct task *tas
     if (task->courses[stage].deliveries || is_letter(task, stage) || task->delay_ms ||
         task->was_refused)
         return;
-    if (run.has_missing_objects) return;  // a subscription goes on, and reads these entries later
     const bool was_waiting = task->answered_ns && task->answered_ns < worker->began_ns;
     EACH_TASK (other) {
         const struct course *course = &other->courses[stage];
@@ -264,14 +286,14 @@ static void letter_check(const struct task *task, struct rt_bytes reason) {
     task_check(i < COUNT_OF(reasons) && reasons[i].applies, "a dead letter has its reason", task,
                SECOND);
     amqp_reach(reasons[i].situation);
-    if (is_stored_once(task, FIRST) && !before->was_rejected)
+    if (is_stored_once(task) && !before->was_rejected)
         task_check(!is_running(before) && !is_settled(before),
                    "a running or finished task does not die", task, SECOND);
 }
 
 // Only a message that no worker can have held is certainly removed by a purge.
 static void purge_check(const struct application *worker, const struct task *task) {
-    if (!task->answered_ns || task->delay_ms || !is_stored_once(task, FIRST)) return;
+    if (!task->answered_ns || task->delay_ms || !is_stored_once(task)) return;
     for (unsigned i = 0; i < chronicle.application_count; i++) {
         const struct application *purger = chronicle.applications[i];
         if (purger->flow != worker->flow || !purger->purge_answered_ns) continue;
@@ -299,10 +321,8 @@ static void origin_check(const struct application *worker, const struct task *ta
                    (stage == FIRST || task->is_copied || is_letter(task, stage)),
                "messages follow the bindings", task, stage);
     task_check(!task->was_rolled_back, "a rollback stores nothing", task, stage);
-    // A quota may refuse a message in one queue while another one stores it.
-    task_check(!task->was_refused || run.has_amqp_quota || may_wait_for_store() ||
-                   !is_faultless(task->sent_ns) || has_lost_broker(task->publisher) ||
-                   may_have_lost_queue(task->publisher),
+    task_check(!task->was_refused || task->may_be_half_refused || !is_faultless(task->sent_ns) ||
+                   has_lost_broker(task->publisher) || may_have_lost_queue(task->publisher),
                "a refused message is not stored", task, stage);
 }
 
@@ -319,6 +339,9 @@ enum stage rules_check_delivery(struct application *worker, struct task *task,
     origin_check(worker, task, stage);
     task_check(!worker->prefetch || worker->held < worker->prefetch, "the prefetch limit holds",
                task, stage);
+    // A new owner does not count the delivery to a worker that has ended before its claim.
+    course->uncounted += course->holder && !is_calm(course->last_ns);
+    course->last_ns = now_ns();
     repetition_check(task, stage, arrival->method.redelivered);
     if (!arrival->method.redelivered || !may_be_dropped_before_fault(task))
         order_check(worker, task, stage);

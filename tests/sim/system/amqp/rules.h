@@ -5,7 +5,7 @@
 
 #include "tests/sim/system/amqp/flows.h"
 
-enum { TASKS_MAX = 2048, APPLICATIONS_MAX = 1024 };
+enum { TASKS_MAX = 2048, APPLICATIONS_MAX = 1024, QUOTA_BYTES = 1500 };
 
 // A flow has at most one running application of each part.
 enum part {
@@ -44,8 +44,8 @@ struct application {
 
 // A message in one stage.
 struct course {
-    unsigned deliveries, unmarked_deliveries;
-    uint64_t first_ns, settled_ns;
+    unsigned deliveries, unmarked_deliveries, uncounted;
+    uint64_t first_ns, last_ns, settled_ns;
     const struct application *first_worker, *holder, *settler;
     bool was_acked, was_rejected;
 };
@@ -56,6 +56,7 @@ struct task {
     unsigned size, priority, expiration_ms, delay_ms;
     bool is_copied, is_unbound;
     bool was_returned, was_refused, was_rolled_back;
+    bool may_be_half_refused;  // by the quota of one queue, while another one has stored it
     uint64_t sent_ns, answered_ns;
     struct course courses[STAGES];
 };

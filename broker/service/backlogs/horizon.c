@@ -1,0 +1,69 @@
+// The horizon is a stored position behind which no message has been taken. After a crash, the
+// messages behind it are known to be undelivered. It is raised in large steps before messages are
+// taken, given up while the taker keeps up with the log, and drawn back while messages wait.
+#include "broker/service/backlogs/state.h"
+#include "broker/storage/log/managed_stats.h"
+
+enum { STEP_ENTRIES = 4096, FIRST_REVIEW_MS = 20, REVIEW_MS = 1000 };
+
+static void horizon_store(struct broker_backlog *self, uint64_t wanted) {
+    self->horizon.wanted = wanted;
+    self->horizon.is_flushing = true;
+    backlog_checkpoint_save(self);
+    broker_backlog_flush(self, &self->horizon.flush);
+}
+
+static void on_stored(struct broker_backlog_op *op, rt_err err) {
+    struct broker_backlog *self = rt_container_of(op, struct broker_backlog, horizon.flush);
+    self->horizon.is_flushing = false;
+    if (!err) self->horizon.allowed = self->horizon.wanted;
+    backlog_change(self);
+}
+
+bool broker_backlog_may_take(struct broker_backlog *backlog, struct broker_backlog_id id) {
+    struct backlog_horizon *horizon = &backlog->horizon;
+    if (!horizon->is_kept) return true;
+    uint64_t ordinal = backlog_key_of(backlog, id).ordinal;
+    if (ordinal <= horizon->allowed) {
+        if (ordinal > horizon->furthest) horizon->furthest = ordinal;
+        return true;
+    }
+    bool is_near_end = ordinal + STEP_ENTRIES >= broker_ledger_list_last(backlog_spans(backlog));
+    if (!horizon->is_flushing)
+        horizon_store(backlog, is_near_end ? BACKLOG_NO_HORIZON : ordinal + STEP_ENTRIES);
+    return false;
+}
+
+static bool horizon_is_too_far(const struct broker_backlog *self) {
+    const struct backlog_horizon *horizon = &self->horizon;
+    return horizon->is_kept && !horizon->is_flushing && horizon->allowed > horizon->furthest &&
+           broker_ledger_list_last(backlog_spans(self)) > horizon->furthest;
+}
+
+// The cursor gets its ledger without a horizon. So no take waits for the metadata service, and the
+// cursor's record, which stands in for a lost ledger, has no outdated horizon.
+static void on_review(struct rt_timer *timer) {
+    struct broker_backlog *self = rt_container_of(timer, struct broker_backlog, horizon.review);
+    struct backlog_horizon *horizon = &self->horizon;
+    struct managed_cursor_stats cursor;
+    if (!horizon_is_too_far(self)) return;
+    if (horizon->furthest != horizon->reviewed) return backlog_horizon_advance(self);
+    managed_cursor_stats(self->subscription->cursor, &cursor);
+    if (cursor.ledger < 0) return horizon_store(self, BACKLOG_NO_HORIZON);
+    horizon->allowed = horizon->furthest;
+    horizon_store(self, horizon->furthest);
+}
+
+void backlog_horizon_advance(struct broker_backlog *self) {
+    struct backlog_horizon *horizon = &self->horizon;
+    if (!horizon_is_too_far(self) || rt_timer_is_armed(&horizon->review)) return;
+    horizon->reviewed = horizon->furthest;
+    bool has_taken = horizon->furthest > self->checkpoint.delivered;
+    rt_timer_after(&horizon->review, (has_taken ? REVIEW_MS : FIRST_REVIEW_MS) * RT_NS_PER_MS);
+}
+
+void backlog_horizon_init(struct broker_backlog *self) {
+    self->horizon.allowed = self->horizon.wanted = BACKLOG_NO_HORIZON;
+    self->horizon.flush.done = on_stored;
+    rt_timer_init(&self->horizon.review, self->loop, on_review, "backlog.horizon");
+}

@@ -1,0 +1,26 @@
+// The identities of the messages that a backlog has stored lately. Pure.
+#ifndef GEMINGA_BROKER_SERVICE_BACKLOGS_IDENTITIES_H
+#define GEMINGA_BROKER_SERVICE_BACKLOGS_IDENTITIES_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+enum { BACKLOG_IDENTITIES_KEPT = 1 << 16 };
+
+// Two generations of a hash set. Zeroed, it is empty.
+struct backlog_identities {
+    struct backlog_generation {
+        uint64_t *slots;  // 0: free
+        size_t count, capacity;
+    } newer, older;
+};
+
+// An identity is a hash other than 0. It stays for at least BACKLOG_IDENTITIES_KEPT further ones.
+void backlog_identities_add(struct backlog_identities *self, uint64_t identity);
+bool backlog_identities_have(const struct backlog_identities *self, uint64_t identity);
+// Forgets the older generation, and begins a new one. Returns whether any identity is left.
+bool backlog_identities_age(struct backlog_identities *self);
+void backlog_identities_clear(struct backlog_identities *self);
+
+#endif
