@@ -4,6 +4,7 @@
 
 #include "broker/storage/log/managed_stats.h"
 #include "broker/storage/log/scattered_read.h"
+#include "broker/storage/log/thinning.h"
 #include "broker/topic/blocked_reason.h"
 #include "broker/topic/delivery.h"
 #include "broker/topic/pulsar_form.h"
@@ -256,6 +257,10 @@ static bool lost_pass(struct broker_subscription *subscription, uint64_t first, 
     struct proto_ml_position position = broker_position_of(spans, first);
     if (last <= broker_ledger_list_first(spans)) {  // trimmed while it was being read
         broker_subscription_trimmed(subscription);
+        return true;
+    }
+    if (managed_ledger_thinned_upto(topic->log, first)) {
+        lost_skip(subscription, first, last);
         return true;
     }
     if (is_news) {

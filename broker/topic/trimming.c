@@ -1,6 +1,7 @@
 #include "broker/topic/trimming.h"
 
 #include "broker/own_names.h"
+#include "broker/storage/log/thinning.h"
 #include "broker/topic/events.h"
 #include "broker/topic/log_rules.h"
 #include "broker/topic/mirror.h"
@@ -9,11 +10,15 @@
 #include "runtime/log.h"
 
 // TRIMMING: deletes ledgers that all durable cursors have acknowledged, as far as retention
-// permits.
+// permits: first at the front of the log, then behind entries that are still needed.
 
-static void on_trimmed(struct managed_op *op, rt_err err) {
-    struct broker_trimming *trimming = rt_container_of(op, struct broker_trimming, op);
-    struct broker_topic *topic = trimming->topic;
+struct trimming {
+    struct broker_trimming front;
+    struct managed_thinning thinning;  // follows, unless its `last` is 0
+};
+
+static void trimming_end(struct trimming *trimming, rt_err err) {
+    struct broker_topic *topic = trimming->front.topic;
     topic->trimming = NULL;
     topic->topics->upkeep_count--;
     rt_free(trimming);
@@ -22,6 +27,57 @@ static void on_trimmed(struct managed_op *op, rt_err err) {
     else if (topic->state == BROKER_TOPIC_READY)
         broker_topic_trimmed(topic);
     broker_topic_maybe_closed(topic);
+}
+
+static void on_thinned(struct managed_op *op, rt_err err) {
+    trimming_end(rt_container_of(op, struct trimming, thinning.op), err);
+}
+
+static void on_trimmed(struct managed_op *op, rt_err err) {
+    struct trimming *trimming = rt_container_of(op, struct trimming, front.op);
+    struct broker_topic *topic = trimming->front.topic;
+    if (err || !trimming->thinning.last || topic->state != BROKER_TOPIC_READY)
+        return trimming_end(trimming, err);
+    broker_topic_trimmed(topic);
+    managed_ledger_thin(topic->log, &trimming->thinning, on_thinned);
+}
+
+// Offsets, replicators and the readers of the broker's own topics count on a log without gaps.
+static bool may_thin(const struct broker_topic *topic) {
+    return topic->state == BROKER_TOPIC_READY && !topic->cursors &&
+           !broker_topic_is_system(topic) && !managed_ledger_is_shadow(topic->log) &&
+           !broker_topic_is_read_by_offset(topic);
+}
+
+static bool is_acknowledged(const struct broker_topic *topic,
+                            const struct broker_ledger_span *span) {
+    for (const struct broker_subscription *at = topic->subscriptions; at; at = at->hh.next) {
+        if (at->cursor && !broker_subscription_only_shows(at) &&
+            broker_acks_next_open(broker_subscription_acks(at), span->before + 1) <=
+                span->before + span->entries)
+            return false;
+    }
+    return true;
+}
+
+static bool is_consumed(struct managed_thinning *thinning, const struct broker_ledger_span *span) {
+    const struct broker_topic *topic =
+        rt_container_of(thinning, struct trimming, thinning)->front.topic;
+    return may_thin(topic) && is_acknowledged(topic, span);
+}
+
+// Returns the end of the last ledger behind `consumed` that thinning could drop; 0: there is none.
+static uint64_t last_thinnable(const struct broker_topic *topic, uint64_t consumed) {
+    const struct proto_ml_info *info = managed_ledger_info(topic->log);
+    if (!may_thin(topic)) return 0;
+    for (size_t count = info->ledger_count; count > MANAGED_UNTHINNED_LEDGERS; count--) {
+        const struct broker_ledger_span *span =
+            broker_ledger_list_find(managed_ledger_spans(topic->log),
+                                    info->ledgers[count - MANAGED_UNTHINNED_LEDGERS - 1].ledger);
+        if (!span || span->before <= consumed) break;
+        if (is_acknowledged(topic, span)) return span->before + span->entries;
+    }
+    return 0;
 }
 
 // Returns the lowest mark-delete position of these durable subscriptions, or `done` if that is
@@ -60,15 +116,19 @@ uint64_t broker_topic_last_discarded(const struct broker_topic *topic) {
 void broker_topic_trim(struct broker_topic *topic) {
     if (topic->state != BROKER_TOPIC_READY || topic->trimming) return;
     if (!managed_ledger_info(topic->log)->ledger_count) return;
-    uint64_t consumed = trimmable(topic);
+    uint64_t consumed = trimmable(topic), thinnable = last_thinnable(topic, consumed);
+    uint64_t last = thinnable ? thinnable : consumed;
     for (struct broker_part *part = topic->parts; part; part = part->next) {
-        if (part->kind->trims && !part->kind->trims(part, &consumed)) return;
+        if (part->kind->trims && !part->kind->trims(part, &last)) return;
     }
-    topic->trimming = RT_NEW(struct broker_trimming);
-    topic->trimming->topic = topic;
+    struct trimming *trimming = RT_NEW(struct trimming);
+    *trimming = (struct trimming){
+        .front.topic = topic,
+        .thinning = {.last = last > consumed ? last : 0, .is_consumed = is_consumed}};
+    topic->trimming = &trimming->front;
     topic->topics->upkeep_count++;
     broker_topic_log_rules_apply(topic);
-    managed_ledger_discard(topic->log, &topic->trimming->op, consumed,
+    managed_ledger_discard(topic->log, &topic->trimming->op, last < consumed ? last : consumed,
                            broker_topic_last_discarded(topic), on_trimmed);
 }
 

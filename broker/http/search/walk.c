@@ -3,6 +3,7 @@
 #include <assert.h>
 
 #include "broker/storage/log/absence.h"
+#include "broker/storage/log/thinning.h"
 
 enum { WINDOW_FIRST = 16, WINDOW_MAX = 512, READ_BYTES_MAX = 1 << 20 };
 
@@ -51,6 +52,8 @@ static void absent_pass(struct search_walk *walk, uint64_t last) {
         walk->low = trimmed + 1;
     } else if (walk->is_backward && end < walk->high) {
         walk->window = (unsigned)(walk->high - end);
+    } else if (managed_ledger_thinned_upto(walk->topic->log, first)) {
+        entries_pass(walk, end - first);
     } else {
         walk->lost_first = first;
         walk->lost_count = end - first;

@@ -3,6 +3,7 @@
 #include "broker/forms/offset_stamp.h"
 #include "broker/parts/offsets/offsets.h"
 #include "broker/parts/offsets/recount.h"
+#include "broker/storage/log/thinning.h"
 
 // A megabyte of compressed batches takes up to 100 ms, and no producer can publish during a turn.
 // So a turn ends after TURN_MESSAGES.
@@ -89,7 +90,9 @@ void broker_compaction_stream_go(struct broker_compaction_stream *self) {
 // was to come when that began, or the operator permits their loss.
 static bool may_pass(const struct broker_compaction_stream *self, uint64_t gone) {
     const struct broker_ledger_list *spans = managed_ledger_spans(self->topic->log);
-    return gone && (gone <= broker_ledger_list_first(spans) || self->topic->topics->skips_lost);
+    return gone &&
+           (gone <= broker_ledger_list_first(spans) ||
+            managed_ledger_thinned_upto(self->topic->log, gone) || self->topic->topics->skips_lost);
 }
 
 static void on_loss_passed(void *context, rt_err err, struct broker_offset_point behind) {

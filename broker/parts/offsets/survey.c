@@ -4,6 +4,7 @@
 
 #include "broker/forms/offset_stamp.h"
 #include "broker/forms/records.h"
+#include "broker/storage/log/thinning.h"
 #include "runtime/log.h"
 
 enum {
@@ -116,11 +117,13 @@ static void entry_count(struct broker_offset_survey *self, const struct managed_
 static void loss_count(struct broker_offset_survey *self, uint64_t gone) {
     struct broker_offset_point end = self->into->end;
     if (gone > self->last) gone = self->last;
-    if (self->into != &self->older) {
+    // A ledger that was dropped before the topic got offsets never had any.
+    bool is_thinned = managed_ledger_thinned_upto(self->offsets->part.topic->log, gone) != 0;
+    if (self->into != &self->older && !is_thinned) {
         end.offset += (int64_t)(gone - end.ordinal) * BROKER_ENTRY_OFFSETS_MAX;
         self->offsets->is_unrecorded = true;
     }
-    if (!self->follows_loss)
+    if (!self->follows_loss && !is_thinned)
         rt_log_error("broker", "lost or damaged entries leave a gap in the offsets topic=%s",
                      self->offsets->part.topic->full);
     end.ordinal = gone;

@@ -18,6 +18,7 @@
 #include "broker/parts/transactions/takeover.h"
 #include "broker/storage/log/loading_reads.h"
 #include "broker/topic/blocked_reason.h"
+#include "broker/topic/trimming.h"
 #include "runtime/log.h"
 
 // REPORT_MS: a transaction that holds messages back for so long is logged once.
@@ -100,7 +101,10 @@ static void taken_over(struct broker_topic *topic) {
 static void txns_load(struct broker_topic *topic, bool has_cursor) {
     uint64_t start;
     (void)has_cursor;
-    if (!topic->settings.transacts || managed_ledger_is_shadow(topic->log)) return;
+    if (managed_ledger_is_shadow(topic->log)) return;
+    if (!topic->settings.transacts && broker_txn_was_used(topic))
+        (void)buffer_add(topic);  // for txns_trim
+    if (!topic->settings.transacts) return;
     if (!broker_txn_start_read(topic, &start)) return broker_txn_takeover_look(topic, taken_over);
     struct broker_txn_buffer *self = buffer_add(topic);
     self->is_wanted = self->is_known = self->is_prepared = true;
@@ -260,6 +264,13 @@ static void txns_look_after(struct broker_part *part) {
     broker_txn_buffer_advance(self);
 }
 
+// The marker of an unacknowledged message may lie in any later ledger.
+static bool txns_trim(struct broker_part *part, uint64_t *consumed) {
+    uint64_t done = broker_topic_slowest_durable(part->topic);
+    if (done < *consumed) *consumed = done;
+    return true;
+}
+
 static void txns_close(struct broker_part *part, bool deletes) {
     struct broker_txn_buffer *self = buffer_of(part);
     if (deletes) broker_txn_snapshot_remove(self);
@@ -344,6 +355,7 @@ const struct broker_part_kind broker_part_transactions = {
     .close = txns_close,
     .end = txns_end,
     .look_after = txns_look_after,
+    .trims = txns_trim,
     .publish = txns_publish,
     .stored = txns_stored,
     .waits = txns_wait,

@@ -192,7 +192,10 @@ static bool fetch_add(struct operation *self, const struct managed_entry *entry,
 
 static void on_fetched(void *context, const struct managed_read *read, rt_err err) {
     struct operation *self = context;
-    if (err) return operation_end(self, err == RT_ENOTFOUND && !read->gone ? RT_EAGAIN : err);
+    if (err == RT_ENOTFOUND && read->gone >= self->next && read->gone < self->last)
+        self->next = read->gone + 1;  // entries between the chunks
+    else if (err)
+        return operation_end(self, err == RT_ENOTFOUND && !read->gone ? RT_EAGAIN : err);
     for (unsigned i = 0; i < read->count && read->entries[i].ordinal == self->next; i++) {
         const struct managed_entry *entry = &read->entries[i];
         struct broker_entry_facts facts;

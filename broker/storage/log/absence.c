@@ -1,6 +1,7 @@
 #include <inttypes.h>
 
 #include "broker/storage/log/managed_internal.h"
+#include "broker/storage/log/thinning.h"
 #include "runtime/log.h"
 
 // Readers that wait ask again within this time, also if the store hangs each time.
@@ -21,6 +22,7 @@ const char *managed_absence_text(rt_err err) {
 const struct managed_absence *managed_ledger_absence(const struct managed_ledger *ledger) {
     const struct managed_absence *absence = &ledger->absence;
     if (absence->ordinal <= broker_ledger_list_first(&ledger->ledger_list)) return NULL;
+    if (managed_ledger_thinned_upto(ledger, absence->ordinal)) return NULL;
     return managed_now_ms(ledger) - absence->last_ms < FORGOTTEN_MS ? absence : NULL;
 }
 
@@ -64,8 +66,10 @@ rt_err managed_absence_judge(struct managed_read *read, rt_err err) {
     uint64_t trimmed = broker_ledger_list_first(&ledger->ledger_list);
     if (!err) absence_end(read);
     if (!err || err == RT_ECANCELED) return err;
-    if (read->first <= trimmed) {
-        read->gone = trimmed;
+    uint64_t gone =
+        read->first <= trimmed ? trimmed : managed_ledger_thinned_upto(ledger, read->first);
+    if (gone >= read->first) {
+        read->gone = gone;
         return RT_ENOTFOUND;
     }
     if (err == RT_ENOTFOUND && !read->source) return err;  // not written yet

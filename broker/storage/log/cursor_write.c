@@ -2,6 +2,7 @@
 // closed.
 #include "broker/storage/log/cursor_internal.h"
 #include "broker/storage/log/origin.h"
+#include "broker/storage/log/thinning.h"
 #include "runtime/log.h"
 
 enum {
@@ -72,7 +73,7 @@ static void record_encode(struct managed_cursor *cursor, const struct proto_ml_a
 }
 
 void managed_cursor_encode(struct managed_cursor *cursor, bool in_record) {
-    const struct broker_ledger_list *ledger_list = &cursor->ledger->ledger_list;
+    struct broker_ledger_list kept = {0};
     struct proto_ml_acks acks;
     struct rt_writer w = rt_writer_into(&cursor->bytes);
     enum broker_acks_form form = BROKER_ACKS_RANGES;
@@ -80,7 +81,11 @@ void managed_cursor_encode(struct managed_cursor *cursor, bool in_record) {
     if (!in_record && has_many_holes(&cursor->acks)) form = BROKER_ACKS_BITS;
     rt_arena_clear(&cursor->arena);
     rt_buf_clear(&cursor->bytes);
-    broker_acks_save(&cursor->acks, ledger_list, form, &cursor->arena, &acks);
+    // A bitmap for each dropped ledger would grow without end.
+    if (form == BROKER_ACKS_BITS) managed_ledger_list_kept(cursor->ledger, &kept);
+    broker_acks_save(&cursor->acks, kept.items ? &kept : &cursor->ledger->ledger_list, form,
+                     &cursor->arena, &acks);
+    broker_ledger_list_fini(&kept);
     acks.properties = cursor->numbers;
     acks.property_count = cursor->number_count;
     if (in_record) return record_encode(cursor, &acks, &w);

@@ -1,6 +1,7 @@
 #include <string.h>
 
 #include "broker/storage/log/managed_internal.h"
+#include "broker/storage/log/thinning.h"
 
 // A shared read fetches at least SHARED_COUNT entries or SHARED_BYTES, but at most SCARCE_BYTES
 // while more than half of the machine's memory budget is used.
@@ -311,6 +312,9 @@ static void read_begin(struct managed_read *read) {
         return read_end_gone(read, broker_ledger_list_first(ledger_list));
     if (read->first > broker_ledger_list_last(ledger_list))
         return read_end_later(read, RT_ENOTFOUND);
+    // Also if a cache has the entry: offsets must not count what the next owner lacks.
+    uint64_t thinned = managed_ledger_thinned_upto(read->ledger, read->first);
+    if (thinned) return read_end_gone(read, thinned);
     if (from_tail(read)) return;
     if (!read->is_shared) return from_ledger(read);
     if (managed_read_cache_take(read)) return read_end_later(read, RT_OK);

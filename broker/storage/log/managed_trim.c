@@ -1,6 +1,7 @@
 // Deletes ledgers that consumers and retention need no more.
 #include "broker/storage/log/managed_internal.h"
 #include "broker/storage/log/managed_tail.h"
+#include "broker/storage/log/thinning.h"
 
 static bool is_retained(const struct managed_options *options, const struct proto_ml_ledger *item,
                         int64_t now_ms, int64_t left) {
@@ -9,16 +10,22 @@ static bool is_retained(const struct managed_options *options, const struct prot
     return !is_old && !is_much;
 }
 
+static int64_t size_of(const struct managed_draft *draft) {
+    const struct managed_ledger *ledger = draft->owner;
+    // The record has 0 for the current ledger.
+    int64_t size = ledger->current ? ledger_length(ledger->current->writer) : 0;
+    for (size_t i = 0; i < draft->next.ledger_count; i++) size += draft->next.ledgers[i].size;
+    return size;
+}
+
 // Returns how many ledgers from the front can be deleted: no cursor needs them, and either their
 // retention time is over or the ledgers after them have at least retention_bytes. The last ledger
 // can be deleted only if it is closed.
 static size_t trim_count(const struct managed_op *op, const struct managed_draft *draft) {
     const struct managed_ledger *ledger = draft->owner;
     const struct proto_ml_info *info = &draft->next;
-    int64_t now_ms = (int64_t)managed_now_ms(ledger), left = 0;
+    int64_t now_ms = (int64_t)managed_now_ms(ledger), left = size_of(draft);
     size_t count = 0, count_max = info->ledger_count - (ledger->current && info->ledger_count);
-    for (size_t i = 0; i < info->ledger_count; i++) left += info->ledgers[i].size;
-    if (ledger->current) left += ledger_length(ledger->current->writer);  // the record has 0 for it
     for (; count < count_max; count++) {
         const struct proto_ml_ledger *item = &info->ledgers[count];
         const struct broker_ledger_span *span =
@@ -60,6 +67,34 @@ void managed_ledger_truncate(struct managed_ledger *ledger, struct managed_op *o
         (struct managed_op){.consumed = consumed, .discarded = consumed, .ignores_retention = true};
     managed_read_cache_clear(ledger, false);
     managed_ledger_change(ledger, op, trim, done);
+}
+
+static bool thin(struct managed_op *op, struct managed_draft *draft) {
+    struct managed_thinning *thinning = rt_container_of(op, struct managed_thinning, op);
+    const struct managed_ledger *ledger = draft->owner;
+    int64_t now_ms = (int64_t)managed_now_ms(ledger), left = size_of(draft);
+    size_t count = draft->next.ledger_count, kept = 0;
+    for (size_t i = 0; i < count; i++) {
+        const struct proto_ml_ledger item = draft->ledgers[i];
+        const struct broker_ledger_span *span =
+            broker_ledger_list_find(&ledger->ledger_list, item.ledger);
+        left -= item.size;
+        if (i + MANAGED_UNTHINNED_LEDGERS < count && span &&
+            span->before + span->entries <= thinning->last &&
+            !is_retained(&ledger->options, &item, now_ms, left) &&
+            thinning->is_consumed(thinning, span))
+            managed_draft_delete(draft, &item, false);
+        else
+            draft->ledgers[kept++] = item;
+    }
+    draft->next.ledger_count = kept;
+    return kept < count;
+}
+
+void managed_ledger_thin(struct managed_ledger *ledger, struct managed_thinning *thinning,
+                         managed_op_done_fn *done) {
+    thinning->op = (struct managed_op){0};
+    managed_ledger_change(ledger, &thinning->op, thin, done);
 }
 
 void managed_ledger_retain(struct managed_ledger *ledger, int64_t ms, int64_t bytes) {

@@ -537,3 +537,56 @@ class Operating(TopicCase):
             self.amqp.nack(running.tag)
             self.publish([b"new"])
             self.assertEqual(self.drain(), [b"new"])
+
+
+class Thinned(TopicCase):
+    config = ("managedLedgerMaxEntriesPerLedger=5", "managedLedgerMinLedgerRolloverTimeMinutes=0")
+
+    def ledger_count(self):
+        self.admin("POST", "/trim")
+        return len(self.admin("GET", "/internalStats")["ledgers"])
+
+    def churn(self):
+        """Fills eight ledgers with messages that are acknowledged."""
+        count = len(self.admin("GET", "/internalStats")["ledgers"])
+        while len(self.admin("GET", "/internalStats")["ledgers"]) < count + 8:
+            self.publish(numbered(5))
+        self.drain()
+
+    def thin_behind_a_held_message(self):
+        self.amqp.declare(self.queue)
+        self.publish([b"old"])
+        self.channel().get(self.queue)
+        self.churn()
+        wait_until("the consumed ledgers are dropped", lambda: self.ledger_count() <= 3)
+
+    def test_readers_seeks_and_the_next_owner_pass_the_dropped_ledgers(self):
+        self.thin_behind_a_held_message()
+        self.publish([b"new"])
+        reader = self.pulsar.create_reader(self.topic, pulsar.MessageId.earliest)
+        kept = list(iter(lambda: reader.read_next(PATIENCE_S * 1000).data(), b"new"))
+        self.assertEqual(kept[0], b"old")
+        consumer = self.pulsar.subscribe(self.topic, "late", initial_position=pulsar.InitialPosition.Earliest)
+        self.assertEqual([consumer.receive(PATIENCE_S * 1000).data() for _ in kept], kept)
+        self.server.restart(signal.SIGKILL)
+        self.amqp = self.channel()
+        self.amqp.consume(self.queue)
+        self.assertEqual(self.amqp.receive().body, b"old")
+        list(iter(lambda: self.amqp.receive().body, b"new"))
+
+    def test_offsets_that_begin_after_the_drop_outlast_a_move(self):
+        def offsets():
+            consumer = confluent_kafka.Consumer(self.kafka | {"group.id": "g"})
+            self.addCleanup(consumer.close)
+            consumer.assign([confluent_kafka.TopicPartition(self.topic, 0, confluent_kafka.OFFSET_BEGINNING)])
+            records = []
+            while not records or records[-1][1] != b"new":
+                record = consumer.poll(PATIENCE_S)
+                records.append((record.offset(), record.value()))
+            return records
+        self.thin_behind_a_held_message()
+        self.publish([b"new"])
+        before = offsets()
+        self.assertEqual([offset for offset, _ in before], list(range(len(before))))
+        self.admin("PUT", "/unload")
+        self.assertEqual(offsets(), before)

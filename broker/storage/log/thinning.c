@@ -1,0 +1,41 @@
+// Finds the ledgers that thinning has dropped: this owner has their ordinals, and the record has
+// only ledgers before and behind them.
+#include "broker/storage/log/thinning.h"
+
+#include <stdlib.h>
+
+#include "runtime/mem.h"
+
+static int ledger_compare(const void *id, const void *item) {
+    int64_t a = *(const int64_t *)id, b = ((const struct proto_ml_ledger *)item)->ledger;
+    return (a > b) - (a < b);
+}
+
+static bool is_dropped(const struct proto_ml_info *info, int64_t id) {
+    return info->ledger_count && id < info->ledgers[info->ledger_count - 1].ledger &&
+           !bsearch(&id, info->ledgers, info->ledger_count, sizeof(*info->ledgers), ledger_compare);
+}
+
+uint64_t managed_ledger_thinned_upto(const struct managed_ledger *ledger, uint64_t ordinal) {
+    const struct broker_ledger_list *spans = managed_ledger_spans(ledger);
+    if (spans->count <= MANAGED_UNTHINNED_LEDGERS || ordinal <= broker_ledger_list_first(spans) ||
+        ordinal > broker_ledger_list_last(spans))
+        return 0;
+    int64_t id = broker_position_of(spans, ordinal).ledger;
+    if (!is_dropped(managed_ledger_stored(ledger), id)) return 0;
+    return broker_ordinal_upto(spans, (struct proto_ml_position){id, INT64_MAX});
+}
+
+void managed_ledger_list_kept(const struct managed_ledger *ledger,
+                              struct broker_ledger_list *kept) {
+    const struct broker_ledger_list *spans = managed_ledger_spans(ledger);
+    *kept =
+        (struct broker_ledger_list){.items = rt_alloc_zero(spans->count + 1, sizeof(*kept->items)),
+                                    .capacity = spans->count + 1,
+                                    .trimmed = spans->trimmed};
+    for (size_t i = 0; i < spans->count; i++) {
+        const struct broker_ledger_span *span = broker_ledger_list_at(spans, i);
+        if (!is_dropped(managed_ledger_stored(ledger), span->ledger))
+            kept->items[kept->count++] = *span;
+    }
+}

@@ -1,0 +1,31 @@
+// Thinning drops consumed ledgers behind an entry that is still needed, so that a few old entries
+// keep only their own ledgers. The topic's record then lacks them, as after the loss of a ledger in
+// Pulsar, and the next owner never counts their entries.
+//
+// This owner keeps their ordinals. A read of one ends with RT_ENOTFOUND and `gone`.
+//
+// Loop: the context's.
+#ifndef GEMINGA_BROKER_STORAGE_LOG_THINNING_H
+#define GEMINGA_BROKER_STORAGE_LOG_THINNING_H
+
+#include "broker/storage/log/managed.h"
+
+// The newest ledgers stay: they may be in a mirror, and show which repeated entries are stored.
+enum { MANAGED_UNTHINNED_LEDGERS = 2 };
+
+struct managed_thinning {
+    struct managed_op op;  // private
+    uint64_t last;         // No later entry is dropped.
+    // Whether no cursor needs an entry of the ledger. Is asked when the record is changed.
+    bool (*is_consumed)(struct managed_thinning *thinning, const struct broker_ledger_span *span);
+};
+// Drops the consumed ledgers that retention does not keep.
+void managed_ledger_thin(struct managed_ledger *ledger, struct managed_thinning *thinning,
+                         managed_op_done_fn *done);
+
+// If the entry's ledger was dropped, returns the ordinal of that ledger's last entry; otherwise 0.
+uint64_t managed_ledger_thinned_upto(const struct managed_ledger *ledger, uint64_t ordinal);
+// Fills an empty list with the ledgers that were not dropped. Their ordinals may have gaps.
+void managed_ledger_list_kept(const struct managed_ledger *ledger, struct broker_ledger_list *kept);
+
+#endif
