@@ -160,7 +160,7 @@ class StoredQueues(QueueCase):
         self.assertEqual(dead.receive().body, b"a")
 
     def test_publishes_do_not_keep_a_queue_from_expiring(self):
-        self.declare({"x-expires": 500})
+        self.declare({"x-expires": 100})
         wait_until("a return", lambda: self.publish("a", mandatory=True) or self.main.inbox)
         self.assertEqual(self.main.expect().name, "basic.return")
 
@@ -253,6 +253,18 @@ class StoredQueues(QueueCase):
         for body, delay_ms in ((b"a", 3_600_000), (b"b", 50)):
             self.main.publish(self.exchange, "", body, headers={"x-delay": delay_ms})
         self.assertEqual((self.consumer().receive().body, self.main.count(self.queue)), (b"b", 0))
+
+
+class DefaultAllowance(QueueCase):
+    config = ()
+
+    def test_a_waiting_consumer_gets_a_message_with_a_ttl_of_zero(self):
+        dead = self.declare_with_dead_letters({"x-message-ttl": 0})
+        consumer = self.consumer()
+        wait_until("a delivery", lambda: self.publish("a") or consumer.sync() or consumer.inbox)
+        consumer.close()
+        self.publish("b")
+        wait_until("its letter", lambda: dead.receive().body == b"b")
 
 
 class MemoryQueues(StoredQueues):

@@ -199,6 +199,19 @@ Test(amqp_queue, a_queue_does_not_expire_while_a_declare_waits_for_its_counts) {
 
 // FAULTS AND LIMITS
 
+Test(amqp_queue, a_dead_letter_reaches_the_successor_of_a_deleted_target) {
+    rig_open(1);
+    terms->message_ttl_ms = 0;
+    rig.target_results[0] = rig.target_results[1] = AMQP_QUEUE_DELETED;
+    join(0);
+    rig_publish(1);
+    rig_wait_ms(10);
+    rig.target_results[0] = AMQP_QUEUE_OK;
+    rig_wait_ms(1000);
+    cr_assert(rig.copies[0][1] == 1 && rig.is_acked[1]);
+    rig_close();
+}
+
 Test(amqp_queue, a_queue_goes_on_if_its_record_cannot_be_removed) {
     open_after_move(1, 0);
     join(0);

@@ -195,7 +195,8 @@ static void on_copy_answered(void *context, uint64_t target,
             struct amqp_copies *copies = letter->taken->copies;
             copies->queues[copies->count++] = target;
         }
-    } else if (answer->result != AMQP_QUEUE_DELETED) {
+    } else if (answer->result != AMQP_QUEUE_DELETED || (letter->taken && !letter->is_retry)) {
+        // Another broker may have declared a deleted target again, so the letter is routed anew.
         letter->has_failed = true;
         letter->is_in_doubt |= answer->result == AMQP_QUEUE_FAILED;
     }

@@ -3,7 +3,7 @@
 #include "proto/amqp/tables.h"
 
 enum {
-    // A move does not make a message expire for a consumer that had room for it.
+    // A move or a slow read does not make a message expire for a consumer that had room for it.
     MOVE_ALLOWANCE_MS = 2000,
     ENTRY_METADATA_BYTES = 300,  // at most
     STORED_S = 5,     // an acknowledgement is stored within this time, also during a move
@@ -94,10 +94,8 @@ static bool is_letter(const struct task *task, enum stage stage) {
     return stage == SECOND && task->publisher->flow->second >= LETTERS;
 }
 
-// After a fault, a publish that was under way may be stored twice. A new owner
-// recognises repeats by reading the log, for which it may need the object store.
+// After a fault, a publish that was under way may be stored twice.
 static bool is_stored_once(const struct task *task) {
-    if (may_wait_for_store() && !is_calm(task->sent_ns)) return false;
     if (!task->answered_ns) return is_faultless(task->sent_ns);
     return region_was_faultless(EAST, task->sent_ns, task->answered_ns);
 }
@@ -257,12 +255,12 @@ static unsigned lifetime_ms(const struct task *task) {
 }
 
 static void times_check(const struct task *task) {
-    const unsigned allowance_ms = is_calm(task->sent_ns) ? 0 : MOVE_ALLOWANCE_MS;
+    const unsigned allowance_ms =
+        is_calm(task->sent_ns) && !may_wait_for_store() ? 0 : MOVE_ALLOWANCE_MS;
     const uint64_t deadline_ns = task->answered_ns + MILLISECONDS(lifetime_ms(task) + allowance_ms);
     task_check(has_waited(task, task->delay_ms), "a delayed message waits", task, FIRST);
     if (task->delay_ms) amqp_reach(AMQP_REACHED_DELAY);
-    if (lifetime_ms(task) && task->answered_ns && is_faultless(task->sent_ns) &&
-        !may_wait_for_store())
+    if (lifetime_ms(task) && task->answered_ns && is_faultless(task->sent_ns))
         task_check(now_ns() < deadline_ns + MILLISECONDS(TRAVEL_MS + CLOCK_MS),
                    "no expired message is delivered", task, FIRST);
 }
