@@ -84,12 +84,13 @@ static void append_end(struct broker_backlog *self, struct append *append, rt_er
 
 // REPEATS
 
-static void identity_note(struct backlog_appends *appends, struct backlog_identities *set,
+static void identity_note(struct broker_backlog *self, struct backlog_identities *set,
                           uint64_t identity) {
     if (!identity) return;
     backlog_identities_add(set, identity);
-    if (!rt_timer_is_armed(&appends->aging))
-        rt_timer_after(&appends->aging, IDENTITY_MS * RT_NS_PER_MS);
+    if (rt_timer_is_armed(&self->appends.aging)) return;
+    rt_timer_after(&self->appends.aging, IDENTITY_MS * RT_NS_PER_MS);
+    backlog_checkpoint_save(self);
 }
 
 static void on_aging(struct rt_timer *timer) {
@@ -126,7 +127,7 @@ static void on_recalled(void *context, const struct managed_read *read, rt_err e
             !backlog_entry_publisher(&facts, &publisher))
             continue;
         backlog_publishers_add(&appends->former, publisher, facts.sequence);
-        identity_note(appends, &appends->former_identities, identity_of(&facts));
+        identity_note(self, &appends->former_identities, identity_of(&facts));
     }
 }
 
@@ -223,7 +224,7 @@ static void append_submit(struct broker_backlog *self, struct append *append) {
     head->is_noted = !err;
     if (!err) {
         backlog_publishers_add(&appends->present, head->origin.publisher, facts.sequence);
-        identity_note(appends, &appends->present_identities, head->origin.identity);
+        identity_note(self, &appends->present_identities, head->origin.identity);
     }
     if (err && err != RT_EREFUSED && err != RT_ETOOBIG) backlog_fail(self, err);
     append_move_on(self, append);
@@ -261,6 +262,8 @@ void broker_backlog_append(struct broker_backlog *backlog, struct rt_slice entry
 
 void backlog_appends_advance(struct broker_backlog *self) {
     broker_producer_lives(&self->appends.producer);
+    if (self->appends.recalls_early && self->is_open && self->topic)
+        self->appends.recalls_early = !recall_advance(self);
     waiting_submit(self);
     results_report(self);
 }

@@ -10,7 +10,15 @@
 #define SURPLUS_MAX (INT64_MAX / 2)  // beyond it the number is damaged, and sums could overflow
 
 enum { FAILURES_MAX = 1000, UNSAVED_ENTRIES_MAX = 10000, DELAY_MS = 100, NAME_SIZE = 96 };
-enum { CLOSED = 1, EXACT_BYTES = 2, IRREGULAR = 4, DELAYS = 8, URGENT = 16, HORIZON = 32 };
+enum {
+    CLOSED = 1,
+    EXACT_BYTES = 2,
+    IRREGULAR = 4,
+    DELAYS = 8,
+    URGENT = 16,
+    HORIZON = 32,
+    IDENTITIES = 64
+};
 enum field {
     FLAGS,
     NOTE,
@@ -141,6 +149,8 @@ static void values_fill(const struct broker_backlog *self, int64_t values[FIELDS
     if (census->is_irregular) values[FLAGS] |= IRREGULAR;
     if (census->has_delays && broker_delaying_count(self->topic)) values[FLAGS] |= DELAYS;
     if (self->urgent.ordinals.count) values[FLAGS] |= URGENT;
+    if (self->appends.recalls_early || rt_timer_is_armed(&self->appends.aging))
+        values[FLAGS] |= IDENTITIES;
     values[NOTE] = self->checkpoint.note;
     position_encode(self, census->counted, &values[COUNTED_LEDGER]);
     bool has_horizon = !(values[FLAGS] & CLOSED) && self->horizon.wanted != BACKLOG_NO_HORIZON;
@@ -265,6 +275,7 @@ bool backlog_checkpoint_load(struct broker_backlog *self, bool is_new) {
     checkpoint->was_exact = is_new || was_closed;
     checkpoint->rewinds = (uint32_t)values[REWINDS] + was_rewound;
     checkpoint->keeps_marks = true;
+    self->appends.recalls_early = values[FLAGS] & IDENTITIES;
     bool has_position = values[FLAGS] & (CLOSED | HORIZON);
     if (!is_new)
         checkpoint->delivered = has_position && !was_rewound

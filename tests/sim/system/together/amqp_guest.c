@@ -21,9 +21,7 @@ static struct guest {
 // EVENTS
 
 static void answer_take(struct message *message, bool is_confirmed) {
-    const bool is_faultless = region_was_faultless(EAST, message->sent_ns, now_ns()) &&
-                              !run.has_hanging_store && !run.has_refusing_store &&
-                              !run.has_missing_objects;
+    const bool is_faultless = region_was_faultless(EAST, message->sent_ns, now_ns());
     if (is_confirmed)
         guest_message_confirm(message);
     else if (is_faultless && !oracle_limits(EAST).refuses)
