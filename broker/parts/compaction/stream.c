@@ -89,10 +89,8 @@ void broker_compaction_stream_go(struct broker_compaction_stream *self) {
 // Whether to go on behind entries that are gone for good: they were trimmed because no compaction
 // was to come when that began, or the operator permits their loss.
 static bool may_pass(const struct broker_compaction_stream *self, uint64_t gone) {
-    const struct broker_ledger_list *spans = managed_ledger_spans(self->topic->log);
     return gone &&
-           (gone <= broker_ledger_list_first(spans) ||
-            managed_ledger_thinned_upto(self->topic->log, gone) || self->topic->topics->skips_lost);
+           (managed_ledger_has_dropped(self->topic->log, gone) || self->topic->topics->skips_lost);
 }
 
 static void on_loss_passed(void *context, rt_err err, struct broker_offset_point behind) {

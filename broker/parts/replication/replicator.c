@@ -378,8 +378,7 @@ static bool has_backlog(const struct broker_replicator *self) {
 // Entries that are lost for good cannot be replicated.
 static void lost_pass(struct broker_replicator *self, uint64_t last) {
     uint64_t first = self->read.first;
-    if (last > broker_ledger_list_first(managed_ledger_spans(self->topic->log)) &&
-        !managed_ledger_thinned_upto(self->topic->log, first))
+    if (!managed_ledger_has_dropped(self->topic->log, last))
         rt_log_error("broker", "lost entries are not replicated topic=%s cluster=%s count=%llu",
                      self->topic->full, self->cluster, (unsigned long long)(last - first + 1));
     for (uint64_t ordinal = first; ordinal <= last; ordinal++) entry_ack(self, ordinal);

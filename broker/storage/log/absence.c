@@ -21,8 +21,7 @@ const char *managed_absence_text(rt_err err) {
 
 const struct managed_absence *managed_ledger_absence(const struct managed_ledger *ledger) {
     const struct managed_absence *absence = &ledger->absence;
-    if (absence->ordinal <= broker_ledger_list_first(&ledger->ledger_list)) return NULL;
-    if (managed_ledger_thinned_upto(ledger, absence->ordinal)) return NULL;
+    if (managed_ledger_has_dropped(ledger, absence->ordinal)) return NULL;
     return managed_now_ms(ledger) - absence->last_ms < FORGOTTEN_MS ? absence : NULL;
 }
 

@@ -26,6 +26,11 @@ uint64_t managed_ledger_thinned_upto(const struct managed_ledger *ledger, uint64
     return broker_ordinal_upto(spans, (struct proto_ml_position){id, INT64_MAX});
 }
 
+bool managed_ledger_has_dropped(const struct managed_ledger *ledger, uint64_t ordinal) {
+    return ordinal <= broker_ledger_list_first(managed_ledger_spans(ledger)) ||
+           managed_ledger_thinned_upto(ledger, ordinal);
+}
+
 void managed_ledger_list_kept(const struct managed_ledger *ledger,
                               struct broker_ledger_list *kept) {
     const struct broker_ledger_list *spans = managed_ledger_spans(ledger);

@@ -25,6 +25,8 @@ void managed_ledger_thin(struct managed_ledger *ledger, struct managed_thinning 
 
 // If the entry's ledger was dropped, returns the ordinal of that ledger's last entry; otherwise 0.
 uint64_t managed_ledger_thinned_upto(const struct managed_ledger *ledger, uint64_t ordinal);
+// Whether the entry was dropped on purpose: by thinning, or at the front of the log.
+bool managed_ledger_has_dropped(const struct managed_ledger *ledger, uint64_t ordinal);
 // Fills an empty list with the ledgers that were not dropped. Their ordinals may have gaps.
 void managed_ledger_list_kept(const struct managed_ledger *ledger, struct broker_ledger_list *kept);
 

@@ -19,7 +19,8 @@ class Trial:
     def __init__(self, case):
         self.case, self.channel = case, case.channel(confirms=True)
         self.queue, self.target, self.exchange = unique(), unique(), unique("x")
-        self.channel.bind(self.channel.declare(self.target).queue, self.channel.declare_exchange(self.exchange, "fanout"))
+        self.channel.declare(self.target)
+        self.channel.bind(self.target, self.channel.declare_exchange(self.exchange, "fanout"))
 
     def publish(self, *bodies, **properties):
         for body in bodies:

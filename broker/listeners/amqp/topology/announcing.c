@@ -4,53 +4,7 @@
 #include "broker/listeners/amqp/topology/keeper.h"
 #include "broker/service/machines/remote.h"
 
-#define HANDLER "amqp.sync"  // A request is the namespace. Release 0.3 refuses it at once.
-
 enum { PATIENCE_MS = 1000 };
-
-// THE BROKER THAT IS ASKED. The calls have no key, so they run on the first loop.
-
-struct sync_request {
-    struct broker_remote_request *remote;
-    struct amqp_vhost_hold hold;
-    struct amqp_vhost_sync sync;
-};
-
-static void request_end(struct sync_request *request, rt_err err) {
-    const struct broker_refusal refusal = {BROKER_REASON_NOT_READY, rt_err_text(err)};
-    amqp_vhost_close(&request->hold);
-    broker_remote_answer(request->remote, err ? &refusal : NULL, RT_BYTES(NULL, 0));
-    rt_free(request);
-}
-
-static void on_synced(struct amqp_vhost_sync *sync, rt_err err) {
-    request_end(rt_container_of(sync, struct sync_request, sync), err);
-}
-
-static void on_opened(struct amqp_vhost_hold *hold, rt_err err) {
-    struct sync_request *request = rt_container_of(hold, struct sync_request, hold);
-    if (err) return request_end(request, err);
-    amqp_vhost_sync_start(&request->sync, hold->vhost);
-}
-
-// A vhost that is opened later begins with a sync.
-static void on_request(struct broker_remote_request *remote) {
-    struct amqp_server *server = remote->context;
-    if (server->is_stopping || !amqp_vhost_find(server, remote->bytes))
-        return broker_remote_answer(remote, NULL, RT_BYTES(NULL, 0));
-    struct sync_request *request = RT_NEW(struct sync_request);
-    *request =
-        (struct sync_request){.remote = remote, .hold.opened = on_opened, .sync.done = on_synced};
-    amqp_vhost_open(&request->hold, server, remote->bytes);
-}
-
-void amqp_announcing_serve(struct amqp_server *server) {
-    const struct broker_remote_handler handler = {
-        .name = HANDLER, .run = on_request, .context = server, .is_of_broker = true};
-    broker_remote_handler_add(server->service, &handler);
-}
-
-// THE BROKER THAT ASKS
 
 struct sync_call {
     struct rt_list link;
@@ -102,7 +56,7 @@ static void call_start(struct amqp_keeper *keeper, const char *broker) {
     memcpy(call->broker, broker, size);
     call->keeper = keeper;
     call->clock = self->begun_clock;
-    call->remote = (struct broker_remote_call){.handler = HANDLER,
+    call->remote = (struct broker_remote_call){.handler = AMQP_SYNC_HANDLER,
                                                .broker = rt_bytes_of(broker),
                                                .bytes = keeper->vhost->model.space,
                                                .done = on_answer};
