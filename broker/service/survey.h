@@ -106,4 +106,29 @@ struct broker_members_query {
 };
 void broker_survey_members(struct broker_service *service, struct broker_members_query *query);
 
+// WHAT THIS BROKER KNOWS WITHOUT A READ
+
+struct broker_survey_trip {  // private
+    struct broker_service *caller;
+    struct rt_task task;
+};
+
+struct broker_epochs_query {
+    const struct broker_name *names;  // borrowed until `done`
+    size_t count;
+    int64_t *epochs;  // is filled with the `epoch` of each topic's location here; 0: it has none
+    void (*done)(struct broker_epochs_query *query);
+    struct broker_survey_trip trip;
+};
+void broker_survey_own_epochs(struct broker_service *service, struct broker_epochs_query *query);
+
+struct broker_release_query {
+    const char *listener;  // static
+    long minor;
+    bool is_reached;  // result: all brokers with the listener are known to run 0.MINOR or later
+    void (*done)(struct broker_release_query *query);
+    struct broker_survey_trip trip;
+};
+void broker_survey_release(struct broker_service *service, struct broker_release_query *query);
+
 #endif

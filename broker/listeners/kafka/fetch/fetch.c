@@ -2,6 +2,7 @@
 
 #include "broker/listeners/kafka/fetch/response.h"
 #include "broker/listeners/kafka/fetch/targets.h"
+#include "broker/listeners/kafka/topics/leader_epochs.h"
 
 static struct kafka_session *session_of(const struct kafka_request *request) {
     return request->conn->states[KAFKA_FETCH];
@@ -63,32 +64,50 @@ static void round_start(struct kafka_request *request) {
 struct binding {
     struct kafka_targets targets;
     struct kafka_session_topic **topics;
+    struct kafka_epoch_check epochs;
+    struct broker_name *names;  // of the unbound partitions, in their order
 };
 
+static void on_epochs(struct kafka_epoch_check *epochs) {
+    const struct binding *binding = rt_container_of(epochs, struct binding, epochs);
+    const struct broker_name *name = binding->names;
+    rt_list_each_safe (node, &session_of(epochs->request)->unbound) {
+        if (!unbound_of(node)->error) kafka_session_bind(unbound_of(node), name);
+        name++;
+    }
+    round_start(epochs->request);
+}
+
 static void on_targets(struct kafka_targets *targets) {
-    const struct binding *binding = rt_container_of(targets, struct binding, targets);
-    rt_list_each_safe (node, &session_of(targets->request)->unbound) {
+    struct binding *binding = rt_container_of(targets, struct binding, targets);
+    struct broker_name *name = binding->names;
+    rt_list_each (node, &session_of(targets->request)->unbound) {
         struct kafka_session_partition *partition = unbound_of(node);
-        struct broker_name name;
         partition->error = kafka_targets_partition(targets, partition->topic->target - 1,
-                                                   (int32_t)partition->key.index, &name);
-        if (!partition->error) kafka_session_bind(partition, &name);
+                                                   (int32_t)partition->key.index, name);
+        if (!partition->error)
+            kafka_epoch_check_add(&binding->epochs, name, partition->leader_epoch,
+                                  &partition->error);
+        name++;
     }
     for (size_t i = 0; i < targets->count; i++) {
         binding->topics[i]->target = 0;
         if (!targets->errors[i])
             kafka_session_topic_permit(binding->topics[i], &targets->lookup.topics[i].name);
     }
-    round_start(targets->request);
+    kafka_epoch_check_start(&binding->epochs, on_epochs);
 }
 
 static void partitions_bind(struct kafka_request *request, struct kafka_session *session) {
     struct binding *binding = rt_arena_zero(&request->arena, 1, sizeof(*binding));
-    size_t count = 0;
+    size_t count = 0, partitions = 0;
     rt_list_each (node, &session->unbound) {
         struct kafka_session_topic *topic = unbound_of(node)->topic;
         if (!topic->target) topic->target = ++count;
+        partitions++;
     }
+    kafka_epoch_check_init(&binding->epochs, request, partitions);
+    binding->names = rt_arena_zero(&request->arena, partitions, sizeof(*binding->names));
     kafka_targets_init(&binding->targets, request, count);
     binding->topics = rt_arena_zero(&request->arena, count, sizeof(*binding->topics));
     rt_list_each (node, &session->unbound) {

@@ -1,6 +1,7 @@
 #include "broker/listeners/kafka/fetch/log_ends.h"
 
 #include "broker/listeners/kafka/fetch/targets.h"
+#include "broker/listeners/kafka/topics/leader_epochs.h"
 #include "proto/kafka/errors.h"
 #include "proto/kafka/fetch.h"
 
@@ -23,7 +24,8 @@ enum {
 struct errand {
     struct errands *all;
     size_t topic;
-    int32_t partition;
+    int32_t partition, leader_epoch;
+    struct broker_name name;
     struct broker_offset_lookup lookup;
     int16_t *error;
     int64_t *offset;     // NULL: the answer is known to be "none"
@@ -32,13 +34,14 @@ struct errand {
 
 struct errands {
     struct kafka_targets targets;
+    struct kafka_epoch_check epochs;
     struct errand *items;
     size_t count, begun, under_way;
     uint64_t deadline_ns;
     int16_t not_known;  // the error while the offsets are being counted
 };
 
-static void errands_continue(struct kafka_targets *targets);
+static void errands_continue(struct kafka_epoch_check *epochs);
 
 static void on_answer(struct broker_offset_lookup *lookup, enum broker_offset_outcome outcome) {
     struct errand *errand = rt_container_of(lookup, struct errand, lookup);
@@ -47,16 +50,13 @@ static void on_answer(struct broker_offset_lookup *lookup, enum broker_offset_ou
     if (!outcome) *errand->offset = lookup->answer.offset;
     if (!outcome && errand->timestamp) *errand->timestamp = lookup->answer.timestamp;
     errand->all->under_way--;
-    errands_continue(&errand->all->targets);
+    errands_continue(&errand->all->epochs);
 }
 
 static int16_t errand_begin(struct errand *errand) {
     struct errands *all = errand->all;
     const struct kafka_request *request = all->targets.request;
-    struct broker_name name;
-    int16_t error = kafka_targets_partition(&all->targets, errand->topic, errand->partition, &name);
-    if (error || *errand->error) return error ? error : *errand->error;
-    if (!errand->offset) return PROTO_KAFKA_NONE;
+    if (*errand->error || !errand->offset) return *errand->error;
     if (errand->lookup.question.subject == BROKER_OFFSET_DELETE_BELOW &&
         !all->targets.lookup.topics[errand->topic].configs.deletes)
         return PROTO_KAFKA_POLICY_VIOLATION;
@@ -64,17 +64,31 @@ static int16_t errand_begin(struct errand *errand) {
         return all->not_known;
     all->under_way++;
     errand->lookup.done = on_answer;
-    broker_offset_lookup_start(request->server->service, &name, &errand->lookup);
+    broker_offset_lookup_start(request->server->service, &errand->name, &errand->lookup);
     return PROTO_KAFKA_NONE;
 }
 
-static void errands_continue(struct kafka_targets *targets) {
-    struct errands *all = rt_container_of(targets, struct errands, targets);
+static void errands_continue(struct kafka_epoch_check *epochs) {
+    struct errands *all = rt_container_of(epochs, struct errands, epochs);
     while (all->begun < all->count && all->under_way < LOOKUPS_MAX) {
         struct errand *errand = &all->items[all->begun++];
         *errand->error = errand_begin(errand);
     }
-    if (!all->under_way) kafka_request_answer(targets->request);
+    if (!all->under_way) kafka_request_answer(epochs->request);
+}
+
+static void on_targets(struct kafka_targets *targets) {
+    struct errands *all = rt_container_of(targets, struct errands, targets);
+    kafka_epoch_check_init(&all->epochs, targets->request, all->count);
+    for (struct errand *errand = all->items; errand < all->items + all->count; errand++) {
+        int16_t error =
+            kafka_targets_partition(targets, errand->topic, errand->partition, &errand->name);
+        if (error)
+            *errand->error = error;
+        else
+            kafka_epoch_check_add(&all->epochs, &errand->name, errand->leader_epoch, errand->error);
+    }
+    kafka_epoch_check_start(&all->epochs, errands_continue);
 }
 
 // Returns NULL if they are too many.
@@ -92,7 +106,8 @@ static struct errands *errands_new(struct kafka_request *request, size_t topics,
 
 static struct errand *errand_add(struct errands *all, size_t topic, int32_t partition) {
     struct errand *errand = &all->items[all->count++];
-    *errand = (struct errand){.all = all, .topic = topic, .partition = partition};
+    *errand =
+        (struct errand){.all = all, .topic = topic, .partition = partition, .leader_epoch = -1};
     kafka_targets_expect(&all->targets, topic, partition);
     return errand;
 }
@@ -133,6 +148,7 @@ static void listed_topic_add(struct errands *all, size_t index,
         out->partitions[i].partition_index = errand->partition;
         errand->error = &out->partitions[i].error_code;
         errand->offset = &out->partitions[i].offset;
+        errand->leader_epoch = topic->partitions[i].current_leader_epoch;
         errand->timestamp = &out->partitions[i].timestamp;
         errand->lookup.question.reads_uncommitted = !body->isolation_level;
         question_choose(errand, topic->partitions[i].timestamp, request->header.api_version);
@@ -153,7 +169,47 @@ void kafka_list_offsets_handle(struct kafka_request *request) {
     response->topics =
         PROTO_KAFKA_NEW(&request->arena, list_offsets_response_topic, body->topics_count);
     for (size_t i = 0; i < body->topics_count; i++) listed_topic_add(all, i, &response->topics[i]);
-    kafka_targets_find(&all->targets, BROKER_LOOKUP, errands_continue);
+    kafka_targets_find(&all->targets, BROKER_LOOKUP, on_targets);
+}
+
+// OFFSET FOR LEADER EPOCH. No new owner truncates a log, so each epoch lasts to the log's end.
+
+static void epoch_topic_add(struct errands *all, size_t index,
+                            struct proto_kafka_offset_for_leader_epoch_response_topic *out) {
+    struct kafka_request *request = all->targets.request;
+    const struct proto_kafka_offset_for_leader_epoch_request *body = request->body;
+    const struct proto_kafka_offset_for_leader_epoch_request_topic *topic = &body->topics[index];
+    out->topic = all->targets.keys[index].name = topic->topic;
+    out->partitions_count = topic->partitions_count;
+    out->partitions = PROTO_KAFKA_NEW(&request->arena, offset_for_leader_epoch_response_partition,
+                                      topic->partitions_count);
+    for (size_t i = 0; i < topic->partitions_count; i++) {
+        struct errand *errand = errand_add(all, index, topic->partitions[i].partition);
+        out->partitions[i].partition = errand->partition;
+        errand->error = &out->partitions[i].error_code;
+        errand->leader_epoch = topic->partitions[i].current_leader_epoch;
+        if (topic->partitions[i].leader_epoch < 0) continue;
+        out->partitions[i].leader_epoch = topic->partitions[i].leader_epoch;
+        errand->offset = &out->partitions[i].end_offset;
+        errand->lookup.question = (struct broker_offset_question){.subject = BROKER_OFFSET_END,
+                                                                  .reads_uncommitted = true};
+    }
+}
+
+void kafka_offset_for_leader_epoch_handle(struct kafka_request *request) {
+    const struct proto_kafka_offset_for_leader_epoch_request *body = request->body;
+    struct proto_kafka_offset_for_leader_epoch_response *response = request->response;
+    size_t partitions = 0;
+    for (size_t i = 0; i < body->topics_count; i++) partitions += body->topics[i].partitions_count;
+    struct errands *all = errands_new(request, body->topics_count, partitions);
+    if (!all)
+        return kafka_request_disconnect(request,
+                                        "OffsetForLeaderEpoch names too many topics or partitions");
+    response->topics_count = body->topics_count;
+    response->topics = PROTO_KAFKA_NEW(&request->arena, offset_for_leader_epoch_response_topic,
+                                       body->topics_count);
+    for (size_t i = 0; i < body->topics_count; i++) epoch_topic_add(all, i, &response->topics[i]);
+    kafka_targets_find(&all->targets, BROKER_LOOKUP, on_targets);
 }
 
 // DELETE RECORDS
@@ -193,5 +249,5 @@ void kafka_delete_records_handle(struct kafka_request *request) {
     response->topics =
         PROTO_KAFKA_NEW(&request->arena, delete_records_response_topic, body->topics_count);
     for (size_t i = 0; i < body->topics_count; i++) cut_topic_add(all, i, &response->topics[i]);
-    kafka_targets_find(&all->targets, BROKER_MANAGE, errands_continue);
+    kafka_targets_find(&all->targets, BROKER_MANAGE, on_targets);
 }

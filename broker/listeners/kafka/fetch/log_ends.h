@@ -5,6 +5,7 @@
 #include "broker/listeners/kafka/core/request.h"
 
 void kafka_list_offsets_handle(struct kafka_request *request);
+void kafka_offset_for_leader_epoch_handle(struct kafka_request *request);
 void kafka_delete_records_handle(struct kafka_request *request);
 
 #endif

@@ -9,6 +9,8 @@
 static const struct kafka_handler handlers[] = {
     {&proto_kafka_fetch_api, 4, 12, .handle = kafka_fetch_handle},
     {&proto_kafka_list_offsets_api, 1, 10, .handle = kafka_list_offsets_handle},
+    {&proto_kafka_offset_for_leader_epoch_api, 2, 4,
+     .handle = kafka_offset_for_leader_epoch_handle},
     {&proto_kafka_delete_records_api, 0, 2, .handle = kafka_delete_records_handle},
 };
 

@@ -136,7 +136,10 @@ static void partition_fetch(struct kafka_session_partition *partition,
     }
     partition->offset = asked->fetch_offset;
     partition->bytes_max = asked->partition_max_bytes > 0 ? (size_t)asked->partition_max_bytes : 0;
-    if (partition->item)
+    bool has_new_epoch =
+        asked->current_leader_epoch >= 0 && asked->current_leader_epoch != partition->leader_epoch;
+    partition->leader_epoch = asked->current_leader_epoch;
+    if (partition->item && !has_new_epoch)
         broker_poll_item_seek(partition->item, partition->offset, partition->bytes_max);
     else
         kafka_session_unbind(partition, PROTO_KAFKA_NONE);

@@ -40,7 +40,8 @@ struct kafka_session_partition {
     struct rt_list link;          // in `fetched` or `resting`
     struct rt_list unbound_link;  // while it is fetched and has no item
     struct broker_poll_item *item;
-    int16_t error;  // why it has no item
+    int16_t error;         // why it has no item
+    int32_t leader_epoch;  // as the client knows it; is checked before the partition gets an item
     int64_t offset;
     size_t bytes_max;
     struct broker_offset_bounds told;  // what the client knows; `end` -1: nothing

@@ -4,6 +4,7 @@
 #include "proto/kafka/metadata.h"
 
 #include "broker/listeners/kafka/topics/handlers.h"
+#include "broker/listeners/kafka/topics/leader_epochs.h"
 #include "broker/listeners/kafka/topics/nodes.h"
 #include "broker/listeners/kafka/topics/replicas.h"
 #include "broker/service/queue_names.h"
@@ -14,6 +15,7 @@ enum { CREATIONS_MAX = 100, FIRST_VERSION_WITH_ID_KEYS = 12 };
 struct metadata_call {
     struct kafka_view view;
     const struct kafka_nodes *nodes;
+    bool withholds_epochs;
     // For each topic without an error, if the client has asked for its operations.
     const enum kafka_verdict *verdicts;
     size_t at, creations;  // the topic that is being created, and how many were
@@ -37,6 +39,8 @@ static void partitions_describe(const struct metadata_call *call,
         partition->partition_index = (int32_t)i;
         partition->error_code = leader ? PROTO_KAFKA_NONE : PROTO_KAFKA_LEADER_NOT_AVAILABLE;
         partition->leader_id = leader ? leader->id : -1;
+        if (leader && !call->withholds_epochs)
+            partition->leader_epoch = kafka_leader_epoch(locations[i]->epoch);
         partition->replica_nodes = partition->isr_nodes =
             kafka_replicas_list(call->nodes, leader, replicas, arena);
         partition->replica_nodes_count = replicas;
@@ -97,6 +101,7 @@ static void on_nodes(struct kafka_request *request, const struct kafka_nodes *no
     struct proto_kafka_metadata_response *response = request->response;
     if (!nodes->count) return kafka_request_disconnect(request, "the brokers are not known now");
     call->nodes = nodes;
+    call->withholds_epochs = kafka_leader_epochs_are_withheld(request->conn);
     response->cluster_id = rt_bytes_of(broker_service_cluster(request->server->service));
     response->controller_id = nodes->items[0].id;
     response->brokers = PROTO_KAFKA_NEW(&request->arena, metadata_response_broker, nodes->count);

@@ -6,7 +6,7 @@
 #include "proto/kafka/records/batch.h"
 #include "tests/sim/system/kafka/offsets.h"
 
-enum { PURGE_TIMEOUT_MS = 5000, PURGE_MIN = 5 };
+enum { PURGE_TIMEOUT_MS = 5000, PURGE_MIN = 5, FETCH_EPOCH_SINCE = 9 };
 enum { NO_POSITION = -1, SESSION_MS = 1800000, REBALANCE_MS = 2000, END_S = 150 };
 
 // A consumer's view of one partition.
@@ -15,6 +15,8 @@ struct stream {
     char purged_at[SIM_KAFKA_HOST_SIZE];  // the broker that has confirmed `purged`
     bool needs_start;                     // there is no position, or it is out of range
     int64_t earlier_end;
+    // Of the leaders that have shown `earlier_end` and confirmed `purged`, and in the last Fetch.
+    int32_t earlier_epoch, purged_epoch, sent_epoch;
     int32_t session_id, session_epoch;
     unsigned credit;
 };
@@ -111,7 +113,9 @@ static void batches_take(struct channel *channel, struct rt_bytes rest, int64_t 
 static void start_check(struct channel *channel, int64_t start) {
     const struct stream *stream = stream_of(channel);
     if (!stream->purged || start >= stream->purged) return;
-    if (offsets_may_be_stale(channel) && strcmp(channel->link.host, stream->purged_at) != 0) return;
+    if (offsets_may_be_stale(channel, stream->sent_epoch, stream->purged_epoch) &&
+        strcmp(channel->link.host, stream->purged_at) != 0)
+        return;
     rule_broken("deleted records stay deleted", "partition %u at %s starts at %lld, not at %lld",
                 channel->index, channel->link.host, (long long)start, (long long)stream->purged);
 }
@@ -122,7 +126,9 @@ static void partition_take(struct channel *channel,
     stream->needs_start = result->error_code == PROTO_KAFKA_OFFSET_OUT_OF_RANGE;
     if (stream->needs_start || !channel_accepts(channel, result->error_code)) return;
     stream->credit--;
-    offsets_check_watermark(channel, result->high_watermark, stream->earlier_end);
+    bool may_be_stale = offsets_may_be_stale(channel, stream->sent_epoch, stream->earlier_epoch);
+    offsets_check_watermark(channel, result->high_watermark,
+                            may_be_stale ? 0 : stream->earlier_end);
     start_check(channel, result->log_start_offset);
     if (result->last_stable_offset > result->high_watermark)
         malformed_report(channel, "the last stable offset lies behind the end");
@@ -160,8 +166,11 @@ static void fetch_send(struct consumer *self, struct channel *channel) {
         request->session_epoch = stream->session_epoch;
     }
     stream->earlier_end = offsets_end(channel);
-    channel_send(channel, &proto_kafka_fetch_api,
-                 is_member(self) ? 12 : process_draw(process, 4, 12), request, on_fetched);
+    stream->earlier_epoch = offsets_end_epoch(channel);
+    unsigned version = is_member(self) ? 12 : process_draw(process, 4, 12);
+    stream->sent_epoch = version >= FETCH_EPOCH_SINCE ? channel->leader_epoch : -1;
+    request->topics->partitions->current_leader_epoch = stream->sent_epoch;
+    channel_send(channel, &proto_kafka_fetch_api, version, request, on_fetched);
 }
 
 // A position is out of range only if records have been deleted beyond it.
@@ -184,6 +193,7 @@ static void on_purged(struct channel *channel, const void *answer) {
     const struct proto_kafka_delete_records_response *response = answer;
     if (!channel_accepts(channel, response->topics->partitions->error_code)) return;
     stream_of(channel)->purged = response->topics->partitions->low_watermark;
+    stream_of(channel)->purged_epoch = channel->leader_epoch;
     memcpy(stream_of(channel)->purged_at, channel->link.host, SIM_KAFKA_HOST_SIZE);
     run.verdict->kafka_reached[KAFKA_PURGE]++;
 }

@@ -8,6 +8,9 @@ enum { RECORDS_MAX = 4 * MESSAGES_MAX, COMMITS_MAX = 2048 };
 
 static struct log {
     int64_t end, purged;
+    int32_t end_epoch;     // of the leader that has shown `end`
+    int32_t leader_epoch;  // the highest in Metadata
+    uint64_t leader_epoch_ns;
     unsigned count;
     struct known_record {
         int64_t offset;
@@ -76,6 +79,17 @@ int64_t offsets_end(const struct channel *channel) {
     return log_of(channel)->end;
 }
 
+int32_t offsets_end_epoch(const struct channel *channel) {
+    return log_of(channel)->end_epoch;
+}
+
+static void end_raise(const struct channel *channel, int64_t end) {
+    struct log *log = log_of(channel);
+    if (end <= log->end) return;
+    log->end = end;
+    log->end_epoch = channel->leader_epoch;
+}
+
 void offsets_check_record(const struct channel *channel, const struct message *message,
                           int64_t offset) {
     struct log *log = log_of(channel);
@@ -93,7 +107,7 @@ void offsets_check_record(const struct channel *channel, const struct message *m
     }
     assert(log->count < RECORDS_MAX);
     log->records[log->count++] = (struct known_record){.offset = offset, .message = message};
-    if (offset >= log->end) log->end = offset + 1;
+    end_raise(channel, offset + 1);
 }
 
 void offsets_check_receipt(const struct channel *channel, const struct message *message,
@@ -106,17 +120,31 @@ void offsets_check_receipt(const struct channel *channel, const struct message *
     offsets_check_record(channel, message, offset);
 }
 
-bool offsets_may_be_stale(const struct channel *channel) {
+static bool may_be_former_owner(const struct channel *channel) {
     return uses(TWO_BROKERS) && run.has_lost_server &&
            oracle_calm_ns(channel->process->region) > channel->sent_ns;
 }
 
-void offsets_check_watermark(const struct channel *channel, int64_t watermark,
-                             int64_t earlier_end) {
-    if (watermark < earlier_end && !offsets_may_be_stale(channel))
+bool offsets_may_be_stale(const struct channel *channel, int32_t sent_epoch, int32_t shown_epoch) {
+    return may_be_former_owner(channel) && (shown_epoch < 0 || sent_epoch < shown_epoch);
+}
+
+void offsets_check_leader_epoch(const struct channel *channel, int32_t epoch) {
+    struct log *log = log_of(channel);
+    if (epoch < log->leader_epoch && log->leader_epoch_ns < channel->sent_ns &&
+        !may_be_former_owner(channel))
+        rule_broken("leader epochs never fall", "%s names %d after %d", log_text(channel), epoch,
+                    log->leader_epoch);
+    if (epoch <= log->leader_epoch) return;
+    log->leader_epoch = epoch;
+    log->leader_epoch_ns = now_ns();
+}
+
+void offsets_check_watermark(const struct channel *channel, int64_t watermark, int64_t least) {
+    if (watermark < least)
         rule_broken("the high watermark never falls", "%s ends at %lld, and had reached %lld",
-                    log_text(channel), (long long)watermark, (long long)earlier_end);
-    if (watermark > log_of(channel)->end) log_of(channel)->end = watermark;
+                    log_text(channel), (long long)watermark, (long long)least);
+    end_raise(channel, watermark);
 }
 
 // The offset of a chunked message is that of its last chunk, which may outlast the others.
@@ -178,6 +206,7 @@ void offsets_forget(unsigned region, unsigned topic) {
     for (unsigned p = 0; p < PARTITIONS_MAX; p++) {
         logs[region][topic][p].end = logs[region][topic][p].purged = 0;
         logs[region][topic][p].count = 0;
+        logs[region][topic][p].leader_epoch = 0;
     }
 }
 

@@ -14,14 +14,16 @@ bool record_is_retained(const struct message *message, struct audience_place pla
 
 bool record_is_message(const struct proto_kafka_batch *batch,
                        const struct proto_kafka_record *record);
-int64_t offsets_end(const struct channel *channel);  // the highest that any client was told
+int64_t offsets_end(const struct channel *channel);        // the highest that any client was told
+int32_t offsets_end_epoch(const struct channel *channel);  // the leader epoch of that client
 // As in Kafka, a broker that has lost the partition unawares names the last start and end that it
-// knows. Returns whether the channel's answer may come from such a broker.
-bool offsets_may_be_stale(const struct channel *channel);
+// knows, but only to a request with an older leader epoch than the one under which they changed.
+bool offsets_may_be_stale(const struct channel *channel, int32_t sent_epoch, int32_t shown_epoch);
+void offsets_check_leader_epoch(const struct channel *channel, int32_t epoch);  // of Metadata
 // `earlier_end` is offsets_end() from before the request was first sent.
 void offsets_check_receipt(const struct channel *channel, const struct message *message,
                            int64_t offset, int64_t earlier_end);
-void offsets_check_watermark(const struct channel *channel, int64_t watermark, int64_t earlier_end);
+void offsets_check_watermark(const struct channel *channel, int64_t watermark, int64_t least);
 void offsets_check_record(const struct channel *channel, const struct message *message,
                           int64_t offset);
 // A consumer has got no record from `first` to before `end`.

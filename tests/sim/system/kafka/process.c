@@ -4,6 +4,7 @@
 
 #include "proto/kafka/groups.h"
 #include "proto/kafka/shares.h"
+#include "tests/sim/system/kafka/offsets.h"
 
 enum {
     TIMEOUT_MS = 8000,
@@ -45,6 +46,8 @@ static bool is_retriable(const struct channel *self, int error) {
     bool is_of_partition = self->index < PARTITIONS_MAX;
     switch (error) {
     case PROTO_KAFKA_NOT_LEADER_OR_FOLLOWER:
+    case PROTO_KAFKA_FENCED_LEADER_EPOCH:
+    case PROTO_KAFKA_UNKNOWN_LEADER_EPOCH:
     case PROTO_KAFKA_KAFKA_STORAGE_ERROR:
     case PROTO_KAFKA_OFFSET_NOT_AVAILABLE: return is_of_partition;
     case PROTO_KAFKA_LEADER_NOT_AVAILABLE: return is_of_partition && !is_fetch;
@@ -82,6 +85,17 @@ static void channel_route(struct channel *self, struct rt_bytes host) {
     self->is_routed = true;
 }
 
+// As Java's client does, it keeps its leader if the response has an older epoch.
+static void leader_update(struct channel *self,
+                          const struct proto_kafka_metadata_response *response) {
+    struct rt_bytes host = sim_kafka_leader_host(response, (int32_t)self->index);
+    int32_t epoch = host.size ? response->topics->partitions[self->index].leader_epoch : -1;
+    if (epoch >= 0) offsets_check_leader_epoch(self, epoch);
+    if (epoch >= 0 && epoch < self->leader_epoch) return;
+    self->leader_epoch = epoch;
+    snprintf(self->leader, sizeof(self->leader), "%s", rt_arena_text(&self->process->arena, host));
+}
+
 static void on_metadata(struct channel *self, const void *answer) {
     const struct proto_kafka_metadata_response *response = answer;
     assert(response->topics_count == 1);
@@ -89,7 +103,8 @@ static void on_metadata(struct channel *self, const void *answer) {
     if (self->index >= response->topics->partitions_count && self->index < PARTITIONS_AT_FIRST)
         channel_accepts(self, PROTO_KAFKA_UNKNOWN_TOPIC_OR_PARTITION);
     self->process->topic_id = response->topics->topic_id;
-    channel_route(self, sim_kafka_leader_host(response, (int32_t)self->index));
+    leader_update(self, response);
+    channel_route(self, rt_bytes_of(self->leader));
 }
 
 static void on_coordinator(struct channel *self, const void *answer) {
@@ -161,6 +176,7 @@ static void process_boot(struct rt_sim_program *program, struct rt_machine *mach
     for (unsigned i = 0; i < CHANNELS; i++) {
         self->channels[i] = (struct channel){.process = self,
                                              .index = i,
+                                             .leader_epoch = -1,
                                              .link = {.loop = self->loop,
                                                       .arena = &self->arena,
                                                       .timeout_ms = TIMEOUT_MS,

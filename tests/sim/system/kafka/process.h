@@ -21,6 +21,8 @@ struct channel {
     const struct proto_kafka_api *api;  // of the requests in flight
     channel_answered *answered;         // NULL: their responses are ignored
     uint64_t sent_ns;
+    int32_t leader_epoch;  // the highest since Metadata named none; -1: none
+    char leader[SIM_KAFKA_HOST_SIZE];
     bool is_routed;
     struct rt_timer pause;
     unsigned failures;  // in a row
