@@ -9,13 +9,13 @@ import org.apache.kafka.common.config.ConfigResource;
 import org.apache.kafka.common.errors.ProducerFencedException;
 import org.apache.kafka.common.serialization.*;
 
-/** ClientChecks BOOTSTRAP: uses Kafka's Java client with its defaults, and fails if a result is wrong. After the line
- * "kill" it waits for a line of input, so that its caller can kill the broker. */
+/** ClientChecks BOOTSTRAP RELEASE: uses Kafka's Java client with its defaults, and fails if a result is wrong. After the
+ * line "kill" it waits for a line of input, so that its caller can kill the broker. */
 public final class ClientChecks {
     static final List<String> CODECS = List.of("none", "gzip", "snappy", "lz4", "zstd");
     static final int RECORDS = 200;  // of each codec
     static final TopicPartition OUT = new TopicPartition("out", 0);
-    static String bootstrap;
+    static String bootstrap, release;
 
     static void expect(Object found, Object expected) {
         if (!Objects.equals(found, expected)) throw new AssertionError(found + " instead of " + expected);
@@ -82,6 +82,8 @@ public final class ClientChecks {
             producer.send(new ProducerRecord<>("out", "aborted")).get();
             checkOpenTransaction(admin);
             producer.abortTransaction();
+            int epoch = admin.describeTransactions(List.of("copy")).description("copy").get().producerEpoch();
+            expect(epoch, release.startsWith("3.") ? 0 : 1);  // version 2 of the protocol raises it
             producer.beginTransaction();
             producer.sendOffsetsToTransaction(offsets, in.groupMetadata());
             for (String value : sent.values()) producer.send(new ProducerRecord<>("out", value));
@@ -121,6 +123,7 @@ public final class ClientChecks {
 
     public static void main(String[] args) throws Exception {
         bootstrap = args[0];
+        release = args[1];
         try (Admin admin = Admin.create(Map.of("bootstrap.servers", bootstrap))) {
             admin.createTopics(List.of(new NewTopic("in", 3, (short) 1), new NewTopic("out", 1, (short) 1))).all().get();
             copyThroughAKill(admin, produceWithEachCodec());

@@ -19,6 +19,7 @@ static struct scene {
     struct sim_kafka_client client;
     int64_t producer;
     int16_t epoch;
+    bool has_version_2;  // of the protocol
     int32_t sequences[TOPICS];
     uint8_t round;  // the value of the records, and the offset that is committed
     struct rt_random random;
@@ -99,7 +100,7 @@ static int16_t produce(int index) {
         sim_kafka_produce(&scene.client.arena, partitions[index], rt_buf_bytes(&batch));
     request->transactional_id = RT_BYTES_LITERAL(ID);
     const struct proto_kafka_produce_response *response =
-        call(&proto_kafka_produce_api, 9, request);
+        call(&proto_kafka_produce_api, scene.has_version_2 ? 12 : 9, request);
     int16_t error = response ? response->responses->partition_responses->error_code : NO_ANSWER;
     scene.sequences[index] += !error;
     rt_buf_fini(&batch);
@@ -120,10 +121,11 @@ static int16_t offset_commit(int offset) {
     struct proto_kafka_txn_offset_commit_request_topic topic = {
         .name = rt_bytes_of(partitions[0].topic), .partitions = &partition, .partitions_count = 1};
     const struct proto_kafka_txn_offset_commit_request request = {
-        PRODUCER, .group_id = RT_BYTES_LITERAL(GROUP), .topics = &topic, .topics_count = 1};
+        PRODUCER, .group_id = RT_BYTES_LITERAL(GROUP), .generation_id_or_member_epoch = -1,
+        .topics = &topic, .topics_count = 1};
     sim_kafka_find_coordinator(&scene.client, SIM_KAFKA_OF_GROUP, GROUP);
     const struct proto_kafka_txn_offset_commit_response *response =
-        call(&proto_kafka_txn_offset_commit_api, 1, &request);
+        call(&proto_kafka_txn_offset_commit_api, scene.has_version_2 ? 5 : 1, &request);
     return response ? response->topics->partitions->error_code : NO_ANSWER;
 }
 
@@ -131,7 +133,12 @@ static int16_t end(int commits) {
     const struct proto_kafka_end_txn_request request = {PRODUCER, .committed = commits};
     sim_kafka_find_coordinator(&scene.client, SIM_KAFKA_OF_TRANSACTION, ID);
     const struct proto_kafka_end_txn_response *response =
-        call(&proto_kafka_end_txn_api, 3, &request);
+        call(&proto_kafka_end_txn_api, scene.has_version_2 ? 5 : 3, &request);
+    if (response && !response->error_code && scene.has_version_2) {
+        cr_assert_eq(response->producer_epoch, scene.epoch + 1);
+        scene.epoch = response->producer_epoch;
+        memset(scene.sequences, 0, sizeof(scene.sequences));
+    }
     return response ? response->error_code : NO_ANSWER;
 }
 
@@ -160,10 +167,10 @@ static int16_t transaction_fill(void) {
     int16_t error = 0;
     scene.round++;
     for (int i = 0; i < TOPICS && !error; i++) {
-        error = repeated(partition_add, i);
+        if (!scene.has_version_2) error = repeated(partition_add, i);
         if (!error) error = repeated(produce, i);
     }
-    if (!error) error = repeated(group_add, 3);
+    if (!error && !scene.has_version_2) error = repeated(group_add, 3);
     return error ? error : repeated(offset_commit, scene.round);
 }
 
@@ -327,6 +334,23 @@ Test(sim_kafka_transactions, a_batch_or_offset_after_the_end_opens_no_transactio
     scene_close(1u << 1);
 }
 
+Test(sim_kafka_transactions, with_version_2_no_delayed_request_touches_the_next_transaction) {
+    scene_open(5, HOUR_MS);
+    scene.has_version_2 = true;
+    cr_assert(!transaction_fill() && !repeated(end, false));
+    for (int is_open = 0; is_open < 2; is_open++) {
+        if (is_open) cr_assert(!transaction_fill());
+        scene.epoch--;
+        cr_assert_eq(repeated(produce, 0), PROTO_KAFKA_INVALID_PRODUCER_EPOCH);
+        cr_assert_eq(repeated(offset_commit, 9), PROTO_KAFKA_INVALID_PRODUCER_EPOCH);
+        cr_assert_eq(repeated(end, false), is_open ? PROTO_KAFKA_PRODUCER_FENCED : 0);
+        if (is_open) scene.epoch++;
+    }
+    cr_assert(!repeated(end, true));
+    cr_assert_eq(stable_offset(), 2);
+    scene_close(1u << 2);
+}
+
 // Returns whether the round was committed.
 static bool round_run(int timeout_ms) {
     bool commits = rt_random_below(&scene.random, 4) > 0;
@@ -355,6 +379,7 @@ Test(sim_kafka_transactions, records_and_offsets_end_alike_through_unloads_stops
         int timeout_ms = seed % 2 ? HOUR_MS : 1000;
         unsigned rounds = 0;
         scene_open(seed, timeout_ms);
+        scene.has_version_2 = seed / 2 % 2;
         while (scene.round < ROUNDS) {
             if (round_run(timeout_ms)) rounds |= 1u << scene.round;
         }

@@ -33,8 +33,12 @@ TestSuite(kafka_txn, .init = state_open, .fini = arena_free);
 static struct kafka_txn_decision run(struct kafka_txn_input input) {
     if (!input.producer.id) input.producer = state.record.producer;
     const struct kafka_txn_decision decision = kafka_txn_decide(&state, &input, &arena);
-    if (decision.next.producer.id)
+    if (decision.effect == KAFKA_EFFECT_COMMIT) {
+        state.is_committing = true;
+        state.successor = decision.next.producer;
+    } else if (decision.next.producer.id) {
         state = (struct kafka_txn_state){.exists = true, .record = decision.next};
+    }
     return decision;
 }
 #define RUN(name, ...) run((struct kafka_txn_input){.verb = KAFKA_VERB_##name, __VA_ARGS__})
@@ -114,4 +118,67 @@ Test(kafka_txn, members_count_once_up_to_their_limit) {
     cr_assert_eq(RUN(ADD, .members = more).next.members.count, KAFKA_TXN_MEMBERS_MAX);
     cr_assert_eq(RUN(ADD, .members = {&RT_BYTES_LITERAL("q"), 1}).error,
                  PROTO_KAFKA_POLICY_VIOLATION);
+}
+
+// VERSION 2
+
+#define END_2(...) RUN(END, .renews = true, .unused_id = 9, .commits = __VA_ARGS__)
+
+static bool is_confirmed(struct kafka_txn_decision decision) {
+    return decision.effect == KAFKA_EFFECT_ANSWER && !decision.error;
+}
+
+static void outcome_settle(bool commits) {
+    RUN(OUTCOME, .txn = {1, 6}, .commits = commits);
+    state.is_settled = true;
+}
+
+Test(kafka_txn, each_end_renews_the_epoch_once_and_the_last_one_the_producer_id) {
+    for (int i = 0; i < 4; i++) {
+        bool commits = i % 2, is_last = i / 2;
+        const struct kafka_txn_producer old = {7, is_last ? INT16_MAX - 1 : 3};
+        state_open();
+        state.record.producer = old;
+        END_2(commits, .producer = old);
+        cr_assert_eq(END_2(commits, .producer = old).effect, KAFKA_EFFECT_WAIT);
+        outcome_settle(commits);
+        cr_assert(is_confirmed(END_2(commits, .producer = old)));
+        cr_assert(END_2(!commits, .producer = old).error);
+        cr_assert_eq(state.record.producer.id, is_last ? 9 : 7);
+        cr_assert_eq(state.record.producer.epoch, is_last ? 0 : 4);
+        cr_assert(RUN(ADD, .producer = old, .members = {names, 1}).error);
+        cr_assert_eq(RUN(ADD, .members = {names, 1}).effect, KAFKA_EFFECT_JOIN);
+        cr_assert(END_2(commits, .producer = old).error);
+        cr_assert(state.record.status == KAFKA_STATUS_OPEN && !state.is_committing);
+    }
+}
+
+Test(kafka_txn, a_commit_whose_coordinator_has_moved_renews_the_epoch_when_it_comes_again) {
+    state.record.former.id = -1;
+    outcome_settle(true);
+    cr_assert_eq(END_2(false).error, PROTO_KAFKA_INVALID_TXN_STATE);
+    cr_assert_eq(END_2(true).effect, KAFKA_EFFECT_RENEW);
+    state.is_settled = true;
+    cr_assert(is_confirmed(END_2(true, .producer = {7, 3})));
+    cr_assert(is_confirmed(RUN(END, .commits = true, .producer = {7, 3})));
+    cr_assert_eq(END_2(true, .producer = {7, 4}).error, PROTO_KAFKA_INVALID_TXN_STATE);
+}
+
+Test(kafka_txn, an_abort_without_a_transaction_renews_the_epoch) {
+    END_2(true);
+    outcome_settle(true);
+    cr_assert_eq(END_2(false).effect, KAFKA_EFFECT_RENEW);
+    cr_assert(is_confirmed(END_2(false, .producer = {7, 4})));
+    cr_assert_eq(END_2(true, .producer = {7, 4}).error, PROTO_KAFKA_PRODUCER_FENCED);
+    cr_assert_eq(state.record.producer.epoch, 5);
+}
+
+Test(kafka_txn, a_producer_that_has_timed_out_may_abort_but_one_that_was_replaced_may_not) {
+    END_2(true);
+    outcome_settle(false);
+    cr_assert_eq(END_2(true, .producer = {7, 3}).error, PROTO_KAFKA_PRODUCER_FENCED);
+    cr_assert(is_confirmed(END_2(false, .producer = {7, 3})));
+    RUN(INIT, .producer = {-1, -1});
+    cr_assert_eq(END_2(false, .producer = {7, 4}).error, PROTO_KAFKA_PRODUCER_FENCED);
+    cr_assert(END_2(false, .producer = {-1, -1}).error);
 }

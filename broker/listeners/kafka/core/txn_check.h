@@ -1,5 +1,6 @@
 // Asks the coordinator of a transactional id, on whichever broker, whether a producer's open
-// transaction includes a partition or group (KIP-890), and for its id in Pulsar.
+// transaction includes a partition or group (KIP-890), and for its id in Pulsar. For version 2 of
+// the protocol the coordinator first adds the partition or group, and opens a transaction for it.
 //
 // A producer's next transaction opens only after the former has ended on all its partitions and
 // groups. So a partition may keep the answer while that transaction is open on it.
@@ -17,12 +18,14 @@ enum kafka_txn_verdict {
     // COORDINATOR_NOT_AVAILABLE.
     KAFKA_TXN_UNDECIDED,
     // After each of the following, no group is told the end of an earlier transaction any more.
-    KAFKA_TXN_NOT_ADDED,        // INVALID_TXN_STATE
-    KAFKA_TXN_FENCED,           // INVALID_PRODUCER_EPOCH
-    KAFKA_TXN_UNKNOWN_PRODUCER  // INVALID_PRODUCER_ID_MAPPING
+    KAFKA_TXN_NOT_ADDED,         // INVALID_TXN_STATE
+    KAFKA_TXN_FENCED,            // INVALID_PRODUCER_EPOCH
+    KAFKA_TXN_UNKNOWN_PRODUCER,  // INVALID_PRODUCER_ID_MAPPING
+    KAFKA_TXN_OVER_LIMIT         // POLICY_VIOLATION; only with `adds`
 };
 
-// Owned by the caller. What it points to is copied at the start.
+// Owned by the caller. What it points to is copied at the start, but with `adds` it is borrowed
+// until `done`.
 struct kafka_txn_check {
     const char *space;
     struct rt_bytes transactional_id;
@@ -31,10 +34,14 @@ struct kafka_txn_check {
     // The full name of a partition, or of a topic that is not partitioned. Empty: `group` counts.
     struct rt_bytes topic;
     struct rt_bytes group;
+    bool adds;             // the caller has checked the client's permissions for that
+    struct rt_bytes role;  // with `adds`: owns a new transaction; may be empty
+    bool is_limited;       // with `adds`: the role is no superuser
     void (*done)(struct kafka_txn_check *check, enum kafka_txn_verdict verdict);  // in a later turn
     struct broker_txn_id txn;  // the result of KAFKA_TXN_OPEN
 
-    struct broker_remote_call call;  // private
+    struct broker_remote_call call;  // private from here
+    struct broker_service *service;
 };
 void kafka_txn_check_start(struct broker_service *service, struct kafka_txn_check *check);
 // `done` is not called, and the struct may be freed at once. Harmless if it is not under way.
@@ -43,11 +50,12 @@ void kafka_txn_check_abandon(struct kafka_txn_check *check);
 // FOR THE COORDINATOR, AND FOR FindCoordinator
 
 #define KAFKA_TXN_CHECK_HANDLER "kafka.check"
+#define KAFKA_TXN_ADD_HANDLER "kafka.add"
 
 // Returns the key of a transactional id among the machines of `transaction_machines`.
 struct rt_bytes kafka_txn_key(const char *space, struct rt_bytes transactional_id,
                               struct rt_arena *arena);
-// Sets the producer, the topic and the group, which borrow from `bytes`.
+// The caller has set `adds`. The texts borrow from `bytes`.
 bool kafka_txn_check_decode(struct rt_bytes bytes, struct kafka_txn_check *check);
 void kafka_txn_check_answer(struct broker_remote_request *request, enum kafka_txn_verdict verdict,
                             struct broker_txn_id txn);

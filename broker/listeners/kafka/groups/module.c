@@ -81,7 +81,7 @@ static const struct kafka_handler handlers[] = {
     {HANDLER(heartbeat, 0, 4)},
     {HANDLER(leave_group, 0, 5)},
     {HANDLER(offset_commit, 2, 9)},
-    {HANDLER(txn_offset_commit, 0, 3), .is_offered = server_has_transactions},
+    {HANDLER(txn_offset_commit, 0, 5), .is_offered = server_has_transactions},
     {HANDLER(offset_delete, 0, 0)},
     {HANDLER(offset_fetch, 1, 9)},
     {HANDLER(describe_groups, 0, 6)},

@@ -10,6 +10,7 @@
 
 enum {
     GROUP_NOT_FOUND_SINCE = 9,
+    TXN_ADDS_GROUP_SINCE = 5,
     OFFSET_BYTES = 160,  // about what a stored offset takes without its texts
     COMMIT_BYTES_MAX = BROKER_MACHINE_PENDING_BYTES_MAX / 2
 };
@@ -231,25 +232,37 @@ static void on_txn_verdict(struct kafka_txn_check *check, enum kafka_txn_verdict
                                      [KAFKA_TXN_NOT_ADDED] = PROTO_KAFKA_INVALID_TXN_STATE,
                                      [KAFKA_TXN_FENCED] = PROTO_KAFKA_INVALID_PRODUCER_EPOCH,
                                      [KAFKA_TXN_UNKNOWN_PRODUCER] =
-                                         PROTO_KAFKA_INVALID_PRODUCER_ID_MAPPING};
+                                         PROTO_KAFKA_INVALID_PRODUCER_ID_MAPPING,
+                                     [KAFKA_TXN_OVER_LIMIT] = PROTO_KAFKA_POLICY_VIOLATION};
     struct change *change = rt_container_of(check, struct change, txn);
     if (verdict != KAFKA_TXN_OPEN) return change_refuse(change, errors[verdict]);
     change_start(change);
 }
 
-static void on_producer_verdict(struct kafka_request *request, const enum kafka_verdict *verdicts) {
+static void on_producer_verdicts(struct kafka_request *request,
+                                 const enum kafka_verdict *verdicts) {
     const struct proto_kafka_txn_offset_commit_request *body = request->body;
     struct change *change = request->state;
-    if (*verdicts == KAFKA_DENIED)
+    const struct broker_principal *principal = &request->conn->principal;
+    bool adds = request->header.api_version >= TXN_ADDS_GROUP_SINCE;
+    if (verdicts[0] == KAFKA_DENIED)
         return change_refuse(change, PROTO_KAFKA_TRANSACTIONAL_ID_AUTHORIZATION_FAILED);
-    if (*verdicts == KAFKA_UNDECIDED)
+    if (verdicts[1] == KAFKA_DENIED)
+        return change_refuse(change, PROTO_KAFKA_GROUP_AUTHORIZATION_FAILED);
+    if (verdicts[0] == KAFKA_UNDECIDED || verdicts[1] == KAFKA_UNDECIDED)
         return change_refuse(change, PROTO_KAFKA_COORDINATOR_NOT_AVAILABLE);
-    change->txn = (struct kafka_txn_check){.space = request->conn->space,
-                                           .transactional_id = body->transactional_id,
-                                           .producer_id = body->producer_id,
-                                           .epoch = body->producer_epoch,
-                                           .group = body->group_id,
-                                           .done = on_txn_verdict};
+    if (adds && !kafka_group_name_is_valid(body->group_id))
+        return change_refuse(change, PROTO_KAFKA_INVALID_GROUP_ID);
+    change->txn =
+        (struct kafka_txn_check){.space = request->conn->space,
+                                 .transactional_id = body->transactional_id,
+                                 .producer_id = body->producer_id,
+                                 .epoch = body->producer_epoch,
+                                 .group = body->group_id,
+                                 .adds = adds,
+                                 .role = rt_bytes_of(principal->role ? principal->role : ""),
+                                 .is_limited = !broker_principal_is_superuser(principal),
+                                 .done = on_txn_verdict};
     kafka_txn_check_start(request->server->service, &change->txn);
 }
 
@@ -276,9 +289,10 @@ void kafka_txn_offset_commit_handle(struct kafka_request *request) {
             item_add(change, COMMIT_ITEM(given->partitions[j], topic->partitions[j]));
         }
     }
-    struct broker_access *access = rt_arena_alloc(&request->arena, sizeof(*access));
-    *access = kafka_producer_access(request->conn);
-    kafka_request_check_access(request, access, 1, on_producer_verdict);
+    struct broker_access *accesses = rt_arena_zero(&request->arena, 2, sizeof(*accesses));
+    accesses[0] = kafka_producer_access(request->conn);
+    accesses[1] = kafka_group_access(request->conn, body->group_id);
+    kafka_request_check_access(request, accesses, 2, on_producer_verdicts);
 }
 
 // DELETIONS

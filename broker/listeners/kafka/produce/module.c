@@ -6,7 +6,7 @@
 // Produce is offered from version 0, without which older librdkafka compresses nothing.
 static const struct kafka_handler handlers[] = {
     {.api = &proto_kafka_produce_api,
-     .version_max = 11,
+     .version_max = 12,
      .handle = kafka_produce_handle,
      .overlaps = true},
     {.api = &proto_kafka_describe_producers_api, .handle = kafka_describe_producers_handle},

@@ -50,6 +50,8 @@ struct kafka_outcome kafka_outcome_of_txn(enum kafka_txn_verdict verdict) {
         return OUTCOME(INVALID_TXN_STATE, "The partition is not part of an open transaction");
     case KAFKA_TXN_FENCED: return OUTCOME(INVALID_PRODUCER_EPOCH, NULL);
     case KAFKA_TXN_UNKNOWN_PRODUCER: return OUTCOME(INVALID_PRODUCER_ID_MAPPING, NULL);
+    case KAFKA_TXN_OVER_LIMIT:
+        return OUTCOME(POLICY_VIOLATION, "A limit on transactions or their partitions is exceeded");
     case KAFKA_TXN_UNDECIDED: break;
     }
     return OUTCOME(NOT_ENOUGH_REPLICAS, "The transaction cannot be verified now");

@@ -11,8 +11,9 @@
 enum {
     FIRST_VERSION = 3,  // earlier ones have the message formats 0 and 1
     FIRST_ZSTD_VERSION = 7,
-    BAD_RECORDS_MAX = 100000,  // that a response names
-    SLICE_MS = 4               // for which a request expands batches before other work has its turn
+    FIRST_ADDING_VERSION = 12,  // adds its partitions to the transaction
+    BAD_RECORDS_MAX = 100000,   // that a response names
+    SLICE_MS = 4  // for which a request expands batches before other work has its turn
 };
 
 struct shipment {
@@ -32,9 +33,16 @@ struct production {
     size_t topic, partition;      // the batch that is checked next
     struct shipment **shipments;  // by loop; NULL: it gets no batch
     unsigned shipments_away;
+    struct broker_access id_access;
+    enum kafka_verdict id_verdict;  // about the transactional id, if the request adds partitions
     size_t bad_records;
     uint64_t throttled_until_ns;
 };
+
+static bool adds_partitions(const struct production *self) {
+    return self->request->header.api_version >= FIRST_ADDING_VERSION &&
+           self->body->transactional_id.data;
+}
 
 // THE RESPONSE
 
@@ -119,6 +127,7 @@ static struct kafka_parcel *parcel_for(struct production *self, unsigned loop) {
     struct shipment *shipment = self->shipments[loop] = rt_arena_alloc(arena, sizeof(*shipment));
     *shipment = (struct shipment){
         .parcel = {.transactional_id = rt_arena_copy(arena, self->body->transactional_id),
+                   .adds_partitions = adds_partitions(self),
                    .role_lists = *lists,  // a new login waits until this request has ended
                    .done = on_written},
         .production = self};
@@ -191,6 +200,9 @@ static struct kafka_outcome batch_check(struct production *self, struct rt_bytes
     if (!self->body->transactional_id.data)
         return (struct kafka_outcome){PROTO_KAFKA_TRANSACTIONAL_ID_AUTHORIZATION_FAILED,
                                       "A transactional batch needs a transactional id"};
+    if (self->id_verdict == KAFKA_DENIED)
+        return (struct kafka_outcome){PROTO_KAFKA_TRANSACTIONAL_ID_AUTHORIZATION_FAILED, NULL};
+    if (self->id_verdict == KAFKA_UNDECIDED) return kafka_outcome_of_txn(KAFKA_TXN_UNDECIDED);
     if (!server->transaction_machines)
         return (struct kafka_outcome){PROTO_KAFKA_INVALID_TXN_STATE, "Transactions are off"};
     return (struct kafka_outcome){0};
@@ -255,10 +267,19 @@ static void batches_route(struct rt_task *task) {
 
 // THE REQUEST
 
+static void on_id_verdict(struct kafka_request *request, const enum kafka_verdict *verdict) {
+    struct production *self = rt_container_of(request->state, struct production, targets);
+    self->id_verdict = *verdict;
+    batches_route(&self->task);
+}
+
+// The topics may be of another namespace than the transactional id.
 static void on_targets(struct kafka_targets *targets) {
     struct production *self = rt_container_of(targets, struct production, targets);
     rt_task_init(&self->task, batches_route, "kafka.produce_check");
-    batches_route(&self->task);
+    if (!adds_partitions(self)) return batches_route(&self->task);
+    self->id_access = kafka_producer_access(self->request->conn);
+    kafka_request_check_access(self->request, &self->id_access, 1, on_id_verdict);
 }
 
 static void targets_find(struct rt_task *task) {

@@ -234,14 +234,19 @@ static void on_txn_checked(struct kafka_txn_check *check, enum kafka_txn_verdict
 static void txn_ask(struct kafka_writer *self, const struct kafka_batch *batch) {
     if (!self->txn) self->txn = RT_NEW(struct writer_txn);
     if (self->txn->is_asking) return;
-    *self->txn = (struct writer_txn){.check = {.space = self->sender->space,
-                                               .transactional_id = batch->parcel->transactional_id,
-                                               .producer_id = batch->head.producer_id,
-                                               .epoch = batch->head.producer_epoch,
-                                               .topic = name_of(self),
-                                               .done = on_txn_checked},
-                                     .writer = self,
-                                     .is_asking = true};
+    const struct broker_principal *principal = self->sender->principal;
+    *self->txn =
+        (struct writer_txn){.check = {.space = self->sender->space,
+                                      .transactional_id = batch->parcel->transactional_id,
+                                      .producer_id = batch->head.producer_id,
+                                      .epoch = batch->head.producer_epoch,
+                                      .topic = name_of(self),
+                                      .adds = batch->parcel->adds_partitions,
+                                      .role = rt_bytes_of(principal->role ? principal->role : ""),
+                                      .is_limited = !broker_principal_is_superuser(principal),
+                                      .done = on_txn_checked},
+                            .writer = self,
+                            .is_asking = true};
     kafka_txn_check_start(self->sender->server->service, &self->txn->check);
 }
 

@@ -26,6 +26,7 @@ struct kafka_parcel {
     struct rt_list batches;
     size_t count;  // the batches that have no answer yet
     struct rt_bytes transactional_id;
+    bool adds_partitions;  // to the transaction, as in version 2 of its protocol
     struct broker_role_lists role_lists;
     uint64_t throttled_until_ns;  // result
     // All batches have their answer. It may be called before kafka_parcel_write returns.

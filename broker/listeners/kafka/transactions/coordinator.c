@@ -17,6 +17,7 @@ static enum kafka_txn_verdict verdict_of(int16_t error) {
     case PROTO_KAFKA_INVALID_TXN_STATE: return KAFKA_TXN_NOT_ADDED;
     case PROTO_KAFKA_PRODUCER_FENCED: return KAFKA_TXN_FENCED;
     case PROTO_KAFKA_INVALID_PRODUCER_ID_MAPPING: return KAFKA_TXN_UNKNOWN_PRODUCER;
+    case PROTO_KAFKA_POLICY_VIOLATION: return KAFKA_TXN_OVER_LIMIT;
     default: return KAFKA_TXN_UNDECIDED;
     }
 }
@@ -25,20 +26,31 @@ static void on_checked(void *request, int16_t error, const struct kafka_txn_reco
     kafka_txn_check_answer(request, verdict_of(error), record->txn);
 }
 
-static void check_run(struct broker_remote_request *request) {
-    struct kafka_txn_check check;
+static void member_run(struct broker_remote_request *request, enum kafka_txn_verb verb) {
+    struct kafka_txn_check check = {.adds = verb == KAFKA_VERB_ADD};
     struct rt_arena arena = {0};
     if (!kafka_txn_check_decode(request->bytes, &check))
         return broker_remote_answer(request, &invalid_call, RT_BYTES(NULL, 0));
     struct rt_bytes member =
         check.topic.size ? check.topic : kafka_txn_group_member(check.group, &arena);
-    const struct kafka_txn_job job = {.input = {.verb = KAFKA_VERB_CHECK,
+    const struct kafka_txn_job job = {.input = {.verb = verb,
                                                 .producer = {check.producer_id, check.epoch},
                                                 .members = {&member, 1}},
+                                      .role = check.role.size ? rt_arena_text(&arena, check.role)
+                                                              : NULL,
+                                      .is_limited = check.is_limited,
                                       .done = on_checked,
                                       .context = request};
     kafka_txn_job_start(request->state, request->key, &job);
     rt_arena_fini(&arena);
+}
+
+static void check_run(struct broker_remote_request *request) {
+    member_run(request, KAFKA_VERB_CHECK);
+}
+
+static void add_run(struct broker_remote_request *request) {
+    member_run(request, KAFKA_VERB_ADD);
 }
 
 // OUTCOMES from Pulsar's coordinators
@@ -130,9 +142,12 @@ void kafka_txn_coordinators_open(struct kafka_server *server) {
     struct broker_machines *machines = broker_machines_open(server->service, &self->kind, server);
     const struct broker_remote_handler checks = {
         .name = KAFKA_TXN_CHECK_HANDLER, .machines = machines, .run = check_run};
+    const struct broker_remote_handler adds = {
+        .name = KAFKA_TXN_ADD_HANDLER, .machines = machines, .run = add_run};
     const struct broker_remote_handler outcomes = {
         .name = KAFKA_TXN_TOPIC, .machines = machines, .run = outcome_run};
     server->transaction_machines = machines;
     broker_remote_handler_add(server->service, &checks);
+    broker_remote_handler_add(server->service, &adds);
     broker_remote_handler_add(server->service, &outcomes);
 }

@@ -22,7 +22,7 @@ struct queued {
     uint64_t arrived_ns;
     uint64_t earlier_appends;
     struct rt_bytes member;
-    uint8_t member_bytes[];
+    char texts[];  // the member, then the role
 };
 
 struct kafka_txn_work {
@@ -55,16 +55,18 @@ static uint64_t now_ns(const struct kafka_txn_work *work) {
 // THE QUEUE
 
 static void job_enqueue(struct kafka_txn_work *work, const struct kafka_txn_job *job) {
-    size_t size = job->input.verb == KAFKA_VERB_CHECK ? job->input.members.items->size : 0;
-    struct queued *queued = rt_alloc_zero(1, sizeof(*queued) + size);
+    size_t size = job->input.members.count == 1 ? job->input.members.items->size : 0;
+    size_t role_size = job->role ? strlen(job->role) + 1 : 0;
+    struct queued *queued = rt_alloc_zero(1, sizeof(*queued) + size + role_size);
     queued->job = *job;
     queued->arrived_ns = now_ns(work);
     queued->earlier_appends = work->appends;
     if (size) {
-        memcpy(queued->member_bytes, job->input.members.items->data, size);
-        queued->member = RT_BYTES(queued->member_bytes, size);
+        memcpy(queued->texts, job->input.members.items->data, size);
+        queued->member = RT_BYTES(queued->texts, size);
         queued->job.input.members.items = &queued->member;
     }
+    if (job->role) queued->job.role = memcpy(queued->texts + size, job->role, role_size);
     rt_list_push_back(&work->queue, &queued->link);
     rt_timer_after(&work->step, 0);
 }
@@ -124,16 +126,48 @@ static void on_joined(struct service_txn_call *call, const struct broker_refusal
     change_store(work);
 }
 
+static bool adds_partitions_for(const struct kafka_txn_input *input,
+                                struct kafka_txn_producer producer) {
+    return input->verb == KAFKA_VERB_ADD && input->producer.id == producer.id &&
+           input->producer.epoch == producer.epoch &&
+           !kafka_txn_member_is_group(input->members.items[0], NULL);
+}
+
+// With version 2 each partition asks by itself, so all that wait are added by one change.
+static struct kafka_txn_members waiting_partitions(struct kafka_txn_work *work) {
+    const struct kafka_txn_input *own = &work->current->job.input;
+    struct kafka_txn_members all = own->members, next = work->decision.next.members;
+    struct rt_buf names = {0};
+    rt_list_each (node, &work->queue) {
+        const struct kafka_txn_input *input =
+            &rt_container_of(node, struct queued, link)->job.input;
+        if (input != own && adds_partitions_for(input, own->producer) &&
+            !kafka_txn_members_include(next, input->members))
+            rt_buf_append(&names, RT_BYTES(input->members.items,
+                                           input->members.count * sizeof(struct rt_bytes)));
+    }
+    struct kafka_txn_members more = {(void *)names.data, names.size / sizeof(struct rt_bytes)};
+    kafka_txn_members_sort(&more);
+    if (more.count && kafka_txn_members_unite(&next, more, &work->arena)) {
+        work->decision.next.members = next;
+        (void)kafka_txn_members_unite(&all, more, &work->arena);  // a part of `next`
+    }
+    rt_buf_fini(&names);
+    return all;
+}
+
 static void members_join(struct kafka_txn_work *work) {
     const struct kafka_txn_job *job = &work->current->job;
     const struct kafka_txn_record *record = &work->id->state.record;
     bool is_group = kafka_txn_member_is_group(job->input.members.items[0], NULL);
+    const struct kafka_txn_members partitions =
+        is_group ? (struct kafka_txn_members){0} : waiting_partitions(work);
     struct service_txn_order order = {.step = SERVICE_STEP_JOIN,
                                       .txn = record->txn,
                                       .role = job->role,
                                       .is_limited = job->is_limited,
-                                      .topics = job->input.members.items,
-                                      .topic_count = is_group ? 0 : job->input.members.count};
+                                      .topics = partitions.items,
+                                      .topic_count = partitions.count};
     if (record->status != KAFKA_STATUS_OPEN) {
         uint32_t partition = broker_machine_partition(work->ids->machine);
         order.step = SERVICE_STEP_BEGIN;
@@ -248,6 +282,7 @@ static bool job_run(struct kafka_txn_work *work, struct queued *queued) {
         kafka_txn_decide(state, &queued->job.input, &work->arena);
     if (decision.effect == KAFKA_EFFECT_COMMIT) {
         state->is_committing = true;
+        state->successor = decision.next.producer;
     } else if (decision.effect == KAFKA_EFFECT_WAIT) {
         if (now_ns(work) - queued->arrived_ns >= PATIENCE_MS * RT_NS_PER_MS)
             job_answer(work, queued, PROTO_KAFKA_CONCURRENT_TRANSACTIONS);

@@ -16,7 +16,7 @@ struct kafka_txn_job {
     void (*done)(void *context, int16_t error, const struct kafka_txn_record *record);
     void *context;
 };
-// The job is copied. So is the member of a check.
+// The job is copied. So are its role and a single member.
 void kafka_txn_job_start(struct kafka_txn_ids *ids, struct rt_bytes key,
                          const struct kafka_txn_job *job);
 // Goes on with the end of a transaction that is aborting or long past its time-out.

@@ -28,10 +28,10 @@ static bool has_transactions(const struct kafka_server *server) {
     }
 
 static const struct kafka_handler handlers[] = {
-    HANDLER(init_producer_id, 4, NULL),
+    HANDLER(init_producer_id, 5, NULL),
     HANDLER(add_partitions_to_txn, 3, has_transactions),
-    HANDLER(add_offsets_to_txn, 3, has_transactions),
-    HANDLER(end_txn, 3, has_transactions),
+    HANDLER(add_offsets_to_txn, 4, has_transactions),
+    HANDLER(end_txn, 5, has_transactions),
     HANDLER(describe_transactions, 0, has_transactions),
     HANDLER(list_transactions, 1, has_transactions),
 };

@@ -33,7 +33,7 @@ struct kafka_txn_producer {
 
 struct kafka_txn_record {
     struct kafka_txn_producer producer;
-    struct kafka_txn_producer former;  // has asked for this epoch or timed out, and may have it
+    struct kafka_txn_producer former;  // has asked for this epoch, ended a transaction or timed out
     enum kafka_txn_status status;
     int32_t timeout_ms;
     uint64_t began_ms, changed_ms;  // since 1970

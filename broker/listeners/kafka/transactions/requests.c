@@ -11,6 +11,7 @@
 
 // The first versions whose clients know PRODUCER_FENCED.
 enum { FENCED_SINCE = 2, INIT_FENCED_SINCE = 4 };
+enum { END_RENEWS_SINCE = 5 };  // version 2 of the protocol
 
 struct exchange;
 struct exchange_kind {
@@ -29,7 +30,7 @@ struct exchange {
     int16_t error;  // the job's results
     struct kafka_txn_producer producer;
 
-    struct broker_unique_id unused_id;  // InitProducerId
+    struct broker_unique_id unused_id;  // InitProducerId, EndTxn
     struct rt_bytes group;              // AddOffsetsToTxn
     struct kafka_lookup lookup;         // AddPartitionsToTxn
     const enum kafka_verdict *topic_verdicts;
@@ -116,6 +117,12 @@ static void on_unused_id(struct broker_unique_id *taken, int64_t id) {
     job_submit(self);
 }
 
+static void unused_id_take(struct exchange *self) {
+    struct kafka_transactions *module = self->request->server->states[KAFKA_TRANSACTIONS];
+    self->unused_id.done = on_unused_id;
+    broker_unique_id_take(module->producer_ids, &self->unused_id);
+}
+
 static int16_t init_check(const struct exchange *self) {
     const struct kafka_server *server = self->request->server;
     const struct kafka_txn_input *input = &self->job.input;
@@ -129,11 +136,9 @@ static int16_t init_check(const struct exchange *self) {
 }
 
 static void init_permitted(struct exchange *self) {
-    struct kafka_transactions *module = self->request->server->states[KAFKA_TRANSACTIONS];
     int16_t error = init_check(self);
     if (error) return exchange_end(self, error);
-    self->unused_id.done = on_unused_id;
-    broker_unique_id_take(module->producer_ids, &self->unused_id);
+    unused_id_take(self);
 }
 
 void kafka_init_producer_id_handle(struct kafka_request *request) {
@@ -287,13 +292,25 @@ void kafka_add_offsets_to_txn_handle(struct kafka_request *request) {
 static void end_respond(struct exchange *self, int16_t error) {
     struct proto_kafka_end_txn_response *response = self->request->response;
     response->error_code = error;
+    if (error) return;
+    response->producer_id = self->producer.id;
+    response->producer_epoch = self->producer.epoch;
+}
+
+static void end_permitted(struct exchange *self) {
+    const struct kafka_txn_input *input = &self->job.input;
+    if (input->renews && kafka_txn_epoch_is_last(input->producer.epoch))
+        return unused_id_take(self);
+    job_submit(self);
 }
 
 void kafka_end_txn_handle(struct kafka_request *request) {
-    static const struct exchange_kind kind = {job_submit, end_respond, FENCED_SINCE};
+    static const struct exchange_kind kind = {end_permitted, end_respond, FENCED_SINCE};
     const struct proto_kafka_end_txn_request *body = request->body;
     const struct kafka_txn_input input = {.verb = KAFKA_VERB_END,
                                           .producer = {body->producer_id, body->producer_epoch},
-                                          .commits = body->committed};
+                                          .commits = body->committed,
+                                          .renews =
+                                              request->header.api_version >= END_RENEWS_SINCE};
     exchange_start(request, &kind, body->transactional_id, &input);
 }

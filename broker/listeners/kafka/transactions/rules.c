@@ -37,6 +37,21 @@ static void producer_fence(struct kafka_txn_record *record, struct kafka_txn_pro
     record->former = record->producer.epoch < EPOCH_END ? former : no_producer;
 }
 
+bool kafka_txn_epoch_is_last(int16_t epoch) {
+    return epoch >= EPOCH_END - 1;
+}
+
+static struct kafka_txn_producer successor_of(struct kafka_txn_producer producer,
+                                              int64_t unused_id) {
+    if (kafka_txn_epoch_is_last(producer.epoch)) return (struct kafka_txn_producer){unused_id, 0};
+    return (struct kafka_txn_producer){producer.id, (int16_t)(producer.epoch + 1)};
+}
+
+static void producer_renew(struct kafka_txn_record *record, struct kafka_txn_producer successor) {
+    record->former = record->producer;
+    record->producer = successor;
+}
+
 static bool is_ending(const struct kafka_txn_state *state) {
     if (state->record.status == KAFKA_STATUS_OPEN) return state->is_committing;
     return state->record.status != KAFKA_STATUS_EMPTY && !state->is_settled;
@@ -57,9 +72,7 @@ static struct kafka_txn_decision init_decide(const struct kafka_txn_state *state
         return abort;
     }
     struct kafka_txn_producer producer = {input->unused_id, 0};
-    if (state->exists && record->producer.epoch < EPOCH_END - 1)
-        producer =
-            (struct kafka_txn_producer){record->producer.id, (int16_t)(record->producer.epoch + 1)};
+    if (state->exists) producer = successor_of(record->producer, input->unused_id);
     return (struct kafka_txn_decision){
         .effect = KAFKA_EFFECT_RENEW,
         .next = {.producer = producer, .former = input->producer, .timeout_ms = input->timeout_ms}};
@@ -73,21 +86,53 @@ static struct kafka_txn_decision add_decide(const struct kafka_txn_state *state,
     if (is_ending(state)) return waits;
     if (kafka_txn_members_include(state->record.members, input->members)) return answer(0);
     struct kafka_txn_decision join = change(KAFKA_EFFECT_JOIN, state, KAFKA_STATUS_OPEN);
+    join.next.former = no_producer;  // the outcome of this transaction is not its own
     bool fits = kafka_txn_members_unite(&join.next.members, input->members, arena);
     return fits ? join : answer(PROTO_KAFKA_POLICY_VIOLATION);
 }
 
-// The wish to abort is stored, because it tells the outcome from a time-out.
+// The end that gave the producer its present epoch comes again. Version 1 learns so of a commit,
+// too: Flink repeats one from a new process.
+static struct kafka_txn_decision repeated_end_decide(const struct kafka_txn_state *state,
+                                                     const struct kafka_txn_input *input) {
+    enum kafka_txn_status status = state->record.status;
+    if (status == KAFKA_STATUS_OPEN || (!input->renews && status != KAFKA_STATUS_COMMITTED))
+        return answer(PROTO_KAFKA_PRODUCER_FENCED);
+    if (is_ending(state)) return waits;
+    if (input->commits == (status == KAFKA_STATUS_COMMITTED)) return answer(0);
+    return answer(input->commits ? PROTO_KAFKA_PRODUCER_FENCED : PROTO_KAFKA_INVALID_TXN_STATE);
+}
+
+// Version 2 may abort without a transaction, since it cannot know whether a batch has opened one.
+// A commit has kept its epoch if the coordinator moved before the outcome.
+static struct kafka_txn_decision idle_end_decide(const struct kafka_txn_state *state,
+                                                 const struct kafka_txn_input *input) {
+    const struct kafka_txn_record *record = &state->record;
+    enum kafka_txn_status wanted = input->commits ? KAFKA_STATUS_COMMITTED : KAFKA_STATUS_ABORTED;
+    if (!input->renews) return answer(record->status == wanted ? 0 : PROTO_KAFKA_INVALID_TXN_STATE);
+    bool has_committed = record->status == KAFKA_STATUS_COMMITTED && record->former.id < 0;
+    if (input->commits != has_committed) return answer(PROTO_KAFKA_INVALID_TXN_STATE);
+    struct kafka_txn_decision renewal =
+        change(KAFKA_EFFECT_RENEW, state, input->commits ? wanted : KAFKA_STATUS_EMPTY);
+    producer_renew(&renewal.next, successor_of(record->producer, input->unused_id));
+    return renewal;
+}
+
+// The wish to abort is stored, because it tells the outcome from a time-out. A commit renews the
+// epoch with its outcome, and so costs no further record.
 static struct kafka_txn_decision end_decide(const struct kafka_txn_state *state,
                                             const struct kafka_txn_input *input) {
-    enum kafka_txn_status wanted = input->commits ? KAFKA_STATUS_COMMITTED : KAFKA_STATUS_ABORTED;
+    if (state->exists && input->producer.id >= 0 && is_same(input->producer, state->record.former))
+        return repeated_end_decide(state, input);
     int16_t error = producer_check(state, input->producer);
     if (error) return answer(error);
     if (is_ending(state)) return waits;
-    if (state->record.status != KAFKA_STATUS_OPEN)
-        return answer(state->record.status == wanted ? 0 : PROTO_KAFKA_INVALID_TXN_STATE);
-    if (input->commits) return (struct kafka_txn_decision){.effect = KAFKA_EFFECT_COMMIT};
-    return change(KAFKA_EFFECT_STORE, state, KAFKA_STATUS_ABORTING);
+    if (state->record.status != KAFKA_STATUS_OPEN) return idle_end_decide(state, input);
+    struct kafka_txn_decision end = input->commits
+                                        ? change(KAFKA_EFFECT_COMMIT, state, KAFKA_STATUS_OPEN)
+                                        : change(KAFKA_EFFECT_STORE, state, KAFKA_STATUS_ABORTING);
+    if (input->renews) producer_renew(&end.next, successor_of(input->producer, input->unused_id));
+    return end;
 }
 
 // A group drops its pending offsets after a refusal, so none is given while they may yet commit.
@@ -111,6 +156,8 @@ static struct kafka_txn_decision outcome_decide(const struct kafka_txn_state *st
     finish.next.members = (struct kafka_txn_members){0};
     if (!input->commits && record->status == KAFKA_STATUS_OPEN)
         producer_fence(&finish.next, record->producer);
+    if (input->commits && state->is_committing && !is_same(state->successor, record->producer))
+        producer_renew(&finish.next, state->successor);
     return finish;
 }
 

@@ -16,10 +16,11 @@ enum kafka_txn_verb {
 struct kafka_txn_input {
     enum kafka_txn_verb verb;
     struct kafka_txn_producer producer;
-    int64_t unused_id;                 // INIT: a producer id, in case one is needed
+    int64_t unused_id;                 // INIT, END: a producer id, in case one is needed
     int32_t timeout_ms;                // INIT
     struct kafka_txn_members members;  // ADD, CHECK
     bool commits;                      // END, OUTCOME
+    bool renews;                       // END of version 2: the producer goes on with the next epoch
     struct broker_txn_id txn;          // OUTCOME
     uint64_t unchanged_since_ms;       // EXPIRE
 };
@@ -27,9 +28,10 @@ struct kafka_txn_input {
 struct kafka_txn_state {
     struct kafka_txn_record record;
     bool exists;
-    // These two are not stored, and are false after a replay.
-    bool is_committing;  // Pulsar's coordinator is being asked to commit
-    bool is_settled;     // all participants have confirmed the outcome
+    // These are not stored, and are false after a replay.
+    bool is_committing;                   // Pulsar's coordinator is being asked to commit
+    bool is_settled;                      // all participants have confirmed the outcome
+    struct kafka_txn_producer successor;  // with `is_committing`: the producer after the commit
 };
 
 // After each effect but the first two, the request is decided again.
@@ -40,7 +42,8 @@ enum kafka_txn_effect {
     KAFKA_EFFECT_JOIN,   // adds the members in Pulsar, then stores `next` with the transaction's id
     KAFKA_EFFECT_FINISH,  // tells the groups the outcome, then stores `next`
     KAFKA_EFFECT_DELETE,
-    KAFKA_EFFECT_COMMIT,  // sets `is_committing`, and waits
+    KAFKA_EFFECT_COMMIT,  // sets `is_committing` and the producer of `next` as `successor`, and
+                          // waits
     KAFKA_EFFECT_WAIT     // for the end of the transaction
 };
 
@@ -50,6 +53,8 @@ struct kafka_txn_decision {
     struct kafka_txn_record next;  // borrows from the state, the input and the arena
 };
 
+// Whether the epoch is the last of its producer id.
+bool kafka_txn_epoch_is_last(int16_t epoch);
 struct kafka_txn_decision kafka_txn_decide(const struct kafka_txn_state *state,
                                            const struct kafka_txn_input *input,
                                            struct rt_arena *arena);

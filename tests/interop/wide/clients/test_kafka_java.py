@@ -14,8 +14,8 @@ class JavaTest(unittest.TestCase):
     def check_client(self, release):
         server = self.enterContext(KafkaStandalone())
         log = self.enterContext(tempfile.TemporaryFile("w+"))
-        client = self.enterContext(subprocess.Popen(program_command("ClientChecks", server.bootstrap, release=release),
-                                                    stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=log))
+        command = program_command("ClientChecks", server.bootstrap, release, release=release)
+        client = self.enterContext(subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=log))
         limit = threading.Timer(PATIENCE_S, client.kill)
         limit.start()
         self.addCleanup(limit.cancel)

@@ -37,6 +37,10 @@ struct producer {
     enum stage stage;
     int64_t id;
     int16_t epoch;
+    bool has_version_2;  // of the protocol of transactions
+    // A duplicate of the last EndTxn, which arrives during the next transaction.
+    struct proto_kafka_end_txn_request delayed_end;
+    bool has_delayed_end;
     struct queue queues[PARTITIONS_MAX];
 
     struct transaction *txn;
@@ -153,7 +157,8 @@ static void batch_send(struct channel *channel, struct batch *batch) {
     struct proto_kafka_produce_request *request =
         sim_kafka_produce(&self->process.arena, channel_partition(channel), rt_buf_bytes(&bytes));
     request->transactional_id = transactional_id(self);
-    channel_send(channel, &proto_kafka_produce_api, process_draw(&self->process, 7, 11), request,
+    channel_send(channel, &proto_kafka_produce_api,
+                 self->has_version_2 ? 12 : process_draw(&self->process, 7, 11), request,
                  on_produced);
     rt_buf_fini(&bytes);
 }
@@ -205,6 +210,7 @@ static void on_id(struct channel *channel, const void *answer) {
     if (!channel_accepts(channel, response->error_code)) return;
     self->id = response->producer_id;
     self->epoch = response->producer_epoch;
+    self->has_version_2 = transactional_id(self).size && process_draw(&self->process, 0, 2);
     self->stage = transactional_id(self).size ? READS_OFFSET : PRODUCES;
     trace("process %u has id %lld, epoch %d", self->process.number, (long long)self->id,
           self->epoch);
@@ -233,13 +239,15 @@ static void on_offset_read(struct channel *channel, const void *answer) {
     .transactional_id = transactional_id(self), .producer_id = (self)->id, \
     .producer_epoch = (self)->epoch
 
-static void on_group_added(struct channel *channel, const void *answer) {
-    const struct proto_kafka_add_offsets_to_txn_response *response = answer;
-    struct producer *self = producer_of(channel);
-    if (!producer_accepts(channel, response->error_code)) return;
+static void commit_prepare(struct producer *self) {
     self->commit = commit_add(&self->process, 0, offsets_end(&self->process.channels[0]));
     if (self->commit) self->commit->txn = self->txn;
     self->stage = self->commit ? COMMITS_OFFSET : PRODUCES;
+}
+
+static void on_group_added(struct channel *channel, const void *answer) {
+    const struct proto_kafka_add_offsets_to_txn_response *response = answer;
+    if (producer_accepts(channel, response->error_code)) commit_prepare(producer_of(channel));
 }
 
 static void group_add(struct producer *self, struct channel *channel) {
@@ -267,7 +275,8 @@ static void offset_commit(struct producer *self, struct channel *channel) {
     const struct proto_kafka_txn_offset_commit_request request = {
         OF_PRODUCER(self), .group_id = rt_bytes_of(self->process.group),
         .generation_id_or_member_epoch = -1, .topics = &topic, .topics_count = 1};
-    channel_send(channel, &proto_kafka_txn_offset_commit_api, 3, &request, on_offset_committed);
+    channel_send(channel, &proto_kafka_txn_offset_commit_api, self->has_version_2 ? 5 : 3, &request,
+                 on_offset_committed);
 }
 
 static void on_partition_added(struct channel *channel, const void *answer) {
@@ -287,6 +296,18 @@ static void partition_add(struct producer *self, struct channel *channel, int32_
     channel_send(channel, &proto_kafka_add_partitions_to_txn_api, 3, &request, on_partition_added);
 }
 
+static void epoch_renew(struct producer *self,
+                        const struct proto_kafka_end_txn_response *response) {
+    if (response->producer_id != self->id || response->producer_epoch != self->epoch + 1)
+        rule_broken("each end raises the epoch", "%d follows %d for process %u",
+                    response->producer_epoch, self->epoch, self->process.number);
+    self->delayed_end = (struct proto_kafka_end_txn_request){OF_PRODUCER(self),
+                                                             .committed = self->order == COMMITS};
+    self->has_delayed_end = process_draw(&self->process, 0, 1);
+    self->epoch = response->producer_epoch;
+    for (unsigned p = 0; p < PARTITIONS_MAX; p++) self->queues[p].next_sequence = 0;
+}
+
 static void on_txn_ended(struct channel *channel, const void *answer) {
     const struct proto_kafka_end_txn_response *response = answer;
     struct producer *self = producer_of(channel);
@@ -294,17 +315,24 @@ static void on_txn_ended(struct channel *channel, const void *answer) {
     oracle_txn_outcome(self->txn, self->process.region, CLIENT_OK, "");
     run.verdict->kafka_reached[self->order == COMMITS ? KAFKA_COMMIT : KAFKA_ABORT]++;
     for (unsigned p = 0; p < PARTITIONS_MAX; p++) self->queues[p].is_added = false;
+    if (self->has_version_2) epoch_renew(self, response);
     self->txn = NULL;
     self->order = STAYS_OPEN;
     self->stage = READS_OFFSET;
 }
 
+// The response to a duplicate reaches no producer.
 static void txn_end(struct producer *self, struct channel *channel) {
+    if (self->has_delayed_end) {
+        self->has_delayed_end = false;
+        return channel_send(channel, &proto_kafka_end_txn_api, 5, &self->delayed_end, NULL);
+    }
     const struct proto_kafka_end_txn_request request = {OF_PRODUCER(self),
                                                         .committed = self->order == COMMITS};
     if (self->txn->state == TXN_OPEN)
         self->txn->state = request.committed ? TXN_ASKED : TXN_ABORTED;
-    channel_send(channel, &proto_kafka_end_txn_api, 3, &request, on_txn_ended);
+    channel_send(channel, &proto_kafka_end_txn_api, self->has_version_2 ? 5 : 3, &request,
+                 on_txn_ended);
 }
 
 // PROCESSES
@@ -316,7 +344,7 @@ static void queues_send(struct producer *self, struct channel *coordinator) {
         struct channel *leader = &self->process.channels[p];
         if (queue->confirmed_count == queue->count) continue;
         is_flushed = false;
-        if (!self->txn || queue->is_added)
+        if (!self->txn || self->has_version_2 || queue->is_added)
             queue_send(leader, queue);
         else if (channel_is_ready(leader, 1) && channel_is_ready(coordinator, 1))
             partition_add(self, coordinator, (int32_t)p);
@@ -327,6 +355,7 @@ static void queues_send(struct producer *self, struct channel *coordinator) {
 
 static void producer_advance(struct kafka_process *process) {
     struct producer *self = rt_container_of(process, struct producer, process);
+    if (self->stage == ADDS_GROUP && self->has_version_2 && !self->is_idle) commit_prepare(self);
     bool is_for_group = self->stage == READS_OFFSET || self->stage == COMMITS_OFFSET;
     struct channel *channel = &process->channels[is_for_group ? GROUP_CHANNEL : TXN_CHANNEL];
     if (self->stage != PRODUCES && (self->is_idle || !channel_is_ready(channel, 1))) return;
@@ -348,14 +377,15 @@ void kafka_application_kill(unsigned region, unsigned topic, bool is_transaction
     }
 }
 
-// In Kafka's first protocol of transactions, a lost request may fall into the next transaction. A
-// new process has a new epoch, which rules that out.
+// With version 1 of the protocol of transactions, a lost request may fall into the next
+// transaction. A new process has a new epoch, which rules that out.
 static struct producer *producer_start(unsigned region, unsigned topic, bool is_transactional) {
     struct application *application = &applications[region][topic][is_transactional];
     struct producer *self = &application->producer;
     struct kafka_process *process = &self->process;
-    if (process->has_failed || (is_transactional && !self->txn && process->has_lost_request))
-        kafka_application_kill(region, topic, is_transactional);
+    bool needs_epoch =
+        is_transactional && !self->has_version_2 && !self->txn && process->has_lost_request;
+    if (process->has_failed || needs_epoch) kafka_application_kill(region, topic, is_transactional);
     if (application->host.process) return self;
     *self = (struct producer){
         .process = {.region = region, .topic = topic, .advance = producer_advance}};
