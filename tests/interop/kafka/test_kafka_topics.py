@@ -138,6 +138,16 @@ class Administration(TopicCase):
             result(self.admin.alter_configs([admin.ConfigResource("topic", self.topic, {"retention.ms": "7"})]))
         self.assertEqual(self.own_configs(), {"retention.ms": "7"})
 
+    def test_batches_get_the_codec_of_their_topic_unless_they_would_grow_too_large(self):
+        self.create(1, {"max.message.bytes": "2000"})
+        sent = []
+        for stored, codec, size in (("gzip", "none", 900), ("snappy", "zstd", 900), ("lz4", "gzip", 900),
+                                    ("zstd", "lz4", 900), ("uncompressed", "gzip", 900), ("uncompressed", "gzip", 9000)):
+            self.alter({"compression.type": stored})
+            sent.append((stored.encode(), b"v" * size))
+            self.produce(sent[-1:], codec)
+        self.assertEqual([record[1:] for record in self.read()], sent)
+
     def test_retention_is_described_as_it_holds(self):
         self.server.ask("PUT", "namespaces/public/kept")
         self.topic = "public/kept/t"

@@ -7,7 +7,8 @@
 #include "proto/kafka/topics.h"
 #include "tests/sim/kafka/reading.h"
 
-enum { RESOURCE_TOPIC = 2, BASE_MAX = 4, TRIES = 100, SECOND = 1000, VALUE_SIZE = 100 };
+enum { RESOURCE_TOPIC = 2, RESOURCE_BROKER = 4 };
+enum { BASE_MAX = 4, TRIES = 100, SECOND = 1000, VALUE_SIZE = 100 };
 
 struct pair {
     const char *name, *value;
@@ -19,7 +20,7 @@ struct pair {
     }
 #define STORAGE "it tunes files or replicas that only Kafka has"
 #define SYNCED "bookies sync each entry before it is acknowledged"
-#define CODEC "batches are stored as they were sent, which changes only their size"
+#define CODEC "the level of a codec changes only the size of a batch"
 #define REMOTE "it needs remote.storage.enable, which is refused"
 
 // A topic with the configs `base` shows the behaviour `without`, and with `config` added `with`.
@@ -31,6 +32,7 @@ static const struct row {
     bool is_refused;
 } rows[] = {
     {{"cleanup.policy", "compact"}, "log=abaBc", "log=aBc", .base = {{"segment.ms", "1000"}}},
+    {{"compression.type", "zstd"}, "log=abaBc", .with = "log=codec4 "},
     {{"delete.retention.ms", "1000"}, "log=aBc", "log=ac", .base = {COMPACTED}},
     {{"max.compaction.lag.ms", "4000"},
      "log=abaBc",
@@ -50,7 +52,6 @@ static const struct row {
 
     {{"compression.gzip.level", "1"}, .harmless = CODEC},
     {{"compression.lz4.level", "1"}, .harmless = CODEC},
-    {{"compression.type", "zstd"}, .harmless = CODEC},
     {{"compression.zstd.level", "1"}, .harmless = CODEC},
     {{"file.delete.delay.ms", "1"}, .harmless = STORAGE},
     {{"flush.messages", "1"}, .harmless = SYNCED},
@@ -161,8 +162,10 @@ static void log_print(struct rt_buf *out) {
         for (end = result->high_watermark; !proto_kafka_batch_decode(&rest, &batch);) {
             cr_assert_not(batch.attributes & PROTO_KAFKA_BATCH_CONTROL);
             offset = batch.base_offset + batch.last_offset_delta + 1;
+            int codec = batch.attributes & PROTO_KAFKA_BATCH_COMPRESSION;
+            if (codec) rt_buf_print(out, "codec%d", codec);
             for (struct rt_reader r = rt_reader_over(batch.records);
-                 proto_kafka_record_next(&r, &record);)
+                 !codec && proto_kafka_record_next(&r, &record);)
                 rt_buf_print(out, "%c", *record.key.data - (record.value.data ? 0 : 'a' - 'A'));
         }
     }
@@ -216,6 +219,19 @@ Test(sim_kafka_configs, each_config_is_read_back_and_takes_effect_or_is_refused)
     }
     cr_expect_eq(create(-1, &(struct pair){"max.message.bytes", "20000000"}, NULL),
                  PROTO_KAFKA_INVALID_CONFIG);
+    end();
+}
+
+Test(sim_kafka_configs, no_config_of_a_broker_is_accepted) {
+    struct proto_kafka_incremental_alter_configs_request_config config = {
+        RT_BYTES_LITERAL("log.retention.ms"), .value = RT_BYTES_LITERAL("1")};
+    struct proto_kafka_incremental_alter_configs_request_resource resource = {
+        RESOURCE_BROKER, RT_BYTES_LITERAL(""), &config, 1};
+    const struct proto_kafka_incremental_alter_configs_request request = {&resource, 1, false};
+    begin();
+    cr_expect_eq(
+        SIM_KAFKA_CALL(&reading, incremental_alter_configs, 1, &request)->responses->error_code,
+        PROTO_KAFKA_INVALID_REQUEST);
     end();
 }
 

@@ -13,6 +13,7 @@ enum {
     FIRST_ZSTD_VERSION = 7,
     FIRST_ADDING_VERSION = 12,  // adds its partitions to the transaction
     BAD_RECORDS_MAX = 100000,   // that a response names
+    GROWTH_MAX = 16 << 20,      // of the batches of a request, by the codecs of their topics
     SLICE_MS = 4  // for which a request expands batches before other work has its turn
 };
 
@@ -35,7 +36,7 @@ struct production {
     unsigned shipments_away;
     struct broker_access id_access;
     enum kafka_verdict id_verdict;  // about the transactional id, if the request adds partitions
-    size_t bad_records;
+    size_t bad_records, growth;
     uint64_t throttled_until_ns;
 };
 
@@ -217,7 +218,23 @@ static struct broker_sequenced sequenced_of(const struct proto_kafka_batch *head
         .range = {head->base_sequence, (uint32_t)head->count, -1, head->max_timestamp}};
 }
 
-// Puts the next batch into its parcel, or answers it. Returns whether it is compressed.
+// A batch that the topic's codec would make too large is stored as it was sent.
+static void batch_recompress(struct production *self, struct kafka_batch *batch, int codec,
+                             const struct broker_batch_rules *rules) {
+    const struct kafka_server *server = self->request->server;
+    size_t sent = batch->head.records.size, size_max = sent + GROWTH_MAX - self->growth;
+    if (size_max > rules->size_max - PROTO_KAFKA_BATCH_HEAD_SIZE)
+        size_max = rules->size_max - PROTO_KAFKA_BATCH_HEAD_SIZE;
+    const struct rt_slice records = broker_batch_recompress(
+        server->states[KAFKA_PRODUCE], &batch->head, (enum proto_kafka_compression)codec, size_max,
+        rt_loop_slabs(server->loop));
+    if (!records.size) return;
+    if (records.size > sent) self->growth += records.size - sent;
+    rt_slice_drop(&batch->frame);
+    batch->frame = records;
+}
+
+// Puts the next batch into its parcel, or answers it. Returns whether a codec may have run.
 static bool batch_route(struct production *self, const struct broker_batch_rules *rules) {
     const struct kafka_topic *topic = &self->targets.lookup.topics[self->topic];
     struct rt_bytes sent =
@@ -236,15 +253,18 @@ static bool batch_route(struct production *self, const struct broker_batch_rules
         has_route ? kafka_route_get(self->routes, topic, batch->answer->index) : NULL;
     batch->sequenced = sequenced_of(&batch->head, route && kafka_route_note(route, &batch->head));
     kafka_outcome_answer(outcome, batch->answer);
+    int codec = batch->head.attributes & PROTO_KAFKA_BATCH_COMPRESSION;
     if (!outcome.error) {
         unsigned loop;
         batch->writer = kafka_route_writer(self->routes, route, topic, &loop);
         batch->parcel = parcel_for(self, loop);
         batch->parcel->count++;
         batch->frame = rt_slice_hold(self->request->frame);
+        if (topic->compression >= 0 && topic->compression != codec)
+            batch_recompress(self, batch, topic->compression, rules);
         rt_list_push_back(&batch->parcel->batches, &batch->link);
     }
-    return batch->head.attributes & PROTO_KAFKA_BATCH_COMPRESSION;
+    return codec || topic->compression > 0;
 }
 
 static void batches_route(struct rt_task *task) {

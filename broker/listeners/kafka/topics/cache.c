@@ -2,6 +2,7 @@
 
 #include <assert.h>
 
+#include "proto/kafka/records/batch.h"
 #include "runtime/digest/sha256.h"
 
 enum { TOPICS_MAX = 32768 };  // on each loop; a topic takes about 1 KiB
@@ -45,11 +46,26 @@ static void id_derive(struct kafka_topic *topic, const struct broker_topic_recor
     kafka_topic_name_hash(topic->name.full, topic->id.bytes);
 }
 
+static int compression_read(const json_t *properties) {
+    static const char *const names[] = {[PROTO_KAFKA_UNCOMPRESSED] = "uncompressed",
+                                        [PROTO_KAFKA_GZIP] = "gzip",
+                                        [PROTO_KAFKA_SNAPPY] = "snappy",
+                                        [PROTO_KAFKA_LZ4] = "lz4",
+                                        [PROTO_KAFKA_ZSTD] = "zstd"};
+    struct rt_bytes name = broker_log_value_trim(
+        broker_log_json_property(properties, BROKER_LOG_CONFIG_PREFIX "compression.type"));
+    for (int codec = 0; codec <= PROTO_KAFKA_ZSTD; codec++) {
+        if (rt_bytes_equal(name, rt_bytes_of(names[codec]))) return codec;
+    }
+    return -1;
+}
+
 void kafka_topic_describe(struct kafka_topic *topic, const struct broker_topic_record *record) {
     topic->presence = KAFKA_TOPIC_EXISTS;
     topic->is_partitioned = record->partitions > 0;
     topic->partitions = record->partitions ? record->partitions : 1;
     topic->configs = broker_log_configs_read(broker_log_json_property, record->properties);
+    topic->compression = compression_read(record->properties);
     id_derive(topic, record);
 }
 

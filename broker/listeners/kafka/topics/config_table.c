@@ -27,6 +27,9 @@ static const struct config_row rows[] = {
     // These take effect.
     {ROW("cleanup.policy", LIST, "delete"), .choices = "compact, delete",
      .broker_name = "log.cleanup.policy"},
+    {ROW("compression.type", STRING, "producer"),
+     .choices = "producer, uncompressed, gzip, snappy, lz4, zstd",
+     .broker_name = "compression.type"},
     {LONG("delete.retention.ms", "86400000", 0), .broker_name = "log.cleaner.delete.retention.ms"},
     {LONG("max.compaction.lag.ms", NO_LIMIT, 1),
      .broker_name = "log.cleaner.max.compaction.lag.ms"},
@@ -49,9 +52,6 @@ static const struct config_row rows[] = {
     // These are stored and have no effect, since they tune Kafka's own storage.
     {INT("compression.gzip.level", "-1", -1, 9)},
     {INT("compression.lz4.level", "9", 1, 17)},
-    {ROW("compression.type", STRING, "producer"),
-     .choices = "producer, uncompressed, gzip, snappy, lz4, zstd",
-     .broker_name = "compression.type"},
     {INT("compression.zstd.level", "3", -131072, 22)},
     {LONG("file.delete.delay.ms", "60000", 0)},
     {LONG("flush.messages", NO_LIMIT, 1)},

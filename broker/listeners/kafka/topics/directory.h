@@ -27,6 +27,7 @@ struct kafka_topic {
     bool is_partitioned;
     struct proto_kafka_uuid id;  // a topic that is deleted and created again gets another
     struct broker_log_configs configs;
+    int compression;  // compression.type as an enum proto_kafka_compression; -1: the producer's
 };
 
 // Returns the name of the topic that holds a partition. It borrows only from `arena`.
