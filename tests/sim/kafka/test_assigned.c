@@ -1,4 +1,7 @@
 // Time and faults in share groups and in consumer groups that the broker assigns.
+#include <assert.h>
+
+#include "broker/listeners/kafka/assigned/config_values.h"
 #include "broker/storage/log/managed_stats.h"
 #include "proto/kafka/assigned.h"
 #include "proto/kafka/configs.h"
@@ -395,5 +398,103 @@ Test(sim_kafka_shares, no_record_is_lost_and_no_confirmed_one_returns, .descript
             for (settled = 0; settled < RECORDS && fates[settled] != UNSETTLED;) settled++;
         }
         stage_close();
+    }
+}
+
+// THE CONFIGS OF GROUPS
+
+// Each row has a part of the text of a behaviour without the config, and with it.
+static const struct config_row {
+    const char *name, *value, *without, *with;
+} config_rows[] = {
+    {"consumer.heartbeat.interval.ms", "700", "interval=5000 ", "interval=700 "},
+    {"consumer.session.timeout.ms", "9000", "silent=0 ", "silent=25 "},
+    {"share.auto.offset.reset", "by_duration:PT0S", "acquired=121 ", "acquired=0 "},
+    {"share.delivery.count.limit", "2", "redelivered=2 ", "redelivered=1 "},
+    {"share.heartbeat.interval.ms", "700", "interval=5000 ", "interval=700 "},
+    {"share.isolation.level", "read_committed", "acquired=121 ", "acquired=120 "},
+    {"share.partition.max.record.locks", "100", "acquired=121 ", "acquired=100 "},
+    {"share.record.lock.duration.ms", "9000", "late=0 ", "late=121 "},
+    {"share.renew.acknowledge.enable", "false", "renewed=1 ", "renewed=0 "},
+    {"share.session.timeout.ms", "9000", "silent=0 ", "silent=25 "},
+};
+static_assert(sizeof(config_rows) / sizeof(*config_rows) == KAFKA_GROUP_SETTINGS, "each has a row");
+
+static void consumer_behave(struct rt_buf *out) {
+    struct rt_bytes topic = rt_bytes_of("t");
+    const struct proto_kafka_consumer_group_heartbeat_request request = {
+        rt_bytes_of(GROUP),
+        id_of(anna),
+        .rebalance_timeout_ms = 60000,
+        .topic_partitions = &(struct proto_kafka_topic_id_partitions){.partitions = NULL},
+        .subscribed_topic_names = &topic,
+        .subscribed_topic_names_count = 1};
+    const struct proto_kafka_consumer_group_heartbeat_response joined =
+        heartbeat(&proto_kafka_consumer_group_heartbeat_api, &request);
+    anna->epoch = joined.member_epoch;
+    cluster_pass_ms(15000);
+    rt_buf_print(out, "interval=%d silent=%d ", joined.heartbeat_interval_ms, beat(anna, 1));
+}
+
+static int64_t acquired_count(void) {
+    int64_t count = 0;
+    for (unsigned round = 0; round < 3; round++) {
+        const struct proto_kafka_share_fetch_response_partition *part = fetch(anna, 1000);
+        for (size_t i = 0; i < part->acquired_records_count; i++)
+            count +=
+                part->acquired_records[i].last_offset - part->acquired_records[i].first_offset + 1;
+    }
+    return count;
+}
+
+static void sharer_behave(struct rt_buf *out) {
+    struct rt_bytes topic = rt_bytes_of("t");
+    struct proto_kafka_share_group_heartbeat_request request = {rt_bytes_of(GROUP), id_of(bert),
+                                                                .subscribed_topic_names = &topic,
+                                                                .subscribed_topic_names_count = 1};
+    const struct proto_kafka_consumer_group_heartbeat_response joined =
+        heartbeat(&proto_kafka_share_group_heartbeat_api, &request);
+    int64_t count = acquired_count();
+    rt_buf_print(out, "interval=%d acquired=%d ", joined.heartbeat_interval_ms, (int)count);
+    if (count != 121) return;
+    rt_buf_print(out, "renewed=%d ", !ack(anna, 2, RENEW));
+    count = 0;
+    for (int i = 0; i < 2; i++) count += !ack(anna, 0, RELEASE) && acquired_count();
+    cluster_pass_ms(15000);
+    request.member_epoch = joined.member_epoch;
+    rt_buf_print(out, "redelivered=%d late=%d ", (int)count, ack(anna, 1, ACCEPT));
+    rt_buf_print(out, "silent=%d ",
+                 heartbeat(&proto_kafka_share_group_heartbeat_api, &request).error_code);
+}
+
+static void config_expect(const struct config_row *row, bool is_set) {
+    struct rt_bytes key = rt_bytes_of(row->name);
+    struct proto_kafka_describe_configs_request_resource resource = {RESOURCE_GROUP,
+                                                                     rt_bytes_of(GROUP), &key, 1};
+    const struct proto_kafka_describe_configs_request request = {&resource, 1, false, false};
+    struct rt_buf text = {0};
+    BEGIN(SIM_KAFKA_FLAGS, "--loadBalancerEnabled=false");
+    cr_assert_str_eq(reading_from(0), "");
+    for (int i = 0; i < 15; i++) publish("a,b,c,d,e,f,g,h");
+    txn_begin();
+    publish("open");
+    cluster_pass_ms(1000);
+    configure("share.auto.offset.reset", "earliest");
+    if (is_set) configure(row->name, row->value);
+    struct rt_bytes described =
+        SIM_KAFKA_CALL(&reading, describe_configs, 4, &request)->results->configs->value;
+    cr_expect_eq(rt_bytes_equal(described, rt_bytes_of(row->value)), is_set, "%s", row->name);
+    (row->name[0] == 'c' ? consumer_behave : sharer_behave)(&text);
+    const char *found = rt_arena_text(&reading.arena, rt_buf_bytes(&text));
+    cr_expect(strstr(found, is_set ? row->with : row->without), "%s: %s", row->name, found);
+    rt_buf_fini(&text);
+    txn_end(false);
+    stage_close();
+}
+
+Test(sim_kafka_assigned, each_config_of_a_group_is_read_back_and_takes_effect) {
+    for (size_t i = 0; i < KAFKA_GROUP_SETTINGS; i++) {
+        config_expect(&config_rows[i], false);
+        config_expect(&config_rows[i], true);
     }
 }
