@@ -142,7 +142,8 @@ class Administration(TopicCase):
         self.create(1, {"max.message.bytes": "2000"})
         sent = []
         for stored, codec, size in (("gzip", "none", 900), ("snappy", "zstd", 900), ("lz4", "gzip", 900),
-                                    ("zstd", "lz4", 900), ("uncompressed", "gzip", 900), ("uncompressed", "gzip", 9000)):
+                                    ("zstd", "lz4", 900), ("uncompressed", "gzip", 900),
+                                    ("uncompressed", "gzip", 9000)):
             self.alter({"compression.type": stored})
             sent.append((stored.encode(), b"v" * size))
             self.produce(sent[-1:], codec)
