@@ -30,7 +30,7 @@ struct process {
     struct rt_signals signals;
     struct rt_task closed, said;
     struct rt_latch *stopped;
-    bool closing, has_failed;
+    bool closing, has_failed, starts_again;
 };
 
 static void node_closed(struct rt_task *task) {
@@ -49,6 +49,7 @@ static void stop(struct process *p) {
 static void on_stop(struct rt_signals *signals, int number) {
     struct process *p = rt_container_of(signals, struct process, signals);
     rt_log_info("meta", "stopping signal=%d", number);
+    p->starts_again = false;
     stop(p);
 }
 
@@ -61,13 +62,14 @@ static void stop_run(struct rt_task *task) {
 }
 
 // The log contains the reason. The process ends, so that its supervisor (systemd, Kubernetes)
-// notices.
+// notices. A server that changes its cluster (RT_EAGAIN) starts again by itself.
 static void on_failed(struct meta_node *node, rt_err err, const char *what) {
     struct process *p = rt_container_of(meta_node_owner(node), struct process, owner);
     fprintf(stderr, "geminga meta: %s: %s\n", what, rt_err_text(err));
     if (p->has_failed) return;
     p->has_failed = true;
-    cli_failure_deadline_start();
+    p->starts_again = err == RT_EAGAIN;
+    if (!p->starts_again) cli_failure_deadline_start();
     rt_task_init(&p->said, stop_run, "meta.stop");
     rt_defer(p->machine->loops[0], &p->said);
 }
@@ -164,7 +166,7 @@ static rt_err certificates_check(const struct meta_zoo_config *config, struct rt
 }
 
 // If opening fails half-way, the process exits at once and the system frees what was opened.
-static int serve_with(const struct rt_config_source *source) {
+static int serve_once(const struct rt_config_source *source, bool *starts_again) {
     struct process *p = RT_NEW(struct process);
     struct rt_why why = {{0}};
     const struct rt_real_options machine = {.loop_count = 1};
@@ -197,12 +199,21 @@ static int serve_with(const struct rt_config_source *source) {
         return CLI_FAILED;
     }
     int status = p->has_failed ? CLI_FAILED : CLI_OK;
+    *starts_again = p->starts_again;
     rt_real_close(p->machine);
     meta_zoo_config_fini(&p->config);
     rt_config_report_fini(&p->report);
     rt_log_close(p->log);
     rt_free(p);
     return status;
+}
+
+static int serve_with(const struct rt_config_source *source) {
+    for (;;) {
+        bool starts_again = false;
+        int status = serve_once(source, &starts_again);
+        if (!starts_again) return status;
+    }
 }
 
 static int run_meta(const struct cli_call *call) {

@@ -117,9 +117,12 @@ static void report_loss(struct raft *raft, const struct raft_message *heartbeat)
 
 void raft_on_heartbeat(struct raft *raft, const struct raft_message *message) {
     // This node has acknowledged the entries up to the commit index. If its log is shorter, it has
-    // lost some, and the rest may be an older version that does not match the leader's log.
+    // lost some, and the rest may be an older version that does not match the leader's log. Such a
+    // version may also be longer.
+    const struct raft_position last = raft_log_last(&raft->log);
     uint64_t commit = message->heartbeat.commit;
-    if (commit > raft->log.last)
+    bool may_differ = last.term < message->term && !raft_position_covers(last, raft->claimed_last);
+    if (commit > last.index || (commit > raft->commit && may_differ))
         report_loss(raft, message);
     else if (commit > raft->commit)
         raft_commit_to(raft, commit);

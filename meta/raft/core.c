@@ -1,10 +1,6 @@
 // Dispatches events to their handlers, and checks the invariants after each step.
 #include "meta/raft/core.h"
 
-// Limit for terms in messages. Accepting a term near UINT64_MAX would make further elections
-// impossible.
-#define TERM_MAX (UINT64_MAX / 4)
-
 static bool is_of_leader(enum raft_message_kind kind) {
     return kind == RAFT_APPEND || kind == RAFT_HEARTBEAT || kind == RAFT_SNAPSHOT;
 }
@@ -81,7 +77,7 @@ static rt_err dispatch(struct raft *raft, const struct raft_message *message) {
 static rt_err receive(struct raft *raft, const struct raft_message *message) {
     uint64_t own = raft->options.id;
     if (message->to != own || message->from == own || message->from == 0) return RT_EPROTO;
-    if (message->term > TERM_MAX) return RT_EPROTO;
+    if (message->term > RAFT_TERM_MAX) return RT_EPROTO;
     if (message->kind == RAFT_REMOVED) {
         raft_on_removed(raft, message);  // valid in any term
         return RT_OK;
@@ -129,6 +125,7 @@ static rt_err handle(struct raft *raft, const struct raft_event *event) {
     case RAFT_CHUNK_WRITTEN: raft_on_chunk_written(raft, event); return RT_OK;
     case RAFT_SNAPSHOT_INSTALLED: raft_on_snapshot_installed(raft, event->index); return RT_OK;
     case RAFT_PEER_LOST: raft_on_peer_lost(raft, event->peer); return RT_OK;
+    case RAFT_LOSS_FOUND: raft_on_loss_found(raft, event); return RT_OK;
     }
     return RT_EINVAL;
 }

@@ -262,6 +262,9 @@ void raft_config_reset(struct raft *raft, const struct raft_config *config, bool
 
 // membership.c
 rt_err raft_on_left_alone(struct raft *raft);
+
+// open.c
+void raft_on_loss_found(struct raft *raft, const struct raft_event *event);
 rt_err raft_on_config_proposed(struct raft *raft, const struct raft_config *target);
 void raft_after_config_commit(struct raft *raft);
 void raft_notify_removed(struct raft *raft, uint64_t id);

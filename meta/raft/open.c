@@ -139,6 +139,15 @@ static void adopt_claimed_term(struct raft *raft) {
     raft_hard_state_touch(raft);
 }
 
+void raft_on_loss_found(struct raft *raft, const struct raft_event *event) {
+    uint64_t term = event->claimed.term;
+    raft_become_follower(raft, term > raft->hard_state.term ? term : raft->hard_state.term, 0);
+    if (raft_position_covers(event->claimed.last, raft->claimed_last))
+        raft->claimed_last = event->claimed.last;
+    raft->claimed_term = term;
+    adopt_claimed_term(raft);
+}
+
 static void adopt_commit(struct raft *raft) {
     uint64_t hint = raft->hard_state.commit;
     raft->commit = hint < raft->log.last ? hint : raft->log.last;

@@ -86,6 +86,10 @@ void raft_free(struct raft *raft);
 // commit 1}. A member that is added later starts with an empty disk.
 enum { RAFT_FIRST_TERM = 1 };
 
+// Limit for terms in messages. Accepting a term near UINT64_MAX would make further elections
+// impossible.
+#define RAFT_TERM_MAX (UINT64_MAX / 4)
+
 // EVENTS
 
 enum raft_event_kind {
@@ -104,7 +108,8 @@ enum raft_event_kind {
     RAFT_CHUNK_READ,          // chunk
     RAFT_CHUNK_WRITTEN,       // chunk_written
     RAFT_SNAPSHOT_INSTALLED,  // index
-    RAFT_PEER_LOST            // peer: its connection broke and messages in flight are lost
+    RAFT_PEER_LOST,           // peer: its connection broke and messages in flight are lost
+    RAFT_LOSS_FOUND           // claimed: as in raft_found, but learned after the start
 };
 
 struct raft_proposal {
@@ -131,6 +136,10 @@ struct raft_event {
         uint64_t read_context;
         uint64_t peer;
         const struct raft_config *config;
+        struct {
+            struct raft_position last;
+            uint64_t term;
+        } claimed;
         struct {
             uint64_t peer;
             struct raft_position at;  // from the request

@@ -97,6 +97,15 @@ static void check_member_requests(struct rt_bytes frame) {
     }
 }
 
+static void check_progress(struct rt_bytes frame) {
+    struct meta_peer_progress progress;
+    if (meta_peer_progress_decode(frame, &progress)) return;
+    struct rt_buf again = {0};
+    struct rt_writer w = rt_writer_into(&again);
+    meta_peer_progress_encode(&progress, &w);
+    check_same(frame, &again);
+}
+
 static void payload_release(struct raft_payload *payload) {
     (void)payload;  // part of the input
 }
@@ -135,6 +144,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     struct rt_bytes frame = RT_BYTES(copy, size - 1);
     check_hello(frame);
     check_touch(frame);
+    check_progress(frame);
     check_forward(frame);
     check_refused(frame);
     check_members(frame);

@@ -5,8 +5,8 @@
 // part in Raft until one of these has happened:
 // - It has heard all other voters. One of them has each committed entry.
 // - A leader has stayed in office without it. That needs a majority of the others.
-// - It cannot have been asked for anything: the cluster is being founded, or a peer knows that it
-//   is a newcomer, or an operator says so by the file `initialize`.
+// - It cannot have been asked for anything: a peer knows that it is a newcomer, or an operator says
+//   so by the file `initialize`.
 // With the bound it follows a leader, but votes only for logs that reach the bound (raft_found).
 //
 // The file RECOVERING in the data directory keeps the doubt over restarts.
@@ -19,7 +19,7 @@
 //                          26     4  CRC32C of bytes 0 to 25
 #include <inttypes.h>
 
-#include "meta/server/log/exchange.h"
+#include "meta/server/log/manifest.h"
 #include "meta/server/replica/replica_internal.h"
 #include "runtime/digest/crc32c.h"
 
@@ -94,18 +94,46 @@ rt_err replica_doubt_end_now(struct meta_replica *replica, struct rt_why *why) {
 rt_err replica_data_discard_now(struct meta_replica *replica, struct rt_why *why) {
     assert(replica->doubt.discards && !replica->log && !replica->snapshots);
     if (replica->store) meta_store_close_files_now(replica->store);
-    rt_err err = meta_exchange_recover_now(replica->machine, replica->store_dir, why);
-    if (!err) err = replica_put_aside_now(replica, replica->store_dir, why);
-    if (!err) err = replica_put_aside_now(replica, replica->snapshot_dir, why);
-    if (!err) err = replica_put_aside_now(replica, replica->log_dir, why);
-    if (!err) err = replica_file_remove_now(replica, META_CLAIM_NAME, why);
+    rt_err err = replica_data_put_aside_now(replica, why);
     if (err) return err;
     replica->doubt.discards = false;
     replica->has_reported_damage = true;
     return replica_doubt_write_now(replica, why);
 }
 
+bool replica_is_apart(const struct meta_replica *replica) {
+    return !replica->raft || (replica->doubt.is_raised && !replica->doubt.is_bounded);
+}
+
+struct raft_position replica_last_stored(const struct meta_replica *replica) {
+    struct raft_position last = later_of(meta_log_claim(replica->log), replica->found_snapshot.at);
+    if (replica->raft) {
+        struct raft_status status;
+        const struct raft_config *unused;
+        raft_status(replica->raft, &status);
+        (void)raft_snapshot_facts(replica->raft, status.last, &last, &unused);
+    }
+    return later_of(last, replica->doubt.last);
+}
+
 // WHAT THE PEERS SAY
+
+// The bound comes from the peers' logs and not from `seen`: after a restore of all members from
+// copies of different moments, no log may have that entry.
+void replica_doubt_outdated(struct meta_replica *replica, uint64_t witness,
+                            struct raft_position seen) {
+    struct rt_why why = {{0}};
+    if (replica->doubt.is_raised && !replica->doubt.is_bounded) return;
+    rt_why_set(&why, RT_ECORRUPT,
+               "the data is an older copy: server %" PRIu64 " knows that it had entry %" PRIu64,
+               witness, seen.index);
+    replica_report(replica, RT_DAMAGE_FOUND, why.text);
+    const struct replica_doubt more = {.term = seen.term ? seen.term : RAFT_FIRST_TERM};
+    rt_err err = replica_doubt_raise_now(replica, more, &why);
+    if (err) return replica_fail(replica, err, why.text);
+    replica_held_messages_drop(replica);
+    if (replica->raft) replica_core_restrict(replica);
+}
 
 void replica_doubt_hear(struct meta_replica *replica, const struct replica_peer_report *report) {
     if (!report->cluster || report->cluster != replica->identity.cluster) return;
@@ -114,7 +142,16 @@ void replica_doubt_hear(struct meta_replica *replica, const struct replica_peer_
     if (report->last.term > hearing->term) hearing->term = report->last.term;
     if (report->has_no_history) return;
     hearing->has_history = true;
-    if (report->last.index) hearing->last = later_of(hearing->last, report->last);
+    if (!report->last.index) return;
+    hearing->last = later_of(hearing->last, report->last);
+    if (!report->takes_progress) hearing->stored = later_of(hearing->stored, report->last);
+}
+
+void replica_doubt_hear_last(struct meta_replica *replica, uint64_t from,
+                             struct raft_position last) {
+    replica->hearing.stored = later_of(replica->hearing.stored, last);
+    for (unsigned i = 0; i < replica->options.member_count; i++)
+        replica->heard[i].has_told_progress |= replica->members[i].id == from;
 }
 
 // A leader steps down after an election timeout without replies from a majority, and this node has
@@ -142,23 +179,27 @@ static bool has_heard_all(const struct meta_replica *replica) {
     for (unsigned i = 0; i < replica->options.member_count; i++) {
         const struct meta_member *member = &replica->members[i];
         if (member->is_observer || member->id == replica->options.node_id) continue;
-        if (!replica->heard[i].is_heard) return false;
+        const struct replica_peer_report *heard = &replica->heard[i];
+        bool tells = heard->takes_progress && heard->cluster == replica->identity.cluster;
+        if (!heard->is_heard || (tells && !heard->has_told_progress)) return false;
         others++;
     }
     return others >= (replica->is_joining ? 2u : 1u);
 }
 
-rt_err replica_doubt_bound_now(struct meta_replica *replica, bool has_majority, bool is_initialized,
+rt_err replica_doubt_bound_now(struct meta_replica *replica, bool is_initialized,
                                struct rt_why *why) {
     const struct replica_hearing *hearing = &replica->hearing;
-    bool is_founding =
-        has_majority && !replica->doubt.term && !hearing->has_history && !replica->is_joining;
-    bool is_new = is_founding || hearing->is_newcomer || is_initialized;
+    bool is_new = hearing->is_newcomer || is_initialized;
     if (is_new && !replica->doubt.last.index) return replica_doubt_end_now(replica, why);
     if (!hearing->has_lasting_leader && !has_heard_all(replica)) return RT_OK;
     replica->doubt.is_bounded = true;
-    const struct replica_doubt heard = {
-        .is_bounded = true, .term = hearing->term, .last = hearing->last};
+    // Without a leader the bound must be an entry that exists, or no candidate could get this vote.
+    const struct replica_doubt heard = {.is_bounded = true,
+                                        .term = hearing->term,
+                                        .last = hearing->has_lasting_leader
+                                                    ? later_of(hearing->last, hearing->stored)
+                                                    : hearing->stored};
     return replica_doubt_raise_now(replica, heard, why);
 }
 
@@ -169,7 +210,8 @@ rt_err replica_doubt_review_now(struct meta_replica *replica, struct rt_why *why
     struct meta_position at = meta_store_totals(replica->store).applied;
     bool has_all =
         raft_position_covers((struct raft_position){at.index, at.term}, replica->doubt.last);
-    if (!has_all || !replica->done.hard_state || !replica->status.leader) return RT_OK;
+    bool is_term_stored = replica->done.hard_state > replica->hard_state_in_doubt;
+    if (!has_all || !is_term_stored || !replica->status.leader) return RT_OK;
     rt_log_info("meta", "this server has caught up and votes again applied=%" PRIu64, at.index);
     if (replica->has_reported_damage)
         replica_report(replica, RT_DAMAGE_REPAIRED, "the leader has sent the lost data");

@@ -144,7 +144,10 @@ static void status_take(struct meta_replica *replica) {
 }
 
 static void disk_effects(struct meta_replica *replica, const struct raft_effects *fx) {
-    if (fx->write_hard_state) meta_log_write_hard_state(replica->log, &fx->hard_state);
+    if (fx->write_hard_state) {
+        replica->hard_state_asked = fx->hard_state.version;
+        meta_log_write_hard_state(replica->log, &fx->hard_state);
+    }
     if (fx->write_log) meta_log_write(replica->log, &fx->log);
     for (size_t i = 0; i < fx->message_count; i++) message_send(replica, &fx->messages[i]);
     for (size_t i = 0; i < fx->load_count; i++) meta_log_load(replica->log, &fx->loads[i]);

@@ -9,6 +9,11 @@
 //   first reachable member in the order of ids founds it and the others join, because their server
 //   lists may differ. If one of them has data, it waits to be added there instead.
 //
+// A missing member may have the data of an earlier cluster with the same server lines. So a
+// majority founds no cluster if a client has seen data here, and otherwise gives it an id of its
+// own: the two clusters never mix. When they meet, the members of a cluster without data join the
+// other one.
+//
 // A node with data from a cluster of one that is now configured with others keeps that data. Once a
 // majority of them is connected, its first action is to add them as members. From then on every
 // decision needs a majority, and the others belong to this cluster for good, so a network partition
@@ -21,6 +26,7 @@
 #include "meta/server/replica/replica_internal.h"
 
 enum { DISCOVERY_TICKS = 10, SAYS_EVERY_MS = 10000, PATIENCE_MS = 2000, PATH_MAX_SIZE = 512 };
+enum { BUILTIN_ZNODES = 4 };  // the root, and /zookeeper with its two children
 
 static bool is_self(const struct meta_replica *replica, unsigned at) {
     return replica->members[at].id == replica->options.node_id;
@@ -30,7 +36,7 @@ static bool is_there(const struct meta_replica *replica, unsigned at) {
     return is_self(replica, at) || meta_peers_is_connected(replica->peers, replica->members[at].id);
 }
 
-bool replica_has_majority(struct meta_replica *replica) {
+static bool has_majority(struct meta_replica *replica) {
     unsigned voters = 0, there = 0;
     for (unsigned i = 0; i < replica->options.member_count; i++) {
         if (replica->members[i].is_observer) continue;
@@ -69,6 +75,8 @@ void replica_peer_report(struct meta_replica *replica, const struct meta_peer_he
                                          .has_no_history = hello->has_no_history,
                                          .is_invited = hello->is_invited,
                                          .is_newcomer = hello->is_newcomer,
+                                         .has_data = hello->has_data,
+                                         .takes_progress = hello->takes_progress,
                                          .last = hello->last};
     replica_doubt_hear(replica, &report);
     for (unsigned i = 0; i < replica->options.member_count; i++) {
@@ -76,6 +84,7 @@ void replica_peer_report(struct meta_replica *replica, const struct meta_peer_he
         if (replica->members[i].id != hello->from) continue;
         // The peer may have made this node a member since, but this process has not yet answered.
         report.is_newcomer |= heard->is_newcomer && heard->cluster == report.cluster;
+        report.has_told_progress = heard->has_told_progress;
         *heard = report;
     }
 }
@@ -87,8 +96,13 @@ static bool has_line(const struct meta_replica *replica, uint64_t id) {
     return false;
 }
 
+// The upper half of an id stands for the server lines.
+bool replica_is_founder_of(const struct meta_replica *replica, uint64_t cluster) {
+    return cluster && cluster >> 32 == replica->founding_cluster >> 32;
+}
+
 bool replica_invites(const struct meta_replica *replica, uint64_t id) {
-    bool founds = !replica->raft && replica->identity.cluster == replica->founding_cluster;
+    bool founds = !replica->raft && replica_is_founder_of(replica, replica->identity.cluster);
     if ((founds || replica->is_growing) && has_line(replica, id)) return true;
     return replica->raft && raft_config_is_member(raft_config(replica->raft), id);
 }
@@ -131,8 +145,9 @@ static uint64_t cluster_to_join(const struct meta_replica *replica) {
         const struct replica_peer_report *heard = &replica->heard[i];
         if (!heard->cluster) continue;
         bool most = count_in(replica, heard->cluster) > replica->options.member_count / 2;
-        if (most || (heard->is_invited && !heard->has_no_history)) return heard->cluster;
-        if (heard->is_invited) founded = heard->cluster;
+        bool is_ours = heard->is_invited || replica_is_founder_of(replica, heard->cluster);
+        if (most || (is_ours && !heard->has_no_history)) return heard->cluster;
+        if (is_ours) founded = heard->cluster;
     }
     return founded;
 }
@@ -159,36 +174,53 @@ static bool is_first(const struct meta_replica *replica) {
 static bool has_heard_of_data(const struct meta_replica *replica) {
     for (unsigned i = 0; i < replica->options.member_count; i++) {
         const struct replica_peer_report *heard = &replica->heard[i];
-        bool is_other = heard->cluster && heard->cluster != replica->founding_cluster;
-        if (is_other && !heard->has_no_history) return true;
+        if (heard->cluster && !heard->has_no_history) return true;
     }
     return false;
+}
+
+void meta_replica_expect_data(struct meta_replica *replica) {
+    replica->expects_data = true;
 }
 
 // The first member may be connected to fewer peers than this node and so be unable to found a
 // cluster. After PATIENCE_MS this node founds it instead.
 static bool may_found(struct meta_replica *replica) {
-    if (replica->options.founds_initialized_only && !is_initialized(replica, false)) return false;
+    bool needs_operator = replica->options.founds_initialized_only ||
+                          (replica->expects_data && !are_all_connected(replica));
+    if (needs_operator && !is_initialized(replica, false)) return false;
     if (has_heard_of_data(replica)) return false;
     uint64_t waited_ms = (uint64_t)replica->discovery_ticks * replica->options.tick_ms;
-    bool is_over = waited_ms >= replica->options.founding_ms && replica_has_majority(replica);
+    bool is_over = waited_ms >= replica->options.founding_ms && has_majority(replica);
     if (is_over && waited_ms >= replica->options.founding_ms + PATIENCE_MS) return true;
     return (is_over || are_all_connected(replica)) && is_first(replica);
+}
+
+static uint64_t cluster_to_found(struct meta_replica *replica) {
+    uint32_t salt = 0;
+    if (are_all_connected(replica)) return replica->founding_cluster;
+    rt_machine_entropy(replica->machine, &salt, sizeof(salt));
+    return replica->founding_cluster ^ (salt | 1);
+}
+
+static const char *waiting_advice(const struct meta_replica *replica) {
+    if (replica->options.founds_initialized_only)
+        return " advice=\"db.autocreate is false, or dataDir has ZooKeeper's data: start "
+               "the server that has imported them, or, if the cluster is a new one, make the "
+               "file 'initialize' in dataDir\"";
+    if (replica->expects_data)
+        return " advice=\"these servers had data before: start the missing ones, or, to begin "
+               "without that data, make the file 'initialize' in dataDir\"";
+    return "";
 }
 
 static void log_waiting(struct meta_replica *replica) {
     struct rt_buf missing = {0};
     if (!is_log_due(replica)) return;
-    rt_log_warn(
-        "meta",
-        "this server has no data, and waits for the others to found a cluster or to hear "
-        "of one missing=\"%s\"%s",
-        missing_text(replica, &missing),
-        replica->options.founds_initialized_only
-            ? " advice=\"db.autocreate is false, or dataDir has ZooKeeper's data: start "
-              "the server that has imported them, or, if the cluster is a new one, make the "
-              "file 'initialize' in dataDir\""
-            : "");
+    rt_log_warn("meta",
+                "this server has no data, and waits for the others to found a cluster or to hear "
+                "of one missing=\"%s\"%s",
+                missing_text(replica, &missing), waiting_advice(replica));
     rt_buf_fini(&missing);
 }
 
@@ -214,8 +246,8 @@ static void unknown_cluster_tick(struct meta_replica *replica) {
     struct rt_buf missing = {0};
     if (replica->discovery_ticks < DISCOVERY_TICKS && !are_all_connected(replica)) return;
     uint64_t cluster = cluster_to_join(replica);
-    bool joins = cluster && cluster != replica->founding_cluster;
-    if (!cluster && may_found(replica)) cluster = replica->founding_cluster;
+    bool joins = cluster != 0;
+    if (!cluster && may_found(replica)) cluster = cluster_to_found(replica);
     if (!cluster) {
         log_waiting(replica);
         return;
@@ -249,10 +281,12 @@ static void known_cluster_tick(struct meta_replica *replica) {
     if (replica->discovery_ticks < DISCOVERY_TICKS && !are_all_connected(replica)) return;
     rt_err err = RT_OK;
     if (replica->doubt.is_raised)
-        err = replica_doubt_bound_now(replica, replica_has_majority(replica),
-                                      is_initialized(replica, false), &why);
+        err = replica_doubt_bound_now(replica, is_initialized(replica, false), &why);
     if (!err && replica->doubt.is_raised && !replica->doubt.is_bounded) return log_doubt(replica);
-    if (!err) err = replica_core_start(replica, &why);
+    if (!err && replica->raft)
+        replica_core_restrict(replica);
+    else if (!err)
+        err = replica_core_start(replica, &why);
     if (err) return replica_fail(replica, err, why.text);
     (void)is_initialized(replica, true);
     replica_hello_repeat(replica);
@@ -264,6 +298,85 @@ void replica_discovery_tick(struct meta_replica *replica) {
         known_cluster_tick(replica);
     else if (!replica->is_joining)  // if joining, it waits for a member to connect
         unknown_cluster_tick(replica);
+}
+
+// TWO CLUSTERS WITH THE SAME MEMBERS
+
+static const struct meta_znode *znode_at(const struct meta_replica *replica, const char *path) {
+    return meta_store_find_now(replica->store, rt_bytes_of(path));
+}
+
+// Brokers and the services' `geminga init` fill a new tree at once. But bookies with data refuse
+// it, and until a bookie has stored its cookie there, no message can have been acknowledged.
+bool replica_has_data(const struct meta_replica *replica) {
+    if (!replica->log || replica->failing) return false;
+    if (meta_store_totals(replica->store).nodes <= BUILTIN_ZNODES) return false;
+    if (!znode_at(replica, "/ledgers/INSTANCEID")) return true;
+    const struct meta_znode *cookies = znode_at(replica, "/ledgers/cookies");
+    return cookies ? cookies->children > 0 : meta_store_failure(replica->store) != RT_OK;
+}
+
+bool replica_is_foreign(const struct meta_replica *replica, uint64_t id) {
+    for (unsigned i = 0; i < replica->options.member_count; i++) {
+        uint64_t own = replica->identity.cluster, other = replica->heard[i].cluster;
+        if (replica->members[i].id == id) return own && other && other != own;
+    }
+    return false;
+}
+
+static bool is_in_other_cluster(const struct meta_replica *replica, unsigned at) {
+    const struct raft_config *config = meta_replica_config(replica);
+    uint64_t id = replica->members[at].id;
+    return (!config || replica->is_growing || raft_config_is_member(config, id)) &&
+           replica_is_foreign(replica, id);
+}
+
+bool replica_sees_other_cluster(const struct meta_replica *replica) {
+    for (unsigned i = 0; i < replica->options.member_count; i++) {
+        if (is_in_other_cluster(replica, i)) return true;
+    }
+    return false;
+}
+
+// The ids decide between two clusters that were founded at the same moment.
+static bool is_preferred(const struct meta_replica *replica,
+                         const struct replica_peer_report *other) {
+    if (other->has_data) return true;
+    return replica_has_no_history(replica) &&
+           (!other->has_no_history || other->cluster < replica->identity.cluster);
+}
+
+// Returns the cluster that this node should belong to instead of its own, or 0.
+static uint64_t cluster_to_prefer(const struct meta_replica *replica) {
+    uint64_t cluster = 0;
+    for (unsigned i = 0; i < replica->options.member_count; i++) {
+        const struct replica_peer_report *heard = &replica->heard[i];
+        if (heard->cluster == replica->identity.cluster && heard->has_data) return 0;
+        if (is_in_other_cluster(replica, i) && heard->is_invited && is_preferred(replica, heard))
+            cluster = heard->cluster;
+    }
+    if (!cluster || !replica_is_founder_of(replica, replica->identity.cluster)) return 0;
+    uint64_t applied = meta_store_totals(replica->store).applied.index,
+             last = replica_last_stored(replica).index;
+    return (applied >= last || last <= 1) && !replica_has_data(replica) ? cluster : 0;
+}
+
+// After a crash between the two files, it is an emptied member of its former cluster.
+void replica_cluster_review(struct meta_replica *replica) {
+    struct rt_why why = {{0}};
+    const struct meta_identity to = {replica->log ? cluster_to_prefer(replica) : 0,
+                                     replica->options.node_id};
+    if (!to.cluster) return;
+    replica->doubt =
+        (struct replica_doubt){.is_raised = true, .discards = true, .term = RAFT_FIRST_TERM};
+    rt_err err = replica_doubt_write_now(replica, &why);
+    if (!err) err = meta_identity_write_now(replica->machine, replica->data_dir, &to, &why);
+    if (!err)
+        err = rt_why_set(&why, RT_EAGAIN,
+                         "its cluster has no data, and a member belongs to the cluster %016" PRIx64
+                         "; the next start joins that one",
+                         to.cluster);
+    replica_fail(replica, err, why.text);
 }
 
 // NODES WITH DATA FROM A CLUSTER OF ONE
@@ -329,7 +442,7 @@ void replica_grow(struct meta_replica *replica) {
     const struct raft_config *config = raft_config(replica->raft);
     struct rt_buf missing = {0};
     replica->discovery_ticks++;
-    if (replica->awaits_majority && replica_has_majority(replica)) replica->awaits_majority = false;
+    if (replica->awaits_majority && has_majority(replica)) replica->awaits_majority = false;
     if (replica->awaits_majority && is_log_due(replica)) {
         rt_log_warn("meta",
                     "this server ran alone and is one of several now: it serves when most of them "

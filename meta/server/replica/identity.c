@@ -42,9 +42,21 @@ rt_err meta_identity_read_now(struct rt_machine *machine, const char *data_dir,
     err = rt_file_read_now(file, 0, line, sizeof(line) - 1, &size);
     rt_file_close_now(file);
     if (err) return rt_why_set(why, err, "%s: %s", path, rt_err_text(err));
-    if (!line_parse(line, identity))
-        return rt_why_set(why, RT_ECORRUPT, "%s is damaged: %s", path, line);
+    if (!line_parse(line, identity)) return rt_why_set(why, RT_ECORRUPT, "%s is damaged", path);
     return RT_OK;
+}
+
+// Both IDENTITY and the hard state are damaged. A member goes on like one with an empty disk.
+static rt_err identity_give_up_now(struct meta_replica *replica, struct rt_why *why) {
+    const char *what = "IDENTITY and the hard state are damaged";
+    replica_report(replica, RT_DAMAGE_FOUND, what);
+    if (replica->is_alone)
+        return rt_why_set(why, RT_ECORRUPT,
+                          "%s: %s. Restore a backup, or empty the directory to begin without "
+                          "topics and ledgers",
+                          replica->data_dir, what);
+    replica->expects_data = true;
+    return replica_data_put_aside_now(replica, why);
 }
 
 static rt_err identity_restore_now(struct meta_replica *replica, bool is_damaged, bool *found,
@@ -55,7 +67,7 @@ static rt_err identity_restore_now(struct meta_replica *replica, bool is_damaged
     if (err) return err;
     *found = log.has_hard_state;
     replica->identity = (struct meta_identity){0};
-    if (!*found) return is_damaged ? RT_ECORRUPT : RT_OK;
+    if (!*found) return is_damaged ? identity_give_up_now(replica, why) : RT_OK;
     replica->identity = (struct meta_identity){log.newest.cluster, log.newest.node};
     if (replica->identity.node != replica->options.node_id) return RT_OK;
     err = meta_identity_write_now(replica->machine, replica->data_dir, &replica->identity, why);

@@ -2,7 +2,8 @@
 //
 // The file IDENTITY in the data directory has one line of text: "geminga-meta 1 cluster=%016x
 // node=%u crc=%08x". A server writes it before any other file, an import after all others. It never
-// changes. If it is damaged or missing, it is restored from the hard state.
+// changes, unless the server leaves a cluster without data (founding.c). If it is damaged or
+// missing, it is restored from the hard state.
 #ifndef GEMINGA_META_SERVER_REPLICA_IDENTITY_H
 #define GEMINGA_META_SERVER_REPLICA_IDENTITY_H
 
@@ -11,6 +12,7 @@
 #define META_IDENTITY_NAME "IDENTITY"
 #define META_CLAIM_NAME "CLAIM"       // meta/server/log/claim_file.c
 #define META_DOUBT_NAME "RECOVERING"  // doubt.c
+#define META_PEERS_NAME "PEERS"       // progress.c
 // Made by an operator: the next start of a single server accepts a loss of data (starting.c).
 #define META_SALVAGE_NAME "SALVAGE"
 

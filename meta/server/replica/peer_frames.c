@@ -37,15 +37,19 @@ static struct raft_position last_known(const struct meta_replica *replica) {
                                                                                  : status.term};
 }
 
+bool replica_has_no_history(const struct meta_replica *replica) {
+    return replica->has_no_history && last_known(replica).index <= 1 && !replica->doubt.term;
+}
+
 static void hello_fill(struct meta_peers_events *events, struct meta_peer_hello *hello) {
     struct meta_replica *replica = rt_container_of(events, struct meta_replica, peer_events);
     hello->cluster = replica->identity.cluster;
     hello->last = last_known(replica);
-    hello->has_no_history =
-        replica->has_no_history && hello->last.index <= 1 && !replica->doubt.term;
+    hello->has_no_history = replica_has_no_history(replica);
+    hello->has_data = replica_has_data(replica);
     hello->is_newcomer = replica_is_newcomer(replica, hello->to);
     hello->is_invited = replica_invites(replica, hello->to);
-    hello->takes_wishes = hello->takes_digests = true;
+    hello->takes_wishes = hello->takes_digests = hello->takes_progress = true;
     snprintf(hello->address, sizeof(hello->address), "%s", own_address(replica));
 }
 
@@ -148,6 +152,15 @@ static void heard_release(struct raft_payload *payload) {
     rt_free(heard);
 }
 
+// A heartbeat commits only entries that this node has acknowledged. So a leader of any version
+// reveals an older copy of the data, also one that is too recent for progress.c.
+static void heartbeat_check(struct meta_replica *replica, const struct raft_message *message) {
+    uint64_t commit = message->heartbeat.commit;
+    if (!replica->raft || replica->doubt.is_raised) return;
+    if (commit > replica_last_stored(replica).index)
+        replica_doubt_outdated(replica, message->from, (struct raft_position){commit, 0});
+}
+
 static rt_err receive_raft(struct meta_replica *replica, uint64_t from, struct rt_bytes body) {
     struct heard *heard = RT_NEW(struct heard);
     struct rt_arena arena = {0};
@@ -157,7 +170,8 @@ static rt_err receive_raft(struct meta_replica *replica, uint64_t from, struct r
     rt_err err = meta_wire_decode(replica->identity.cluster, rt_buf_bytes(&heard->bytes),
                                   &heard->payload, &arena, &message);
     if (!err && (message.from != from || message.to != replica->options.node_id)) err = RT_EPROTO;
-    if (!err && replica->raft) {
+    if (!err && message.kind == RAFT_HEARTBEAT) heartbeat_check(replica, &message);
+    if (!err && !replica_is_apart(replica)) {
         struct raft_event event = {.kind = RAFT_RECEIVED, .message = &message};
         err = replica_step(replica, &event);
         if (err == RT_ECORRUPT)
@@ -215,7 +229,10 @@ static rt_err received(struct meta_peers_events *events, uint64_t from, struct r
     rt_err err = RT_OK;
     if (replica->closing || replica->failing) return RT_OK;
     if (frame.data[0] == META_PEER_HELLO) return receive_hello(replica, from, frame);
+    // It may have connected before this node knew its cluster.
+    if (replica_is_foreign(replica, from)) return RT_EPROTO;
     if (frame.data[0] == META_PEER_RAFT && replica->log) return receive_raft(replica, from, body);
+    if (frame.data[0] == META_PEER_PROGRESS) return replica_receive_progress(replica, from, frame);
     if (!replica->raft) return RT_OK;
     switch (frame.data[0]) {
     case META_PEER_DIGEST: err = replica_receive_digest(replica, from, frame); break;
@@ -234,8 +251,8 @@ static rt_err received(struct meta_peers_events *events, uint64_t from, struct r
 }
 
 static void connected(struct meta_peers_events *events, uint64_t peer) {
-    (void)events;  // Raft repeats lost messages
-    (void)peer;
+    struct meta_replica *replica = rt_container_of(events, struct meta_replica, peer_events);
+    replica_progress_greet(replica, peer);
 }
 
 static bool is_member(struct meta_peers_events *events, uint64_t peer) {

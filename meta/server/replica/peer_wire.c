@@ -9,7 +9,9 @@ enum {
     FLAG_INVITED = 4,
     FLAG_WISHES = 8,
     FLAG_NEWCOMER = 16,
-    FLAG_DIGESTS = 32
+    FLAG_DIGESTS = 32,
+    FLAG_PROGRESS = 64,
+    FLAG_DATA = 128
 };
 
 #define MAGIC RT_BYTES_LITERAL("GMP1")
@@ -23,7 +25,8 @@ void meta_peer_hello_encode(const struct meta_peer_hello *hello, struct rt_write
         (uint8_t)((hello->has_no_history ? FLAG_VIRGIN : 0) | (hello->is_answer ? FLAG_ANSWER : 0) |
                   (hello->is_invited ? FLAG_INVITED : 0) | (hello->takes_wishes ? FLAG_WISHES : 0) |
                   (hello->is_newcomer ? FLAG_NEWCOMER : 0) |
-                  (hello->takes_digests ? FLAG_DIGESTS : 0)));
+                  (hello->takes_digests ? FLAG_DIGESTS : 0) |
+                  (hello->takes_progress ? FLAG_PROGRESS : 0) | (hello->has_data ? FLAG_DATA : 0)));
     rt_write_be64(w, hello->cluster);
     rt_write_be64(w, hello->from);
     rt_write_be64(w, hello->to);
@@ -45,6 +48,8 @@ rt_err meta_peer_hello_decode(struct rt_bytes frame, struct meta_peer_hello *hel
     hello->takes_wishes = (flags & FLAG_WISHES) != 0;
     hello->is_newcomer = (flags & FLAG_NEWCOMER) != 0;
     hello->takes_digests = (flags & FLAG_DIGESTS) != 0;
+    hello->takes_progress = (flags & FLAG_PROGRESS) != 0;
+    hello->has_data = (flags & FLAG_DATA) != 0;
     hello->cluster = rt_read_be64(&r);
     hello->from = rt_read_be64(&r);
     hello->to = rt_read_be64(&r);
@@ -190,6 +195,33 @@ rt_err meta_peer_step_decode(struct rt_bytes frame, uint64_t *ticket,
     if (err || !rt_reader_done(&r) || state > META_MEMBER_REFUSED) return RT_EPROTO;
     answer->state = (enum meta_member_state)state;
     return RT_OK;
+}
+
+static void position_write(struct rt_writer *w, struct raft_position at) {
+    rt_write_be64(w, at.index);
+    rt_write_be64(w, at.term);
+}
+
+static struct raft_position position_read(struct rt_reader *r) {
+    uint64_t index = rt_read_be64(r);
+    return (struct raft_position){index, rt_read_be64(r)};
+}
+
+void meta_peer_progress_encode(const struct meta_peer_progress *progress, struct rt_writer *w) {
+    rt_write_u8(w, META_PEER_PROGRESS);
+    position_write(w, progress->applied);
+    position_write(w, progress->last);
+    position_write(w, progress->seen);
+}
+
+rt_err meta_peer_progress_decode(struct rt_bytes frame, struct meta_peer_progress *progress) {
+    struct rt_reader r = rt_reader_over(frame);
+    if (rt_read_u8(&r) != META_PEER_PROGRESS) return RT_EPROTO;
+    progress->applied = position_read(&r);
+    progress->last = position_read(&r);
+    progress->seen = position_read(&r);
+    uint64_t terms = progress->applied.term | progress->last.term | progress->seen.term;
+    return rt_reader_done(&r) && terms <= RAFT_TERM_MAX ? RT_OK : RT_EPROTO;
 }
 
 void meta_peer_digest_encode(const struct meta_peer_digest *digest, struct rt_writer *w) {

@@ -3,7 +3,8 @@
 // HELLO    magic "GMP1", flags (u8): 1 the sender is virgin (its log has only the founding entry),
 //          2 this is an answer, 4 the receiver is, or is to become, a member of the sender's
 //          cluster, 8 the sender understands WISH, 16 the receiver cannot have voted in the
-//          sender's cluster (doubt.c), 32 the sender understands DIGEST; cluster, from, to, last
+//          sender's cluster (doubt.c), 32 the sender understands DIGEST, 64 and PROGRESS,
+//          128 the sender's tree has data (founding.c); cluster, from, to, last
 //          index, last term (u64 each), address of the sender (u8 size and bytes). First frame in
 //          both directions of every connection. The accepting side sends nothing else but PONG.
 //          Sent again when the sender has learned its cluster.
@@ -23,6 +24,9 @@
 // STEP     its ticket (u64), state (u8), the leader's id (u64), text (u8 size and bytes)
 // DIGEST   applied index and digest of the sender's tree (u64 each), and 1 (u8) if a majority has
 //          the same tree (digests.c). Sent only if the receiver's hello allows it.
+// PROGRESS three positions (index and term, u64 each): the last entry that the sender has applied,
+//          the last that it has stored, and the last that it has seen the receiver apply, or zeroes
+//          (progress.c). Sent only if the receiver's hello allows it.
 // PING     empty; sent every second by the side that opened the connection, and answered by PONG.
 //          Detects connections that only one side has lost.
 #ifndef GEMINGA_META_SERVER_REPLICA_PEER_WIRE_H
@@ -43,13 +47,15 @@ enum meta_peer_frame {
     META_PEER_MEMBERS_ANSWER,
     META_PEER_WISH,
     META_PEER_STEP,
-    META_PEER_DIGEST
+    META_PEER_DIGEST,
+    META_PEER_PROGRESS
 };
 
 enum { META_PEER_TOUCHES_MAX = 4096, META_PEER_FRAME_MAX = 36 << 20 };
 
 struct meta_peer_hello {
     bool has_no_history, is_answer, is_invited, takes_wishes, is_newcomer, takes_digests;
+    bool takes_progress, has_data;
     uint64_t cluster;  // 0: unknown, the sender wants to join one
     uint64_t from, to;
     struct raft_position last;
@@ -101,6 +107,14 @@ struct meta_peer_digest {
 void meta_peer_digest_encode(const struct meta_peer_digest *digest, struct rt_writer *w);
 RT_CHECK
 rt_err meta_peer_digest_decode(struct rt_bytes frame, struct meta_peer_digest *digest);
+
+struct meta_peer_progress {
+    struct raft_position applied, last, seen;
+};
+
+void meta_peer_progress_encode(const struct meta_peer_progress *progress, struct rt_writer *w);
+RT_CHECK
+rt_err meta_peer_progress_decode(struct rt_bytes frame, struct meta_peer_progress *progress);
 
 // Converts "host:peerPort:..." to "scheme://host:port". False: malformed.
 bool meta_peer_url(const char *member_address, const char *scheme, bool any_host, char *url,

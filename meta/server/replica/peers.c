@@ -32,7 +32,7 @@ struct peer {
     bool open;
     bool dialing;  // from connecting until on_closed
     bool greeted;  // it has answered the hello
-    bool takes_wishes, takes_digests;
+    bool takes_wishes, takes_digests, takes_progress;
     bool announced;  // a failed connection attempt has been logged
     uint64_t established_ms, sent;
 };
@@ -120,6 +120,7 @@ static void peer_on_frame(struct rt_conn *conn, const struct rt_frame *frame) {
     peer->greeted = true;
     peer->takes_wishes = hello.takes_wishes;
     peer->takes_digests = hello.takes_digests;
+    peer->takes_progress = hello.takes_progress;
     peer->established_ms = rt_machine_wall_ns(rt_loop_machine(conn->loop)) / RT_NS_PER_MS;
     peer->sent = 0;
     peer->retry_ms = RETRY_MIN_MS;
@@ -258,6 +259,11 @@ bool meta_peers_takes_wishes(const struct meta_peers *peers, uint64_t id) {
 bool meta_peers_takes_digests(const struct meta_peers *peers, uint64_t id) {
     struct peer *peer = peer_find(peers, id);
     return peer && peer->greeted && peer->takes_digests;
+}
+
+bool meta_peers_takes_progress(const struct meta_peers *peers, uint64_t id) {
+    struct peer *peer = peer_find(peers, id);
+    return peer && peer->greeted && peer->takes_progress;
 }
 
 unsigned meta_peers_connected(const struct meta_peers *peers) {

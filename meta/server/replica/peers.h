@@ -49,7 +49,8 @@ bool meta_peers_update(struct meta_peers *peers, uint64_t id, const char *member
 bool meta_peers_is_connected(const struct meta_peers *peers, uint64_t id);
 // False: not connected, or its version does not understand META_PEER_WISH.
 bool meta_peers_takes_wishes(const struct meta_peers *peers, uint64_t id);
-bool meta_peers_takes_digests(const struct meta_peers *peers, uint64_t id);  // META_PEER_DIGEST
+bool meta_peers_takes_digests(const struct meta_peers *peers, uint64_t id);   // META_PEER_DIGEST
+bool meta_peers_takes_progress(const struct meta_peers *peers, uint64_t id);  // META_PEER_PROGRESS
 unsigned meta_peers_connected(const struct meta_peers *peers);
 // Returns false if the frame was dropped: not connected, or too much queued.
 bool meta_peers_send(struct meta_peers *peers, uint64_t to, struct rt_bytes frame);

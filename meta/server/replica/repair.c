@@ -1,4 +1,5 @@
 // What a server does with damaged files: it reports them, and keeps them for an operator.
+#include "meta/server/log/exchange.h"
 #include "meta/server/log/manifest.h"
 #include "meta/server/replica/replica_internal.h"
 
@@ -32,4 +33,12 @@ rt_err replica_put_aside_now(struct meta_replica *replica, const char *path, str
     if (!err && exists) rt_log_warn("meta", "files were set aside path=%s", aside);
     rt_arena_fini(&arena);
     return err ? rt_why_set(why, err, "cannot set aside %s: %s", path, rt_err_text(err)) : RT_OK;
+}
+
+rt_err replica_data_put_aside_now(struct meta_replica *replica, struct rt_why *why) {
+    rt_err err = meta_exchange_recover_now(replica->machine, replica->store_dir, why);
+    if (!err) err = replica_put_aside_now(replica, replica->store_dir, why);
+    if (!err) err = replica_put_aside_now(replica, replica->snapshot_dir, why);
+    if (!err) err = replica_put_aside_now(replica, replica->log_dir, why);
+    return err ? err : replica_file_remove_now(replica, META_CLAIM_NAME, why);
 }

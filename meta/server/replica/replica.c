@@ -28,9 +28,13 @@ static rt_err identify(struct meta_replica *replica, struct rt_why *why) {
     if (!err) err = replica_identity_read_now(replica, &found, why);
     if (err) return err;
     replica->had_identity = found;
-    if (found) return replica_doubt_read_now(replica, why);
+    if (found) {
+        replica_progress_read_now(replica);
+        return replica_doubt_read_now(replica, why);
+    }
     // An operator who has removed the data may have left these behind.
     err = replica_file_remove_now(replica, META_CLAIM_NAME, why);
+    if (!err) err = replica_file_remove_now(replica, META_PEERS_NAME, why);
     if (!err) err = replica_doubt_end_now(replica, why);
     if (err) return err;
     replica->has_no_history = true;
@@ -78,8 +82,10 @@ static void tick(struct rt_timer *timer) {
     struct raft_event event = {.kind = RAFT_TICK};
     rt_timer_after(timer, tick_interval_ms(replica) * RT_NS_PER_MS);
     replica_member_requests_tick(replica);
+    if (!replica->failing) replica_cluster_review(replica);
     if (replica->failing) return;
-    if (!replica->raft) {
+    replica_progress_tick(replica);
+    if (replica_is_apart(replica)) {
         replica_discovery_tick(replica);
         return;
     }
@@ -140,6 +146,7 @@ static struct meta_replica *replica_new(struct rt_machine *machine, struct rt_lo
     replica->snapshot_dir = path_in(replica, "snapshots");
     replica->claim_path = path_in(replica, META_CLAIM_NAME);
     replica->digests = replica_digests_new();
+    replica->progress = replica_progress_new(replica);
     replica->heard = rt_alloc_zero(options->member_count + 1u, sizeof(*replica->heard));
     replica->founding_cluster = replica_cluster_of(replica);
     rt_list_init(&replica->held_messages);
@@ -228,6 +235,10 @@ static void part_closed(struct rt_task *task) {
         struct meta_peers *peers = replica->peers;
         replica->peers = NULL;
         meta_peers_close(peers, task);
+    } else if (replica->progress) {
+        struct replica_progress *progress = replica->progress;
+        replica->progress = NULL;
+        replica_progress_close(progress, task);
     } else if (replica->reap) {
         replica->awaits_reap = true;
     } else if (replica->snapshots) {
@@ -259,6 +270,10 @@ void meta_replica_close(struct meta_replica *replica, struct rt_task *closed) {
 static const char *problem_of(const struct meta_replica *replica) {
     if (replica->log && meta_log_is_waiting(replica->log))
         return "Its disk is full, and all changes wait for room.";
+    if (replica_sees_other_cluster(replica))
+        return "Another member belongs to a different cluster. Stop the servers with the wrong "
+               "data, "
+               "and empty their dataDir.";
     if (replica->doubt.is_raised && !replica->doubt.is_bounded)
         return "It is new or may have lost data, and takes no part until it has heard all other "
                "members or their leader.";

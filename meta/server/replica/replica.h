@@ -108,6 +108,10 @@ struct meta_store_totals meta_replica_totals(const struct meta_replica *replica)
 size_t meta_replica_session_count(const struct meta_replica *replica);
 uint16_t meta_replica_peer_port(const struct meta_replica *replica);  // 0: none
 
+// A client has seen data on these servers. Without data, this server then founds no cluster while
+// a member is missing, because that member may have the data.
+void meta_replica_expect_data(struct meta_replica *replica);
+
 // REQUESTS
 
 // Unique across restarts of this node.

@@ -5,6 +5,7 @@
 //   identity.c  the node's id and cluster on disk
 //   founding.c  finds the node's cluster: founds a new one, joins one, or extends its own
 //   doubt.c     keeps a member that may have lost data from voting
+//   progress.c  reveals a member whose data is an older copy
 //   repair.c    reports damage, and sets damaged files aside
 //   digests.c   compares the trees of the members
 //   driver.c    one step of the Raft core, then its effects in order
@@ -56,7 +57,8 @@ struct replica_held_message {
 // What another initial member has told about itself in its hello.
 struct replica_peer_report {
     uint64_t cluster;  // 0: no hello yet, or the peer does not know its cluster
-    bool is_heard, has_no_history, is_invited, is_newcomer;
+    bool is_heard, has_no_history, is_invited, is_newcomer, has_data;
+    bool takes_progress, has_told_progress;
     struct raft_position last;
 };
 
@@ -75,11 +77,13 @@ struct replica_doubt {
 struct replica_hearing {
     bool has_history, is_newcomer, has_lasting_leader;
     uint64_t term;
-    struct raft_position last;
+    struct raft_position last;    // by their hellos, with their current terms
+    struct raft_position stored;  // the latest entry that one of them has; `last` of older versions
     uint64_t leader_term, leader_round, leader_ns;  // the first heartbeat of the latest leader
 };
 
 struct replica_digests;
+struct replica_progress;
 struct replica_reap;
 
 struct meta_replica {
@@ -93,9 +97,11 @@ struct meta_replica {
     struct meta_identity identity;
     bool is_alone, is_joining, has_no_history, started, closing, failing;
     bool had_identity, is_salvaging, has_reported_damage;
+    bool expects_data;  // see meta_replica_expect_data()
     struct replica_doubt doubt;
     struct replica_hearing hearing;
     struct replica_digests *digests;
+    struct replica_progress *progress;
 
     struct raft *raft;  // NULL until the cluster is known and the log opened
     struct raft_status status;
@@ -112,6 +118,8 @@ struct meta_replica {
     uint64_t tick_ns_last;
     struct rt_arena arena;
     struct raft_needs done;
+    uint64_t hard_state_asked;     // version of the latest write
+    uint64_t hard_state_in_doubt;  // the last version without the bound of the doubt
     struct rt_list held_messages;
     struct rt_buf frame;   // scratch
     uint64_t applied_now;  // last entry of a batch that was applied but not yet reported; 0: none
@@ -192,6 +200,8 @@ RT_CHECK
 rt_err replica_bring_up_now(struct meta_replica *replica, struct rt_why *why);
 RT_CHECK
 rt_err replica_core_start(struct meta_replica *replica, struct rt_why *why);
+// Tells the running core what this node may have forgotten.
+void replica_core_restrict(struct meta_replica *replica);
 
 // doubt.c
 RT_CHECK
@@ -202,14 +212,22 @@ rt_err replica_doubt_write_now(struct meta_replica *replica, struct rt_why *why)
 RT_CHECK
 rt_err replica_doubt_raise_now(struct meta_replica *replica, struct replica_doubt more,
                                struct rt_why *why);
-// Bounds or ends the doubt if the peers have said enough. `has_majority`: most voters are
-// connected.
+// The peer `witness` knows that this node once had the entry `seen`, which its log lacks.
+void replica_doubt_outdated(struct meta_replica *replica, uint64_t witness,
+                            struct raft_position seen);
+// Whether the node takes no part in Raft: its core has not started, or its doubt has no bound.
+bool replica_is_apart(const struct meta_replica *replica);
+// The last entry of its log, or a later one that it is known to have lost.
+struct raft_position replica_last_stored(const struct meta_replica *replica);
+// Bounds or ends the doubt if the peers have said enough.
 RT_CHECK
-rt_err replica_doubt_bound_now(struct meta_replica *replica, bool has_majority, bool is_initialized,
+rt_err replica_doubt_bound_now(struct meta_replica *replica, bool is_initialized,
                                struct rt_why *why);
 RT_CHECK
 rt_err replica_doubt_end_now(struct meta_replica *replica, struct rt_why *why);
 void replica_doubt_hear(struct meta_replica *replica, const struct replica_peer_report *report);
+void replica_doubt_hear_last(struct meta_replica *replica, uint64_t from,
+                             struct raft_position last);
 void replica_doubt_heartbeat(struct meta_replica *replica, const struct raft_message *message);
 // Ends the doubt if the node has caught up.
 RT_CHECK
@@ -217,10 +235,22 @@ rt_err replica_doubt_review_now(struct meta_replica *replica, struct rt_why *why
 RT_CHECK
 rt_err replica_data_discard_now(struct meta_replica *replica, struct rt_why *why);
 
+// progress.c
+struct replica_progress *replica_progress_new(struct meta_replica *replica);
+void replica_progress_close(struct replica_progress *progress, struct rt_task *closed);
+void replica_progress_read_now(struct meta_replica *replica);
+void replica_progress_greet(struct meta_replica *replica, uint64_t id);  // on a new connection
+void replica_progress_tick(struct meta_replica *replica);
+RT_CHECK
+rt_err replica_receive_progress(struct meta_replica *replica, uint64_t from, struct rt_bytes frame);
+
 // repair.c
 void replica_report(struct meta_replica *replica, enum rt_damage_kind kind, const char *what);
 RT_CHECK
 rt_err replica_file_remove_now(struct meta_replica *replica, const char *name, struct rt_why *why);
+// Sets store, snapshots and log aside, and removes the claim file.
+RT_CHECK
+rt_err replica_data_put_aside_now(struct meta_replica *replica, struct rt_why *why);
 // Renames a directory to PATH.damaged, if it exists.
 RT_CHECK
 rt_err replica_put_aside_now(struct meta_replica *replica, const char *path, struct rt_why *why);
@@ -241,8 +271,15 @@ RT_CHECK
 rt_err replica_settle(struct meta_replica *replica, uint64_t cluster, struct rt_why *why);
 bool replica_is_newcomer(const struct meta_replica *replica, uint64_t id);
 bool replica_is_just_imported(const struct raft_status *status);
-void replica_discovery_tick(struct meta_replica *replica);  // while the Raft core is not started
-bool replica_has_majority(struct meta_replica *replica);
+void replica_discovery_tick(struct meta_replica *replica);  // while replica_is_apart()
+// Whether the server lines of this node would found this cluster.
+bool replica_is_founder_of(const struct meta_replica *replica, uint64_t cluster);
+bool replica_has_no_history(const struct meta_replica *replica);
+bool replica_has_data(const struct meta_replica *replica);
+bool replica_is_foreign(const struct meta_replica *replica, uint64_t id);  // of another cluster
+bool replica_sees_other_cluster(const struct meta_replica *replica);
+// Stops the server if it should belong to the cluster of a peer. Its next start joins that cluster.
+void replica_cluster_review(struct meta_replica *replica);
 void replica_grow(struct meta_replica *replica);  // on every tick while is_growing
 void replica_take_over(struct meta_replica *replica);
 RT_CHECK

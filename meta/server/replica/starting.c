@@ -298,9 +298,11 @@ static rt_err member_files_open(struct meta_replica *replica, struct opened *ope
         replica_report(replica, RT_DAMAGE_FOUND, "the end of the log is lost");
         return replica_doubt_raise_now(replica, doubt, why);
     }
-    // Either the first start was interrupted, or all files but IDENTITY are lost.
+    // Either the first start was interrupted, or all files but IDENTITY are lost. With a term, it
+    // tells empty peers that the cluster may have data.
     bool is_empty = opened->log.is_new && !doubt.last.index;
     if (!is_empty || !replica->had_identity || replica->doubt.is_raised) return RT_OK;
+    doubt.term = RAFT_FIRST_TERM;
     return replica_doubt_raise_now(replica, doubt, why);
 }
 
@@ -334,6 +336,17 @@ static struct raft_options core_options(struct meta_replica *replica) {
     return core;
 }
 
+static struct raft_position claimed_last(const struct meta_replica *replica) {
+    return replica->doubt.is_raised ? replica->doubt.last : replica->hearing.last;
+}
+
+void replica_core_restrict(struct meta_replica *replica) {
+    const struct raft_event loss = {.kind = RAFT_LOSS_FOUND,
+                                    .claimed = {claimed_last(replica), replica->doubt.term}};
+    replica->hard_state_in_doubt = replica->hard_state_asked;
+    RT_IGNORE(replica_step(replica, &loss));  // never refused
+}
+
 rt_err replica_core_start(struct meta_replica *replica, struct rt_why *why) {
     struct meta_log_found log = replica->found_log;
     struct meta_snapshots_found *snapshot = &replica->found_snapshot;
@@ -345,8 +358,7 @@ rt_err replica_core_start(struct meta_replica *replica, struct rt_why *why) {
                                .applied = meta_store_totals(replica->store).applied.index,
                                .claimed_last = log.claimed_last,
                                .claimed_term = replica->doubt.term};
-    struct raft_position claimed =
-        replica->doubt.is_raised ? replica->doubt.last : replica->hearing.last;
+    struct raft_position claimed = claimed_last(replica);
     if (raft_position_covers(claimed, found.claimed_last) && claimed.index)
         found.claimed_last = claimed;
     if (claimed.index)
@@ -384,8 +396,8 @@ static void files_close(struct meta_replica *replica) {
 }
 
 static rt_err files_open(struct meta_replica *replica, struct opened *opened, struct rt_why *why) {
-    bool founds = replica->is_alone ||
-                  (replica->identity.cluster == replica->founding_cluster && !replica->is_joining);
+    bool founds = replica->is_alone || (replica_is_founder_of(replica, replica->identity.cluster) &&
+                                        !replica->is_joining);
     bool discards = replica->doubt.discards && !replica->is_alone;
     *opened = (struct opened){0};
     files_close(replica);

@@ -96,6 +96,12 @@ def ask(server, requests):
     return wait_until("replies to all requests", attempt)
 
 
+def refuses_old_session(server):
+    with contextlib.suppress(OSError), contextlib.closing(jute.Client(server.port, session=77)) as client:
+        return client.handshake == jute.Closed()
+    return False
+
+
 class Damage(unittest.TestCase):
     def write(self, server, records, rng, count=RECORDS):
         new = {f"/r{len(records) + n}": rng.randbytes(rng.choice([50, 3000])) for n in range(count)}
@@ -136,6 +142,31 @@ class Damage(unittest.TestCase):
                 self.check(victim, records, done)
                 whole.start()
                 cluster.wait_serving()
+
+    def test_two_emptied_members_get_the_data_of_the_third(self):
+        """They found a cluster of their own while it is down, unless a client has seen the earlier one."""
+        rng, records = random.Random(SEED), {}
+        with Ensemble("geminga", count=3, options=OPTIONS | {"tickTime": 100, "initLimit": 5}) as cluster:
+            whole, *emptied = cluster.servers
+            self.write(whole, records, rng)
+            for has_client in (False, True):
+                for server in cluster.servers:
+                    cluster.stop(server.index)
+                for server in emptied:
+                    for path in (server.folder / "data").iterdir():
+                        if path.name != "myid":
+                            shutil.rmtree(path) if path.is_dir() else path.unlink()
+                    server.start()
+                    if has_client:
+                        wait_until("a refusal", lambda s=server: refuses_old_session(s))
+                if has_client:
+                    with self.assertRaises(TimeoutError):
+                        wait_until("a leader", emptied[0].mode, 2 * ELECTION_S)
+                else:
+                    wait_until("a new cluster", emptied[0].mode)
+                whole.start()
+                for server in cluster.servers:
+                    self.check(server, records, f"with a client: {has_client}")
 
     def test_single_server_has_everything_or_says_what_to_do(self):
         rng = random.Random(SEED)

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "runtime/file.h"
+#include "tests/lib/dir_copy.h"
 #include "tests/sim/meta/world.h"
 
 static void node_restart(struct rt_sim_event *event, struct rt_sim *sim) {
@@ -87,7 +88,11 @@ static void node_boot(struct rt_sim_program *program, struct rt_machine *machine
     struct rt_why why = {{0}};
     if (self->wipes) RT_IGNORE(rt_path_remove_tree_now(machine, "data"));
     if (self->wipes) self->durable_term = 0;
-    self->wipes = false;
+    if (self->saves && test_dir_copy(machine, "data", "backup")) abort();
+    // A disk error during the copy leaves damaged data, which the server must notice as well.
+    if (self->restores) RT_IGNORE(test_dir_copy(machine, "backup", "data"));
+    if (self->restores) self->durable_term = 0;
+    self->wipes = self->saves = self->restores = false;
     rt_err err = meta_node_open_now(machine, &options, &self->node, &why);
     if (!err) return;
     self->node = NULL;

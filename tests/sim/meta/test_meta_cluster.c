@@ -1,5 +1,5 @@
-// A metadata cluster of five servers under every kind of fault. The invariants of Raft are checked
-// after every event, and the history of all clients at the end.
+// A metadata cluster of five or three servers under every kind of fault. The invariants of Raft are
+// checked after every event, and the history of all clients at the end.
 #include <criterion/criterion.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -10,6 +10,16 @@
 enum { SEEDS = 500 };
 
 #define REPLAY "GEMINGA_SEED=%llu ./test sim/meta"
+
+// The server gets the copy back at its next start. Its peers have seen it go on since, and have had
+// the time to sync that.
+static void restore_prepare(struct world *world, struct world_node *node) {
+    rt_sim_crash(node->sim_node, RT_SIM_KILL);
+    node->saves = true;
+    rt_sim_start(node->sim_node);
+    rt_sim_run_for(world->sim, 5 * RT_NS_PER_S);
+    node->restores = true;
+}
 
 static void world_live(struct world *world) {
     struct rt_sim_chaos chaos = {.nodes = world->sim_nodes,
@@ -29,6 +39,8 @@ static void world_live(struct world *world) {
                                  .disk_errors = world->options.disk_errors,
                                  .disk_full = world->options.disk_errors};
     rt_sim_run_for(world->sim, 3 * RT_NS_PER_S);
+    // With three servers, one forgetful vote is enough for a majority.
+    if (world->options.nodes == 3) restore_prepare(world, &world->nodes[world->options.seed % 3]);
     rt_sim_chaos_start(world->sim, &chaos);
     rt_sim_run_for(world->sim, 8 * RT_NS_PER_S);
     rt_sim_chaos_stop(world->sim);
@@ -62,7 +74,7 @@ static struct outcome world_run(const struct world_options *options) {
 
 static struct world_options options_of(uint64_t seed) {
     return (struct world_options){.seed = seed,
-                                  .nodes = 5,
+                                  .nodes = seed % 10 == 3 ? 3 : 5,
                                   .clients = 3,
                                   .snapshot_entries = seed % 3 == 0 ? 50 : 2000,
                                   .disk_errors = seed % 4 == 0,

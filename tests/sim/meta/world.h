@@ -30,8 +30,10 @@ struct world_node {
     unsigned failures;  // how often the server ended itself or did not start
     rt_err err;         // error of the last failure; `reason` is its text
     char reason[sizeof(struct rt_why)];
-    bool retired;  // the server refused to start because of bit rot
-    bool wipes;    // the next start finds an empty disk
+    bool retired;   // the server refused to start because of bit rot
+    bool wipes;     // the next start finds an empty disk
+    bool saves;     // the next start copies the data first
+    bool restores;  // the next start finds that copy
 };
 
 struct world_lane {

@@ -7,6 +7,7 @@
 
 #include "meta/server/log/manifest.h"
 #include "runtime/file.h"
+#include "tests/lib/dir_copy.h"
 #include "tests/unit/meta_replica/stage.h"
 
 enum { SEED = 23, PATH_SIZE = 256, PAGE = 4096, LONG_MS = 8000 };
@@ -318,27 +319,204 @@ Test(meta_replica_damage, member_with_another_client_address_in_its_line_keeps_i
     stage_close(&stage);
 }
 
-// With both disks lost, nobody can know of the entries that node 2 has. It finds out later.
+// TWO EMPTY MEMBERS
+
+static void restart(struct stage *stage, uint64_t id, void (*damage)(struct stage_node *)) {
+    if (stage_node(stage, id)->machine) stage_crash(stage, id, RT_SIM_KILL);
+    start_with(stage, id, damage);
+}
+
+// Only node 2 keeps its data, and is down.
+static void two_lose(struct stage *stage, void (*damage)(struct stage_node *)) {
+    open_with_data(stage, 3, 3);
+    stage_fill(&stage->nodes[0], "b", 10);
+    stage_agree(stage);
+    for (uint64_t id = 1; id <= 3; id++) stage_crash(stage, id, RT_SIM_KILL);
+    start_with(stage, 1, damage);
+    start_with(stage, 3, damage);
+}
+
+static void check_all_repaired(struct stage *stage, const char *name) {
+    for (uint64_t id = 1; id <= 3; id++) check_repaired(stage, id, name);
+}
+
+Test(meta_replica_damage, cluster_without_messages_gives_way_to_the_member_with_the_data) {
+    static struct stage stage;
+    for (unsigned is_initialized = 0; is_initialized < 2; is_initialized++) {
+        two_lose(&stage, all_lose);
+        for (unsigned i = 0; i < 4; i++) stage_lead(&stage, i % 2 ? 1 : 3);
+        stage_session(&stage, 1, 78, 600000);
+        if (is_initialized) {
+            cr_assert_eq(stage_created(&stage.nodes[0], "/ledgers", 0), 0);
+            cr_assert_eq(stage_created(&stage.nodes[0], "/ledgers/INSTANCEID", 0), 0);
+        }
+        stage_start(&stage, 2);
+        stage_pass(&stage, LONG_MS);
+        cr_assert_not(stage.nodes[1].has_failed, "%s", stage.nodes[1].failure);
+        for (uint64_t id = 1; id <= 3; id += 2) {
+            cr_assert_not_null(strstr(stage_node(&stage, id)->failure, "the next start joins"));
+            restart(&stage, id, NULL);
+        }
+        check_all_repaired(&stage, "gives way");
+        stage_close(&stage);
+    }
+}
+
+Test(meta_replica_damage, two_clusters_with_data_keep_it_until_an_operator_chooses) {
+    static struct stage stage;
+    two_lose(&stage, all_lose);
+    for (unsigned i = 0; i < 4; i++) stage_lead(&stage, i % 2 ? 1 : 3);
+    stage_session(&stage, 1, 78, 600000);
+    stage_fill(&stage.nodes[0], "new", 200);
+    stage_start(&stage, 2);
+    stage_pass(&stage, 2 * LONG_MS);
+    for (unsigned i = 0; i < 3; i++) {
+        cr_assert_not(stage.nodes[i].has_failed, "%s", stage.nodes[i].failure);
+        cr_assert_not_null(stage_find(&stage.nodes[i], i == 1 ? "/a0" : "/new0"));
+        cr_assert_not_null(stage_status(&stage.nodes[i]).problem);
+    }
+    stage_crash(&stage, 3, RT_SIM_KILL);
+    restart(&stage, 1, all_lose);
+    restart(&stage, 3, all_lose);
+    check_all_repaired(&stage, "chosen");
+    stage_close(&stage);
+}
+
+static void files_empty(struct stage_node *node) {
+    const char *const paths[] = {"data/IDENTITY", "data/CLAIM", "data/log/hard_state"};
+    for (unsigned i = 0; i < 3; i++) {
+        path_remove(node, paths[i]);
+        cr_assert_eq(meta_file_write_now(node->machine, paths[i], (struct rt_bytes){0}), RT_OK);
+    }
+}
+
+static void client_return(struct stage_node *node, void *argument) {
+    (void)argument;
+    meta_replica_expect_data(node->replica);
+}
+
+Test(meta_replica_damage, members_with_a_sign_of_earlier_data_wait_for_the_one_that_has_it) {
+    static struct stage stage;
+    void (*const losses[])(struct stage_node *) = {all_lose, all_but_identity_lose, files_empty};
+    for (unsigned i = 0; i < 3; i++) {
+        two_lose(&stage, losses[i]);
+        for (unsigned at = 0; at < 3 && losses[i] == all_lose; at += 2)
+            stage_run(&stage.nodes[at], client_return, NULL);
+        stage_pass(&stage, LONG_MS);
+        for (unsigned at = 0; at < 3; at += 2) {
+            cr_assert_eq(stage.nodes[at].open_err, RT_OK, "%s", stage.nodes[at].why.text);
+            cr_assert_not(stage_status(&stage.nodes[at]).is_serving, "loss %u", i);
+        }
+        stage_start(&stage, 2);
+        check_all_repaired(&stage, "waits");
+        stage_close(&stage);
+    }
+}
+
+// Node 2 dies as a candidate, so no entry has its term.
+Test(meta_replica_damage, emptied_members_elect_the_intact_one_after_it_has_lost_an_election) {
+    static struct stage stage;
+    open_with_data(&stage, 3, 3);
+    stage_lead(&stage, 1);
+    stage_fill(&stage.nodes[0], "b", 10);
+    stage_agree(&stage);
+    stage_transfer(&stage.nodes[0], 2);
+    while (stage_status(&stage.nodes[1]).raft.role != RAFT_CANDIDATE) rt_sim_step(stage.sim);
+    stage_crash(&stage, 3, RT_SIM_KILL);
+    restart(&stage, 1, all_lose);
+    restart(&stage, 3, all_lose);
+    check_all_repaired(&stage, "candidate");
+    stage_close(&stage);
+}
+
+// OLDER COPIES
+
+static void all_save(struct stage_node *node) {
+    cr_assert_eq(test_dir_copy(node->machine, "data", "backup"), RT_OK);
+}
+
+static void all_set_back(struct stage_node *node) {
+    cr_assert_eq(test_dir_copy(node->machine, "backup", "data"), RT_OK);
+}
+
+// Later, all members see node `id` apply more than its copy has.
+static void back_up(struct stage *stage, uint64_t id, const char *prefix) {
+    restart(stage, id, all_save);
+    stage_fill(stage_node(stage, stage_leader(stage)), prefix, 3);
+    stage_pass(stage, 2000);
+}
+
+Test(meta_replica_damage, member_with_an_older_copy_does_not_elect_one_that_is_behind) {
+    static struct stage stage;
+    open_with_data(&stage, 3, 3);
+    back_up(&stage, 1, "x");
+    leave_third_behind(&stage);
+    start_with(&stage, 1, all_set_back);
+    stage_start(&stage, 3);
+    for (unsigned start = 0; start < 2; start++) {
+        stage_pass(&stage, LONG_MS);
+        cr_assert_not(stage_status(&stage.nodes[2]).is_serving);
+        cr_assert_not_null(stage_status(&stage.nodes[0]).problem);
+        if (!start) restart(&stage, 1, NULL);
+    }
+    stage_start(&stage, 2);
+    check_all_repaired(&stage, "older copy");
+    stage_close(&stage);
+}
+
+// The copy is so recent that only the leader's count of acknowledged entries reveals it.
+Test(meta_replica_damage, leader_reveals_an_older_copy_and_repairs_it_without_a_restart) {
+    static struct stage stage;
+    open_with_data(&stage, 3, 3);
+    stage_lead(&stage, 2);
+    stage_pass(&stage, 1000);
+    restart(&stage, 1, all_save);
+    stage_pass(&stage, 1500);
+    stage_fill(&stage.nodes[1], "b", 10);
+    stage_cut(&stage, 1, 3);
+    restart(&stage, 1, all_set_back);
+    while (!stage_status(&stage.nodes[0]).problem) {
+        cr_assert_null(stage_find(&stage.nodes[0], "/b9"));
+        stage_pass(&stage, 5);
+    }
+    stage_heal(&stage);
+    check_all_repaired(&stage, "recent copy");
+    stage_close(&stage);
+}
+
+Test(meta_replica_damage, all_members_are_restored_from_copies_of_different_moments) {
+    static struct stage stage;
+    open_with_data(&stage, 3, 3);
+    back_up(&stage, 1, "x");
+    back_up(&stage, 2, "y");
+    stage_fill(&stage.nodes[0], "b", 10);
+    stage_agree(&stage);
+    back_up(&stage, 3, "z");
+    for (uint64_t id = 1; id <= 3; id++) stage_crash(&stage, id, RT_SIM_KILL);
+    for (uint64_t id = 1; id <= 3; id++) start_with(&stage, id, all_set_back);
+    check_all_repaired(&stage, "all restored");
+    cr_assert_null(stage_find(&stage.nodes[0], "/z0"));
+    stage_close(&stage);
+}
+
+// Nodes 1 and 3 go back to the same moment, so neither can know of the entries that node 2 has.
 Test(meta_replica_damage, member_whose_committed_entries_the_cluster_lacks_is_repaired) {
     static struct stage stage;
-    stage_open(&stage, 3, 3, SEED);
-    stage_start_all(&stage);
-    stage_session(&stage, stage_leader(&stage), 77, 600000);
+    open_with_data(&stage, 3, 3);
+    for (uint64_t id = 1; id <= 3; id++) stage_crash(&stage, id, RT_SIM_KILL);
+    for (uint64_t id = 1; id <= 3; id++) start_with(&stage, id, all_save);
     stage_lead(&stage, 2);
     stage_fill(&stage.nodes[1], "lost", 10);
     stage_shut(&stage, 2);
     for (uint64_t id = 1; id <= 3; id++) stage_crash(&stage, id, RT_SIM_KILL);
-    start_with(&stage, 1, all_lose);
-    start_with(&stage, 3, all_lose);
+    start_with(&stage, 1, all_set_back);
+    start_with(&stage, 3, all_set_back);
     for (unsigned i = 0; i < 4; i++) stage_lead(&stage, i % 2 ? 1 : 3);
-    stage_session(&stage, 1, 78, 600000);
-    stage_fill(&stage.nodes[0], "a", 1);
     stage_fill(&stage.nodes[0], "b", 10);
     stage_start(&stage, 2);
     stage_pass(&stage, LONG_MS);
     cr_assert(stage.nodes[1].has_failed);
-    stage_crash(&stage, 2, RT_SIM_KILL);
-    stage_start(&stage, 2);
+    restart(&stage, 2, NULL);
     check_repaired(&stage, 2, "diverged");
     stage_close(&stage);
 }

@@ -100,7 +100,8 @@ Test(meta_replica_founding, late_server_with_its_own_data_does_not_join_the_clus
     open_one_of_three(&stage, SEED, 1000);
     stage_start(&stage, 2);
     stage_start(&stage, 3);
-    stage_leader(&stage);
+    stage_session(&stage, stage_leader(&stage), 78, 600000);
+    stage_fill(&stage.nodes[1], "b", 1);
     stage_start(&stage, 1);
     stage_pass(&stage, 10000);
     cr_assert_not(is_serving(&stage, 1));
@@ -327,6 +328,7 @@ static void disturb(struct stage *stage, struct rt_random *random) {
         if (node->machine) stage_crash(stage, id, RT_SIM_POWER_LOSS);
         break;
     default:
+        if (node->machine && node->has_failed) stage_crash(stage, id, RT_SIM_KILL);
         if (!node->machine) stage_start(stage, id);
         cr_assert_eq(node->open_err, RT_OK, "%s", node->why.text);
     }
@@ -349,6 +351,32 @@ Test(meta_replica_founding, random_faults_never_lead_to_two_serving_clusters) {
         stage_heal(&stage);
         stage_start_all(&stage);
         if (is_patient) check_all_have_it(&stage);
+        stage_close(&stage);
+    }
+}
+
+// Crashes and cuts can make several servers found a cluster, each with an id of its own.
+Test(meta_replica_founding, first_start_under_random_faults_ends_in_one_cluster) {
+    for (uint64_t seed = 1; seed <= SEEDS; seed++) {
+        struct stage stage;
+        struct rt_random random;
+        rt_random_seed(&random, seed);
+        stage_open(&stage, 3, 3, seed);
+        for (unsigned i = 0; i < 30; i++) {
+            disturb(&stage, &random);
+            stage_pass(&stage, rt_random_below(&random, 600));
+        }
+        stage_heal(&stage);
+        for (unsigned round = 0; round < 6; round++) {
+            for (uint64_t id = 1; id <= 3; id++) {
+                const struct stage_node *node = stage_node(&stage, id);
+                if (node->machine && node->has_failed) stage_crash(&stage, id, RT_SIM_KILL);
+            }
+            stage_start_all(&stage);
+            stage_pass(&stage, 2500);
+        }
+        for (uint64_t id = 1; id <= 3; id++)
+            cr_assert(is_serving(&stage, id), "seed %d", (int)seed);
         stage_close(&stage);
     }
 }

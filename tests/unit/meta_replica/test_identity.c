@@ -144,11 +144,12 @@ Test(meta_replica_identity, damaged_identity_file_is_restored_from_the_hard_stat
     file_write(node, "data/log/hard_state", "");
     file_write(node, "data/IDENTITY",
                "geminga-meta 1 cluster=0000000000000001 node=1 crc=00000000");
-    check_refused(&stage, node, RT_ECORRUPT,
-                  "data/IDENTITY is damaged: geminga-meta 1 cluster=0000000000000001 node=1 "
-                  "crc=00000000");
+    const char *refusal =
+        "data: IDENTITY and the hard state are damaged. Restore a backup, or empty "
+        "the directory to begin without topics and ledgers";
+    check_refused(&stage, node, RT_ECORRUPT, refusal);
     file_write(node, "data/IDENTITY", "");
-    check_refused(&stage, node, RT_ECORRUPT, "data/IDENTITY is damaged: ");
+    check_refused(&stage, node, RT_ECORRUPT, refusal);
     stage_close(&stage);
 }
 
