@@ -210,8 +210,7 @@ static void batch_ended(struct meta_log *log, struct meta_log_batch *batch) {
     batch_durable(log, batch);
     batch_recycle(log, batch);
     log->writing = NULL;
-    meta_log_claim_file_write(log);
-    if (version && !log->is_closing) log->events->log_written(log->events, version);
+    meta_log_claim_file_write(log, (struct raft_needs){.log = version});
     meta_log_upkeep_start(log);
     batch_start(log);
     meta_log_maybe_close(log);

@@ -1,7 +1,7 @@
 // The claim file: a copy of the last durable hard state with the current end of the durable log, in
 // the format of a slot (hard_state.h).
 //
-// It is overwritten after every batch and never synced, so it delays no acknowledgement. It
+// It is overwritten after every batch and before its acknowledgement, but never synced. It
 // survives the end of the process. After a power loss it may be older or torn, and then proves
 // less, but never anything wrong. It lies outside the directory of the log, so it also reveals a
 // log that is missing or was replaced by an older version.
@@ -50,10 +50,15 @@ static void claim_encode(struct meta_log *log) {
     log->claim_file.part = RT_BYTES(log->claim_file.bytes, META_HARD_CONTENT_SIZE);
 }
 
+// A file system that copies on write needs space even to overwrite. An older claim does no harm.
+static rt_err failure_of(rt_err err) {
+    return err == RT_ENOSPACE ? RT_OK : err;
+}
+
 rt_err meta_log_claim_file_write_now(struct meta_log *log) {
     if (!log->claim_file.file) return RT_OK;
     claim_encode(log);
-    return rt_file_write_now(log->claim_file.file, 0, log->claim_file.part);
+    return failure_of(rt_file_write_now(log->claim_file.file, 0, log->claim_file.part));
 }
 
 rt_err meta_log_claim_file_open_now(struct meta_log *log, const char *path, struct rt_why *why) {
@@ -66,20 +71,33 @@ rt_err meta_log_claim_file_open_now(struct meta_log *log, const char *path, stru
     return err ? rt_why_set(why, err, "cannot write %s: %s", path, rt_err_text(err)) : RT_OK;
 }
 
+static void versions_report(struct meta_log *log, struct raft_needs durable) {
+    if (durable.hard_state && !log->is_closing && !log->failed)
+        log->events->hard_state_written(log->events, durable.hard_state);
+    if (durable.log && !log->is_closing && !log->failed)
+        log->events->log_written(log->events, durable.log);
+}
+
 static void written(struct rt_file_op *op, rt_err err) {
     struct meta_log *log = rt_container_of(op, struct meta_log, claim_file.op);
+    const struct raft_needs durable = log->claim_file.writing;
     log->claim_file.is_writing = false;
-    // A file system that copies on write needs space even for this. An older claim does no harm.
-    if (err && err != RT_ENOSPACE) meta_log_fail(log, err, "writing the claim file");
-    if (log->claim_file.is_wanted) meta_log_claim_file_write(log);
+    if (failure_of(err)) meta_log_fail(log, err, "writing the claim file");
+    if (log->claim_file.is_wanted) meta_log_claim_file_write(log, (struct raft_needs){0});
+    versions_report(log, durable);
     meta_log_maybe_close(log);
 }
 
-void meta_log_claim_file_write(struct meta_log *log) {
+void meta_log_claim_file_write(struct meta_log *log, struct raft_needs durable) {
     struct meta_log_claim_file *claim = &log->claim_file;
+    if (!claim->file) return versions_report(log, durable);
+    if (durable.hard_state) claim->waiting.hard_state = durable.hard_state;
+    if (durable.log) claim->waiting.log = durable.log;
     claim->is_wanted = claim->is_writing;
-    if (!claim->file || claim->is_writing || log->failed) return;
+    if (claim->is_writing || log->failed) return;
     claim_encode(log);
     claim->is_writing = true;
+    claim->writing = claim->waiting;
+    claim->waiting = (struct raft_needs){0};
     rt_file_write(&claim->op, claim->file, 0, &claim->part, 1, false, written);
 }

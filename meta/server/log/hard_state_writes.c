@@ -41,11 +41,10 @@ static void written(struct rt_file_op *op, rt_err err) {
         return;
     }
     hard->stored = hard->slot;
-    meta_log_claim_file_write(log);
     bool is_news = hard->version_writing > hard->version_written;
     hard->version_written = hard->version_writing;
-    if (is_news && !log->is_closing)
-        log->events->hard_state_written(log->events, hard->version_written);
+    meta_log_claim_file_write(
+        log, (struct raft_needs){.hard_state = is_news ? hard->version_written : 0});
     if (hard->is_wanted) meta_log_hard_write(log);
     meta_log_maybe_close(log);
 }

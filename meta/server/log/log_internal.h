@@ -80,6 +80,7 @@ struct meta_log_hard {
 struct meta_log_claim_file {
     struct rt_file *file;  // NULL: the log has none
     bool is_wanted, is_writing;
+    struct raft_needs waiting, writing;  // versions to report after the next write, and this one
     struct rt_file_op op;
     uint8_t bytes[META_HARD_CONTENT_SIZE];
     struct rt_bytes part;
@@ -211,7 +212,8 @@ RT_CHECK
 rt_err meta_log_claim_file_open_now(struct meta_log *log, const char *path, struct rt_why *why);
 RT_CHECK
 rt_err meta_log_claim_file_write_now(struct meta_log *log);
-void meta_log_claim_file_write(struct meta_log *log);  // now, or after the write in progress
+// Writes now, or after the write in progress. Then reports the durable versions that are not 0.
+void meta_log_claim_file_write(struct meta_log *log, struct raft_needs durable);
 
 // recover.c
 RT_CHECK

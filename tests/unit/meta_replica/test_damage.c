@@ -104,6 +104,10 @@ static void log_end_lose(struct stage_node *node) {
     log_zero(node, "/b5", UINT_MAX);
 }
 
+static void last_entry_lose(struct stage_node *node) {
+    log_zero(node, "/b9", UINT_MAX);
+}
+
 static void later_log_end_lose(struct stage_node *node) {
     log_zero(node, "/c5", UINT_MAX);
 }
@@ -144,7 +148,6 @@ static void leave_third_behind(struct stage *stage) {
     stage_lead(stage, 1);
     stage_crash(stage, 3, RT_SIM_KILL);
     stage_fill(&stage->nodes[0], "b", 10);
-    stage_pass(stage, 5);
     stage_crash(stage, 1, RT_SIM_KILL);
     stage_crash(stage, 2, RT_SIM_KILL);
 }
@@ -170,6 +173,7 @@ static const struct {
     {"everything but IDENTITY", all_but_identity_lose, false},
     {"log", log_lose, false},
     {"end of the log", log_end_lose, false},
+    {"last entry", last_entry_lose, false},
     {"store and snapshots", store_and_snapshots_lose, false},
     {"hard state and claim", hard_state_and_claim_lose, false},
     {"hard state", hard_state_lose, true},
@@ -527,7 +531,6 @@ static struct stage_node *single_damaged(struct stage *stage, void (*damage)(str
                                          bool is_clean) {
     open_with_data(stage, 1, 1);
     stage_fill(&stage->nodes[0], "b", 10);
-    stage_pass(stage, 5);
     if (is_clean) stage_shut(stage, 1);
     stage_crash(stage, 1, RT_SIM_KILL);
     start_with(stage, 1, damage);
