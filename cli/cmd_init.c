@@ -117,7 +117,9 @@ static rt_err layout_make(struct zk_session *session, const char *root, struct m
     return making->err;
 }
 
+// The connection is lost at each change of the leader, which is likely while the servers start.
 static int make(const struct init_config *config, const struct bookie_config *bookie) {
+    enum { ATTEMPTS = 5 };
     const char *servers = bookie->servers, *root = bookie->root;
     struct rt_why why = {{0}};
     struct zk_session session;
@@ -126,15 +128,19 @@ static int make(const struct init_config *config, const struct bookie_config *bo
                                             .timeout_ms = config->timeout_ms,
                                             .auth = "",
                                             .security = bookie->security};
-    rt_err err = zk_session_open(&session, &with, &why);
-    if (err) {
-        fprintf(stderr, "geminga init: %s\n", why.text);
-        return CLI_FAILED;
+    rt_err err = RT_ERESET;
+    unsigned attempts = 0;
+    for (; err == RT_ERESET && attempts < ATTEMPTS; attempts++) {
+        if (zk_session_open(&session, &with, &why)) {
+            fprintf(stderr, "geminga init: %s\n", why.text);
+            return CLI_FAILED;
+        }
+        err = layout_make(&session, root, &making);
+        zk_session_close(&session);
     }
-    err = layout_make(&session, root, &making);
-    zk_session_close(&session);
     if (!err) printf("created %s at %s, instance %s\n", root, servers, making.layout.instance);
-    if (err == RT_EEXIST && config->if_missing) return CLI_OK;
+    // An attempt whose reply was lost may have created the cluster.
+    if (err == RT_EEXIST && (config->if_missing || attempts > 1)) return CLI_OK;
     if (err) fprintf(stderr, "geminga init: %s: %s\n", servers, making.why.text);
     return err ? CLI_FAILED : CLI_OK;
 }

@@ -1,15 +1,20 @@
 """`geminga init --hosts`: the files that it writes, those that it leaves alone, and a cluster that runs with them."""
 
+import contextlib
+import itertools
 import os
 import shutil
+import socketserver
 import subprocess
 import tempfile
+import threading
 import unittest
 from pathlib import Path
 
+from tests.interop.support import jute
 from tests.interop.support.host_cluster import FILES, HOSTS, HostCluster, geminga
 from tests.interop.support.own_network import in_own_network
-from tests.interop.support.servers import ROOT
+from tests.interop.support.servers import ROOT, Ensemble
 
 THREE = "10.0.0.1,10.0.0.2,10.0.0.3"
 
@@ -101,6 +106,30 @@ class InitHosts(unittest.TestCase):
             with self.subTest(words):
                 self.assertIn(words, self.init(*flags, status=2))
         self.assertEqual(self.files(), {})
+
+
+class InitMetadata(unittest.TestCase):
+    def test_a_lost_connection_is_no_failure(self):
+        """A relay closes the first connection instead of passing on the reply to its first request."""
+        replies = itertools.count()
+
+        class Relay(socketserver.BaseRequestHandler):
+            def handle(self):
+                with contextlib.closing(jute.Connection(meta.servers[0].port)) as server:
+                    while request := self.request.recv(65536):
+                        server.send(request)
+                        reply = server.receive()
+                        if reply is None or next(replies) == 1:
+                            return
+                        self.request.sendall(jute.frame(reply))
+
+        with Ensemble("geminga") as meta, socketserver.ThreadingTCPServer(("127.0.0.1", 0), Relay) as relay:
+            threading.Thread(target=relay.serve_forever, daemon=True).start()
+            port = relay.server_address[1]
+            done = geminga("init", f"--metadataServiceUri=zk+hierarchical://127.0.0.1:{port}/ledgers")
+            relay.shutdown()
+        self.assertEqual(done.returncode, 0, done.stderr)
+        self.assertGreater(next(replies), 2)
 
 
 if __name__ == "__main__":
