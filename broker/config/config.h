@@ -127,7 +127,7 @@ struct broker_config {
     uint64_t ttl_s;
     int64_t retention_min, retention_mb;
     uint64_t retention_check_s, orphan_sweep_s;
-    bool deletes_idle, sweeps_remote_ledgers;
+    bool deletes_idle, sweeps_remote_ledgers, steps_aside;
     uint64_t idle_check_s, idle_s;
     uint64_t compaction_check_s;
     int64_t compaction_bytes, compaction_key_bytes;

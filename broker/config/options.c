@@ -244,6 +244,9 @@ static const struct rt_option options[] = {
          "Delete orphaned ledgers also if bookkeeperMetadataServiceUri names other servers; "
          "otherwise they are only logged. Switch it off before you restore metadataStoreUrl from a "
          "backup: all newer ledgers would be orphans."),
+    BOOL("geminga.stepAsideEnabled", steps_aside, "true", FIXED,
+         "Leave topics and clients to other brokers while this broker is cut off from bookies, "
+         "brokers or the metadata service. Without it, the broker sends no probes and gets none."),
     BOOL("brokerDeleteInactiveTopicsEnabled", deletes_idle, "true", DYNAMIC,
          "Delete topics that are not in use."),
     SIZE_IN(1, "brokerServiceCompactionThresholdInBytes", compaction_bytes, "0", 0, INT64_MAX,

@@ -151,5 +151,6 @@ void node_reach_start(struct broker_node *node) {
                                                  .web_url = admin ? admin_any_web_url(admin) : "",
                                                  .changed = on_reach_changed,
                                                  .context = node};
-    if (!node->options.is_alone) broker_reach_start(node->services[0], &options);
+    if (!node->options.is_alone && node->config->steps_aside)
+        broker_reach_start(node->services[0], &options);
 }

@@ -5,9 +5,9 @@
 #include "cli/admin/admin_session.h"
 #include "cli/status/status.h"
 
-// Sets facts->views for the brokers of facts->load, and those that have stepped aside. If another
-// broker reaches more of the cluster than that of the session, the session moves to it, and the
-// result is true.
+// Sets facts->views for the brokers of facts->load and for brokers that have stepped aside. If
+// another broker reaches more of the cluster than the session's broker, the session moves to it,
+// and the result is true.
 bool status_brokers_ask(struct admin_session *session, struct status_facts *facts);
 
 #endif

@@ -6,6 +6,7 @@
 #include <assert.h>
 
 #include "bookie/server/core/core_internal.h"
+#include "proto/bookkeeper/fence_probe.h"
 
 enum {
     LAST_ENTRY = -1,
@@ -228,6 +229,9 @@ void bookie_read_go(struct bookie_call *call) {
         bookie_call_finish(call, PROTO_BK_NO_LEDGER);
     else if (call->request.kind == PROTO_BK_BATCH_READ)
         batch_next(call);
+    else if (ledger->fenced && call->request.entry == PROTO_BK_FENCE_PROBE &&
+             !(call->request.flags & (unsigned)PROTO_BK_FENCE))
+        bookie_call_finish(call, PROTO_BK_FENCED);
     else if (ledger->limbo && call->request.entry == LAST_ENTRY)
         bookie_call_finish(call, PROTO_BK_UNKNOWN_LEDGER_STATE);
     else

@@ -55,13 +55,18 @@ void reach_bookies_tick(struct reach_bookies *self) {
     }
 }
 
+unsigned reach_bookies_silent(const struct reach_bookies *self) {
+    unsigned silent = 0;
+    for (const struct reach_bookie *bookie = self->items; bookie; bookie = bookie->hh.next)
+        silent += bookie->is_writable && reach_probe_is_silent(&bookie->probe);
+    return silent;
+}
+
 bool reach_bookies_are_lacking(const struct reach_bookies *self, unsigned needed) {
-    unsigned writable = 0, answering = 0;
-    for (const struct reach_bookie *bookie = self->items; bookie; bookie = bookie->hh.next) {
+    unsigned writable = 0, silent = reach_bookies_silent(self);
+    for (const struct reach_bookie *bookie = self->items; bookie; bookie = bookie->hh.next)
         writable += bookie->is_writable;
-        answering += bookie->is_writable && !reach_probe_is_silent(&bookie->probe);
-    }
-    return answering < needed && answering < writable;
+    return silent && writable - silent < needed;
 }
 
 void reach_bookies_open(struct reach_bookies *self, struct ledger_access *access) {

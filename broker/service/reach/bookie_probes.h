@@ -7,16 +7,17 @@
 
 #include "bookie/client/access.h"
 
-struct reach_bookies {  // private
-    struct bookie_registry *registry;
-    struct bookies *connections;
-    struct reach_bookie *items;  // uthash by id
+struct reach_bookies {
+    struct bookies *connections;       // may be used for other probes
+    struct bookie_registry *registry;  // private from here
+    struct reach_bookie *items;        // uthash by id
     struct rt_task connections_closed, *closed;
     struct rt_loop *loop;
 };
 
 void reach_bookies_open(struct reach_bookies *self, struct ledger_access *access);
 void reach_bookies_tick(struct reach_bookies *self);
+unsigned reach_bookies_silent(const struct reach_bookies *self);  // the count of writable ones
 // Whether fewer than `needed` bookies answer, although more are registered.
 bool reach_bookies_are_lacking(const struct reach_bookies *self, unsigned needed);
 void reach_bookies_close(struct reach_bookies *self, struct rt_task *closed);

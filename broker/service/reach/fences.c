@@ -1,56 +1,44 @@
 #include "broker/service/reach/fences.h"
 
-#include "broker/storage/log/fencing.h"
-#include "broker/topic/topic.h"
+#include "proto/bookkeeper/fence_probe.h"
 
-// A task that visits one loop after the other.
-struct fence_search {
-    struct reach_fences *fences;  // belongs to the first loop; NULL: the result is not wanted
-    struct broker_service *first;
-    unsigned index;
-    bool has_fenced;
-    struct rt_task task;
-};
+static void on_answer(struct bookies_op *op, enum bookies_result result,
+                      const struct bookies_answer *answer) {
+    struct watched_replica *replica = rt_container_of(op, struct watched_replica, op);
+    (void)answer;
+    replica->is_in_flight = false;
+    if (!replica->bookie.size) return;
+    replica->fences->has_fenced |= replica->was_unfenced && result == BOOKIES_FENCED;
+    replica->was_unfenced |= result == BOOKIES_NO_ENTRY || result == BOOKIES_NO_LEDGER;
+}
 
-static void on_returned(struct rt_task *task) {
-    struct fence_search *search = rt_container_of(task, struct fence_search, task);
-    struct broker_service *first = search->first;
-    if (search->fences) {
-        search->fences->has_fenced = search->has_fenced;
-        search->fences->search = NULL;
+static void replica_forget(struct watched_replica *replica) {
+    rt_buf_fini(&replica->bookie);
+    replica->bookie = (struct rt_buf){0};
+    replica->was_unfenced = false;
+}
+
+void reach_fences_probe(struct reach_fences *self, struct bookies *connections,
+                        const struct reach_topic_facts *facts) {
+    for (size_t i = 0; i < facts->replica_count; i++) {
+        const struct reach_replica *seen = &facts->replicas[i];
+        struct watched_replica *replica = &self->replicas[i];
+        if (replica->ledger != seen->ledger ||
+            !rt_bytes_equal(rt_buf_bytes(&replica->bookie), seen->bookie))
+            replica_forget(replica);
+        self->has_fenced |= replica->was_unfenced && seen->has_refused;
+        if (replica->is_in_flight || seen->has_refused) continue;
+        if (!replica->bookie.size) rt_buf_append(&replica->bookie, seen->bookie);
+        replica->fences = self;
+        replica->ledger = seen->ledger;
+        replica->is_in_flight = true;
+        const struct bookies_request request = {
+            .kind = PROTO_BK_READ, .ledger = seen->ledger, .entry = PROTO_BK_FENCE_PROBE};
+        bookies_send(connections, &replica->op, seen->bookie, &request, on_answer);
     }
-    rt_free(search);
-    broker_service_unref(first);
 }
 
-static bool has_fenced_topic(const struct broker_service *service) {
-    if (broker_service_is_stopping(service)) return false;
-    for (const struct broker_topic *topic = service->topics->items; topic; topic = topic->hh.next) {
-        if (topic->state == BROKER_TOPIC_READY && managed_ledger_is_fenced(topic->log)) return true;
-    }
-    return false;
-}
-
-static void loop_visit(struct rt_task *task) {
-    struct fence_search *search = rt_container_of(task, struct fence_search, task);
-    const struct broker_service *first = search->first;
-    search->has_fenced = has_fenced_topic(first->all[search->index++]);
-    bool is_over = search->has_fenced || search->index == first->count;
-    rt_task_init(task, is_over ? on_returned : loop_visit, "broker.fence_search");
-    rt_post(first->all[is_over ? 0 : search->index]->loop, task);
-}
-
-void reach_fences_fini(struct reach_fences *self) {
-    if (self->search) self->search->fences = NULL;
-    self->search = NULL;
+void reach_fences_forget(struct reach_fences *self) {
+    for (size_t i = 0; i < REACH_REPLICAS_MAX; i++) replica_forget(&self->replicas[i]);
     self->has_fenced = false;
-}
-
-void reach_fences_tick(struct reach_fences *self, bool searches) {
-    if (!searches) return reach_fences_fini(self);
-    if (self->search || self->has_fenced) return;
-    self->search = RT_NEW(struct fence_search);
-    *self->search = (struct fence_search){.fences = self, .first = self->first};
-    broker_service_ref(self->first);
-    loop_visit(&self->search->task);
 }

@@ -1,21 +1,34 @@
-// Whether a bookie has refused an append of this broker because the ledger is fenced. Only a
-// process that reaches the metadata service fences a ledger. So this tells a broker that hears no
-// other broker that the metadata service is not down for all.
+// Whether a ledger of this broker was fenced since the broker lost the metadata service. Only a
+// process that reaches that service fences a ledger. So this tells a broker that hears no other
+// broker that the service is not down for all.
+//
+// An older fence proves nothing: auto-recovery leaves such fences on idle topics. So a fence counts
+// only on a replica that has first answered a probe without one. Bookies of Apache and of release
+// 0.3 answer every probe so, and their fences show only when they refuse an append.
 //
 // Loop: the broker's first.
 #ifndef GEMINGA_BROKER_SERVICE_REACH_FENCES_H
 #define GEMINGA_BROKER_SERVICE_REACH_FENCES_H
 
-#include "broker/service/service.h"
+#include "bookie/client/bookies.h"
+#include "broker/service/reach/topic_survey.h"
 
 struct reach_fences {
-    struct broker_service *first;  // set by the caller
-    bool has_fenced;               // result: a loaded topic waits for a new ledger after a fence
-    struct fence_search *search;   // private; NULL: none is under way
+    bool has_fenced;  // result
+
+    struct watched_replica {  // private from here
+        struct reach_fences *fences;
+        int64_t ledger;
+        struct rt_buf bookie;  // empty: unused
+        bool was_unfenced, is_in_flight;
+        struct bookies_op op;
+    } replicas[REACH_REPLICAS_MAX];
 };
 
-// Searches the topics of all loops. Without `searches` it forgets the result.
-void reach_fences_tick(struct reach_fences *self, bool searches);
-void reach_fences_fini(struct reach_fences *self);
+// Probes the replicas of a survey.
+void reach_fences_probe(struct reach_fences *self, struct bookies *connections,
+                        const struct reach_topic_facts *facts);
+// Also frees the memory. Probes in flight have to end before the struct is freed.
+void reach_fences_forget(struct reach_fences *self);
 
 #endif

@@ -31,14 +31,18 @@ struct broker_reach {
     struct reach_peers peers;
     struct reach_bookies bookies;
     struct reach_reports reports;
+    struct reach_topics topics;
     struct reach_fences fences;
 
     enum reach_verdict state;  // REACH_SERVES, or why the broker has stepped aside
     unsigned state_ticks;      // since it has stepped aside or returned
     unsigned contrary_ticks;   // in a row whose verdict was against the state
     unsigned return_ticks;
-    bool had_metadata;  // in the last tick
-    bool lacks_bookies;
+    bool had_metadata;   // in the last tick
+    bool lacks_bookies;  // for the default quorums
+    // A topic has stalled while a bookie was silent, so its namespace may need more or certain
+    // bookies. Kept while the broker is aside, where it has no topics.
+    bool has_stalled;
     bool has_written_problem;
 
     struct rt_gauge aside, unreachable;
@@ -100,6 +104,25 @@ static struct survey peers_survey(const struct broker_reach *self) {
         survey.has_problem |= reach_peer_is_reporting(peer) && reach_report_has_problem(&report);
     }
     return survey;
+}
+
+// It begins before the service counts as silent, so that it comes before any other broker's fence.
+static bool watches_fences(const struct broker_reach *self) {
+    return !self->state && self->reports.probe.ticks >= REACH_SILENT_TICKS - 1;
+}
+
+static void on_topics_surveyed(struct reach_topics *topics, const struct reach_topic_facts *facts) {
+    struct broker_reach *self = rt_container_of(topics, struct broker_reach, topics);
+    if (!self->state)
+        self->has_stalled = facts->has_stalled && reach_bookies_silent(&self->bookies);
+    if (watches_fences(self)) reach_fences_probe(&self->fences, self->bookies.connections, facts);
+}
+
+static void topics_tick(struct broker_reach *self, unsigned silent_bookies) {
+    if (!silent_bookies) self->has_stalled = false;
+    if (!watches_fences(self)) reach_fences_forget(&self->fences);
+    if (!self->state && (silent_bookies || watches_fences(self)))
+        reach_topics_survey(&self->topics);
 }
 
 // THE VERDICT
@@ -179,8 +202,11 @@ static void on_tick(struct rt_timer *timer) {
     self->lacks_bookies =
         survey.has_peers &&
         reach_bookies_are_lacking(&self->bookies, bookies_needed(self->service->config));
-    struct reach_report own = {self->options.id, unreachable, self->lacks_bookies,
-                               self->state != REACH_SERVES};
+    unsigned silent_bookies = survey.has_peers ? reach_bookies_silent(&self->bookies) : 0;
+    topics_tick(self, silent_bookies);
+    struct reach_report own = {self->options.id, unreachable,
+                               self->lacks_bookies || self->has_stalled,
+                               self->state != REACH_SERVES, silent_bookies};
     verdict_follow(self,
                    has_metadata(self) ? verdict_by_reports(self, &own)
                                       : verdict_without_metadata(self, &survey),
@@ -192,8 +218,6 @@ static void on_tick(struct rt_timer *timer) {
     self->has_written_problem = has_problem;
     json_decref(unreachable);
 
-    reach_fences_tick(&self->fences,
-                      !self->state && !has_metadata(self) && survey.has_unreachable_peer);
     reach_reports_tick(&self->reports, survey.has_peers);
     reach_peers_tick(&self->peers);
     if (survey.has_peers) reach_bookies_tick(&self->bookies);
@@ -250,11 +274,13 @@ void broker_reach_start(struct broker_service *first, const struct broker_reach_
     struct ledger_access *access = &first->topics->storage->access;
     uint64_t tick_ms = first->config->session_timeout_ms / TICKS_PER_SESSION;
     assert(!reach_of(first));
-    self->service = self->peers.service = self->fences.first = first;
+    self->service = self->peers.service = self->topics.first = first;
     self->options = *options;
     self->tick_ms = tick_ms < TICK_MIN_MS   ? TICK_MIN_MS
                     : tick_ms > TICK_MAX_MS ? TICK_MAX_MS
                                             : tick_ms;
+    self->topics.stalled_ns = REACH_SILENT_TICKS * self->tick_ms * RT_NS_PER_MS;
+    self->topics.done = on_topics_surveyed;
     self->reports = (struct reach_reports){
         .peers = &self->peers, .id = options->id, .web_url = options->web_url};
     reach_reports_open(&self->reports, access);
@@ -275,7 +301,7 @@ void broker_reach_stop(struct broker_service *first) {
 static void on_bookies_closed(struct rt_task *task) {
     struct broker_reach *self = rt_container_of(task, struct broker_reach, closing);
     struct broker_service *service = self->service;
-    reach_fences_fini(&self->fences);
+    reach_fences_forget(&self->fences);
     reach_peers_fini(&self->peers);
     rt_metric_unregister(&self->aside.metric);
     rt_metric_unregister(&self->steps.metric);
@@ -293,6 +319,7 @@ static void on_reports_closed(struct rt_task *task) {
 static void reach_close(struct broker_service_hook *hook) {
     struct broker_reach *self = rt_container_of(hook, struct broker_reach, hook);
     rt_timer_cancel(&self->tick);
+    reach_topics_abandon(&self->topics);
     rt_task_init(&self->closing, on_reports_closed, "broker.reach_closing");
     reach_reports_close(&self->reports, &self->closing);
 }

@@ -15,17 +15,20 @@ struct reach_report reach_report_of(const struct reach_peer *peer) {
         .id = peer->id,
         .unreachable = json_object_get(peer->record, "unreachable"),
         .lacks_bookies = json_is_true(json_object_get(peer->record, "lacksBookies")),
-        .is_aside = json_is_true(json_object_get(peer->record, "steppedAside"))};
+        .is_aside = json_is_true(json_object_get(peer->record, "steppedAside")),
+        .silent_bookies =
+            (unsigned)json_integer_value(json_object_get(peer->record, "silentBookies"))};
 }
 
 void reach_reports_write(struct reach_reports *self, const struct reach_report *own) {
     struct rt_buf name = {0}, text = {0};
     broker_remote_own_name(self->peers->service, &name);
     json_t *record = json_pack(
-        "{s:o, s:s, s:o, s:b, s:b, s:I}", "name", broker_json_text(rt_buf_bytes(&name)), "webUrl",
-        self->web_url, "unreachable",
+        "{s:o, s:s, s:o, s:b, s:I, s:b, s:I}", "name", broker_json_text(rt_buf_bytes(&name)),
+        "webUrl", self->web_url, "unreachable",
         own->unreachable ? json_deep_copy(own->unreachable) : json_array(), "lacksBookies",
-        own->lacks_bookies, "steppedAside", own->is_aside, "beat", (json_int_t)self->beat++);
+        own->lacks_bookies, "silentBookies", (json_int_t)own->silent_bookies, "steppedAside",
+        own->is_aside, "beat", (json_int_t)self->beat++);
     broker_json_print(record, &text);
     broker_claim_make(&self->claim, rt_buf_bytes(&text));
     json_decref(record);

@@ -2,7 +2,7 @@
 // /loadbalance/geminga-reach/ID, also while it has stepped aside:
 //
 //   {"name": "pulsar://a:6650,", "webUrl": "http://a:8080", "unreachable": ["b:8080"],
-//    "lacksBookies": false, "steppedAside": false, "beat": 17}
+//    "lacksBookies": false, "silentBookies": 0, "steppedAside": false, "beat": 17}
 //
 // `name` is that of machines/brokers.h. Brokers of release 0.3 and Apache's have no such record.
 // Reading the records is also the probe of the metadata service.

@@ -37,6 +37,9 @@ static int candidate_compare(const void *a, const void *b) {
     if (!order) order = x->report->is_aside - y->report->is_aside;
     if (!order) order = (int)x->cut_links - (int)y->cut_links;
     if (!order) order = (int)x->accusers - (int)y->accusers;
+    if (!order)
+        order = (x->report->silent_bookies > y->report->silent_bookies) -
+                (x->report->silent_bookies < y->report->silent_bookies);
     return order ? order : strcmp(x->report->id, y->report->id);
 }
 
@@ -54,10 +57,17 @@ static struct candidate *candidates_rank(const struct reach_report *reports, siz
     return ranked;
 }
 
+// A bookie that is silent for both would stall the same topics at the other broker.
+static bool has_more_bookies(const struct reach_report *other, const struct reach_report *report) {
+    return !other->lacks_bookies &&
+           (!other->silent_bookies || other->silent_bookies < report->silent_bookies);
+}
+
 // A broker serves if it reaches all serving brokers of a better rank. So the first always serves.
 static enum reach_verdict candidate_judge(const struct candidate *ranked, size_t rank) {
     const struct reach_report *report = ranked[rank].report;
-    if (report->lacks_bookies && !ranked[0].report->lacks_bookies) return REACH_NO_BOOKIES;
+    if (report->lacks_bookies && has_more_bookies(ranked[0].report, report))
+        return REACH_NO_BOOKIES;
     for (size_t i = 0; i < rank; i++) {
         if (ranked[i].serves && is_cut(ranked[i].report, report)) return REACH_NO_BROKERS;
     }

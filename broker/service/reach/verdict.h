@@ -9,8 +9,9 @@
 struct reach_report {
     const char *id;
     const json_t *unreachable;  // an array with the ids of other brokers; NULL: none
-    bool lacks_bookies;         // too few of the registered bookies answer it
+    bool lacks_bookies;         // too few bookies answer it for the default quorums, or for a topic
     bool is_aside;
+    unsigned silent_bookies;  // writable ones that do not answer it
 };
 
 enum reach_verdict {

@@ -42,6 +42,13 @@ bool managed_ledger_is_fenced(const struct managed_ledger *ledger) {
     return ledger->failure == RT_ELOCKED;
 }
 
+const struct proto_ledger_metadata *managed_ledger_current(const struct managed_ledger *ledger,
+                                                           int64_t *id) {
+    if (!ledger->current || !ledger->current->writer) return NULL;
+    *id = ledger->current->id;
+    return ledger_metadata(ledger->current->writer);
+}
+
 // Queues a failed append again for the next ledger, in the original order. A fenced ledger is
 // handled like any other failure, since auto-recovery fences the ledgers of idle topics. Only a
 // changed record proves that another broker owns the topic. FENCED_WAIT_MS gives a broker that is

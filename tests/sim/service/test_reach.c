@@ -1,6 +1,8 @@
 // A broker that is cut off steps aside, and returns (broker/service/reach).
 #include "broker/service/machines/brokers.h"
 #include "broker/service/machines/remote.h"
+#include "broker/service/reach/reach.h"
+#include "broker/storage/log/fencing.h"
 #include "tests/sim/kafka/client.h"
 #include "tests/sim/service/fetching.h"
 
@@ -110,6 +112,98 @@ Test(sim_reach, an_owner_that_reaches_only_clients_steps_aside) {
 Test(sim_reach, an_owner_that_reaches_only_bookies_steps_aside_after_a_fence) {
     BEGIN(FLAGS);
     owner_steps_aside(METADATA | BROKERS, BOTH_WAYS);
+}
+
+Test(sim_reach, an_owner_that_reaches_only_bookies_steps_aside_although_it_writes_nothing) {
+    BEGIN(FLAGS);
+    publish("a");
+    cluster_pass_ms(3000);
+    unsigned owner = cluster_owner(TOPIC);
+    cut(owner, METADATA | BROKERS, BOTH_WAYS);
+    cluster_pass_ms(PAUSE_MAX_MS);
+    expect_readiness(owner ? READY : UNREADY, owner ? UNREADY : READY, SETTLE_MS);
+    heal_and_expect_return(owner);
+    producer_close();
+    cluster_close();
+}
+
+static struct {
+    struct ledger_open open;
+    bool is_done;
+} fencing;
+
+static void on_fenced(struct ledger_open *open, rt_err err) {
+    cr_assert_eq(err, RT_OK);
+    ledger_free(open->ledger);
+    fencing.is_done = true;
+}
+
+// As auto-recovery does with the ledger of an idle topic.
+static void ledger_fence(void *service) {
+    int64_t id = 0;
+    const struct proto_ledger_metadata *ledger =
+        managed_ledger_current(cluster_topic(cluster_owner(TOPIC), TOPIC)->log, &id);
+    ledger_open(((struct broker_service *)service)->topics->storage->access.ledgers, &fencing.open,
+                id, ledger->password, LEDGER_RECOVER, on_fenced);
+}
+
+static void outage_end(struct rt_sim_event *event, struct rt_sim *sim) {
+    (void)event;
+    for (unsigned i = 0; i < CLUSTER_BROKERS; i++)
+        cr_assert_null(broker_reach_problem(cluster_service(i, 0)));
+    rt_sim_heal_all(sim);
+}
+
+Test(sim_reach, a_fence_from_before_an_outage_of_all_makes_no_broker_step_aside) {
+    struct rt_sim_event end = {.run = outage_end, .name = "test.outage_end"};
+    BEGIN(FLAGS);
+    publish("a");
+    cluster_pass_ms(3000);
+    struct broker_service *other = cluster_service(!cluster_owner(TOPIC), 0);
+    cluster_run(other->loop, ledger_fence, other);
+    cluster_await(&fencing.is_done);
+    for (unsigned i = 0; i < CLUSTER_BROKERS; i++) cut(i, METADATA | BROKERS, BOTH_WAYS);
+    uint64_t cut_ms = cluster_now_ms();
+    rt_sim_schedule(cluster.world.sim, &end, SETTLE_MS * RT_NS_PER_MS);
+    cluster_pass_ms(4000);
+    publish("b");
+    cr_assert_geq(cluster_now_ms() - cut_ms, SETTLE_MS, "the ledger was not fenced");
+    producer_close();
+    cluster_close();
+}
+
+static void namespace_needs_all_bookies(void) {
+    const char *quorums =
+        "{\"bookkeeperEnsemble\":3,\"bookkeeperWriteQuorum\":3,"
+        "\"bookkeeperAckQuorum\":3,\"managedLedgerMaxMarkDeleteRate\":0}";
+    cr_assert_eq(
+        cluster_admin(0, "POST", "/admin/v2/namespaces/public/default/persistence", quorums), 204);
+    cluster_pass_ms(1000);
+    publish_numbers(0, 25);  // the next ledger has the policy
+    cluster_pass_ms(3000);
+}
+
+Test(sim_reach, an_owner_steps_aside_if_a_namespace_needs_the_one_bookie_that_it_misses) {
+    BEGIN(FLAGS);
+    namespace_needs_all_bookies();
+    unsigned owner = cluster_owner(TOPIC);
+    link_cut(owner, cluster.world.sim_nodes[0], BOTH_WAYS);
+    uint64_t cut_ms = cluster_now_ms();
+    publish("b");
+    cr_assert_lt(cluster_now_ms() - cut_ms, PAUSE_MAX_MS);
+    expect_readiness(owner ? READY : UNREADY, owner ? UNREADY : READY, LONG_MS);
+    heal_and_expect_return(owner);
+    producer_close();
+    cluster_close();
+}
+
+Test(sim_reach, with_the_switch_off_a_broker_without_bookies_stays) {
+    cluster_open(1, (const char *[]){"--geminga.stepAsideEnabled=false", NULL});
+    cluster_pass_ms(5000);
+    cut(0, BOOKIES, BOTH_WAYS);
+    expect_readiness(READY, READY, SETTLE_MS);
+    rt_sim_heal_all(cluster.world.sim);
+    cluster_close();
 }
 
 Test(sim_reach, an_owner_steps_aside_with_the_extensible_load_manager) {

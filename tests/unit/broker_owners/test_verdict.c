@@ -31,7 +31,7 @@ static unsigned verdicts(const struct situation *at) {
         }
         json_array_append_new(lists, list);
         reports[from] = reports[from + at->count] =
-            (struct reach_report){ids[from], list, has(at->lacking, from), has(at->aside, from)};
+            (struct reach_report){ids[from], list, has(at->lacking, from), has(at->aside, from), 0};
     }
     for (unsigned i = 0; i < at->count; i++)
         aside |= (unsigned)(reach_verdict_of(&reports[i], at->count) != REACH_SERVES) << i;
@@ -99,4 +99,12 @@ Test(reach_verdict, one_broker_does_not_take_the_work_of_four) {
 Test(reach_verdict, brokers_do_not_swap_their_roles) {
     cr_expect_eq(verdicts(&(struct situation){.count = 2, .cuts = 6}), 2);
     cr_expect_eq(verdicts(&(struct situation){.count = 2, .cuts = 6, .aside = 1}), 1);
+}
+
+Test(reach_verdict, a_stalled_broker_steps_aside_only_for_one_that_reaches_more_bookies) {
+    struct reach_report reports[] = {{.id = "a", .lacks_bookies = true, .silent_bookies = 1},
+                                     {.id = "b", .silent_bookies = 1},
+                                     {.id = "c"}};
+    cr_assert_eq(reach_verdict_of(reports, 2), REACH_SERVES);
+    cr_assert_eq(reach_verdict_of(reports, 3), REACH_NO_BOOKIES);
 }
