@@ -4,8 +4,8 @@
 #include <string.h>
 
 #include "cli/admin/admin_special.h"
+#include "cli/shared/pause.h"
 #include "cli/shared/pulsar_run.h"
-#include "runtime/latch.h"
 
 // Finds the first message that stays on the bookies, as pulsar-admin does: the newest ledgers that
 // together have at most `size` bytes stay. Returns false if that is the whole topic.
@@ -61,30 +61,10 @@ bool admin_offload_fill(struct admin_session *session, struct admin_words *words
     return is_found;
 }
 
-struct pause {
-    struct rt_task task;
-    struct rt_timer timer;
-    struct rt_latch *ended;
-};
-
-static void pause_fire(struct rt_timer *timer) {
-    rt_latch_open(rt_container_of(timer, struct pause, timer)->ended);
-}
-
-static void pause_start(struct rt_task *task) {
-    struct pause *pause = rt_container_of(task, struct pause, task);
-    rt_timer_init(&pause->timer, rt_loop_current(), pause_fire, "admin.pause");
-    rt_timer_after(&pause->timer, RT_NS_PER_S);
-}
-
 bool admin_end_await(struct admin_session *session, struct admin_words *words, const char *path) {
     bool waits = admin_words_has(words, "wait-complete");
     while (waits && strstr(session->body, "\"RUNNING\"")) {
-        struct pause pause = {.ended = rt_latch_new()};
-        rt_task_init(&pause.task, pause_start, "admin.pause");
-        rt_post(rt_machine_loop(session->machine, 0), &pause.task);
-        rt_latch_wait(pause.ended);
-        rt_latch_free(pause.ended);
+        cli_pause_now(session->machine, 1000);
         if (!admin_ask(session, "GET", path, RT_BYTES("", 0))) return false;
     }
     return true;

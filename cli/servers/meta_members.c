@@ -7,8 +7,8 @@
 #include <string.h>
 
 #include "cli/servers/meta_commands.h"
-#include "cli/servers/meta_waits.h"
 #include "cli/shared/http_fetch.h"
+#include "cli/shared/pause.h"
 #include "runtime/real/real.h"
 
 enum { PAUSE_MS = 200, STEP_SIZE = 300, REFUSED = 3 };
@@ -102,7 +102,7 @@ int meta_members_change(const struct meta_question *question) {
     uint64_t end_ns = rt_loop_clock(loop) + question->timeout_s * RT_NS_PER_S;
     int status = ask_once(&change);
     while (status < 0 && rt_loop_clock(loop) < end_ns) {
-        meta_pause_now(change.machine, PAUSE_MS);
+        cli_pause_now(change.machine, PAUSE_MS);
         status = ask_once(&change);
     }
     rt_real_close(change.machine);

@@ -6,6 +6,7 @@
 
 #include "cli/servers/meta_commands.h"
 #include "cli/servers/meta_waits.h"
+#include "cli/shared/pause.h"
 #include "cli/shared/unknown_word.h"
 #include "meta/server/move/export.h"
 #include "meta/server/move/import.h"
@@ -233,7 +234,7 @@ static rt_err import_open(struct move *move, const struct meta_import_options *o
     if (err == RT_ELOCKED) notice_print(move, "ending the process that follows");
     while (err == RT_ELOCKED) {
         err = meta_import_interrupt_now(move->machine, options->data_dir, &move->why);
-        meta_pause_now(move->machine, LOCK_MS);
+        cli_pause_now(move->machine, LOCK_MS);
         if (!err) err = meta_import_open_now(move->machine, options, import, &move->why);
     }
     return err;
@@ -245,7 +246,7 @@ static rt_err import_follow(struct move *move, struct meta_import *import) {
     if (!err) printf("geminga meta import is following zxid=0x%" PRIx64 "\n", (uint64_t)zxid);
     fflush(stdout);
     while (!err) {
-        meta_pause_now(move->machine, FOLLOW_MS);
+        cli_pause_now(move->machine, FOLLOW_MS);
         err = meta_import_follow_now(import, &zxid, &move->why);
     }
     return err == RT_ECANCELED ? RT_OK : err;

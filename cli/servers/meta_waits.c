@@ -23,31 +23,6 @@ static void wait_run(struct wait *wait, struct rt_machine *machine,
     rt_latch_free(wait->done);
 }
 
-// PAUSES
-
-struct pause {
-    struct wait wait;
-    struct rt_timer timer;
-    uint64_t ms;
-};
-
-static void pause_end(struct rt_timer *timer) {
-    rt_latch_open(rt_container_of(timer, struct pause, timer)->wait.done);
-}
-
-static void pause_begin(struct rt_task *task) {
-    struct pause *pause = rt_container_of(task, struct pause, wait.start);
-    rt_timer_init(&pause->timer, pause->wait.loop, pause_end, "meta.pause");
-    rt_timer_after(&pause->timer, pause->ms * RT_NS_PER_MS);
-}
-
-void meta_pause_now(struct rt_machine *machine, uint64_t ms) {
-    struct pause pause = {.ms = ms};
-    wait_run(&pause.wait, machine, pause_begin);
-}
-
-// PROBES
-
 struct probe {
     struct rt_conn conn;
     struct probing *probing;

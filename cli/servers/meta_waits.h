@@ -4,8 +4,6 @@
 
 #include "runtime/machine.h"
 
-void meta_pause_now(struct rt_machine *machine, uint64_t ms);
-
 // Connects to all addresses (host:port) at once, and closes the connections without sending
 // anything. Each result is RT_OK if a server listens there, RT_EREFUSED if none does, or another
 // error.

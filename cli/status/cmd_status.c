@@ -5,6 +5,7 @@
 
 #include "broker/names.h"
 #include "cli/admin/admin_session.h"
+#include "cli/shared/pause.h"
 #include "cli/shared/pulsar_run.h"
 #include "cli/status/status_brokers.h"
 #include "runtime/loop.h"
@@ -14,6 +15,8 @@ static const char command_name[] = "status";
 enum {
     PATIENCE_S = 20,     // for each request, unless --request-timeout is given
     BLOCKED_MAX = 5000,  // of each broker: the most that it lists
+    ELECTION_MS = 3000,
+    ELECTION_POLL_MS = 100,
 };
 
 struct status_config {
@@ -95,6 +98,15 @@ static void topics_gather(struct admin_session *session, struct status_facts *fa
 
 // THE CLUSTER
 
+// Just after a start or a failover, the election is still under way.
+static json_t *leader_ask(struct admin_session *session) {
+    for (unsigned waited_ms = 0;; waited_ms += ELECTION_POLL_MS) {
+        json_t *leader = admin_get(session, "brokers/leaderBroker", false);
+        if (leader || session->status != 404 || waited_ms >= ELECTION_MS) return leader;
+        cli_pause_now(session->machine, ELECTION_POLL_MS);
+    }
+}
+
 // The first answers need no metadata service. The others would wait in vain for one that has no
 // majority.
 static void facts_gather(struct admin_session *session, struct status_facts *facts) {
@@ -108,7 +120,7 @@ static void facts_gather(struct admin_session *session, struct status_facts *fac
     facts->servers = admin_get(session, "brokers/metadata-servers", false);
     facts->config = admin_get(session, "brokers/configuration/runtime", false);
     if (status_is_metadata_lost(facts)) return;
-    facts->leader = admin_get(session, "brokers/leaderBroker", false);
+    facts->leader = leader_ask(session);
     facts->bookies = admin_get(session, "bookies/status", false);
     facts->has_asked_for_bookies = true;
     if (status_is_metadata_lost(facts)) return;

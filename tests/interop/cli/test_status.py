@@ -1,12 +1,15 @@
 """`geminga status` on a cluster whose servers are frozen or have reported damage."""
 
 import contextlib
+import http.server
 import json
 import re
 import signal
 import subprocess
 import tempfile
+import threading
 import unittest
+import urllib.error
 import urllib.request
 
 from tests.interop.support.servers import START_TIMEOUT_S, program, wait_until
@@ -56,6 +59,32 @@ class Status(unittest.TestCase):
                    and not self.problems())
         with frozen(other):
             self.assertIn(other.http.removeprefix("http://"), self.problems()["brokerSilent"])
+
+    def test_an_election_that_is_under_way_is_no_problem(self):
+        self.start(brokers=1)
+        broker, refusals = self.broker.http, [404, 404]
+
+        class Relay(http.server.BaseHTTPRequestHandler):
+            def do_GET(self):
+                is_refused = self.path.endswith("/leaderBroker") and refusals
+                try:
+                    status, body = (refusals.pop(), b"") if is_refused else (200, fetch(broker + self.path).encode())
+                except urllib.error.HTTPError as error:
+                    status, body = error.code, error.read()
+                self.send_response(status)
+                self.send_header("Content-Length", str(len(body)))
+                self.end_headers()
+                self.wfile.write(body)
+
+            def log_message(self, *_):
+                pass
+
+        relay = self.enterContext(http.server.ThreadingHTTPServer(("127.0.0.1", 0), Relay))
+        threading.Thread(target=relay.serve_forever, daemon=True).start()
+        self.addCleanup(relay.shutdown)
+        report = self.broker.run("status", "--json", "--url", f"http://127.0.0.1:{relay.server_port}").stdout
+        self.assertEqual(refusals, [])
+        self.assertNotIn("noLeaderBroker", report)
 
     def test_a_topic_that_stores_nothing_is_a_problem(self):
         self.start(brokers=1)
