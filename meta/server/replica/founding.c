@@ -312,6 +312,7 @@ bool replica_has_data(const struct meta_replica *replica) {
     if (!replica->log || replica->failing) return false;
     if (meta_store_totals(replica->store).nodes <= BUILTIN_ZNODES) return false;
     if (!znode_at(replica, "/ledgers/INSTANCEID")) return true;
+    if (znode_at(replica, "/admin/ledger-instance")) return true;  // the bookies use other servers
     const struct meta_znode *cookies = znode_at(replica, "/ledgers/cookies");
     return cookies ? cookies->children > 0 : meta_store_failure(replica->store) != RT_OK;
 }
