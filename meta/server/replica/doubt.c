@@ -25,10 +25,6 @@
 
 enum { VERSION = 1, FLAG_BOUNDED = 1, FLAG_DISCARDS = 2, CONTENT_SIZE = 26, FILE_SIZE = 30 };
 
-static struct raft_position later_of(struct raft_position a, struct raft_position b) {
-    return raft_position_covers(a, b) ? a : b;
-}
-
 // THE FILE
 
 static bool doubt_decode(struct rt_bytes bytes, struct replica_doubt *doubt) {
@@ -79,7 +75,7 @@ rt_err replica_doubt_raise_now(struct meta_replica *replica, struct replica_doub
     doubt->is_bounded = more.is_bounded && (doubt->is_bounded || !doubt->is_raised);
     doubt->is_raised = true;
     doubt->discards |= more.discards;
-    doubt->last = later_of(doubt->last, more.last);
+    doubt->last = replica_later_of(doubt->last, more.last);
     if (more.term > doubt->term) doubt->term = more.term;
     if (doubt->last.term > doubt->term) doubt->term = doubt->last.term;
     return replica_doubt_write_now(replica, why);
@@ -103,17 +99,6 @@ rt_err replica_data_discard_now(struct meta_replica *replica, struct rt_why *why
 
 bool replica_is_apart(const struct meta_replica *replica) {
     return !replica->raft || (replica->doubt.is_raised && !replica->doubt.is_bounded);
-}
-
-struct raft_position replica_last_stored(const struct meta_replica *replica) {
-    struct raft_position last = later_of(meta_log_claim(replica->log), replica->found_snapshot.at);
-    if (replica->raft) {
-        struct raft_status status;
-        const struct raft_config *unused;
-        raft_status(replica->raft, &status);
-        (void)raft_snapshot_facts(replica->raft, status.last, &last, &unused);
-    }
-    return later_of(last, replica->doubt.last);
 }
 
 // WHAT THE PEERS SAY
@@ -143,13 +128,13 @@ void replica_doubt_hear(struct meta_replica *replica, const struct replica_peer_
     if (report->has_no_history) return;
     hearing->has_history = true;
     if (!report->last.index) return;
-    hearing->last = later_of(hearing->last, report->last);
-    if (!report->takes_progress) hearing->stored = later_of(hearing->stored, report->last);
+    hearing->last = replica_later_of(hearing->last, report->last);
+    if (!report->takes_progress) hearing->stored = replica_later_of(hearing->stored, report->last);
 }
 
 void replica_doubt_hear_last(struct meta_replica *replica, uint64_t from,
                              struct raft_position last) {
-    replica->hearing.stored = later_of(replica->hearing.stored, last);
+    replica->hearing.stored = replica_later_of(replica->hearing.stored, last);
     for (unsigned i = 0; i < replica->options.member_count; i++)
         replica->heard[i].has_told_progress |= replica->members[i].id == from;
 }
@@ -170,7 +155,7 @@ void replica_doubt_heartbeat(struct meta_replica *replica, const struct raft_mes
         round < hearing->leader_round + wait_ms / options->tick_ms)
         return;
     hearing->has_lasting_leader = true;
-    hearing->last = later_of(hearing->last, (struct raft_position){1, message->term});
+    hearing->last = replica_later_of(hearing->last, (struct raft_position){1, message->term});
 }
 
 // A joining server may have the line of only one member.
@@ -195,11 +180,11 @@ rt_err replica_doubt_bound_now(struct meta_replica *replica, bool is_initialized
     if (!hearing->has_lasting_leader && !has_heard_all(replica)) return RT_OK;
     replica->doubt.is_bounded = true;
     // Without a leader the bound must be an entry that exists, or no candidate could get this vote.
-    const struct replica_doubt heard = {.is_bounded = true,
-                                        .term = hearing->term,
-                                        .last = hearing->has_lasting_leader
-                                                    ? later_of(hearing->last, hearing->stored)
-                                                    : hearing->stored};
+    const struct replica_doubt heard = {
+        .is_bounded = true,
+        .term = hearing->term,
+        .last = hearing->has_lasting_leader ? replica_later_of(hearing->last, hearing->stored)
+                                            : hearing->stored};
     return replica_doubt_raise_now(replica, heard, why);
 }
 

@@ -152,6 +152,17 @@ static void heard_release(struct raft_payload *payload) {
     rt_free(heard);
 }
 
+static rt_err receive_progress(struct meta_replica *replica, uint64_t from, struct rt_bytes frame) {
+    struct meta_peer_progress told;
+    if (meta_peer_progress_decode(frame, &told)) return RT_EPROTO;
+    if (!replica->log) return RT_OK;
+    replica_doubt_hear_last(replica, from, told.last);
+    replica_progress_note(replica, from, told.applied);
+    if (!raft_position_covers(replica_last_stored(replica), told.seen))
+        replica_doubt_outdated(replica, from, told.seen);
+    return RT_OK;
+}
+
 // A heartbeat commits only entries that this node has acknowledged. So a leader of any version
 // reveals an older copy of the data, also one that is too recent for progress.c.
 static void heartbeat_check(struct meta_replica *replica, const struct raft_message *message) {
@@ -232,7 +243,7 @@ static rt_err received(struct meta_peers_events *events, uint64_t from, struct r
     // It may have connected before this node knew its cluster.
     if (replica_is_foreign(replica, from)) return RT_EPROTO;
     if (frame.data[0] == META_PEER_RAFT && replica->log) return receive_raft(replica, from, body);
-    if (frame.data[0] == META_PEER_PROGRESS) return replica_receive_progress(replica, from, frame);
+    if (frame.data[0] == META_PEER_PROGRESS) return receive_progress(replica, from, frame);
     if (!replica->raft) return RT_OK;
     switch (frame.data[0]) {
     case META_PEER_DIGEST: err = replica_receive_digest(replica, from, frame); break;

@@ -128,7 +128,10 @@ static struct peer_progress *peer_find(struct replica_progress *progress, uint64
     return NULL;
 }
 
-static void remember(struct replica_progress *progress, uint64_t id, struct raft_position applied) {
+void replica_progress_note(struct meta_replica *replica, uint64_t id,
+                           struct raft_position applied) {
+    struct replica_progress *progress = replica->progress;
+    if (!replica->raft || !raft_config_is_member(raft_config(replica->raft), id)) return;
     struct peer_progress *peer = peer_find(progress, id);
     if (peer ? raft_position_covers(peer->applied, applied) : progress->count == RAFT_MEMBERS_MAX)
         return;
@@ -148,6 +151,18 @@ static void removed_forget(struct replica_progress *progress, const struct raft_
 
 // FRAMES
 
+struct raft_position replica_last_stored(const struct meta_replica *replica) {
+    struct raft_position last =
+        replica_later_of(meta_log_claim(replica->log), replica->found_snapshot.at);
+    if (replica->raft) {
+        struct raft_status status;
+        const struct raft_config *unused;
+        raft_status(replica->raft, &status);
+        (void)raft_snapshot_facts(replica->raft, status.last, &last, &unused);
+    }
+    return replica_later_of(last, replica->doubt.last);
+}
+
 static void progress_send(struct meta_replica *replica, uint64_t to, struct raft_position seen) {
     if (!replica->log || !meta_peers_takes_progress(replica->peers, to)) return;
     const struct meta_position applied = meta_store_totals(replica->store).applied;
@@ -165,22 +180,9 @@ void replica_progress_greet(struct meta_replica *replica, uint64_t id) {
     progress_send(replica, id, peer ? peer->applied : (struct raft_position){0});
 }
 
-rt_err replica_receive_progress(struct meta_replica *replica, uint64_t from,
-                                struct rt_bytes frame) {
-    struct meta_peer_progress told;
-    if (meta_peer_progress_decode(frame, &told)) return RT_EPROTO;
-    if (!replica->log) return RT_OK;
-    replica_doubt_hear_last(replica, from, told.last);
-    if (replica->raft && raft_config_is_member(raft_config(replica->raft), from))
-        remember(replica->progress, from, told.applied);
-    if (!raft_position_covers(replica_last_stored(replica), told.seen))
-        replica_doubt_outdated(replica, from, told.seen);
-    return RT_OK;
-}
-
 void replica_progress_tick(struct meta_replica *replica) {
     struct replica_progress *progress = replica->progress;
-    const struct raft_config *config = meta_replica_config(replica);
+    const struct raft_config *config = replica->raft ? raft_config(replica->raft) : NULL;
     const struct raft_position none = {0};
     uint64_t now = rt_loop_now(replica->loop);
     if (config) removed_forget(progress, config);

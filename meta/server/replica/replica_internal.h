@@ -64,6 +64,11 @@ struct replica_peer_report {
 
 #define REPLICA_FIRST_ENTRY ((struct raft_position){1, RAFT_FIRST_TERM})
 
+static inline struct raft_position replica_later_of(struct raft_position a,
+                                                    struct raft_position b) {
+    return raft_position_covers(a, b) ? a : b;
+}
+
 // What this node may have forgotten (doubt.c).
 struct replica_doubt {
     bool is_raised;
@@ -217,8 +222,6 @@ void replica_doubt_outdated(struct meta_replica *replica, uint64_t witness,
                             struct raft_position seen);
 // Whether the node takes no part in Raft: its core has not started, or its doubt has no bound.
 bool replica_is_apart(const struct meta_replica *replica);
-// The last entry of its log, or a later one that it is known to have lost.
-struct raft_position replica_last_stored(const struct meta_replica *replica);
 // Bounds or ends the doubt if the peers have said enough.
 RT_CHECK
 rt_err replica_doubt_bound_now(struct meta_replica *replica, bool is_initialized,
@@ -240,9 +243,10 @@ struct replica_progress *replica_progress_new(struct meta_replica *replica);
 void replica_progress_close(struct replica_progress *progress, struct rt_task *closed);
 void replica_progress_read_now(struct meta_replica *replica);
 void replica_progress_greet(struct meta_replica *replica, uint64_t id);  // on a new connection
+void replica_progress_note(struct meta_replica *replica, uint64_t id, struct raft_position applied);
+// The last entry of its log, or a later one that it is known to have lost.
+struct raft_position replica_last_stored(const struct meta_replica *replica);
 void replica_progress_tick(struct meta_replica *replica);
-RT_CHECK
-rt_err replica_receive_progress(struct meta_replica *replica, uint64_t from, struct rt_bytes frame);
 
 // repair.c
 void replica_report(struct meta_replica *replica, enum rt_damage_kind kind, const char *what);
