@@ -224,6 +224,9 @@ gem_sim_test(queue_retries
     DEPENDS gem_test_lib gem_broker_node gem_broker_config gem_client gem_bookie_repairer gem_ledger gem_bookie_node
         gem_meta_node gem_meta_client gem_sim gem_proto gem_runtime
     TIMEOUT 600)
+if(TARGET sim_queue_retries)
+    target_link_options(sim_queue_retries PRIVATE -Wl,--wrap=managed_ledger_delete)
+endif()
 
 # Side logs of topics and subscriptions, on the same two brokers.
 gem_sim_test(queue_side_log

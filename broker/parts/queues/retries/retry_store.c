@@ -3,6 +3,7 @@
 #include <assert.h>
 
 #include "broker/parts/queues/retries/retry_record.h"
+#include "broker/storage/log/cursor_numbers.h"
 #include "broker/topic/topic.h"
 #include "runtime/log.h"
 
@@ -207,6 +208,16 @@ void retry_store_change(struct retry_store *store, uint64_t ordinal) {
 
 // OPENING AND CLOSING
 
+// A log is deleted in the background. This number of the cursor names it, and is stored with the
+// seek, so that the next owner of the topic does not replay it.
+#define VOID_LOG "geminga.voidRetries"
+
+static bool is_void(const struct broker_subscription *subscription) {
+    int64_t id = 0;
+    return managed_cursor_number(subscription->cursor, VOID_LOG, &id) &&
+           id == broker_side_log_id(subscription->topic, name_of(subscription));
+}
+
 void retry_store_open(struct retry_store *store, struct broker_subscription *subscription,
                       struct retry_table *table, const struct retry_store_events *events) {
     const struct broker_side_log_options options = {
@@ -214,6 +225,7 @@ void retry_store_open(struct retry_store *store, struct broker_subscription *sub
     *store = (struct retry_store){.events = events, .subscription = subscription, .table = table};
     rt_flush_init(&store->run, store_run, "broker.retry_store");
     rt_timer_init(&store->pause, subscription->topic->loop, pause_fire, "broker.retry_store");
+    if (is_void(subscription)) retry_store_delete(subscription);
     store->log = broker_side_log_open(subscription->topic, name_of(subscription), &options);
 }
 
@@ -229,5 +241,7 @@ void retry_store_close(struct retry_store *store) {
 }
 
 void retry_store_delete(const struct broker_subscription *subscription) {
+    int64_t id = broker_side_log_id(subscription->topic, name_of(subscription));
+    if (id) managed_cursor_set_number(subscription->cursor, VOID_LOG, &id);
     broker_side_log_delete(subscription->topic, name_of(subscription));
 }

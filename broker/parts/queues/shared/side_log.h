@@ -42,6 +42,8 @@ struct broker_side_log_options {
 
 // Whether the log was created. Reads no metadata.
 bool broker_side_log_exists(const struct broker_topic *topic, struct broker_side_log_name name);
+// Returns a number that tells the log from an earlier one with its name. 0: it was not created.
+int64_t broker_side_log_id(const struct broker_topic *topic, struct broker_side_log_name name);
 // Opens a log that the feature has not open already. Copies name and options. Loading of the topic
 // does not wait for it.
 struct broker_side_log *broker_side_log_open(struct broker_topic *topic,

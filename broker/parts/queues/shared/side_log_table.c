@@ -5,6 +5,7 @@
 
 #include "broker/parts/parts.h"
 #include "broker/parts/queues/shared/side_log_state.h"
+#include "runtime/digest/crc32c.h"
 
 static const struct rt_bytes prefix = RT_BYTES_LITERAL(BROKER_SIDE_LOG_PREFIX);
 
@@ -109,13 +110,17 @@ static struct broker_side_log *last_item(const struct broker_side_logs *self) {
 
 // THE INTERFACE
 
-bool broker_side_log_exists(const struct broker_topic *topic, struct broker_side_log_name name) {
+int64_t broker_side_log_id(const struct broker_topic *topic, struct broker_side_log_name name) {
     struct rt_buf key = {0};
-    if (!managed_ledger_info(topic->log)->property_count) return false;
+    if (!managed_ledger_info(topic->log)->property_count) return 0;
     (void)key_print(name, &key);
-    bool exists = managed_ledger_property(topic->log, (const char *)key.data).size > 0;
+    struct rt_bytes id = managed_ledger_property(topic->log, (const char *)key.data);
     rt_buf_fini(&key);
-    return exists;
+    return id.size ? (int64_t)rt_crc32c(0, id) + 1 : 0;
+}
+
+bool broker_side_log_exists(const struct broker_topic *topic, struct broker_side_log_name name) {
+    return broker_side_log_id(topic, name) != 0;
 }
 
 struct broker_side_log *broker_side_log_open(struct broker_topic *topic,

@@ -370,3 +370,29 @@ Test(retries, a_seek_takes_back_the_letters_that_were_under_way) {
     cr_assert(other->received == 1 && other->inbox[0].number == REFUSED + 1 && backlog() == 1);
     driver_close();
 }
+
+static bool stalls_deletions;
+
+__typeof__(managed_ledger_delete) __real_managed_ledger_delete, __wrap_managed_ledger_delete;
+
+void __wrap_managed_ledger_delete(struct managed_ledger *ledger, struct managed_op *op,
+                                  managed_op_done_fn *done) {
+    if (!stalls_deletions) __real_managed_ledger_delete(ledger, op, done);
+}
+
+// The broker dies after it has confirmed the seek, and before it has deleted the stored counts.
+Test(retries, a_seek_brings_a_dead_letter_back_also_through_a_kill) {
+    workers_open(1, "{\"queue.retry.max\":\"0\"}", 2);
+    worker_join(one, BROKER_SUB_SHARED, 1);
+    (void)expect_and_nack(one, 0, 0);
+    UNTIL(backlog() == 1);
+    worker_leave(one, false);
+    stalls_deletions = true;
+    driver_admin("POST", "/subscription/s/resetcursor", "{\"ledgerId\":-1,\"entryId\":-1}");
+    cluster_pass_ms(100);
+    stalls_deletions = false;
+    workers_kill_broker();
+    worker_join(one, BROKER_SUB_SHARED, 1);
+    (void)expect(one, 0, 0);
+    driver_close();
+}
