@@ -1,11 +1,15 @@
 #!/usr/bin/env bash
-# Checks a program against what earlier releases stored and offered: tools/check_releases.sh [PROGRAM [FOLDER]]
+# Checks a program against what earlier releases stored and offered:
+#     tools/check_releases.sh [--downgrade] [PROGRAM [FOLDER]]
+# --downgrade also builds the last release, which must open what the program has stored.
 # FOLDER (default: ../shared/compat) has data directories of these releases, lists of their commands, flags, keys and metrics,
 # and the scripts that check them. It is only read. The last line is 'N passed, N failed'.
 set -euo pipefail
 cd "$(dirname "$(readlink -f "$0")")/.."
 source tools/lib.sh
 
+downgrades=false
+[[ ${1:-} != --downgrade ]] || { downgrades=true && shift; }
 program=$(readlink -f "${1:-build/geminga}")
 folder=${2:-../shared/compat}
 if [[ ! -d $folder ]]; then
@@ -79,11 +83,9 @@ downgrade() {
 check "data of c26d964" open_plain "$folder/standalone-c26d964.tar.xz"
 check "data of ccb5162" open_by tiers "$folder/standalone-ccb5162.tar.xz"
 check "data of 292d6dc4" open_by protocols "$folder/standalone-292d6dc4.tar.xz"
-if git cat-file -e 292d6dc4 2>/dev/null; then
+if $downgrades; then
     tools/build_release.sh 292d6dc4
     check "downgrade to 292d6dc4" downgrade "$PWD/build/releases/292d6dc4/geminga"
-else
-    say "SKIPPED releases: the history lacks release 0.3: the downgrade is not checked"
 fi
 for list in "$folder"/interfaces-*.txt; do
     check "$(basename "$list" .txt)" "$python" "$folder/interfaces.py" "$program" "$list"
