@@ -200,6 +200,9 @@ static void step_run(struct broker_offsets *self) {
     if (!self->has_origin) return load_release(self);
     if (topic->state == BROKER_TOPIC_LOADING && !self->holds_load) return;
     if (is_shadow(self)) return source_follow(self);
+    // The first count must not include a ledger that is just being dropped (thinning.h).
+    if (topic->trimming && !broker_offsets_are_recorded(topic))
+        return rt_timer_after(&self->timer, DRAIN_CHECK_MS * RT_NS_PER_MS);
     if (!self->is_known) return catch_up(self);
     if (self->wants_save) return save_start(self);
     if (broker_offsets_lack_start(self)) broker_offsets_survey_older(self, on_surveyed);
