@@ -179,6 +179,12 @@ static void quota_fills(void) {
     cluster_pass_ms(SETTLING_MS);
     send_some(3);
     cluster_pass_ms(70000);
+    admin("PUT", RULES, "[{\"filter\":\"u/#\",\"topic\":\"side\"}]");
+    for (char client[] = "other-0"; client[6] < '8'; client[6]++) {  // one is on the sender's shard
+        struct device *other = scene_device(client, 0);
+        scene_connect(other);
+        cr_assert_eq(scene_publish(other, "u/a", "", 1), 0);
+    }
     cr_assert_not(story.requests[60]->is_answered);
     cr_assert(scene_connect(story.member));
 }

@@ -109,10 +109,14 @@ static void answering_free(struct answering *self) {
 }
 
 // A former owner of the shard must not answer, so the answer follows a write to the log.
+static void confirm(struct mqtt_shard *shard, struct broker_remote_request *request) {
+    mqtt_shard_touch(shard);
+    mqtt_shard_answer(shard, request, RT_BYTES(NULL, 0));
+}
+
 static void on_barrier(struct mqtt_feed_wait *wait) {
     struct answering *self = rt_container_of(wait, struct answering, barrier);
-    mqtt_shard_touch(self->shard);
-    mqtt_shard_answer(self->shard, self->request, RT_BYTES(NULL, 0));
+    confirm(self->shard, self->request);
     answering_free(self);
 }
 
@@ -126,7 +130,7 @@ void mqtt_catch_up_serve(struct mqtt_feeds *feeds, struct rt_bytes space, struct
                          struct broker_remote_request *request) {
     struct mqtt_feed *feed = NULL;
     HASH_FIND(hh, feeds->by_space, space.data, space.size, feed);
-    if (!feed) return mqtt_shard_answer(feeds->shard, request, RT_BYTES(NULL, 0));
+    if (!feed) return confirm(feeds->shard, request);
     if (!feed->watch.rules || mqtt_rules_digest(feed->watch.rules) != rt_read_be32(r))
         return refuse(request, "The shard has other rules");
     while (rt_reader_left(r)) {

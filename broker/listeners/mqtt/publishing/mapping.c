@@ -5,7 +5,9 @@
 #include "broker/listeners/mqtt/publishing/state.h"
 #include "runtime/digest/siphash.h"
 
-enum { VALUE_BITS = 32 };
+// The patience outlasts a failover. After it, a topic that takes no messages or a shard that is
+// stuck no longer holds up the namespace, and the order is given up.
+enum { VALUE_BITS = 32, PATIENCE_S = 60 };
 
 struct mqtt_used_mapping {
     UT_hash_handle hh;
@@ -61,10 +63,30 @@ void mqtt_mappings_free(struct mqtt_publishing *self) {
 
 // CHANGES
 
-static void on_caught_up(struct mqtt_catch_up *catch_up) {
-    struct mqtt_mapping *self = rt_container_of(catch_up, struct mqtt_mapping, catch_up);
-    self->has_caught_up = true;
+void mqtt_mapping_fini(struct mqtt_mapping *mapping) {
+    mqtt_catch_up_abandon(&mapping->catch_up);
+    rt_timer_cancel(&mapping->patience);
+}
+
+static void waiting_end(struct mqtt_mapping *self) {
+    mqtt_mapping_fini(self);
+    self->may_change = true;
     rt_flush_later(self->publisher->shard->loop, &self->publisher->step);
+}
+
+static void on_caught_up(struct mqtt_catch_up *catch_up) {
+    waiting_end(rt_container_of(catch_up, struct mqtt_mapping, catch_up));
+}
+
+static void on_patience_over(struct rt_timer *timer) {
+    struct mqtt_mapping *self = rt_container_of(timer, struct mqtt_mapping, patience);
+    const struct mqtt_publisher *publisher = self->publisher;
+    rt_log_warn("mqtt",
+                "new rules or partitions are used although earlier messages are not stored or "
+                "read, so later ones may overtake them namespace=%.*s shard=%u",
+                (int)publisher->space.size, (const char *)publisher->space.data,
+                publisher->shard->index);
+    waiting_end(self);
 }
 
 void mqtt_mapping_init(struct mqtt_mapping *mapping, struct mqtt_publisher *publisher,
@@ -72,10 +94,7 @@ void mqtt_mapping_init(struct mqtt_mapping *mapping, struct mqtt_publisher *publ
     uint64_t hash = rt_siphash(rt_siphash(0, 0, rt_buf_bytes(&publisher->space)), 0, topic);
     mapping->publisher = publisher;
     mapping->key = (uint32_t)((hash | MQTT_MAPPING_BIT) >> VALUE_BITS);
-}
-
-void mqtt_mapping_fini(struct mqtt_mapping *mapping) {
-    mqtt_catch_up_abandon(&mapping->catch_up);
+    rt_timer_init(&mapping->patience, publisher->shard->loop, on_patience_over, "mqtt.mapping");
 }
 
 // Shards answer only while they have the rules of the call.
@@ -95,17 +114,19 @@ static void catch_up_ensure(struct mqtt_mapping *self) {
 bool mqtt_mapping_is_in_use(struct mqtt_mapping *mapping, uint32_t value) {
     struct mqtt_publishing *publishing = mapping->publisher->publishing;
     if (!mapping->used) mapping->used = used_find(publishing, mapping->key);
-    if (!mapping->used || (mapping->has_caught_up && mapping->used->value != value)) {
+    if (!mapping->used || (mapping->may_change && mapping->used->value != value)) {
         record_add(publishing, mapping->key, value);
         mapping->used = used_find(publishing, mapping->key);
     }
     if (mapping->used->value != value) return false;
-    mapping->has_caught_up = false;
-    if (mapping->catch_up.calls) mqtt_catch_up_abandon(&mapping->catch_up);  // it has changed back
+    mapping->may_change = false;
+    if (rt_timer_is_armed(&mapping->patience)) mqtt_mapping_fini(mapping);  // it has changed back
     return true;
 }
 
 void mqtt_mapping_change(struct mqtt_mapping *mapping, bool is_drained) {
+    if (!rt_timer_is_armed(&mapping->patience))
+        rt_timer_after(&mapping->patience, PATIENCE_S * RT_NS_PER_S);
     if (is_drained) return catch_up_ensure(mapping);
     mapping->publisher->awaits_results = true;
 }

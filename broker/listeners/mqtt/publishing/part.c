@@ -169,12 +169,12 @@ static void line_inspect(const struct mqtt_line *line, mqtt_blocked_fn *visit, v
 static void mapping_inspect(const struct mqtt_mapping *mapping, struct rt_bytes name,
                             mqtt_blocked_fn *visit, void *context) {
     struct rt_buf text = {0};
-    if (!mapping->catch_up.calls) return;
+    if (!rt_timer_is_armed(&mapping->patience)) return;
     rt_buf_append(&text, name);
     rt_buf_append(&text, RT_BYTES("", 1));
     visit(context, (const char *)text.data,
-          RT_BYTES_LITERAL("The rules or partitions have changed, and a shard has not read the "
-                           "earlier messages yet"));
+          RT_BYTES_LITERAL("The rules or partitions have changed, and earlier messages are not "
+                           "stored or read yet"));
     rt_buf_fini(&text);
 }
 

@@ -48,7 +48,8 @@ struct mqtt_mapping {
     uint32_t key;
     const struct mqtt_used_mapping *used;  // NULL: not looked up yet
     struct mqtt_catch_up catch_up;
-    bool has_caught_up;  // and no message has passed since
+    struct rt_timer patience;  // armed while messages wait for a change
+    bool may_change;           // and no message has passed since
 };
 
 struct mqtt_publisher {

@@ -9,6 +9,7 @@ enum {
     // So a successor waits until the connection has been unclaimed for this time.
     CLAIM_PATIENCE_MS = 2000,
     CLAIM_CHECK_MS = 50,
+    CLOCK_DOUBT_MS = 30000,   // the time of a CONNECT is off by its way, and by the skew of clocks
     SMALL_WILL_BYTES = 1024,  // a full shard still accepts this from a returning device
     TAKEOVER_BURST_S = 10     // a client id may use up the take-overs of so many seconds at once
 };
@@ -137,6 +138,14 @@ static bool is_overtaken(const struct mqtt_attachment *conn, const struct mqtt_s
            session->connected_ms <= mqtt_engine_wall_ms(conn->engine);
 }
 
+// The first copy of a CONNECT may have been accepted and replaced. Only a session whose latest
+// connection is much older shows that it was not. Otherwise the device has to connect again.
+static bool will_may_be_published(const struct mqtt_admission *admission,
+                                  const struct mqtt_session *session) {
+    return admission->is_repeated && admission->connect.will.size &&
+           !(session && session->connected_ms + CLOCK_DOUBT_MS < admission->connect.time_ms);
+}
+
 static bool is_in_use(const struct mqtt_session *session) {
     return session->attachment && !session->attachment->has_disconnect;
 }
@@ -164,10 +173,7 @@ static uint8_t refusal_of(struct mqtt_attachment *conn, const struct mqtt_sessio
     }
     if (conn->admission->connect.will.size && mqtt_publisher_is_overfull(conn->served->publisher))
         return PROTO_MQTT_QUOTA_EXCEEDED;
-    // The first copy may have been accepted and replaced, and its will published. Nothing that is
-    // stored tells, so the device has to connect again.
-    if (conn->admission->is_repeated && conn->admission->connect.will.size)
-        return PROTO_MQTT_SERVER_UNAVAILABLE;
+    if (will_may_be_published(conn->admission, session)) return PROTO_MQTT_SERVER_UNAVAILABLE;
     if (!session) return PROTO_MQTT_SUCCESS;
     if (!role_may_take(conn, session)) {
         mqtt_session_warn(session, "device was refused: the session belongs to another role");
