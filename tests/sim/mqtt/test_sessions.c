@@ -326,8 +326,11 @@ static void repeat_rival_connects(void) {
     rt_sim_reset_connections(sim, owner, node);
     rt_sim_heal_all(sim);
     pass_s(10);
-    check(scene_unread(watcher) == 1 && devices[0]->is_connected != devices[2]->is_connected);
-    scene_expect(watcher, devices[0]->is_connected ? "second" : "first");
+    const struct device *loser = devices[devices[0]->is_connected ? 2 : 0];
+    check(scene_unread(watcher) <= 1 && devices[0]->is_connected != devices[2]->is_connected);
+    // A CONNECT that is refused has no will, unless its first copy was accepted (MQTT-3.1.2-7).
+    if (scene_unread(watcher) || loser->code != PROTO_MQTT_SERVER_UNAVAILABLE)
+        scene_expect(watcher, loser->will.text);
 }
 
 Test(mqtt_sessions, a_replaced_connect_is_not_accepted_again, .description = TEST_SEEDED) {
