@@ -8,7 +8,7 @@ enum { STEP_ENTRIES = 4096, FIRST_REVIEW_MS = 20, REVIEW_MS = 1000 };
 
 static void horizon_store(struct broker_backlog *self, uint64_t wanted) {
     self->horizon.wanted = wanted;
-    self->horizon.is_flushing = true;
+    self->horizon.is_flushing = self->horizon.has_flushed = true;
     backlog_checkpoint_save(self);
     broker_backlog_flush(self, &self->horizon.flush);
 }
@@ -49,7 +49,8 @@ static void on_review(struct rt_timer *timer) {
     if (!horizon_is_too_far(self)) return;
     if (horizon->furthest != horizon->reviewed) return backlog_horizon_advance(self);
     managed_cursor_stats(self->subscription->cursor, &cursor);
-    if (cursor.ledger < 0) return horizon_store(self, BACKLOG_NO_HORIZON);
+    if (cursor.ledger < 0 && !horizon->has_flushed) horizon_store(self, BACKLOG_NO_HORIZON);
+    if (cursor.ledger < 0) return;
     horizon->allowed = horizon->furthest;
     horizon_store(self, horizon->furthest);
 }

@@ -88,7 +88,7 @@ struct backlog_horizon {
     uint64_t furthest, reviewed;  // that may have been taken: now, and when `review` was armed
     struct rt_timer review;
     struct broker_backlog_op flush;
-    bool is_kept, is_flushing;
+    bool is_kept, is_flushing, has_flushed;
 };
 
 struct broker_backlog {
