@@ -2,13 +2,15 @@
 #include "broker/listeners/kafka/topics/leader_epochs.h"
 #include "tests/sim/kafka/reading.h"
 
+enum { NO_ANSWER = -2 };
+
 static const struct sim_kafka_partition only = {"t", 0};
 
 static int32_t epoch_at(unsigned broker) {
     reading.broker = broker;
     const struct proto_kafka_metadata_response *response =
         SIM_KAFKA_CALL(&reading, metadata, 12, sim_kafka_metadata(&reading.arena, "t", false));
-    cr_assert(response && response->topics->partitions_count == 1);
+    if (!response || response->topics->error_code) return NO_ANSWER;
     return response->topics->partitions->leader_epoch;
 }
 
@@ -77,6 +79,28 @@ Test(sim_kafka_leader_epochs, rise_with_each_owner_and_no_epoch_is_truncated) {
         reading_find_leader();
         former = epoch;
     }
+    reading_close();
+}
+
+Test(sim_kafka_leader_epochs, a_former_owner_serves_no_client_that_knows_its_successor) {
+    BEGIN(SIM_KAFKA_FLAGS, "--loadBalancerEnabled=false");
+    publish("a");
+    int32_t former = epoch_at_leader(), epoch = former;
+    unsigned owner = reading.broker;
+    struct rt_sim_node *node = cluster.brokers[owner].sim_node;
+    // Only the client reaches it, so it does not learn of its successor.
+    rt_sim_cut(cluster.world.sim, node, cluster.world.service.sim_node);
+    rt_sim_cut(cluster.world.sim, node, cluster.brokers[!owner].sim_node);
+    for (unsigned seconds = 0; epoch <= former; seconds++) {
+        cr_assert_lt(seconds, 100);
+        cluster_pass_ms(1000);
+        epoch = epoch_at(!owner);
+    }
+    int32_t named = epoch_at(owner);
+    cr_assert(named == former || named == NO_ANSWER);
+    errors_check(former, 0);
+    errors_check(epoch, PROTO_KAFKA_UNKNOWN_LEADER_EPOCH);
+    rt_sim_heal_all(cluster.world.sim);
     reading_close();
 }
 
