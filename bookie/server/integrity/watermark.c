@@ -13,7 +13,7 @@
 #define JOURNAL_NAME "JOURNAL.watermark"
 #define STORE_NAME "STORE.watermark"
 
-enum { PATH_SIZE = 1024, SECTOR = 512, CRC_SIZE = 4, VERSION = 1, READ_ATTEMPTS = 3 };
+enum { PATH_SIZE = 1024, SECTOR = 512, CRC_SIZE = 4, VERSION = 1 };
 
 struct bookie_watermark_writer {
     struct rt_loop *loop;
@@ -46,7 +46,7 @@ static bool sector_read_now(struct rt_machine *machine, const char *directory, c
     struct rt_file *file;
     size_t size = 0;
     rt_err err = RT_EIO;
-    for (unsigned i = 0; err == RT_EIO && i < READ_ATTEMPTS; i++) {
+    for (unsigned i = 0; err == RT_EIO && i < BOOKIE_READ_ATTEMPTS; i++) {
         err = rt_file_open_now(machine, path_in(directory, name, path), RT_FILE_READ, &file, NULL);
         if (err) continue;
         err = rt_file_read_now(file, 0, sector, SECTOR, &size);

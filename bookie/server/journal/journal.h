@@ -29,6 +29,9 @@ struct bookie_journal;
 
 enum { BOOKIE_JOURNAL_BATCH = 1 << 20 };
 
+// So many reads must fail in a row before a start takes a file of the bookie for damaged.
+enum { BOOKIE_READ_ATTEMPTS = 24 };
+
 // A position between two records. Marks can be compared; {0, 0} is before all records.
 struct bookie_mark {
     uint64_t segment, offset;

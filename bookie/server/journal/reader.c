@@ -26,13 +26,12 @@ static void window_reserve(struct journal_reader *reader, size_t size) {
 }
 
 static void window_fill_by_pages_now(struct journal_reader *reader) {
-    enum { ATTEMPTS = 3 };
     size_t got = JOURNAL_PAGE;
     for (reader->size = 0; got == JOURNAL_PAGE && reader->size < reader->capacity;
          reader->size += got) {
         uint8_t *page = reader->window + reader->size;
         rt_err err = RT_EIO;
-        for (unsigned i = 0; err && i < ATTEMPTS; i++)
+        for (unsigned i = 0; err && i < BOOKIE_READ_ATTEMPTS; i++)
             err = rt_file_read_now(reader->file, reader->base + reader->size, page, JOURNAL_PAGE,
                                    &got);
         if (!err) continue;

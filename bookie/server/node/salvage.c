@@ -7,9 +7,6 @@
 #include "bookie/server/store/salvage.h"
 #include "runtime/log.h"
 
-// An I/O error counts as damage only if it comes back.
-enum { ATTEMPTS = 3 };
-
 static bool is_damage(rt_err err) {
     return err == RT_ECORRUPT || err == RT_EIO;
 }
@@ -65,7 +62,7 @@ rt_err bookie_salvage_store_open_now(struct bookie_shard *shard,
     rt_err err = RT_EIO;
     struct rt_why damage = {{0}};
     if (!shard->config.salvages) {
-        for (unsigned i = 0; err == RT_EIO && i < ATTEMPTS; i++)
+        for (unsigned i = 0; err == RT_EIO && i < BOOKIE_READ_ATTEMPTS; i++)
             err = bookie_store_open_now(shard->machine, shard->loop, options, &shard->store, why);
         if (!is_damage(err)) return err;
         damage = *why;
@@ -117,10 +114,9 @@ static rt_err doubt_store(struct bookie_store *store, struct rt_why *why) {
 static bool journal_verifies(const struct bookie_shard *shard,
                              const struct bookie_journal_options *options,
                              struct bookie_mark from) {
-    enum { READ_ATTEMPTS = 24 };
     struct rt_why why = {{0}};
     rt_err err = RT_EIO;
-    for (unsigned i = 0; err == RT_EIO && i < READ_ATTEMPTS; i++)
+    for (unsigned i = 0; err == RT_EIO && i < BOOKIE_READ_ATTEMPTS; i++)
         err = bookie_journal_check_now(shard->machine, options->directory, from, options->watermark,
                                        &why);
     return !err;
@@ -133,7 +129,7 @@ rt_err bookie_salvage_journal_open_now(struct bookie_shard *shard, unsigned inde
     struct bookie_journal **journal = &shard->journals[index];
     const struct bookie_mark from = bookie_store_mark(shard->store, index);
     rt_err err = RT_EIO;
-    for (unsigned i = 0; err == RT_EIO && i < ATTEMPTS; i++)
+    for (unsigned i = 0; err == RT_EIO && i < BOOKIE_READ_ATTEMPTS; i++)
         err = bookie_journal_open_now(shard->machine, shard->loop, options, from, journal, why);
     if (!is_damage(err) || (err == RT_EIO && journal_verifies(shard, options, from))) return err;
     const struct rt_why damage = *why;

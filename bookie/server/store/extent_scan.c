@@ -29,7 +29,7 @@ static uint64_t page_up(uint64_t offset) {
 static rt_err file_read(struct bookie_extent_scan *scan, uint64_t at, void *bytes, size_t size,
                         size_t *got) {
     rt_err err = rt_file_read_now(scan->file, at, bytes, size, got);
-    for (unsigned i = 1; err == RT_EIO && scan->is_searching && i < BOOKIE_SEARCH_READS; i++)
+    for (unsigned i = 1; err == RT_EIO && scan->is_searching && i < BOOKIE_READ_ATTEMPTS; i++)
         err = rt_file_read_now(scan->file, at, bytes, size, got);
     scan->has_read_failed = err != RT_OK;
     return err;

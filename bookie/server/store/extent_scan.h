@@ -5,9 +5,6 @@
 #include "bookie/server/store/index.h"
 #include "bookie/server/store/ledger_file.h"
 
-// So many reads of a place must fail in a row before a search takes it for damaged.
-enum { BOOKIE_SEARCH_READS = 24 };
-
 struct bookie_extent_scan {
     struct rt_kv *kv;
     struct rt_file *file;

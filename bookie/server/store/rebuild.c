@@ -122,7 +122,7 @@ static rt_err file_read(struct bookie_rebuild *rebuild, const char *path, uint64
         return rt_why_set(why, RT_ECORRUPT, "%s: the same file is in another directory", path);
     if (!file && size <= BOOKIE_FILE_HEADER) return RT_OK;
     rt_err err = bookie_file_header_read_now(rebuild->machine, path, &owner, &id);
-    for (unsigned i = 1; err == RT_EIO && i < BOOKIE_SEARCH_READS; i++)
+    for (unsigned i = 1; err == RT_EIO && i < BOOKIE_READ_ATTEMPTS; i++)
         err = bookie_file_header_read_now(rebuild->machine, path, &owner, &id);
     if (err && err != RT_ECORRUPT && err != RT_EIO)
         return rt_why_set(why, err, "%s: %s", path, rt_err_text(err));
