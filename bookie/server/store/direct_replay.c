@@ -23,7 +23,7 @@ static rt_err entry_put(struct bookie_store *store, struct bookie_ledger *ledger
     rt_err err = bookie_store_put(store, ledger, entry, lac, &body, 1);
     if (err == RT_EBUSY) {
         err = bookie_store_flush_now(store, why);
-        if (err) return err;
+        if (err) return bookie_opening_write_err(err);
         err = bookie_store_put(store, ledger, entry, lac, &body, 1);
     }
     return err ? rt_why_set(why, err, "%s", rt_err_text(err)) : RT_OK;

@@ -3,6 +3,9 @@
 #include <assert.h>
 #include <string.h>
 
+#include "runtime/arena.h"
+#include "runtime/mem.h"
+
 enum { VERSION = 1, VERSION_DIRECT = 2, FLAG_FENCED = 1, FLAG_LIMBO = 2 };
 
 #define KIB ((size_t)1 << 10)
@@ -24,6 +27,42 @@ static const struct rt_kv_column columns[BOOKIE_COLUMNS] = {
     [BOOKIE_COLUMN_COMMITS] = {.name = "commits", .write_buffer_bytes = 256 * KIB},
 };
 
+static rt_err file_read_through_now(struct rt_machine *machine, const char *path) {
+    enum { PIECE = 1 << 20 };
+    struct rt_file *file = NULL;
+    rt_err err = RT_EIO;
+    for (unsigned i = 0; err == RT_EIO && i < BOOKIE_READ_ATTEMPTS; i++)
+        err = rt_file_open_now(machine, path, RT_FILE_READ, &file, NULL);
+    if (err) return err;
+    uint8_t *piece = rt_alloc(PIECE);
+    size_t got = PIECE;
+    for (uint64_t at = 0; !err && got == PIECE; at += PIECE) {
+        err = RT_EIO;
+        for (unsigned i = 0; err == RT_EIO && i < BOOKIE_READ_ATTEMPTS; i++)
+            err = rt_file_read_now(file, at, piece, PIECE, &got);
+    }
+    rt_free(piece);
+    rt_file_close_now(file);
+    return err;
+}
+
+static bool is_unreadable_now(struct rt_machine *machine, const char *directory) {
+    struct rt_dir_listing listing;
+    struct rt_arena arena = {0};
+    rt_err err = RT_EIO;
+    for (unsigned i = 0; err == RT_EIO && i < BOOKIE_READ_ATTEMPTS; i++)
+        err = rt_dir_list_now(machine, directory, &listing, NULL);
+    if (err) return err == RT_EIO;
+    for (size_t i = 0; i < listing.count && err != RT_EIO; i++) {
+        if (listing.entries[i].is_dir) continue;
+        err = file_read_through_now(
+            machine, rt_arena_print(&arena, "%s/%s", directory, listing.entries[i].name));
+    }
+    rt_arena_fini(&arena);
+    rt_dir_listing_fini(&listing);
+    return err == RT_EIO;
+}
+
 rt_err bookie_index_open_now(struct rt_machine *machine, const char *path, size_t cache_bytes,
                              struct rt_kv **kv, struct rt_why *why) {
     const struct rt_kv_options options = {.columns = columns,
@@ -31,6 +70,8 @@ rt_err bookie_index_open_now(struct rt_machine *machine, const char *path, size_
                                           .cache_bytes = cache_bytes,
                                           .create_if_missing = true};
     rt_err err = rt_kv_open_now(machine, path, &options, kv, why);
+    // Opening also writes, and the key-value store does not tell which call has failed.
+    if (err == RT_EIO) return is_unreadable_now(machine, path) ? RT_ECORRUPT : RT_EFAILED;
     // RocksDB says so if its manifest has lost columns, or the directory has lost CURRENT.
     return err == RT_EINVAL ? RT_ECORRUPT : err;
 }

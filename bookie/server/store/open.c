@@ -114,7 +114,7 @@ static rt_err state_fix(struct opening *opening) {
 static rt_err index_open(struct opening *opening, const struct bookie_store_options *options) {
     struct bookie_store *store = opening->store;
     rt_err err = rt_dir_create_now(store->machine, options->index_dir, opening->why);
-    if (err) return err;
+    if (err) return bookie_opening_write_err(err);
     char *path = path_in(options->index_dir, "index");
     err = bookie_index_open_now(store->machine, path,
                                 or_default(options->index_cache_bytes, 32 * MIB), &store->kv,
@@ -218,9 +218,10 @@ static rt_err all_open(struct opening *opening, const struct bookie_store_option
             bookie_files_compare_now(store, &opening->leftovers, &opening->has_moved, opening->why);
     if (!err) err = direct_files_find(opening);
     if (!err) err = leftovers_check(opening);
-    if (!err) err = state_fix(opening);
-    if (!err) err = bookie_leftovers_remove_now(store, &opening->leftovers, opening->why);
     if (err) return err;
+    err = state_fix(opening);
+    if (!err) err = bookie_leftovers_remove_now(store, &opening->leftovers, opening->why);
+    if (err) return bookie_opening_write_err(err);
     const struct bookie_file *flushed = bookie_files_find(&store->files, store->flushed_end.file);
     if (!flushed) store->flushed_end.file = 0;
     dirs_resume(store);

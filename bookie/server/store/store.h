@@ -100,6 +100,7 @@ struct bookie_store_options {
 
 // Also replays direct writes, which may flush and so call `journal_end`. RT_ECORRUPT: the index,
 // a ledger file or a journal is damaged, and nothing was removed (store/salvage.h).
+// RT_EIO: a read has failed. RT_EFAILED: a write has failed, which is no sign of damage.
 RT_CHECK
 rt_err bookie_store_open_now(struct rt_machine *machine, struct rt_loop *loop,
                              const struct bookie_store_options *options,

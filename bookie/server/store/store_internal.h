@@ -252,4 +252,9 @@ int bookie_dirs_pick_for(struct bookie_store *store, const struct bookie_file_re
 void bookie_handle_close_later(struct bookie_store *store, struct rt_file *handle);
 void bookie_files_remove_doomed(struct bookie_store *store);
 
+// The error of a failed write while the store is opened (bookie_store_open_now()).
+static inline rt_err bookie_opening_write_err(rt_err err) {
+    return err == RT_EIO ? RT_EFAILED : err;
+}
+
 #endif

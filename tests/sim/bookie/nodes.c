@@ -267,18 +267,6 @@ static void direct_watch(struct world *world, const struct bookie_shard *shard,
     seen->stats = *stats;
 }
 
-// An index that cannot be opened on a failing disk is rebuilt, which loses the explicit LACs
-// (store/rebuild.h).
-static void lacs_forget(struct world *world, const struct bookie_shard *shard) {
-    if (!world->options.disk_errors ||
-        !(bookie_store_flags(shard->store) & (unsigned)BOOKIE_STORE_UNCHECKED))
-        return;
-    for (int64_t ledger = 0; ledger < WORLD_LEDGERS; ledger++) {
-        if (bookie_shard_of(shard->options.rule, ledger) == shard->options.index)
-            world->ledgers[ledger].lac_since = 0;
-    }
-}
-
 // MEMORY LIMITS: caches and journal queues may exceed their configured size by one entry. Reads in
 // progress may need another half of the read cache.
 
@@ -286,7 +274,6 @@ static void shard_check(struct world *world, const struct bookie_shard *shard) {
     struct rt_sim *sim = world->sim;
     const size_t limit = (1 << 20) + WORLD_BODY_MAX;
     if (!shard->store) return;
-    lacs_forget(world, shard);
     int step = (int)shard->store->flush.step;
     if (step != world->flush_steps[shard->options.index]) world_ambush(world, FLUSH_STEPS, 0);
     world->flush_steps[shard->options.index] = step;

@@ -154,6 +154,11 @@ static unsigned promises_check(struct cluster_bookie *bookie) {
     return unreadable;
 }
 
+static bool has_reported_damage(struct cluster *cluster) {
+    cluster_run(cluster, 2000);
+    return cluster_get(cluster, "/ledgers/underreplication/damage") == 0;
+}
+
 // A flipped bit or a zeroed block may cost `local_max` entries, and other damage `wide_max`.
 static void table_run(const char *directory, const char *ending, unsigned local_max,
                       unsigned wide_max) {
@@ -275,6 +280,30 @@ Test(bookie_node_damage, a_crash_alone_fences_nothing) {
         cr_assert_eq(promises_check(bookie), 0);
         cr_assert_eq(bookie_read(bookie, SMALL, ENTRIES, 0), PROTO_BK_NO_ENTRY);
         entries_add(bookie, ENTRIES, ENTRIES + 1);
+        cluster_free(cluster);
+    }
+}
+
+static void writes_fail_set(struct cluster_bookie *bookie, uint32_t per_million) {
+    struct rt_sim_disk disk = rt_sim_disk_get(bookie->sim_node);
+    disk.write_fail_per_million = disk.sync_fail_per_million = per_million;
+    rt_sim_disk_set(bookie->sim_node, &disk);
+}
+
+Test(bookie_node_damage, failed_writes_during_a_start_are_not_taken_for_damage) {
+    for (unsigned seed = 0; seed < 12; seed++) {
+        struct cluster *cluster = filled_and_ended(seed + 1, STOP);
+        struct cluster_bookie *bookie = &cluster->bookies[0];
+        writes_fail_set(bookie, 100000 + seed * 50000);
+        for (unsigned life = 0; life < 20; life++) {
+            (void)bookie_try_start(bookie);
+            bookie_kill(bookie, RT_SIM_KILL);
+        }
+        writes_fail_set(bookie, 0);
+        bookie_start(bookie);
+        cr_assert_eq(promises_check(bookie), 0);
+        entries_add(bookie, ENTRIES, ENTRIES + 1);
+        cr_assert_not(has_reported_damage(cluster), "%s", cluster->client.data);
         cluster_free(cluster);
     }
 }
