@@ -13,13 +13,23 @@
 #define JOURNAL_NAME "JOURNAL.watermark"
 #define STORE_NAME "STORE.watermark"
 
-enum { PATH_SIZE = 1024, SECTOR = 512, CRC_SIZE = 4, VERSION = 1 };
+enum {
+    PATH_SIZE = 1024,
+    SECTOR = 512,
+    SLOTS = 2,
+    CRC_SIZE = 4,
+    SEQUENCE_AT = SECTOR - 8,
+    VERSION = 1
+};
 
 struct bookie_watermark_writer {
     struct rt_loop *loop;
     struct rt_file *file;  // NULL: it could not be opened
     uint8_t latest[SECTOR], written[SECTOR];
-    bool is_changed, is_unsynced, is_writing, has_failed;
+    uint64_t sequence;
+    unsigned slot;       // gets the next write; the other one is durable
+    unsigned syncs_due;  // until both slots have the latest value
+    bool is_changed, is_writing, is_syncing, has_failed;
     uint64_t written_ns, synced_ns;
     struct rt_timer timer;
     struct rt_file_op op;
@@ -38,44 +48,69 @@ static uint32_t crc_of(const uint8_t sector[static SECTOR]) {
 
 // READING
 
-// On success `r` reads the numbers. Sets `missing` to `name` if there is no such file.
-static bool sector_read_now(struct rt_machine *machine, const char *directory, const char *name,
-                            uint8_t sector[static SECTOR], struct rt_reader *r,
-                            const char **missing) {
+// What a file contains.
+struct slots {
+    uint8_t newest[SECTOR];
+    uint64_t sequence;
+    unsigned newest_slot, valid_count;
+};
+
+static uint64_t offset_of(unsigned slot) {
+    return (uint64_t)slot * RT_FILE_ALIGN;
+}
+
+static void slots_read_now(struct rt_file *file, struct slots *slots) {
+    for (unsigned slot = 0; slot < SLOTS; slot++) {
+        uint8_t sector[SECTOR];
+        size_t size = 0;
+        rt_err err = RT_EIO;
+        for (unsigned i = 0; err == RT_EIO && i < BOOKIE_READ_ATTEMPTS; i++)
+            err = rt_file_read_now(file, offset_of(slot), sector, SECTOR, &size);
+        if (err || size < SECTOR) continue;
+        struct rt_reader r = rt_reader_over(RT_BYTES(sector, SECTOR));
+        if (rt_read_be32(&r) != crc_of(sector) || rt_read_be32(&r) != VERSION) continue;
+        r = rt_reader_over(RT_BYTES(sector + SEQUENCE_AT, SECTOR - SEQUENCE_AT));
+        uint64_t sequence = rt_read_be64(&r);
+        if (slots->valid_count++ > 0 && sequence <= slots->sequence) continue;
+        memcpy(slots->newest, sector, SECTOR);
+        slots->sequence = sequence;
+        slots->newest_slot = slot;
+    }
+}
+
+// Returns a reader of the numbers, which are zero if the file is lost.
+static struct rt_reader numbers_read_now(struct rt_machine *machine, const char *directory,
+                                         const char *name, struct slots *slots,
+                                         struct bookie_watermarks *watermarks) {
     char path[PATH_SIZE];
-    struct rt_file *file;
-    size_t size = 0;
+    struct rt_file *file = NULL;
     rt_err err = RT_EIO;
-    for (unsigned i = 0; err == RT_EIO && i < BOOKIE_READ_ATTEMPTS; i++) {
+    *slots = (struct slots){0};
+    for (unsigned i = 0; err == RT_EIO && i < BOOKIE_READ_ATTEMPTS; i++)
         err = rt_file_open_now(machine, path_in(directory, name, path), RT_FILE_READ, &file, NULL);
-        if (err) continue;
-        err = rt_file_read_now(file, 0, sector, SECTOR, &size);
+    if (!err) {
+        slots_read_now(file, slots);
         rt_file_close_now(file);
     }
-    *r = rt_reader_over(RT_BYTES(sector, size));
-    if (!err && size == SECTOR && rt_read_be32(r) == crc_of(sector))
-        return rt_read_be32(r) == VERSION;
-    if (err == RT_ENOTFOUND) *missing = name;
-    if (err != RT_ENOTFOUND && (err || size))
-        rt_log_info("bookie", "a watermark cannot be used, and is written anew path=%s", path);
-    return false;
+    if (slots->valid_count == 0) watermarks->lost = name;
+    if (slots->valid_count == 1) watermarks->has_bad_slot = true;
+    struct rt_reader r = rt_reader_over(RT_BYTES(slots->newest, SEQUENCE_AT));
+    rt_read_bytes(&r, CRC_SIZE + sizeof(uint32_t));
+    return r;
 }
 
 void bookie_watermarks_read_now(struct rt_machine *machine, const char *index_dir,
                                 const char *journal_dir, struct bookie_watermarks *watermarks) {
-    uint8_t sector[SECTOR];
-    struct rt_reader r;
+    struct slots slots;
     *watermarks = (struct bookie_watermarks){0};
-    bool has_journals =
-        sector_read_now(machine, index_dir, JOURNAL_NAME, sector, &r, &watermarks->missing);
-    for (unsigned i = 0; has_journals && i < BOOKIE_JOURNALS_MAX; i++) {
+    struct rt_reader r = numbers_read_now(machine, index_dir, JOURNAL_NAME, &slots, watermarks);
+    for (unsigned i = 0; i < BOOKIE_JOURNALS_MAX; i++) {
         watermarks->journals[i].segment = rt_read_be64(&r);
         watermarks->journals[i].offset = rt_read_be64(&r);
     }
-    watermarks->has_store =
-        sector_read_now(machine, journal_dir, STORE_NAME, sector, &r, &watermarks->missing);
-    if (!watermarks->has_store) return;
+    r = numbers_read_now(machine, journal_dir, STORE_NAME, &slots, watermarks);
     watermarks->store.owner = rt_read_be64(&r);
+    watermarks->has_store = watermarks->store.owner != 0;
     watermarks->store.commit = rt_read_be64(&r);
     for (unsigned i = 0; i <= BOOKIE_DIRECT_FILES_MAX; i++) {
         watermarks->store.ends[i].file = rt_read_be64(&r);
@@ -109,7 +144,17 @@ static void on_written(struct rt_file_op *op, rt_err err) {
     writer->is_writing = false;
     writer->has_failed = err != RT_OK;
     if (err) failure_log(rt_file_path(writer->file), err);
+    if (writer->is_syncing) writer->slot ^= 1;
     write_schedule(writer);
+}
+
+static struct rt_bytes sector_seal(struct bookie_watermark_writer *writer) {
+    memcpy(writer->written, writer->latest, SECTOR);
+    struct rt_writer w = rt_writer_over(writer->written + SEQUENCE_AT, SECTOR - SEQUENCE_AT);
+    rt_write_be64(&w, writer->sequence);
+    w = rt_writer_over(writer->written, CRC_SIZE);
+    rt_write_be32(&w, crc_of(writer->written));
+    return RT_BYTES(writer->written, SECTOR);
 }
 
 static void write_start(struct rt_timer *timer) {
@@ -117,16 +162,17 @@ static void write_start(struct rt_timer *timer) {
         rt_container_of(timer, struct bookie_watermark_writer, timer);
     uint64_t now_ns = rt_loop_now(writer->loop);
     bool syncs = writer->closed || now_ns >= writer->synced_ns + SYNC_INTERVAL_NS;
-    memcpy(writer->written, writer->latest, SECTOR);
-    struct rt_writer w = rt_writer_over(writer->written, CRC_SIZE);
-    rt_write_be32(&w, crc_of(writer->written));
+    if (writer->is_changed) writer->syncs_due = SLOTS;
+    writer->syncs_due -= syncs;
     writer->is_changed = false;
-    writer->is_unsynced = !syncs;
+    writer->is_syncing = syncs;
     writer->is_writing = true;
     writer->written_ns = now_ns;
     if (syncs) writer->synced_ns = now_ns;
-    writer->part = RT_BYTES(writer->written, SECTOR);
-    rt_file_write(&writer->op, writer->file, 0, &writer->part, 1, syncs, on_written);
+    writer->sequence++;
+    writer->part = sector_seal(writer);
+    rt_file_write(&writer->op, writer->file, offset_of(writer->slot), &writer->part, 1, syncs,
+                  on_written);
 }
 
 static void writer_free(struct bookie_watermark_writer *writer) {
@@ -140,7 +186,7 @@ static void on_closed(struct rt_file_op *op, rt_err err) {
 }
 
 static void write_schedule(struct bookie_watermark_writer *writer) {
-    bool has_work = !writer->has_failed && (writer->is_changed || writer->is_unsynced);
+    bool has_work = !writer->has_failed && (writer->is_changed || writer->syncs_due > 0);
     if (writer->is_writing) return;
     rt_timer_cancel(&writer->timer);
     if (has_work && writer->closed)
@@ -156,7 +202,7 @@ static void write_schedule(struct bookie_watermark_writer *writer) {
 
 // The caller appends the numbers, and calls value_end().
 static struct rt_writer value_begin(struct bookie_watermark_writer *writer) {
-    struct rt_writer w = rt_writer_over(writer->latest + CRC_SIZE, SECTOR - CRC_SIZE);
+    struct rt_writer w = rt_writer_over(writer->latest + CRC_SIZE, SEQUENCE_AT - CRC_SIZE);
     rt_write_be32(&w, VERSION);
     return w;
 }
@@ -192,22 +238,40 @@ void bookie_watermark_set_store(struct bookie_watermark_writer *writer,
 
 // OPENING AND CLOSING
 
+static rt_err slot_write_now(struct bookie_watermark_writer *writer, unsigned slot) {
+    rt_err err = rt_file_write_now(writer->file, offset_of(slot), sector_seal(writer));
+    return err ? err : rt_file_sync_now(writer->file);
+}
+
+// A killed process may not have synced the newest slot, so that is written again before the other.
+static rt_err slots_prepare_now(struct bookie_watermark_writer *writer, const char *directory) {
+    struct slots slots = {0};
+    slots_read_now(writer->file, &slots);
+    memcpy(writer->latest, slots.newest, SECTOR);
+    (void)value_begin(writer);
+    writer->sequence = slots.sequence;
+    writer->slot = slots.newest_slot ^ 1;
+    rt_err err = slot_write_now(writer, slots.newest_slot);
+    if (err || slots.valid_count == SLOTS) return err;
+    err = slot_write_now(writer, writer->slot);
+    return err ? err : rt_dir_sync_now(rt_loop_machine(writer->loop), directory);
+}
+
 // The file has a thread of its own, so that its writes do not queue behind those of a flush.
 static struct bookie_watermark_writer *open_now(struct rt_loop *loop, const char *directory,
                                                 const char *name) {
-    const unsigned flags = RT_FILE_WRITE | RT_FILE_CREATE | RT_FILE_EXISTING | RT_FILE_OWN_THREAD;
+    const unsigned flags =
+        RT_FILE_READ | RT_FILE_WRITE | RT_FILE_CREATE | RT_FILE_EXISTING | RT_FILE_OWN_THREAD;
     struct bookie_watermark_writer *writer = RT_NEW(struct bookie_watermark_writer);
     struct rt_machine *machine = rt_loop_machine(loop);
     char path[PATH_SIZE];
-    uint64_t size = 0;
     writer->loop = loop;
     writer->synced_ns = rt_loop_now(loop);
     rt_timer_init(&writer->timer, loop, write_start, "bookie.watermark");
     rt_err err =
         rt_file_open_now(machine, path_in(directory, name, path), flags, &writer->file, NULL);
     if (err) writer->file = NULL;
-    if (!err) err = rt_file_size_now(writer->file, &size);
-    if (!err && size == 0) err = rt_dir_sync_now(machine, directory);
+    if (!err) err = slots_prepare_now(writer, directory);
     writer->has_failed = err != RT_OK;
     if (err) failure_log(path, err);
     return writer;

@@ -10,9 +10,11 @@
 //   INDEX DIRECTORY/JOURNAL.watermark           for each journal: segment, offset
 //   FIRST JOURNAL DIRECTORY/STORE.watermark     owner, commit, and for each file: id, end
 //
-// A file has one sector: a CRC32C of the rest, the version 1 in 4 bytes, the numbers above in 8
-// bytes each, and zeroes; all big-endian. A file that is missing or does not verify proves nothing.
-// A crash can leave one that does not verify, but removes none: see node/salvage.h.
+// A file has two slots, each at the start of a page. A slot is one sector: a CRC32C of the rest,
+// the version 1 in 4 bytes, the numbers above in 8 bytes each, zeroes, and a sequence number in the
+// last 8 bytes; all big-endian. The slot with the higher sequence number is valid. Writes go to one
+// slot until it is synced, then to the other, and at rest both have the same value. So a crash can
+// tear only one slot, and a file without a slot that verifies is damaged (node/salvage.h).
 // Earlier releases ignore these files, which are then behind, and still true.
 //
 // Loop: the shard's.
@@ -26,7 +28,8 @@ struct bookie_watermarks {
     struct bookie_mark journals[BOOKIE_JOURNALS_MAX];
     struct bookie_store_watermark store;
     bool has_store;
-    const char *missing;  // the name of a file that does not exist; NULL: none
+    const char *lost;   // the name of a file that is missing or has no slot that verifies, or NULL
+    bool has_bad_slot;  // torn or damaged, so the value may be older than the last one written
 };
 
 void bookie_watermarks_read_now(struct rt_machine *machine, const char *index_dir,
@@ -43,7 +46,7 @@ struct bookie_watermark_writer *bookie_watermark_open_journals_now(struct rt_loo
                                                                    const char *index_dir);
 struct bookie_watermark_writer *bookie_watermark_open_store_now(struct rt_loop *loop,
                                                                 const char *journal_dir);
-// Whether the file exists durably, and no write has failed.
+// Whether the file has a durable slot, and no write has failed.
 bool bookie_watermark_is_kept(const struct bookie_watermark_writer *writer);
 void bookie_watermark_set_journals(struct bookie_watermark_writer *writer,
                                    const struct bookie_mark marks[static BOOKIE_JOURNALS_MAX]);

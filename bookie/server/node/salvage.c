@@ -153,13 +153,12 @@ rt_err bookie_salvage_journal_open_now(struct bookie_shard *shard, unsigned inde
 
 rt_err bookie_salvage_watermarks_check_now(struct bookie_shard *shard, struct rt_why *why) {
     unsigned flags = bookie_store_flags(shard->store);
-    if (!shard->watermarks.missing || !(flags & (unsigned)BOOKIE_SHARD_HAS_WATERMARKS))
-        return RT_OK;
+    if (!shard->watermarks.lost || !(flags & (unsigned)BOOKIE_SHARD_HAS_WATERMARKS)) return RT_OK;
     // A salvage removes a watermark itself, after it has demanded the loss check.
     if (flags & (unsigned)BOOKIE_STORE_UNCHECKED) return RT_OK;
     damage_report(shard, rt_arena_print(&shard->arena,
-                                        "the file %s of shard %u is missing, so a loss of the "
-                                        "latest entries cannot be ruled out",
-                                        shard->watermarks.missing, shard->options.index));
+                                        "the file %s of shard %u is missing or damaged, so a "
+                                        "loss of the latest entries cannot be ruled out",
+                                        shard->watermarks.lost, shard->options.index));
     return refuses_loss(shard) ? RT_OK : doubt_store(shard->store, why);
 }

@@ -26,7 +26,7 @@ rt_err bookie_salvage_journal_open_now(struct bookie_shard *shard, unsigned inde
 // durably. A new store and a rebuilt index lack it, and earlier releases clear it.
 enum { BOOKIE_SHARD_HAS_WATERMARKS = 1 << 5 };
 
-// A watermark that has vanished is damage, because journal or index may have lost their ends
+// A lost watermark is damage, because journal or index may have lost their ends
 // unnoticed. A bookie that has the only replicas just reports it. Needs the store; call it before
 // the watermarks are created again.
 RT_CHECK

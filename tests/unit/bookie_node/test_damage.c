@@ -33,6 +33,17 @@ static void content_read(struct rt_machine *machine, const char *path, struct rt
     rt_file_close_now(file);
 }
 
+static void content_write(struct rt_machine *machine, const char *path,
+                          const struct rt_buf *content) {
+    const unsigned flags = RT_FILE_WRITE | RT_FILE_CREATE | RT_FILE_EXISTING;
+    struct rt_file *file;
+    cr_assert_not(rt_file_open_now(machine, path, flags, &file, NULL));
+    cr_assert_not(rt_file_truncate_now(file, 0));
+    if (content->size) cr_assert_not(rt_file_write_now(file, 0, rt_buf_bytes(content)));
+    cr_assert_not(rt_file_sync_now(file));
+    rt_file_close_now(file);
+}
+
 // Each byte of the planned files that is not zero has the same chance.
 static size_t place_choose(struct rt_machine *machine, char path[static 128]) {
     struct rt_dir_listing listing;
@@ -60,7 +71,6 @@ static size_t place_choose(struct rt_machine *machine, char path[static 128]) {
 static void harm_do(struct rt_machine *machine) {
     char path[128];
     struct rt_buf content = {0};
-    struct rt_file *file;
     size_t at = place_choose(machine, path), block = at / BLOCK * BLOCK;
     snprintf(plan.what, sizeof(plan.what), "harm %d at %zu of %s", (int)plan.harm, at, path);
     content_read(machine, path, &content);
@@ -69,13 +79,8 @@ static void harm_do(struct rt_machine *machine) {
     if (plan.harm == ZERO_BLOCK) memset(content.data + block, 0, rest < BLOCK ? rest : BLOCK);
     if (plan.harm == ZERO_END) memset(content.data + block, 0, rest);
     if (plan.harm == CUT) content.size = at;
-    cr_assert_not(rt_path_remove_now(machine, path));
-    if (plan.harm != REMOVE) {
-        cr_assert_not(rt_file_open_now(machine, path, RT_FILE_WRITE | RT_FILE_CREATE, &file, NULL));
-        if (content.size) cr_assert_not(rt_file_write_now(file, 0, rt_buf_bytes(&content)));
-        cr_assert_not(rt_file_sync_now(file));
-        rt_file_close_now(file);
-    }
+    content_write(machine, path, &content);
+    if (plan.harm == REMOVE) cr_assert_not(rt_path_remove_now(machine, path));
     cr_assert_not(rt_dir_sync_now(machine, plan.directory));
     rt_buf_fini(&content);
 }
@@ -201,24 +206,48 @@ Test(bookie_node_damage, a_damaged_watermark_costs_nothing) {
     table_run("d0", ".watermark", 0, 0);
 }
 
-static void watermarks_remove(struct rt_machine *machine) {
-    if (strchr(plan.ending, 'J'))
-        cr_assert_not(rt_path_remove_now(machine, "d0/JOURNAL.watermark"));
-    if (strchr(plan.ending, 'S')) cr_assert_not(rt_path_remove_now(machine, "j/STORE.watermark"));
+static void watermark_lose(struct rt_machine *machine) {
+    struct rt_buf content = {0};
+    content_read(machine, plan.ending, &content);
+    if (plan.harm == FLIP) rt_random_fill(plan.random, content.data, content.size);
+    if (plan.harm == ZERO_BLOCK || plan.harm == ZERO_END) memset(content.data, 0, content.size);
+    if (plan.harm == ZERO_END || plan.harm == CUT) content.size = plan.harm == CUT ? 0 : 100;
+    content_write(machine, plan.ending, &content);
+    if (plan.harm == REMOVE) cr_assert_not(rt_path_remove_now(machine, plan.ending));
+    rt_buf_fini(&content);
 }
 
-Test(bookie_node_damage, without_a_watermark_no_entry_is_denied) {
-    static const char *const removed[] = {"J", "S", "JS"};
-    for (unsigned seed = 0; seed < 3 * ENDS; seed++) {
+Test(bookie_node_damage, without_a_watermark_that_verifies_no_entry_is_denied) {
+    for (unsigned seed = 0; seed < 2 * HARMS; seed++) {
         struct cluster *cluster = filled_and_ended(seed + 1, (enum end)(seed % ENDS));
         struct cluster_bookie *bookie = &cluster->bookies[0];
-        plan.ending = removed[seed / ENDS];
-        bookie->prepare = watermarks_remove;
+        plan.ending = seed < HARMS ? "d0/JOURNAL.watermark" : "j/STORE.watermark";
+        plan.harm = (enum harm)(seed % HARMS);
+        plan.random = rt_sim_random(cluster->sim);
+        bookie->prepare = watermark_lose;
         bookie_start(bookie);
         cr_assert_eq(promises_check(bookie), 0);
         cr_assert_eq(bookie_read(bookie, SMALL, ENTRIES, 0), PROTO_BK_UNKNOWN_LEDGER_STATE);
         cluster_free(cluster);
     }
+}
+
+Test(bookie_node_damage, a_power_loss_that_tears_each_unsynced_sector_loses_no_watermark) {
+    struct cluster *cluster = filled_and_ended(1, STOP);
+    struct cluster_bookie *bookie = &cluster->bookies[0];
+    struct rt_sim_disk disk = rt_sim_disk_get(bookie->sim_node);
+    disk.lost_per_million = 1;
+    disk.torn_per_million = 999999;
+    rt_sim_disk_set(bookie->sim_node, &disk);
+    for (int64_t life = 0; life < 24; life++) {
+        bookie_start(bookie);
+        entries_add(bookie, ENTRIES + life, ENTRIES + life + 1);
+        cluster_run(cluster, 1 + (uint64_t)life * 100);
+        bookie_kill(bookie, life % 3 ? RT_SIM_POWER_LOSS : RT_SIM_KILL);
+    }
+    bookie_start(bookie);
+    cr_assert_not(has_reported_damage(cluster), "%s", cluster->client.data);
+    cluster_free(cluster);
 }
 
 static void disk_replace(struct rt_machine *machine) {
