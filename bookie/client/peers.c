@@ -63,7 +63,7 @@ bool bookies_is_full(const struct bookies *bookies, struct rt_bytes bookie, size
 
 static bool is_trouble(enum bookies_result result) {
     return result == BOOKIES_FAILED || result == BOOKIES_TIMED_OUT ||
-           result == BOOKIES_TOO_MANY_REQUESTS || result == BOOKIES_UNKNOWN_LEDGER_STATE;
+           result == BOOKIES_TOO_MANY_REQUESTS;
 }
 
 static void blame(struct bookies_peer *peer) {

@@ -1,7 +1,7 @@
 // The steps of a repair: read the metadata. If the ledger is in limbo and open, recover it and read
 // the metadata again. List the entries that the bookie has, unless all are to be replaced. Then, in
 // each segment that names the bookie, copy the missing entries, one run of consecutive ones at a
-// time.
+// time. For an unsure ledger only the open segment is copied, up to an entry that no replica has.
 #include "bookie/repair/repairer.h"
 
 #include <assert.h>
@@ -11,7 +11,8 @@
 
 enum {
     SOON_MS = 200,
-    CHECK_MAX = 200000  // entries that are checked in one turn
+    CATCH_UP_MAX = 16384,  // entries behind its last one that a bookie copies with one request
+    CHECK_MAX = 200000     // entries that are checked in one turn
 };
 
 static void metadata_read(struct ledger_repairer *repairer);
@@ -79,6 +80,7 @@ static void copied(struct segment_copy *copy, rt_err err) {
     repairer->repair_request->entries += copy->entries;
     repairer->repair_request->bytes += copy->bytes;
     if (err && err != RT_ENOTFOUND) return finish(repairer, err);
+    if (err && repairer->repair_request->catches_up) return finish(repairer, RT_OK);
     bool is_only = repairer->metadata->write_quorum == 1;
     int64_t last = err && !is_only ? copy->failed : copy->last;
     if (err && !is_only && copy->failed > repairer->complete) {
@@ -98,6 +100,10 @@ static void copy_start(struct ledger_repairer *repairer, unsigned slot, int64_t 
     const struct proto_ledger_metadata *metadata = repairer->metadata;
     const struct rt_bytes *ensemble = metadata->segments[repairer->segment].bookies;
     struct segment_copy *copy = &repairer->copy;
+    const struct bookie_repair_request *repair_request = repairer->repair_request;
+    // Usually the first entry exists nowhere, so the reads begin with one.
+    if (repair_request->catches_up && (uint64_t)(last - first) > repair_request->entries)
+        last = first + (int64_t)repair_request->entries;
     uint64_t sources = 0;
     for (unsigned i = 0; i < metadata->ensemble_size; i++) {
         bool is_there = bookie_registry_find(repairer->access.registry, ensemble[i]) != NULL;
@@ -113,6 +119,7 @@ static void copy_start(struct ledger_repairer *repairer, unsigned slot, int64_t 
                                   .slot = slot,
                                   .target = own_id(repairer),
                                   .accepts_loss = repairer->repair_request->accepts_loss,
+                                  .accepts_doubt = repair_request->catches_up,
                                   .pace = &repairer->pace,
                                   .done = copied};
     proto_ledger_keys_make(&copy->keys,
@@ -175,6 +182,17 @@ static void repair_continue(struct ledger_repairer *repairer) {
     finish(repairer, repairer->has_lost ? RT_ENOTFOUND : repairer->is_cut ? RT_EAGAIN : RT_OK);
 }
 
+// The limit keeps the copy from following a running writer to the end of its ledger.
+static void catch_up_range_set(struct ledger_repairer *repairer) {
+    const int64_t *ids = (const void *)repairer->present.data;
+    size_t count = repairer->present.size / sizeof(*ids);
+    int64_t last = count ? ids[count - 1] : -1;
+    if (last < repairer->complete) last = repairer->complete;
+    repairer->next = repairer->complete + 1;
+    repairer->last = last < INT64_MAX - CATCH_UP_MAX ? last + CATCH_UP_MAX : INT64_MAX - 1;
+    repairer->is_cut = true;
+}
+
 static void listed(struct bookies_op *op, enum bookies_result result,
                    const struct bookies_answer *answer) {
     struct ledger_repairer *repairer = rt_container_of(op, struct ledger_repairer, op);
@@ -183,6 +201,7 @@ static void listed(struct bookies_op *op, enum bookies_result result,
     if (result != BOOKIES_OK && !has_none) return finish(repairer, RT_EUNREACHABLE);
     rt_err err = has_none ? RT_OK : proto_bk_entry_list_decode(answer->entries, &repairer->present);
     if (err) return finish(repairer, err);
+    if (repairer->repair_request->catches_up) catch_up_range_set(repairer);
     repair_continue(repairer);
 }
 
@@ -205,8 +224,8 @@ static void last_entry_set(struct ledger_repairer *repairer) {
 
 static void missing_find(struct ledger_repairer *repairer) {
     last_entry_set(repairer);
-    if (repairer->repair_request->replaces || repairer->last < repairer->next)
-        return repair_continue(repairer);
+    bool is_empty = repairer->last < repairer->next && !repairer->repair_request->catches_up;
+    if (repairer->repair_request->replaces || is_empty) return repair_continue(repairer);
     bookies_send(repairer->access.bookies, &repairer->op, own_id(repairer),
                  &(struct bookies_request){.kind = PROTO_BK_LIST_ENTRIES,
                                            .ledger = repairer->repair_request->ledger,
@@ -242,6 +261,7 @@ static void metadata_was_read(struct ledger_store_op *op, rt_err err) {
     struct bookie_repair_request *repair_request = repairer->repair_request;
     repairer->metadata = op->metadata;
     if (op->metadata->ensemble_size > LEDGER_ENSEMBLE_MAX) return finish(repairer, RT_EUNSUPPORTED);
+    if (repair_request->catches_up && !is_relied_on(repairer)) return finish(repairer, RT_OK);
     if (repair_request->in_limbo && !repairer->is_settled) {
         if (is_relied_on(repairer))
             return ledger_open(repairer->access.ledgers, &repairer->open, repair_request->ledger,
@@ -272,11 +292,13 @@ static void on_pause(struct rt_timer *timer) {
         rt_timer_after(timer, SOON_MS * RT_NS_PER_MS);
 }
 
+// Version 2 of the protocol reports "unknown ledger state" as an I/O error.
 static rt_err access_open(struct ledger_repairer *repairer) {
     const struct ledger_access_options options = {.servers = repairer->options.servers,
                                                   .root = repairer->options.root,
                                                   .security = repairer->options.security,
                                                   .bookie_tls = repairer->options.bookie_tls,
+                                                  .bookies = {.v3_only = true},
                                                   .session_timeout_ms =
                                                       repairer->options.session_timeout_ms};
     struct rt_why why = {{0}};

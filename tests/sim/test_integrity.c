@@ -160,6 +160,57 @@ Test(integrity, a_bookie_that_skips_the_loss_check_is_detected, .timeout = 600) 
     cr_assert(is_found);
 }
 
+// TORN WRITES
+
+// Returns how many bookies were in doubt after their start.
+static unsigned power_loss_of_all(void) {
+    unsigned doubts = 0;
+    for (unsigned i = 0; i < WORLD_BOOKIES; i++)
+        rt_sim_crash(world.sim_nodes[i], RT_SIM_POWER_LOSS);
+    for (unsigned i = 0; i < WORLD_WRITERS; i++) {
+        rt_sim_crash(writers[i], RT_SIM_KILL);
+        rt_sim_start(writers[i]);
+    }
+    for (unsigned i = 0; i < WORLD_BOOKIES; i++) rt_sim_start(world.sim_nodes[i]);
+    rt_sim_run_for(world.sim, 300 * RT_NS_PER_MS);
+    for (unsigned i = 0; i < WORLD_BOOKIES; i++) {
+        const struct bookie_node *node = world.bookies[i].node;
+        doubts += node && node->served && status_of(node).is_in_doubt;
+    }
+    return doubts;
+}
+
+Test(integrity, bookies_that_all_have_torn_writes_end_their_doubt_without_an_operator,
+     .timeout = 100000, .description = TEST_SEEDED) {
+    struct test_seeds seeds = test_seeds_begin(SEEDS, NULL, 0);
+    for (uint64_t seed = 0; test_seeds_next(&seeds, &seed);) {
+        unsigned doubts = 0;
+        world_start(&(struct world_options){.seed = seed, .has_shards = seed % 2});
+        auditor_start();
+        for (unsigned i = 0; i < WORLD_BOOKIES; i++) {
+            struct rt_sim_disk disk = rt_sim_disk_get(world.sim_nodes[i]);
+            disk.lost_per_million = 100000;
+            disk.torn_per_million = 900000;
+            rt_sim_disk_set(world.sim_nodes[i], &disk);
+        }
+        for (unsigned round = 0; round < 3; round++) {
+            rt_sim_run_for(world.sim, 3 * RT_NS_PER_S);
+            doubts += power_loss_of_all();
+            for (unsigned i = 0; i < WORLD_BOOKIES; i++) {
+                struct recovery recovery = {{is_whole}, &world.bookies[i]};
+                cr_assert(rt_sim_run_until(world.sim, &recovery.condition, 30 * RT_NS_PER_S),
+                          "seed %llu: %s", (unsigned long long)seed, rt_sim_failure(world.sim));
+                cr_assert_eq(rt_damage_log_version(world.bookies[i].node->damage), 0);
+            }
+        }
+        everything_check();
+        cr_assert(!rt_sim_failed(world.sim), "seed %llu: %s", (unsigned long long)seed,
+                  rt_sim_failure(world.sim));
+        cr_assert_gt(doubts, 0);
+        rt_sim_free(world.sim);
+    }
+}
+
 // AN ACCEPTED LOSS
 
 static void loss_accept(struct bookie_visit *visit, struct bookie_shard *shard) {

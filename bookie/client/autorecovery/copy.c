@@ -80,6 +80,7 @@ static void entry_add(struct entry_copy *one, struct rt_slice body) {
 
 static bool is_lacking(const struct segment_copy *copy, enum bookies_result result) {
     if (result == BOOKIES_NO_ENTRY || result == BOOKIES_NO_LEDGER) return true;
+    if (result == BOOKIES_UNKNOWN_LEDGER_STATE && copy->accepts_doubt) return true;
     return copy->accepts_loss && bookies_result_is_answer(result) &&
            result != BOOKIES_TOO_MANY_REQUESTS;
 }

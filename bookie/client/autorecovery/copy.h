@@ -38,6 +38,8 @@ struct segment_copy {
     // An operator has accepted the loss of entries: a replica that is not in `sources`, or whose
     // bookie answers with an error, counts as lacking the entry. A time-out never does.
     bool accepts_loss;
+    // A replica that may have lost the entry counts as lacking it: it cannot supply it either.
+    bool accepts_doubt;
     struct copy_pace *pace;  // NULL: unlimited
     // RT_ENOTFOUND: all other replicas lack an entry, or there are none. RT_EUNREACHABLE: not all
     // of them could be asked. RT_EIO: the target did not accept an entry.

@@ -2,7 +2,7 @@
 //
 // "No entry" and "no ledger" are safety statements (docs/protocols/bookkeeper.md, trap 4). They are
 // answered only for ids above the highest entry ever added and for entries that the store reports
-// as absent, and never for a ledger in limbo.
+// as absent, and never for a ledger that is in limbo or unsure.
 #include <assert.h>
 
 #include "bookie/server/core/core_internal.h"
@@ -40,7 +40,10 @@ enum proto_bk_code bookie_entry_code(const struct bookie_call *call, rt_err err)
     if (err == RT_EBUSY) return PROTO_BK_TOO_MANY_REQUESTS;
     if (err != RT_ENOTFOUND) return PROTO_BK_IO;
     if (!ledger->exists) return PROTO_BK_NO_LEDGER;
-    return ledger->limbo ? PROTO_BK_UNKNOWN_LEDGER_STATE : PROTO_BK_NO_ENTRY;
+    // A recovery reads entry 0 even if a bookie has no last entry.
+    bool is_unsure = ledger->is_unsure && call->request.kind != PROTO_BK_READ_LAC &&
+                     call->request.entry != LAST_ENTRY;
+    return ledger->limbo || is_unsure ? PROTO_BK_UNKNOWN_LEDGER_STATE : PROTO_BK_NO_ENTRY;
 }
 
 int64_t bookie_entry_lac(struct rt_slice body) {

@@ -19,7 +19,7 @@ struct loss_check_item {
     int64_t ledger;
     struct meta_client_op op;
     struct bookie_ledger_op acquire;
-    bool is_ours, is_fenced, is_doubted;
+    bool is_ours, is_last, is_fenced, is_doubted, is_unsure;
     struct rt_arena arena;
     struct proto_ledger_metadata metadata;
     struct bookie_loss_report report;
@@ -122,6 +122,12 @@ static void report_queue(struct loss_check_item *item, struct bookie_ledger *led
     if (is_first) bookie_loss_report_start(&item->report);
 }
 
+static bool lacks_end(const struct loss_check_item *item, const struct bookie_ledger *ledger) {
+    const struct proto_ledger_metadata *metadata = &item->metadata;
+    return item->is_last && metadata->state == PROTO_LEDGER_CLOSED &&
+           metadata->last_entry - metadata->ensemble_size >= ledger->last_entry;
+}
+
 static void marked(struct bookie_ledger_op *acquire, rt_err err, struct bookie_ledger *ledger) {
     struct loss_check_item *item = rt_container_of(acquire, struct loss_check_item, acquire);
     struct bookie_loss_check *loss_check = item->loss_check;
@@ -138,9 +144,14 @@ static void marked(struct bookie_ledger_op *acquire, rt_err err, struct bookie_l
         ledger->limbo |= item->is_doubted;
         if (is_new) bookie_ledger_changed(store, ledger);
     }
-    loss_check->ledgers += item->is_ours;
+    if (item->is_unsure && !ledger->limbo) bookie_ledger_set_unsure(store, ledger);
+    bool is_only = item->is_ours && item->metadata.write_quorum == 1;
+    loss_check->ledgers += item->is_ours && !(is_only && loss_check->options.is_mild);
     loss_check->doubted += item->is_doubted;
-    if (item->is_ours && item->metadata.write_quorum == 1) return report_queue(item, ledger);
+    if (is_only && (!loss_check->options.is_mild || lacks_end(item, ledger)))
+        return report_queue(item, ledger);
+    if (is_only && item->is_last && item->metadata.state != PROTO_LEDGER_CLOSED)
+        bookie_loss_report_open_end(ledger, &item->metadata);
     bookie_ledger_release(store, ledger);
     item_end(item);
 }
@@ -165,10 +176,13 @@ static bool judge(struct loss_check_item *item, struct rt_bytes data) {
     }
     for (size_t i = 0; i < metadata->segment_count; i++)
         item->is_ours |= is_named(metadata, i, own);
-    bool is_last = is_named(metadata, metadata->segment_count - 1, own);
-    item->is_fenced = is_last || metadata->state != PROTO_LEDGER_OPEN;
-    item->is_doubted =
-        is_last && metadata->state != PROTO_LEDGER_CLOSED && metadata->write_quorum > 1;
+    bool is_mild = item->loss_check->options.is_mild;
+    item->is_last = is_named(metadata, metadata->segment_count - 1, own);
+    bool is_relied_on =
+        item->is_last && metadata->state != PROTO_LEDGER_CLOSED && metadata->write_quorum > 1;
+    item->is_fenced = (item->is_last && !is_mild) || metadata->state != PROTO_LEDGER_OPEN;
+    item->is_doubted = is_relied_on && !is_mild;
+    item->is_unsure = is_relied_on && is_mild;
     return item->is_ours || item->is_fenced;
 }
 
@@ -307,6 +321,8 @@ rt_err bookie_loss_check_start(struct rt_loop *loop,
     }
     if (options->is_first_start)
         rt_log_info("bookie", "first start: checks that no ledger expects entries on this bookie");
+    else if (options->is_mild)
+        rt_log_info("bookie", "checks which ledgers may lack their latest entries");
     else
         rt_log_warn(
             "bookie",

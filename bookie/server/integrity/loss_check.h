@@ -14,6 +14,13 @@
 //   has a record. Its old writer may still run, and the fence may be lost.
 // - With a write quorum of 1, what is missing is lost for good, and is reported (loss_report.h).
 //
+// THE MILD CHECK runs if only the latest writes may be lost, which ordinary crashes can cause too:
+// a last write did not verify (BOOKIE_STORE_UNSURE). All bookies of a ledger may be in this state
+// at once, so it must end without an operator. An open ledger is then neither fenced nor put into
+// limbo, but UNSURE: it accepts adds, and only "no such entry" is not answered. That ends when the
+// bookie has copied entries from the other replicas up to one that none of them has
+// (upkeep/repair.h).
+//
 // It uses a session of its own, which ends before `done`. If the metadata service is not reachable,
 // the check waits.
 //
@@ -32,7 +39,8 @@ struct bookie_loss_check_events {
     // Called once. The check has been freed then.
     void (*done)(struct bookie_loss_check_events *events, rt_err err, const char *why);
     void (*lost)(struct bookie_loss_check_events *events, const char *what);  // as in node/node.h
-    uint64_t ledgers;  // result: how many name this bookie
+    // Result: how many name this bookie. The mild check counts only ledgers with other replicas.
+    uint64_t ledgers;
 };
 
 struct bookie_loss_check_options {
@@ -43,6 +51,7 @@ struct bookie_loss_check_options {
     const struct bookie_shard_rule *rule;  // borrowed until done
     unsigned shard;                        // of the store; ledgers of other shards are skipped
     bool is_first_start;  // the cluster does not know this bookie; only changes what is logged
+    bool is_mild;
     struct rt_damage_log *damage;
     struct bookie_loss_check_events *events;
 };

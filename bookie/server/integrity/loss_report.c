@@ -22,6 +22,26 @@ static void custom_print(const struct proto_ledger_metadata *metadata, const cha
     if (text[0]) rt_buf_print(out, " %s=%s", label, text);
 }
 
+// Appends what the ledger belongs to, and a NUL.
+static void text_end(const struct proto_ledger_metadata *metadata, struct rt_buf *text) {
+    custom_print(metadata, "pulsar/managed-ledger", "topic", text);
+    custom_print(metadata, "pulsar/compactedTopic", "compacted_topic", text);
+    custom_print(metadata, "pulsar/cursor", "subscription", text);
+    custom_print(metadata, "pulsar/schemaId", "schema", text);
+    custom_print(metadata, "component", "kind", text);
+    rt_buf_append(text, RT_BYTES("", 1));
+}
+
+void bookie_loss_report_open_end(const struct bookie_ledger *ledger,
+                                 const struct proto_ledger_metadata *metadata) {
+    struct rt_buf text = {0};
+    rt_buf_print(&text, "ledger=%" PRId64 " first=%" PRId64, ledger->id, ledger->last_entry + 1);
+    text_end(metadata, &text);
+    rt_log_info("bookie", "later entries, if there were any, were dropped %s",
+                (const char *)text.data);
+    rt_buf_fini(&text);
+}
+
 // `last` is RT_DAMAGE_UNKNOWN for entries that may never have existed.
 static void range_report(const struct bookie_loss_report *report, int64_t first, int64_t last) {
     const struct rt_damage_entries entries = {report->ledger->id, first, last};
@@ -31,12 +51,7 @@ static void range_report(const struct bookie_loss_report *report, int64_t first,
     struct rt_buf text = {0};
     rt_buf_print(&text, "%s ledger=%" PRId64 " first=%" PRId64, what, entries.ledger, first);
     if (is_certain) rt_buf_print(&text, " last=%" PRId64, last);
-    custom_print(report->metadata, "pulsar/managed-ledger", "topic", &text);
-    custom_print(report->metadata, "pulsar/compactedTopic", "compacted_topic", &text);
-    custom_print(report->metadata, "pulsar/cursor", "subscription", &text);
-    custom_print(report->metadata, "pulsar/schemaId", "schema", &text);
-    custom_print(report->metadata, "component", "kind", &text);
-    rt_buf_append(&text, RT_BYTES("", 1));
+    text_end(report->metadata, &text);
     rt_log_error("bookie", "%s", (const char *)text.data);
     rt_damage_report_entries(report->options->damage, RT_DAMAGE_LOST, entries,
                              "%s: this bookie had the only replica", what);

@@ -25,5 +25,8 @@ struct bookie_loss_report {
 };
 
 void bookie_loss_report_start(struct bookie_loss_report *report);
+// For the mild check: logs where an open ledger ends. That is no report of a loss.
+void bookie_loss_report_open_end(const struct bookie_ledger *ledger,
+                                 const struct proto_ledger_metadata *metadata);
 
 #endif

@@ -3,7 +3,7 @@
 // A file that ends early looks like one whose last write was torn by a crash. Only a record in
 // another file can tell the two apart. It is written after the sync that it records, and no answer
 // to a client waits for it. So it is behind by about a millisecond after a kill, and by about a
-// second after a power loss; damage that is confined to this rest passes for a torn write.
+// second after a power loss; damage within this rest leads to the mild check (loss_check.h).
 //
 // Each watermark is on the disk of the other, so an older state of one disk is noticed too:
 //

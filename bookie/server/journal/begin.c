@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "bookie/server/journal/recover.h"
+#include "runtime/log.h"
 
 struct copy {
     struct journal_recovery *recovery;
@@ -254,10 +255,20 @@ rt_err bookie_journal_abandon_now(struct bookie_journal *journal, struct rt_why 
 
 // RECOVERY
 
+static rt_err tail_announce(const struct journal_recovery *recovery, struct rt_why *why) {
+    struct bookie_journal_events *events = recovery->journal->events;
+    rt_log_warn("journal",
+                "the last write before a crash does not verify, and is dropped path=%s offset=%llu",
+                bookie_journal_find(recovery, recovery->tail.segment)->segment->path,
+                (unsigned long long)recovery->tail.offset);
+    return events->drops_tail ? events->drops_tail(events, why) : RT_OK;
+}
+
 rt_err bookie_journal_recover_now(struct bookie_journal *journal, struct rt_why *why) {
     struct journal_recovery recovery = {.journal = journal};
     rt_err err = bookie_journal_scan_now(&recovery, why);
     if (!err) err = bookie_journal_judge_now(&recovery, why);
+    if (!err && recovery.tail.segment) err = tail_announce(&recovery, why);
     if (!err && !recovery.count) err = parents_sync_now(journal, why);
     if (!err) err = begin_now(&recovery, why);
     bookie_journal_recovery_fini(&recovery);

@@ -163,6 +163,18 @@ uint32_t bookie_journal_seed_of_batch(const uint8_t *header) {
     return ~state;
 }
 
+enum journal_trace bookie_journal_batch_trace(const uint8_t *header, struct bookie_mark at,
+                                              struct bookie_mark end) {
+    enum { MARKS_AT = 24 };
+    struct rt_reader r = rt_reader_over(RT_BYTES(header, JOURNAL_BATCH_HEADER_SIZE));
+    bool has_magic = rt_read_be32(&r) == BATCH_MAGIC;
+    rt_read_bytes(&r, MARKS_AT - sizeof(uint32_t));
+    struct bookie_mark named = read_mark(&r), before = read_mark(&r);
+    if (bookie_mark_compare(named, at) == 0 || bookie_mark_compare(before, end) == 0)
+        return JOURNAL_TRACE_OWN;
+    return has_magic && named.offset == at.offset ? JOURNAL_TRACE_STALE : JOURNAL_TRACE_NONE;
+}
+
 rt_err bookie_journal_batch_check(struct rt_bytes batch,
                                   const struct journal_batch_header *header) {
     if (batch.size != header->size) return RT_ECORRUPT;

@@ -103,6 +103,14 @@ void bookie_journal_batch_encode(const struct journal_batch_header *header, uint
 RT_CHECK
 rt_err bookie_journal_batch_decode(struct rt_bytes bytes, uint32_t seed, struct bookie_mark at,
                                    struct journal_batch_header *header);
+// Whose header the bytes at `at` are, without trusting a checksum. `end` is that of the journal.
+enum journal_trace {
+    JOURNAL_TRACE_NONE,
+    JOURNAL_TRACE_OWN,   // of a batch that was written behind `end`
+    JOURNAL_TRACE_STALE  // of an earlier use of the file
+};
+enum journal_trace bookie_journal_batch_trace(const uint8_t *header, struct bookie_mark at,
+                                              struct bookie_mark end);
 // Returns the seed with which the header of a batch would verify. It replaces a damaged segment
 // header. `header` has JOURNAL_BATCH_HEADER_SIZE bytes.
 uint32_t bookie_journal_seed_of_batch(const uint8_t *header);

@@ -49,6 +49,9 @@ struct bookie_journal_events {
     void (*starved)(struct bookie_journal_events *events, bool is_starved);
     // All records before `end` are durable. May be NULL.
     void (*synced)(struct bookie_journal_events *events, struct bookie_mark end);
+    // Called by the opening before it drops the remains of a last batch, which is torn or damaged.
+    // An error fails the opening. May be NULL.
+    rt_err (*drops_tail)(struct bookie_journal_events *events, struct rt_why *why);
 };
 
 struct bookie_journal_options {

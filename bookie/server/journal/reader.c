@@ -55,6 +55,12 @@ static rt_err window_fill_now(struct journal_reader *reader, uint64_t offset, si
     return reader->size >= size ? RT_OK : RT_ENOTFOUND;
 }
 
+rt_err bookie_journal_reader_page_now(struct journal_reader *reader, uint64_t offset) {
+    rt_err err = window_fill_now(reader, offset, JOURNAL_PAGE);
+    if (!err) reader->bytes = reader->window + (offset - reader->base);
+    return err;
+}
+
 rt_err bookie_journal_reader_header_now(struct journal_reader *reader, uint64_t offset) {
     assert(offset % JOURNAL_PAGE == 0);
     const struct journal_segment *segment = reader->segment;

@@ -20,6 +20,9 @@ rt_err bookie_journal_reader_open_now(struct journal_reader *reader,
                                       const struct bookie_journal *journal,
                                       const struct journal_segment *segment, struct rt_why *why);
 void bookie_journal_reader_close_now(struct journal_reader *reader);
+// Sets `bytes` to the page at `offset`. RT_ENOTFOUND: the file ends before that page does.
+RT_CHECK
+rt_err bookie_journal_reader_page_now(struct journal_reader *reader, uint64_t offset);
 // Read a batch at a page boundary: the first function only its header, the second also the records.
 // RT_ENOTFOUND: no valid batch begins there. Other errors are read errors.
 RT_CHECK

@@ -4,8 +4,9 @@
 // batches behind the first invalid one are still read: they tell how much was durable when they
 // were written. If that is more than was found, acknowledged records are lost, and opening fails
 // without changing anything.
+#include <string.h>
+
 #include "bookie/server/journal/recover.h"
-#include "runtime/log.h"
 
 struct walk {
     struct journal_recovery *recovery;
@@ -119,12 +120,41 @@ static rt_err batches_walk(struct walk *walk, struct rt_why *why) {
         claim(recovery, walk->reader.batch.durable, walk->item->segment);
         walk->offset += bookie_journal_page_up(walk->reader.batch.size);
         recovery->end = (struct bookie_mark){number_of(walk->item), walk->offset};
+        recovery->was_closed = walk->reader.batch.count == 0;
         walk->is_first = false;
     }
     return err == RT_ENOTFOUND ? RT_OK : err;
 }
 
 // HEADERS BEHIND THE END
+
+static bool is_zero(const uint8_t *bytes, size_t size) {
+    return bytes[0] == 0 && memcmp(bytes, bytes + 1, size - 1) == 0;
+}
+
+// A batch that does not verify may be torn, or acknowledged and then damaged. Its remains are a
+// header that names this place, bytes other than zeroes in a new file, or a file that was cut. In a
+// file that is used again, a batch without its header looks like the older ones around it.
+static rt_err remains_find(struct walk *walk, struct rt_why *why) {
+    struct journal_recovery *recovery = walk->recovery;
+    const struct journal_segment *segment = walk->item->segment;
+    struct bookie_mark at = {number_of(walk->item), walk->offset};
+    bool is_own = segment->size % JOURNAL_PAGE != 0, is_reused = false, has_bytes = false;
+    for (; at.offset + JOURNAL_PAGE <= segment->size && !is_own && !is_reused;
+         at.offset += JOURNAL_PAGE) {
+        rt_err err = bookie_journal_reader_page_now(&walk->reader, at.offset);
+        if (err) return unreadable(walk, err, why);
+        enum journal_trace trace =
+            bookie_journal_batch_trace(walk->reader.bytes, at, recovery->end);
+        is_own = trace == JOURNAL_TRACE_OWN;
+        is_reused = trace == JOURNAL_TRACE_STALE;
+        has_bytes = has_bytes || !is_zero(walk->reader.bytes, JOURNAL_PAGE);
+    }
+    bool has_remains = is_own || (has_bytes && !is_reused && !recovery->was_closed);
+    if (has_remains && !recovery->tail.segment)
+        recovery->tail = (struct bookie_mark){at.segment, walk->offset};
+    return RT_OK;
+}
 
 static rt_err claims_scan(struct walk *walk, struct rt_why *why) {
     struct journal_recovery *recovery = walk->recovery;
@@ -136,12 +166,8 @@ static rt_err claims_scan(struct walk *walk, struct rt_why *why) {
         if (err == RT_ENOTFOUND) continue;
         if (err) return unreadable(walk, err, why);
         claim(recovery, walk->reader.batch.durable, segment);
-        if (at == walk->offset) {
-            rt_log_info("journal", "the journal ends at an incomplete batch path=%s offset=%llu",
-                        segment->path, (unsigned long long)at);
-        }
     }
-    if (!limit) return RT_OK;
+    if (!limit) return remains_find(walk, why);
     const struct journal_found *next = bookie_journal_find_after(recovery, walk->item);
     claim(recovery, (struct bookie_mark){number_of(walk->item), limit}, next->segment);
     return RT_OK;

@@ -20,6 +20,8 @@ struct journal_recovery {
     struct bookie_mark certain;  // up to here the journal is known to be durable
     struct bookie_mark claimed;  // up to here batch headers, or the index, say that it was durable
     const struct journal_segment *claimant;
+    bool was_closed;          // the last valid batch is the one that a clean stop writes
+    struct bookie_mark tail;  // where the remains of a dropped batch begin; {0, 0}: there are none
 };
 
 // recover_scan.c: finds the segments and selects those that form the journal.

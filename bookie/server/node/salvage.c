@@ -153,7 +153,10 @@ rt_err bookie_salvage_journal_open_now(struct bookie_shard *shard, unsigned inde
 
 rt_err bookie_salvage_watermarks_check_now(struct bookie_shard *shard, struct rt_why *why) {
     unsigned flags = bookie_store_flags(shard->store);
-    if (!shard->watermarks.lost || !(flags & (unsigned)BOOKIE_SHARD_HAS_WATERMARKS)) return RT_OK;
+    if (!(flags & (unsigned)BOOKIE_SHARD_HAS_WATERMARKS)) return RT_OK;
+    if (!shard->watermarks.lost)
+        return shard->watermarks.has_bad_slot ? bookie_store_set_unsure_now(shard->store, why)
+                                              : RT_OK;
     // A salvage removes a watermark itself, after it has demanded the loss check.
     if (flags & (unsigned)BOOKIE_STORE_UNCHECKED) return RT_OK;
     damage_report(shard, rt_arena_print(&shard->arena,

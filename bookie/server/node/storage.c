@@ -88,6 +88,10 @@ static void journal_synced(struct bookie_journal_events *events, struct bookie_m
     bookie_watermark_set_journals(shard->journal_watermark, shard->watermarks.journals);
 }
 
+static rt_err journal_drops_tail(struct bookie_journal_events *events, struct rt_why *why) {
+    return bookie_store_set_unsure_now(journal_of(events)->shard->store, why);
+}
+
 static void journal_starved(struct bookie_journal_events *events, bool starved) {
     struct bookie_shard *shard = journal_of(events)->shard;
     if (starved)
@@ -196,7 +200,8 @@ static rt_err journal_open(struct bookie_shard *shard, unsigned index, struct rt
     shard->journal_events[index] = (struct bookie_shard_journal){{.failed = journal_failed,
                                                                   .drained = journal_drained,
                                                                   .starved = journal_starved,
-                                                                  .synced = journal_synced},
+                                                                  .synced = journal_synced,
+                                                                  .drops_tail = journal_drops_tail},
                                                                  shard};
     struct bookie_journal_options options = {
         .directory = journal_path(shard, index),
@@ -325,12 +330,19 @@ static unsigned risk_of(const struct bookie_shard *shard) {
     return shard->config.values.journal_write ? 0 : BOOKIE_STORE_AT_RISK;
 }
 
+static bool is_check_mild(const struct bookie_shard *shard) {
+    return !(bookie_store_flags(shard->store) & (unsigned)BOOKIE_STORE_UNCHECKED);
+}
+
 static void replayed_flushed(struct bookie_flush_op *op, rt_err err) {
     struct bookie_shard *shard = rt_container_of(op, struct bookie_shard, flush);
     if (err) return bookie_shard_fail(shard, err, "the replayed entries cannot be flushed");
     if (shard->is_stopped) return;
     // The results of the loss check are durable now, so the next start does not repeat it.
     unsigned kept = BOOKIE_STORE_IN_DOUBT | BOOKIE_STORE_LOST_FILES;
+    // Unsure ledgers are only in memory, so a mild check is repeated until the doubt has ended.
+    if (is_check_mild(shard) && (bookie_store_flags(shard->store) & BOOKIE_STORE_IN_DOUBT))
+        kept |= BOOKIE_STORE_UNSURE;
     unsigned flags = (bookie_store_flags(shard->store) & kept) | risk_of(shard);
     if (bookie_watermark_is_kept(shard->journal_watermark) &&
         bookie_watermark_is_kept(shard->store_watermark))
@@ -375,6 +387,7 @@ static rt_err loss_check_start(struct bookie_shard *shard, struct rt_why *why) {
         .rule = shard->options.rule,
         .shard = shard->options.index,
         .is_first_start = shard->options.is_first_start,
+        .is_mild = is_check_mild(shard),
         .damage = shard->options.damage,
         .events = &shard->loss_check_events};
     return bookie_loss_check_start(shard->loop, &options, &shard->loss_check, why);
@@ -395,6 +408,7 @@ static rt_err losses_look(struct bookie_shard *shard, struct rt_why *why) {
         rt_log_warn("bookie",
                     "entries may have been lost, and reads answer that they never existed, "
                     "because dataIntegrityChecking is off");
+    if (flags & (unsigned)BOOKIE_STORE_UNSURE) return loss_check_start(shard, why);
     replayed_flush(shard);
     return RT_OK;
 }

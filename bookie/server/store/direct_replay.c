@@ -45,6 +45,14 @@ static rt_err extent_replay(struct bookie_direct_tail *tail, const struct bookie
     return err;
 }
 
+static rt_err tail_drop(struct bookie_store *store, const char *path,
+                        const struct bookie_direct_tail *tail, struct rt_why *why) {
+    rt_log_warn("store",
+                "the last write before a crash does not verify, and is dropped path=%s offset=%llu",
+                path, (unsigned long long)tail->dropped_at);
+    return bookie_opening_write_err(bookie_store_set_unsure_now(store, why));
+}
+
 static rt_err tails_read(struct bookie_store *store, struct bookie_direct_tail *tail,
                          struct rt_why *why) {
     rt_list_each (link, &store->direct.files) {
@@ -53,6 +61,7 @@ static rt_err tails_read(struct bookie_store *store, struct bookie_direct_tail *
         const struct bookie_file_record record = {.id = file->id, .size = file->end};
         char *path = bookie_file_path(store->dirs[file->dir].path, file->id);
         rt_err err = bookie_direct_tail_read_now(tail, path, &record, file->synced_end, why);
+        if (!err && tail->each && tail->dropped_at) err = tail_drop(store, path, tail, why);
         rt_free(path);
         if (err) return err;
     }
@@ -60,13 +69,18 @@ static rt_err tails_read(struct bookie_store *store, struct bookie_direct_tail *
 }
 
 rt_err bookie_direct_check_now(struct bookie_store *store, struct rt_why *why) {
-    struct bookie_direct_tail tail = {store->machine, store->kv, store->state.owner, NULL};
+    struct bookie_direct_tail tail = {
+        .machine = store->machine, .kv = store->kv, .owner = store->state.owner};
     return tails_read(store, &tail, why);
 }
 
 // The files end only after the last one was read. A flush before that leaves them all listed.
 rt_err bookie_direct_replay_now(struct bookie_store *store, struct rt_why *why) {
-    struct replay replay = {{store->machine, store->kv, store->state.owner, extent_replay}, store};
+    struct replay replay = {{.machine = store->machine,
+                             .kv = store->kv,
+                             .owner = store->state.owner,
+                             .each = extent_replay},
+                            store};
     rt_err err = tails_read(store, &replay.tail, why);
     if (err) return err;
     if (store->stats.replayed_direct_entries > 0)

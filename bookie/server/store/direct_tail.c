@@ -24,7 +24,10 @@ static rt_err batches_read(struct bookie_direct_tail *tail, struct bookie_extent
                            uint64_t *end, struct rt_why *why) {
     for (uint64_t batch = *end;;) {
         rt_err err = extent_read(tail, scan, batch, *end);
-        if (err == RT_ENOTFOUND || err == RT_ECORRUPT) return RT_OK;
+        if (err == RT_ENOTFOUND || err == RT_ECORRUPT) {
+            tail->dropped_at = *end != batch || *end < scan->end ? *end : 0;
+            return RT_OK;
+        }
         if (err) return rt_why_set(why, err, "%s", rt_err_text(err));
         if (tail->each) err = tail->each(tail, &scan->extent, why);
         if (err) return err;

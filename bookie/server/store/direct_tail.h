@@ -13,6 +13,8 @@ struct bookie_direct_tail {
     // walk and is returned.
     rt_err (*each)(struct bookie_direct_tail *tail, const struct bookie_extent *extent,
                    struct rt_why *why);
+    // Result: where a last batch stops verifying, which is torn or damaged; 0: there is none.
+    uint64_t dropped_at;
 };
 
 // RT_ECORRUPT: the tail is damaged before its last batch, or before `durable_end`, which is 0 if

@@ -30,6 +30,12 @@ rt_err bookie_store_set_flags_now(struct bookie_store *store, unsigned flags) {
     return err;
 }
 
+rt_err bookie_store_set_unsure_now(struct bookie_store *store, struct rt_why *why) {
+    if (store->flags & (unsigned)BOOKIE_STORE_UNSURE) return RT_OK;
+    rt_err err = bookie_store_set_flags_now(store, store->flags | BOOKIE_STORE_UNSURE);
+    return err ? rt_why_set(why, err, "flags of the index: %s", rt_err_text(err)) : RT_OK;
+}
+
 static void written(struct rt_kv_op *kv_op, rt_err err) {
     struct flags_write *write = rt_container_of(kv_op, struct flags_write, kv_op);
     struct bookie_store *store = write->store;

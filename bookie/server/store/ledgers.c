@@ -84,7 +84,7 @@ static void clean_trim(struct bookie_store *store) {
 }
 
 static void maybe_clean(struct bookie_store *store, struct bookie_ledger *ledger) {
-    if (ledger->holds > 0 || ledger->dirty || ledger->user) return;
+    if (ledger->holds > 0 || ledger->dirty || ledger->user || ledger->is_unsure) return;
     assert(!rt_list_is_linked(&ledger->list));
     if (!ledger->exists) {  // unknown or deleted: the index has no record either
         ledger_remove(store, ledger);
@@ -127,6 +127,18 @@ void bookie_ledger_changed(struct bookie_store *store, struct bookie_ledger *led
     rt_list_push_back(&table->dirty, &ledger->list);
     if (++table->dirty_count == BOOKIE_DIRTY_LEDGERS_MAX && !store->is_booting)
         bookie_flush_soon(store);
+}
+
+void bookie_ledger_set_unsure(struct bookie_store *store, struct bookie_ledger *ledger) {
+    assert(ledger->holds > 0);
+    if (!ledger->is_unsure)
+        rt_buf_append(&store->ledgers.unsure, RT_BYTES(&ledger->id, sizeof(ledger->id)));
+    ledger->is_unsure = true;
+}
+
+const int64_t *bookie_ledgers_unsure(const struct bookie_store *store, size_t *count) {
+    *count = store->ledgers.unsure.size / sizeof(int64_t);
+    return (const void *)store->ledgers.unsure.data;
 }
 
 void bookie_ledger_shorten(struct bookie_store *store, struct bookie_ledger *ledger, int64_t last) {
@@ -313,6 +325,7 @@ void bookie_ledgers_fini(struct bookie_store *store) {
             rt_free(ledger);
         }
     }
+    rt_buf_fini(&table->unsure);
     rt_free(table->buckets);
     table->buckets = NULL;
 }

@@ -46,7 +46,8 @@ static rt_err known_file(struct comparison *c, const char *path, struct bookie_f
 
 static rt_err unknown_file(struct comparison *c, const char *path, struct leftover found) {
     const struct bookie_store *store = c->store;
-    const struct bookie_direct_tail tail = {store->machine, store->kv, store->state.owner, NULL};
+    const struct bookie_direct_tail tail = {
+        .machine = store->machine, .kv = store->kv, .owner = store->state.owner};
     uint64_t owner = 0, id = 0;
     bool is_newer = false;
     rt_err err = bookie_file_header_read_now(store->machine, path, &owner, &id);

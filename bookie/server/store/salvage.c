@@ -56,7 +56,7 @@ static rt_err rebuild_open(struct rt_machine *machine, const struct bookie_store
 }
 
 static unsigned flags_after(const struct bookie_rebuild *rebuild) {
-    unsigned flags = rebuild->flags;
+    unsigned flags = rebuild->flags | (rebuild->torn_ends ? BOOKIE_STORE_UNSURE : 0);
     bool were_known =
         !(flags & (unsigned)BOOKIE_STORE_AT_RISK) || (flags & (unsigned)BOOKIE_STORE_ENDS_KNOWN);
     flags |= BOOKIE_STORE_AT_RISK | BOOKIE_STORE_UNCHECKED | BOOKIE_STORE_ENDS_KNOWN;

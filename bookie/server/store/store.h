@@ -120,12 +120,17 @@ enum bookie_store_flag {
     BOOKIE_STORE_UNCHECKED = 1 << 2,
     // With BOOKIE_STORE_UNCHECKED: no ledger had an entry above the last one in its record.
     BOOKIE_STORE_ENDS_KNOWN = 1 << 3,
-    BOOKIE_STORE_LOST_FILES =
-        1 << 4  // ledger files were missing once, and an operator may return them
+    // Ledger files were missing once, and an operator may return them.
+    BOOKIE_STORE_LOST_FILES = 1 << 4,
+    // The latest writes may be lost, and ledgers may still be unsure (integrity/loss_check.h).
+    BOOKIE_STORE_UNSURE = 1 << 6
 };
 unsigned bookie_store_flags(const struct bookie_store *store);
 RT_CHECK
 rt_err bookie_store_set_flags_now(struct bookie_store *store, unsigned flags);  // only at start-up
+// Adds BOOKIE_STORE_UNSURE durably. Only at start-up, before the evidence is removed.
+RT_CHECK
+rt_err bookie_store_set_unsure_now(struct bookie_store *store, struct rt_why *why);
 // Made durable in the background.
 void bookie_store_set_flags(struct bookie_store *store, unsigned flags);
 
@@ -142,6 +147,7 @@ struct bookie_ledger {
     struct bookie_direct_run *run;    // not NULL: the last entry waits for its direct write
     bool exists;                      // false: unknown to this bookie, or deleted
     bool fenced, limbo;
+    bool is_unsure;    // not stored; the record stays in memory meanwhile. Cleared while it is held
     uint8_t key_size;  // 0: no key yet, or a stored key of zeroes only
     uint8_t key[BOOKIE_KEY_MAX];
     // The members below are private to the store.
@@ -175,6 +181,10 @@ rt_err bookie_ledger_acquire_now(struct bookie_store *store, int64_t id,
 void bookie_ledger_release(struct bookie_store *store, struct bookie_ledger *ledger);
 // Must be called after a change of the record, so that the next flush stores it.
 void bookie_ledger_changed(struct bookie_store *store, struct bookie_ledger *ledger);
+
+// Sets `is_unsure` of a held ledger. The second function returns the ids for which this was done.
+void bookie_ledger_set_unsure(struct bookie_store *store, struct bookie_ledger *ledger);
+const int64_t *bookie_ledgers_unsure(const struct bookie_store *store, size_t *count);
 
 // Lowers the last entry of a held ledger, after the entries above `last` were lost.
 void bookie_ledger_shorten(struct bookie_store *store, struct bookie_ledger *ledger, int64_t last);

@@ -37,6 +37,7 @@ struct bookie_dir {
 };
 
 struct bookie_ledgers {
+    struct rt_buf unsure;  // of int64_t
     struct bookie_ledger **buckets;
     size_t bucket_count, count;
     struct rt_list clean;  // records that no caller holds, least recently used first

@@ -47,7 +47,8 @@ static rt_err records_read(struct bookie_view *view, struct rt_why *why) {
 }
 
 static void unknown_look(struct bookie_view *view, const char *directory, uint64_t id) {
-    const struct bookie_direct_tail tail = {view->machine, view->kv, view->state.owner, NULL};
+    const struct bookie_direct_tail tail = {
+        .machine = view->machine, .kv = view->kv, .owner = view->state.owner};
     char *path = bookie_file_path(directory, id);
     bool is_newer = false;
     // A file that cannot be read proves nothing about the index.
@@ -175,7 +176,10 @@ static rt_err tail_extent_search(struct bookie_direct_tail *tail,
 // Searches the direct writes that the index does not contain yet.
 static rt_err tails_search(const struct bookie_view *view, int64_t ledger, int64_t entry,
                            struct rt_buf *body, struct rt_why *why) {
-    struct tail_search search = {{view->machine, view->kv, view->state.owner, tail_extent_search},
+    struct tail_search search = {{.machine = view->machine,
+                                  .kv = view->kv,
+                                  .owner = view->state.owner,
+                                  .each = tail_extent_search},
                                  ledger,
                                  entry,
                                  body,
@@ -254,7 +258,8 @@ rt_err bookie_view_tail_check_now(const struct bookie_view *view,
                                   const struct bookie_view_file *file,
                                   const struct bookie_store_watermark *watermark,
                                   struct rt_why *why) {
-    struct bookie_direct_tail tail = {view->machine, view->kv, view->state.owner, NULL};
+    struct bookie_direct_tail tail = {
+        .machine = view->machine, .kv = view->kv, .owner = view->state.owner};
     if (!file->path || !bookie_state_lists(&view->state, file->record.id)) return RT_OK;
     uint64_t durable_end = bookie_watermark_end(watermark, view->state.owner, file->record.id);
     return bookie_direct_tail_read_now(&tail, file->path, &file->record, durable_end, why);

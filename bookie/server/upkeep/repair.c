@@ -8,6 +8,7 @@
 #include "runtime/log.h"
 
 enum { PIECE = 16384, FIRST_MS = 500, AGAIN_MS_MIN = 2000, AGAIN_MS_MAX = 60000 };
+enum { UNSURE_MS_MIN = 250, UNSURE_MS_MAX = 4000 };
 
 static void go_on(struct bookie_repair *repair);
 
@@ -217,12 +218,14 @@ static void doubt_flushed(struct bookie_flush_op *op, rt_err err) {
     struct bookie_store *store = repair->options->store;
     if (repair->is_stopped || err) return;
     repair->in_doubt = repair->accepts_loss = false;
-    bookie_store_set_flags(store, bookie_store_flags(store) & ~(unsigned)BOOKIE_STORE_IN_DOUBT);
+    unsigned flags = bookie_store_flags(store);
+    bookie_store_set_flags(store, flags & ~(unsigned)(BOOKIE_STORE_IN_DOUBT | BOOKIE_STORE_UNSURE));
     rt_log_info("upkeep",
                 "all ledgers were checked for lost entries ledgers=%" PRIu64
                 " entries_fetched=%" PRIu64,
                 repair->checked_ledgers, repair->entries);
-    if (repair->entries && !repair->lost_ranges)
+    // After an ordinary crash, other replicas have entries that this bookie never acknowledged.
+    if (repair->entries && !repair->lost_ranges && !(flags & (unsigned)BOOKIE_STORE_UNSURE))
         rt_damage_report(repair->options->damage, RT_DAMAGE_REPAIRED,
                          "%" PRIu64 " missing entries were restored from other replicas",
                          repair->entries);
@@ -233,9 +236,10 @@ static void doubt_flushed(struct bookie_flush_op *op, rt_err err) {
 static void look_end(struct bookie_repair *repair) {
     rt_buf_fini(&repair->list.ids);
     repair->next = 0;
-    if (repair->failed.size == 0) return flush_then(repair, doubt_flushed);
+    if (repair->failed.size == 0 && repair->unsure_count == 0)
+        return flush_then(repair, doubt_flushed);
     rt_log_warn("upkeep", "ledgers are still in doubt count=%zu; %s",
-                repair->failed.size / sizeof(int64_t),
+                repair->failed.size / sizeof(int64_t) + repair->unsure_count,
                 repair->accepts_loss ? "bookies or the metadata service did not answer; they are "
                                        "asked again"
                                      : "if the other bookies do not come back, 'geminga bookie "
@@ -274,10 +278,55 @@ static void ledger_next(struct bookie_repair *repair) {
     }
 }
 
+// UNSURE LEDGERS
+
+static void caught_up(struct bookie_repair_request *repair_request, rt_err err) {
+    struct bookie_repair *repair = repair_request_end(repair_request);
+    if (!err) {
+        repair->ledger->is_unsure = false;
+        repair->unsure_count--;
+    }
+    ledger_let_go(repair);
+    next_start(repair);
+}
+
+// Returns false at the end of a round.
+static bool catch_up_start(struct bookie_repair *repair) {
+    size_t count;
+    const int64_t *ids = bookie_ledgers_unsure(repair->options->store, &count);
+    while (repair->unsure_next < count) {
+        repair->ledger =
+            bookie_ledger_try_acquire(repair->options->store, ids[repair->unsure_next++]);
+        if (!repair->ledger || !repair->ledger->is_unsure) {
+            ledger_let_go(repair);
+            continue;
+        }
+        repair->is_busy = true;
+        repair_request_run(repair,
+                           &(struct bookie_repair_request){.ledger = repair->ledger->id,
+                                                           .last = INT64_MAX,
+                                                           .accepts_loss = repair->accepts_loss,
+                                                           .catches_up = true,
+                                                           .done = caught_up});
+        return true;
+    }
+    if (repair->unsure_count && !rt_timer_is_armed(&repair->unsure_due))
+        rt_timer_after(&repair->unsure_due, repair->unsure_again_ms * RT_NS_PER_MS);
+    return false;
+}
+
+static void on_unsure_due(struct rt_timer *timer) {
+    struct bookie_repair *repair = rt_container_of(timer, struct bookie_repair, unsure_due);
+    repair->unsure_next = 0;
+    if (repair->unsure_again_ms < UNSURE_MS_MAX) repair->unsure_again_ms *= 2;
+    go_on(repair);
+}
+
 // SCHEDULING
 
 static void go_on(struct bookie_repair *repair) {
     if (repair->is_busy || repair->is_stopped || !repair->options->repairer) return;
+    if (catch_up_start(repair)) return;
     bool has_damage = repair->tried < damage_count(repair);
     if (has_damage || (repair->in_doubt && !repair->is_resting)) {
         repair->is_busy = true;
@@ -307,6 +356,11 @@ void bookie_repair_start(struct bookie_repair *repair) {
     repair->in_doubt = flags & (unsigned)BOOKIE_STORE_IN_DOUBT;
     repair->is_resting = true;  // until the first run of the timer
     if (repair->in_doubt) rt_timer_after(&repair->due, FIRST_MS * RT_NS_PER_MS);
+    rt_timer_init(&repair->unsure_due, repair->loop, on_unsure_due, "upkeep.catch_up");
+    (void)bookie_ledgers_unsure(repair->options->store, &repair->unsure_count);
+    repair->unsure_next = repair->unsure_count;
+    repair->unsure_again_ms = UNSURE_MS_MIN;
+    if (repair->unsure_count) rt_timer_after(&repair->unsure_due, UNSURE_MS_MIN * RT_NS_PER_MS);
 }
 
 void bookie_repair_accept_loss(struct bookie_repair *repair) {
@@ -317,6 +371,7 @@ void bookie_repair_accept_loss(struct bookie_repair *repair) {
 void bookie_repair_stop(struct bookie_repair *repair) {
     repair->is_stopped = true;
     rt_timer_cancel(&repair->due);
+    rt_timer_cancel(&repair->unsure_due);
     if (repair->has_repair_request)
         repair->options->repairer->forget(repair->options->repairer, &repair->repair_request);
     repair->has_repair_request = false;

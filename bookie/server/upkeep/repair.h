@@ -10,6 +10,9 @@
 // because too many bookies lost entries at once, an operator can accept the loss. Then all ledgers
 // leave limbo, and the doubt also ends for ledgers whose other bookies are gone.
 //
+// UNSURE LEDGERS may hold up a failover. So they go before the other ledgers, and have shorter
+// pauses. The doubt does not end before they have caught up with their other replicas.
+//
 // What fails is tried again, with pauses that grow to a minute. Private to bookie/server/upkeep.
 // Loop: the bookie's.
 #ifndef GEMINGA_BOOKIE_SERVER_UPKEEP_REPAIR_H
@@ -39,6 +42,10 @@ struct bookie_repair {
     struct rt_buf failed;  // of int64_t: ledgers to try again
     struct bookie_ledger_op acquire;
     struct bookie_ledger *ledger;  // held while the repairer works on it
+    // Rounds over the unsure ledgers of the store.
+    struct rt_timer unsure_due;
+    uint64_t unsure_again_ms;
+    size_t unsure_next, unsure_count;  // count: the ledgers that are still unsure
     // Since the start of the bookie.
     uint64_t mended_ranges, lost_ranges, checked_ledgers, entries, bytes;
 };

@@ -24,6 +24,10 @@ struct bookie_repair_request {
     // calls `settled`. From then on the bookie may answer "no such entry" again.
     bool in_limbo;
     void (*settled)(struct bookie_repair_request *repair_request);
+    // The ledger is unsure (integrity/loss_check.h). Only its open segment is copied. RT_OK: the
+    // ledger has none on this bookie, or all other replicas lack an entry, and the bookie has its
+    // entries before that one.
+    bool catches_up;
     // RT_OK: the bookie has all its entries of the range, or the ledger no longer exists.
     // RT_EAGAIN: other replicas may still get missing entries. RT_ENOTFOUND: some entries are on
     // no bookie; the others were copied. Any other error: try again later.

@@ -313,6 +313,62 @@ Test(bookie_node_damage, a_crash_alone_fences_nothing) {
     }
 }
 
+// Changes the last sector that is in use in the newest of the planned files.
+static void last_write_harm(struct rt_machine *machine) {
+    struct rt_dir_listing listing;
+    struct rt_buf content = {0};
+    char path[128];
+    size_t end = 0;
+    cr_assert_not(rt_dir_list_now(machine, plan.directory, &listing, NULL));
+    for (size_t i = listing.count; end <= BLOCK && i-- > 0;) {
+        if (!strstr(listing.entries[i].name, plan.ending)) continue;
+        snprintf(path, sizeof(path), "%s/%s", plan.directory, listing.entries[i].name);
+        content_read(machine, path, &content);
+        for (end = content.size; end > 0 && !content.data[end - 1];) end--;
+    }
+    cr_assert_gt(end, BLOCK);
+    size_t block = (end - 1) / BLOCK * BLOCK;
+    if (plan.harm == FLIP) content.data[block + rt_random_below(plan.random, 72)] ^= 4;
+    if (plan.harm == ZERO_BLOCK) memset(content.data + block, 0, 100);
+    if (plan.harm == ZERO_END) memset(content.data + end - 100, 0, 100);
+    if (plan.harm == CUT) content.size = end - 100;
+    content_write(machine, path, &content);
+    rt_buf_fini(&content);
+    rt_dir_listing_fini(&listing);
+}
+
+Test(bookie_node_damage, damage_to_the_last_write_before_a_power_loss_denies_no_entry) {
+    for (unsigned seed = 0; seed < 2 * REMOVE; seed++) {
+        struct cluster *cluster = filled_and_ended(seed + 1, STOP);
+        struct cluster_bookie *bookie = &cluster->bookies[0];
+        struct rt_sim_disk disk = rt_sim_disk_get(bookie->sim_node);
+        int64_t ledger = seed % 2 ? LARGE : SMALL;
+        disk.lost_per_million = 1000000;
+        disk.torn_per_million = 0;
+        rt_sim_disk_set(bookie->sim_node, &disk);
+        bookie_start(bookie);
+        entries_add(bookie, ENTRIES, ENTRIES + 1);
+        cluster_run(cluster, 100);  // for the direct file
+        entries_add(bookie, ENTRIES + 1, ENTRIES + 2);
+        bookie_kill(bookie, RT_SIM_POWER_LOSS);
+        plan.directory = ledger == LARGE ? "d0/current" : "j/current";
+        plan.ending = ledger == LARGE ? ".gel" : ".journal";
+        plan.harm = (enum harm)(seed / 2);
+        plan.random = rt_sim_random(cluster->sim);
+        bookie->prepare = last_write_harm;
+        for (unsigned life = 0; life < 2; life++) {
+            bookie_start(bookie);
+            cr_assert_eq(promises_check(bookie), 0);
+            cr_assert_eq(bookie_read(bookie, ledger, ENTRIES + 1, 0), PROTO_BK_UNKNOWN_LEDGER_STATE,
+                         "seed %u", seed);
+            cr_assert_eq(bookie_add(bookie, ledger, ENTRIES + 2, 0, SMALL_SIZE), PROTO_BK_OK);
+            cr_assert_not(has_reported_damage(cluster), "%s", cluster->client.data);
+            bookie_stop(bookie);
+        }
+        cluster_free(cluster);
+    }
+}
+
 static void writes_fail_set(struct cluster_bookie *bookie, uint32_t per_million) {
     struct rt_sim_disk disk = rt_sim_disk_get(bookie->sim_node);
     disk.write_fail_per_million = disk.sync_fail_per_million = per_million;
