@@ -133,13 +133,15 @@ static bool is_zero(const uint8_t *bytes, size_t size) {
 }
 
 // A batch that does not verify may be torn, or acknowledged and then damaged. Its remains are a
-// header that names this place, bytes other than zeroes in a new file, or a file that was cut. In a
-// file that is used again, a batch without its header looks like the older ones around it.
+// header that names this place, a file that was cut, bytes other than zeroes in a new file, or such
+// bytes close behind a zeroed header. In a file that is used again, other remains look like the
+// older batches around them.
 static rt_err remains_find(struct walk *walk, struct rt_why *why) {
     struct journal_recovery *recovery = walk->recovery;
     const struct journal_segment *segment = walk->item->segment;
     struct bookie_mark at = {number_of(walk->item), walk->offset};
-    bool is_own = segment->size % JOURNAL_PAGE != 0, is_reused = false, has_bytes = false;
+    bool is_own = segment->size % JOURNAL_PAGE != 0, is_reused = false;
+    bool has_bytes = false, is_zeroed = false;
     for (; at.offset + JOURNAL_PAGE <= segment->size && !is_own && !is_reused;
          at.offset += JOURNAL_PAGE) {
         rt_err err = bookie_journal_reader_page_now(&walk->reader, at.offset);
@@ -149,6 +151,10 @@ static rt_err remains_find(struct walk *walk, struct rt_why *why) {
         is_own = trace == JOURNAL_TRACE_OWN;
         is_reused = trace == JOURNAL_TRACE_STALE;
         has_bytes = has_bytes || !is_zero(walk->reader.bytes, JOURNAL_PAGE);
+        if (at.offset == walk->offset)
+            is_zeroed = is_zero(walk->reader.bytes, JOURNAL_BATCH_HEADER_SIZE);
+        if (is_zeroed && has_bytes && at.offset <= walk->offset + JOURNAL_PAGE)
+            is_own |= !recovery->was_closed;
     }
     bool has_remains = is_own || (has_bytes && !is_reused && !recovery->was_closed);
     if (has_remains && !recovery->tail.segment)

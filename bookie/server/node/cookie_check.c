@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "bookie/server/node/epoch.h"
 #include "bookie/server/upkeep/metadata.h"
 #include "runtime/log.h"
 
@@ -13,6 +14,7 @@ enum { PATH_SIZE = 1024, CLUSTER_AGAIN_MS = 1000 };
 enum step {
     STEP_IDLE,
     STEP_MOVE,
+    STEP_EPOCH,
     STEP_INSTANCE,
     STEP_OTHERS,
     STEP_AVAILABLE,
@@ -69,12 +71,13 @@ static void finish(struct bookie_cookie_check *cookie_check, rt_err err) {
     meta_client_close(cookie_check->client, &cookie_check->closed);
 }
 
+// A name that ends with a slash or a dash gets the id of the bookie.
 static const char *path_of(struct bookie_cookie_check *cookie_check, char path[PATH_SIZE],
                            const char *name) {
     struct rt_bytes id = cookie_check->cookies->own.bookie;
     snprintf(path, PATH_SIZE, "%.400s/%s", cookie_check->config->root, name);
     size_t size = strlen(path);
-    if (path[size - 1] == '/')
+    if (path[size - 1] == '/' || path[size - 1] == '-')
         snprintf(path + size, PATH_SIZE - size, "%.*s", (int)id.size, (const char *)id.data);
     return path;
 }
@@ -245,6 +248,13 @@ static void instance_done(struct meta_client_op *op, rt_err err,
              err && bookie_cookies_are_new(cookie_check->cookies) ? STEP_OTHERS : STEP_COOKIE);
 }
 
+static void epoch_done(struct meta_client_op *op, rt_err err, const struct proto_zk_reply *reply) {
+    struct bookie_cookie_check *cookie_check = rt_container_of(op, struct bookie_cookie_check, op);
+    if (is_no_answer(cookie_check, err)) return;
+    cookie_check->events->epoch = err ? 0 : bookie_epoch_parse(reply->body.data);
+    step_run(cookie_check, STEP_INSTANCE);
+}
+
 // After a migration to another metadata store, writes here would be lost.
 static void move_done(struct meta_client_op *op, rt_err err, const struct proto_zk_reply *reply) {
     struct bookie_cookie_check *cookie_check = rt_container_of(op, struct bookie_cookie_check, op);
@@ -256,7 +266,7 @@ static void move_done(struct meta_client_op *op, rt_err err, const struct proto_
                                                "metadata at %s: Pulsar is moving it to another "
                                                "store, or has moved it (" BOOKIE_MOVE_PATH ")",
                                                cookie_check->config->servers));
-    step_run(cookie_check, STEP_INSTANCE);
+    step_run(cookie_check, STEP_EPOCH);
 }
 
 static void step_run(struct bookie_cookie_check *cookie_check, enum step step) {
@@ -267,6 +277,11 @@ static void step_run(struct bookie_cookie_check *cookie_check, enum step step) {
     case STEP_MOVE:
         meta_client_get(cookie_check->client, &cookie_check->op, RT_BYTES_LITERAL(BOOKIE_MOVE_PATH),
                         NULL, move_done);
+        break;
+    case STEP_EPOCH:
+        meta_client_get(cookie_check->client, &cookie_check->op,
+                        rt_bytes_of(path_of(cookie_check, path, BOOKIE_EPOCH_PREFIX)), NULL,
+                        epoch_done);
         break;
     case STEP_INSTANCE:
         meta_client_get(cookie_check->client, &cookie_check->op,

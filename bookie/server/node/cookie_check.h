@@ -18,6 +18,7 @@ struct bookie_cookie_check;
 struct bookie_cookie_check_events {
     // Called once. The check has been freed then.
     void (*done)(struct bookie_cookie_check_events *events, rt_err err, const char *why);
+    uint64_t epoch;  // result: that of the bookie in the metadata (epoch.h)
 };
 
 // `config` and `cookies` are borrowed until done. On an error `why` tells what is wrong with the

@@ -37,14 +37,13 @@ static rt_err file_load_now(struct rt_machine *machine, const char *path, struct
     return err ? rt_why_set(why, err, "%s: %s", path, rt_err_text(err)) : RT_OK;
 }
 
-// Writes a new file and renames it, so that a crash leaves either the old or the new cookie.
-static rt_err file_store_now(struct rt_machine *machine, const char *directory, const char *suffix,
-                             struct rt_bytes text, struct rt_why *why) {
+rt_err bookie_file_replace_now(struct rt_machine *machine, const char *directory, const char *name,
+                               const char *fresh_name, struct rt_bytes text, struct rt_why *why) {
     char path[PATH_SIZE], fresh[PATH_SIZE], current[PATH_SIZE];
     struct rt_file *file = NULL;
     snprintf(current, sizeof(current), "%.900s/current", directory);
-    version_path(path, directory, suffix);
-    version_path(fresh, directory, ".new");
+    snprintf(path, sizeof(path), "%.900s/current/%.30s", directory, name);
+    snprintf(fresh, sizeof(fresh), "%.900s/current/%.30s", directory, fresh_name);
     rt_err err = rt_dir_create_now(machine, current, why);
     if (!err)
         err = rt_file_open_now(machine, fresh, RT_FILE_WRITE | RT_FILE_CREATE | RT_FILE_EXISTING,
@@ -97,7 +96,8 @@ static void copy_store_now(struct rt_machine *machine, struct bookie_cookie_dir 
     struct rt_writer w = rt_writer_into(&content);
     rt_write_be32(&w, rt_crc32c(0, dir->text));
     rt_write_bytes(&w, dir->text);
-    if (!file_store_now(machine, dir->path, ".copy", rt_buf_bytes(&content), NULL))
+    if (!bookie_file_replace_now(machine, dir->path, "VERSION.copy", "VERSION.new",
+                                 rt_buf_bytes(&content), NULL))
         dir->copy = dir->text;
     rt_buf_fini(&content);
 }
@@ -525,7 +525,8 @@ static rt_err dir_store_now(struct rt_machine *machine, struct bookie_cookies *c
     struct rt_buf text = {0};
     bookie_shard_rule_encode(&cookies->rule, &text);
     proto_cookie_encode(cookie, &text);
-    rt_err err = file_store_now(machine, dir->path, "", rt_buf_bytes(&text), why);
+    rt_err err = bookie_file_replace_now(machine, dir->path, "VERSION", "VERSION.new",
+                                         rt_buf_bytes(&text), why);
     if (!err) dir->text = rt_arena_copy(&cookies->arena, rt_buf_bytes(&text));
     rt_buf_fini(&text);
     if (err) return err;

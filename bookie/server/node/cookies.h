@@ -92,4 +92,10 @@ RT_CHECK
 rt_err bookie_cookies_store_rule_now(struct rt_machine *machine, struct bookie_cookies *cookies,
                                      struct rt_why *why);
 
+// Writes `fresh_name` in current/ of the directory, and renames it to `name`. A crash leaves either
+// the old or the new content.
+RT_CHECK
+rt_err bookie_file_replace_now(struct rt_machine *machine, const char *directory, const char *name,
+                               const char *fresh_name, struct rt_bytes text, struct rt_why *why);
+
 #endif

@@ -63,6 +63,8 @@ static void cookie_checked(struct bookie_cookie_check_events *events, rt_err err
     }
     if (err) return bookie_node_fail(node, err, why);
     node->phase = BOOKIE_OPENING;
+    rt_loop_may_block(node->loop);
+    node->is_behind = bookie_epoch_open_now(node, events->epoch);
     bookie_node_shards_open(node);
 }
 
@@ -204,7 +206,7 @@ static void part_closed(struct rt_task *task) {
     struct bookie_node *node = rt_container_of(task, struct bookie_node, part_closed);
     node->awaits_visits = node->visits > 0;
     if (node->awaits_visits) return;  // the last one runs this task again
-    if (front_close(node) || bookie_node_shards_close(node)) return;
+    if (bookie_epoch_close(node) || front_close(node) || bookie_node_shards_close(node)) return;
     if (node->damage) {
         struct rt_damage_log *damage = TAKE(damage);
         return rt_damage_log_close(damage, task);

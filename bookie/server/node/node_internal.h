@@ -5,6 +5,7 @@
 #include "bookie/server/node/cookie_check.h"
 #include "bookie/server/node/disk_reserve.h"
 #include "bookie/server/node/disks.h"
+#include "bookie/server/node/epoch.h"
 #include "bookie/server/node/metrics.h"
 #include "bookie/server/node/node.h"
 #include "bookie/server/node/registrar.h"
@@ -26,6 +27,8 @@ struct bookie_node {
     struct bookie_cookies cookies;
     struct bookie_cookie_check *cookie_check;
     struct bookie_cookie_check_events cookie_check_events;
+    struct bookie_epoch epoch;
+    bool is_behind;  // the epoch on the disk was lower than that in the metadata
     struct bookie_shard *shards[BOOKIE_SHARDS_MAX];
     struct bookie_shard_events shard_events;
     unsigned shards_wanted;  // the number of shards after this start

@@ -196,6 +196,7 @@ static void upkeep_opened(struct bookie_visit *visit) {
     if (!err) err = register_start(node, &why);
     if (err) return bookie_node_fail(node, err, why.text);
     node->phase = BOOKIE_RUNNING;
+    bookie_epoch_start(node);
     node->damage_sender.client = damage_client;
     meta_damage_sender_start(&node->damage_sender, node->loop, node->damage,
                              node->options.config->root);

@@ -45,6 +45,7 @@ struct bookie_shard_options {
     struct rt_bytes instance;
     bool is_first_start;  // the cluster does not know this bookie
     bool is_added;        // this start has added it to the rule, so it cannot have lost entries
+    bool is_behind;       // the directories were put back to an older copy (epoch.h)
     bool finds_last_ledger;
     unsigned planted_bugs;
     struct bookie_repair_queue *repairs;  // NULL: lost entries are not restored

@@ -61,6 +61,7 @@ static void missing_open(struct bookie_node *node, bool are_added) {
         .instance = node->cookies.own.instance,
         .is_first_start = !node->cookies.were_known,
         .is_added = are_added,
+        .is_behind = node->is_behind && !are_added,
         .finds_last_ledger = count < node->shards_wanted || node->options.config->salvages,
         .planted_bugs = node->options.planted_bugs,
         .repairs = node->options.repairer ? &node->repairs : NULL,

@@ -421,6 +421,7 @@ void bookie_shard_storage_open(struct bookie_shard *shard) {
     bookie_watermarks_read_now(shard->machine, shard->config.index_dir,
                                shard->config.journal_dirs[0], &shard->watermarks);
     if (!err) err = store_open(shard, &why);
+    if (!err && shard->options.is_behind) err = bookie_store_set_unsure_now(shard->store, &why);
     if (!err) err = bookie_salvage_watermarks_check_now(shard, &why);
     if (!err) {
         core_open(shard);

@@ -146,8 +146,10 @@ struct bookie_ledger {
     struct bookie_call *last_append;  // also of the core: the last call that waits for a sync
     struct bookie_direct_run *run;    // not NULL: the last entry waits for its direct write
     bool exists;                      // false: unknown to this bookie, or deleted
-    bool fenced, limbo;
-    bool is_unsure;    // not stored; the record stays in memory meanwhile. Cleared while it is held
+    bool fenced;
+    bool limbo : 1;
+    // Not stored, so the record stays in memory meanwhile. A holder may clear it.
+    bool is_unsure : 1;
     uint8_t key_size;  // 0: no key yet, or a stored key of zeroes only
     uint8_t key[BOOKIE_KEY_MAX];
     // The members below are private to the store.

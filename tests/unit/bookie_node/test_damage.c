@@ -2,8 +2,10 @@
 // the entries that the damage has not touched.
 #include <criterion/criterion.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
+#include "bookie/server/node/epoch.h"
 #include "proto/bookkeeper/ledger_metadata.h"
 #include "runtime/file.h"
 #include "tests/unit/bookie_node/cluster.h"
@@ -313,25 +315,127 @@ Test(bookie_node_damage, a_crash_alone_fences_nothing) {
     }
 }
 
-// Changes the last sector that is in use in the newest of the planned files.
+// A COPY OF ALL DIRECTORIES
+
+static struct {
+    char path[128];
+    struct rt_buf content;  // from malloc(), because the heap of a node ends with its process
+} copies[32];
+static unsigned copy_count;
+
+static void tree_copy(struct rt_machine *machine, const char *directory) {
+    struct rt_dir_listing listing;
+    cr_assert_not(rt_dir_list_now(machine, directory, &listing, NULL));
+    for (size_t i = 0; i < listing.count; i++) {
+        char path[128];
+        snprintf(path, sizeof(path), "%.60s/%.60s", directory, listing.entries[i].name);
+        if (listing.entries[i].is_dir) tree_copy(machine, path);
+        if (listing.entries[i].is_dir || strstr(path, "LOCK") || strstr(path, "RESERVE")) continue;
+        cr_assert_lt(copy_count, sizeof(copies) / sizeof(copies[0]));
+        memcpy(copies[copy_count].path, path, sizeof(path));
+        struct rt_buf content = {0};
+        content_read(machine, path, &content);
+        copies[copy_count].content = content;
+        copies[copy_count++].content.data =
+            memcpy(malloc(content.size + 1), content.data, content.size);
+        rt_buf_fini(&content);
+    }
+    rt_dir_listing_fini(&listing);
+}
+
+static void copy_take(struct rt_machine *machine) {
+    tree_copy(machine, "j");
+    tree_copy(machine, "d0");
+}
+
+static void copy_restore(struct rt_machine *machine) {
+    cr_assert_not(rt_path_remove_tree_now(machine, "j"));
+    cr_assert_not(rt_path_remove_tree_now(machine, "d0"));
+    for (; copy_count > 0; copy_count--) {
+        char *path = copies[copy_count - 1].path, *slash = strrchr(path, '/');
+        *slash = '\0';
+        cr_assert_not(rt_dir_create_now(machine, path, NULL));
+        *slash = '/';
+        content_write(machine, path, &copies[copy_count - 1].content);
+        free(copies[copy_count - 1].content.data);
+    }
+}
+
+Test(bookie_node_damage, a_bookie_that_was_put_back_to_an_older_copy_denies_no_entry) {
+    for (enum end end = 0; end < ENDS; end++) {
+        struct cluster *cluster = filled_and_ended(1, STOP);
+        struct cluster_bookie *bookie = &cluster->bookies[0];
+        bookie->prepare = copy_take;
+        bookie_start(bookie);
+        entries_add(bookie, ENTRIES, ENTRIES + 2);
+        cr_assert_not(has_reported_damage(cluster));
+        if (end == STOP)
+            bookie_stop(bookie);
+        else
+            bookie_kill(bookie, end == KILL ? RT_SIM_KILL : RT_SIM_POWER_LOSS);
+        bookie->prepare = copy_restore;
+        for (unsigned life = 0; life < 2; life++) {
+            bookie_start(bookie);
+            cr_assert_eq(promises_check(bookie), 0);
+            cr_assert_eq(bookie_read(bookie, SMALL, ENTRIES, 0), PROTO_BK_UNKNOWN_LEDGER_STATE);
+            cr_assert(has_reported_damage(cluster));
+            bookie_kill(bookie, RT_SIM_KILL);
+        }
+        cluster_free(cluster);
+    }
+}
+
+static uint64_t epoch_after(struct cluster *cluster, uint64_t ms) {
+    cluster_run(cluster, ms);
+    cr_assert_eq(cluster_get(cluster, "/ledgers/" BOOKIE_EPOCH_PREFIX "b1:3181"), 0);
+    return bookie_epoch_parse(RT_BYTES(cluster->client.data, cluster->client.size));
+}
+
+Test(bookie_node_damage, the_epoch_grows_after_writes_and_at_a_stop_but_not_while_idle) {
+    struct cluster *cluster = filled_and_ended(1, STOP);
+    struct cluster_bookie *bookie = &cluster->bookies[0];
+    bookie_start(bookie);
+    uint64_t epoch = epoch_after(cluster, 6000);
+    cr_assert_eq(epoch_after(cluster, 20000), epoch);
+    entries_add(bookie, ENTRIES, ENTRIES + 1);
+    cr_assert_eq(epoch_after(cluster, 6000), epoch + 1);
+    bookie_stop(bookie);
+    cr_assert_eq(epoch_after(cluster, 100), epoch + 2);
+    cluster_free(cluster);
+}
+
+// THE LAST WRITE
+
+// The page of the last batch, which has only one in a journal. 0: the file has no batch.
+static size_t last_batch_find(const char *name, const struct rt_buf *content) {
+    uint64_t number = strtoull(name, NULL, 16);
+    size_t last = 0;
+    for (size_t at = BLOCK; at + BLOCK <= content->size; at += BLOCK) {
+        struct rt_reader r = rt_reader_over(RT_BYTES(content->data + at + 24, 8));
+        if (!memcmp(content->data + at, "GmEx", 4) ||
+            (!memcmp(content->data + at, "GmJb", 4) && rt_read_be64(&r) == number))
+            last = at;
+    }
+    return last;
+}
+
 static void last_write_harm(struct rt_machine *machine) {
     struct rt_dir_listing listing;
     struct rt_buf content = {0};
     char path[128];
-    size_t end = 0;
+    size_t block = 0;
     cr_assert_not(rt_dir_list_now(machine, plan.directory, &listing, NULL));
-    for (size_t i = listing.count; end <= BLOCK && i-- > 0;) {
+    for (size_t i = listing.count; !block && i-- > 0;) {
         if (!strstr(listing.entries[i].name, plan.ending)) continue;
         snprintf(path, sizeof(path), "%s/%s", plan.directory, listing.entries[i].name);
         content_read(machine, path, &content);
-        for (end = content.size; end > 0 && !content.data[end - 1];) end--;
+        block = last_batch_find(listing.entries[i].name, &content);
     }
-    cr_assert_gt(end, BLOCK);
-    size_t block = (end - 1) / BLOCK * BLOCK;
+    cr_assert(block);
     if (plan.harm == FLIP) content.data[block + rt_random_below(plan.random, 72)] ^= 4;
     if (plan.harm == ZERO_BLOCK) memset(content.data + block, 0, 100);
-    if (plan.harm == ZERO_END) memset(content.data + end - 100, 0, 100);
-    if (plan.harm == CUT) content.size = end - 100;
+    if (plan.harm == ZERO_END) memset(content.data + block + 80, 0, BLOCK - 80);
+    if (plan.harm == CUT) content.size = block + 100;
     content_write(machine, path, &content);
     rt_buf_fini(&content);
     rt_dir_listing_fini(&listing);

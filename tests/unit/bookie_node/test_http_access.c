@@ -196,7 +196,7 @@ Test(bookie_node_http_access, an_audit_is_requested_from_the_elected_auditor) {
     bookie_start(&cluster->bookies[0]);
     struct rt_machine *machine = cluster->bookies[0].machine;
     cr_expect_eq(ask(cluster, machine, "GET", "/api/v1/autorecovery/who_is_auditor", ""), 404);
-    cr_assert_not(cluster_create(cluster, "/ledgers/underreplication", 0));
+    (void)cluster_create(cluster, "/ledgers/underreplication", 0);  // the bookie creates it too
     cr_assert_not(cluster_put(cluster, election, RT_BYTES_LITERAL("bookieId: \"b9:3181\"\n")));
     cr_assert_not(
         cluster_create(cluster, "/ledgers/underreplication/auditorelection/V_0000000001", 0));

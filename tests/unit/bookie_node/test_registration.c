@@ -60,7 +60,7 @@ Test(bookie_node_registration, a_bookie_drained_while_it_has_no_session_comes_ba
     rt_sim_cut(cluster->sim, bookie->sim_node, cluster->service.sim_node);
     rt_sim_cut(cluster->sim, cluster->service.sim_node, bookie->sim_node);
     while (is_there(cluster, writable)) cluster_run(cluster, 500);
-    cr_assert_not(cluster_create(cluster, "/ledgers/underreplication", 0));
+    (void)cluster_create(cluster, "/ledgers/underreplication", 0);  // the bookie creates it too
     cr_assert_not(cluster_put(cluster, "/ledgers/underreplication/drains", rt_bytes_of(record)));
     rt_sim_heal_all(cluster->sim);
     while (!is_there(cluster, read_only)) {

@@ -1,0 +1,42 @@
+// The epoch shows that the directories of a bookie were put back to an older, consistent copy. It
+// is a counter that grows at each start and stop, and every few seconds while the bookie stores
+// anything. A new value is durable on the disk before it is sent to the metadata service. So a disk
+// with a lower value than the metadata has gone back in time, and a restore of both has not.
+//
+// Such a bookie reports damage, and runs the mild check (integrity/loss_check.h), which needs no
+// operator even if all bookies were restored from snapshots that are older than the metadata.
+//
+// The file current/EPOCH of the first journal directory, and the node
+// <root>/underreplication/epoch-<id>, have 16 hexadecimal digits. Anything else counts as 0.
+//
+// Loop: the bookie's.
+#ifndef GEMINGA_BOOKIE_SERVER_NODE_EPOCH_H
+#define GEMINGA_BOOKIE_SERVER_NODE_EPOCH_H
+
+#include "bookie/server/node/shard_visit.h"
+
+#define BOOKIE_EPOCH_PARENT "underreplication"
+#define BOOKIE_EPOCH_PREFIX BOOKIE_EPOCH_PARENT "/epoch-"
+
+// Embedded in the bookie, and zero-initialised.
+struct bookie_epoch {
+    uint64_t value;
+    uint64_t changes, changes_seen;  // in all shards: at this look, and at the one before
+    bool is_started, is_writing, is_sending, is_closing;
+    rt_err err;
+    struct rt_timer timer;
+    struct bookie_visit visit;
+    struct rt_work work;
+    struct meta_client_op op;
+};
+
+uint64_t bookie_epoch_parse(struct rt_bytes text);
+// Compares the disk with `recorded`, the value in the metadata. Returns whether the disk is behind.
+bool bookie_epoch_open_now(struct bookie_node *node, uint64_t recorded);
+// Needs the registrar. The shards must have stored the consequence of a disk that was behind.
+void bookie_epoch_start(struct bookie_node *node);
+// Sends a last value without waiting for the answer, then runs `part_closed` of the bookie. Returns
+// false if there is nothing to do.
+bool bookie_epoch_close(struct bookie_node *node);
+
+#endif
