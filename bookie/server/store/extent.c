@@ -156,6 +156,15 @@ static bool head_is_sound(const struct bookie_extent_head *head) {
     return head->stored_size == head->plain_size;
 }
 
+void bookie_extent_head_sizes(struct rt_bytes header, uint32_t sizes[static 2]) {
+    enum { SIZES_AT = 48 };
+    struct rt_reader r = rt_reader_over(header);
+    rt_read_bytes(&r, SIZES_AT);
+    uint32_t plain = rt_read_be32(&r), stored = rt_read_be32(&r);
+    sizes[0] = plain > stored ? plain : stored;
+    sizes[1] = plain > stored ? stored : plain;
+}
+
 rt_err bookie_extent_head_decode(struct rt_bytes bytes, struct bookie_extent_head *head) {
     struct rt_reader r = rt_reader_over(bytes);
     *head = (struct bookie_extent_head){0};

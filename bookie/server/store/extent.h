@@ -65,6 +65,9 @@ struct bookie_extent_head bookie_extent_encode(int64_t ledger, uint64_t generati
 RT_CHECK
 rt_err bookie_extent_head_decode(struct rt_bytes bytes, struct bookie_extent_head *head);
 
+// The two payload sizes in a header that may be damaged, the larger one first.
+void bookie_extent_head_sizes(struct rt_bytes header, uint32_t sizes[static 2]);
+
 struct bookie_extent {
     struct bookie_extent_head head;
     struct rt_bytes plain;  // borrowed

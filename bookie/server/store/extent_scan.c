@@ -2,13 +2,14 @@
 
 #include <string.h>
 
+#include "bookie/server/store/direct.h"
 #include "runtime/mem.h"
 
 rt_err bookie_extent_scan_open_now(struct bookie_extent_scan *scan, struct rt_machine *machine,
                                    struct rt_kv *kv, const char *path, uint64_t owner, uint64_t id,
                                    uint64_t size) {
-    *scan =
-        (struct bookie_extent_scan){.kv = kv, .file_id = id, .at = BOOKIE_FILE_HEADER, .end = size};
+    *scan = (struct bookie_extent_scan){
+        .kv = kv, .owner = owner, .file_id = id, .at = BOOKIE_FILE_HEADER, .end = size};
     rt_err err = bookie_file_open_read_now(machine, path, owner, id, &scan->file);
     if (err) scan->file = NULL;
     return err == RT_ENOTFOUND ? RT_ECORRUPT : err;  // the index contains the file
@@ -137,21 +138,40 @@ static uint64_t header_find(struct bookie_extent_scan *scan, uint64_t at) {
     return scan->end;
 }
 
-// Whether the damaged extent that was read last has its true size: the next header follows it.
-static bool is_size_plausible(struct bookie_extent_scan *scan) {
-    if (scan->head.count == 0 || scan->at > scan->end || padding_skip(scan)) return false;
-    return header_find(scan, scan->at) == scan->at;
+// Moves behind the damaged extent that was read last, if a size in its header leads to the next
+// header. A compressed extent has only one such size.
+static bool end_find(struct bookie_extent_scan *scan) {
+    uint32_t sizes[2];
+    bookie_extent_head_sizes(rt_buf_bytes(&scan->stored), sizes);
+    for (unsigned i = scan->head.is_compressed; i < 2; i++) {
+        scan->at = scan->offset + BOOKIE_EXTENT_HEADER + sizes[i];
+        if (sizes[i] == 0 || scan->at > scan->end || padding_skip(scan)) continue;
+        if (header_find(scan, scan->at) == scan->at) return true;
+    }
+    return false;
 }
 
+// The tag of a direct write depends on its place and on the random id of the store.
+static bool begins_batch(const struct bookie_extent_scan *scan) {
+    return scan->offset % RT_FILE_ALIGN == 0 &&
+           bookie_direct_is_of_batch(scan->head.generation, scan->owner, scan->file_id,
+                                     scan->offset);
+}
+
+// An entry may contain what looks like an extent. So without the end of the damaged extent, nothing
+// is certain within the reach of the largest extent.
 rt_err bookie_extent_scan_search_now(struct bookie_extent_scan *scan, bool *has_skipped) {
     scan->is_searching = true;
     for (*has_skipped = false;; *has_skipped = true) {
         rt_err err = bookie_extent_scan_next_now(scan);
+        if (!err && begins_batch(scan)) scan->unproven_end = 0;
         // An error of the index says nothing about the file.
         if (err != RT_ECORRUPT && !(err == RT_EIO && scan->has_read_failed)) return err;
         scan->has_unread |= err == RT_EIO;
-        // An entry may contain what looks like an extent, so it is searched only if necessary.
-        if (!is_size_plausible(scan)) scan->at = header_find(scan, scan->offset + 1);
+        bool is_found = end_find(scan);
+        if (!is_found) scan->at = header_find(scan, scan->offset + 1);
+        if (!is_found || scan->offset < scan->unproven_end)
+            scan->unproven_end = scan->at + BOOKIE_EXTENT_PLAIN_MAX;
     }
 }
 

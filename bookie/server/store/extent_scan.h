@@ -8,7 +8,7 @@
 struct bookie_extent_scan {
     struct rt_kv *kv;
     struct rt_file *file;
-    uint64_t file_id, at, end;
+    uint64_t owner, file_id, at, end;
     struct rt_buf stored;  // the current extent, header and payload
     uint8_t *plain;        // scratch
     size_t plain_size;
@@ -18,6 +18,8 @@ struct bookie_extent_scan {
     bool is_live;                        // the index contains this extent
     bool has_unread;                     // a search has passed over bytes that it could not read
     bool is_searching, has_read_failed;  // private
+    // An extent that a search finds before this offset may be a part of an entry.
+    uint64_t unproven_end;
     uint64_t seen_bytes;
 };
 

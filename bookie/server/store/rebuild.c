@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "bookie/server/store/extent_scan.h"
+#include "runtime/log.h"
 #include "runtime/mem.h"
 
 enum { PATH_SIZE = 1024, BATCH_MAX = 4096 };
@@ -29,13 +30,12 @@ static uint64_t page_up(uint64_t offset) {
     return (offset + RT_FILE_ALIGN - 1) / RT_FILE_ALIGN * RT_FILE_ALIGN;
 }
 
-static void extent_put(struct bookie_rebuild *rebuild, const struct bookie_extent_scan *walk,
+static void extent_put(struct bookie_rebuild *rebuild, const struct bookie_location *location,
                        struct rt_kv_batch *batch) {
-    const struct bookie_extent_head *head = &walk->head;
-    const struct bookie_location location = bookie_location_of(head, walk->file_id, walk->offset);
-    bookie_index_put_extent(batch, &location);
+    bookie_index_put_extent(batch, location);
     rebuild->extents++;
-    if (head->generation > rebuild->state.generation) rebuild->state.generation = head->generation;
+    if (location->generation > rebuild->state.generation)
+        rebuild->state.generation = location->generation;
 }
 
 // Returns where the file is in the table, or belongs.
@@ -85,7 +85,12 @@ static rt_err extents_read(struct bookie_rebuild *rebuild, struct bookie_extent_
     while ((err = bookie_extent_scan_search_now(walk, &has_skipped)) == RT_OK) {
         rebuild->damages += has_skipped;
         walk->has_unread = false;
-        extent_put(rebuild, walk, batch);
+        const struct bookie_location location =
+            bookie_location_of(&walk->head, walk->file_id, walk->offset);
+        if (walk->offset < walk->unproven_end)
+            rt_buf_append(&rebuild->unproven, RT_BYTES(&location, sizeof(location)));
+        else
+            extent_put(rebuild, &location, batch);
         *size = page_up(walk->at);
         err = batch_write(rebuild, batch, BATCH_MAX, why);
         if (err) break;
@@ -231,6 +236,7 @@ void bookie_rebuild_ends_compare(struct bookie_rebuild *rebuild,
 
 void bookie_rebuild_close_now(struct bookie_rebuild *rebuild) {
     if (rebuild->kv) rt_kv_close_now(rebuild->kv);
+    rt_buf_fini(&rebuild->unproven);
     rt_free(rebuild->files);
     rebuild->kv = NULL;
     rebuild->files = NULL;
@@ -302,11 +308,28 @@ static void ledger_extend(struct bookie_ledger *ledger, const struct bookie_loca
     if (span > ledger->span_max) ledger->span_max = span;
 }
 
+// A generation that no flush can reach would make the next ones overflow.
+static rt_err unproven_add(struct bookie_rebuild *rebuild, struct rt_kv_batch *batch,
+                           struct rt_why *why) {
+    const struct bookie_location *all = (const void *)rebuild->unproven.data;
+    size_t count = rebuild->unproven.size / sizeof(*all);
+    if (count == 0) return RT_OK;
+    rt_log_warn("store",
+                "extents behind a destroyed header could be parts of a message, and are %s "
+                "count=%zu first_file=%016llx first_offset=%llu",
+                rebuild->omits_unproven ? "left out" : "kept", count, (unsigned long long)all->file,
+                (unsigned long long)all->offset);
+    for (size_t i = 0; i < count && !rebuild->omits_unproven; i++) {
+        if (all[i].generation <= INT64_MAX) extent_put(rebuild, &all[i], batch);
+    }
+    return batch_write(rebuild, batch, 1, why);
+}
+
 rt_err bookie_rebuild_ledgers_now(struct bookie_rebuild *rebuild, struct rt_why *why) {
     struct rt_kv_batch *batch = rt_kv_batch_new(rebuild->kv);
+    rt_err err = unproven_add(rebuild, batch, why);
     struct rt_kv_iter *iter = rt_kv_iter_new(rebuild->kv, NULL, BOOKIE_COLUMN_EXTENTS);
     struct bookie_ledger ledger = {.id = -1};
-    rt_err err = RT_OK;
     for (rt_kv_iter_first(iter); !err && rt_kv_iter_valid(iter); rt_kv_iter_next(iter)) {
         struct bookie_location location;
         err = bookie_location_read(rt_kv_iter_key(iter), rt_kv_iter_value(iter), &location);

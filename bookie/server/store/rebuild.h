@@ -34,11 +34,14 @@ struct bookie_rebuild {
     uint64_t damages;    // places where unknown entries may be lost
     uint64_t torn_ends;  // files whose end does not verify, as after an interrupted write
     uint64_t dropped;    // extents of the copied index that are not in the files any more
+    // Of struct bookie_location: extents behind a destroyed header, which may be parts of entries.
+    struct rt_buf unproven;
 
     // These can be set before the ledgers are added.
-    bool in_limbo;   // puts all ledgers into limbo
-    bool verifies;   // reads each extent of the copied index, and drops the damaged ones
-    unsigned flags;  // of the store
+    bool in_limbo;        // puts all ledgers into limbo
+    bool verifies;        // reads each extent of the copied index, and drops the damaged ones
+    bool omits_unproven;  // for a bookie that can copy these entries from other replicas
+    unsigned flags;       // of the store
     // Called for each dropped extent; may be NULL.
     void (*on_dropped)(struct bookie_rebuild *rebuild, const struct bookie_location *location);
 };

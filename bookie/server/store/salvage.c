@@ -70,6 +70,7 @@ static rt_err index_make(struct rt_machine *machine, const struct bookie_store_o
     bookie_rebuild_ends_compare(&rebuild, options->watermark);
     rebuild.in_limbo = false;  // the loss check knows which ledgers need that
     rebuild.verifies = salvage->verifies && !salvage->is_rebuilt;
+    rebuild.omits_unproven = !salvage->verifies;
     rebuild.on_dropped = dropped_log;
     if (!err) err = bookie_rebuild_ledgers_now(&rebuild, why);
     salvage->extents = rebuild.extents;

@@ -14,7 +14,9 @@
 struct bookie_salvage {
     // Where the replay of each journal begins if the index is rebuilt.
     struct bookie_mark journal_begins[BOOKIE_JOURNALS_MAX];
-    bool verifies;      // also reads the extents that an intact index names
+    // For an operator: also reads the extents that an intact index names, and keeps unproven ones
+    // (rebuild.h).
+    bool verifies;
     bool refuses_loss;  // changes nothing if entries are lost
     bool was_at_risk;   // for a rebuilt index: the bookie acknowledges adds that are only in memory
 
