@@ -85,10 +85,11 @@ struct bookies_peer {
     size_t pending_bytes;
     unsigned errors;  // counted since errors_ns
     uint64_t errors_ns, quarantined_until_ns;
-    struct bookies_latency {     // of adds (slow.c)
-        uint64_t period_ns;      // when the current period began
-        uint64_t sum_ns, count;  // in the current period
-        uint64_t mean_ns;        // in the period before; 0: unknown
+    uint64_t timed_out_at, quarantined_at;  // `answers` + 1 when that happened last
+    struct bookies_latency {                // of adds (slow.c)
+        uint64_t period_ns;                 // when the current period began
+        uint64_t sum_ns, count;             // in the current period
+        uint64_t mean_ns;                   // in the period before; 0: unknown
         uint64_t slow_until_ns;
     } latency;
     size_t id_size;
@@ -97,6 +98,7 @@ struct bookies_peer {
 
 struct bookies {
     struct rt_loop *loop;
+    uint64_t answers;  // of all bookies
     struct bookies_options options;
     struct bookies_peer *peers;  // uthash, by id
     unsigned channel_count;

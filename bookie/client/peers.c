@@ -75,15 +75,36 @@ static void blame(struct bookies_peer *peer) {
         peer->errors_ns = now;
     }
     if (++peer->errors != options->quarantine_errors) return;
+    peer->quarantined_at = bookies->answers + 1;
     peer->quarantined_until_ns = now + options->quarantine_ms * RT_NS_PER_MS;
     rt_log_warn(
         "bookies", "a bookie is quarantined because of errors id=%.*s errors=%u for_ms=%llu",
         (int)peer->id_size, peer->id, peer->errors, (unsigned long long)options->quarantine_ms);
 }
 
+// If requests to several bookies time out while no bookie answers, the fault is the client's.
+static bool is_cut_off(struct bookies_peer *peer) {
+    peer->timed_out_at = peer->bookies->answers + 1;
+    for (const struct bookies_peer *other = peer->bookies->peers; other; other = other->hh.next) {
+        if (other != peer && other->timed_out_at == peer->timed_out_at) return true;
+    }
+    return false;
+}
+
+static void timeouts_excuse(struct bookies *bookies) {
+    for (struct bookies_peer *peer = bookies->peers; peer; peer = peer->hh.next) {
+        if (peer->timed_out_at != bookies->answers + 1) continue;
+        peer->errors = 0;
+        if (peer->quarantined_at == peer->timed_out_at)
+            peer->quarantined_until_ns = peer->latency.slow_until_ns;
+    }
+}
+
 void bookies_peer_ended(struct bookies_peer *peer, enum bookies_result result) {
     if (result != BOOKIES_OK) peer->bookies->stats.failures++;
     if (result == BOOKIES_TIMED_OUT) peer->bookies->stats.timeouts++;
+    peer->bookies->answers += bookies_result_is_answer(result);
+    if (result == BOOKIES_TIMED_OUT && is_cut_off(peer)) return timeouts_excuse(peer->bookies);
     if (is_trouble(result)) blame(peer);
 }
 

@@ -149,3 +149,22 @@ Test(bookie_client, a_failing_bookie_is_quarantined_for_some_time) {
     cr_expect(!bookies_is_quarantined(stage->bookies, stage_bookie(1)));
     stage_free(stage);
 }
+
+Test(bookie_client, a_client_that_is_cut_off_from_all_bookies_quarantines_none) {
+    struct stage *stage = stage_new(19);
+    stage->options.quarantine_errors = 2;
+    stage->options.add_timeout_ms = stage->options.read_timeout_ms = 1000;
+    stage_open(stage);
+    for (unsigned i = 0; i < 6; i++) stage_add(stage, i, 1 + i / 3, 5, i, 10);
+    stage_run(stage, 1500);
+    cr_expect_eq(bookies_stats(stage->bookies).timeouts, 6);
+    cr_expect(!bookies_is_quarantined(stage->bookies, stage_bookie(1)));
+    cr_expect(!bookies_is_quarantined(stage->bookies, stage_bookie(2)));
+    stage_run(stage, 3000);
+    stage->fakes[1].answers = true;
+    for (unsigned i = 0; i < 6; i++) stage_add(stage, i, 1 + i / 3, 6, i, 10);
+    stage_run(stage, 1500);
+    cr_expect(bookies_is_quarantined(stage->bookies, stage_bookie(1)));
+    cr_expect(!bookies_is_quarantined(stage->bookies, stage_bookie(2)));
+    stage_free(stage);
+}
