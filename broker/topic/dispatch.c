@@ -268,7 +268,7 @@ static bool lost_pass(struct broker_subscription *subscription, uint64_t first, 
         rt_log_error(
             "broker",
             "entries are lost for good topic=%s subscription=%s entry=%lld:%lld "
-            "count=%llu consequence=%s",
+            "count_at_least=%llu consequence=%s",
             topic->full, subscription->name, (long long)position.ledger, (long long)position.entry,
             (unsigned long long)(last - first + 1),
             skips ? "skipped (autoSkipNonRecoverableData)"

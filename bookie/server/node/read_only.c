@@ -97,7 +97,10 @@ void bookie_node_force_read_only(struct bookie_node *node, bool read_only) {
 void bookie_node_fail(struct bookie_node *node, rt_err err, const char *what) {
     if (node->has_failed || node->closed) return;
     node->has_failed = true;
-    rt_log_error("bookie", "stops reason=\"%s: %s\"", what, rt_err_text(err));
+    if (err == RT_EINVAL)  // `what` names the value and what to do
+        rt_log_error("bookie", "stops reason=\"%s\"", what);
+    else
+        rt_log_error("bookie", "stops reason=\"%s: %s\"", what, rt_err_text(err));
     node->options.failed(node, err, what);
 }
 
