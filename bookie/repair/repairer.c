@@ -7,6 +7,7 @@
 #include <assert.h>
 #include <stdio.h>
 
+#include "proto/bookkeeper/entry_groups.h"
 #include "runtime/log.h"
 
 enum {
@@ -130,18 +131,11 @@ static void copy_start(struct ledger_repairer *repairer, unsigned slot, int64_t 
 
 // FINDING MISSING ENTRIES
 
-static bool is_present(struct ledger_repairer *repairer, int64_t entry) {
-    const int64_t *ids = (const void *)repairer->present.data;
-    size_t count = repairer->present.size / sizeof(*ids);
-    while (repairer->present_at < count && ids[repairer->present_at] < entry)
-        repairer->present_at++;
-    return repairer->present_at < count && ids[repairer->present_at] == entry;
-}
-
 static bool is_wanted(struct ledger_repairer *repairer, unsigned slot, int64_t entry) {
     const struct ledger_shape shape = shape_of(repairer->metadata);
     if (!(ledger_write_set(&shape, entry) & ledger_slot_bit(slot))) return false;
-    return repairer->repair_request->replaces || !is_present(repairer, entry);
+    return repairer->repair_request->replaces ||
+           proto_bk_entry_groups_next(&repairer->present, entry) != entry;
 }
 
 // Finds the next run of missing entries from repairer->next on. Entries that other bookies store do
@@ -184,9 +178,7 @@ static void repair_continue(struct ledger_repairer *repairer) {
 
 // The limit keeps the copy from following a running writer to the end of its ledger.
 static void catch_up_range_set(struct ledger_repairer *repairer) {
-    const int64_t *ids = (const void *)repairer->present.data;
-    size_t count = repairer->present.size / sizeof(*ids);
-    int64_t last = count ? ids[count - 1] : -1;
+    int64_t last = proto_bk_entry_groups_last(&repairer->present);
     if (last < repairer->complete) last = repairer->complete;
     repairer->next = repairer->complete + 1;
     repairer->last = last < INT64_MAX - CATCH_UP_MAX ? last + CATCH_UP_MAX : INT64_MAX - 1;
@@ -199,7 +191,8 @@ static void listed(struct bookies_op *op, enum bookies_result result,
     if (is_over(repairer)) return;
     bool has_none = result == BOOKIES_NO_LEDGER || result == BOOKIES_NO_ENTRY;
     if (result != BOOKIES_OK && !has_none) return finish(repairer, RT_EUNREACHABLE);
-    rt_err err = has_none ? RT_OK : proto_bk_entry_list_decode(answer->entries, &repairer->present);
+    rt_err err =
+        has_none ? RT_OK : proto_bk_entry_groups_decode(answer->entries, &repairer->present);
     if (err) return finish(repairer, err);
     if (repairer->repair_request->catches_up) catch_up_range_set(repairer);
     repair_continue(repairer);
@@ -218,7 +211,7 @@ static void last_entry_set(struct ledger_repairer *repairer) {
     if (!is_closed && repair_request->replaces) end = repair_request->last;
     repairer->last = repair_request->last < end ? repair_request->last : end;
     repairer->is_cut = false;
-    repairer->segment = repairer->present_at = 0;
+    repairer->segment = 0;
     repairer->has_lost = false;
 }
 

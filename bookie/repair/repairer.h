@@ -37,8 +37,7 @@ struct ledger_repairer {
     const struct proto_ledger_metadata *metadata;
     struct ledger_open open;
     struct bookies_op op;
-    struct rt_buf present;  // array of int64_t, ascending: the entries that the bookie has
-    size_t present_at;
+    struct rt_buf present;  // groups of the entries that the bookie has
     struct segment_copy copy;
     struct copy_pace pace;
     size_t segment;      // being repaired

@@ -4,17 +4,15 @@
 // multiple of the period apart, and no sequence is longer than the period.
 #include <assert.h>
 
-#include "proto/bookkeeper/bookkeeper.h"
+#include "proto/bookkeeper/entry_groups.h"
 
 enum { HEAD_SIZE = 64, GROUP_SIZE = 24 };
 
 // WRITING
 
-// The number of consecutive ids at the start.
-static size_t run_size(const int64_t *entries, size_t count) {
-    size_t size = 1;
-    while (size < count && size < INT32_MAX && entries[size] == entries[size - 1] + 1) size++;
-    return size;
+static struct proto_bk_entry_group *groups_of(const struct rt_buf *groups, size_t *count) {
+    *count = groups->size / sizeof(struct proto_bk_entry_group);
+    return (void *)groups->data;
 }
 
 static bool group_extend(struct proto_bk_entry_group *group, int64_t start, size_t size) {
@@ -33,23 +31,73 @@ static void group_write(const struct proto_bk_entry_group *group, struct rt_writ
     rt_write_be32(w, (uint32_t)group->period);
 }
 
-void proto_bk_entry_list_encode(const int64_t *entries, size_t count, struct rt_buf *out) {
-    struct rt_writer w = rt_writer_into(out);
-    size_t start = out->size;
-    for (size_t i = 0; i < HEAD_SIZE; i++) rt_write_u8(&w, 0);
-    struct proto_bk_entry_group group = {0};
-    uint32_t groups = 0;
-    for (size_t at = 0, size; at < count; at += size) {
-        size = run_size(entries + at, count - at);
-        assert(entries[at] >= 0 && (at == 0 || entries[at] > entries[at - 1]));
-        if (groups > 0 && group_extend(&group, entries[at], size)) continue;
-        if (groups > 0) group_write(&group, &w);
-        group = (struct proto_bk_entry_group){entries[at], entries[at], (int32_t)size, 0};
-        groups++;
+void proto_bk_grouper_finish(struct proto_bk_grouper *grouper) {
+    size_t count;
+    struct proto_bk_entry_group *all = groups_of(grouper->groups, &count);
+    const struct proto_bk_entry_group group = {grouper->first, grouper->first, grouper->size, 0};
+    grouper->size = 0;
+    if (group.size == 0) return;
+    if (count > 0 && group_extend(&all[count - 1], group.first, (size_t)group.size)) return;
+    rt_buf_append(grouper->groups, RT_BYTES(&group, sizeof(group)));
+}
+
+void proto_bk_grouper_add(struct proto_bk_grouper *grouper, int64_t entry) {
+    assert(entry >= grouper->first);
+    int64_t distance = entry - grouper->first;
+    if (distance < grouper->size) return;
+    if (distance > grouper->size || grouper->size == INT32_MAX) {
+        proto_bk_grouper_finish(grouper);
+        grouper->first = entry;
     }
-    if (groups > 0) group_write(&group, &w);
-    struct rt_writer head = rt_writer_over(out->data + start + 4, 4);
-    rt_write_be32(&head, groups);
+    grouper->size++;
+}
+
+void proto_bk_entry_groups_encode(const struct rt_buf *groups, struct rt_buf *out) {
+    struct rt_writer w = rt_writer_into(out);
+    size_t count;
+    const struct proto_bk_entry_group *all = groups_of(groups, &count);
+    rt_write_be32(&w, 0);
+    rt_write_be32(&w, (uint32_t)count);
+    for (size_t i = 2 * sizeof(uint32_t); i < HEAD_SIZE; i++) rt_write_u8(&w, 0);
+    for (size_t i = 0; i < count; i++) group_write(&all[i], &w);
+}
+
+void proto_bk_entry_list_encode(const int64_t *entries, size_t count, struct rt_buf *out) {
+    struct rt_buf groups = {0};
+    struct proto_bk_grouper grouper = {.groups = &groups};
+    for (size_t i = 0; i < count; i++) proto_bk_grouper_add(&grouper, entries[i]);
+    proto_bk_grouper_finish(&grouper);
+    proto_bk_entry_groups_encode(&groups, out);
+    rt_buf_fini(&groups);
+}
+
+// SEARCHING
+
+static int64_t group_end(const struct proto_bk_entry_group *group) {
+    return group->last + (group->size - 1);
+}
+
+int64_t proto_bk_entry_groups_next(const struct rt_buf *groups, int64_t entry) {
+    size_t count, low = 0;
+    const struct proto_bk_entry_group *all = groups_of(groups, &count);
+    for (size_t high = count; low < high;) {
+        size_t middle = low + (high - low) / 2;
+        if (group_end(&all[middle]) < entry)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    if (low == count) return -1;
+    const struct proto_bk_entry_group *group = &all[low];
+    if (entry <= group->first) return group->first;
+    int64_t within = group->period ? (entry - group->first) % group->period : 0;
+    return within < group->size ? entry : entry - within + group->period;
+}
+
+int64_t proto_bk_entry_groups_last(const struct rt_buf *groups) {
+    size_t count;
+    const struct proto_bk_entry_group *all = groups_of(groups, &count);
+    return count ? group_end(&all[count - 1]) : -1;
 }
 
 // READING

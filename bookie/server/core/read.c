@@ -6,6 +6,7 @@
 #include <assert.h>
 
 #include "bookie/server/core/core_internal.h"
+#include "proto/bookkeeper/entry_groups.h"
 #include "proto/bookkeeper/fence_probe.h"
 
 enum {
@@ -249,8 +250,7 @@ static void entries_listed(struct bookie_entries_op *op, rt_err err) {
     enum proto_bk_code code = err ? PROTO_BK_IO : PROTO_BK_OK;
     call->state = CALL_RUNNING;
     if (!err) {
-        const int64_t *ids = (const int64_t *)(const void *)op->entries.data;
-        proto_bk_entry_list_encode(ids, op->entries.size / sizeof(*ids), &call->scratch);
+        proto_bk_entry_groups_encode(&op->entries, &call->scratch);
         call->response.entries = rt_buf_bytes(&call->scratch);
         if (call->scratch.size + LIST_HEAD > options->frame_size_max) code = PROTO_BK_IO;
     }

@@ -2,6 +2,7 @@
 
 #include <inttypes.h>
 
+#include "proto/bookkeeper/entry_groups.h"
 #include "proto/bookkeeper/ledger_entry.h"
 #include "runtime/log.h"
 
@@ -78,11 +79,6 @@ static bool is_written_here(const struct bookie_loss_report *report) {
     return false;
 }
 
-static const int64_t *ids_of(const struct bookie_loss_report *report, size_t *count) {
-    *count = report->entries.entries.size / sizeof(int64_t);
-    return (const void *)report->entries.entries.data;
-}
-
 // Reports this bookie's entries among `first` to `last`, none of which it has.
 static void gap_report(const struct bookie_loss_report *report, int64_t first, int64_t last) {
     while (first <= last && !is_own(report, first)) first++;
@@ -96,24 +92,23 @@ static void gaps_report(struct bookie_loss_report *report, int64_t lac) {
     const struct proto_ledger_metadata *metadata = report->metadata;
     struct bookie_store *store = report->options->store;
     bool is_open = is_written_here(report);
-    size_t count;
-    const int64_t *ids = ids_of(report, &count);
+    const struct rt_buf *groups = &report->entries.entries;
     int64_t complete = metadata->state == PROTO_LEDGER_CLOSED
                            ? metadata->last_entry
                            : metadata->segments[metadata->segment_count - 1].first_entry - 1;
     int64_t end =
         is_open && report->ledger->last_entry > complete ? report->ledger->last_entry : complete;
     int64_t next = 0;
-    for (size_t i = 0; i < count && ids[i] <= end; i++) {
-        bool has_gap = ids[i] - next >= metadata->ensemble_size;
-        if (is_open && has_gap && ids[i] - 1 > lac && ids[i] - 1 > complete) break;
-        gap_report(report, next, ids[i] - 1);
-        next = ids[i] + 1;
+    for (int64_t id; (id = proto_bk_entry_groups_next(groups, next)) >= 0 && id <= end;) {
+        bool has_gap = id - next >= metadata->ensemble_size;
+        if (is_open && has_gap && id - 1 > lac && id - 1 > complete) break;
+        gap_report(report, next, id - 1);
+        next = id + 1;
     }
     gap_report(report, next, end);
     if (is_open && !(bookie_store_flags(store) & BOOKIE_STORE_ENDS_KNOWN))
         range_report(report, end + 1, RT_DAMAGE_UNKNOWN);
-    int64_t last = count ? ids[count - 1] : -1;
+    int64_t last = proto_bk_entry_groups_last(groups);
     if (last < report->ledger->last_entry) bookie_ledger_shorten(store, report->ledger, last);
 }
 
@@ -136,8 +131,7 @@ static void last_read(struct bookie_read_op *op, rt_err err) {
 
 static void listed(struct bookie_entries_op *op, rt_err err) {
     struct bookie_loss_report *report = rt_container_of(op, struct bookie_loss_report, entries);
-    size_t count;
-    const int64_t *ids = ids_of(report, &count);
+    int64_t last = proto_bk_entry_groups_last(&op->entries);
     if (err == RT_ETOOBIG || err == RT_ECORRUPT) {
         rt_log_warn("bookie",
                     "a ledger cannot be checked for lost entries ledger=%" PRId64 " err=%s",
@@ -145,9 +139,9 @@ static void listed(struct bookie_entries_op *op, rt_err err) {
         rt_buf_fini(&op->entries);
         return report->done(report, RT_OK);
     }
-    if (err || count == 0 || !is_written_here(report)) return finish(report, err, -1);
-    report->read = (struct bookie_read_op){
-        .ledger = report->ledger, .entry = ids[count - 1], .done = last_read};
+    if (err || last < 0 || !is_written_here(report)) return finish(report, err, -1);
+    report->read =
+        (struct bookie_read_op){.ledger = report->ledger, .entry = last, .done = last_read};
     bookie_store_read(report->options->store, &report->read);
 }
 

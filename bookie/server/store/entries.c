@@ -7,9 +7,10 @@
 
 #include "bookie/server/store/loads.h"
 #include "bookie/server/store/store_internal.h"
+#include "proto/bookkeeper/entry_groups.h"
 #include "runtime/mem.h"
 
-enum { ENTRIES_MAX = 1 << 25 };
+enum { GROUPS_BYTES_MAX = 256 << 20 };
 
 static void id_add(struct rt_buf *ids, int64_t id) {
     rt_buf_append(ids, RT_BYTES(&id, sizeof(id)));
@@ -24,6 +25,9 @@ static void ids_sort(struct rt_buf *ids) {
     size_t count = ids->size / sizeof(int64_t), kept = 0;
     if (count == 0) return;
     int64_t *all = (void *)ids->data;
+    size_t ascending = 1;
+    while (ascending < count && all[ascending - 1] < all[ascending]) ascending++;
+    if (ascending == count) return;
     qsort(all, count, sizeof(*all), id_compare);
     for (size_t i = 1; i < count; i++) {
         if (all[i] != all[kept]) all[++kept] = all[i];
@@ -86,7 +90,6 @@ static rt_err file_dir_now(struct rt_kv *kv, const struct rt_kv_snapshot *snapsh
 
 static rt_err location_entries(struct bookie_store *store, const struct rt_kv_snapshot *snapshot,
                                const struct bookie_location *location, struct rt_buf *ids) {
-    if (ids->size / sizeof(int64_t) + location->count > ENTRIES_MAX) return RT_ETOOBIG;
     bool has_gaps = (uint64_t)(location->last - location->first) + 1 != location->count;
     if (has_gaps) {
         uint32_t dir = 0;
@@ -98,8 +101,51 @@ static rt_err location_entries(struct bookie_store *store, const struct rt_kv_sn
     return RT_OK;
 }
 
+// Merges the ids of the write cache with those of the extents, which may overlap.
+struct merge {
+    struct rt_buf cached, pending;  // of int64_t; `pending` is from the extents
+    size_t cached_at;
+    struct proto_bk_grouper grouper;
+};
+
+// Takes the ids of the write cache from the operation.
+static struct merge merge_begin(struct bookie_entries_op *op) {
+    struct merge merge = {.cached = op->entries, .grouper.groups = &op->entries};
+    op->entries = (struct rt_buf){0};
+    ids_sort(&merge.cached);
+    return merge;
+}
+
+static void cached_pass(struct merge *merge, int64_t last) {
+    const int64_t *ids = (const void *)merge->cached.data;
+    while (merge->cached_at < merge->cached.size / sizeof(*ids) && ids[merge->cached_at] <= last)
+        proto_bk_grouper_add(&merge->grouper, ids[merge->cached_at++]);
+}
+
+// No later extent has an id up to `last`.
+static void merge_pass(struct merge *merge, int64_t last) {
+    ids_sort(&merge->pending);
+    int64_t *ids = (void *)merge->pending.data;
+    size_t count = merge->pending.size / sizeof(*ids), at = 0;
+    for (; at < count && ids[at] <= last; at++) {
+        cached_pass(merge, ids[at]);
+        proto_bk_grouper_add(&merge->grouper, ids[at]);
+    }
+    if (at > 0) memmove(ids, ids + at, (count - at) * sizeof(*ids));
+    merge->pending.size -= at * sizeof(*ids);
+}
+
+static void merge_end(struct merge *merge) {
+    merge_pass(merge, INT64_MAX);
+    cached_pass(merge, INT64_MAX);
+    proto_bk_grouper_finish(&merge->grouper);
+    rt_buf_fini(&merge->cached);
+    rt_buf_fini(&merge->pending);
+}
+
 static void entries_run(struct rt_work *work) {
     struct bookie_entries_op *op = rt_container_of(work, struct bookie_entries_op, work);
+    struct merge merge = merge_begin(op);
     struct bookie_finder finder;
     struct bookie_location location;
     bool has_begun = false;
@@ -107,18 +153,20 @@ static void entries_run(struct rt_work *work) {
     struct rt_kv_snapshot *snapshot = rt_kv_snapshot_take(op->store->kv);
     bookie_finder_init(&finder, op->store->kv, snapshot, op->ledger->id, 0);
     while (!(err = bookie_finder_each(&finder, &has_begun, &location))) {
-        err = location_entries(op->store, snapshot, &location, &op->entries);
+        merge_pass(&merge, location.first - 1);
+        err = location_entries(op->store, snapshot, &location, &merge.pending);
+        if (!err && op->entries.size > GROUPS_BYTES_MAX) err = RT_ETOOBIG;
         if (err) break;
     }
     bookie_finder_fini(&finder);
     rt_kv_snapshot_drop(op->store->kv, snapshot);
     op->err = err == RT_ENOTFOUND ? RT_OK : err;
-    ids_sort(&op->entries);
+    merge_end(&merge);
 }
 
 static void entries_skip(struct rt_work *work) {
-    struct bookie_entries_op *op = rt_container_of(work, struct bookie_entries_op, work);
-    ids_sort(&op->entries);
+    struct merge merge = merge_begin(rt_container_of(work, struct bookie_entries_op, work));
+    merge_end(&merge);
 }
 
 static void entries_ran(struct rt_work *work) {

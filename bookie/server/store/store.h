@@ -271,13 +271,13 @@ struct bookie_read_op {
 void bookie_store_read(struct bookie_store *store, struct bookie_read_op *op);
 // `done` is not called.
 void bookie_store_read_cancel(struct bookie_store *store, struct bookie_read_op *op);
-// Lists the entry ids of a ledger, ascending (GET_LIST_OF_ENTRIES_OF_LEDGER). RT_ETOOBIG: more than
-// 2^25 entries.
+// Lists the entry ids of a ledger, ascending (GET_LIST_OF_ENTRIES_OF_LEDGER). RT_ETOOBIG: the ids
+// have millions of irregular gaps.
 struct bookie_entries_op {
     struct rt_work work;  // private
     struct bookie_store *store;
     struct bookie_ledger *ledger;  // held by the caller until done
-    struct rt_buf entries;         // of int64_t; freed by the caller
+    struct rt_buf entries;         // as in proto/bookkeeper/entry_groups.h; freed by the caller
     rt_err err;
     void (*done)(struct bookie_entries_op *op, rt_err err);
 };

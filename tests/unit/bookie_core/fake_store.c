@@ -1,5 +1,6 @@
 #include "tests/unit/bookie_core/fake_store.h"
 
+#include "proto/bookkeeper/entry_groups.h"
 #include <assert.h>
 
 // LEDGERS
@@ -99,10 +100,10 @@ static void lists_run(struct bookie_store *store, struct rt_list *lists) {
         struct bookie_entries_op *op = *(struct bookie_entries_op **)(void *)(node + 1);
         rt_free(node);
         op->entries = (struct rt_buf){0};
+        struct proto_bk_grouper grouper = {.groups = &op->entries};
         rt_list_each (entry, &fake_of(op->ledger)->entries)
-            rt_buf_append(
-                &op->entries,
-                RT_BYTES(&rt_container_of(entry, struct fake_entry, link)->id, sizeof(int64_t)));
+            proto_bk_grouper_add(&grouper, rt_container_of(entry, struct fake_entry, link)->id);
+        proto_bk_grouper_finish(&grouper);
         op->done(op, store->read_err);
     }
 }

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "proto/bookkeeper/entry_groups.h"
 #include "runtime/backend.h"
 #include "runtime/real/real.h"
 
@@ -387,7 +388,14 @@ static void ids_keep(struct fixture *fixture, struct rt_buf *ids) {
 
 static void entries_done(struct bookie_entries_op *op, rt_err err) {
     struct fixture *fixture = rt_container_of(op, struct fixture, entries_op);
-    ids_keep(fixture, &op->entries);
+    const size_t count_max = sizeof(fixture->ids) / sizeof(fixture->ids[0]);
+    fixture->found = proto_bk_entry_groups_last(&op->entries);
+    fixture->id_count = 0;
+    for (int64_t id = proto_bk_entry_groups_next(&op->entries, 0);
+         id >= 0 && fixture->id_count < count_max;
+         id = id < fixture->found ? proto_bk_entry_groups_next(&op->entries, id + 1) : -1)
+        fixture->ids[fixture->id_count++] = id;
+    rt_buf_fini(&op->entries);
     bookie_ledger_release(fixture->store, fixture->ledger);
     fixture_done(fixture, err);
 }

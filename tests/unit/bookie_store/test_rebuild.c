@@ -3,6 +3,8 @@
 #include <string.h>
 
 #include "bookie/server/store/rebuild.h"
+#include "bookie/server/store/salvage.h"
+#include "bookie/server/store/store_internal.h"
 #include "bookie/server/store/view.h"
 #include "tests/unit/bookie_store/cases.h"
 
@@ -117,6 +119,96 @@ SIM_CASE(bookie_store_rebuild, unreadable_files_count_as_damage_and_keep_their_b
     cr_assert_eq(rebuild(fixture, -1), RT_OK, "%s", fixture->why.text);
     fixture_open(fixture);
     for (int64_t ledger = 1; ledger <= 4; ledger++) fixture_expect(fixture, ledger, 0, 179, 0);
+}
+
+// AN ENTRY THAT CONTAINS AN EXTENT
+
+static struct {
+    size_t at, size;  // the bytes of the first extent's header that are inverted
+    struct bookie_salvage salvage;
+} imitation;
+
+static void imitation_put(struct fixture *fixture) {
+    const struct bookie_extent_item item = {0, RT_BYTES_LITERAL("not what the client has stored")};
+    struct rt_buf body = {0}, scratch = {0};
+    (void)bookie_extent_encode(2, 1000, &item, 1, false, &scratch, &body);
+    const struct rt_bytes part = rt_buf_bytes(&body);
+    rt_err err = bookie_store_put(fixture->store, fixture->ledger, 0, -1, &part, 1);
+    rt_buf_fini(&body);
+    fixture_done(fixture, err);
+}
+
+static void imitation_salvage(struct fixture *fixture) {
+    struct rt_machine *machine = fixture_machine(fixture);
+    struct rt_file *file;
+    uint8_t bytes[BOOKIE_EXTENT_HEADER];
+    size_t got = 0;
+    snprintf(run.path, sizeof(run.path), "%s/current/0000000000000001.gel", fixture->dirs[0]);
+    cr_assert_not(rt_file_open_now(machine, run.path, RT_FILE_READ | RT_FILE_WRITE, &file, NULL));
+    cr_assert_not(rt_file_read_now(file, BOOKIE_FILE_HEADER, bytes, sizeof(bytes), &got));
+    for (size_t i = 0; i < imitation.size; i++) bytes[imitation.at + i] ^= 0xff;
+    cr_assert_not(rt_file_write_now(file, BOOKIE_FILE_HEADER, RT_BYTES(bytes, got)));
+    rt_file_close_now(file);
+    snprintf(run.path, sizeof(run.path), "%s/index", fixture->index);
+    cr_assert_not(rt_path_remove_tree_now(machine, run.path));
+    fixture_done(fixture, bookie_store_salvage_now(machine, &fixture->options, &imitation.salvage,
+                                                   &fixture->why));
+}
+
+static void imitation_run(struct fixture *fixture, size_t at, size_t size) {
+    fixture->options.compress = false;
+    fixture_open(fixture);
+    struct bookie_ledger *ledger = fixture->ledger = fixture_acquire(fixture, 1);
+    fixture_run(fixture, imitation_put);
+    fixture_release(fixture, ledger);
+    fixture_put_range(fixture, 3, 0, 3);
+    fixture_close(fixture);
+    imitation.at = at;
+    imitation.size = size;
+    fixture_run(fixture, imitation_salvage);
+    cr_assert_eq(fixture->err, RT_OK, "%s", fixture->why.text);
+    cr_assert_gt(imitation.salvage.damages, 0);
+    fixture_open(fixture);
+    cr_assert_eq(fixture_read(fixture, 2, 0, 0), RT_ENOTFOUND);
+}
+
+SIM_CASE(bookie_store_rebuild, the_other_size_in_a_damaged_header_leads_past_an_imitation) {
+    imitation_run(fixture, 55, 1);
+    fixture_expect(fixture, 3, 0, 3, 0);
+}
+
+SIM_CASE(bookie_store_rebuild, an_imitation_behind_a_destroyed_header_is_left_out) {
+    imitation_run(fixture, 0, BOOKIE_EXTENT_HEADER);
+}
+
+// A LONG LEDGER
+
+enum { LONG_EXTENTS = 2049, LONG_COUNT = BOOKIE_EXTENT_SPAN_MAX + 1 };
+
+// A list reads only the index, unless extents have gaps.
+static void locations_put(struct fixture *fixture) {
+    struct rt_kv_batch *batch = rt_kv_batch_new(fixture->store->kv);
+    for (int64_t i = 0; i < LONG_EXTENTS; i++)
+        bookie_index_put_extent(batch, &(struct bookie_location){.ledger = 1,
+                                                                 .first = i * LONG_COUNT,
+                                                                 .last = (i + 1) * LONG_COUNT - 1,
+                                                                 .generation = 1,
+                                                                 .count = LONG_COUNT,
+                                                                 .plain_size = 4 * LONG_COUNT,
+                                                                 .stored_size = 4 * LONG_COUNT,
+                                                                 .file = 1,
+                                                                 .offset = BOOKIE_FILE_HEADER});
+    rt_err err = rt_kv_write_now(fixture->store->kv, batch, RT_KV_LAZY);
+    rt_kv_batch_free(batch);
+    fixture_done(fixture, err);
+}
+
+SIM_CASE(bookie_store_rebuild, a_ledger_with_more_than_33_million_entries_is_listed) {
+    fixture_open(fixture);
+    fixture_put_range(fixture, 1, 0, 3);
+    fixture_run(fixture, locations_put);
+    cr_assert_eq(fixture_entries(fixture, 1), RT_OK);
+    cr_assert_eq(fixture->found, (int64_t)LONG_EXTENTS * LONG_COUNT - 1);
 }
 
 // A VIEW
