@@ -41,7 +41,8 @@ struct bookie_cookie_check {
     struct rt_arena arena;  // data read from the metadata service
     struct rt_bytes instance;
     bool has_remote, is_closing, has_waited, has_missed_cluster, has_seen_available;
-    int32_t version;  // of the cookie in the metadata
+    int32_t version;     // of the cookie in the metadata
+    int64_t epoch_zxid;  // of the last change of the epoch
     struct proto_cookie remote;
     struct bookie_cookie_verdict verdict;
     rt_err err;
@@ -197,6 +198,8 @@ static void cookie_done(struct meta_client_op *op, rt_err err, const struct prot
     if (err && op->zk_err != PROTO_ZK_ERR_NONODE)
         return refused(cookie_check, "the cookie cannot be read", op->zk_err);
     cookie_check->has_remote = !err;
+    // An epoch from before the cookie belongs to an earlier bookie with this id.
+    if (err || reply->body.stat.czxid > cookie_check->epoch_zxid) cookie_check->events->epoch = 0;
     if (!err) {
         struct rt_bytes text = rt_arena_copy(&cookie_check->arena, reply->body.data);
         cookie_check->version = reply->body.stat.version;
@@ -251,6 +254,9 @@ static void instance_done(struct meta_client_op *op, rt_err err,
 static void epoch_done(struct meta_client_op *op, rt_err err, const struct proto_zk_reply *reply) {
     struct bookie_cookie_check *cookie_check = rt_container_of(op, struct bookie_cookie_check, op);
     if (is_no_answer(cookie_check, err)) return;
+    if (err && op->zk_err != PROTO_ZK_ERR_NONODE)
+        return refused(cookie_check, "the epoch cannot be read", op->zk_err);
+    cookie_check->epoch_zxid = err ? 0 : reply->body.stat.mzxid;
     cookie_check->events->epoch = err ? 0 : bookie_epoch_parse(reply->body.data);
     step_run(cookie_check, STEP_INSTANCE);
 }
