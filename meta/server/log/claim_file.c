@@ -42,6 +42,8 @@ rt_err meta_log_inspect_now(struct rt_machine *machine, const char *directory,
 
 // WRITING
 
+enum { OPEN_FLAGS = RT_FILE_WRITE | RT_FILE_CREATE | RT_FILE_EXISTING };
+
 static void claim_encode(struct meta_log *log) {
     struct meta_hard_slot slot = log->hard.stored;
     slot.segment = log->written->header.id.number;
@@ -51,20 +53,26 @@ static void claim_encode(struct meta_log *log) {
 }
 
 // A file system that copies on write needs space even to overwrite. An older claim does no harm.
-static rt_err failure_of(rt_err err) {
-    return err == RT_ENOSPACE ? RT_OK : err;
+// A handle takes no write after a failed one, so the file is opened again.
+static rt_err failure_of(struct meta_log *log, rt_err err) {
+    struct rt_file *failed = log->claim_file.file, *fresh;
+    if (err != RT_ENOSPACE) return err;
+    err = rt_file_open_now(log->machine, rt_file_path(failed), OPEN_FLAGS, &fresh, NULL);
+    if (err) return err;
+    rt_file_close_now(failed);
+    log->claim_file.file = fresh;
+    return RT_OK;
 }
 
 rt_err meta_log_claim_file_write_now(struct meta_log *log) {
     if (!log->claim_file.file) return RT_OK;
     claim_encode(log);
-    return failure_of(rt_file_write_now(log->claim_file.file, 0, log->claim_file.part));
+    return failure_of(log, rt_file_write_now(log->claim_file.file, 0, log->claim_file.part));
 }
 
 rt_err meta_log_claim_file_open_now(struct meta_log *log, const char *path, struct rt_why *why) {
     struct rt_file *file;
-    rt_err err = rt_file_open_now(log->machine, path,
-                                  RT_FILE_WRITE | RT_FILE_CREATE | RT_FILE_EXISTING, &file, why);
+    rt_err err = rt_file_open_now(log->machine, path, OPEN_FLAGS, &file, why);
     if (err) return err;
     log->claim_file.file = file;
     err = meta_log_claim_file_write_now(log);
@@ -82,7 +90,8 @@ static void written(struct rt_file_op *op, rt_err err) {
     struct meta_log *log = rt_container_of(op, struct meta_log, claim_file.op);
     const struct raft_needs durable = log->claim_file.writing;
     log->claim_file.is_writing = false;
-    if (failure_of(err)) meta_log_fail(log, err, "writing the claim file");
+    err = failure_of(log, err);
+    if (err) meta_log_fail(log, err, "writing the claim file");
     if (log->claim_file.is_wanted) meta_log_claim_file_write(log, (struct raft_needs){0});
     versions_report(log, durable);
     meta_log_maybe_close(log);

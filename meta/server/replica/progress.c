@@ -103,7 +103,11 @@ static bool file_open_now(struct meta_replica *replica) {
 static void written(struct rt_file_op *op, rt_err err) {
     struct replica_progress *progress = rt_container_of(op, struct replica_progress, op);
     progress->is_writing = false;
-    if (err) progress->is_unsynced = true;  // written again with the next sync
+    if (err) {  // written again with the next sync, by a handle that has not failed
+        rt_file_close_now(progress->file);
+        progress->file = NULL;
+        progress->is_unsynced = true;
+    }
     if (progress->closed) replica_progress_close(progress, progress->closed);
 }
 

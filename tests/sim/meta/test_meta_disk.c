@@ -145,6 +145,9 @@ static uint64_t life_play(const struct life *life, uint64_t seed, uint64_t call)
     cr_assert(!rt_sim_failed(world.sim), "seed %llu: %s, call %llu (%s): %s",
               (unsigned long long)seed, life->name, (unsigned long long)call, failed,
               rt_sim_failure(world.sim));
+    if (life->err == RT_ENOSPACE)
+        cr_assert_null(strstr(victim->reason, "claim file"), "seed %llu: %s",
+                       (unsigned long long)seed, victim->reason);
     world_close(&world);
     return calls;
 }
