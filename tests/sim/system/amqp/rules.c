@@ -337,8 +337,8 @@ enum stage rules_check_delivery(struct application *worker, struct task *task,
     origin_check(worker, task, stage);
     task_check(!worker->prefetch || worker->held < worker->prefetch, "the prefetch limit holds",
                task, stage);
-    // A new owner does not count the delivery to a worker that has ended before its claim.
-    course->uncounted += course->holder && !is_calm(course->last_ns);
+    // A new owner does not count a delivery that was requeued, or whose worker ended, in the move.
+    course->uncounted += course->deliveries && !is_calm(course->last_ns);
     course->last_ns = now_ns();
     repetition_check(task, stage, arrival->method.redelivered);
     if (!arrival->method.redelivered || !may_be_dropped_before_fault(task))
