@@ -7,7 +7,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "bookie/client/features.h"
 #include "proto/bookkeeper/features.h"
 #include "proto/bookkeeper/ledger_metadata.h"
 #include "runtime/address.h"
@@ -22,7 +21,7 @@ struct entry {
     struct bookie_registration public;  // uthash, by id
     UT_hash_handle hh;
     struct bookie_registry *registry;
-    bool is_listed[LISTS], is_read, lists_entries;
+    bool is_listed[LISTS], is_read;
     struct meta_client_op op;
     struct meta_client_watch watch;
     char id[];
@@ -114,13 +113,11 @@ static void registration_take(struct entry *entry, struct rt_bytes data) {
     struct rt_arena arena = {0};
     struct proto_bookie_info info;
     int length = 0;
-    entry->lists_entries = false;
+    entry->public.lists_entries = false;
     if (data.size == 0) {
         length = rt_address_print_id(address, BOOKIE_ADDRESS_SIZE, rt_bytes_of(entry->id));
     } else if (!proto_bookie_info_decode(data, &arena, &info)) {
-        for (size_t i = 0; i < info.property_count; i++)
-            entry->lists_entries |= rt_bytes_equal(info.properties[i].key,
-                                                   RT_BYTES_LITERAL(PROTO_BOOKIE_LISTS_ENTRIES));
+        entry->public.lists_entries = proto_bookie_info_has(&info, PROTO_BOOKIE_LISTS_ENTRIES);
         for (size_t i = 0; i < info.endpoint_count && length == 0; i++) {
             const struct proto_bookie_endpoint *endpoint = &info.endpoints[i];
             if (!rt_bytes_equal(endpoint->protocol, RT_BYTES_LITERAL("bookie-rpc"))) continue;
@@ -357,8 +354,4 @@ const struct bookie_registration *bookie_registry_find(const struct bookie_regis
     struct entry *entry = NULL;
     if (registry->entries) HASH_FIND(hh, registry->entries, id.data, id.size, entry);
     return entry ? &entry->public : NULL;
-}
-
-bool bookie_lists_entries(const struct bookie_registration *registration) {
-    return rt_container_of(registration, const struct entry, public)->lists_entries;
 }

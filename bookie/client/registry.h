@@ -20,6 +20,7 @@ struct bookie_registration {
     // "host:port"; empty: the registration has no usable address
     char address[BOOKIE_ADDRESS_SIZE];
     bool read_only;
+    bool lists_entries;  // it answers PROTO_BK_LIST_ENTRIES (proto/bookkeeper/features.h)
 };
 
 // Called after each change of the view, also when it becomes ready. Caller-owned.

@@ -1,7 +1,6 @@
 #include "bookie/client/autorecovery/check.h"
 
 #include "bookie/client/autorecovery/copy.h"
-#include "bookie/client/features.h"
 #include "runtime/log.h"
 
 static void lacking_note(const struct segment_probe *probe, int64_t entry, const char *result) {
@@ -95,7 +94,7 @@ static void slot_probe(struct segment_check *check, unsigned slot) {
     while (first <= last && !(ledger_write_set(&check->shape, last) & bit)) last--;
     if (first <= last) probe(check, PROTO_BK_READ, slot, first);
     if (first < last && !check->is_open) probe(check, PROTO_BK_READ, slot, last);
-    if (first < check->last_listed && bookie_lists_entries(bookie))
+    if (first < check->last_listed && bookie->lists_entries)
         probe(check, PROTO_BK_LIST_ENTRIES, slot, first);
 }
 

@@ -70,13 +70,8 @@ static void marks_find(struct status *self) {
 
 static bool shows_doubt(struct rt_bytes registration, struct rt_arena *arena) {
     struct proto_bookie_info info;
-    if (registration.size == 0 || proto_bookie_info_decode(registration, arena, &info))
-        return false;
-    for (size_t i = 0; i < info.property_count; i++) {
-        if (rt_bytes_equal(info.properties[i].key, RT_BYTES_LITERAL(PROTO_BOOKIE_IN_DOUBT)))
-            return true;
-    }
-    return false;
+    return registration.size > 0 && !proto_bookie_info_decode(registration, arena, &info) &&
+           proto_bookie_info_has(&info, PROTO_BOOKIE_IN_DOUBT);
 }
 
 static void on_registration(struct meta_record_op *op, rt_err err) {
