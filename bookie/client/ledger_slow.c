@@ -1,7 +1,6 @@
 // Replaces slow bookies (slow.h) in the ensembles of ledgers that wait for them. Unlike the
 // replacement of a failed bookie this is optional, so it is left out if it could do harm.
 #include "bookie/client/ledger_internal.h"
-#include "bookie/client/ledger_store_internal.h"
 #include "bookie/client/slow.h"
 
 enum { CHANGES_PER_TICK = 200 };  // each is a write to the metadata
@@ -35,11 +34,10 @@ static bool may_change(struct ledger *ledger, uint64_t slot) {
 }
 
 void ledger_slow_bookies_replace(struct ledger_client *client) {
-    const struct meta_client *metadata = client->options.store->retries.client;
     unsigned changes = 0;
     if (!bookies_any_is_slow(client->options.bookies)) return;
     // No add completes until the new ensemble is stored.
-    if (!metadata || !meta_client_is_reachable(metadata, NULL)) return;
+    if (!ledger_store_is_reachable(client->options.store)) return;
     rt_list_each (link, &client->ledgers) {
         struct ledger *ledger = rt_container_of(link, struct ledger, link);
         uint64_t slot = slow_slot(ledger);

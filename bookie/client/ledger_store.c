@@ -35,6 +35,10 @@ void ledger_store_set_client(struct ledger_store *store, struct meta_client *cli
     meta_retry_queue_set_client(&store->retries, client);
 }
 
+bool ledger_store_is_reachable(const struct ledger_store *store) {
+    return store->retries.client && meta_client_is_reachable(store->retries.client, NULL);
+}
+
 // OPERATIONS
 
 static void op_end(struct rt_task *task) {

@@ -26,6 +26,7 @@ struct ledger_store *ledger_store_open(struct rt_loop *loop, const char *root,
 // Call it with NULL before the client is closed (for example after the session has expired), then
 // with the new client.
 void ledger_store_set_client(struct ledger_store *store, struct meta_client *client);
+bool ledger_store_is_reachable(const struct ledger_store *store);  // its metadata service
 // Operations end with RT_ECANCELED. `closed` is posted when their requests to the metadata service
 // have ended too: when they are answered or the client is closed.
 void ledger_store_close(struct ledger_store *store, struct rt_task *closed);

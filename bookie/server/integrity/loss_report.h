@@ -1,5 +1,5 @@
 // The part of the loss check for a ledger with a write quorum of 1: compares the entries that the
-// bookie has with those that it should have, and reports the difference as lost, with the topic.
+// bookie has with the ledger's metadata, and reports missing entries as lost, with the topic.
 //
 // An open ledger is shortened to its last remaining entry, so that it can be recovered. Unless the
 // store has BOOKIE_STORE_ENDS_KNOWN, it is not known whether it had further entries, and the report

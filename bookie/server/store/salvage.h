@@ -1,9 +1,10 @@
 // Makes a damaged store fit to be opened, and keeps every extent that verifies.
 //
 // An index that is damaged, or has lost batches, is rebuilt from the ledger files. An intact one is
-// copied: it gains the extents that it lacks, and loses those that the files lack. The old index is
-// kept as index.damaged. The new one has the flag BOOKIE_STORE_UNCHECKED, so the bookie has to find
-// the affected ledgers before it serves. A crash leaves the old index, the new one, or none.
+// copied: unindexed extents are added, and extents missing from the files are removed. The old
+// index is kept as index.damaged. The new one has the flag BOOKIE_STORE_UNCHECKED, so the bookie
+// has to find the affected ledgers before it serves. A crash leaves the old index, the new one, or
+// none.
 //
 // Blocks; for the start of a bookie.
 #ifndef GEMINGA_BOOKIE_SERVER_STORE_SALVAGE_H
