@@ -88,7 +88,7 @@ static rt_err damaged(struct meta_walk *walk, struct rt_why *why) {
 static void log_torn_tail(const struct meta_walk *walk) {
     const struct meta_found_segment *item = walk->end_item;
     if (!item || !item->is_damaged) return;
-    rt_log_info("log",
+    rt_log_warn("log",
                 "removed an incomplete write from the end of the log path=%s at=%llu last=%llu",
                 item->segment->path, (unsigned long long)walk->end_offset,
                 (unsigned long long)walk->end.index);
