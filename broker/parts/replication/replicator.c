@@ -291,6 +291,17 @@ static void unsendable_report(struct broker_replicator *self, const struct manag
         fail(self, client_result_text(result));
 }
 
+// Later entries wait, too, because the other cluster must get them in order.
+static void undecided_report(struct broker_replicator *self, const struct managed_entry *entry) {
+    char why[256];
+    if (self->in_flight) return;
+    snprintf(why, sizeof(why),
+             "entry %lld:%lld is of an open transaction; set transactionCoordinatorEnabled=true, "
+             "or 'topics skip -s pulsar.repl.%s -n 1' passes it",
+             (long long)entry->position.ledger, (long long)entry->position.entry, self->cluster);
+    stand(self, REPLICATION_LOCAL, why);
+}
+
 // Returns false if the entry cannot be sent now.
 static bool entry_handle(struct broker_replicator *self, const struct managed_entry *entry) {
     struct broker_entry_facts facts;
@@ -306,7 +317,10 @@ static bool entry_handle(struct broker_replicator *self, const struct managed_en
         entry_ack(self, entry->ordinal);
         return true;
     }
-    if (sight == BROKER_SIGHT_LATER) return true;  // of a transaction that has not ended
+    if (sight == BROKER_SIGHT_LATER) {
+        undecided_report(self, entry);
+        return false;
+    }
     if (!replication_schemas_find(&self->schemas, schema, &remote)) {
         // It may be refused, and then this entry has to be the first of the backlog.
         if (self->in_flight || replication_schemas_are_busy(&self->schemas)) return false;
