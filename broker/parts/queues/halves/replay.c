@@ -104,6 +104,8 @@ static void on_routing_stored(struct managed_op *op, rt_err err) {
 static void on_target(struct meta_record_op *op, rt_err err) {
     struct replay *replay = rt_container_of(op, struct replay, target);
     struct broker_halves *self = replay->companion;
+    if (err && err != RT_ENOTFOUND)
+        return replay_end(replay, err, "the partitions of its target could not be read");
     uint32_t count = err ? 0 : broker_partitions_read(op->data).count;
     if (!count) return read_next(replay);
     companion_routing_set(self, (struct queue_routing){count, self->settings.hashing});
