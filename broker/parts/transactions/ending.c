@@ -11,7 +11,7 @@
 
 struct broker_txn_marker {
     struct managed_add add;
-    struct managed_op op;  // on a terminated topic
+    struct managed_op op;  // on a terminated or shadow topic
     char key[80];
     struct broker_txn_buffer *buffer;
     struct broker_txn *txn;
@@ -75,26 +75,48 @@ static void outcome_note(struct broker_txn_marker *marker) {
         marker->commits ? RT_BYTES_LITERAL("commit") : RT_BYTES_LITERAL("abort"), on_noted);
 }
 
-// `end` may be NULL.
-static void marker_append(struct broker_txn_buffer *self, struct broker_txn *txn, bool commits,
-                          struct broker_txn_end *end) {
-    struct broker_topic *topic = self->part.topic;
-    struct broker_txn_marker *marker = txn->marker = RT_NEW(struct broker_txn_marker);
+static bool record_keep(struct managed_op *op, struct managed_draft *draft) {
+    (void)op;
+    (void)draft;
+    return true;
+}
+
+// Without messages there is no outcome to store. The record is written as it is, which fails for a
+// former owner. So it is on a shadow topic.
+static void ownership_check(struct broker_txn_marker *marker) {
+    managed_ledger_change(marker->buffer->part.topic->log, &marker->op, record_keep, on_noted);
+}
+
+static rt_err marker_store(struct broker_txn_marker *marker) {
+    struct broker_topic *topic = marker->buffer->part.topic;
+    const struct broker_txn *txn = marker->txn;
     struct rt_buf bytes = {0};
-    marker->buffer = self;
-    marker->txn = txn;
-    marker->commits = commits;
-    rt_list_init(&marker->ends);
-    broker_txn_marker_encode(&txn->id, commits, broker_stats_now_ms(topic->topics), &bytes);
+    if (!txn->first && !txn->sends &&
+        (managed_ledger_is_shadow(topic->log) || managed_ledger_is_terminated(topic->log))) {
+        ownership_check(marker);
+        return RT_OK;
+    }
+    broker_txn_marker_encode(&txn->id, marker->commits, broker_stats_now_ms(topic->topics), &bytes);
     marker->offset = broker_offsets_stamp_marker(topic, &bytes);
     struct rt_slice entry = rt_slice_copy(rt_loop_slabs(topic->loop), NULL, rt_buf_bytes(&bytes));
     rt_buf_fini(&bytes);
     rt_err err = managed_ledger_append(topic->log, &marker->add, entry, on_added);
     rt_slice_drop(&entry);
-    if (err == RT_ECLOSED && managed_ledger_is_terminated(topic->log)) {
-        outcome_note(marker);
-        err = RT_OK;
-    }
+    if (err != RT_ECLOSED || !managed_ledger_is_terminated(topic->log)) return err;
+    outcome_note(marker);
+    return RT_OK;
+}
+
+// `end` may be NULL.
+static void marker_append(struct broker_txn_buffer *self, struct broker_txn *txn, bool commits,
+                          struct broker_txn_end *end) {
+    struct broker_topic *topic = self->part.topic;
+    struct broker_txn_marker *marker = txn->marker = RT_NEW(struct broker_txn_marker);
+    marker->buffer = self;
+    marker->txn = txn;
+    marker->commits = commits;
+    rt_list_init(&marker->ends);
+    rt_err err = marker_store(marker);
     if (!err && end) rt_list_push_back(&marker->ends, &end->link);
     if (!err) return broker_topic_hold(topic);
     txn->marker = NULL;
@@ -109,6 +131,7 @@ static void abort_forgotten(struct broker_txn_buffer *self) {
     if (rt_list_is_empty(&self->open) || self->is_closing) return;
     struct broker_txn *oldest = rt_container_of(self->open.next, struct broker_txn, link);
     if (oldest->marker || !broker_txn_is_over(self->watermarks, &oldest->id)) return;
+    if (oldest->first < self->damaged) return;  // that entry may have been its commit
     rt_log_warn("broker",
                 "aborts a transaction that its coordinator has forgotten topic=%s txn=(%llu,%llu)",
                 self->part.topic->full, (unsigned long long)oldest->id.most,
@@ -122,10 +145,8 @@ static void abort_forgotten(struct broker_txn_buffer *self) {
 // owner by now, which has them, and only a write that is fenced would show that.
 static bool needs_marker(const struct broker_txn_buffer *self, const struct broker_txn *txn,
                          bool commits) {
-    const struct managed_ledger *log = self->part.topic->log;
     if (txn->first || txn->sends) return true;
-    if (broker_name_is_own_log(&self->part.topic->name)) return false;
-    return commits && !managed_ledger_is_shadow(log) && !managed_ledger_is_terminated(log);
+    return commits && !broker_name_is_own_log(&self->part.topic->name);
 }
 
 static void handle(struct broker_txn_buffer *self, struct broker_txn_end *end) {

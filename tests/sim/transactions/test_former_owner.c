@@ -97,11 +97,15 @@ static void message_publish(void) {
     test.message = send->publish.add.position;
 }
 
-static void topic_take_over(void) {
-    static const char *const flags[] = {"--transactionCoordinatorEnabled=true",
-                                        "--loadBalancerSheddingEnabled=false", NULL};
+static const char *const flags[] = {"--transactionCoordinatorEnabled=true",
+                                    "--loadBalancerSheddingEnabled=false", NULL};
+
+static void topic_open(void) {
     driver_open(1, "{}", flags);
     message_publish();
+}
+
+static void topic_take_over(void) {
     test.topics = cluster_service(!driver.owner, 0)->topics;
     step(test.topics->loop, log_open, "public/default/persistent/t");
     cr_assert_eq(test.err, RT_OK);
@@ -125,9 +129,34 @@ static void commit(void *subscription) {
 Test(sim_former_owner, does_not_confirm_a_commit_on_a_subscription) {
     static const char *const subscriptions[] = {"s", "new"};
     for (size_t i = 0; i < 2; i++) {
+        topic_open();
         topic_take_over();
         step(driver.topic->loop, commit, subscriptions[i]);
         cr_assert_neq(test.err, RT_OK, "%s", subscriptions[i]);
+        driver_close();
+    }
+}
+
+static void terminated_open(void) {
+    topic_open();
+    driver_admin("POST", "/terminate", NULL);
+}
+
+static void shadow_open(void) {
+    driver = (struct driver){0};
+    cluster_open(1, flags);
+    driver_admin("PUT", "-source", "{}");
+    driver_adopt("{\"PULSAR.SHADOW_SOURCE\":\"" DRIVER_TOPIC "-source\"}");
+    cr_assert(managed_ledger_is_shadow(driver.topic->log));
+}
+
+Test(sim_former_owner, does_not_confirm_a_commit_on_a_topic_that_takes_no_marker) {
+    for (unsigned round = 0; round < 4; round++) {
+        bool is_lost = round % 2;
+        (round < 2 ? terminated_open : shadow_open)();
+        if (is_lost) topic_take_over();
+        step(driver.topic->loop, commit, "s");
+        cr_assert_eq(test.err, is_lost ? RT_ELOCKED : RT_OK, "%s", rt_err_name(test.err));
         driver_close();
     }
 }
@@ -149,6 +178,7 @@ static void ack(void *argument) {
 }
 
 Test(sim_former_owner, does_not_discard_the_acknowledgements_of_the_new_owner) {
+    topic_open();
     topic_take_over();
     const struct broker_acked_entry entry = {.position = test.message};
     step(test.topics->loop, log_open, "public/default/persistent/t-s__transaction_pending_ack");
