@@ -5,6 +5,7 @@
 #include "broker/parts/compaction/compaction.h"
 #include "broker/parts/offsets/offsets.h"
 #include "broker/parts/replication/policy.h"
+#include "broker/storage/log/ledger_dates.h"
 #include "broker/topic/pulsar_form.h"
 #include "runtime/log.h"
 
@@ -64,4 +65,24 @@ struct rt_slice replication_entry_copy(const struct broker_replicator *self,
     rt_err err = broker_entry_facts(rt_slice_bytes(copy), facts);
     assert(!err);
     return copy;
+}
+
+uint64_t replication_entry_date(const struct broker_replicator *self,
+                                const struct managed_entry *entry) {
+    if (entry->position.ledger < 0) return 0;
+    if (self->doubts_copies) return broker_stats_now_ms(self->topic->topics);
+    return managed_ledger_date_of(self->topic->log, entry->position.ledger);
+}
+
+void replication_entry_history_add(const struct broker_replicator *self,
+                                   struct client_entry *copy) {
+    const struct broker_ledger_list *spans = managed_ledger_spans(self->topic->log);
+    struct proto_ml_position gone = broker_position_of(spans, broker_ledger_list_first(spans));
+    if (self->is_from_start && !self->has_resumed)
+        gone = (struct proto_ml_position){copy->ledger, copy->entry - 1};
+    copy->has_history = true;
+    copy->confirmed_ledger = self->confirmed.ledger;
+    copy->confirmed_entry = self->confirmed.entry;
+    copy->gone_ledger = gone.ledger;
+    copy->gone_entry = gone.entry;
 }

@@ -1,4 +1,4 @@
-// Which entries of a topic a replicator sends. See docs/protocols/pulsar-geo-replication.md, 4.2.
+// Which entries a replicator sends, and how. See docs/protocols/pulsar-geo-replication.md, 4.2.
 //
 // Loop: the topic's.
 #ifndef GEMINGA_BROKER_PARTS_REPLICATION_ENTRY_SIGHT_H
@@ -17,5 +17,10 @@ enum broker_sight replication_entry_sight(struct broker_replicator *self,
 struct rt_slice replication_entry_copy(const struct broker_replicator *self,
                                        const struct managed_entry *entry,
                                        struct broker_entry_facts *facts);
+// In doubt the entry is dated now, which makes it newer than all that the other cluster has.
+uint64_t replication_entry_date(const struct broker_replicator *self,
+                                const struct managed_entry *entry);
+// Lets the other cluster tell a loss of its own from an ordinary new connection.
+void replication_entry_history_add(const struct broker_replicator *self, struct client_entry *copy);
 
 #endif

@@ -7,7 +7,6 @@
 #include "broker/parts/replication/entry_sight.h"
 #include "broker/parts/replication/policy.h"
 #include "broker/storage/log/absence.h"
-#include "broker/storage/log/ledger_dates.h"
 #include "broker/storage/log/thinning.h"
 #include "broker/topic/pulsar_form.h"
 #include "runtime/log.h"
@@ -219,37 +218,16 @@ static bool is_throttled(struct broker_replicator *self, bool converts) {
     return wait_ns != 0;
 }
 
-// In doubt the entry is dated now, which makes it newer than all that the other cluster has.
-static uint64_t ledger_date(const struct broker_replicator *self,
-                            const struct managed_entry *entry) {
-    if (entry->position.ledger < 0) return 0;
-    if (self->doubts_copies) return broker_stats_now_ms(self->topic->topics);
-    return managed_ledger_date_of(self->topic->log, entry->position.ledger);
-}
-
-// Lets the other cluster tell a loss of its own from an ordinary new connection.
-static void history_add(const struct broker_replicator *self, struct client_entry *copy) {
-    const struct broker_ledger_list *spans = managed_ledger_spans(self->topic->log);
-    struct proto_ml_position gone = broker_position_of(spans, broker_ledger_list_first(spans));
-    if (self->is_from_start && !self->has_resumed)
-        gone = (struct proto_ml_position){copy->ledger, copy->entry - 1};
-    copy->has_history = true;
-    copy->confirmed_ledger = self->confirmed.ledger;
-    copy->confirmed_entry = self->confirmed.entry;
-    copy->gone_ledger = gone.ledger;
-    copy->gone_entry = gone.entry;
-}
-
 static client_result entry_send(struct broker_replicator *self, const struct managed_entry *entry,
                                 const struct broker_entry_facts *facts, struct rt_bytes schema) {
     struct client_entry copy = {.bytes = entry->payload,
                                 .ledger = entry->position.ledger,
                                 .entry = entry->position.entry,
-                                .ledger_ms = ledger_date(self, entry),
+                                .ledger_ms = replication_entry_date(self, entry),
                                 .replicated_from = rt_bytes_of(self->topic->topics->spaces.cluster),
                                 .schema_version = schema};
     if (entry->ordinal && self->confirmed.ledger >= 0 && (facts->is_marker || !self->has_resumed))
-        history_add(self, &copy);
+        replication_entry_history_add(self, &copy);
     struct replicated_send *sent = RT_NEW(struct replicated_send);
     sent->position = entry->position;
     sent->replicator = self;
