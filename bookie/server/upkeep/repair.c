@@ -194,6 +194,17 @@ static void ledger_completed(struct bookie_repair_request *repair_request, rt_er
     next_start(repair);
 }
 
+static void ledger_complete(struct bookie_repair *repair) {
+    const struct bookie_ledger *ledger = repair->ledger;
+    if (ledger->limbo && repair->accepts_loss) limbo_end(repair);
+    repair_request_run(repair, &(struct bookie_repair_request){.ledger = ledger->id,
+                                                               .last = INT64_MAX,
+                                                               .accepts_loss = repair->accepts_loss,
+                                                               .in_limbo = ledger->limbo,
+                                                               .settled = settled,
+                                                               .done = ledger_completed});
+}
+
 static void ledger_acquired(struct bookie_ledger_op *op, rt_err err, struct bookie_ledger *ledger) {
     struct bookie_repair *repair = rt_container_of(op, struct bookie_repair, acquire);
     if (ledger && (repair->is_stopped || !ledger->exists)) {
@@ -204,13 +215,7 @@ static void ledger_acquired(struct bookie_ledger_op *op, rt_err err, struct book
     if (err) ledger_fail(repair, op->id, err);
     if (!ledger) return next_start(repair);
     repair->ledger = ledger;
-    if (ledger->limbo && repair->accepts_loss) limbo_end(repair);
-    repair_request_run(repair, &(struct bookie_repair_request){.ledger = ledger->id,
-                                                               .last = INT64_MAX,
-                                                               .accepts_loss = repair->accepts_loss,
-                                                               .in_limbo = ledger->limbo,
-                                                               .settled = settled,
-                                                               .done = ledger_completed});
+    ledger_complete(repair);
 }
 
 static void doubt_flushed(struct bookie_flush_op *op, rt_err err) {
@@ -280,11 +285,14 @@ static void ledger_next(struct bookie_repair *repair) {
 
 // UNSURE LEDGERS
 
+// A segment that was open in the pass over all ledgers may have ended before this catch-up. Neither
+// has looked at its entries then.
 static void caught_up(struct bookie_repair_request *repair_request, rt_err err) {
     struct bookie_repair *repair = repair_request_end(repair_request);
     if (!err) {
         repair->ledger->is_unsure = false;
         repair->unsure_count--;
+        return ledger_complete(repair);
     }
     ledger_let_go(repair);
     next_start(repair);

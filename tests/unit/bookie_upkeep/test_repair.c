@@ -165,6 +165,36 @@ Test(bookie_upkeep_repair, the_check_for_losses_is_repeated_if_a_ledger_stays_in
     fixture_free(fixture);
 }
 
+static void unsure_act(struct stage *stage) {
+    struct fixture *fixture = rt_container_of(stage, struct fixture, stage);
+    struct bookie_ledger *ledger = bookie_ledger_try_acquire(fixture->store, 1);
+    bookie_ledger_set_unsure(fixture->store, ledger);
+    bookie_ledger_release(fixture->store, ledger);
+    bookie_store_set_flags(fixture->store, BOOKIE_STORE_IN_DOUBT | BOOKIE_STORE_UNSURE);
+}
+
+// The first check finds the ledger open, and a recovery closes it while its other replica is away.
+Test(bookie_upkeep_repair, an_unsure_ledger_is_checked_again_after_it_has_caught_up) {
+    struct fixture *fixture = fixture_new();
+    fixture->options.repairer = &fixture->repairer;
+    fixture_fill(fixture, 1, 1);
+    stage_act(&fixture->stage, unsure_act);
+    fixture_upkeep_open(fixture);
+    while (fixture_repair_request(fixture)->catches_up)
+        fixture_repair_request_end(fixture, RT_EUNREACHABLE);
+    fixture_repair_request_end(fixture, RT_OK);
+    cr_assert(fixture_repair_request(fixture)->catches_up);
+    fixture_repair_request_end(fixture, RT_OK);
+    for (unsigned i = 0; i < 2; i++) {
+        cr_assert_not(fixture_repair_request(fixture)->catches_up);
+        cr_assert(is_in_doubt(fixture));
+        fixture_repair_request_end(fixture, i ? RT_OK : RT_EUNREACHABLE);
+    }
+    fixture_no_repair_request(fixture, 2 * MINUTE_MS);
+    cr_assert_not(is_in_doubt(fixture));
+    fixture_free(fixture);
+}
+
 static void accept_act(struct stage *stage) {
     struct fixture *fixture = rt_container_of(stage, struct fixture, stage);
     cr_assert_eq(bookie_upkeep_accept_loss(fixture->upkeep), fixture_status(fixture).is_in_doubt);
