@@ -150,7 +150,8 @@ static void marked(struct bookie_ledger_op *acquire, rt_err err, struct bookie_l
     loss_check->doubted += item->is_doubted;
     if (is_only && (!loss_check->options.is_mild || lacks_end(item, ledger)))
         return report_queue(item, ledger);
-    if (is_only && item->is_last && item->metadata.state != PROTO_LEDGER_CLOSED)
+    bool may_be_final = is_only || loss_check->options.is_behind;
+    if (may_be_final && item->is_last && item->metadata.state != PROTO_LEDGER_CLOSED)
         bookie_loss_report_open_end(ledger, &item->metadata);
     bookie_ledger_release(store, ledger);
     item_end(item);

@@ -52,6 +52,7 @@ struct bookie_loss_check_options {
     unsigned shard;                        // of the store; ledgers of other shards are skipped
     bool is_first_start;  // the cluster does not know this bookie; only changes what is logged
     bool is_mild;
+    bool is_behind;  // the data is an older copy, as that of the other replicas may be
     struct rt_damage_log *damage;
     struct bookie_loss_check_events *events;
 };

@@ -388,6 +388,7 @@ static rt_err loss_check_start(struct bookie_shard *shard, struct rt_why *why) {
         .shard = shard->options.index,
         .is_first_start = shard->options.is_first_start,
         .is_mild = is_check_mild(shard),
+        .is_behind = shard->options.is_behind,
         .damage = shard->options.damage,
         .events = &shard->loss_check_events};
     return bookie_loss_check_start(shard->loop, &options, &shard->loss_check, why);
