@@ -249,6 +249,7 @@ static rt_err meta_open(struct standalone *node, const struct standalone_options
         const char *advice = err == RT_EADDRINUSE
                                  ? "stop what listens there, or choose another --meta-port"
                              : err == RT_ENOSPACE ? "make room on its disk"
+                             : err == RT_ECORRUPT ? "restore a backup, or see --salvage"
                                                   : "choose another --data-dir or --meta-port";
         return with_advice(why, err, "meta", advice);
     }
