@@ -412,8 +412,8 @@ static size_t last_batch_find(const char *name, const struct rt_buf *content) {
     size_t last = 0;
     for (size_t at = BLOCK; at + BLOCK <= content->size; at += BLOCK) {
         struct rt_reader r = rt_reader_over(RT_BYTES(content->data + at + 24, 8));
-        if (!memcmp(content->data + at, "GmEx", 4) ||
-            (!memcmp(content->data + at, "GmJb", 4) && rt_read_be64(&r) == number))
+        if (memcmp(content->data + at, "GmEx", 4) == 0 ||
+            (memcmp(content->data + at, "GmJb", 4) == 0 && rt_read_be64(&r) == number))
             last = at;
     }
     return last;
