@@ -97,9 +97,7 @@ struct recovery {
 };
 
 static bool is_whole(struct rt_sim_condition *condition) {
-    const struct bookie_node *node =
-        rt_container_of(condition, struct recovery, condition)->bookie->node;
-    return node && node->served && !status_of(node).is_in_doubt;
+    return world_bookie_is_whole(rt_container_of(condition, struct recovery, condition)->bookie);
 }
 
 // Crashes the writers and one bookie, and waits until the bookie has repaired its loss. A running

@@ -28,6 +28,14 @@ static bool is_over(struct rt_sim_condition *condition) {
     return world.checked_count == world.ledger_count && !writers_busy();
 }
 
+static bool are_bookies_whole(struct rt_sim_condition *condition) {
+    (void)condition;
+    for (unsigned i = 0; i < WORLD_BOOKIES; i++) {
+        if (!world_bookie_is_whole(&world.bookies[i])) return false;
+    }
+    return true;
+}
+
 // A RUN
 
 static void start(struct rt_sim_node *const *nodes, unsigned count) {
@@ -78,7 +86,7 @@ static void lines_draw(struct rt_sim_node *const *clients) {
 }
 
 static void world_run(const struct world_options *options) {
-    struct rt_sim_condition over = {is_over};
+    struct rt_sim_condition over = {is_over}, whole = {are_bookies_whole};
     struct rt_sim_node *clients[CLIENTS];
     memset(&world, 0, sizeof(world));
     world.options = *options;
@@ -105,6 +113,9 @@ static void world_run(const struct world_options *options) {
     lines_draw(clients);
     start(clients, CLIENTS);
     trouble(clients);
+    // A bookie with a torn write needs the other replicas to end its doubt.
+    if (!rt_sim_run_until(world.sim, &whole, PATIENCE_S * RT_NS_PER_S) && !rt_sim_failed(world.sim))
+        rt_sim_fail(world.sim, "a bookie stays in doubt although all others run");
     // Acknowledged entries are on at least two bookies, so they survive the loss of any one.
     rt_sim_crash(world.sim_nodes[options->seed % WORLD_BOOKIES], RT_SIM_POWER_LOSS);
     world.is_ending = true;

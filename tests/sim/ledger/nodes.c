@@ -164,6 +164,15 @@ uint64_t world_direct_entries(const struct world *world) {
     return entries;
 }
 
+bool world_bookie_is_whole(const struct world_bookie *bookie) {
+    const struct bookie_node *node = bookie->node;
+    if (!node || !node->served) return false;
+    for (unsigned i = 0; i < node->shard_count; i++) {
+        if (bookie_upkeep_status(node->shards[i]->upkeep).is_in_doubt) return false;
+    }
+    return true;
+}
+
 void world_bookie_init(struct world *world, unsigned index) {
     struct world_bookie *self = &world->bookies[index];
     char name[8];

@@ -121,6 +121,7 @@ bool world_found(struct world *world);
 void world_service_init(struct world *world);
 uint64_t world_direct_entries(const struct world *world);  // by the running bookies
 void world_bookie_init(struct world *world, unsigned index);
+bool world_bookie_is_whole(const struct world_bookie *bookie);  // it serves, and is not in doubt
 // clients.c
 void world_writer_init(struct world *world, unsigned index);
 void world_auditor_init(struct world *world, unsigned index);
