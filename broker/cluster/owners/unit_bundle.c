@@ -72,6 +72,8 @@ void unit_decide(struct owned *owned) {
     const struct broker_unit *unit = broker_units_find(units, owned->name);
     const char *owner = broker_unit_owner(unit);
     if (owned->state == OWNED_HELD || rt_list_is_empty(&owned->waiting)) return;
+    // The table of a broker that is cut off may never name the next owner.
+    if (owners->is_aside && (!units->is_known || is_self(owners, owner))) return owned_refer(owned);
     if (!rt_timer_is_armed(&owned->patience))
         rt_timer_after(&owned->patience, PATIENCE_MS * RT_NS_PER_MS);
     if (!units->is_known || !broker_peers_can_choose(&owners->peers)) return;
