@@ -40,8 +40,8 @@ static void all_push(struct amqp_parcels *parcels, const struct amqp_message *me
     const struct amqp_queue_figures figures = {.ready = 1, .consumers = 2, .exhausted = 3};
     const struct amqp_parcel all[] = {
         {AMQP_PARCEL_ATTACH, 1, .destination = &queue},
-        REQUEST(AMQP_REQUEST_PUBLISH, 3, .publish = {message, {8, 1, true, false, false}}),
-        REQUEST(AMQP_REQUEST_PUBLISH, 5, .publish = {message, {8, 2, false, true, false}}),
+        REQUEST(AMQP_REQUEST_PUBLISH, 3, .publish = {message, {8, 1, .is_repeat = true}}),
+        REQUEST(AMQP_REQUEST_PUBLISH, 5, .publish = {message, {8, 2, .is_copy = true}}),
         REQUEST(AMQP_REQUEST_CONSUME, 2, 9, .consume = {{10, 11}, 12, -1, true, false, true}),
         REQUEST(AMQP_REQUEST_CREDIT, 0, 9, .credit = {-1, 300}),
         REQUEST(AMQP_REQUEST_SETTLE, 0, 9, .settle = {{4, 5}, AMQP_OUTCOME_RELEASE}),

@@ -17,7 +17,8 @@ gem_unit_test(broker_topic
         test_trend_series.c
     DEPENDS gem_test_lib gem_broker_parts gem_broker_topic gem_proto gem_runtime)
 if(TARGET unit_broker_topic)
-    foreach(name meta_record_read meta_record_list meta_records_unwatch topic_policies_get managed_ledger_open)
+    foreach(name meta_record_read meta_record_follow meta_record_list meta_records_unwatch
+            topic_policies_get managed_ledger_open)
         target_link_options(unit_broker_topic PRIVATE -Wl,--wrap=${name})
     endforeach()
 endif()

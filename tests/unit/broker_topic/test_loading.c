@@ -28,6 +28,9 @@ static rt_err result;
 void __wrap_meta_record_read(struct meta_records *records, struct meta_record_op *op,
                              struct rt_bytes path, struct rt_arena *arena,
                              struct meta_client_watch *watch, meta_record_done_fn *done);
+void __wrap_meta_record_follow(struct meta_records *records, struct meta_record_op *op,
+                               struct rt_bytes path, struct rt_arena *arena,
+                               struct meta_client_watch *watch, meta_record_done_fn *done);
 void __wrap_meta_records_unwatch(struct meta_records *records, struct meta_client_watch *watch);
 void __wrap_meta_record_list(struct meta_records *records, struct meta_record_op *op,
                              struct rt_bytes path, struct rt_arena *arena,
@@ -61,6 +64,12 @@ void __wrap_meta_record_read(struct meta_records *records, struct meta_record_op
     }
     rt_task_init(&op->task, record_answer, "test.record");
     rt_defer(hand_loop(&hand, 0), &op->task);
+}
+
+void __wrap_meta_record_follow(struct meta_records *records, struct meta_record_op *op,
+                               struct rt_bytes path, struct rt_arena *arena,
+                               struct meta_client_watch *watch, meta_record_done_fn *done) {
+    __wrap_meta_record_read(records, op, path, arena, watch, done);
 }
 
 void __wrap_meta_records_unwatch(struct meta_records *records, struct meta_client_watch *watch) {
