@@ -28,7 +28,7 @@ function(gem_planted_bugs library)
     set(name ${library}_planted)
     add_library(${name} OBJECT EXCLUDE_FROM_ALL ${ARGN})
     target_compile_options(${name} PRIVATE ${GEMINGA_WARNINGS})
-    target_compile_definitions(${name} PRIVATE GEMINGA_PLANTED_BUGS=1)
+    target_compile_definitions(${name} PRIVATE GEMINGA_PLANTED_BUGS)
     target_link_libraries(${name} PUBLIC ${library})
 endfunction()
 

@@ -6,10 +6,13 @@
 
 #include <stdbool.h>
 
-#ifndef GEMINGA_PLANTED_BUGS
-#    define GEMINGA_PLANTED_BUGS 0
+static inline bool rt_planted(bool is_chosen) {
+#ifdef GEMINGA_PLANTED_BUGS
+    return is_chosen;
+#else
+    (void)is_chosen;
+    return false;
 #endif
-
-#define RT_PLANTED(is_chosen) (GEMINGA_PLANTED_BUGS && (bool)(is_chosen))
+}
 
 #endif

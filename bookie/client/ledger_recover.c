@@ -189,7 +189,7 @@ static rt_err close_apply(struct ledger_update *update) {
     const struct recovery *recovery = rt_container_of(update, struct recovery, update);
     const struct ledger_end *end = &recovery->ledger->writer->acked;
     struct proto_ledger_metadata *next = &update->next;
-    bool is_blind = RT_PLANTED(recovery->core.planted_bugs & LEDGER_BUG_CLOSE_BLINDLY);
+    bool is_blind = rt_planted(recovery->core.planted_bugs & LEDGER_BUG_CLOSE_BLINDLY);
     if (next->state == PROTO_LEDGER_CLOSED && !is_blind)
         return RT_EEXIST;  // another client has closed the ledger: its last entry is valid
     const struct ledger_changes *changes = recovery->ledger->changes;

@@ -49,7 +49,7 @@ static struct ledger_search *next_wanted(struct ledger_recovery *recovery) {
 // however low the LAC is.
 static void start_reads(struct ledger_recovery *recovery) {
     bool is_behind = recovery->lac < recovery->segment_first - 1;
-    if (is_behind && !RT_PLANTED(recovery->planted_bugs & LEDGER_BUG_LAC_BEHIND_SEGMENT))
+    if (is_behind && !rt_planted(recovery->planted_bugs & LEDGER_BUG_LAC_BEHIND_SEGMENT))
         recovery->lac = recovery->segment_first - 1;
     recovery->next = recovery->begun = recovery->lac + 1;
     recovery->window = WINDOW_AT_FIRST_MAX;
@@ -109,7 +109,7 @@ bool ledger_recovery_next_ask(struct ledger_recovery *recovery, struct ledger_re
     for (struct ledger_search *search; (search = next_wanted(recovery)) != NULL;) {
         if (search->entry >= recovery->end || !ledger_search_next(search, &ask->slot)) continue;
         ask->entry = search->entry;
-        ask->fences = !RT_PLANTED(recovery->planted_bugs & LEDGER_BUG_READ_UNFENCED);
+        ask->fences = !rt_planted(recovery->planted_bugs & LEDGER_BUG_READ_UNFENCED);
         return true;
     }
     return false;
@@ -127,7 +127,7 @@ void ledger_recovery_read(struct ledger_recovery *recovery, int64_t entry, rt_er
     struct ledger_search *search = search_of(recovery, entry);
     if (!ledger_recovery_wants(recovery, entry)) return;
     enum ledger_search_state state = ledger_search_answered(search, err);
-    bool is_hasty = RT_PLANTED(recovery->planted_bugs & LEDGER_BUG_STOP_AT_MISSING);
+    bool is_hasty = rt_planted(recovery->planted_bugs & LEDGER_BUG_STOP_AT_MISSING);
     if (is_hasty && err == RT_ENOTFOUND) state = search->state = LEDGER_ABSENT;
     if (state == LEDGER_SEARCHING) want_ask(recovery, entry);
     if (state == LEDGER_FOUND) fit_window(recovery, size);

@@ -25,7 +25,7 @@ bool ledger_write_is_idle(const struct ledger_write *write) {
 }
 
 static bool plants(const struct ledger_writer *writer, enum ledger_writer_bug bug) {
-    return RT_PLANTED(writer->options.planted_bugs & bug);
+    return rt_planted(writer->options.planted_bugs & bug);
 }
 
 // COMPLETION

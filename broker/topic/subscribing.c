@@ -135,7 +135,7 @@ void broker_cursor_creation_resume(struct broker_cursor_change *change, rt_err e
     options.start = change->start;
     options.mark = change->mark;
     options.events = &topic->events;
-    if (RT_PLANTED(topic->topics->planted_bugs & (unsigned)BROKER_BUG_UNWRITTEN_ACKS))
+    if (rt_planted(topic->topics->planted_bugs & (unsigned)BROKER_BUG_UNWRITTEN_ACKS))
         options.write_delay_ms = INT32_MAX;
     managed_cursor_open(topic->log, &change->open, (const char *)path.data, &options, on_cursor);
     rt_buf_fini(&path);

@@ -157,7 +157,7 @@ struct raft {
 };
 
 static inline bool raft_has_bug(const struct raft *raft, enum raft_bug bug) {
-    return RT_PLANTED(raft->options.planted_bugs & (unsigned)bug);
+    return rt_planted(raft->options.planted_bugs & (unsigned)bug);
 }
 
 // core.c

@@ -148,7 +148,7 @@ void raft_log_append(struct raft_log *log, const struct raft_entry *entry) {
 // Lowers what earlier writes make durable to `last`, the end of the truncated log.
 static void durable_cut(struct raft_log *log, uint64_t last) {
     if (log->durable > last) log->durable = last;
-    for (size_t i = 0; i < log->pending_count && !RT_PLANTED(log->bug_stale_reports); i++) {
+    for (size_t i = 0; i < log->pending_count && !rt_planted(log->bug_stale_reports); i++) {
         if (log->pending[i].last > last) log->pending[i].last = last;
     }
 }
@@ -230,7 +230,7 @@ void raft_log_written(struct raft_log *log, uint64_t version) {
     size_t done = 0;
     while (done < log->pending_count && log->pending[done].version <= version) {
         if (log->pending[done].last > log->durable) log->durable = log->pending[done].last;
-        if (RT_PLANTED(log->bug_stale_reports) && log->durable > log->last)
+        if (rt_planted(log->bug_stale_reports) && log->durable > log->last)
             log->durable = log->last;
         done++;
     }
@@ -244,6 +244,6 @@ void raft_log_assert(const struct raft_log *log) {
     assert(log->cached_first <= log->durable + 1);
     assert(log->last == log->base.index || log->run_count > 0);
     assert(!log->run_count || log->runs[0].first <= log->base.index + 1);
-    assert(RT_PLANTED(log->bug_stale_reports) || log->pending_count == 0 ||
+    assert(rt_planted(log->bug_stale_reports) || log->pending_count == 0 ||
            log->pending[log->pending_count - 1].last <= log->last);
 }

@@ -32,7 +32,7 @@ static rt_err meta_append(struct bookie_core *core, struct bookie_journal_op *op
     bookie_record_head(kind, ledger, body.size, head);
     const struct rt_bytes parts[] = {RT_BYTES(head, sizeof(head)), body};
     struct bookie_journal *journal = journal_of(core, ledger);
-    if (RT_PLANTED(core->options.planted_early_fence) && kind == BOOKIE_RECORD_FENCE)
+    if (rt_planted(core->options.planted_early_fence) && kind == BOOKIE_RECORD_FENCE)
         return bookie_journal_append_deferred(journal, op, parts, 2);
     return bookie_journal_append(journal, op, parts, 2);
 }

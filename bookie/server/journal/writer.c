@@ -313,7 +313,7 @@ static void write_begin(struct bookie_journal *journal, struct journal_batch *ba
         rt_histogram_record(journal->wait_times, journal->begun_ns - batch->since_ns);
     rt_file_write(&journal->op, journal->tail->file, journal->tail->end, journal->parts,
                   journal->parts[1].size ? 2 : 1,
-                  journal->syncs && !RT_PLANTED(journal->planted_no_sync), op_ended);
+                  journal->syncs && !rt_planted(journal->planted_no_sync), op_ended);
 }
 
 static void sync_begin(struct bookie_journal *journal) {

@@ -91,7 +91,7 @@ static bool rule_store(struct bookie_node *node) {
 
 static void shards_add(struct bookie_node *node) {
     int64_t from = node->last_ledger + 1;
-    if (RT_PLANTED(node->options.planted_bugs & (unsigned)BOOKIE_BUG_MOVED_LEDGERS)) from = 0;
+    if (rt_planted(node->options.planted_bugs & (unsigned)BOOKIE_BUG_MOVED_LEDGERS)) from = 0;
     bookie_shard_rule_grow(&node->cookies.rule, from, node->shards_wanted);
     if (!rule_store(node)) return;
     rt_log_info("bookie", "shards added shards=%u from_ledger=%" PRId64, node->shards_wanted, from);

@@ -38,7 +38,7 @@ static struct bookie_mark store_journal_end(struct bookie_store_events *events, 
     const struct bookie_shard *shard = rt_container_of(events, struct bookie_shard, store_events);
     if (shard->is_replaying || !shard->journals[index]) return shard->replay_marks[index];
     struct bookie_mark end = bookie_journal_end(shard->journals[index]);
-    if (RT_PLANTED(shard->options.planted_bugs & (unsigned)BOOKIE_BUG_EARLY_RELEASE))
+    if (rt_planted(shard->options.planted_bugs & (unsigned)BOOKIE_BUG_EARLY_RELEASE))
         bookie_journal_release(shard->journals[index], end);
     return end;
 }
@@ -249,7 +249,7 @@ static rt_err record_count(struct bookie_journal_replay *each, struct rt_bytes r
 static rt_err journal_replay(struct bookie_shard *shard, unsigned index, struct rt_why *why) {
     struct replay counting = {.each = {record_count}};
     rt_err err = RT_OK;
-    if (RT_PLANTED(shard->options.planted_bugs & (unsigned)BOOKIE_BUG_SHORT_REPLAY))
+    if (rt_planted(shard->options.planted_bugs & (unsigned)BOOKIE_BUG_SHORT_REPLAY))
         err = bookie_journal_replay_now(shard->journals[index], &counting.each, why);
     struct replay replay = {
         .each = {record_replay}, .shard = shard, .journal = index, .skipped = counting.count};
@@ -397,7 +397,7 @@ static rt_err loss_check_start(struct bookie_shard *shard, struct rt_why *why) {
 static rt_err losses_look(struct bookie_shard *shard, struct rt_why *why) {
     unsigned flags = bookie_store_flags(shard->store), risk = risk_of(shard);
     bool was_cut_off = flags & (unsigned)BOOKIE_STORE_AT_RISK;
-    bool is_planted = RT_PLANTED(shard->options.planted_bugs & (unsigned)BOOKIE_BUG_NO_DOUBT);
+    bool is_planted = rt_planted(shard->options.planted_bugs & (unsigned)BOOKIE_BUG_NO_DOUBT);
     // Damage is checked whatever the configuration says.
     bool checks = (flags & (unsigned)BOOKIE_STORE_UNCHECKED) ||
                   (was_cut_off && shard->config.values.integrity_check && !is_planted);

@@ -139,7 +139,7 @@ static void write_begin(struct bookie_store *store) {
     direct->writing = batch;
     direct->part = RT_BYTES(batch->memory, batch->size);
     rt_file_write(&direct->file_op, batch->file->handle, batch->offset, &direct->part, 1,
-                  !RT_PLANTED(store->planted_no_sync), batch_written);
+                  !rt_planted(store->planted_no_sync), batch_written);
 }
 
 // The next batch is already being written when the operations complete. Its successor begins at the

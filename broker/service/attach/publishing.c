@@ -210,7 +210,7 @@ rt_err service_producer_publish(struct service_producer *producer,
     facts.is_intact = true;
     facts.sequenced = publish->sequenced;
     bool answers_early =
-        RT_PLANTED(core->topic->topics->planted_bugs & (unsigned)BROKER_BUG_EARLY_RECEIPT);
+        rt_planted(core->topic->topics->planted_bugs & (unsigned)BROKER_BUG_EARLY_RECEIPT);
     struct pending_publish *pending = publish_new(producer);
     pending->origin = origin;
     pending->source = source;

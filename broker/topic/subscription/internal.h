@@ -15,7 +15,7 @@ static inline struct broker_consumer *consumer_of(struct rt_list *node) {
 }
 
 static inline bool has_bug(const struct broker_subscription *subscription, unsigned bug) {
-    return RT_PLANTED(subscription->topic->topics->planted_bugs & bug);
+    return rt_planted(subscription->topic->topics->planted_bugs & bug);
 }
 
 // progress.c
