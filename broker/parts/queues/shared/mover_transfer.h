@@ -38,7 +38,7 @@ struct queue_transfer *queue_transfer_new(struct broker_topic *topic,
                                           struct queue_transfer_owner *owner);
 // Lower ordinals are moved first. Waiting entries cost little, so there may be millions.
 void queue_transfer_add(struct queue_transfer *transfer, uint64_t ordinal);
-// Forgets the entries, which stay unacknowledged. Those that were sent stay in the stored plan.
+// Forgets the entries, which stay unacknowledged. Sent entries stay in the stored plan.
 void queue_transfer_close(struct queue_transfer *transfer);
 
 uint64_t queue_transfer_count(
