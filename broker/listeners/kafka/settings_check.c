@@ -8,9 +8,7 @@
 
 // Returns what the broker lacks for this endpoint; NULL: nothing.
 static const char *endpoint_needs(const struct broker_config *config,
-                                  const struct kafka_endpoint *endpoint) {
-    if (endpoint->has_tls && !broker_config_has_certificate(config))
-        return "tlsCertificateFilePath and tlsKeyFilePath";
+                                  const struct broker_endpoint *endpoint) {
     if (endpoint->has_sasl && !config->authenticates) return "authenticationEnabled=true";
     if (config->authenticates && !endpoint->has_sasl && !endpoint->has_tls &&
         !config->anonymous_role[0])
@@ -23,22 +21,23 @@ static rt_err listeners_check(const struct broker_config *config,
     struct kafka_endpoints all;
     rt_err err = kafka_endpoints_parse(settings->listeners, &all, why);
     for (size_t i = 0; !err && i < all.count; i++) {
-        struct kafka_endpoint *endpoint = &all.items[i];
+        struct broker_endpoint *endpoint = &all.items[i];
         err = kafka_endpoint_secure(endpoint, settings->protocol_map, why);
+        if (!err) err = broker_endpoints_check(endpoint, 1, config, why);
         const char *needed = err ? NULL : endpoint_needs(config, endpoint);
         if (needed)
-            err = rt_why_set(why, RT_EINVAL, "%.*s needs %s", (int)endpoint->name.size,
-                             (const char *)endpoint->name.data, needed);
+            err = rt_why_set(why, RT_EINVAL, "%.*s needs %s", (int)endpoint->scheme.size,
+                             (const char *)endpoint->scheme.data, needed);
     }
     return err ? rt_why_prefix(why, err, "kafkaListeners") : RT_OK;
 }
 
 static rt_err advertised_check(const struct kafka_settings *settings, struct rt_why *why) {
     struct kafka_endpoints all;
-    struct kafka_endpoint listening;
+    struct broker_endpoint listening;
     rt_err err = kafka_endpoints_parse(settings->advertised_listeners, &all, why);
     for (size_t i = 0; !err && i < all.count; i++) {
-        struct rt_bytes name = all.items[i].name;
+        struct rt_bytes name = all.items[i].scheme;
         if (!kafka_endpoint_find(settings->listeners, name, &listening))
             err = rt_why_set(why, RT_EINVAL, "kafkaListeners has no listener %.*s", (int)name.size,
                              (const char *)name.data);

@@ -32,7 +32,7 @@ struct broker_endpoint {
     // The protocol may set the rest before the ports open.
     bool has_sasl;
     const char *space;  // "tenant/namespace" if the port serves only one; for the log
-    // Where clients are sent. Without a host, or with port 0: where the port listens.
+    // Where clients are sent. No host, or port 0: as the port listens. A wildcard: the server's.
     struct rt_bytes advertised_host;
     uint16_t advertised_port;
 };

@@ -5,7 +5,7 @@
 
 Test(kafka_endpoints, a_listener_is_found_by_its_name) {
     const char *list = "PLAINTEXT://:9092, OUTSIDE://[::1]:9094";
-    struct kafka_endpoint found;
+    struct broker_endpoint found;
     cr_assert(kafka_endpoint_find(list, rt_bytes_of("OUTSIDE"), &found));
     cr_assert(rt_bytes_equal(found.host, rt_bytes_of("::1")) && found.port == 9094);
     cr_assert(kafka_endpoint_find(list, rt_bytes_of("PLAINTEXT"), &found));
@@ -21,7 +21,7 @@ Test(kafka_endpoints, malformed_lists_are_refused) {
 }
 
 Test(kafka_endpoints, a_name_without_a_protocol_is_not_taken_as_plain_text) {
-    struct kafka_endpoint endpoint = {.name = rt_bytes_of("OUT")};
+    struct broker_endpoint endpoint = {.scheme = rt_bytes_of("OUT")};
     cr_assert_eq(kafka_endpoint_secure(&endpoint, "OUTSIDE:SSL", NULL), RT_EINVAL);
     cr_assert_eq(kafka_endpoint_secure(&endpoint, "OUTSIDE:SSL,OUT:SASL_SSL", NULL), RT_OK);
     cr_assert(endpoint.has_sasl && endpoint.has_tls);

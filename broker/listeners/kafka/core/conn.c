@@ -28,8 +28,8 @@ void kafka_conn_close(struct kafka_conn *conn, const char *why) {
     if (conn->is_closed) return;
     if (why && rt_log_allows(&conn->server->log_limit, KAFKA_LISTENER))
         rt_log_warn(KAFKA_LISTENER, "closing a connection peer=%s why=\"%s\"",
-                    rt_conn_peer(&conn->stream), why);
+                    rt_conn_peer(&conn->net.stream), why);
     conn->is_closed = true;
-    rt_conn_finish(&conn->stream);
+    rt_conn_finish(&conn->net.stream);
     kafka_conn_advance_later(conn);
 }

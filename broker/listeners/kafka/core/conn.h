@@ -6,12 +6,12 @@
 #include "broker/listeners/kafka/core/endpoints.h"
 #include "broker/listeners/kafka/core/server.h"
 #include "broker/service/identity.h"
-#include "runtime/stream.h"
+#include "broker/service/net/net.h"
 
 struct kafka_conn {
     struct kafka_server *server;
-    const struct kafka_endpoint *endpoint;  // the port to which the client has connected
-    struct rt_conn stream;
+    const struct broker_endpoint *endpoint;  // the port to which the client has connected
+    struct broker_net_conn net;
     // Known before the first request that needs a login. Its role never changes.
     struct broker_principal principal;
     // "tenant/namespace" of its topics, groups and transactional ids. Fixed by the login.
@@ -24,17 +24,16 @@ struct kafka_conn {
     // While it is set, frames have no header and go to this function.
     void (*takes_bare_frame)(struct kafka_conn *conn, struct rt_bytes frame);
 
-    struct rt_list link;  // private from here
-    struct broker_connection admission;
+    struct rt_list link;            // private from here
     struct kafka_request *waiting;  // has not started; nothing is read meanwhile
     struct rt_list running;         // requests without a sent response, the oldest first
     struct rt_list answered;        // requests that are freed in the next turn
     size_t request_count, request_bytes;
-    struct rt_timer throttle, idle;
+    struct rt_timer throttle;
     struct rt_task advance;
-    uint64_t active_ns, throttled_until_ns;
+    uint64_t throttled_until_ns;
     unsigned refs;
-    bool is_paused, is_advance_queued, is_forgotten, is_stream_closed;
+    bool is_advance_queued, is_forgotten;
 };
 
 // Keeps the struct and its principal in memory. The listener does not close while one is held.

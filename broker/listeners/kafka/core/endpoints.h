@@ -3,22 +3,15 @@
 #ifndef GEMINGA_BROKER_LISTENERS_KAFKA_CORE_ENDPOINTS_H
 #define GEMINGA_BROKER_LISTENERS_KAFKA_CORE_ENDPOINTS_H
 
-#include "runtime/bytes.h"
+#include "broker/service/net/endpoints.h"
 
 #define KAFKA_LISTENER "kafka"
 
 enum { KAFKA_ENDPOINTS_MAX = 8 };
 
-// Borrows from its list.
-struct kafka_endpoint {
-    struct rt_bytes name;
-    struct rt_bytes host;  // without brackets; empty: the broker's own address
-    uint16_t port;
-    bool has_tls, has_sasl;  // set by kafka_endpoint_secure
-};
-
+// The scheme of an endpoint is its name. kafka_endpoint_secure() sets `has_tls` and `has_sasl`.
 struct kafka_endpoints {
-    struct kafka_endpoint items[KAFKA_ENDPOINTS_MAX];
+    struct broker_endpoint items[KAFKA_ENDPOINTS_MAX];
     size_t count;
 };
 
@@ -26,10 +19,10 @@ RT_CHECK
 rt_err kafka_endpoints_parse(const char *list, struct kafka_endpoints *endpoints,
                              struct rt_why *why);
 // Returns false if the list is invalid or lacks the name.
-bool kafka_endpoint_find(const char *list, struct rt_bytes name, struct kafka_endpoint *endpoint);
+bool kafka_endpoint_find(const char *list, struct rt_bytes name, struct broker_endpoint *endpoint);
 // Takes the security protocol from kafkaProtocolMap, or else from the endpoint's name.
 RT_CHECK
-rt_err kafka_endpoint_secure(struct kafka_endpoint *endpoint, const char *protocol_map,
+rt_err kafka_endpoint_secure(struct broker_endpoint *endpoint, const char *protocol_map,
                              struct rt_why *why);
 
 #endif

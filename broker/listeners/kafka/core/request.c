@@ -46,7 +46,7 @@ static void outputs_send(struct rt_conn *stream, const struct kafka_output *last
 }
 
 static void response_send(const struct kafka_request *request) {
-    struct rt_conn *stream = &request->conn->stream;
+    struct rt_conn *stream = &request->conn->net.stream;
     struct rt_reader gaps = rt_reader_over(request->gaps);
     size_t sent = 0;
     while (rt_reader_left(&gaps)) {
@@ -65,7 +65,7 @@ static void request_end(struct kafka_request *request) {
     struct kafka_conn *conn = request->conn;
     assert(!request->is_ended && rt_loop_is_current(request->server->loop));
     request->is_ended = true;
-    conn->active_ns = rt_loop_now(request->server->loop);
+    broker_net_conn_touch(&conn->net);
     rt_list_each_safe (node, &conn->running) {
         const struct kafka_request *oldest = rt_container_of(node, struct kafka_request, link);
         if (!oldest->is_ended) break;

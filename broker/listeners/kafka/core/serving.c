@@ -8,6 +8,7 @@ enum {
     LENGTH_BYTES = 4,
     LOGIN_FRAME_BYTES_MAX = 512 << 10,
     LOGIN_MS = 30000,
+    DRAIN_MS = 2000,
     RUNNING_BYTES_MAX = 8 << 20,  // a connection with more in its requests is not read
     OUTPUT_BYTES_MAX = 256 << 20,
     TEXTS_BYTES = 128,
@@ -15,7 +16,11 @@ enum {
 };
 
 static struct kafka_conn *conn_of(struct rt_conn *stream) {
-    return rt_container_of(stream, struct kafka_conn, stream);
+    return rt_container_of(stream, struct kafka_conn, net.stream);
+}
+
+static struct kafka_conn *conn_of_net(const struct broker_net_conn *net) {
+    return rt_container_of(net, struct kafka_conn, net);
 }
 
 static struct kafka_request *request_of(struct rt_list *node) {
@@ -26,7 +31,7 @@ static struct kafka_request *request_of(struct rt_list *node) {
 
 static bool request_may_start(struct kafka_conn *conn, const struct kafka_request *request) {
     if (conn->is_closed || conn->server->is_stopping || rt_timer_is_armed(&conn->throttle) ||
-        rt_conn_is_full(&conn->stream))
+        rt_conn_is_full(&conn->net.stream))
         return false;
     return rt_list_is_empty(&conn->running) ||
            (request->handler->overlaps &&
@@ -47,22 +52,19 @@ static void waiting_request_start(struct kafka_conn *conn) {
 }
 
 static void reading_update(struct kafka_conn *conn) {
-    bool pauses = !conn->is_closed &&
-                  (conn->waiting || broker_connection_is_pending(&conn->admission) ||
-                   conn->request_bytes > RUNNING_BYTES_MAX ||
-                   conn->request_count >= (size_t)conn->server->settings->queued_requests_max);
-    if (pauses == conn->is_paused || conn->is_stream_closed) return;
-    conn->is_paused = pauses;
-    (pauses ? rt_conn_pause : rt_conn_resume)(&conn->stream);
+    bool is_full = conn->waiting || conn->request_bytes > RUNNING_BYTES_MAX ||
+                   conn->request_count >= (size_t)conn->server->settings->queued_requests_max;
+    broker_net_conn_set_reading(&conn->net, conn->is_closed || !is_full);
 }
 
 // On a port without SASL the client is its certificate's role, or the anonymous one.
 static void conn_log_in_without_sasl(struct kafka_conn *conn) {
     char name[COMMON_NAME_SIZE];
     struct rt_why why;
-    bool is_certified = rt_conn_certified_name(&conn->stream, name, sizeof(name)) > 0;
+    bool is_certified = rt_conn_certified_name(&conn->net.stream, name, sizeof(name)) > 0;
     const struct broker_login login = {.certificate = is_certified ? name : NULL};
-    if (!broker_principal_login(&conn->principal, &login, &why)) return;
+    if (!broker_principal_login(&conn->principal, &login, &why))
+        return broker_net_conn_logged_in(&conn->net);
     broker_listener_count(conn->server->listener, KAFKA_STATISTIC_FAILED_LOGINS, 1);
     kafka_conn_close(conn, why.text);
 }
@@ -85,7 +87,7 @@ static void on_frame(struct rt_conn *stream, const struct rt_frame *frame) {
         conn_log_in_without_sasl(conn);
     if (conn->is_closed) return;
     assert(!conn->waiting);
-    conn->active_ns = rt_loop_now(conn->server->loop);
+    broker_net_conn_touch(&conn->net);
     if (conn->takes_bare_frame)
         return conn->takes_bare_frame(conn, rt_frame_bytes(frame, LENGTH_BYTES, size));
     conn->waiting = kafka_request_new(conn, rt_frame_slice(frame, LENGTH_BYTES, size));
@@ -130,7 +132,7 @@ static void conn_wind_down(struct kafka_conn *conn) {
     }
     requests_hurry(conn);
     if (rt_list_is_empty(&conn->running)) kafka_conn_close(conn, NULL);
-    if (conn->request_count || !conn->is_stream_closed) return;
+    if (conn->request_count || !conn->net.is_closed) return;
     if (!conn->is_forgotten) modules_forget_conn(conn);
     if (!conn->refs && !conn->is_advance_queued) conn_free(conn);
 }
@@ -145,20 +147,18 @@ static void conn_advance(struct rt_task *task) {
     if (conn->is_closed || conn->server->is_stopping) conn_wind_down(conn);
 }
 
-static void on_closed(struct rt_conn *stream, rt_err why) {
-    struct kafka_conn *conn = conn_of(stream);
+static void on_closed(struct broker_net_conn *net, rt_err why) {
+    struct kafka_conn *conn = conn_of_net(net);
     if (why == RT_ETOOBIG) {
         broker_listener_count(conn->server->listener, KAFKA_STATISTIC_INVALID_REQUESTS, 1);
         if (rt_log_allows(&conn->server->log_limit, KAFKA_LISTENER))
             rt_log_warn(KAFKA_LISTENER,
                         "a request is too large, or is TLS or another protocol peer=%s",
-                        rt_conn_peer(stream));
+                        rt_conn_peer(&net->stream));
     }
-    conn->is_closed = conn->is_stream_closed = true;
+    conn->is_closed = true;
     rt_timer_cancel(&conn->throttle);
-    rt_timer_cancel(&conn->idle);
     broker_principal_stop(&conn->principal);
-    broker_connection_end(&conn->admission);
     kafka_conn_advance_later(conn);
 }
 
@@ -170,29 +170,19 @@ static void on_access_lost(struct broker_principal *principal, enum broker_acces
                                                    : "the credentials have expired");
 }
 
-static void idle_check(struct rt_timer *timer) {
-    struct kafka_conn *conn = rt_container_of(timer, struct kafka_conn, idle);
-    uint64_t now_ns = rt_loop_now(conn->server->loop);
-    uint64_t idle_ns = (uint64_t)conn->server->settings->idle_ms * RT_NS_PER_MS;
-    if (conn->endpoint->has_sasl && !conn->principal.is_known)
-        return kafka_conn_close(conn, "the client has not logged in");
-    if (conn->request_count) conn->active_ns = now_ns;
-    if (now_ns - conn->active_ns >= idle_ns) return kafka_conn_close(conn, NULL);
-    rt_timer_at(timer, conn->active_ns + idle_ns);
+static bool is_busy(const struct broker_net_conn *net) {
+    return net->is_logged_in && conn_of_net(net)->request_count;
 }
 
-void kafka_server_drain(struct kafka_server *server) {
+// Starts no further request, and closes each connection when its requests have ended. Each call
+// also hurries the requests that have begun to wait since the last one.
+static bool stop_poll(struct broker_net_loop *home, bool is_graceful) {
+    struct kafka_server *server = home->owner;
+    (void)is_graceful;
     server->is_stopping = true;
     rt_list_each (node, &server->conns)
         kafka_conn_advance_later(rt_container_of(node, struct kafka_conn, link));
-}
-
-void kafka_server_disconnect(struct kafka_server *server) {
-    kafka_server_drain(server);
-    rt_list_each (node, &server->conns) {
-        struct kafka_conn *conn = rt_container_of(node, struct kafka_conn, link);
-        if (!conn->is_stream_closed) rt_conn_close(&conn->stream, RT_OK);
-    }
+    return !rt_list_is_empty(&server->conns);
 }
 
 // ACCEPTING
@@ -205,58 +195,59 @@ static void on_drained(struct rt_conn *stream) {
     kafka_conn_advance_later(conn_of(stream));
 }
 
-static void on_admission(struct broker_connection *admission) {
-    struct kafka_conn *conn = rt_container_of(admission, struct kafka_conn, admission);
-    if (admission->refusal) kafka_conn_close(conn, admission->refusal);
-    reading_update(conn);
+static void on_admission(struct broker_net_conn *net) {
+    if (net->admission.refusal) kafka_conn_close(conn_of_net(net), net->admission.refusal);
 }
 
-static void on_dismissed(struct broker_connection *admission) {
-    kafka_conn_close(rt_container_of(admission, struct kafka_conn, admission), NULL);
+static void on_dismissed(struct broker_net_conn *net) {
+    kafka_conn_close(conn_of_net(net), NULL);
 }
 
-static void on_peer(struct rt_conn *stream) {
-    struct kafka_conn *conn = conn_of(stream);
-    conn->admission.decided = on_admission;
-    conn->admission.dismissed = on_dismissed;
-    broker_connection_admit(&conn->admission, conn->server->listener, conn->server->loop,
-                            rt_conn_peer(stream));
-    on_admission(&conn->admission);
-}
-
-void kafka_server_accept(struct kafka_server *server, const struct kafka_endpoint *endpoint,
-                         struct rt_incoming *incoming) {
-    static const struct rt_conn_events events = {.name = KAFKA_LISTENER,
-                                                 .on_frame = on_frame,
-                                                 .on_closed = on_closed,
-                                                 .on_drained = on_drained,
-                                                 .on_peer = on_peer};
+static void on_incoming(const struct broker_net_incoming *incoming) {
+    struct kafka_server *server = incoming->home->owner;
     const struct kafka_settings *settings = server->settings;
-    const struct rt_stream_options options = {
-        .framing = RT_FRAMES_MEASURED,
-        .measure = frame_measure,
-        .frame_size_max = LENGTH_BYTES + (size_t)settings->request_bytes_max,
-        .out_bytes_max = OUTPUT_BYTES_MAX,
-        // Java's consumer reads its socket only while the application polls.
-        .stall_timeout_ms = (uint64_t)settings->idle_ms,
-        .tls = endpoint->has_tls ? server->listener->tls : NULL};
-    if (server->is_stopping) return rt_incoming_refuse(incoming);
     struct kafka_conn *conn = RT_NEW(struct kafka_conn);
     conn->server = server;
-    conn->endpoint = endpoint;
     conn->arena.chunk_size = TEXTS_BYTES;
     conn->space = rt_arena_print(&conn->arena, "%s/%s", settings->tenant, settings->space);
     conn->software = KAFKA_LISTENER;
-    conn->active_ns = rt_loop_now(server->loop);
     broker_principal_init(&conn->principal, server->service, on_access_lost);
     rt_list_init(&conn->running);
     rt_list_init(&conn->answered);
     rt_list_push_back(&server->conns, &conn->link);
     rt_task_init(&conn->advance, conn_advance, "kafka.advance");
     rt_timer_init(&conn->throttle, server->loop, on_throttle_end, "kafka.throttle");
-    rt_timer_init(&conn->idle, server->loop, idle_check, "kafka.idle");
-    rt_timer_after(&conn->idle,
-                   (uint64_t)(endpoint->has_sasl ? LOGIN_MS : settings->idle_ms) * RT_NS_PER_MS);
-    rt_conn_accept(&conn->stream, server->loop, incoming, &events, &options);
-    if (!rt_conn_awaits_peer(&conn->stream)) on_peer(&conn->stream);
+    broker_net_conn_accept(&conn->net, incoming);
+    conn->endpoint = broker_net_conn_endpoint(&conn->net);
+}
+
+struct broker_net *kafka_net_new(const struct broker_listener *listener) {
+    static const struct broker_net_protocol protocol = {.key = "kafkaListeners",
+                                                        .on_incoming = on_incoming,
+                                                        .on_frame = on_frame,
+                                                        .on_drained = on_drained,
+                                                        .on_closed = on_closed,
+                                                        .on_admission = on_admission,
+                                                        .on_dismissed = on_dismissed,
+                                                        .is_busy = is_busy,
+                                                        .stop_poll = stop_poll};
+    const struct kafka_settings *settings = listener->settings;
+    const uint64_t idle_ms = (uint64_t)settings->idle_ms;
+    const struct rt_stream_options stream = {
+        .framing = RT_FRAMES_MEASURED,
+        .measure = frame_measure,
+        .frame_size_max = LENGTH_BYTES + (size_t)settings->request_bytes_max,
+        .out_bytes_max = OUTPUT_BYTES_MAX,
+        // Java's consumer reads its socket only while the application polls.
+        .stall_timeout_ms = idle_ms};
+    return broker_net_new(
+        &(struct broker_net_options){.protocol = &protocol,
+                                     .listener = listener,
+                                     .config = listener->service->config,
+                                     .loop = listener->service->loop,
+                                     .loop_count = listener->service->count,
+                                     .stream = stream,
+                                     .login_ms = idle_ms < LOGIN_MS ? idle_ms : LOGIN_MS,
+                                     .idle_ms = idle_ms,
+                                     .drain_ms = DRAIN_MS});
 }

@@ -4,12 +4,7 @@
 
 #include "broker/listeners/kafka/core/conn.h"
 
-// `endpoint` is borrowed while the connection lives.
-void kafka_server_accept(struct kafka_server *server, const struct kafka_endpoint *endpoint,
-                         struct rt_incoming *incoming);
-// Starts no further request, and closes each connection when its requests have ended.
-void kafka_server_drain(struct kafka_server *server);
-// Closes all connections at once.
-void kafka_server_disconnect(struct kafka_server *server);
+// The ports and connections of all loops. Each loop's `owner` is to be its struct kafka_server.
+struct broker_net *kafka_net_new(const struct broker_listener *listener);
 
 #endif

@@ -169,7 +169,7 @@ static void on_verdicts(struct kafka_request *request, const enum kafka_verdict 
 }
 
 static const char *client_host_of(struct kafka_request *request) {
-    const char *peer = rt_conn_peer(&request->conn->stream), *colon = strrchr(peer, ':');
+    const char *peer = rt_conn_peer(&request->conn->net.stream), *colon = strrchr(peer, ':');
     return rt_arena_print(&request->arena, "/%.*s", colon ? (int)(colon - peer) : (int)strlen(peer),
                           peer);
 }

@@ -61,7 +61,7 @@ static struct kafka_sender *senders_new(struct kafka_conn *conn) {
         .space = conn->space,
         .role = rt_arena_optional_text(arena, conn->principal.role),
         .proxy = rt_arena_optional_text(arena, conn->principal.proxy),
-        .address = rt_arena_optional_text(arena, rt_conn_peer(&conn->stream)),
+        .address = rt_arena_optional_text(arena, rt_conn_peer(&conn->net.stream)),
         .software = conn->software};
     for (unsigned i = 0; i < count; i++) {
         senders[i] = common;

@@ -67,9 +67,9 @@ static void login_reply(struct login *login, struct rt_bytes message, uint64_t l
     login->request = NULL;
     if (!request) {
         struct rt_writer length = rt_writer_over(
-            rt_conn_reserve(&login->conn->stream, sizeof(uint32_t)), sizeof(uint32_t));
+            rt_conn_reserve(&login->conn->net.stream, sizeof(uint32_t)), sizeof(uint32_t));
         rt_write_be32(&length, (uint32_t)message.size);
-        return rt_conn_send(&login->conn->stream, message);
+        return rt_conn_send(&login->conn->net.stream, message);
     }
     struct proto_kafka_sasl_authenticate_response *response = request->response;
     response->auth_bytes = message;
@@ -111,6 +111,7 @@ static void login_accept(struct login *login, struct rt_bytes message) {
     uint64_t lifetime_ms = login_lifetime_ms(conn);
     conn->login_end_ns =
         lifetime_ms ? rt_loop_now(conn->server->loop) + lifetime_ms * RT_NS_PER_MS : 0;
+    broker_net_conn_logged_in(&conn->net);
     login_reply(login, message, lifetime_ms);
     login_free(login);
 }

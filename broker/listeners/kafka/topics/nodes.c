@@ -17,8 +17,8 @@ static void on_members(struct broker_members_query *query,
     call->nodes.items = items;
     for (size_t i = 0; i < count; i++) {
         const char *url = rt_arena_optional_text(&request->arena, members[i].url);
-        struct kafka_endpoint endpoint;
-        if (!kafka_endpoint_find(url, request->conn->endpoint->name, &endpoint)) continue;
+        struct broker_endpoint endpoint;
+        if (!kafka_endpoint_find(url, request->conn->endpoint->scheme, &endpoint)) continue;
         struct kafka_node *node = &items[call->nodes.count++];
         *node = (struct kafka_node){members[i].number, endpoint.port, endpoint.host, url};
         if (members[i].is_self) call->nodes.self = node;
