@@ -51,12 +51,10 @@ static const struct module modules[] = {
 
     // CONNECTIONS
     {.open = amqp_sessions_open,
-     .drain = amqp_sessions_drain,
-     .stop = amqp_sessions_stop,
-     .close = amqp_sessions_close},
-    {.listen = amqp_ports_listen,
-     .drain = amqp_ports_stop,
+     .listen = amqp_ports_listen,
+     .drain = amqp_ports_drain,
      .stop = amqp_ports_stop,
+     .close = amqp_sessions_close,
      .destroy = amqp_ports_free},
 
     // MANAGEMENT

@@ -25,7 +25,7 @@ void amqp_channel_refuse(struct amqp_channel *channel, const struct proto_amqp_e
     if (proto_amqp_code_closes_connection(error->code))
         return amqp_conn_refuse(conn, channel->method_id, error);
     if (!amqp_channel_is_open(channel)) return;
-    amqp_conn_log(conn, "closed a channel", error->text);
+    broker_net_conn_log(&conn->net, "closed a channel", error->text, RT_BYTES(NULL, 0));
     amqp_count(conn->server, AMQP_STATISTIC_CHANNEL_ERRORS, 1);
     amqp_output_method(conn, channel->number,
                        AMQP_METHOD(PROTO_AMQP_CHANNEL_CLOSE, .code = (uint16_t)error->code,

@@ -29,7 +29,7 @@ static void channel_let_go(struct amqp_channel *channel) {
 
 // Whether the publishes are stored, the consumers are gone and their messages are requeued.
 static bool channel_has_wound_up(struct amqp_channel *channel, amqp_step_fn *again) {
-    bool is_heard = channel->conn->state < AMQP_CONN_CLOSING && channel->conn->has_socket;
+    bool is_heard = channel->conn->state < AMQP_CONN_CLOSING && !channel->conn->net.is_closed;
     channel_let_go(channel);
     if (is_heard && !amqp_confirms_have_arrived(channel, again)) return false;
     amqp_confirms_abandon(channel);

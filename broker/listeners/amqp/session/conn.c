@@ -5,7 +5,6 @@
 #include <stdio.h>
 
 #include "runtime/digest/siphash.h"
-#include "runtime/escape.h"
 
 enum { CLOSE_MS = 30000, BRIEF_CLOSE_MS = 500 };
 
@@ -52,23 +51,18 @@ unsigned amqp_conn_hash(const struct amqp_conn *conn, struct rt_bytes key) {
 
 // ENDING
 
-void amqp_conn_log(struct amqp_conn *conn, const char *event, const char *reason) {
-    struct rt_buf line = {0};
-    if (!rt_log_allows(&conn->sessions->log_limit, AMQP_LISTENER)) return;
-    rt_buf_print(&line, "%s peer=%s reason=\"", event, rt_conn_peer(&conn->stream));
-    rt_escape_text(&line, rt_bytes_of(reason), false);
-    rt_log_info(AMQP_LISTENER, "%.*s\"", AMQP_TEXT(line));
-    rt_buf_fini(&line);
+void amqp_conn_log_close(struct amqp_conn *conn, const char *reason) {
+    broker_net_conn_log(&conn->net, "closed a connection", reason, RT_BYTES(NULL, 0));
 }
 
 void amqp_conn_hang_up(struct amqp_conn *conn, const char *reason) {
     // After an orderly close the client closes the socket. Go's client reports an error otherwise.
     bool lingers = conn->state == AMQP_CONN_FINISHING && !conn->sessions->is_draining;
-    if (reason) amqp_conn_log(conn, "closed a connection", reason);
+    if (reason) amqp_conn_log_close(conn, reason);
     if (conn->owes_close_ok)
         amqp_output_method(conn, 0, AMQP_METHOD(PROTO_AMQP_CONNECTION_CLOSE_OK));
     conn->owes_close_ok = false;
-    if (conn->has_socket && !lingers) rt_conn_finish(&conn->stream);
+    if (!conn->net.is_closed && !lingers) rt_conn_finish(&conn->net.stream);
     amqp_conn_become(conn, AMQP_CONN_CLOSING, CLOSE_MS);
 }
 
@@ -79,7 +73,7 @@ void amqp_conn_refuse(struct amqp_conn *conn, uint32_t cause,
     bool is_brief = is_stopping || conn->has_lost_framing || conn->state < AMQP_CONN_OPEN;
     if (conn->state == AMQP_CONN_CLOSING) return;
     if (!is_stopping) {
-        amqp_conn_log(conn, "closed a connection", error->text);
+        amqp_conn_log_close(conn, error->text);
         amqp_count(conn->server, AMQP_STATISTIC_CONNECTION_ERRORS, 1);
     }
     amqp_output_method(conn, 0,
@@ -104,7 +98,7 @@ void amqp_conn_fail(struct amqp_conn *conn, uint32_t cause, enum proto_amqp_code
 void amqp_conn_conclude(struct amqp_conn *conn) {
     bool is_complete =
         conn->owes_close_ok && !conn->channels && !conn->orphans && !conn->has_discarded_frames;
-    if (is_complete || !conn->has_socket) return amqp_conn_hang_up(conn, NULL);
+    if (is_complete || conn->net.is_closed) return amqp_conn_hang_up(conn, NULL);
     amqp_conn_fail(conn, 0, PROTO_AMQP_CONNECTION_FORCED,
                    "broker forced connection closure with reason 'shutdown'");
 }

@@ -15,7 +15,7 @@ void amqp_conn_become(struct amqp_conn *conn, enum amqp_conn_state state, uint64
 // The value of a client's key for uthash.
 unsigned amqp_conn_hash(const struct amqp_conn *conn, struct rt_bytes key);
 
-void amqp_conn_log(struct amqp_conn *conn, const char *event, const char *reason);
+void amqp_conn_log_close(struct amqp_conn *conn, const char *reason);
 // Sends connection.close, unless the connection is closing already. `cause` is a method's id or 0.
 void amqp_conn_refuse(struct amqp_conn *conn, uint32_t cause, const struct proto_amqp_error *error);
 void amqp_conn_fail(struct amqp_conn *conn, uint32_t cause, enum proto_amqp_code code,

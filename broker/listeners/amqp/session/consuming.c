@@ -130,7 +130,7 @@ void amqp_do_consume(struct amqp_channel *channel, const struct proto_amqp_metho
                           "reached maximum (%zu) of consumers per connection",
                           channel->conn->consumers);
     else if (!broker_principal_admits(&channel->conn->principal, ROLE_SPARE_BYTES,
-                                      rt_conn_peer(&channel->conn->stream)))
+                                      rt_conn_peer(&channel->conn->net.stream)))
         amqp_channel_fail(channel, PROTO_AMQP_PRECONDITION_FAILED, "%s",
                           broker_role_memory_used_up);
     else if (method->arguments.size > ARGUMENT_BYTES_MAX)
@@ -190,7 +190,7 @@ static void get_answered(struct amqp_channel *channel, const struct proto_amqp_m
 }
 
 void amqp_do_get(struct amqp_channel *channel, const struct proto_amqp_method *method) {
-    if (!channel->conn->has_socket || !amqp_confirms_have_arrived(channel, amqp_do_get)) return;
+    if (channel->conn->net.is_closed || !amqp_confirms_have_arrived(channel, amqp_do_get)) return;
     if (amqp_output_overflows(channel->conn)) {
         channel->next = amqp_do_get;
         return;

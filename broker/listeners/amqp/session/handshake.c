@@ -32,11 +32,11 @@ void amqp_handshake_begin(struct amqp_conn *conn, struct rt_bytes header) {
     // Older releases of py-amqp send the header of AMQP 0-9 and speak 0-9-1.
     if (!rt_bytes_equal(header, PROTO_AMQP_PROTOCOL_HEADER) &&
         !rt_bytes_equal(header, RT_BYTES_LITERAL("AMQP\x01\x01\0\x09"))) {
-        rt_conn_send(&conn->stream, PROTO_AMQP_PROTOCOL_HEADER);
+        rt_conn_send(&conn->net.stream, PROTO_AMQP_PROTOCOL_HEADER);
         return amqp_conn_hang_up(
             conn, "the client does not speak AMQP 0-9-1; TLS and HTTP have their own ports");
     }
-    const char *offered = rt_conn_certified_name(&conn->stream, certified, sizeof(certified))
+    const char *offered = rt_conn_certified_name(&conn->net.stream, certified, sizeof(certified))
                               ? "PLAIN AMQPLAIN ANONYMOUS EXTERNAL"
                               : "PLAIN AMQPLAIN ANONYMOUS";
     server_properties_write(conn->server, &properties);
@@ -156,8 +156,9 @@ static void do_start_ok(struct amqp_conn *conn, const struct proto_amqp_method *
     const struct mechanism *mechanism = mechanism_find(method->mechanism);
     char certified[CERTIFIED_NAME_SIZE];
     struct broker_login login = {
-        .certificate =
-            rt_conn_certified_name(&conn->stream, certified, sizeof(certified)) ? certified : ""};
+        .certificate = rt_conn_certified_name(&conn->net.stream, certified, sizeof(certified))
+                           ? certified
+                           : ""};
     rt_buf_append(&conn->client_properties, method->properties);
     conn->takes_cancels = has_capability(method->properties, "consumer_cancel_notify");
     conn->takes_blocked = has_capability(method->properties, "connection.blocked");
@@ -269,14 +270,15 @@ static void on_rights(struct amqp_rights_check *check, rt_err err, unsigned righ
 
 // Clients take a close before this method for a wrong password, so a limit is reported only here.
 static void do_open(struct amqp_conn *conn, const struct proto_amqp_method *method) {
-    if (conn->admission.refusal)
+    if (conn->net.admission.refusal)
         return amqp_conn_fail(conn, method->id,
-                              conn->admission.is_unavailable ? PROTO_AMQP_CONNECTION_FORCED
-                                                             : PROTO_AMQP_NOT_ALLOWED,
-                              "connection refused: %s", conn->admission.refusal);
+                              conn->net.admission.is_unavailable ? PROTO_AMQP_CONNECTION_FORCED
+                                                                 : PROTO_AMQP_NOT_ALLOWED,
+                              "connection refused: %s", conn->net.admission.refusal);
     rt_buf_append(&conn->vhost_name, method->vhost);
     if (!amqp_vhost_namespace(conn->server->settings, method->vhost, &conn->space))
         return open_refuse(conn, RT_ENOTFOUND);
+    broker_net_conn_logged_in(&conn->net);
     amqp_conn_become(conn, AMQP_CONN_OPENS_VHOST, AMQP_LINK_PATIENCE_MS);
     amqp_rights_check(&conn->opening, &conn->principal, rt_buf_bytes(&conn->space), on_rights);
 }

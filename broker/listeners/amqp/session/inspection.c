@@ -12,17 +12,17 @@ struct connection_name {
 static const char *state_name(const struct amqp_conn *conn) {
     if (conn->state != AMQP_CONN_OPEN) return "closing";
     if (conn->is_blocked) return "blocked";
-    return conn->is_paused ? "flow" : "running";
+    return conn->net.is_paused ? "flow" : "running";
 }
 
 static bool conn_is_shown(const struct amqp_conn *conn) {
-    return conn->has_socket &&
+    return !conn->net.is_closed &&
            (conn->state == AMQP_CONN_OPEN || conn->state == AMQP_CONN_FINISHING);
 }
 
 static struct amqp_connection_facts connection_facts(const struct amqp_conn *conn,
                                                      struct connection_name *name) {
-    const char *peer = rt_conn_peer(&conn->stream);
+    const char *peer = rt_conn_peer(&conn->net.stream);
     snprintf(name->text, sizeof(name->text), "%s -> %s:%u", peer, conn->server->service->host,
              conn->port);
     return (struct amqp_connection_facts){.name = name->text,
@@ -34,15 +34,15 @@ static struct amqp_connection_facts connection_facts(const struct amqp_conn *con
                                           .state = state_name(conn),
                                           .client_properties =
                                               rt_buf_bytes(&conn->client_properties),
-                                          .has_tls = conn->has_tls,
+                                          .has_tls = broker_net_conn_endpoint(&conn->net)->has_tls,
                                           .port = conn->port,
                                           .heartbeat_s = conn->heartbeat_s,
                                           .channel_max = conn->channel_max,
                                           .frame_max = conn->frame_max,
                                           .channels = (uint32_t)conn->open_channels,
                                           .connected_ms = conn->connected_ms,
-                                          .in_bytes = conn->stream.stats.in_bytes,
-                                          .out_bytes = conn->stream.stats.out_bytes};
+                                          .in_bytes = conn->net.stream.stats.in_bytes,
+                                          .out_bytes = conn->net.stream.stats.out_bytes};
 }
 
 static void channel_visit(const struct amqp_channel *channel,

@@ -6,18 +6,18 @@ enum { ONE_PIECE_MAX = 16 << 10, OVERFLOW_BYTES = 8 << 20 };
 
 static struct rt_writer output_reserve(struct amqp_conn *conn, size_t size) {
     conn->spoke_ns = amqp_conn_now(conn);
-    return rt_writer_over(rt_conn_reserve(&conn->stream, size), size);
+    return rt_writer_over(rt_conn_reserve(&conn->net.stream, size), size);
 }
 
 // Credit limits deliveries. All other output is limited by not reading the requests.
 static void unread_note(struct amqp_conn *conn, uint32_t method_id, size_t size) {
-    if (method_id != PROTO_AMQP_BASIC_DELIVER && rt_conn_is_full(&conn->stream))
+    if (method_id != PROTO_AMQP_BASIC_DELIVER && rt_conn_is_full(&conn->net.stream))
         conn->unread_bytes += size;
 }
 
 void amqp_output_method(struct amqp_conn *conn, uint16_t channel,
                         const struct proto_amqp_method *method) {
-    if (!conn->has_socket) return;
+    if (conn->net.is_closed) return;
     size_t size = proto_amqp_method_size(method);
     struct rt_writer w = output_reserve(conn, size);
     proto_amqp_method_encode(&w, channel, method);
@@ -31,14 +31,14 @@ static void large_content_write(const struct amqp_channel *channel, struct rt_by
     struct rt_buf header = {0};
     struct rt_writer w = rt_writer_into(&header);
     proto_amqp_content_header_encode(&w, channel->number, body.size, properties);
-    rt_conn_send(&conn->stream, rt_buf_bytes(&header));
+    rt_conn_send(&conn->net.stream, rt_buf_bytes(&header));
     rt_buf_fini(&header);
     for (size_t at = 0; at < body.size; at += piece_max) {
         size_t size = body.size - at < piece_max ? body.size - at : piece_max;
         w = output_reserve(conn, PROTO_AMQP_FRAME_HEAD_SIZE);
         proto_amqp_frame_head_encode(&w, PROTO_AMQP_FRAME_BODY, channel->number, size);
-        rt_conn_send(&conn->stream, RT_BYTES(body.data + at, size));
-        *rt_conn_reserve(&conn->stream, 1) = PROTO_AMQP_FRAME_END;
+        rt_conn_send(&conn->net.stream, RT_BYTES(body.data + at, size));
+        *rt_conn_reserve(&conn->net.stream, 1) = PROTO_AMQP_FRAME_END;
     }
 }
 
@@ -47,7 +47,7 @@ static void large_content_write(const struct amqp_channel *channel, struct rt_by
 void amqp_output_message(const struct amqp_channel *channel, const struct proto_amqp_method *method,
                          const struct amqp_message *message, uint32_t delivery_count) {
     struct amqp_conn *conn = channel->conn;
-    if (!conn->has_socket) return;
+    if (conn->net.is_closed) return;
     struct rt_bytes properties =
         amqp_message_delivery_properties(message, delivery_count, &conn->sessions->scratch);
     size_t size = PROTO_AMQP_HEADER_FRAME_OVERHEAD + properties.size +
@@ -61,11 +61,11 @@ void amqp_output_message(const struct amqp_channel *channel, const struct proto_
 }
 
 void amqp_output_heartbeat(struct amqp_conn *conn) {
-    if (!conn->has_socket) return;
+    if (conn->net.is_closed) return;
     struct rt_writer w = output_reserve(conn, PROTO_AMQP_FRAME_OVERHEAD);
     proto_amqp_heartbeat_encode(&w);
 }
 
 bool amqp_output_overflows(const struct amqp_conn *conn) {
-    return rt_conn_queued_bytes(&conn->stream) > OVERFLOW_BYTES;
+    return rt_conn_queued_bytes(&conn->net.stream) > OVERFLOW_BYTES;
 }

@@ -1,6 +1,6 @@
-// The listening sockets of amqpListeners, which spread their connections over the loops.
+// The ports of amqpListeners, and the sockets of all loops (broker/service/net).
 //
-// Loop: the first. On other loops, stopping and freeing do nothing.
+// Loop: the first. On other loops, draining, stopping and freeing do nothing.
 #ifndef GEMINGA_BROKER_LISTENERS_AMQP_SESSION_PORTS_H
 #define GEMINGA_BROKER_LISTENERS_AMQP_SESSION_PORTS_H
 
@@ -12,6 +12,7 @@ rt_err amqp_ports_check(const struct broker_config *config, const struct amqp_se
 RT_CHECK
 rt_err amqp_ports_listen(struct amqp_server *server, struct broker_address *address,
                          struct rt_why *why);
+void amqp_ports_drain(struct amqp_server *server, struct rt_task *drained);
 void amqp_ports_stop(struct amqp_server *server, struct rt_task *stopped);
 void amqp_ports_free(struct amqp_server *server);
 

@@ -25,7 +25,7 @@ void amqp_pressure_release(struct amqp_conn *conn, enum amqp_memory kind, size_t
 
 bool amqp_pressure_is_exhausted(struct amqp_conn *conn) {
     return conn->sessions->held_bytes > conn->sessions->held_bytes_max ||
-           !broker_principal_admits(&conn->principal, 0, rt_conn_peer(&conn->stream));
+           !broker_principal_admits(&conn->principal, 0, rt_conn_peer(&conn->net.stream));
 }
 
 static bool conn_has_room(struct amqp_conn *conn) {
@@ -61,7 +61,7 @@ static bool conn_must_pause(const struct amqp_conn *conn) {
     size_t waiting_max = (size_t)conn->server->settings->publish_bytes_max + SPARE_COMMAND_BYTES;
     if (conn->state > AMQP_CONN_OPEN) return false;
     if (conn->login || conn->state == AMQP_CONN_OPENS_VHOST) return true;
-    if (conn->state < AMQP_CONN_OPEN) return broker_connection_is_pending(&conn->admission);
+    if (conn->state < AMQP_CONN_OPEN) return false;
     return (conn->awaits_room && !conn->sheds) || conn->unread_bytes > UNREAD_BYTES_MAX ||
            conn->held_bytes[AMQP_MEMORY_WAITING] > waiting_max;
 }
@@ -71,10 +71,9 @@ void amqp_pressure_steer(struct amqp_conn *conn) {
         conn->awaits_room = conn->sheds = false;
         blocked_set(conn, false);
     }
-    if (!conn->has_socket || conn->is_paused == conn_must_pause(conn)) return;
-    conn->is_paused = !conn->is_paused;
+    if (conn->net.is_paused == conn_must_pause(conn)) return;
     conn->heard_ns = amqp_conn_now(conn);
-    (conn->is_paused ? rt_conn_pause : rt_conn_resume)(&conn->stream);
+    broker_net_conn_set_reading(&conn->net, conn->net.is_paused);
 }
 
 // A full queue in memory may be waiting for acknowledgements that lie behind the unread publish.

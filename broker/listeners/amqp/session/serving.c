@@ -11,8 +11,7 @@
 
 enum {
     HANDSHAKE_FRAME_MAX = 64 << 10,  // with room for a large token
-    OUTPUT_HIGH_BYTES = 512 << 10,
-    STALL_MS = 30 * 60 * 1000,
+    DRAIN_FINISH_MS = 3000,
     LOST_FINISH_MS = 5000,  // for the commands that a lost client has left
     PROBE_S = 10,           // the heartbeat of a blocked connection that has none
     SILENT_HALVES = 5       // A client may be silent for so many halves of its heartbeat.
@@ -30,9 +29,8 @@ static bool is_due(struct amqp_conn *conn, uint64_t deadline_ns) {
 static void state_time_out(struct amqp_conn *conn) {
     conn->state_deadline_ns = AMQP_NEVER;
     if (conn->state == AMQP_CONN_FINISHING) return amqp_conn_conclude(conn);
-    if (conn->state < AMQP_CONN_OPEN)
-        amqp_conn_log(conn, "closed a connection", "the handshake took too long");
-    if (conn->has_socket) rt_conn_close(&conn->stream, RT_OK);
+    if (conn->state < AMQP_CONN_OPEN) amqp_conn_log_close(conn, "the handshake took too long");
+    if (!conn->net.is_closed) rt_conn_close(&conn->net.stream, RT_OK);
 }
 
 // While a socket is not read, only a write shows that its client has gone.
@@ -45,17 +43,17 @@ static void heartbeat_send(struct amqp_conn *conn) {
 }
 
 static void silence_check(struct amqp_conn *conn) {
-    const struct rt_budget *budget = &conn->sessions->stream_budget;
-    bool is_unread = conn->is_paused || rt_budget_used(budget) >= budget->limit_bytes;
-    if (is_unread || conn->heard_bytes != conn->stream.stats.in_bytes)
+    const struct rt_budget *budget = conn->net.home->budget;
+    bool is_unread = conn->net.is_paused || rt_budget_used(budget) >= budget->limit_bytes;
+    if (is_unread || conn->heard_bytes != conn->net.stream.stats.in_bytes)
         conn->heard_ns = amqp_conn_now(conn);
-    conn->heard_bytes = conn->stream.stats.in_bytes;
+    conn->heard_bytes = conn->net.stream.stats.in_bytes;
     if (!conn->heartbeat_s ||
         !is_due(conn, conn->heard_ns + conn->heartbeat_s * RT_NS_PER_S / 2 * SILENT_HALVES))
         return;
     amqp_count(conn->server, AMQP_STATISTIC_HEARTBEAT_TIMEOUTS, 1);
-    amqp_conn_log(conn, "closed a connection", "missed heartbeats from client");
-    rt_conn_close(&conn->stream, RT_OK);
+    amqp_conn_log_close(conn, "missed heartbeats from client");
+    rt_conn_close(&conn->net.stream, RT_OK);
 }
 
 // The deliveries are searched at most once a second. A blocked client cannot acknowledge.
@@ -83,7 +81,7 @@ static void on_timer(struct rt_timer *timer) {
         consumer_timeout_check(channel);
         if (channel->publish_count) amqp_channel_wake(channel);
     }
-    if (!conn->has_socket) return;
+    if (conn->net.is_closed) return;
     amqp_pressure_check(conn);
     heartbeat_send(conn);
     if (conn->state > AMQP_CONN_OPEN) return;
@@ -121,16 +119,16 @@ void amqp_serving_continue(struct amqp_conn *conn) {
         amqp_exclusives_delete(conn);
     if (conn->channels || conn->deletions || conn->orphans) return;
     if (conn->state == AMQP_CONN_FINISHING) amqp_conn_conclude(conn);
-    if (!conn->has_socket && !conn->held_bytes[AMQP_MEMORY_UNSTORED]) conn_free(conn);
+    if (conn->net.is_closed && !conn->held_bytes[AMQP_MEMORY_UNSTORED]) conn_free(conn);
 }
 
 // THE SOCKET
 
 static struct amqp_conn *conn_of(struct rt_conn *stream) {
-    return rt_container_of(stream, struct amqp_conn, stream);
+    return rt_container_of(stream, struct amqp_conn, net.stream);
 }
 
-static rt_err on_measure(struct rt_conn *stream, struct rt_bytes have, size_t *size) {
+rt_err amqp_serving_measure(struct rt_conn *stream, struct rt_bytes have, size_t *size) {
     *size = amqp_input_measure(conn_of(stream), have);
     return RT_OK;
 }
@@ -150,61 +148,28 @@ static void on_drained(struct rt_conn *stream) {
     }
 }
 
-static void on_closed(struct rt_conn *stream, rt_err why) {
-    struct amqp_conn *conn = conn_of(stream);
+static void on_closed(struct broker_net_conn *net, rt_err why) {
+    struct amqp_conn *conn = conn_of(&net->stream);
     bool has_commands = conn->state == AMQP_CONN_OPEN || conn->state == AMQP_CONN_FINISHING;
     if (why == RT_ETIMEDOUT && has_commands)
-        amqp_conn_log(conn, "closed a connection",
-                      "the client has stopped reading, or within a frame");
-    conn->has_socket = false;
-    conn->sessions->sockets--;
-    broker_connection_end(&conn->admission);
+        amqp_conn_log_close(conn, "the client has stopped reading, or within a frame");
     amqp_conn_become(conn, has_commands ? AMQP_CONN_FINISHING : AMQP_CONN_CLOSING, LOST_FINISH_MS);
 }
 
-static void on_admission(struct broker_connection *admission) {
-    amqp_conn_wake(rt_container_of(admission, struct amqp_conn, admission));
-}
-
-static void on_dismissed(struct broker_connection *admission) {
-    struct amqp_conn *conn = rt_container_of(admission, struct amqp_conn, admission);
+static void on_dismissed(struct broker_net_conn *net) {
+    struct amqp_conn *conn = conn_of(&net->stream);
     if (conn->state < AMQP_CONN_OPEN) return amqp_conn_hang_up(conn, NULL);
     amqp_conn_fail(conn, 0, PROTO_AMQP_CONNECTION_FORCED, "%s", broker_stepped_aside);
 }
 
-static void on_peer(struct rt_conn *stream) {
-    struct amqp_conn *conn = conn_of(stream);
-    conn->admission.decided = on_admission;
-    conn->admission.dismissed = on_dismissed;
-    (void)broker_connection_admit(&conn->admission, conn->server->listener, conn->server->loop,
-                                  rt_conn_peer(stream));
-    amqp_pressure_steer(conn);
-}
-
-void amqp_serving_accept(struct amqp_sessions *sessions, struct rt_incoming *incoming,
-                         uint16_t port, bool has_tls) {
-    static const struct rt_conn_events events = {.name = AMQP_LISTENER,
-                                                 .on_frame = on_frame,
-                                                 .on_closed = on_closed,
-                                                 .on_drained = on_drained,
-                                                 .on_peer = on_peer};
-    // input.c limits the frames, and output.c the output.
-    const struct rt_stream_options options = {.framing = RT_FRAMES_MEASURED,
-                                              .measure = on_measure,
-                                              .frame_size_max = UINT32_MAX,
-                                              .out_high_bytes = OUTPUT_HIGH_BYTES,
-                                              .out_bytes_max = SIZE_MAX,
-                                              .open_timeout_ms = RT_NO_TIMEOUT,
-                                              .frame_timeout_ms = STALL_MS,
-                                              .stall_timeout_ms = STALL_MS,
-                                              .budget = &sessions->stream_budget};
+static void on_incoming(const struct broker_net_incoming *incoming) {
+    struct amqp_sessions *sessions = incoming->home->owner;
     struct amqp_server *server = sessions->server;
     struct amqp_conn *conn = rt_alloc(sizeof(*conn));
     *conn = (struct amqp_conn){.server = server,
                                .sessions = sessions,
-                               .port = port,
-                               .has_tls = has_tls,
-                               .has_socket = true,
+                               .port = incoming->port,
+                               .state_deadline_ns = AMQP_NEVER,
                                .frame_max = HANDSHAKE_FRAME_MAX,
                                .timer_ns = AMQP_NEVER,
                                .expires_ns = AMQP_NEVER};
@@ -215,9 +180,37 @@ void amqp_serving_accept(struct amqp_sessions *sessions, struct rt_incoming *inc
     rt_list_init(&conn->woken_channels);
     conn->number = ++sessions->last_number;
     HASH_ADD(hh, sessions->conns, number, sizeof(conn->number), conn);
-    sessions->sockets++;
     rt_timer_init(&conn->timer, server->loop, on_timer, "amqp.connection");
-    rt_conn_accept(&conn->stream, server->loop, incoming, &events, &options);
-    amqp_conn_become(conn, AMQP_CONN_AWAITS_HEADER, (uint64_t)server->settings->handshake_ms);
-    if (!rt_conn_awaits_peer(&conn->stream)) on_peer(&conn->stream);
+    broker_net_conn_accept(&conn->net, incoming);
 }
+
+// THE STOP
+
+// A drain answers the commands that have arrived, and then closes with 320.
+static void on_stop(struct broker_net_conn *net, bool is_graceful) {
+    struct amqp_conn *conn = conn_of(&net->stream);
+    if (!is_graceful) return amqp_conn_become(conn, AMQP_CONN_CLOSING, AMQP_NEVER);
+    if (conn->state != AMQP_CONN_OPEN && conn->state != AMQP_CONN_FINISHING)
+        return amqp_conn_hang_up(conn, NULL);
+    amqp_conn_become(conn, AMQP_CONN_FINISHING, DRAIN_FINISH_MS);
+}
+
+// A drain also waits for the commands of connections that have lost their sockets.
+static bool stop_poll(struct broker_net_loop *home, bool is_graceful) {
+    struct amqp_sessions *sessions = home->owner;
+    sessions->is_draining |= is_graceful;
+    if (is_graceful) return sessions->conns != NULL;
+    for (struct amqp_conn *conn = sessions->conns; conn; conn = conn->hh.next) {
+        if (conn->state != AMQP_CONN_CLOSING) on_stop(&conn->net, false);
+    }
+    return false;
+}
+
+const struct broker_net_protocol amqp_protocol = {.key = "amqpListeners",
+                                                  .on_incoming = on_incoming,
+                                                  .on_frame = on_frame,
+                                                  .on_drained = on_drained,
+                                                  .on_closed = on_closed,
+                                                  .on_dismissed = on_dismissed,
+                                                  .on_stop = on_stop,
+                                                  .stop_poll = stop_poll};

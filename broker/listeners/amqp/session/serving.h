@@ -4,8 +4,10 @@
 
 #include "broker/listeners/amqp/session/conn.h"
 
-void amqp_serving_accept(struct amqp_sessions *sessions, struct rt_incoming *incoming,
-                         uint16_t port, bool has_tls);
+// The owner of a loop's connections is its struct amqp_sessions.
+extern const struct broker_net_protocol amqp_protocol;
+RT_CHECK
+rt_err amqp_serving_measure(struct rt_conn *stream, struct rt_bytes have, size_t *size);
 // Goes on with a connection that was woken. This may free it.
 void amqp_serving_continue(struct amqp_conn *conn);
 

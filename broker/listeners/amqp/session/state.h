@@ -9,32 +9,27 @@
 #include "broker/listeners/amqp/session/access.h"
 #include "broker/listeners/amqp/session/tags.h"
 #include "broker/listeners/amqp/topology/change.h"
+#include "broker/service/net/net.h"
 #include "proto/amqp/frames.h"
 #include "proto/amqp/methods.h"
 #include "proto/amqp/tables.h"
 #include "runtime/hash.h"
-#include "runtime/stream.h"
 
 #define AMQP_NEVER UINT64_MAX
 
 struct amqp_sessions {
     struct amqp_server *server;
     struct broker_logins *logins;
-    struct amqp_conn *conns;  // uthash by number, the oldest first
+    struct amqp_conn *conns;  // uthash by number, the oldest first; they may outlast their sockets
     uint64_t last_number;
-    size_t sockets;        // A connection may outlast its socket.
     struct rt_list woken;  // connections that `turn` looks at
     struct rt_task turn;
     bool has_turn, is_draining;
-    struct rt_budget stream_budget;
     size_t held_bytes, held_bytes_max;  // the sum over all connections
     uint64_t hash_secret;
     struct rt_buf scratch;
-    struct rt_log_limit log_limit;
     int64_t received, sent;  // messages that `tally` has not counted yet
     struct rt_flush tally;
-    struct rt_timer drain_limit;
-    struct rt_task *step_done;  // of the drain or the stop
     struct rt_task *closed;
 };
 
@@ -62,17 +57,15 @@ enum amqp_memory {
 };
 
 struct amqp_conn {
-    struct rt_conn stream;
+    struct broker_net_conn net;
     struct amqp_server *server;
     struct amqp_sessions *sessions;
     struct rt_list wake_link;
     uint64_t number;  // A later connection of the loop has a larger one.
     UT_hash_handle hh;
-    struct broker_connection admission;
     enum amqp_conn_state state;
     uint64_t id;  // random; the owner of exclusive queues
     uint16_t port;
-    bool has_tls, has_socket;
     bool has_lost_framing;  // Further input is discarded.
     bool owes_close_ok;
     bool has_discarded_frames;  // A drain has ignored frames that preceded the client's close.
@@ -106,10 +99,9 @@ struct amqp_conn {
     size_t appends;       // unanswered publishes to stored queues
     size_t orphans;       // unanswered publishes without confirms whose channel has closed
     size_t unread_bytes;  // answers that were added to a full socket
-    bool is_paused;
-    bool awaits_room;  // A publish has begun, and its content is not read.
-    bool is_blocked;   // `awaits_room` has lasted for a second.
-    bool sheds;        // Publishes are refused, so that acknowledgements can be read.
+    bool awaits_room;     // A publish has begun, and its content is not read.
+    bool is_blocked;      // `awaits_room` has lasted for a second.
+    bool sheds;           // Publishes are refused, so that acknowledgements can be read.
 
     // Time.
     struct rt_timer timer;

@@ -95,7 +95,7 @@ static void on_cancelled(void *context) {
 // is offered all the room, and what arrives beyond it is given back.
 
 static bool channel_takes_messages(const struct amqp_channel *channel) {
-    return amqp_channel_is_open(channel) && rt_conn_is_open(&channel->conn->stream);
+    return amqp_channel_is_open(channel) && rt_conn_is_open(&channel->conn->net.stream);
 }
 
 static int64_t consumer_room(const struct amqp_subscriber *subscriber) {
@@ -112,7 +112,8 @@ struct amqp_credit amqp_subscriber_take_credit(struct amqp_subscriber *subscribe
     int64_t room = consumer_room(subscriber);
     if (room != UNLIMITED_CREDIT || given->messages < UNLIMITED_CREDIT / 2)
         more.messages = room - given->messages;
-    if (given->bytes <= WINDOW_BYTES / 2 && !rt_conn_is_full(&subscriber->channel->conn->stream))
+    if (given->bytes <= WINDOW_BYTES / 2 &&
+        !rt_conn_is_full(&subscriber->channel->conn->net.stream))
         more.bytes = WINDOW_BYTES - given->bytes;
     given->messages += more.messages;
     given->bytes += more.bytes;
