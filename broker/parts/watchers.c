@@ -7,7 +7,6 @@
 struct watchers {
     struct broker_part part;
     struct rt_list items;
-    struct broker_index_marks marks;
 };
 
 struct observers {
@@ -39,12 +38,6 @@ void broker_watcher_remove(struct broker_watcher *watcher) {
 
 bool broker_watcher_is_alone(const struct broker_watcher *watcher) {
     return watcher->link.next == watcher->link.prev;
-}
-
-struct broker_index_marks *broker_topic_index_marks(const struct broker_topic *topic) {
-    struct broker_part *part = broker_part_of(topic, &broker_part_watchers);
-    assert(part);
-    return &watchers_of(part)->marks;
 }
 
 static void watchers_notify(struct broker_part *part) {

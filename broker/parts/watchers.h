@@ -19,19 +19,6 @@ void broker_watcher_add(struct broker_topic *topic, struct broker_watcher *watch
 void broker_watcher_remove(struct broker_watcher *watcher);
 bool broker_watcher_is_alone(const struct broker_watcher *watcher);  // on its topic
 
-// The message indexes of some entries that watchers have read. A reader that goes on behind one of
-// these entries needs no search.
-enum { BROKER_INDEX_MARKS = 32 };
-struct broker_index_marks {
-    struct broker_index_mark {
-        uint64_t ordinal;  // 0: the mark is not in use
-        uint64_t index;    // of the entry's last message
-    } items[BROKER_INDEX_MARKS];
-    unsigned oldest;  // the mark that is replaced next
-};
-// The topic must have a watcher. The marks last until the topic is closed.
-struct broker_index_marks *broker_topic_index_marks(const struct broker_topic *topic);
-
 // An observer of all topics of a loop. Embedded in the caller's state.
 struct broker_load_observer {
     // The topic was loaded, or its settings have changed.

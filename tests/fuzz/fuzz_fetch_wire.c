@@ -10,8 +10,8 @@ static void check_range(struct rt_bytes text) {
     if (broker_fetch_range_decode(text, &range)) return;
     broker_fetch_range_encode(&range, &again);
     rt_err err = broker_fetch_range_decode(rt_buf_bytes(&again), &twice);
-    assert(!err && twice.start == range.start && twice.index == range.index);
-    assert(range.start <= BROKER_FETCH_INDEX);
+    assert(!err && twice.start == range.start && twice.wait_ms == range.wait_ms);
+    assert(range.start <= BROKER_FETCH_AFTER);
     rt_buf_fini(&again);
 }
 

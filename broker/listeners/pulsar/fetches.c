@@ -83,7 +83,6 @@ static void on_fetched(struct broker_fetch *fetch, const struct broker_refusal *
                                                   .last = fetched->last,
                                                   .throttled_ns = fetched->throttled_ns,
                                                   .is_at_end = fetched->is_at_end,
-                                                  .was_trimmed = fetched->was_trimmed,
                                                   .is_out_of_range = fetch->is_out_of_range,
                                                   .is_refused = refusal != NULL};
     if (refusal) {
@@ -107,15 +106,16 @@ void conn_fetches_ready(struct broker_conn *conn) {
 
 // A range that cannot be decoded is left to the consumers, which refuse the request as a broker
 // without fetches does.
-static bool range_of(const struct proto_pulsar_subscribe *request,
-                     struct broker_fetch_range *range) {
-    return !request->durable && request->read_compacted &&
-           request->sub_type == PROTO_PULSAR_SUB_SHARED && request->metadata_count == 1 &&
-           rt_bytes_equal(request->metadata[0].key, RT_BYTES_LITERAL(PROTO_PULSAR_FETCH)) &&
-           !broker_fetch_range_decode(request->metadata[0].value, range);
+static rt_err range_of(const struct proto_pulsar_subscribe *request,
+                       struct broker_fetch_range *range) {
+    bool is_fetch = !request->durable && request->read_compacted &&
+                    request->sub_type == PROTO_PULSAR_SUB_SHARED && request->metadata_count == 1 &&
+                    rt_bytes_equal(request->metadata[0].key, RT_BYTES_LITERAL(PROTO_PULSAR_FETCH));
+    return is_fetch ? broker_fetch_range_decode(request->metadata[0].value, range) : RT_EPROTO;
 }
 
-// The fetch has no `user`, so it is never passed on to a third broker.
+// The fetch has no `user`, so it is never passed on to a third broker. `range` NULL: it starts at
+// a message index.
 static void fetch_create(struct broker_conn *conn, const struct proto_pulsar_subscribe *request,
                          const struct broker_fetch_range *range) {
     struct conn_fetch *self = RT_NEW(struct conn_fetch);
@@ -127,25 +127,30 @@ static void fetch_create(struct broker_conn *conn, const struct proto_pulsar_sub
     self->id = request->consumer_id;
     self->conn = conn;
     self->fetch = (struct broker_fetch){.topic = request->topic,
-                                        .range = *range,
                                         .principal = &conn->principal,
                                         .subscription = request->subscription,
                                         .done = on_fetched};
     HASH_ADD(hh, conn->fetches, id, sizeof(self->id), self);
     broker_principal_charge(&conn->principal, sizeof(*self));
     broker_conn_send(conn, &answer);
+    if (!range)
+        return on_fetched(&self->fetch,
+                          &(struct broker_refusal){BROKER_REASON_NOT_ALLOWED,
+                                                   "A fetch cannot start at a message index"});
+    self->fetch.range = *range;
     broker_fetch_start(conn->server->service, &self->fetch);
 }
 
 bool conn_fetch_start(struct broker_conn *conn, const struct proto_pulsar_subscribe *request) {
     struct broker_fetch_range range;
-    if (!range_of(request, &range)) return false;
+    rt_err err = range_of(request, &range);
+    if (err && err != RT_EUNSUPPORTED) return false;
     if (fetch_find(conn, request->consumer_id))
         broker_conn_error(conn, request->request_id, PROTO_PULSAR_ERR_SERVICE_NOT_READY,
                           "The fetch is already present on the connection");
     else if (conn_allowance_admits(conn, sizeof(struct conn_fetch), request->request_id,
                                    PROTO_PULSAR_ERR_TOO_MANY_REQUESTS))
-        fetch_create(conn, request, &range);
+        fetch_create(conn, request, err ? NULL : &range);
     return true;
 }
 

@@ -6,12 +6,6 @@
 // dispatch rates of the topic, its resource group and the broker, reads nothing from storage while
 // the broker's memory is short, and keeps the topic from being deleted as unused.
 //
-// INDEXES exist while brokerEntryMetadataInterceptors has AppendIndexMetadataInterceptor. Without
-// it a fetch from an index is refused, and the other starts work. Entries that were stored while it
-// was off have no index and are never skipped: a fetch from index n returns all entries behind the
-// last one whose indexes are below n, with has_index false where they have none. The caller goes on
-// behind such entries by position.
-//
 // A TOPIC OF ANOTHER BROKER is read by that broker, with the same result, after it has checked the
 // user's credentials and permission. A broker of Apache Pulsar or of a release before 0.3 cannot do
 // that, and the fetch is refused with BROKER_REASON_NOT_ALLOWED.

@@ -3,7 +3,7 @@
 #include "broker/topic/entry.h"
 #include "runtime/mem.h"
 
-enum { FIRST_CAPACITY = 16, INDEX_FIELD = 2 };  // the field of BrokerEntryMetadata
+enum { FIRST_CAPACITY = 16 };
 
 void broker_fetch_range_limit(struct broker_fetch_range *range) {
     if (!range->bytes_max) range->bytes_max = BROKER_FETCH_BYTES_DEFAULT;
@@ -30,10 +30,8 @@ void broker_fetched_add(struct broker_fetched *fetched, struct proto_ml_position
         fetched->entries =
             rt_realloc(fetched->entries, fetched->capacity * sizeof(*fetched->entries));
     }
-    struct broker_fetched_entry *entry = &fetched->entries[fetched->count++];
-    *entry = (struct broker_fetched_entry){
+    fetched->entries[fetched->count++] = (struct broker_fetched_entry){
         .position = position, .bytes = rt_slice_hold(bytes), .messages = facts->messages};
-    entry->has_index = broker_entry_index(facts, &entry->index);
     fetched->bytes += bytes.size;
     fetched->last = position;
 }
@@ -46,15 +44,4 @@ void broker_fetched_fini(struct broker_fetched *fetched) {
     for (size_t i = 0; i < fetched->count; i++) rt_slice_drop(&fetched->entries[i].bytes);
     rt_free(fetched->entries);
     *fetched = (struct broker_fetched){0};
-}
-
-bool broker_entry_index(const struct broker_entry_facts *facts, uint64_t *index) {
-    struct rt_reader r = rt_reader_over(facts->parts.broker_metadata);
-    struct proto_pb_item item;
-    while (proto_pb_next(&r, &item)) {
-        if (item.number != INDEX_FIELD) continue;
-        *index = item.value;
-        return true;
-    }
-    return false;
 }

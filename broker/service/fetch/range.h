@@ -16,17 +16,13 @@ enum {
 enum broker_fetch_start {
     BROKER_FETCH_EARLIEST,
     BROKER_FETCH_LATEST,  // only entries that become readable later
-    BROKER_FETCH_AFTER,   // behind the position `after`
-    // Behind the last entry whose messages all have a lower index than `index`. The first entry may
-    // be a batch that begins with lower ones.
-    BROKER_FETCH_INDEX
+    BROKER_FETCH_AFTER    // behind the position `after`
 };
 
 // Values above the limits count as the limits.
 struct broker_fetch_range {
     enum broker_fetch_start start;
     struct proto_ml_position after;
-    uint64_t index;
     // The size of all entries together; 0: the default. The first entry is returned even if it is
     // larger.
     size_t bytes_max;
@@ -43,8 +39,6 @@ struct broker_fetched_entry {
     struct proto_ml_position position;
     struct rt_slice bytes;
     uint32_t messages;
-    uint64_t index;  // of its last message, if has_index
-    bool has_index;
 };
 
 struct broker_fetched {
@@ -53,10 +47,7 @@ struct broker_fetched {
     // The next fetch goes on behind this position. It may lie behind the last entry, because
     // markers and aborted messages are left out.
     struct proto_ml_position last;
-    bool is_at_end;  // nothing behind `last` is readable now
-    // Messages from the requested index on were deleted, and the entries begin with a later one.
-    // Never set for compacted topics, whose indexes have gaps.
-    bool was_trimmed;
+    bool is_at_end;         // nothing behind `last` is readable now
     uint64_t throttled_ns;  // a dispatch rate has ended the fetch, and permits more after this time
 };
 
@@ -75,8 +66,5 @@ void broker_fetched_add(struct broker_fetched *fetched, struct proto_ml_position
                         struct rt_slice bytes, const struct broker_entry_facts *facts);
 size_t broker_fetched_memory(const struct broker_fetched *fetched);  // bytes that it keeps
 void broker_fetched_fini(struct broker_fetched *fetched);            // on any loop
-
-// Reads the index of the entry's last message. Returns false if the entry has none.
-bool broker_entry_index(const struct broker_entry_facts *facts, uint64_t *index);
 
 #endif

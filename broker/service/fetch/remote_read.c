@@ -22,8 +22,7 @@ static struct broker_remote_read *read_of(struct client_fetch_owner *owner) {
     return rt_container_of(owner, struct broker_remote_read, owner);
 }
 
-// Entries that have arrived are dropped: only the summary says whether messages in front of them
-// were trimmed.
+// Entries that have arrived are dropped: only the summary says whether all of them have.
 static void read_refuse(struct broker_remote_read *self, enum broker_reason reason,
                         const char *why) {
     self->done(self->context, &self->fetched, &(struct broker_refusal){reason, why}, false);
@@ -52,7 +51,6 @@ static void on_finished(struct client_fetch_owner *owner, struct rt_bytes bytes)
     const struct broker_refusal refusal = {summary.reason, summary.why};
     fetched->last = summary.last;
     fetched->is_at_end = summary.is_at_end;
-    fetched->was_trimmed = summary.was_trimmed;
     fetched->throttled_ns = summary.throttled_ns;
     self->done(self->context, fetched, summary.is_refused ? &refusal : NULL,
                summary.is_out_of_range);

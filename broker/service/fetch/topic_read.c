@@ -134,30 +134,6 @@ static void range_refuse(struct broker_topic_read *self, const char *why) {
     read_fail(self, BROKER_REASON_NOT_ALLOWED, why);
 }
 
-static void on_index(struct broker_index_search *search, rt_err err) {
-    struct broker_topic_read *self = rt_container_of(search, struct broker_topic_read, search);
-    self->is_busy = false;
-    if (err) return storage_fail(self, err);
-    if (search->index > broker_topic_next_index(self->topic) && search->index > search->end_index)
-        return range_refuse(self, "The index lies behind the end of the topic");
-    start_set(self, search->after);
-    self->fetched.was_trimmed = search->was_trimmed;
-    step_later(self);
-}
-
-static void index_find(struct broker_topic_read *self) {
-    if (!self->topic->settings.adds_indexes)
-        return read_fail(self, BROKER_REASON_NOT_ALLOWED,
-                         "The broker does not number messages: brokerEntryMetadataInterceptors "
-                         "lacks AppendIndexMetadataInterceptor");
-    self->is_busy = true;
-    self->search = (struct broker_index_search){.topic = self->topic,
-                                                .index = self->range.index,
-                                                .reads_compacted = self->range.reads_compacted,
-                                                .done = on_index};
-    broker_index_search_start(&self->search);
-}
-
 // The log may have no ledgers left while the compacted ledger has entries.
 static struct proto_ml_position latest_of(const struct broker_topic_read *self) {
     const struct broker_compacted *compacted = broker_topic_compacted(self->topic);
@@ -180,7 +156,6 @@ static void start_find(struct broker_topic_read *self) {
     if (!self->topic->name.is_persistent)
         return read_fail(self, BROKER_REASON_NOT_ALLOWED, "A non-persistent topic stores nothing");
     switch (range->start) {
-    case BROKER_FETCH_INDEX: return index_find(self);
     case BROKER_FETCH_EARLIEST: start_set(self, (struct proto_ml_position){-1, -1}); break;
     case BROKER_FETCH_LATEST: start_set(self, latest_of(self)); break;
     case BROKER_FETCH_AFTER:
@@ -201,14 +176,6 @@ static void entry_pass(struct broker_topic_read *self, const struct managed_entr
     self->is_full = ++self->looked_at >= BROKER_FETCH_ENTRIES_MAX;
 }
 
-// The requested index may belong to a message that was not stored yet when the fetch began.
-static bool is_before_index(const struct broker_topic_read *self,
-                            const struct broker_entry_facts *facts) {
-    uint64_t index;
-    return self->range.start == BROKER_FETCH_INDEX && !self->fetched.count &&
-           broker_entry_index(facts, &index) && index < self->range.index;
-}
-
 // Returns false if the read cannot go on behind the entry now.
 static bool entry_examine(struct broker_topic_read *self, const struct managed_entry *entry) {
     struct broker_entry_facts facts;
@@ -217,8 +184,7 @@ static bool entry_examine(struct broker_topic_read *self, const struct managed_e
         storage_fail(self, RT_ECORRUPT);
         return false;
     }
-    enum broker_sight sight = err || is_before_index(self, &facts) ? BROKER_SIGHT_SKIPPED
-                                                                   : parts_see(self, entry, &facts);
+    enum broker_sight sight = err ? BROKER_SIGHT_SKIPPED : parts_see(self, entry, &facts);
     self->is_blocked = sight == BROKER_SIGHT_WAITS;
     if (self->is_blocked) return false;
     if (sight == BROKER_SIGHT_SENT) {
@@ -237,11 +203,6 @@ static bool entry_examine(struct broker_topic_read *self, const struct managed_e
 static void gone_skip(struct broker_topic_read *self, uint64_t gone) {
     if (self->is_replay && gone > broker_ledger_list_first(spans_of(self)))
         return read_fail(self, BROKER_REASON_STORAGE, "Entries of the topic are lost");
-    if (self->range.start == BROKER_FETCH_INDEX && !self->range.reads_compacted) {
-        self->is_full = self->fetched.count > 0;  // the next fetch reports the gap
-        if (self->is_full) return;
-        self->fetched.was_trimmed |= gone <= broker_ledger_list_first(spans_of(self));
-    }
     self->subscription.next = gone + 1;
 }
 
@@ -295,15 +256,6 @@ static bool entries_read(struct broker_topic_read *self) {
     return true;
 }
 
-// Lets the next fetch from the index behind the last entry begin without a search.
-static void last_entry_mark(const struct broker_topic_read *self) {
-    const struct broker_fetched *fetched = &self->fetched;
-    if (!fetched->count || self->range.start != BROKER_FETCH_INDEX) return;
-    const struct broker_fetched_entry *entry = &fetched->entries[fetched->count - 1];
-    uint64_t ordinal = broker_ordinal_of(spans_of(self), entry->position);
-    if (ordinal && entry->has_index) broker_index_mark_add(self->topic, ordinal, entry->index);
-}
-
 static void step_run(struct rt_flush *flush) {
     struct broker_topic_read *self = rt_container_of(flush, struct broker_topic_read, step);
     struct broker_fetched *fetched = &self->fetched;
@@ -314,10 +266,7 @@ static void step_run(struct rt_flush *flush) {
         return read_finish(self);
     }
     if (self->is_cancelled) return read_finish(self);
-    if (self->is_full || fetched->bytes >= self->range.bytes_max) {
-        last_entry_mark(self);
-        return read_finish(self);
-    }
+    if (self->is_full || fetched->bytes >= self->range.bytes_max) return read_finish(self);
     uint64_t wait_ns = UINT64_MAX;
     bool is_blocked = self->is_blocked || parts_wait(self);
     if (!is_blocked && !self->has_start) return start_find(self);
@@ -332,7 +281,6 @@ static void step_run(struct rt_flush *flush) {
         fetched->is_at_end = true;
     }
     if (fetched->is_at_end && self->is_replay) return read_finish(self);
-    if (broker_fetched_is_enough(fetched, &self->range)) last_entry_mark(self);
     wait_or_finish(self, wait_ns);
 }
 

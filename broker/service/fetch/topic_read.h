@@ -9,8 +9,8 @@
 
 #include "broker/parts/watchers.h"
 #include "broker/refusal.h"
-#include "broker/service/fetch/index_search.h"
 #include "broker/service/fetch/range.h"
+#include "broker/topic/topic.h"
 
 struct broker_topic_read {
     struct broker_fetch_range range;
@@ -32,7 +32,6 @@ struct broker_topic_read {
     struct broker_subscription subscription;
     struct broker_place place;
     struct broker_rate_limit no_limit;
-    struct broker_index_search search;
     struct managed_read storage;
     struct rt_flush step;
     struct rt_timer timer;
@@ -40,7 +39,7 @@ struct broker_topic_read {
     size_t charged_bytes;  // to `allowance`
     unsigned looked_at;    // entries
     bool has_start;        // fetched.last and `subscription` say where the read goes on
-    bool is_busy;          // `search` or `storage` is under way
+    bool is_busy;          // `storage` is under way
     bool is_from_part;     // a feature reads the entries, from another place than the log
     bool is_full;          // the next entry does not fit
     bool is_cancelled;

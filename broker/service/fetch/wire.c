@@ -3,7 +3,7 @@
 //   1  start                    1  flags
 //   1  flags                    1  ServerError of a refusal
 //  16  after: ledger, entry     4  count
-//   8  index                   16  last: ledger, entry
+//   8  unused                  16  last: ledger, entry
 //   8  bytes_max                8  throttled_ns
 //   8  bytes_min                *  the text of a refusal
 //   8  wait_ms
@@ -17,9 +17,9 @@
 
 enum { VERSION = 1, RANGE_SIZE = 51, RANGE_TEXT_SIZE = RANGE_SIZE / 3 * 4 };
 enum { COMPACTED = 1, UNCOMMITTED = 2, RANGE_FLAGS = 3 };
-enum { AT_END = 1, TRIMMED = 2, OUT_OF_RANGE = 4, REFUSED = 8, SUMMARY_FLAGS = 15 };
-static_assert(BROKER_FETCH_EARLIEST == 0 && BROKER_FETCH_LATEST == 1 && BROKER_FETCH_AFTER == 2 &&
-                  BROKER_FETCH_INDEX == 3,
+enum { AT_END = 1, OUT_OF_RANGE = 4, REFUSED = 8, SUMMARY_FLAGS = 15 };  // 2 is ignored
+enum { START_AT_INDEX = 3 };
+static_assert(BROKER_FETCH_EARLIEST == 0 && BROKER_FETCH_LATEST == 1 && BROKER_FETCH_AFTER == 2,
               "these numbers are sent");
 
 static void position_write(struct rt_writer *w, struct proto_ml_position position) {
@@ -40,7 +40,7 @@ void broker_fetch_range_encode(const struct broker_fetch_range *range, struct rt
     rt_write_u8(
         &w, (uint8_t)(range->reads_compacted * COMPACTED | range->reads_uncommitted * UNCOMMITTED));
     position_write(&w, range->after);
-    rt_write_be64(&w, range->index);
+    rt_write_be64(&w, 0);
     rt_write_be64(&w, range->bytes_max);
     rt_write_be64(&w, range->bytes_min);
     rt_write_be64(&w, range->wait_ms);
@@ -51,12 +51,13 @@ void broker_fetch_range_encode(const struct broker_fetch_range *range, struct rt
 static rt_err range_read(struct rt_bytes bytes, struct broker_fetch_range *range) {
     struct rt_reader r = rt_reader_over(bytes);
     uint8_t version = rt_read_u8(&r), start = rt_read_u8(&r), flags = rt_read_u8(&r);
-    if (version != VERSION || start > BROKER_FETCH_INDEX || flags > RANGE_FLAGS) return RT_EPROTO;
+    if (version != VERSION || start > START_AT_INDEX || flags > RANGE_FLAGS) return RT_EPROTO;
+    if (start == START_AT_INDEX) return RT_EUNSUPPORTED;
     *range = (struct broker_fetch_range){.start = (enum broker_fetch_start)start,
                                          .after = position_read(&r),
                                          .reads_compacted = flags & COMPACTED,
                                          .reads_uncommitted = flags & UNCOMMITTED};
-    range->index = rt_read_be64(&r);
+    (void)rt_read_be64(&r);
     range->bytes_max = rt_read_be64(&r);
     range->bytes_min = rt_read_be64(&r);
     range->wait_ms = rt_read_be64(&r);
@@ -75,8 +76,8 @@ void broker_fetch_summary_encode(const struct broker_fetch_summary *summary, str
     struct rt_writer w = rt_writer_into(bytes);
     rt_write_u8(&w, VERSION);
     rt_write_u8(&w,
-                (uint8_t)(summary->is_at_end * AT_END | summary->was_trimmed * TRIMMED |
-                          summary->is_out_of_range * OUT_OF_RANGE | summary->is_refused * REFUSED));
+                (uint8_t)(summary->is_at_end * AT_END | summary->is_out_of_range * OUT_OF_RANGE |
+                          summary->is_refused * REFUSED));
     rt_write_u8(&w, (uint8_t)broker_pulsar_error(summary->reason));
     rt_write_be32(&w, summary->count);
     position_write(&w, summary->last);
@@ -90,7 +91,6 @@ rt_err broker_fetch_summary_decode(struct rt_bytes bytes, struct broker_fetch_su
     *summary = (struct broker_fetch_summary){
         .count = rt_read_be32(&r),
         .is_at_end = flags & AT_END,
-        .was_trimmed = flags & TRIMMED,
         .is_out_of_range = flags & OUT_OF_RANGE,
         .is_refused = flags & REFUSED,
         .reason = broker_pulsar_reason((enum proto_pulsar_server_error)error)};

@@ -13,7 +13,7 @@ struct broker_fetch_summary {
     uint32_t count;  // of the entries that were sent before it
     struct proto_ml_position last;
     uint64_t throttled_ns;
-    bool is_at_end, was_trimmed, is_out_of_range, is_refused;
+    bool is_at_end, is_out_of_range, is_refused;
     enum broker_reason reason;
     char why[BROKER_FETCH_WHY_MAX + 1];
 };
@@ -21,6 +21,7 @@ struct broker_fetch_summary {
 void broker_fetch_range_encode(const struct broker_fetch_range *range, struct rt_buf *text);
 void broker_fetch_summary_encode(const struct broker_fetch_summary *summary, struct rt_buf *bytes);
 // RT_EPROTO: the input is damaged, or has a version, start or flag that this release does not know.
+// RT_EUNSUPPORTED: the range starts at a message index, as one of 0.3 may.
 RT_CHECK
 rt_err broker_fetch_range_decode(struct rt_bytes text, struct broker_fetch_range *range);
 RT_CHECK

@@ -168,12 +168,9 @@ static void words_print(struct fetching *self, const struct broker_fetched *fetc
             rt_buf_print(&text, "%s%.*s", separator, (int)message->payload.size,
                          (const char *)message->payload.data);
         cr_assert_eq(err, RT_OK);
-        const uint64_t facts[] = {(uint64_t)id.ledger, (uint64_t)id.entry, entry->messages,
-                                  entry->has_index, entry->index};
+        const uint64_t facts[] = {(uint64_t)id.ledger, (uint64_t)id.entry, entry->messages};
         self->digest = rt_crc32c(self->digest, RT_BYTES(facts, sizeof(facts)));
         self->digest = rt_crc32c(self->digest, rt_slice_bytes(entry->bytes));
-        self->has_index = entry->has_index;
-        self->index = entry->index;
     }
     if (text.size) snprintf(self->words, sizeof(self->words), "%.*s", (int)text.size, text.data);
     rt_buf_fini(&text);

@@ -40,9 +40,8 @@ struct fetching {
     char why[256];
     char words[CLUSTER_TEXT_SIZE];  // the values, as publish() takes them
     struct broker_fetched fetched;  // without its entries
-    uint32_t digest;                // of the entries: bytes, positions and indexes
-    bool has_index;                 // the last entry has one
-    uint64_t index, began_ms, took_ms;
+    uint32_t digest;                // of the entries: bytes and positions
+    uint64_t began_ms, took_ms;
 };
 
 // The caller has set `fetch`, but for `done`. An empty topic stands for TOPIC.
@@ -53,7 +52,6 @@ const struct fetching *fetch_here(struct broker_fetch_range range);
 const struct fetching *fetch_there(struct broker_fetch_range range);
 
 #define RANGE(...) ((struct broker_fetch_range){__VA_ARGS__})
-#define FROM_INDEX(n, ...) RANGE(.start = BROKER_FETCH_INDEX, .index = (n), __VA_ARGS__)
 #define AFTER(position, ...) RANGE(.start = BROKER_FETCH_AFTER, .after = (position), __VA_ARGS__)
 #define EARLIEST(...) RANGE(.start = BROKER_FETCH_EARLIEST, __VA_ARGS__)
 

@@ -37,7 +37,7 @@ Test(sim_fetch, goes_on_behind_a_position_here_and_at_another_broker) {
             is_remote ? fetch_there : fetch_here;
         const struct fetching *got = fetch(EARLIEST(.bytes_max = 1));
         expect_words(got, "a");
-        cr_assert(!got->fetched.is_at_end && !got->has_index);
+        cr_assert(!got->fetched.is_at_end);
         expect_words(got = fetch(AFTER(got->fetched.last)), "b,c d");
         cr_assert(got->fetched.is_at_end);
         expect_words(got = fetch(AFTER(got->fetched.last)), "");
@@ -86,8 +86,6 @@ Test(sim_fetch, takes_many_small_entries_from_memory_in_few_turns) {
 Test(sim_fetch, refuses_what_it_cannot_read) {
     BEGIN(KEEPS_ALL);
     publish("a");
-    expect_refusal(fetch_here(FROM_INDEX(0)), BROKER_REASON_NOT_ALLOWED);
-    expect_refusal(fetch_there(FROM_INDEX(0)), BROKER_REASON_NOT_ALLOWED);
     const struct fetching *got = fetch_here(AFTER(((struct proto_ml_position){1000, 0})));
     cr_assert(got->is_refused && got->fetch.is_out_of_range);
     static const char *const names[] = {"missing", "a/b"};
@@ -106,106 +104,21 @@ Test(sim_fetch, refuses_what_it_cannot_read) {
     cluster_close();
 }
 
-// INDEXES
-
-Test(sim_fetch, finds_each_index_in_entries_and_batches) {
-    BEGIN(KEEPS_ALL, NUMBERS);
-    publish_numbers(0, 20);
-    publish("20,21,22");
-    publish_numbers(23, 14);
-    for (unsigned i = 0; i < 2 * 37; i++) {  // the second round finds marks of the first
-        unsigned index = i * 17 % 37;
-        char word[16];
-        snprintf(word, sizeof(word), "%u", index);
-        const struct fetching *got = fetch_here(FROM_INDEX(index, .bytes_max = 1));
-        bool is_in_batch = index >= 20 && index <= 22;
-        expect_words(got, is_in_batch ? "20,21,22" : word);
-        cr_assert(got->has_index && got->index == (is_in_batch ? 22 : index));
-        cr_assert(!got->fetched.was_trimmed);
-    }
-    expect_words(fetch_here(FROM_INDEX(37)), "");
-    const struct fetching *got = fetch_here(FROM_INDEX(38));
-    cr_assert(got->is_refused && got->fetch.is_out_of_range);
-    cluster_close();
-}
-
-static void restart_with(const char *const *flags) {
-    cluster.flags = flags;
-    for (unsigned i = 0; i < CLUSTER_BROKERS; i++) cluster_stop(i);
-    for (unsigned i = 0; i < CLUSTER_BROKERS; i++) cluster_start(i);
-}
-
-Test(sim_fetch, skips_no_entry_that_has_no_index) {
-    static const char *const numbers[] = {KEEPS_ALL, NUMBERS, NULL};
-    BEGIN(KEEPS_ALL);
-    publish("a b");
-    restart_with(numbers);
-    publish("0 1");
-    restart_with(flags);
-    publish("c d");
-    restart_with(numbers);
-    publish("2 3");
-    expect_words(fetch_here(FROM_INDEX(0)), "a b 0 1 c d 2 3");
-    expect_words(fetch_here(FROM_INDEX(1)), "1 c d 2 3");
-    expect_words(fetch_here(FROM_INDEX(3)), "3");
-    const struct fetching *got = fetch_here(FROM_INDEX(2, .bytes_max = 1));
-    expect_words(got, "c");
-    cr_assert(!got->has_index);
-    cluster_close();
-}
-
-Test(sim_fetch, says_that_an_index_was_trimmed) {
-    BEGIN(NUMBERS);
-    publish_numbers(0, 23);
-    cluster_pass_ms(3000);
-    cr_assert_eq(broker_ledger_list_first(ledgers()), 20);
-    const struct fetching *got = fetch_here(FROM_INDEX(19));
-    expect_words(got, "20 21 22");
-    cr_assert(got->fetched.was_trimmed);
-    expect_words(got = fetch_here(FROM_INDEX(20)), "20 21 22");
-    cr_assert(!got->fetched.was_trimmed);
-    cr_assert_eq(owner_admin("DELETE", TOPIC_PATH "/truncate", NULL), 204);
-    expect_words(got = fetch_here(FROM_INDEX(22)), "");
-    cr_assert(got->fetched.was_trimmed);
-    cr_assert(!fetch_here(FROM_INDEX(23))->fetched.was_trimmed);
-    cluster_close();
-}
+// OWNERS AND SHADOWS
 
 static void bookies_each(void (*act)(struct rt_sim_node *node)) {
     for (unsigned i = 0; i < CLUSTER_BOOKIES; i++) act(cluster.world.sim_nodes[i]);
 }
 
-Test(sim_fetch, says_that_an_index_was_trimmed_during_its_search) {
-    struct fetching searching = {.fetch.range = FROM_INDEX(5)};
-    BEGIN(KEEPS_ALL, NUMBERS);
-    publish_numbers(0, 20);
-    cr_assert_eq(owner_admin("PUT", TOPIC_PATH "/unload", NULL), 204);
-    publish("20");
-    expect_words(fetch_here(FROM_INDEX(0, .bytes_max = 1)), "0");  // the search begins behind it
-    bookies_each(rt_sim_pause);
-    fetching_start(&searching, cluster_service(cluster_owner(TOPIC), 0));
-    cr_assert_eq(owner_admin("POST", "/admin/v2/namespaces/public/default/retention",
-                             "{\"retentionTimeInMinutes\":0,\"retentionSizeInMB\":0}"),
-                 204);
-    cluster_pass_ms(2500);
-    cr_assert(!searching.is_done && broker_ledger_list_first(ledgers()) == 20);
-    bookies_each(rt_sim_resume);
-    cluster_await(&searching.is_done);
-    expect_words(&searching, "20");
-    cr_assert(searching.fetched.was_trimmed);
-    cluster_close();
-}
-
-static const struct fetching *shadow_fetch(uint64_t index) {
+static const struct fetching *shadow_fetch(struct broker_fetch_range range) {
     static struct fetching fetching;
-    fetching = (struct fetching){
-        .fetch = {.topic = RT_BYTES_LITERAL(TOPIC "2"), .range = FROM_INDEX(index)}};
+    fetching = (struct fetching){.fetch = {.topic = RT_BYTES_LITERAL(TOPIC "2"), .range = range}};
     fetching_start(&fetching, cluster_service(cluster_owner(TOPIC "2"), 0));
     cluster_await(&fetching.is_done);
     return &fetching;
 }
 
-Test(sim_fetch, finds_the_indexes_of_a_shadow_topic) {
+Test(sim_fetch, reads_a_shadow_topic) {
     BEGIN(KEEPS_ALL, NUMBERS);
     publish("0");
     int status = 307;
@@ -217,14 +130,15 @@ Test(sim_fetch, finds_the_indexes_of_a_shadow_topic) {
     cluster_pass_ms(2000);
     publish("1 2,3 4");
     cluster_pass_ms(2000);
-    expect_words(shadow_fetch(3), "2,3 4");
-    expect_words(shadow_fetch(5), "");
-    cr_assert(shadow_fetch(6)->fetch.is_out_of_range);
+    const struct fetching *got = shadow_fetch(EARLIEST(.bytes_max = 1));
+    expect_words(got, "0");
+    expect_words(got = shadow_fetch(AFTER(got->fetched.last)), "1 2,3 4");
+    expect_words(shadow_fetch(AFTER(got->fetched.last)), "");
     cluster_close();
 }
 
 Test(sim_fetch, a_broker_without_metadata_does_not_say_where_the_topic_ends) {
-    struct fetching stale = {.fetch.range = FROM_INDEX(2)};
+    struct fetching stale = {.fetch.range = AFTER(((struct proto_ml_position){1000, 0}))};
     BEGIN(KEEPS_ALL, NUMBERS);
     publish("0");
     unsigned former = cluster_owner(TOPIC);
@@ -375,7 +289,6 @@ Test(sim_fetch, gets_committed_messages_unless_it_asks_for_all) {
     publish("b");
     expect_words(fetch_here(EARLIEST()), "a");
     expect_words(fetch_there(EARLIEST()), "a");
-    expect_words(fetch_here(FROM_INDEX(3)), "");
     expect_words(fetch_here(EARLIEST(.reads_uncommitted = true)), "a aborted open b");
     waiting_start(&waiting, cluster_owner(TOPIC), 0);
     txn_end(true);
@@ -383,8 +296,7 @@ Test(sim_fetch, gets_committed_messages_unless_it_asks_for_all) {
     expect_words(&waiting, "open b");
     cr_assert_eq(owner_admin("PUT", TOPIC_PATH "/unload", NULL), 204);
     publish("c");
-    expect_words(fetch_here(FROM_INDEX(1, .wait_ms = 5000)), "open b c");
-    expect_words(fetch_here(FROM_INDEX(4)), "c");
+    expect_words(fetch_here(EARLIEST(.wait_ms = 5000)), "a open b c");
     expect_words(fetch_there(EARLIEST()), "a open b c");
     cluster_close();
 }
@@ -400,14 +312,6 @@ Test(sim_fetch, reads_the_compacted_ledger_also_when_the_log_was_trimmed) {
     expect_words(fetch_here(EARLIEST()), "z z 13");
     expect_words(fetch_here(EARLIEST(.reads_compacted = true)), "3 4 5 z 13");
     expect_words(fetch_there(EARLIEST(.reads_compacted = true)), "3 4 5 z 13");
-    static const char *const expected[] = {"3", "3", "3", "3", "4", "5", "z",
-                                           "z", "z", "z", "z", "z", "z", "13"};
-    for (unsigned i = 0; i < 14; i++) {
-        const struct fetching *got =
-            fetch_here(FROM_INDEX(i, .reads_compacted = true, .bytes_max = 1));
-        expect_words(got, expected[i]);
-        cr_assert(!got->fetched.was_trimmed);
-    }
     const struct fetching *got = fetch_here(EARLIEST(.reads_compacted = true, .bytes_max = 1));
     expect_words(fetch_here(AFTER(got->fetched.last, .reads_compacted = true)), "4 5 z 13");
     cluster_close();
@@ -417,7 +321,7 @@ static void folder_create(void *argument) {
     cr_assert(!rt_dir_create_now(rt_loop_machine(argument), "/tier", NULL));
 }
 
-Test(sim_fetch, reads_and_searches_offloaded_ledgers) {
+Test(sim_fetch, reads_offloaded_ledgers) {
     BEGIN(KEEPS_ALL, NUMBERS, "--managedLedgerOffloadDriver=filesystem",
           "--fileSystemURI=file:///tier", "--managedLedgerOffloadDeletionLagMs=0",
           "--managedLedgerOffloadAutoTriggerSizeThresholdBytes=0");
@@ -430,7 +334,7 @@ Test(sim_fetch, reads_and_searches_offloaded_ledgers) {
     const struct proto_ml_info *info =
         managed_ledger_info(cluster_topic(cluster_owner(TOPIC), TOPIC)->log);
     cr_assert(info->ledgers[0].offload.bookkeeper_deleted);
-    expect_words(fetch_here(FROM_INDEX(3, .bytes_max = 1)), "3");
+    expect_words(fetch_here(EARLIEST(.bytes_max = 1)), "0");
     cr_assert_eq(fetch_here(EARLIEST())->fetched.count, 26);
     cluster_close();
 }
@@ -489,11 +393,10 @@ Test(sim_fetch, fails_and_skips_nothing_while_the_bookies_are_away) {
     publish("3");
     bookies_each(rt_sim_pause);
     expect_refusal(fetch_here(EARLIEST()), BROKER_REASON_STORAGE);
-    expect_refusal(fetch_here(FROM_INDEX(1)), BROKER_REASON_STORAGE);
     expect_refusal(fetch_there(EARLIEST()), BROKER_REASON_STORAGE);
     bookies_each(rt_sim_resume);
     cluster_pass_ms(30000);
-    expect_words(fetch_here(FROM_INDEX(1)), "1 2 3");
+    expect_words(fetch_here(EARLIEST()), "0 1 2 3");
     cluster_close();
 }
 

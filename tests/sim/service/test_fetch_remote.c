@@ -29,29 +29,25 @@ static const struct fetching *expect_agreement(struct broker_fetch_range range) 
     cr_assert_eq(there->fetched.last.ledger, here.fetched.last.ledger);
     cr_assert_eq(there->fetched.last.entry, here.fetched.last.entry);
     cr_assert_eq(there->fetched.is_at_end, here.fetched.is_at_end);
-    cr_assert_eq(there->fetched.was_trimmed, here.fetched.was_trimmed);
     return there;
 }
 
-static void expect_agreement_from_each_start(uint64_t next_index) {
+static void expect_agreement_from_each_start(void) {
     for (unsigned mode = 0; mode < 4; mode++) {
         struct broker_fetch_range range = {.reads_compacted = mode & 1,
                                            .reads_uncommitted = mode & 2};
         cr_assert(expect_agreement(range)->fetched.is_at_end);
         range.start = BROKER_FETCH_LATEST;
         expect_words(expect_agreement(range), "");
-        range.start = BROKER_FETCH_INDEX;
+        range.start = BROKER_FETCH_AFTER;
+        range.after = (struct proto_ml_position){-1, -1};
         range.bytes_max = 250;
-        for (range.index = 0; range.index <= next_index; range.index++) {
+        for (bool is_at_end = false; !is_at_end;) {
             const struct fetching *got = expect_agreement(range);
             cr_assert(!got->is_refused, "%s", got->why);
-            cr_assert(!got->fetched.count || (got->has_index && got->index >= range.index));
-            struct broker_fetch_range rest = range;
-            rest.start = BROKER_FETCH_AFTER;
-            rest.after = got->fetched.last;
-            cr_assert(!expect_agreement(rest)->is_refused);
+            range.after = got->fetched.last;
+            is_at_end = got->fetched.is_at_end;
         }
-        cr_assert(expect_agreement(range)->fetch.is_out_of_range);
     }
     const struct proto_ml_position far = {1000, 0};
     cr_assert(expect_agreement(AFTER(far))->fetch.is_out_of_range);
@@ -70,32 +66,31 @@ Test(sim_fetch_remote, agrees_with_the_owner_before_and_after_a_move) {
     publish("open");
     txn_suspend();
     publish("9");
-    expect_words(fetch_there(FROM_INDEX(3)), "2,3 4 6,7");
-    expect_words(fetch_there(FROM_INDEX(5, .reads_uncommitted = true)), "aborted 6,7 open 9");
-    expect_agreement_from_each_start(10);
+    expect_words(fetch_there(EARLIEST()), "0 1 2,3 4 6,7");
+    expect_words(fetch_there(EARLIEST(.reads_uncommitted = true)), "0 1 2,3 4 aborted 6,7 open 9");
+    expect_agreement_from_each_start();
     txn_end(true);
     unsigned former = cluster_owner(TOPIC);
     cluster_stop(former);
     publish("10");
     cluster_start(former);
-    expect_words(fetch_there(FROM_INDEX(5, .wait_ms = 5000)), "6,7 open 9 10");
+    expect_words(fetch_there(EARLIEST(.wait_ms = 5000)), "0 1 2,3 4 6,7 open 9 10");
     cr_assert_neq(cluster_owner(TOPIC), former);
-    expect_agreement_from_each_start(11);
+    expect_agreement_from_each_start();
     cluster_close();
 }
 
-Test(sim_fetch_remote, reports_trimmed_indexes_and_rates) {
+Test(sim_fetch_remote, begins_behind_trimmed_entries_and_reports_rates) {
     BEGIN(NUMBERS);
     publish_numbers(0, 28);
     cluster_pass_ms(3000);
-    cr_assert(expect_agreement(FROM_INDEX(19))->fetched.was_trimmed);
-    cr_assert(!expect_agreement(FROM_INDEX(20))->fetched.was_trimmed);
+    expect_words(expect_agreement(EARLIEST(.bytes_max = 1)), "20");
     cr_assert_eq(owner_admin("POST", SPACE_PATH "/dispatchRate",
                              "{\"dispatchThrottlingRateInMsg\":2,"
                              "\"dispatchThrottlingRateInByte\":-1,\"ratePeriodInSecond\":1}"),
                  204);
     cluster_pass_ms(1000);
-    const struct fetching *got = fetch_there(FROM_INDEX(20));
+    const struct fetching *got = fetch_there(EARLIEST());
     cr_assert(got->fetched.count < 8 && got->fetched.throttled_ns && !got->fetched.is_at_end);
     cluster_close();
 }
@@ -103,14 +98,15 @@ Test(sim_fetch_remote, reports_trimmed_indexes_and_rates) {
 Test(sim_fetch_remote, carries_more_than_the_output_of_a_connection_holds) {
     BEGIN(KEEPS_ALL, NUMBERS);
     for (unsigned i = 0; i < 12; i++) publish_bytes(500000);
-    cr_assert_eq(expect_agreement(FROM_INDEX(1, .bytes_max = 8 << 20))->fetched.count, 11);
+    cr_assert_eq(expect_agreement(EARLIEST(.bytes_max = 8 << 20))->fetched.count, 12);
     cluster_close();
 }
 
-// Reads on from `*next` at this broker while the topic moves. A refusal has to be temporary.
-static void read_through_move(struct rt_random *random, unsigned broker, unsigned *next) {
+// Reads on behind `*last` at this broker while the topic moves. A refusal has to be temporary.
+static void read_through_move(struct rt_random *random, unsigned broker,
+                              struct proto_ml_position *last, unsigned *next) {
     struct fetching got = {
-        .fetch = {.range = FROM_INDEX(*next, .wait_ms = 100, .bytes_max = 300), .user = &anybody}};
+        .fetch = {.range = AFTER(*last, .wait_ms = 100, .bytes_max = 300), .user = &anybody}};
     unsigned move = (unsigned)rt_random_below(random, 4);
     fetching_start(&got, cluster_service(broker, move % CLUSTER_LOOPS));
     rt_sim_run_for(cluster.world.sim, rt_random_below(random, 3 * RT_NS_PER_MS));
@@ -120,17 +116,18 @@ static void read_through_move(struct rt_random *random, unsigned broker, unsigne
     if (move == 1 || move == 2) cluster_start(!broker);
     cluster_await(&got.is_done);
     cr_assert(!got.is_refused || broker_reason_is_temporary(got.reason), "%s", got.why);
-    cr_assert(!got.fetch.is_out_of_range && !got.fetched.was_trimmed);
+    cr_assert(!got.fetch.is_out_of_range);
     for (char *at = got.words; *at; ++*next) cr_assert_eq(strtoul(at, &at, 10), *next);
-    cr_assert(!got.fetched.count || got.index + 1 == *next);
+    if (!got.is_refused) *last = got.fetched.last;
 }
 
-Test(sim_fetch_remote, misses_and_repeats_no_index_while_the_topic_moves,
+Test(sim_fetch_remote, misses_and_repeats_no_entry_while_the_topic_moves,
      .description = TEST_SEEDED) {
     static const char *const flags[] = {KEEPS_ALL, NUMBERS, NULL};
     struct test_seeds seeds = test_seeds_begin(10, NULL, 0);
     for (uint64_t seed; test_seeds_next(&seeds, &seed);) {
         struct rt_random random;
+        struct proto_ml_position last = {-1, -1};
         unsigned next = 0;
         rt_random_seed(&random, seed);
         cluster_open(seed, flags);
@@ -138,7 +135,7 @@ Test(sim_fetch_remote, misses_and_repeats_no_index_while_the_topic_moves,
         publish_numbers(0, 30);
         for (unsigned round = 0; next < 30; round++) {
             cr_assert_lt(round, 200, "seed %u", (unsigned)seed);
-            read_through_move(&random, cluster_topic(0, TOPIC) ? 1 : 0, &next);
+            read_through_move(&random, cluster_topic(0, TOPIC) ? 1 : 0, &last, &next);
             cluster_pass_ms(500);
         }
         cluster_close();
@@ -148,8 +145,8 @@ Test(sim_fetch_remote, misses_and_repeats_no_index_while_the_topic_moves,
 // PERMISSIONS
 
 static void user_fetch(struct fetching *fetching, const struct broker_handle_user *user,
-                       const char *subscription, uint64_t index) {
-    *fetching = (struct fetching){.fetch = {.range = FROM_INDEX(index, .wait_ms = 60000),
+                       const char *subscription, enum broker_fetch_start start) {
+    *fetching = (struct fetching){.fetch = {.range = RANGE(.start = start, .wait_ms = 60000),
                                             .subscription = rt_bytes_of(subscription),
                                             .user = user}};
     fetching_start(fetching, cluster_service(!cluster_owner(TOPIC), 0));
@@ -166,26 +163,27 @@ Test(sim_fetch_remote, the_owner_checks_credentials_and_permission) {
         .role = "alice", .auth_method = "token", .auth_data = token_make(token, "alice", 30)};
     producer_open();
     publish("a");
-    user_fetch(&got, &(struct broker_handle_user){.role = "admin", .is_permitted = true}, "", 0);
+    user_fetch(&got, &(struct broker_handle_user){.role = "admin", .is_permitted = true}, "",
+               BROKER_FETCH_EARLIEST);
     expect_refusal(&got, BROKER_REASON_NOT_AUTHENTICATED);
     cr_assert_eq(owner_admin("POST", SPACE_PATH "/permissions/alice", "[\"produce\"]"), 204);
-    user_fetch(&got, &alice, "", 0);
+    user_fetch(&got, &alice, "", BROKER_FETCH_EARLIEST);
     expect_refusal(&got, BROKER_REASON_NOT_AUTHORIZED);
     cr_assert_eq(owner_admin("POST", SPACE_PATH "/permissions/alice", "[\"consume\"]"), 204);
     cr_assert_eq(owner_admin("POST", SPACE_PATH "/subscriptionAuthMode", "\"Prefix\""), 204);
     cluster_pass_ms(100);
-    user_fetch(&got, &alice, "alice-1", 0);
+    user_fetch(&got, &alice, "alice-1", BROKER_FETCH_EARLIEST);
     expect_words(&got, "a");
-    user_fetch(&got, &alice, "bob-1", 0);
+    user_fetch(&got, &alice, "bob-1", BROKER_FETCH_EARLIEST);
     expect_refusal(&got, BROKER_REASON_NOT_AUTHORIZED);
-    user_fetch(&got, &alice, "", 1);
+    user_fetch(&got, &alice, "", BROKER_FETCH_LATEST);
     cr_assert(!got.is_done);
     cr_assert_eq(owner_admin("DELETE", SPACE_PATH "/permissions/alice", NULL), 204);
     cluster_pass_ms(1000);
     expect_refusal(&got, BROKER_REASON_NOT_AUTHORIZED);
     cr_assert_eq(owner_admin("POST", SPACE_PATH "/permissions/alice", "[\"consume\"]"), 204);
     cluster_pass_ms(100);
-    user_fetch(&got, &alice, "", 1);
+    user_fetch(&got, &alice, "", BROKER_FETCH_LATEST);
     cr_assert(!got.is_done);
     cluster_await(&got.is_done);
     cr_assert(got.is_refused, "the token has expired during the wait");
@@ -204,14 +202,14 @@ Test(sim_fetch_remote, a_role_gets_no_more_than_its_memory_holds) {
     for (unsigned i = 0; i < 16; i++) publish_bytes(500000);
     cr_assert_eq(owner_admin("POST", SPACE_PATH "/permissions/alice", "[\"consume\"]"), 204);
     struct broker_service *service = cluster_service(!cluster_owner(TOPIC), 0);
-    struct fetching got;
-    for (uint64_t next = 0; next < 16; next = got.index + 1) {
+    struct fetching got = {.fetched.last = {-1, -1}};
+    for (size_t count = 0; count < 16; count += got.fetched.count) {
         got = (struct fetching){
-            .fetch = {.range = FROM_INDEX(next, .bytes_max = 64 << 20), .user = &alice}};
+            .fetch = {.range = AFTER(got.fetched.last, .bytes_max = 64 << 20), .user = &alice}};
         fetching_start(&got, service);
         cluster_await(&got.is_done);
         cr_assert(got.fetched.count && got.fetched.bytes <= 3 << 20, "%s", got.why);
-        cr_assert_eq(got.index + 1, next + got.fetched.count);
+        cr_assert_leq(count + got.fetched.count, 16);
     }
     got = (struct fetching){
         .fetch = {.range = EARLIEST(.bytes_max = 64 << 20, .bytes_min = 64 << 20, .wait_ms = 1000),
@@ -321,7 +319,7 @@ static void stranger_ask(void *service) {
     const struct broker_remote_read_options options = {.user = &anybody,
                                                        .owner = &owner,
                                                        .topic = RT_BYTES_LITERAL(TOPIC),
-                                                       .range = FROM_INDEX(3, .bytes_max = 100),
+                                                       .range = EARLIEST(.bytes_max = 100),
                                                        .done = on_read};
     stranger.read = broker_remote_read_open(service, &options);
 }
@@ -346,10 +344,9 @@ Test(sim_fetch_remote, refuses_an_owner_that_does_not_know_fetches_or_answers_in
 
 Test(sim_fetch_remote, a_range_has_these_bytes) {
     static const char golden[] =
-        "AQMCAAAAAAAAAAH//////////wAAAAAAAAACAAAAAAAAAAQAAAAAAAAAAwAAAAAAAAAF";
-    struct broker_fetch_range read, range = {.start = BROKER_FETCH_INDEX,
+        "AQICAAAAAAAAAAH//////////wAAAAAAAAAAAAAAAAAAAAQAAAAAAAAAAwAAAAAAAAAF";
+    struct broker_fetch_range read, range = {.start = BROKER_FETCH_AFTER,
                                              .after = {1, -1},
-                                             .index = 2,
                                              .bytes_max = 4,
                                              .bytes_min = 3,
                                              .wait_ms = 5,
@@ -368,16 +365,18 @@ Test(sim_fetch_remote, a_range_has_these_bytes) {
         cr_assert(broker_fetch_range_decode(rt_buf_bytes(&text), &read));
         text.data[at] = (uint8_t)golden[at];
     }
+    text.data[2] = 'M';  // the start at a message index
+    cr_assert_eq(broker_fetch_range_decode(rt_buf_bytes(&text), &read), RT_EUNSUPPORTED);
     rt_buf_fini(&text);
 }
 
 Test(sim_fetch_remote, a_summary_has_these_bytes) {
-    static const uint8_t golden[] = {1, 10, 6, 0, 0, 0, 2, 0, 0, 0, 0, 0, 0, 0, 3, 0,
-                                     0, 0,  0, 0, 0, 0, 4, 0, 0, 0, 0, 0, 0, 0, 5, 'x'};
+    static const uint8_t golden[] = {1, 8, 6, 0, 0, 0, 2, 0, 0, 0, 0, 0, 0, 0, 3, 0,
+                                     0, 0, 0, 0, 0, 0, 4, 0, 0, 0, 0, 0, 0, 0, 5, 'x'};
     struct broker_fetch_summary read;
     struct rt_buf bytes = {0};
     cr_assert(!broker_fetch_summary_decode(RT_BYTES(golden, sizeof(golden)), &read));
-    cr_assert(read.was_trimmed && read.is_refused && !read.is_at_end && !read.is_out_of_range);
+    cr_assert(read.is_refused && !read.is_at_end && !read.is_out_of_range);
     cr_assert(read.reason == BROKER_REASON_NOT_READY && read.count == 2 && read.throttled_ns == 5);
     cr_assert(read.last.ledger == 3 && read.last.entry == 4 && strcmp(read.why, "x") == 0);
     broker_fetch_summary_encode(&read, &bytes);

@@ -192,10 +192,10 @@ const struct feature_row feature_rows[FEATURES] = {
     [NNG_SUB] = {"nng's SUB", .percent = 50, .needs = WITH(NNG),
                  .flag = "--geminga.nngSubUrl=tcp://0.0.0.0:5557"},
     [FETCHES] = {"fetches", .percent = 25},
-    [FETCHES_BY_INDEX] = {"fetches by index", .percent = 35, .needs = WITH(FETCHES),
-                          .flag =
-                              "--brokerEntryMetadataInterceptors="
-                              "org.apache.pulsar.common.intercept.AppendIndexMetadataInterceptor"},
+    [MESSAGE_INDEXES] = {"message indexes", .percent = 35, .needs = WITH(FETCHES),
+                         .flag =
+                             "--brokerEntryMetadataInterceptors="
+                             "org.apache.pulsar.common.intercept.AppendIndexMetadataInterceptor"},
     [MACHINES] = {"state machines", .percent = 20, .check_end = machines_check_end},
     [BOOKIE_SHARDS] = {"bookies with shards", .percent = 20},
     [OTHER_STORES] = {"configuration and ledgers in sessions of their own", .percent = 20},

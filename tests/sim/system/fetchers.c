@@ -37,7 +37,6 @@ struct stream {
     struct rt_random random;
     struct broker_entry_decoder *decoder;  // NULL: it has no position yet
     struct proto_ml_position last;
-    uint64_t next_index;
 };
 
 static struct fetcher {
@@ -120,18 +119,14 @@ static void position_advance(struct stream *self, struct proto_ml_position posit
     self->last = position;
 }
 
-// The end of a fetch from an index may lie before entries that earlier fetches have left out.
 static void result_take(struct stream *self, const struct exchange *exchange) {
     const struct broker_fetched *fetched = &exchange->fetched;
     for (const struct broker_fetched_entry *entry = fetched->entries;
          entry < fetched->entries + fetched->count; entry++) {
         position_advance(self, entry->position);
-        if (entry->has_index) self->next_index = entry->index + 1;
         messages_report(self, entry);
     }
-    if (exchange->fetch.range.start != BROKER_FETCH_INDEX &&
-        broker_position_compare(fetched->last, self->last))
-        position_advance(self, fetched->last);
+    if (broker_position_compare(fetched->last, self->last)) position_advance(self, fetched->last);
 }
 
 static struct broker_fetch_range range_draw(struct stream *self) {
@@ -140,9 +135,7 @@ static struct broker_fetch_range range_draw(struct stream *self) {
     struct broker_fetch_range range = {
         .start = self->last.ledger < 0 ? BROKER_FETCH_EARLIEST : BROKER_FETCH_AFTER,
         .after = self->last,
-        .index = self->next_index,
         .reads_compacted = audience_rows[self->place.audience].is_compacted};
-    if (uses(FETCHES_BY_INDEX)) range.start = BROKER_FETCH_INDEX;
     range.bytes_max = sizes[rt_random_below(&self->random, COUNT_OF(sizes))];
     range.wait_ms = waits_ms[rt_random_below(&self->random, COUNT_OF(waits_ms))];
     range.bytes_min = rt_random_below(&self->random, 8) ? 0 : range.bytes_max / 2;

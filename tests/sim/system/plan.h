@@ -37,7 +37,7 @@ enum feature {
     NNG_PUSH,
     NNG_SUB,
     FETCHES,
-    FETCHES_BY_INDEX,
+    MESSAGE_INDEXES,
     MACHINES,
     BOOKIE_SHARDS,
     OTHER_STORES,
