@@ -1,16 +1,13 @@
-// One fetch on the loop of its topic. Private to broker/service.
-//
-// The topic's features decide what a subscription gets. So the read shows them an Exclusive
-// subscription that the topic does not list, and asks them as the dispatch does.
+// One fetch on the loop of its topic: a reader that starts at a position. Private to
+// broker/service.
 //
 // Loop: the topic's.
 #ifndef GEMINGA_BROKER_SERVICE_FETCH_TOPIC_READ_H
 #define GEMINGA_BROKER_SERVICE_FETCH_TOPIC_READ_H
 
-#include "broker/parts/watchers.h"
 #include "broker/refusal.h"
 #include "broker/service/fetch/range.h"
-#include "broker/topic/topic.h"
+#include "broker/service/reader/reader.h"
 
 struct broker_topic_read {
     struct broker_fetch_range range;
@@ -27,23 +24,18 @@ struct broker_topic_read {
     struct broker_refusal refusal;  // the result; its text is static, and `fetched` is empty
     bool is_out_of_range;           // with a refusal: the start lies behind the end of the topic
 
-    struct broker_topic *topic;  // private from here
-    struct broker_watcher watcher;
-    struct broker_subscription subscription;
+    struct broker_topic *topic;  // private from here; held until `done` has returned
+    struct broker_reader reader;
     struct broker_place place;
-    struct broker_rate_limit no_limit;
     struct managed_read storage;
     struct rt_flush step;
     struct rt_timer timer;
     uint64_t deadline_ns;
     size_t charged_bytes;  // to `allowance`
     unsigned looked_at;    // entries
-    bool has_start;        // fetched.last and `subscription` say where the read goes on
-    bool is_busy;          // `storage` is under way
+    bool has_start;        // fetched.last and reader.next say where the read goes on
     bool is_from_part;     // a feature reads the entries, from another place than the log
-    bool is_full;          // the next entry does not fit
-    bool is_cancelled;
-    bool is_blocked;  // a feature keeps the next entry back until the topic is woken
+    bool is_over;          // it has failed, or was cancelled
 };
 
 // The topic must be ready. The caller has set the members before `fetched`; the others are zero.
@@ -54,5 +46,8 @@ void broker_topic_read_hurry(struct broker_topic_read *read);
 void broker_topic_read_cancel(struct broker_topic_read *read);
 // Gives back what was charged to the allowance, and forgets it. May be called in any state.
 void broker_topic_read_release(struct broker_topic_read *read);
+
+// Returns NULL if the topic has no compacted ledger, or it is not open.
+struct broker_compacted *broker_topic_compacted(const struct broker_topic *topic);
 
 #endif

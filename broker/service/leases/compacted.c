@@ -25,7 +25,7 @@ struct lease_compacted {
 static void on_timer(struct rt_timer *timer) {
     struct lease_compacted *self = rt_container_of(timer, struct lease_compacted, timer);
     if (self->intake) return self->wake(self->intake);
-    if (self->is_asking || self->reader.is_working) return;
+    if (self->is_asking || self->reader.base.is_working) return;
     struct broker_service *service = self->reader.service;
     broker_offset_reader_fini(&self->reader);
     broker_polled_reset(&self->waiting, 0);
@@ -38,8 +38,8 @@ static void change_report(struct lease_compacted *self) {
     rt_timer_after(&self->timer, 0);
 }
 
-static void on_changed(struct broker_offset_reader *reader) {
-    change_report(rt_container_of(reader, struct lease_compacted, reader));
+static void on_changed(struct broker_reader *reader) {
+    change_report(rt_container_of(reader, struct lease_compacted, reader.base));
 }
 
 static void retry_later(struct lease_compacted *self) {
@@ -85,10 +85,10 @@ static void more_read(struct lease_compacted *self) {
     int64_t next = self->waiting.end;
     broker_polled_reset(&self->waiting, next);
     self->taken = 0;
-    if (reader->polled.end == next) (void)broker_offset_reader_advance(reader, READ_BYTES, true);
+    if (reader->polled.end == next) (void)broker_reader_advance(&reader->base, READ_BYTES, true);
     broker_polled_join(&self->waiting, &reader->polled);
     if (self->waiting.end > next) return change_report(self);
-    if (!reader->outcome || reader->is_working) return;
+    if (!reader->outcome || reader->base.is_working) return;
     bool is_deleted = reader->outcome == BROKER_OFFSETS_OUT_OF_RANGE && next < reader->bounds.start;
     reader_restart(self, is_deleted ? reader->bounds.start : next);
     if (!is_deleted) retry_later(self);
@@ -153,8 +153,9 @@ struct lease_compacted *lease_compacted_open(struct broker_service *service,
     self->wake = wake;
     self->end = -1;
     rt_buf_append(&self->full_name, rt_bytes_of(intake->subscription->topic->full));
-    self->reader = (struct broker_offset_reader){
-        .service = service, .full_name = rt_buf_bytes(&self->full_name), .changed = on_changed};
+    self->reader = (struct broker_offset_reader){.service = service,
+                                                 .full_name = rt_buf_bytes(&self->full_name),
+                                                 .base.changed = on_changed};
     broker_offset_reader_init(&self->reader);
     intake->compacted_start = start > 0 ? start : 0;
     reader_restart(self, intake->compacted_start);

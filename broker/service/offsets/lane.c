@@ -21,8 +21,8 @@ static void item_queue(struct broker_lane_item *item, struct rt_list *queue) {
 }
 
 // A visit that has something to return takes up no further topics, or busy ones would prolong it.
-static void on_reader_changed(struct broker_offset_reader *reader) {
-    struct broker_lane_item *item = rt_container_of(reader, struct broker_lane_item, reader);
+static void on_reader_changed(struct broker_reader *reader) {
+    struct broker_lane_item *item = rt_container_of(reader, struct broker_lane_item, reader.base);
     struct broker_poll_lane *lane = item->lane;
     if (item->mode == BROKER_ITEM_PAUSED || (item->is_awaited && reader->is_working)) return;
     if (item->mode == BROKER_ITEM_REMOVED)
@@ -57,7 +57,7 @@ static void results_take(struct broker_lane_item *item) {
             reader->outcome == BROKER_OFFSETS_NOT_KNOWN ? BROKER_OFFSETS_NOT_HERE : reader->outcome;
     shown->bounds = reader->bounds;
     shown->has_transactions = reader->has_transactions;
-    shown->throttled_until_ns = reader->throttled_until_ns;
+    shown->throttled_until_ns = reader->base.throttled_until_ns;
     lane->has_advanced |= item_has_advanced(item);
     lane->is_urgent |= reader->outcome != BROKER_OFFSETS_OK;
     if (!rt_list_is_linked(&shown->news_link)) rt_list_push_back(&lane->news, &shown->news_link);
@@ -66,7 +66,7 @@ static void results_take(struct broker_lane_item *item) {
 static void item_look(struct broker_lane_item *item) {
     struct broker_poll_lane *lane = item->lane;
     const struct broker_polled *polled = &item->shown.polled;
-    enum broker_reader_state state = broker_offset_reader_advance(&item->reader, 0, false);
+    enum broker_reader_state state = broker_reader_advance(&item->reader.base, 0, false);
     results_take(item);
     if (state == BROKER_READER_BUSY)
         return item_queue(item, item->is_overdue ? NULL : &lane->awaited);
@@ -74,7 +74,7 @@ static void item_look(struct broker_lane_item *item) {
     if (state == BROKER_READER_IDLE) return;
     if (item->visit != lane->visits) item->goal = broker_offset_reader_limit(&item->reader);
     item->visit = lane->visits;
-    if (polled->count && (item->reader.is_full || polled->bytes >= item->bytes_max))
+    if (polled->count && (item->reader.base.is_full || polled->bytes >= item->bytes_max))
         lane->is_urgent = true;
     else
         item_queue(item, polled->end >= item->goal ? &lane->postponed : &lane->readable);
@@ -86,7 +86,7 @@ static void item_read(struct broker_lane_item *item) {
     size_t room = lane->room_bytes - lane->read_bytes - lane->reserved_bytes;
     if (room > item->bytes_max - polled->bytes) room = item->bytes_max - polled->bytes;
     assert(room);
-    if (broker_offset_reader_advance(&item->reader, room, !polled->count) != BROKER_READER_BUSY)
+    if (broker_reader_advance(&item->reader.base, room, !polled->count) != BROKER_READER_BUSY)
         return results_take(item);
     item_queue(item, &lane->awaited);
     item->reserved_bytes = room > RESERVED_BYTES_MIN ? room : RESERVED_BYTES_MIN;
@@ -118,7 +118,7 @@ static void on_impatience(struct rt_timer *timer) {
 static void removed_free(struct broker_poll_lane *lane) {
     struct broker_lane_item *item;
     while ((item = item_pop(&lane->removed))) {
-        if (item->reader.is_working) continue;  // it is queued again when the work has ended
+        if (item->reader.base.is_working) continue;  // it is queued again when the work has ended
         broker_offset_reader_fini(&item->reader);
         lane->item_count--;
         rt_free(item);
@@ -145,7 +145,7 @@ static void change_apply(struct broker_lane_item *item) {
     struct broker_poll_lane *lane = item->lane;
     if (!item->is_started) {
         item->is_started = true;
-        item->reader.changed = on_reader_changed;
+        item->reader.base.changed = on_reader_changed;
         broker_offset_reader_init(&item->reader);
         rt_list_init(&item->link);
         lane->item_count++;
@@ -156,7 +156,7 @@ static void change_apply(struct broker_lane_item *item) {
     int64_t offset = item->shown.polled.begin;
     if (item->expected.point.offset != offset) item->expected = (struct broker_walk_place){0};
     broker_offset_reader_seek(&item->reader, offset, item->expected);
-    item->reader.is_full = false;
+    item->reader.base.is_full = false;
     item_queue(item, &lane->changed);
 }
 

@@ -147,7 +147,7 @@ struct broker_poll_item *broker_poll_item_add(struct broker_poll *poll,
     item->shown.outcome = BROKER_OFFSETS_NOT_KNOWN;
     item->reader.service = item->lane->service;
     item->reader.full_name = RT_BYTES(item->full_name, name->full.size);
-    item->reader.reads_uncommitted = poll->reads_uncommitted;
+    item->reader.base.reads_uncommitted = poll->reads_uncommitted;
     rt_list_init(&item->shown.news_link);
     rt_list_init(&item->change_link);
     return &item->shown;

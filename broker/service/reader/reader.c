@@ -1,0 +1,173 @@
+#include "broker/service/reader/reader.h"
+
+#include <assert.h>
+
+#include "broker/own_names.h"
+#include "broker/topic/allowance.h"
+#include "broker/topic/blocked_reason.h"
+#include "runtime/machine.h"
+
+enum { SCARCE_WAIT_MS = 20 };
+
+// THE TOPIC
+
+static bool topic_closes(const struct broker_reader *self) {
+    return self->topic && self->topic->state != BROKER_TOPIC_READY;
+}
+
+static void on_timer(struct rt_timer *timer) {
+    struct broker_reader *self = rt_container_of(timer, struct broker_reader, timer);
+    if (topic_closes(self) && !self->is_working) {
+        self->kind->fail_closed(self);
+        broker_reader_fini(self);
+    }
+    self->changed(self);
+}
+
+// A closing topic waits for its readers, but a watcher must not be removed in its callback.
+static void change_report(struct broker_reader *self) {
+    if (topic_closes(self))
+        rt_timer_after(&self->timer, 0);
+    else
+        self->changed(self);
+}
+
+static void on_topic_changed(struct broker_watcher *watcher) {
+    struct broker_reader *self = rt_container_of(watcher, struct broker_reader, watcher);
+    self->is_blocked = false;
+    change_report(self);
+}
+
+void broker_reader_init(struct broker_reader *reader, const struct broker_reader_kind *kind,
+                        struct rt_loop *loop) {
+    reader->kind = kind;
+    reader->watcher.changed = on_topic_changed;
+    rt_timer_init(&reader->timer, loop, on_timer, "service.reader");
+}
+
+void broker_reader_attach(struct broker_reader *reader, struct broker_topic *topic) {
+    reader->topic = topic;
+    broker_topic_hold(topic);
+    broker_watcher_add(topic, &reader->watcher);
+}
+
+void broker_reader_fini(struct broker_reader *reader) {
+    struct broker_topic *topic = reader->topic;
+    assert(!reader->is_working);
+    rt_timer_cancel(&reader->timer);
+    if (!topic) return;
+    reader->topic = NULL;
+    broker_watcher_remove(&reader->watcher);
+    broker_topic_drop(topic);
+}
+
+// THE FEATURES OF THE TOPIC
+
+void broker_reader_stand_in(const struct broker_reader *reader, struct broker_subscription *view) {
+    static const struct broker_rate_limit no_limit;
+    *view = (struct broker_subscription){.topic = reader->topic,
+                                         .name = (char *)"",
+                                         .next = reader->next,
+                                         .place = reader->place,
+                                         .rate = (struct broker_rate_limit *)&no_limit};
+    rt_list_init(&view->consumers);
+}
+
+static bool is_asked(const struct broker_reader *self, const struct broker_part_kind *kind) {
+    if (kind == &broker_part_transactions) return !self->reads_uncommitted;
+    if (kind == &broker_part_offsets) return !self->kind->sees_deleted;
+    return kind != &broker_part_groups || !self->is_replay;
+}
+
+bool broker_reader_features_wait(const struct broker_reader *reader) {
+    struct broker_subscription view;
+    broker_reader_stand_in(reader, &view);
+    for (const struct broker_part *part = reader->topic->parts; part; part = part->next) {
+        if (part->kind->waits && is_asked(reader, part->kind) && part->kind->waits(part, &view))
+            return true;
+    }
+    return false;
+}
+
+// Holders read by fetches. Like a subscription, a hold keeps its backlog below a new log start.
+static bool is_held(const struct broker_topic *topic, uint64_t ordinal) {
+    for (const struct broker_subscription *at = topic->subscriptions; at; at = at->hh.next) {
+        if (broker_label_is_hold(rt_bytes_of(at->name)) &&
+            broker_subscription_acks(at)->done < ordinal)
+            return true;
+    }
+    return false;
+}
+
+enum broker_sight broker_reader_sees(struct broker_reader *reader, struct broker_subscription *view,
+                                     const struct managed_entry *entry,
+                                     const struct broker_entry_facts *facts, bool is_compacted) {
+    const struct broker_part_kind *const *kind = reader->topic->topics->parts;
+    enum broker_sight sight = facts->is_marker ? BROKER_SIGHT_SKIPPED : BROKER_SIGHT_SENT;
+    for (; *kind && !sight; kind++) {
+        if (!(*kind)->sees || (is_compacted && !(*kind)->sees_compacted) ||
+            !is_asked(reader, *kind))
+            continue;
+        sight = (*kind)->sees(view, entry, facts);
+        if (sight && *kind == &broker_part_offsets && is_held(reader->topic, entry->ordinal))
+            sight = BROKER_SIGHT_SENT;
+    }
+    reader->is_blocked = sight == BROKER_SIGHT_WAITS;
+    return sight;
+}
+
+// RATES AND MEMORY
+
+bool broker_reader_take(struct broker_reader *reader, struct broker_subscription *view,
+                        const struct broker_stored *entry, size_t size) {
+    reader->is_full = size > reader->room && !reader->takes_oversized;
+    if (reader->is_full || (!reader->is_replay && broker_subscription_throttled(view)))
+        return false;
+    reader->room -= size < reader->room ? size : reader->room;
+    reader->takes_oversized = false;
+    if (reader->is_replay) return true;
+    broker_subscription_charge(view, entry);
+    broker_stats_fetched(reader->topic, entry);
+    return true;
+}
+
+// As the dispatch does, a reader reads nothing from storage while memory is short.
+static bool waits_for_memory(const struct broker_reader *self) {
+    const struct rt_budget *budget = &rt_loop_machine(self->topic->loop)->budget;
+    if (self->allowance && self->allowance->used_bytes >= self->allowance->max_bytes) return true;
+    return rt_budget_used(budget) > budget->limit_bytes - budget->limit_bytes / 4 &&
+           !managed_ledger_is_at_hand(self->topic->log, self->next);
+}
+
+// Returns for how long a rate or the memory keeps the reader from reading.
+static uint64_t pause_ns(struct broker_reader *self) {
+    struct broker_subscription view;
+    broker_reader_stand_in(self, &view);
+    uint64_t wait_ns = self->is_replay ? 0 : broker_subscription_throttled(&view);
+    if (wait_ns) self->throttled_until_ns = rt_loop_now(self->topic->loop) + wait_ns;
+    if (wait_ns) return wait_ns;
+    return waits_for_memory(self) ? SCARCE_WAIT_MS * RT_NS_PER_MS : 0;
+}
+
+// READING
+
+enum broker_reader_state broker_reader_advance(struct broker_reader *reader, size_t room,
+                                               bool takes_oversized) {
+    if (topic_closes(reader)) reader->kind->fail_closed(reader);
+    enum broker_reader_state state = reader->kind->prepare(reader);
+    if (state != BROKER_READER_READABLE) return state;
+    if (reader->is_blocked) return BROKER_READER_IDLE;
+    uint64_t wait_ns = pause_ns(reader);
+    if (wait_ns) rt_timer_after(&reader->timer, wait_ns);
+    if (wait_ns || !room) return wait_ns ? BROKER_READER_IDLE : BROKER_READER_READABLE;
+    reader->room = room;
+    reader->takes_oversized = takes_oversized;
+    reader->is_working = reader->kind->read(reader);
+    return reader->is_working ? BROKER_READER_BUSY : BROKER_READER_IDLE;
+}
+
+void broker_reader_work_end(struct broker_reader *reader) {
+    reader->is_working = false;
+    if (topic_closes(reader)) reader->kind->fail_closed(reader);
+    change_report(reader);
+}
