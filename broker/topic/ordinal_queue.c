@@ -1,8 +1,15 @@
 #include "broker/topic/ordinal_queue.h"
 
+#include "runtime/heap.h"
 #include "runtime/mem.h"
 
 enum { CAPACITY_FIRST = 16 };
+
+static bool is_lower(const void *a, const void *b) {
+    return *(const uint64_t *)a < *(const uint64_t *)b;
+}
+
+static const struct rt_pqueue_order order = {sizeof(uint64_t), is_lower};
 
 void broker_ordinal_queue_fini(struct broker_ordinal_queue *ordinals) {
     rt_free(ordinals->items);
@@ -15,11 +22,7 @@ void broker_ordinal_queue_add(struct broker_ordinal_queue *ordinals, uint64_t or
         ordinals->items = rt_realloc(ordinals->items, ordinals->capacity * sizeof(uint64_t));
     }
     size_t at = ordinals->count++;
-    while (at && ordinals->items[(at - 1) / 2] > ordinal) {
-        ordinals->items[at] = ordinals->items[(at - 1) / 2];
-        at = (at - 1) / 2;
-    }
-    ordinals->items[at] = ordinal;
+    rt_pqueue_settle(order, ordinals->items, ordinals->count, at, &ordinal);
 }
 
 uint64_t broker_ordinal_queue_first(const struct broker_ordinal_queue *ordinals) {
@@ -28,13 +31,5 @@ uint64_t broker_ordinal_queue_first(const struct broker_ordinal_queue *ordinals)
 
 void broker_ordinal_queue_drop_first(struct broker_ordinal_queue *ordinals) {
     uint64_t last = ordinals->items[--ordinals->count];
-    size_t at = 0;
-    for (size_t child = 1; child < ordinals->count; child = 2 * at + 1) {
-        if (child + 1 < ordinals->count && ordinals->items[child + 1] < ordinals->items[child])
-            child++;
-        if (ordinals->items[child] >= last) break;
-        ordinals->items[at] = ordinals->items[child];
-        at = child;
-    }
-    if (ordinals->count) ordinals->items[at] = last;
+    rt_pqueue_settle(order, ordinals->items, ordinals->count, 0, &last);
 }

@@ -3,6 +3,8 @@
 #include <assert.h>
 #include <string.h>
 
+#include "runtime/heap.h"
+
 enum { CAPACITY_FIRST = 64 };
 
 void broker_delays_init(struct broker_delays *delays, const struct broker_ledger_list *spans,
@@ -22,9 +24,12 @@ void broker_delays_fini(struct broker_delays *delays) {
 
 // THE HEAP
 
-static bool is_before(const struct broker_delay *a, const struct broker_delay *b) {
+static bool is_before(const void *left, const void *right) {
+    const struct broker_delay *a = left, *b = right;
     return a->at_ms < b->at_ms || (a->at_ms == b->at_ms && a->ordinal < b->ordinal);
 }
+
+static const struct rt_pqueue_order order = {sizeof(struct broker_delay), is_before};
 
 static void heap_add(struct broker_delays *delays, struct broker_delay item) {
     if (delays->count == delays->capacity) {
@@ -32,21 +37,12 @@ static void heap_add(struct broker_delays *delays, struct broker_delay item) {
         delays->heap = rt_realloc(delays->heap, delays->capacity * sizeof(item));
     }
     size_t at = delays->count++;
-    for (; at && is_before(&item, &delays->heap[(at - 1) / 2]); at = (at - 1) / 2)
-        delays->heap[at] = delays->heap[(at - 1) / 2];
-    delays->heap[at] = item;
+    rt_pqueue_settle(order, delays->heap, delays->count, at, &item);
 }
 
 static void heap_drop_first(struct broker_delays *delays) {
-    struct broker_delay *heap = delays->heap, last = heap[--delays->count];
-    size_t at = 0;
-    for (size_t child = 1; child < delays->count; child = 2 * at + 1) {
-        if (child + 1 < delays->count && is_before(&heap[child + 1], &heap[child])) child++;
-        if (!is_before(&heap[child], &last)) break;
-        heap[at] = heap[child];
-        at = child;
-    }
-    heap[at] = last;
+    const struct broker_delay last = delays->heap[--delays->count];
+    rt_pqueue_settle(order, delays->heap, delays->count, 0, &last);
 }
 
 // RUNS

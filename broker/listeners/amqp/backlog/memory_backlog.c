@@ -5,12 +5,12 @@
 
 #include "broker/listeners/amqp/backlog/backlog.h"
 #include "broker/listeners/amqp/core/arguments.h"
-#include "broker/listeners/amqp/core/heap.h"
 #include "broker/listeners/amqp/core/message.h"
 #include "broker/listeners/amqp/core/names.h"
 #include "broker/listeners/amqp/core/server.h"
 #include "broker/service/backlogs/identities.h"
 #include "runtime/hash.h"
+#include "runtime/heap.h"
 #include "runtime/machine.h"
 
 enum {
@@ -28,7 +28,7 @@ struct kept_message {
             uint64_t identity;    // both are those of its origin
             bool is_probe;
         };
-        struct amqp_heap_node node;  // delayed
+        struct rt_pqueue_node node;  // delayed
         UT_hash_handle hh;           // taken
     };
 };
@@ -50,7 +50,7 @@ struct memory_backlog {
     uint64_t refusal_ns;  // when waiting appends are refused; 0: the last append had room
 
     struct rt_list arriving;
-    struct amqp_heap delayed;
+    struct rt_pqueue delayed;
     struct kept_message *taken;  // uthash by id
     struct backlog_identities identities;
     int64_t last_id;
@@ -112,7 +112,7 @@ static struct kept_message *ready_pop(struct memory_backlog *memory) {
     return kept;
 }
 
-static bool is_due_before(const struct amqp_heap_node *a, const struct amqp_heap_node *b) {
+static bool is_due_before(const struct rt_pqueue_node *a, const struct rt_pqueue_node *b) {
     const struct amqp_backlog_item *x = &rt_container_of(a, struct kept_message, node)->item;
     const struct amqp_backlog_item *y = &rt_container_of(b, struct kept_message, node)->item;
     return x->ready_ms != y->ready_ms ? x->ready_ms < y->ready_ms : x->id.low < y->id.low;
@@ -124,7 +124,7 @@ static uint64_t delayed_release(struct memory_backlog *memory, uint64_t now_ms) 
         struct kept_message *kept =
             rt_container_of(memory->delayed.first, struct kept_message, node);
         if (kept->item.ready_ms > now_ms) return kept->item.ready_ms - now_ms;
-        amqp_heap_remove(&memory->delayed, &kept->node);
+        rt_pqueue_remove(&memory->delayed, &kept->node);
         ready_add(memory, kept);
     }
     return UINT64_MAX;
@@ -153,7 +153,7 @@ static void arrival_accept(struct memory_backlog *memory, struct kept_message *k
     if (message->deliver_at_ms > now_ms) {
         kept->item.ready_ms = message->deliver_at_ms;
         kept->item.id.low = ++memory->last_id;
-        amqp_heap_add(&memory->delayed, &kept->node);
+        rt_pqueue_add(&memory->delayed, &kept->node);
     } else {
         kept->item.ready_ms = now_ms;
         ready_add(memory, kept);

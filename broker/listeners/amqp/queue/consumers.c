@@ -5,7 +5,7 @@
 // THE LINE. It is ordered by priority and turn. As in RabbitMQ, a consumer without room leaves it
 // only when its turn comes. With a single active consumer it is the order of succession instead.
 
-static bool consumer_precedes(const struct amqp_heap_node *a, const struct amqp_heap_node *b) {
+static bool consumer_precedes(const struct rt_pqueue_node *a, const struct rt_pqueue_node *b) {
     const struct amqp_queue_consumer *x = rt_container_of(a, struct amqp_queue_consumer, node);
     const struct amqp_queue_consumer *y = rt_container_of(b, struct amqp_queue_consumer, node);
     if (x->terms.priority != y->terms.priority) return x->terms.priority > y->terms.priority;
@@ -21,11 +21,11 @@ static void line_join(struct amqp_queue *queue, struct amqp_queue_consumer *cons
     if (consumer->is_in_line) return;
     consumer->is_in_line = true;
     consumer->turn = ++queue->last_number;
-    amqp_heap_add(&queue->consumers.line, &consumer->node);
+    rt_pqueue_add(&queue->consumers.line, &consumer->node);
 }
 
 static void line_leave(struct amqp_queue *queue, struct amqp_queue_consumer *consumer) {
-    if (consumer->is_in_line) amqp_heap_remove(&queue->consumers.line, &consumer->node);
+    if (consumer->is_in_line) rt_pqueue_remove(&queue->consumers.line, &consumer->node);
     consumer->is_in_line = false;
 }
 

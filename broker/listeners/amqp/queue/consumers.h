@@ -27,7 +27,7 @@ struct amqp_queue_consumer {
     uint64_t lost_count;
     uint32_t open_gets;
 
-    struct amqp_heap_node node;
+    struct rt_pqueue_node node;
     uint64_t turn;
     bool is_in_line, has_room;
     bool is_back;  // The grace time does not wait for it any longer.

@@ -16,8 +16,8 @@ static void prefetched_refill(struct amqp_queue *queue) {
 }
 
 static struct amqp_taken *returned_first(struct amqp_queue *queue, bool wants_bodies) {
-    const struct amqp_heap *returned = &queue->taken.returned;
-    const struct amqp_heap *prefetched = &queue->taken.prefetched;
+    const struct rt_pqueue *returned = &queue->taken.returned;
+    const struct rt_pqueue *prefetched = &queue->taken.prefetched;
     if (wants_bodies) prefetched_refill(queue);
     while (returned->count || prefetched->count) {
         bool is_prefetched =

@@ -9,9 +9,9 @@
 #define GEMINGA_BROKER_LISTENERS_AMQP_QUEUE_QUEUE_H
 
 #include "broker/listeners/amqp/backlog/backlog.h"
-#include "broker/listeners/amqp/core/heap.h"
 #include "broker/listeners/amqp/topology/vhost.h"
 #include "runtime/hash.h"
+#include "runtime/heap.h"
 
 #define AMQP_NEVER UINT64_MAX
 
@@ -75,7 +75,7 @@ struct amqp_queue {
 
     struct {  // taken.h
         struct amqp_taken *by_id;
-        struct amqp_heap returned, prefetched, resting;
+        struct rt_pqueue returned, prefetched, resting;
         uint64_t returned_bytes;  // includes the prefetched messages
         uint64_t prefetched_bytes, held, held_bytes, dead, dead_bytes;
         uint64_t head_total;    // messages ever taken from the head of the backlog
@@ -88,7 +88,7 @@ struct amqp_queue {
     struct {  // consumers.h
         struct amqp_queue_consumer *by_id;
         struct amqp_queue_consumer *sole;  // the exclusive or single active consumer
-        struct amqp_heap line;
+        struct rt_pqueue line;
         struct rt_list applicants;
         uint32_t count, with_room;  // of subscribed consumers
         uint64_t room_since_ms;     // wall time since which `with_room` is above 0

@@ -33,7 +33,7 @@ bool amqp_traits_precede(const struct amqp_traits *a, const struct amqp_traits *
     return a->id.high != b->id.high ? a->id.high < b->id.high : a->id.low < b->id.low;
 }
 
-static bool taken_precedes(const struct amqp_heap_node *a, const struct amqp_heap_node *b) {
+static bool taken_precedes(const struct rt_pqueue_node *a, const struct rt_pqueue_node *b) {
     const struct amqp_taken *x = rt_container_of(a, struct amqp_taken, node);
     const struct amqp_taken *y = rt_container_of(b, struct amqp_taken, node);
     return x->order != y->order ? x->order < y->order : amqp_traits_precede(&x->traits, &y->traits);
@@ -42,7 +42,7 @@ static bool taken_precedes(const struct amqp_heap_node *a, const struct amqp_hea
 // THE TABLE
 
 void amqp_taken_init(struct amqp_queue *queue) {
-    const struct amqp_heap empty = {.precedes = taken_precedes};
+    const struct rt_pqueue empty = {.precedes = taken_precedes};
     queue->taken.returned = queue->taken.prefetched = queue->taken.resting = empty;
     rt_list_init(&queue->taken.unsent);
 }
@@ -95,7 +95,7 @@ struct amqp_taken *amqp_taken_claim(struct amqp_queue *queue, struct amqp_messag
 
 // PLACES
 
-static struct amqp_heap *place_heap(struct amqp_queue *queue, enum amqp_place place) {
+static struct rt_pqueue *place_heap(struct amqp_queue *queue, enum amqp_place place) {
     if (place == AMQP_PLACE_RESTING) return &queue->taken.resting;
     if (place == AMQP_PLACE_RETURNED) return &queue->taken.returned;
     return place == AMQP_PLACE_PREFETCHED ? &queue->taken.prefetched : NULL;
@@ -124,16 +124,16 @@ static void place_count(struct amqp_queue *queue, const struct amqp_taken *taken
 }
 
 void amqp_taken_move(struct amqp_queue *queue, struct amqp_taken *taken, enum amqp_place place) {
-    struct amqp_heap *from = place_heap(queue, taken->place), *to = place_heap(queue, place);
+    struct rt_pqueue *from = place_heap(queue, taken->place), *to = place_heap(queue, place);
     if (from)
-        amqp_heap_remove(from, &taken->node);
+        rt_pqueue_remove(from, &taken->node);
     else if (taken->place != AMQP_PLACE_NONE)
         rt_list_remove(&taken->link);
     if (taken->place == AMQP_PLACE_DEAD) rt_free(taken->copies);
     place_count(queue, taken, -1);
     taken->place = (uint8_t)place;
     place_count(queue, taken, 1);
-    if (to) amqp_heap_add(to, &taken->node);
+    if (to) rt_pqueue_add(to, &taken->node);
 }
 
 // BODIES
@@ -312,7 +312,7 @@ void amqp_taken_retry_due(struct amqp_queue *queue) {
     }
 }
 
-static uint64_t heap_purge(struct amqp_queue *queue, const struct amqp_heap *heap) {
+static uint64_t heap_purge(struct amqp_queue *queue, const struct rt_pqueue *heap) {
     uint64_t count = heap->count;
     while (heap->first) amqp_taken_ack(queue, amqp_taken_first(heap));
     return count;

@@ -41,7 +41,7 @@ struct amqp_taken {
     bool has_died;      // It stays dead even if it is claimed and given back.
     bool is_missing;    // An operator has removed its entry.
     union {
-        struct amqp_heap_node node;  // resting, returned or prefetched
+        struct rt_pqueue_node node;  // resting, returned or prefetched
         struct {                     // held or dead
             struct rt_list link;
             union {
@@ -52,7 +52,7 @@ struct amqp_taken {
     };
 };
 
-static inline struct amqp_taken *amqp_taken_first(const struct amqp_heap *heap) {
+static inline struct amqp_taken *amqp_taken_first(const struct rt_pqueue *heap) {
     return heap->first ? rt_container_of(heap->first, struct amqp_taken, node) : NULL;
 }
 

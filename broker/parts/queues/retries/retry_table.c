@@ -2,6 +2,7 @@
 
 #include <assert.h>
 
+#include "runtime/heap.h"
 #include "runtime/mem.h"
 
 enum { CAPACITY_FIRST = 16 };
@@ -84,9 +85,12 @@ void retry_table_remove(struct retry_table *table, uint64_t ordinal) {
 
 // THE HEAP
 
-static bool is_before(const struct retry_due *a, const struct retry_due *b) {
+static bool is_before(const void *left, const void *right) {
+    const struct retry_due *a = left, *b = right;
     return a->at_ms < b->at_ms || (a->at_ms == b->at_ms && a->ordinal < b->ordinal);
 }
+
+static const struct rt_pqueue_order order = {sizeof(struct retry_due), is_before};
 
 static bool is_current(const struct retry_table *table, const struct retry_due *due) {
     if (!broker_ordinal_set_has(&table->kept, due->ordinal)) return false;
@@ -97,21 +101,12 @@ static bool is_current(const struct retry_table *table, const struct retry_due *
 // The heap has room for one more.
 static void heap_push(struct retry_table *table, struct retry_due due) {
     size_t at = table->heap_count++;
-    for (; at && is_before(&due, &table->heap[(at - 1) / 2]); at = (at - 1) / 2)
-        table->heap[at] = table->heap[(at - 1) / 2];
-    table->heap[at] = due;
+    rt_pqueue_settle(order, table->heap, table->heap_count, at, &due);
 }
 
 static void heap_drop_first(struct retry_table *table) {
-    struct retry_due *heap = table->heap, last = heap[--table->heap_count];
-    size_t at = 0;
-    for (size_t child = 1; child < table->heap_count; child = 2 * at + 1) {
-        if (child + 1 < table->heap_count && is_before(&heap[child + 1], &heap[child])) child++;
-        if (!is_before(&heap[child], &last)) break;
-        heap[at] = heap[child];
-        at = child;
-    }
-    heap[at] = last;
+    const struct retry_due last = table->heap[--table->heap_count];
+    rt_pqueue_settle(order, table->heap, table->heap_count, 0, &last);
 }
 
 // Removes outdated members, and leaves room for half as many as remain.

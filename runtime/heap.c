@@ -1,13 +1,13 @@
-#include "broker/listeners/amqp/core/heap.h"
+#include "runtime/heap.h"
 
 #include <assert.h>
 
 // Joins two trees, of which either may be NULL. It ignores `next` and `prev` of the roots.
-static struct amqp_heap_node *trees_join(const struct amqp_heap *heap, struct amqp_heap_node *a,
-                                         struct amqp_heap_node *b) {
+static struct rt_pqueue_node *trees_join(const struct rt_pqueue *heap, struct rt_pqueue_node *a,
+                                         struct rt_pqueue_node *b) {
     if (!a || !b) return a ? a : b;
-    struct amqp_heap_node *root = heap->precedes(b, a) ? b : a;
-    struct amqp_heap_node *child = root == a ? b : a;
+    struct rt_pqueue_node *root = heap->precedes(b, a) ? b : a;
+    struct rt_pqueue_node *child = root == a ? b : a;
     child->prev = root;
     child->next = root->child;
     if (child->next) child->next->prev = child;
@@ -16,31 +16,31 @@ static struct amqp_heap_node *trees_join(const struct amqp_heap *heap, struct am
 }
 
 // Joins siblings in pairs, and then the pairs from the last to the first.
-static struct amqp_heap_node *siblings_join(const struct amqp_heap *heap,
-                                            struct amqp_heap_node *sibling) {
-    struct amqp_heap_node *pairs = NULL, *root = NULL;
+static struct rt_pqueue_node *siblings_join(const struct rt_pqueue *heap,
+                                            struct rt_pqueue_node *sibling) {
+    struct rt_pqueue_node *pairs = NULL, *root = NULL;
     while (sibling) {
-        struct amqp_heap_node *rest = sibling->next ? sibling->next->next : NULL;
-        struct amqp_heap_node *pair = trees_join(heap, sibling, sibling->next);
+        struct rt_pqueue_node *rest = sibling->next ? sibling->next->next : NULL;
+        struct rt_pqueue_node *pair = trees_join(heap, sibling, sibling->next);
         pair->next = pairs;
         pairs = pair;
         sibling = rest;
     }
     while (pairs) {
-        struct amqp_heap_node *rest = pairs->next;
+        struct rt_pqueue_node *rest = pairs->next;
         root = trees_join(heap, root, pairs);
         pairs = rest;
     }
     return root;
 }
 
-void amqp_heap_add(struct amqp_heap *heap, struct amqp_heap_node *node) {
-    *node = (struct amqp_heap_node){0};
+void rt_pqueue_add(struct rt_pqueue *heap, struct rt_pqueue_node *node) {
+    *node = (struct rt_pqueue_node){0};
     heap->first = trees_join(heap, heap->first, node);
     heap->count++;
 }
 
-void amqp_heap_remove(struct amqp_heap *heap, struct amqp_heap_node *node) {
+void rt_pqueue_remove(struct rt_pqueue *heap, struct rt_pqueue_node *node) {
     assert(heap->count);
     if (node == heap->first) {
         heap->first = NULL;

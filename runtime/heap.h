@@ -1,0 +1,56 @@
+// The priority queue. Objects embed a node of `struct rt_pqueue`; small values, of which there may
+// be millions, lie in an array that rt_pqueue_settle() keeps in order. Pure.
+#ifndef GEMINGA_RUNTIME_HEAP_H
+#define GEMINGA_RUNTIME_HEAP_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <string.h>
+
+// OBJECTS: a pairing heap. It allocates nothing, and a removal takes amortised logarithmic time.
+// The key of a node must not change while the node is in a heap.
+
+struct rt_pqueue_node {
+    struct rt_pqueue_node *child, *next;
+    struct rt_pqueue_node *prev;  // the sibling before it, or the parent of a first child
+};
+
+// Zeroed at first but for `precedes`.
+struct rt_pqueue {
+    bool (*precedes)(const struct rt_pqueue_node *a, const struct rt_pqueue_node *b);
+    struct rt_pqueue_node *first;  // NULL: the heap is empty
+    size_t count;
+};
+
+void rt_pqueue_add(struct rt_pqueue *heap, struct rt_pqueue_node *node);
+void rt_pqueue_remove(struct rt_pqueue *heap, struct rt_pqueue_node *node);
+
+// VALUES: a binary heap in the caller's array, whose first item precedes all others
+
+struct rt_pqueue_order {
+    size_t item_size;
+    bool (*precedes)(const void *a, const void *b);
+};
+
+// Copies `item` to the vacant index `at` of `count` items, or as far above or below as the order
+// demands. `item` lies outside these. An addition settles the new item at the last index; a removal
+// settles the former last item at the index of the removed one. With a constant `order` the
+// comparison is inlined.
+__attribute__((always_inline)) static inline void rt_pqueue_settle(struct rt_pqueue_order order,
+                                                                   void *items, size_t count,
+                                                                   size_t at, const void *item) {
+    const size_t size = order.item_size;
+    char *base = items;
+    if (at == count) return;  // the last item itself was removed
+    for (; at && order.precedes(item, base + (at - 1) / 2 * size); at = (at - 1) / 2)
+        memcpy(base + at * size, base + (at - 1) / 2 * size, size);
+    for (size_t child; (child = 2 * at + 1) < count; at = child) {
+        if (child + 1 < count && order.precedes(base + (child + 1) * size, base + child * size))
+            child++;
+        if (!order.precedes(base + child * size, item)) break;
+        memcpy(base + at * size, base + child * size, size);
+    }
+    memcpy(base + at * size, item, size);
+}
+
+#endif
