@@ -10,13 +10,19 @@
 
 #define BROKER_OWN_PREFIX "geminga.own."
 
-// The rules above do not apply to the next three.
+// The rules above do not apply to the next four.
 #define BROKER_COMPACTION_CURSOR "__compaction"
 // Begins the subscription of a Kafka share group, which lasts as long as the group.
 #define BROKER_SHARE_GROUP_PREFIX "kafka-share."
 // Begins the local name of an AMQP queue's topic, and the name of its subscription of another
 // topic.
 #define BROKER_QUEUE_NAME_PREFIX "amqp."
+#define BROKER_QUEUE_SUBSCRIPTION "amqp"  // of a queue on its own topic
+
+// How operators are told of a queue's topic, and of the group that a mirror shows.
+#define BROKER_QUEUE_REFUSAL "It has the messages of an AMQP queue. Delete the queue instead"
+#define BROKER_MIRROR_GROUP_TEXT "Kafka group"
+#define BROKER_MIRROR_GROUP_JSON "kafkaGroup"
 
 // A dependent is named HOLD@NUMBER/LABEL/PATTERN. Its pattern of keys is an MQTT topic filter.
 enum { BROKER_DEPENDENT_SIGN = '@' };

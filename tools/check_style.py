@@ -108,6 +108,15 @@ def check_words(source, report):
                          f"typedef {match.group(1)}: write 'struct name' where it is used")
 
 
+def check_protocol_names(source, report):
+    if not source.path.startswith("broker/topic/"):
+        return
+    for match in re.finditer(r"kafka|amqp|rabbit|mqtt", source.text, re.IGNORECASE):
+        report.error(source.path, source.line_of(match.start()),
+                     f"{match.group()}: broker/topic names no protocol; give the rule a property, "
+                     "or move it to broker/forms, a part or the listener")
+
+
 def without_line_comments(source):
     """The text with strings and // comments emptied; /* */ still in place."""
     pattern = r'//[^\n]*|/\*.*?\*/|"(?:\\.|[^"\\\n])*"|\'(?:\\.|[^\'\\\n])*\''
@@ -282,6 +291,7 @@ def check_content(source, report):
     check_calls(source, report)
     check_threads(source, report)
     check_words(source, report)
+    check_protocol_names(source, report)
     check_layout(source, report)
     check_guard(source, report)
     check_functions(source, report)

@@ -34,6 +34,10 @@ static inline bool broker_form_may_be_kafka(const struct proto_pulsar_entry *ent
 }
 // Whether the payload of the entry is a Kafka batch.
 bool broker_form_is_kafka(const struct proto_pulsar_entry *entry);
+// Whether a reader that knows only Pulsar's form needs broker_form_to_pulsar().
+static inline bool broker_form_needs_conversion(const struct proto_pulsar_entry *entry) {
+    return broker_form_may_be_kafka(entry) && broker_form_is_kafka(entry);
+}
 
 struct broker_form_summary {
     bool is_kafka;

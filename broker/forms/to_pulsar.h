@@ -4,6 +4,11 @@
 
 #include "broker/forms/form.h"
 
+// The beginnings of the log lines for a result above `size_max`, and for RT_ECORRUPT.
+#define BROKER_FORM_TOO_LARGE_TEXT \
+    "a converted Kafka batch is too large for Pulsar's clients; lower max.message.bytes"
+#define BROKER_FORM_DAMAGED_TEXT "a Kafka batch is damaged and was not converted"
+
 struct broker_pulsar_wishes {
     size_t size_max;  // a larger entry is compressed; 0: PROTO_PULSAR_MESSAGE_SIZE_MAX
     // Becomes the ordering key of the entry, which its messages do not inherit. A batch mixes keys,

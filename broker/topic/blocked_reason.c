@@ -342,8 +342,9 @@ void broker_blocked_reason_print(const struct broker_blocked_reason *why, struct
         return rt_buf_print(out, "No consumer is connected; %" PRIu64 " %s", count,
                             count == 1 ? "entry waits" : "entries wait");
     case BROKER_BLOCK_MIRROR:
-        return rt_buf_print(out, "It shows a Kafka group, which has not committed %" PRIu64 " %s",
-                            count, count == 1 ? "entry" : "entries");
+        return rt_buf_print(
+            out, "It shows a " BROKER_MIRROR_GROUP_TEXT ", which has not committed %" PRIu64 " %s",
+            count, count == 1 ? "entry" : "entries");
     case BROKER_BLOCK_RATE: return rt_buf_print(out, "A dispatch rate limit is reached");
     case BROKER_BLOCK_UNACKED:
         return rt_buf_print(out,

@@ -5,6 +5,7 @@
 #ifndef GEMINGA_BROKER_TOPIC_BLOCKED_REASON_H
 #define GEMINGA_BROKER_TOPIC_BLOCKED_REASON_H
 
+#include "broker/own_names.h"
 #include "broker/topic/subscription.h"
 
 // Code, name in JSON, and an explanation for readers of this file.
@@ -13,7 +14,7 @@
     X(BROKER_BLOCK_MOVED, "moving", "by a seek, or it is being removed")                        \
     X(BROKER_BLOCK_CAUGHT_UP, "caughtUp", "there is nothing to deliver")                        \
     X(BROKER_BLOCK_NO_CONSUMERS, "noConsumers", "count: entries")                               \
-    X(BROKER_BLOCK_MIRROR, "kafkaGroup", "it mirrors a group with members; count: entries")     \
+    X(BROKER_BLOCK_MIRROR, BROKER_MIRROR_GROUP_JSON, "its group has members; count: entries")   \
     X(BROKER_BLOCK_RATE, "rateLimit", "until_ms")                                               \
     X(BROKER_BLOCK_UNACKED, "subscriptionUnacked", "the limit; count: messages")                \
     X(BROKER_BLOCK_ACK_STATE, "ackStateFull", "dispatcherPauseOnAckStatePersistent")            \

@@ -187,7 +187,7 @@ void broker_consumer_hand_over(struct broker_consumer *consumer, struct broker_d
                                                            .consumer = consumer,
                                                            .messages = messages,
                                                            .slot = slot});
-    if (delivery->facts->is_kafka && !consumer->reads_kafka)
+    if (delivery->facts->needs_conversion && !consumer->reads_any_form)
         return converted_deliver(consumer, *delivery);
     consumer->events->deliver(consumer, delivery);
 }

@@ -187,10 +187,10 @@ static enum broker_sight consumer_choose(struct broker_subscription *subscriptio
     return sight;
 }
 
-// A Kafka batch mixes keys, so all batches of the partition get one hash. Returns false if the
-// dispatch has to pause.
-static bool kafka_prepare(struct broker_subscription *subscription,
-                          struct broker_entry_facts *facts) {
+// Gives the entry the ordering key that it has once it is converted (broker/forms/to_pulsar.h).
+// Returns false if the dispatch has to pause.
+static bool conversion_prepare(struct broker_subscription *subscription,
+                               struct broker_entry_facts *facts) {
     uint64_t pause_ns = broker_pulsar_form_pause_ns(subscription->topic);
     facts->has_ordering_key = true;
     facts->ordering_key = rt_bytes_of(subscription->topic->full);
@@ -206,7 +206,7 @@ static bool entry_dispatch(struct broker_subscription *subscription,
     struct broker_consumer *consumer = NULL;
     if (!is_wanted(subscription, entry->ordinal)) return dispatched(subscription, entry, false);
     rt_err err = broker_entry_facts(rt_slice_bytes(entry->payload), &facts);
-    if (facts.is_kafka && !kafka_prepare(subscription, &facts)) return false;
+    if (facts.needs_conversion && !conversion_prepare(subscription, &facts)) return false;
     enum broker_sight sight =
         err || facts.is_marker ? BROKER_SIGHT_SKIPPED : parts_see(subscription, entry, &facts);
     struct broker_delivery delivery = {

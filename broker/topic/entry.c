@@ -35,7 +35,7 @@ static void bytes_take(const struct proto_pb_item *item, struct broker_entry_fac
     switch (item->number) {
     case PROTO_METADATA_PRODUCER_NAME: facts->producer = item->bytes; break;
     case PROTO_METADATA_REPLICATED_FROM: facts->is_replicated = true; break;
-    case BROKER_FORM_MARK_FIELD: facts->has_kafka_mark = true; break;
+    case BROKER_FORM_MARK_FIELD: facts->has_form_mark = true; break;
     case PROTO_METADATA_PARTITION_KEY:
         facts->has_partition_key = true;
         facts->partition_key = item->bytes;
@@ -68,8 +68,7 @@ rt_err broker_entry_facts(struct rt_bytes entry, struct broker_entry_facts *fact
         if (item.wire == PROTO_PB_VARINT) number_take(&item, facts);
         if (item.wire == PROTO_PB_LENGTH) bytes_take(&item, facts);
     }
-    if (facts->is_batch && broker_form_may_be_kafka(&facts->parts))
-        facts->is_kafka = broker_form_is_kafka(&facts->parts);
+    facts->needs_conversion = facts->is_batch && broker_form_needs_conversion(&facts->parts);
     // Brokers of Apache before 3.0.6 also send the transaction's id in the source cluster.
     if (facts->is_replicated) facts->has_txn = false;
     if (facts->parts.broker_metadata.size) broker_time_take(facts->parts.broker_metadata, facts);

@@ -10,11 +10,11 @@
 struct broker_entry_facts {
     uint32_t messages;  // number of messages; 1 unless it is a batch
     bool is_batch, is_marker, is_chunk;
-    // A Kafka producer has sent it, and it is in Kafka's form or in Pulsar's (broker/forms).
-    bool is_kafka, has_kafka_mark;
-    bool is_replicated;  // names the cluster that it came from
-    bool has_txn;        // belongs to a transaction here, or is its commit or abort marker
-    uint32_t marker;     // marker type, if is_marker
+    bool needs_conversion;  // its payload is not in Pulsar's form (broker/forms)
+    bool has_form_mark;     // it was converted to Pulsar's form before it was stored
+    bool is_replicated;     // names the cluster that it came from
+    bool has_txn;           // belongs to a transaction here, or is its commit or abort marker
+    uint32_t marker;        // marker type, if is_marker
     struct broker_txn_id txn;
     uint64_t publish_ms;    // broker entry metadata's time if present, else the producer's
     int64_t deliver_at_ms;  // 0: not delayed

@@ -11,7 +11,7 @@
 
 struct broker_topic;
 
-// Whether the topic was created, configured or used through Kafka's protocol. Its readers have no
+// Whether the topic was created, configured or used as a log with offsets. Its readers have no
 // cursors, so a missing subscription does not show that its messages are not needed.
 bool broker_topic_is_read_by_offset(const struct broker_topic *topic);
 struct broker_log_configs broker_topic_log_configs(const struct broker_topic *topic);

@@ -126,7 +126,7 @@ static bool batch_read(struct broker_entry_messages *self, const struct outside 
 }
 
 // If the records are damaged, the entry stays as it is, and is opaque.
-static void kafka_convert(struct broker_entry_messages *self) {
+static void entry_convert(struct broker_entry_messages *self) {
     const struct broker_pulsar_wishes wishes = {.is_exact = true};
     struct broker_form_scratch scratch = {0};
     rt_buf_clear(&self->converted);
@@ -139,10 +139,9 @@ static void kafka_convert(struct broker_entry_messages *self) {
 rt_err broker_entry_messages_read(struct broker_entry_messages *self, struct rt_bytes entry) {
     struct outside outside = {0};
     rt_err err = proto_pulsar_entry_decode(entry, &self->parts);
-    bool is_kafka =
-        !err && broker_form_may_be_kafka(&self->parts) && broker_form_is_kafka(&self->parts);
+    bool needs_conversion = !err && broker_form_needs_conversion(&self->parts);
     self->is_converted = false;
-    if (is_kafka) kafka_convert(self);
+    if (needs_conversion) entry_convert(self);
     rt_arena_clear(&self->arena);
     outside.message = rt_arena_alloc(&self->arena, sizeof(*outside.message));
     *outside.message = (struct broker_entry_message){0};
@@ -152,7 +151,7 @@ rt_err broker_entry_messages_read(struct broker_entry_messages *self, struct rt_
     self->form = !outside.is_batch    ? BROKER_ENTRY_SINGLE
                  : self->is_encrypted ? BROKER_ENTRY_OPAQUE
                                       : BROKER_ENTRY_BATCH;
-    if (is_kafka && !self->is_converted) self->form = BROKER_ENTRY_OPAQUE;
+    if (needs_conversion && !self->is_converted) self->form = BROKER_ENTRY_OPAQUE;
     self->batch_size = (uint32_t)outside.messages;
     self->is_chunk = outside.chunks > 1;
     self->is_first_chunk = self->is_chunk && outside.chunk == 0;

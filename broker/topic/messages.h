@@ -42,7 +42,7 @@ struct broker_entry_messages {
     uint32_t count;       // 1 unless it is a batch that can be read
     uint32_t batch_size;  // as the producer says; 0: not a batch
     bool is_encrypted;
-    bool is_converted;  // from a Kafka entry; all members describe the copy in Pulsar's form
+    bool is_converted;  // from another form; all members describe the copy in Pulsar's form
     // One part of a large message.
     bool is_chunk, is_first_chunk, is_last_chunk;
     struct rt_bytes chunked;  // the id of the large message

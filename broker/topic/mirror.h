@@ -1,6 +1,6 @@
-// Mirrors: durable subscriptions that show the position of a Kafka group, which is kept elsewhere.
-// A mirror has no consumers. Its cursor is created with the number BROKER_MIRROR_OFFSET, so a name
-// alone does not make one.
+// Mirrors: durable subscriptions that show the committed offset of a consumer group, which the
+// group's coordinator keeps. A mirror has no consumers. Its cursor is created with the number
+// BROKER_MIRROR_OFFSET, so a name alone does not make one.
 //
 // Loop: the topic's.
 #ifndef GEMINGA_BROKER_TOPIC_MIRROR_H

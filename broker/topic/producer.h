@@ -74,9 +74,11 @@ struct broker_producer {
     // It replicates a topic of another cluster. It does not count towards limits, and producers
     // with exclusive access do not conflict with it.
     bool is_replicator;
-    // The broker makes its entries from Kafka's batches. Each has its slab to itself, with
-    // BROKER_ENTRY_HEADROOM unused bytes in front.
-    bool is_kafka;
+    // Each entry has its slab to itself, with BROKER_ENTRY_HEADROOM unused bytes in front.
+    bool has_headroom;
+    bool stops_at_failure;  // no entry is stored behind a failed one, even with `is_unnumbered`
+    // Its receipts name offsets, and its batches may be `sequenced` (broker/parts/idempotence).
+    bool needs_offsets;
     // Result: the highest sequence id that the topic has stored for this producer name, or -1.
     int64_t last_sequence;
     struct broker_topic *topic;  // private from here

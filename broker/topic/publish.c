@@ -198,7 +198,7 @@ static rt_err append(struct broker_publish *publish, struct rt_slice entry) {
     bool is_as_sent = entry.data == sent.data;
     struct rt_bytes label = label_write(publish, memory);
     if (label.size) {
-        bool has_headroom = is_as_sent && publish->producer->is_kafka && !publish->pieces;
+        bool has_headroom = is_as_sent && publish->producer->has_headroom && !publish->pieces;
         entry = label_prepend(publish->topic->loop, label, entry, has_headroom);
         rt_slice_drop(&stamped);
         stamped = entry;
@@ -251,7 +251,7 @@ static void submit(struct broker_publish *publish, const struct broker_entry_fac
     if (!err) return;
     parts_stored(publish, err);
     // A later entry might be taken, and deduplication would then drop this one when it comes again.
-    if (!publish->producer->is_unnumbered || publish->producer->is_kafka)
+    if (!publish->producer->is_unnumbered || publish->producer->stops_at_failure)
         publish->producer->is_stopped = true;
     over_later(publish, err);
 }

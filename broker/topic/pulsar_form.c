@@ -77,16 +77,13 @@ static struct rt_slice entry_convert(struct converter *self, const struct broker
     rt_err err = broker_form_to_pulsar(&self->scratch, parts, &wishes, &self->output);
     self->made_bytes += self->scratch.built.size;
     if (self->output.size > wishes.size_max + PROTO_PULSAR_FRAME_PADDING)
-        rt_log_warn("broker",
-                    "a converted Kafka batch is too large for Pulsar's clients; lower "
-                    "max.message.bytes topic=%s entry=%lld:%lld",
-                    topic->full, (long long)entry->position.ledger,
-                    (long long)entry->position.entry);
+        rt_log_warn("broker", BROKER_FORM_TOO_LARGE_TEXT " topic=%s entry=%lld:%lld", topic->full,
+                    (long long)entry->position.ledger, (long long)entry->position.entry);
     if (!err)
         return rt_slice_copy(rt_loop_slabs(topic->loop), &rt_loop_machine(topic->loop)->budget,
                              rt_buf_bytes(&self->output));
-    rt_log_warn("broker", "a Kafka batch is damaged and was not converted topic=%s entry=%lld:%lld",
-                topic->full, (long long)entry->position.ledger, (long long)entry->position.entry);
+    rt_log_warn("broker", BROKER_FORM_DAMAGED_TEXT " topic=%s entry=%lld:%lld", topic->full,
+                (long long)entry->position.ledger, (long long)entry->position.entry);
     return rt_slice_hold(entry->payload);
 }
 
@@ -113,7 +110,7 @@ static struct rt_slice entry_convert_once(struct converter *self, const struct b
 struct rt_slice broker_pulsar_form_hold(const struct broker_topic *topic,
                                         const struct managed_entry *entry, enum broker_form_use use,
                                         struct broker_entry_facts *facts) {
-    if (!facts->is_kafka) return rt_slice_hold(entry->payload);
+    if (!facts->needs_conversion) return rt_slice_hold(entry->payload);
     struct converter *self = converter_get(topic->topics);
     bool is_shared = use == BROKER_FOR_CONSUMER && HASH_COUNT(topic->subscriptions) > 1;
     struct rt_slice result = is_shared ? entry_convert_once(self, topic, entry, &facts->parts)

@@ -1,4 +1,4 @@
-// Kafka entries (broker/forms) for the readers that know only Pulsar's form. A loop keeps its
+// Converts entries (broker/forms) for the readers that know only Pulsar's form. A loop keeps its
 // latest conversions for a moment, so that subscriptions that read the same entries share them.
 //
 // Loop: the topic's.
@@ -12,7 +12,7 @@ struct managed_entry;
 
 enum broker_form_use {
     BROKER_FOR_CONSUMER,
-    BROKER_FOR_STORAGE,  // in another topic, where Kafka's readers are to get the same records
+    BROKER_FOR_STORAGE,  // in another topic, where it can be converted back without loss
 };
 
 // Returns a reference to the entry in Pulsar's form, and makes `facts` those of the result. An

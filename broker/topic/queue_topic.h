@@ -12,8 +12,6 @@
 #define BROKER_QUEUE_ID_PROPERTY "geminga.queueId"
 // The topic was in use before its queue was declared, and outlives it.
 #define BROKER_QUEUE_ADOPTED_PROPERTY "geminga.queueAdopted"
-#define BROKER_QUEUE_SUBSCRIPTION "amqp"
-#define BROKER_QUEUE_REFUSAL "It has the messages of an AMQP queue. Delete the queue instead"
 
 // A queue recognises a repeated message by its identity for at least this time, which covers the
 // failover of its publisher. The next owner finds identities in so many bytes at the end of the
@@ -40,7 +38,8 @@ static inline bool broker_cursor_outlives_queue(const struct broker_topics *topi
            !broker_subscription_is_reserved(topics, rt_bytes_of(name));
 }
 
-// A queue reads another topic through a subscription amqp.LABEL.ID, with 16 hexadecimal digits.
+// A queue reads another topic through a subscription that is named BROKER_QUEUE_NAME_PREFIX and
+// LABEL.ID, with 16 hexadecimal digits.
 static inline bool broker_subscription_feeds_queue(const struct broker_subscription *subscription) {
     enum { PREFIX_SIZE = sizeof(BROKER_QUEUE_NAME_PREFIX) - 1, ID_DIGITS = 16 };
     if (strncmp(subscription->name, BROKER_QUEUE_NAME_PREFIX, PREFIX_SIZE) != 0) return false;

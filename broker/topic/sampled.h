@@ -14,7 +14,7 @@ union broker_sampled {
     struct {
         uint64_t progress;
         uint64_t stalled_since_ns;  // 0: nothing was due
-        // Of an AMQP queue: the number of messages at its clients. NULL: it has read none.
+        // Of a queue (queue_topic.h): the number of messages at its clients. NULL: none was read.
         const uint64_t *taken;
     } subscription;
 };

@@ -69,10 +69,10 @@ struct broker_consumer {
     uint32_t range_count;  // of the ranges below
     // It decodes messages with the topic's schemas (AUTO_CONSUME).
     bool takes_any_schema;
-    bool reads_compacted;    // readCompacted
-    bool reads_kafka;        // it gets Kafka entries as they are stored, unless a filter cuts them
-    bool reads_uncommitted;  // see broker_subscription_reads_uncommitted
-    bool knows_end;          // private: `ended` was called
+    bool reads_compacted;      // readCompacted
+    bool reads_any_form;       // it gets entries as they are stored, unless a filter cuts them
+    bool reads_uncommitted;    // see broker_subscription_reads_uncommitted
+    bool knows_end;            // private: `ended` was called
     bool is_sticky, is_loose;  // Key_Shared: see keys.h
     bool is_lost;              // set while it leaves or returns entries because its client has died
     bool is_reserved;          // private: see broker_consumer_reserve

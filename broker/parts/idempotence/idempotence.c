@@ -345,13 +345,13 @@ static void idempotence_configure(struct broker_topic *topic) {
 
 static void idempotence_arrives(struct broker_topic *topic,
                                 const struct broker_producer *producer) {
-    if (producer->is_kafka && !broker_part_of(topic, &broker_part_idempotence))
+    if (producer->needs_offsets && !broker_part_of(topic, &broker_part_idempotence))
         (void)idempotence_add(topic);
 }
 
 // Each receipt names an offset. A shadow topic refuses the batches anyway.
 static bool idempotence_admits(struct broker_part *part, const struct broker_producer *producer) {
-    return !producer->is_kafka || managed_ledger_is_shadow(part->topic->log) ||
+    return !producer->needs_offsets || managed_ledger_is_shadow(part->topic->log) ||
            broker_offsets_require(part->topic);
 }
 

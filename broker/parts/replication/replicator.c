@@ -306,7 +306,7 @@ static bool entry_handle(struct broker_replicator *self, const struct managed_en
         replication_schemas_copy(&self->schemas, self->producer, schema);
         return false;
     }
-    if (is_throttled(self, facts.is_kafka)) return false;
+    if (is_throttled(self, facts.needs_conversion)) return false;
     struct managed_entry copy = *entry;
     copy.payload = replication_entry_copy(self, entry, &facts);
     if (!copy.payload.size) entry_ack(self, entry->ordinal);

@@ -265,7 +265,10 @@ static void copy_options(struct service_producer *self,
                                           .has_topic_epoch = options->has_topic_epoch,
                                           .is_encrypted = options->is_encrypted,
                                           .is_unnumbered = options->is_unnumbered,
-                                          .is_kafka = options->is_kafka};
+                                          .has_headroom = options->is_kafka,
+                                          .stops_at_failure = options->is_kafka,
+                                          .needs_offsets = options->is_kafka};
+    self->is_kafka = options->is_kafka;
     set_name(self, common->name);
     attachment_describe_client(common, &self->core.party);
     self->note_size = options->note_size;

@@ -16,7 +16,7 @@ struct service_producer {
     int32_t partition;
     uint8_t schema_version[BROKER_SCHEMA_VERSION_SIZE];
     uint8_t schema_version_size;  // 0: it has no schema
-    bool skips_schema, names_sources, awaits_new_owner;
+    bool skips_schema, names_sources, awaits_new_owner, is_kafka;
 };
 
 // producer.c

@@ -106,7 +106,7 @@ static const struct broker_refusal *refusal_of(const struct broker_producer *pro
     if (is_shadowed != managed_ledger_is_shadow(topic->log))
         return is_shadowed ? &no_shadow : &shadow;
     if (is_txn && !is_shadowed && !has_transactions) return &no_txn;
-    if (!producer->is_kafka && !proto_pulsar_entry_is_intact(&facts->parts)) return &broken;
+    if (!facts->is_intact && !proto_pulsar_entry_is_intact(&facts->parts)) return &broken;
     if (broker_label_is_own(facts->producer) && !producer->is_replicator &&
         !broker_label_is_own(producer->name))
         return &forged;
@@ -119,7 +119,7 @@ static const struct broker_refusal *refusal_of(const struct broker_producer *pro
 static const struct broker_refusal *form_refusal(const struct broker_entry_facts *facts,
                                                  struct broker_refusal *refusal) {
     const char *why =
-        facts->is_kafka || facts->has_kafka_mark ? broker_form_refusal(&facts->parts) : NULL;
+        facts->needs_conversion || facts->has_form_mark ? broker_form_refusal(&facts->parts) : NULL;
     if (!why) return NULL;
     *refusal = (struct broker_refusal){BROKER_REASON_NOT_ALLOWED, why};
     return refusal;
@@ -196,12 +196,14 @@ rt_err service_producer_publish(struct service_producer *producer,
     struct proto_ml_position source = {0};
     if (producer->attachment.state != ATTACHMENT_READY) return RT_ECLOSED;
     if (broker_entry_facts(rt_slice_bytes(publish->entry), &facts)) return RT_EPROTO;
+    facts.is_intact = producer->is_kafka;  // its entries are made from batches that were checked
     // The transaction of a replicated entry is one of the other cluster.
     bool adds_txn = publish->txn && !facts.has_txn && !facts.is_replicated;
     const struct broker_refusal *refused =
         refusal_of(core, &facts, facts.has_txn || adds_txn, publish->shadowed != NULL);
     if (!refused && producer->names_sources) refused = read_origin(&facts, &origin, &source);
-    if (!refused && !core->is_kafka && !publish->shadowed) refused = form_refusal(&facts, refusal);
+    if (!refused && !producer->is_kafka && !publish->shadowed)
+        refused = form_refusal(&facts, refusal);
     if (refused) {
         core->is_stopped = core->is_replicator || is_mover(core);
         *refusal = *refused;

@@ -19,7 +19,7 @@ struct rt_bytes broker_backlog_producer_name(uint64_t publisher,
 
 bool backlog_entry_is_plain(const struct broker_entry_facts *facts) {
     return facts->producer.size == BROKER_BACKLOG_NAME_SIZE && !facts->is_batch &&
-           !facts->is_chunk && !facts->is_kafka &&
+           !facts->is_chunk && !facts->needs_conversion &&
            memcmp(facts->producer.data, BROKER_BACKLOG_PRODUCER_PREFIX, PREFIX_SIZE) == 0;
 }
 

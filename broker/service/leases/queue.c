@@ -186,7 +186,7 @@ static struct lease_queue *queue_new(struct broker_service *service,
                                               .name = RT_BYTES_LITERAL("leases"),
                                               .party = {.address = "", .client = "geminga"},
                                               .takes_any_schema = true,
-                                              .reads_kafka = true};
+                                              .reads_any_form = true};
     self->intake = (struct lease_intake){
         .subscription = subscription, .table = &self->table, .searched = on_searched};
     lease_table_init(&self->table);

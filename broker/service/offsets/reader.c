@@ -114,7 +114,7 @@ static bool chunks_are_found(struct broker_offset_reader *self,
 static size_t size_when_sent(const struct broker_entry_facts *facts, size_t stored_size) {
     struct rt_reader r = rt_reader_over(facts->parts.metadata);
     struct proto_pb_item item;
-    if (facts->is_kafka) return facts->parts.payload.size;
+    if (facts->needs_conversion) return facts->parts.payload.size;
     while (proto_pb_next(&r, &item)) {
         if (item.number == PROTO_METADATA_UNCOMPRESSED_SIZE && (uint32_t)item.value > stored_size)
             return (uint32_t)item.value;

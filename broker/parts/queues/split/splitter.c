@@ -210,7 +210,7 @@ static bool pieces_write(struct splitter *self, struct broker_split_batch *split
 
 // Kafka's sequence numbers recognise only a whole batch, so it must not be stored in part.
 static bool has_kafka_producer(const struct broker_entry_facts *facts) {
-    return (facts->is_kafka || facts->has_kafka_mark) &&
+    return (facts->needs_conversion || facts->has_form_mark) &&
            broker_form_summarize(&facts->parts).producer_id >= 0;
 }
 
