@@ -572,10 +572,6 @@ void client_consumer_has_more(struct client_consumer *consumer, struct client_mo
     ask(consumer, ASK_LAST, NULL, 0, (struct client_combined_call){.more = more});
 }
 
-uint32_t client_consumer_topics(const struct client_consumer *consumer) {
-    return consumer->part_count;
-}
-
 uint64_t client_reader_omissions(const struct client_consumer *reader) {
     uint64_t count = 0;
     for (uint32_t i = 0; i < reader->part_count; i++) {

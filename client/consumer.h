@@ -142,7 +142,6 @@ struct client_more {
 };
 void client_consumer_has_more(struct client_consumer *consumer, struct client_more *more);
 
-uint32_t client_consumer_topics(const struct client_consumer *consumer);
 // How many entries a reader has passed because it could not deliver them: encrypted or damaged
 // ones, and chunked messages that it could not assemble.
 uint64_t client_reader_omissions(const struct client_consumer *reader);

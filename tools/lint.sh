@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
 # Lints what the build itself does not check: tools/lint.sh [BUILD]
 # Shell scripts with shellcheck, Python with ruff and mypy, the chart with helm, and the new lines of C
-# (tools/changes.py) with clang-tidy, tests too. BUILD (default: build) is a configured build folder.
+# (tools/changes.py) with clang-tidy, tests too. It also finds functions that nothing uses.
+# BUILD (default: build) is a configured build folder.
 set -euo pipefail
 cd "$(dirname "$(readlink -f "$0")")/.."
 source tools/lib.sh
@@ -43,5 +44,6 @@ lint_chart() {
 lint_shell || status=1
 lint_python || status=1
 lint_chart || status=1
+python3 tools/check_unused.py || status=1
 python3 tools/tidy_changes.py "$build" || status=1
 exit $status

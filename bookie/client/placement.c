@@ -16,10 +16,6 @@ static const char *const policy_names[] = {
 
 enum { POLICIES = sizeof(policy_names) / sizeof(policy_names[0]) };
 
-const char *placement_policy_name(enum placement_policy policy) {
-    return policy_names[policy];
-}
-
 bool placement_policy_parse(struct rt_bytes name, enum placement_policy *policy) {
     size_t start = name.size;
     while (start > 0 && name.data[start - 1] != '.') start--;

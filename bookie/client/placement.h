@@ -20,7 +20,6 @@ enum placement_policy {
 };
 // Accepts the class name with or without its Java package. False: unknown policy.
 bool placement_policy_parse(struct rt_bytes name, enum placement_policy *policy);
-const char *placement_policy_name(enum placement_policy policy);
 
 struct placement_bookie {
     struct rt_bytes id, location;

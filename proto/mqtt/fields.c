@@ -26,12 +26,6 @@ struct rt_bytes proto_mqtt_read_binary(struct rt_reader *r) {
     return rt_read_bytes(r, rt_read_be16(r));
 }
 
-struct rt_bytes proto_mqtt_read_string(struct rt_reader *r) {
-    struct rt_bytes text = proto_mqtt_read_binary(r);
-    if (!proto_mqtt_string_is_valid(text)) rt_reader_fail(r);
-    return text;
-}
-
 void proto_mqtt_write_binary(struct rt_writer *w, struct rt_bytes bytes) {
     assert(bytes.size <= PROTO_MQTT_STRING_MAX);
     rt_write_be16(w, (uint16_t)bytes.size);

@@ -25,7 +25,6 @@ static inline size_t proto_mqtt_varint_size(uint64_t value) {
 
 // Both have a length of 16 bits in front.
 struct rt_bytes proto_mqtt_read_binary(struct rt_reader *r);
-struct rt_bytes proto_mqtt_read_string(struct rt_reader *r);
 void proto_mqtt_write_binary(struct rt_writer *w, struct rt_bytes bytes);  // also for strings
 
 #endif

@@ -257,6 +257,23 @@ class Calls(Tree):
         self.assertEqual(self.check(), (0, ""))
 
 
+class Unused(Tree):
+    tool = "check_unused.py"
+
+    def test_a_prototype_a_comment_and_a_string_are_no_use(self):
+        self.write("proto/wire.h", guarded("proto/wire.h", "RT_CHECK\nrt_err wire_read(int a,\n    int b);\n"))
+        self.write("cli/main.c", 'int main(void) {\n    return *"wire_read";  // wire_read()\n}\n')
+        self.assert_violation("proto/wire.c", "\nrt_err wire_read(int a, int b) {\n}\n", 2, "nothing uses wire_read()")
+
+    def test_tables_macros_tests_and_the_public_header_are_users(self):
+        self.write("proto/rows.inc", "{.check = in_table},\n")
+        self.write("proto/rows.c", "#define ROW(name) wire_##name##_run\nconst struct row rows[] = {ROW(pasted)};\n")
+        self.write("tests/unit/test_wire.c", "Test(wire, runs) {\n    in_test();\n}\n")
+        self.write("client/blocking/geminga.h", "void exported(void);\n")
+        names = ("in_table", "wire_pasted_run", "in_test", "exported")
+        self.assert_clean("proto/wire.c", "".join(f"void {name}(void) {{\n}}\n" for name in names))
+
+
 class Style(Tree):
     tool = "check_style.py"
 
@@ -280,6 +297,10 @@ class Style(Tree):
                 for path in ("broker/a.c", "cli/a.c", "meta/raft/a.c"):
                     self.assert_violation(path, text, 2, "is banned here: ")
                     (self.root / path).unlink()
+
+    def test_topics_name_no_protocol(self):
+        self.assert_clean("broker/forms/form.c", "// of Kafka\n")
+        self.assert_violation("broker/topic/entry.c", "\n// of Kafka\n", 2, "names no protocol")
 
     def test_terminal_is_for_cli(self):
         text = 'void f(void) {\n    printf("x");\n}\n'

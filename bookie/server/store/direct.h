@@ -137,7 +137,6 @@ void bookie_direct_place(struct bookie_store *store, const struct bookie_direct_
 
 struct bookie_direct_file *bookie_direct_file_add(struct bookie_store *store,
                                                   const struct bookie_file_record *record);
-struct bookie_direct_file *bookie_direct_file_find(const struct bookie_store *store, uint64_t id);
 // Whether a file has room for the queue and `size` more bytes. Starts the creation of the next file
 // when it will be needed.
 bool bookie_direct_has_room(struct bookie_store *store, size_t size);

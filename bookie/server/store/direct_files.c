@@ -32,13 +32,6 @@ struct bookie_direct_file *bookie_direct_file_add(struct bookie_store *store,
     return file;
 }
 
-struct bookie_direct_file *bookie_direct_file_find(const struct bookie_store *store, uint64_t id) {
-    rt_list_each (link, &store->direct.files) {
-        if (file_at(link)->id == id) return file_at(link);
-    }
-    return NULL;
-}
-
 // CREATION
 
 static rt_err header_write_now(struct bookie_direct_creation *creation, const char *directory) {

@@ -176,7 +176,3 @@ struct broker_direct_writer *broker_direct_writer_open(struct broker_service *se
     writer->relay = broker_relay_produce(service, user, &producer, true, &writer->relay_owner);
     return writer;
 }
-
-const char *broker_direct_writer_name(const struct broker_direct_writer *writer) {
-    return writer->name;
-}

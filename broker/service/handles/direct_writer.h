@@ -16,6 +16,5 @@ void broker_direct_writer_close(struct broker_direct_writer *writer, struct rt_t
 enum broker_handle_status broker_direct_writer_publish(struct broker_direct_writer *writer,
                                                        struct rt_slice entry,
                                                        struct broker_write *write);
-const char *broker_direct_writer_name(const struct broker_direct_writer *writer);
 
 #endif

@@ -201,11 +201,6 @@ void broker_subscriber_give_back_lost(struct broker_subscriber *subscriber,
     client_consumer_abandon_one(subscriber->consumer, &converted);
 }
 
-void broker_subscriber_give_back_all(struct broker_subscriber *subscriber) {
-    assert(subscriber->is_open);
-    if (!subscriber->lifetime.is_closing) client_consumer_redeliver(subscriber->consumer);
-}
-
 void broker_subscriber_set_paused(struct broker_subscriber *subscriber, bool is_paused) {
     assert(subscriber->is_open && !subscriber->lifetime.is_closing);
     client_consumer_set_paused(subscriber->consumer, is_paused);

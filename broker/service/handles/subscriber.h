@@ -98,7 +98,6 @@ void broker_subscriber_give_back(struct broker_subscriber *subscriber,
                                  const struct broker_message_id *id);
 void broker_subscriber_give_back_later(struct broker_subscriber *subscriber,
                                        const struct broker_message_id *id);
-void broker_subscriber_give_back_all(struct broker_subscriber *subscriber);
 // For a subscriber that serves several clients: one has died with this message and others.
 void broker_subscriber_give_back_lost(struct broker_subscriber *subscriber,
                                       const struct broker_message_id *id);

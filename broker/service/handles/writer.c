@@ -180,15 +180,6 @@ uint32_t broker_key_hash_java(struct rt_bytes key) {
     return client_hash_java(key);
 }
 
-uint32_t broker_writer_partitions(const struct broker_writer *writer) {
-    return writer->direct ? 0 : client_producer_partitions(writer->producer);
-}
-
-const char *broker_writer_name(const struct broker_writer *writer) {
-    if (writer->direct) return broker_direct_writer_name(writer->direct);
-    return client_producer_name(writer->producer);
-}
-
 int64_t broker_writer_last_sequence(const struct broker_writer *writer) {
     return writer->direct ? -1 : client_producer_last_sequence(writer->producer);
 }

@@ -108,9 +108,7 @@ void broker_writer_flush(struct broker_writer *writer, struct broker_handle_call
 // The partition that a writer with BROKER_KEY_HASH_JAVA chooses is this number modulo their count.
 uint32_t broker_key_hash_java(struct rt_bytes key);
 
-// These are known once the writer is open.
-uint32_t broker_writer_partitions(const struct broker_writer *writer);  // 0: not partitioned
-const char *broker_writer_name(const struct broker_writer *writer);
+// Known once the writer is open.
 int64_t broker_writer_last_sequence(const struct broker_writer *writer);  // stored; -1: none
 
 #endif

@@ -281,10 +281,6 @@ struct meta_replica *meta_node_replica(struct meta_node *node) {
     return node->replica;
 }
 
-struct meta_server *meta_node_server(struct meta_node *node) {
-    return node->server;
-}
-
 // CLOSING: transfers leadership, then closes clients, HTTP servers and replica, and waits for each.
 
 static void http_closed(struct rt_http_closing *closing) {

@@ -41,7 +41,6 @@ uint16_t meta_node_admin_port(const struct meta_node *node);    // 0: none
 uint16_t meta_node_metrics_port(const struct meta_node *node);  // 0: none
 uint16_t meta_node_peer_port(const struct meta_node *node);     // 0: none
 struct meta_replica *meta_node_replica(struct meta_node *node);
-struct meta_server *meta_node_server(struct meta_node *node);
 // Transfers leadership if possible, closes all parts, frees the node and posts `closed`. Call it on
 // the loop.
 void meta_node_close(struct meta_node *node, struct rt_task *closed);

@@ -274,11 +274,6 @@ unsigned meta_peers_connected(const struct meta_peers *peers) {
     return count;
 }
 
-size_t meta_peers_queued(const struct meta_peers *peers, uint64_t to) {
-    struct peer *peer = peer_find(peers, to);
-    return peer && peer->greeted ? rt_conn_queued_bytes(&peer->conn) : 0;
-}
-
 bool meta_peers_send(struct meta_peers *peers, uint64_t to, struct rt_bytes frame) {
     struct peer *peer = peer_find(peers, to);
     if (!peer || !peer->greeted || !rt_conn_is_open(&peer->conn)) return false;

@@ -54,7 +54,6 @@ bool meta_peers_takes_progress(const struct meta_peers *peers, uint64_t id);  //
 unsigned meta_peers_connected(const struct meta_peers *peers);
 // Returns false if the frame was dropped: not connected, or too much queued.
 bool meta_peers_send(struct meta_peers *peers, uint64_t to, struct rt_bytes frame);
-size_t meta_peers_queued(const struct meta_peers *peers, uint64_t to);
 bool meta_peers_facts(const struct meta_peers *peers, uint64_t id, struct meta_peer_facts *facts);
 void meta_peers_facts_reset(struct meta_peers *peers, uint64_t id);
 uint16_t meta_peers_port(const struct meta_peers *peers);  // 0: none

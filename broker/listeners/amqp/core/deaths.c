@@ -136,11 +136,3 @@ struct rt_bytes amqp_message_delivery_properties(const struct amqp_message *mess
     rt_buf_fini(&headers);
     return rt_buf_bytes(scratch);
 }
-
-struct rt_bytes amqp_message_routing_headers(const struct amqp_message *message,
-                                             struct rt_buf *scratch) {
-    if (!message->deaths.size) return message->headers;
-    rt_buf_clear(scratch);
-    headers_write(scratch, message, 0);
-    return rt_buf_bytes(scratch);
-}

@@ -29,7 +29,7 @@ struct amqp_death {
 };
 
 // Returns the message to publish to the dead-letter exchange. It has the death in its history,
-// and neither expiration nor delay. Its `headers` lack `x-death`: see amqp_message_routing_headers.
+// and neither expiration nor delay. Its `headers` lack `x-death`.
 const struct amqp_message *amqp_message_dead_letter(struct rt_slab_pool *pool,
                                                     const struct amqp_message *message,
                                                     const struct amqp_death *death);
@@ -43,8 +43,5 @@ bool amqp_message_would_cycle(const struct amqp_message *letter, struct rt_bytes
 // A `delivery_count` above 0 is added as `x-delivery-count`; only quorum queues have that header.
 struct rt_bytes amqp_message_delivery_properties(const struct amqp_message *message,
                                                  uint32_t delivery_count, struct rt_buf *scratch);
-// The table that a headers exchange matches, with `x-first-death-*` and `x-last-death-*`.
-struct rt_bytes amqp_message_routing_headers(const struct amqp_message *message,
-                                             struct rt_buf *scratch);
 
 #endif

@@ -100,10 +100,6 @@ struct amqp_receiver *amqp_receiver_open(struct amqp_server *server,
     return receiver;
 }
 
-uint64_t amqp_receiver_id(const struct amqp_receiver *receiver) {
-    return receiver->id;
-}
-
 static void on_started(void *context, uint64_t cookie, const struct amqp_queue_event *answer) {
     struct amqp_receiver *receiver = context;
     (void)cookie;

@@ -24,8 +24,6 @@ struct amqp_receiver_events {
 struct amqp_receiver *amqp_receiver_open(struct amqp_server *server,
                                          const struct amqp_destination *queue,
                                          const struct amqp_receiver_events *events, void *context);
-// The id by which amqp_queue_figures names it.
-uint64_t amqp_receiver_id(const struct amqp_receiver *receiver);
 
 // Called at most once. After any result but AMQP_QUEUE_OK the caller closes the receiver.
 void amqp_receiver_consume(struct amqp_receiver *receiver, const struct amqp_consume *consume,

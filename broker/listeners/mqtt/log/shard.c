@@ -166,14 +166,6 @@ static void shard_close(void *state) {
 
 // THE SHARDS OF A LOOP
 
-struct mqtt_shard *mqtt_shards_find(const struct mqtt_shards *shards, uint32_t placement) {
-    rt_list_each (node, &shards->serving) {
-        struct mqtt_shard *shard = rt_container_of(node, struct mqtt_shard, link);
-        if (placement % shard->count == shard->index) return shard;
-    }
-    return NULL;
-}
-
 uint32_t mqtt_shards_count(const struct mqtt_shards *shards) {
     return broker_machines_count(shards->machines);
 }

@@ -95,8 +95,6 @@ struct mqtt_shards {
 void mqtt_shards_open(struct mqtt_shards *shards);  // in the listener's `open_loop`
 // In the listener's `close_loop`. Defers `closed` when every shard has closed.
 void mqtt_shards_close(struct mqtt_shards *shards, struct rt_task *closed);
-// Returns NULL unless the shard with this index or placement serves on this loop.
-struct mqtt_shard *mqtt_shards_find(const struct mqtt_shards *shards, uint32_t placement);
 uint32_t mqtt_shards_count(const struct mqtt_shards *shards);  // in the cluster; 0: not known yet
 
 // ONE SHARD

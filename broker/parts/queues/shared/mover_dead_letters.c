@@ -250,10 +250,6 @@ uint64_t queue_dead_letters_first(const struct queue_dead_letters *letters) {
     return broker_ordinal_set_next(&letters->all, done + 1);
 }
 
-const char *queue_dead_letters_topic(const struct queue_dead_letters *letters) {
-    return target_of(letters->outbox);
-}
-
 void queue_dead_letters_figures(const struct queue_dead_letters *letters,
                                 struct broker_figures *figures) {
     // The first instance counts for all.

@@ -56,7 +56,6 @@ uint64_t queue_dead_letters_first(const struct queue_dead_letters *letters);  //
 // For `counts`. NULL adds zeros.
 void queue_dead_letters_figures(const struct queue_dead_letters *letters,
                                 struct broker_figures *figures);
-const char *queue_dead_letters_topic(const struct queue_dead_letters *letters);
 // For `explains`: returns true and fills `why` if entries wait because the mover is stuck.
 bool queue_dead_letters_explain(const struct queue_dead_letters *letters,
                                 struct broker_blocked_reason *why);

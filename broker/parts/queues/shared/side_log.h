@@ -49,7 +49,6 @@ int64_t broker_side_log_id(const struct broker_topic *topic, struct broker_side_
 struct broker_side_log *broker_side_log_open(struct broker_topic *topic,
                                              struct broker_side_log_name name,
                                              const struct broker_side_log_options *options);
-bool broker_side_log_is_ready(const struct broker_side_log *log);
 // Ends the use of the log at once: no callback follows, except for reads. Appended records are
 // still stored, if that is possible. Call it in the moment `close` or `closes` at the latest.
 // Accepts NULL.

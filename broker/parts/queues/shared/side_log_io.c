@@ -117,10 +117,6 @@ void broker_side_log_trim(struct broker_side_log *log, struct proto_ml_position 
 
 // READS
 
-bool broker_side_log_is_ready(const struct broker_side_log *log) {
-    return log->is_ready;
-}
-
 const struct broker_ledger_list *broker_side_log_spans(const struct broker_side_log *log) {
     return log->is_ready && log->ledger ? managed_ledger_spans(log->ledger) : NULL;
 }
