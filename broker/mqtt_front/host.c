@@ -11,7 +11,7 @@ struct host_loop {
     struct mqtt_host *host;
     struct mqtt_server *server;
     struct mqtt_brokers brokers;
-    struct mqtt_rules_mirror mirrors[MQTT_ENDPOINTS_MAX];  // one for each namespace
+    struct mqtt_rules_mirror mirrors[BROKER_ENDPOINTS_MAX];  // one for each namespace
     size_t mirror_count;
     struct rt_task start, step;
 };
@@ -25,7 +25,7 @@ struct mqtt_host {
     struct mqtt_server *servers;
     struct host_loop *loops;
     unsigned open_loops;
-    struct mqtt_ports *ports;
+    struct broker_net *net;
     struct mqtt_host_web web;
     struct rt_http_closing web_closing;
     struct rt_task step, *closed;
@@ -43,7 +43,7 @@ static void host_free(struct rt_task *task) {
     rt_defer(host->gate.loop, host->closed);
     broker_listener_meters_close(&host->listener);
     broker_auth_close(host->auth);
-    mqtt_ports_free(host->ports);
+    broker_net_free(host->net);
     rt_free(host->servers);
     rt_free(host->loops);
     rt_free(host);
@@ -91,7 +91,7 @@ static void loops_close(struct rt_task *task) {
 
 void mqtt_host_close(struct mqtt_host *host, struct rt_task *closed) {
     host->closed = closed;
-    mqtt_ports_stop(host->ports, true, next_step(&host->step, loops_close));
+    broker_net_drain(host->net, next_step(&host->step, loops_close));
 }
 
 // STARTING
@@ -133,8 +133,9 @@ static void loops_start(struct mqtt_host *host) {
         host->loops[i].host = host;
         host->loops[i].server = &host->servers[i];
         rt_task_init(&host->loops[i].start, loop_start, "mqtt.host_start");
-        if (i) rt_post(host->servers[i].loop, &host->loops[i].start);
     }
+    host->net = mqtt_front_net_new(host->servers);
+    for (unsigned i = 1; i < count; i++) rt_post(host->servers[i].loop, &host->loops[i].start);
     loop_start(&host->loops[0].start);
 }
 
@@ -154,9 +155,10 @@ rt_err mqtt_host_listen(struct mqtt_host *host, const char *name, struct broker_
     broker_listener_meters_open(&host->listener);
     broker_auth_start(host->auth);
     loops_start(host);
-    host->ports = mqtt_ports_new(host->servers);
     host->web = (struct mqtt_host_web){.server = host->servers, .unreadiness = unreadiness};
-    rt_err err = mqtt_ports_listen(host->ports, name, address, why);
+    const struct mqtt_endpoints *endpoints = &host->config->endpoints;
+    rt_err err =
+        broker_net_listen(host->net, endpoints->items, endpoints->count, name, address, why);
     return err ? err : mqtt_host_web_listen(&host->web, why);
 }
 

@@ -51,7 +51,7 @@ struct state {
     struct mqtt_endpoints endpoints;
     struct mqtt_server *servers;
     struct loop_modules *loops;
-    struct mqtt_ports *ports;
+    struct broker_net *net;
 };
 
 static void state_free(struct state *state) {
@@ -83,7 +83,7 @@ rt_err mqtt_listener_open(struct broker_listener *listener, struct rt_why *why) 
                                                  .count = first->count};
         state->loops[i].server = &state->servers[i];
     }
-    state->ports = mqtt_ports_new(state->servers);
+    state->net = mqtt_front_net_new(state->servers);
     listener->state = state;
     return RT_OK;
 }
@@ -102,17 +102,18 @@ rt_err mqtt_listener_open_loop(struct broker_listener *listener, struct broker_s
 rt_err mqtt_listener_listen(struct broker_listener *listener, struct broker_address *address,
                             struct rt_why *why) {
     const struct state *state = listener->state;
-    return mqtt_ports_listen(state->ports, listener->service->host, address, why);
+    return broker_net_listen(state->net, state->endpoints.items, state->endpoints.count,
+                             listener->service->host, address, why);
 }
 
 void mqtt_listener_drain(struct broker_listener *listener, struct rt_task *drained) {
     const struct state *state = listener->state;
-    mqtt_ports_stop(state->ports, true, drained);
+    broker_net_drain(state->net, drained);
 }
 
 void mqtt_listener_close(struct broker_listener *listener, struct rt_task *closed) {
     const struct state *state = listener->state;
-    mqtt_ports_stop(state->ports, false, closed);
+    broker_net_close(state->net, closed);
 }
 
 static void module_close_next(struct rt_task *task) {
@@ -139,6 +140,6 @@ void mqtt_listener_destroy(struct broker_listener *listener) {
         for (unsigned loop = 0; modules[i].destroy && loop < state->servers->count; loop++)
             modules[i].destroy(&state->servers[loop]);
     }
-    mqtt_ports_free(state->ports);
+    broker_net_free(state->net);
     state_free(state);
 }

@@ -73,7 +73,7 @@ static void mqtt_listeners_check(char **lines) {
     rt_err err = mqtt_endpoints_parse(&settings, &arena, &endpoints, &why);
     assert(!err || why.text[0]);
     for (size_t i = 0; !err && i < endpoints.count; i++)
-        assert(strstr(lines[0], endpoints.items[i].host) && strchr(endpoints.items[i].space, '/'));
+        assert(strchr(endpoints.items[i].space, '/'));
     rt_arena_fini(&arena);
 }
 

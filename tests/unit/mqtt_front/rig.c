@@ -28,7 +28,6 @@ static struct {
     struct broker_listener listener;
     struct mqtt_endpoints endpoints;
     struct mqtt_server server;
-    struct mqtt_ports *ports;
     struct rt_conn device;
     struct rt_buf received;
 
@@ -126,9 +125,10 @@ static void boot(struct rt_sim_program *program, struct rt_machine *machine) {
                                       .endpoints = &rig.endpoints,
                                       .all = &rig.server,
                                       .count = 1};
+    mqtt_front_net_new(&rig.server);
     mqtt_front_open(&rig.server, &(struct mqtt_caller){.loop = loop});
-    rig.ports = mqtt_ports_new(&rig.server);
-    err = mqtt_ports_listen(rig.ports, "a", &(struct broker_address){0}, NULL);
+    err = broker_net_listen(rig.server.net, rig.endpoints.items, rig.endpoints.count, "a",
+                            &(struct broker_address){0}, NULL);
     assert(!err);
     rt_conn_dial(&rig.device, loop, "tcp://a:1883", &events,
                  &(struct rt_stream_options){.framing = RT_FRAMES_RAW});
@@ -138,11 +138,11 @@ void rig_open(bool has_websocket) {
     memset(&rig, 0, sizeof(rig));
     echo_session = (struct echo_session){.room = 100};
     rig.endpoints.items[rig.endpoints.count++] =
-        (struct mqtt_endpoint){.scheme = "mqtt",
-                               .host = "a",
-                               .port = 1883,
-                               .space = "t/n",
-                               .has_websocket = has_websocket};
+        (struct broker_endpoint){.scheme = RT_BYTES_LITERAL("mqtt"),
+                                 .host = RT_BYTES_LITERAL("a"),
+                                 .port = 1883,
+                                 .space = "t/n",
+                                 .has_websocket = has_websocket};
     rig.program.boot = boot;
     rig.sim = rt_sim_new(&(struct rt_sim_options){.seed = 1});
     rt_sim_start(rt_sim_node_add(rig.sim, "a", 1, &rig.program));
@@ -166,12 +166,12 @@ void rig_set_rules(bool has_namespace) {
 }
 
 size_t rig_peak_bytes(void) {
-    return atomic_load(&rig.server.front->stream_budget.peak_bytes);
+    return atomic_load(&rig.server.front->home->budget->peak_bytes);
 }
 
 static void stop_run(struct rt_task *task) {
     rt_task_init(task, act_end, "rig");
-    mqtt_ports_stop(rig.ports, rig.is_gradual, task);
+    (rig.is_gradual ? broker_net_drain : broker_net_close)(rig.server.net, task);
 }
 
 void rig_stop(bool is_gradual) {
@@ -180,10 +180,10 @@ void rig_stop(bool is_gradual) {
 }
 
 static void close_run(struct rt_task *task) {
-    assert(!rig.server.front->hoarded_bytes && !rt_budget_used(&rig.server.front->stream_budget));
+    assert(!rig.server.front->hoarded_bytes && !rt_budget_used(rig.server.front->home->budget));
     rt_task_init(task, act_end, "rig");
-    mqtt_ports_free(rig.ports);
     mqtt_front_close(&rig.server, task);
+    broker_net_free(rig.server.net);
     broker_listener_meters_close(&rig.listener);
 }
 

@@ -4,7 +4,6 @@
 
 #include "broker/listeners/mqtt/front/output.h"
 #include "broker/listeners/mqtt/front/websocket.h"
-#include "runtime/escape.h"
 
 enum {
     RULES_WAIT_MS = 10000,
@@ -12,14 +11,13 @@ enum {
     LINGER_MS = 500,
     CLOSE_MS = 5000,
     SILENCE_MS_PER_S = 1500,  // of the keep-alive
-    UNREAD_BYTES_MAX = 64 << 10,
-    LOGGED_CLIENT_MAX = 128
+    UNREAD_BYTES_MAX = 64 << 10
 };
 
 // READING AND TIME
 
 static bool waits_for_server(const struct mqtt_conn *conn) {
-    return conn->is_throttled || conn->login || broker_connection_is_pending(&conn->admission);
+    return conn->is_throttled || conn->login || broker_connection_is_pending(&conn->net.admission);
 }
 
 // A full socket alone does not stop the reading, since a slow device still pings and publishes.
@@ -40,12 +38,11 @@ static uint64_t open_deadline(const struct mqtt_conn *conn) {
     return expires_first ? conn->expires_ns : deadline_ns;
 }
 
-// Logins and links have time limits of their own.
+// The wait for CONNECT, logins and links have time limits of their own.
 static uint64_t deadline_of(const struct mqtt_conn *conn) {
     switch ((enum mqtt_conn_state)conn->state) {
-    case MQTT_CONN_NEW:
-        return deadline_after(conn, (uint64_t)conn->front->settings->connect_timeout_ms);
     case MQTT_CONN_AWAITS_RULES: return deadline_after(conn, RULES_WAIT_MS);
+    case MQTT_CONN_NEW:
     case MQTT_CONN_AWAITS_LOGIN:
     case MQTT_CONN_AWAITS_SESSION: break;
     case MQTT_CONN_OPEN: return open_deadline(conn);
@@ -67,7 +64,7 @@ static bool reads_stream(const struct mqtt_conn *conn) {
 void mqtt_conn_steer(struct mqtt_conn *conn) {
     uint64_t deadline_ns =
         conn->has_backlog && mqtt_conn_takes_packets(conn) ? 0 : deadline_of(conn);
-    (reads_stream(conn) ? rt_conn_resume : rt_conn_pause)(&conn->stream);
+    broker_net_conn_set_reading(&conn->net, reads_stream(conn));
     if (deadline_ns == UINT64_MAX) return rt_timer_cancel(&conn->timer);
     rt_timer_at(&conn->timer, deadline_ns);
 }
@@ -80,7 +77,7 @@ void mqtt_conn_become(struct mqtt_conn *conn, enum mqtt_conn_state state) {
 }
 
 static void stream_finish(struct mqtt_conn *conn) {
-    rt_conn_finish(&conn->stream);
+    rt_conn_finish(&conn->net.stream);
     mqtt_conn_become(conn, MQTT_CONN_CLOSING);
 }
 
@@ -103,26 +100,16 @@ void mqtt_conn_check_time(struct mqtt_conn *conn) {
     case MQTT_CONN_FINISHING: return mqtt_conn_end(conn, conn->end_code, conn->end_reason);
     case MQTT_CONN_LINGERING: return stream_finish(conn);
     case MQTT_CONN_NEW:
-    case MQTT_CONN_CLOSING: return rt_conn_close(&conn->stream, RT_ETIMEDOUT);
+    case MQTT_CONN_CLOSING: return rt_conn_close(&conn->net.stream, RT_ETIMEDOUT);
     }
 }
 
 // ENDING
 
 void mqtt_conn_log(struct mqtt_conn *conn, const char *event, const char *reason) {
-    struct rt_buf line = {0};
-    if (!rt_log_allows(&conn->front->log_limit, MQTT_LISTENER)) return;
-    rt_buf_print(&line, "%s peer=%s reason=\"", event, rt_conn_peer(&conn->stream));
-    rt_escape_text(&line, rt_bytes_of(reason), false);
-    rt_buf_print(&line, "\"");
-    if (conn->channel) {
-        struct rt_bytes client = mqtt_channel_device(conn->channel)->client;
-        if (client.size > LOGGED_CLIENT_MAX) client.size = LOGGED_CLIENT_MAX;
-        rt_buf_print(&line, " client=");
-        rt_escape_shell_word(&line, client);
-    }
-    rt_log_info(MQTT_LISTENER, "%.*s", (int)line.size, (const char *)line.data);
-    rt_buf_fini(&line);
+    broker_net_conn_log(&conn->net, event, reason,
+                        conn->channel ? mqtt_channel_device(conn->channel)->client
+                                      : RT_BYTES(NULL, 0));
 }
 
 void mqtt_conn_leave(struct mqtt_conn *conn, const struct mqtt_disconnect *disconnect) {

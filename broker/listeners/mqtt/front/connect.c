@@ -54,11 +54,11 @@ static struct mqtt_connect request_of(struct mqtt_conn *conn,
     const struct proto_mqtt_connect *given = &packet->connect;
     struct rt_bytes properties = packet->properties;
     return (struct mqtt_connect){
-        .device = {.space = rt_bytes_of(mqtt_conn_endpoint(conn)->space),
+        .device = {.space = rt_bytes_of(broker_net_conn_endpoint(&conn->net)->space),
                    .client = given->client,
                    .role = optional_bytes(identity->role),
                    .role_list = broker_role_list_bytes(identity->role_list),
-                   .address = rt_bytes_of(rt_conn_peer(&conn->stream)),
+                   .address = rt_bytes_of(rt_conn_peer(&conn->net.stream)),
                    .packet_size_max =
                        proto_mqtt_property_number(properties, PROTO_MQTT_MAXIMUM_PACKET_SIZE, 0),
                    .receive_max = (uint16_t)proto_mqtt_property_number(
@@ -99,6 +99,7 @@ static void session_open(struct mqtt_conn *conn, const struct broker_identity *i
     uint8_t refusal =
         request.has_will ? mqtt_publish_refusal(conn, &request.device, &request.will) : 0;
     if (refusal) return mqtt_conn_end(conn, refusal, "the will could not be published");
+    broker_net_conn_logged_in(&conn->net);
     conn->channel = mqtt_channel_open(conn->front->links, &request, conn);
     rt_buf_fini(&conn->connect);
     mqtt_conn_become(conn, MQTT_CONN_AWAITS_SESSION);
@@ -202,7 +203,7 @@ static void login_start(struct mqtt_conn *conn, const struct proto_mqtt_packet *
         .data = proto_mqtt_property_bytes(packet->properties, PROTO_MQTT_AUTH_DATA),
         .user = packet->connect.user,
         .password = packet->connect.password,
-        .certificate = rt_conn_certified_name(&conn->stream, name, sizeof(name)) ? name : NULL};
+        .certificate = rt_conn_certified_name(&conn->net.stream, name, sizeof(name)) ? name : NULL};
     conn->login = broker_login_check_start(conn->front->logins, &login, conn, on_login);
 }
 
@@ -261,12 +262,13 @@ static void terms_take(struct mqtt_conn *conn, const struct proto_mqtt_packet *p
 void mqtt_connect_begin(struct mqtt_conn *conn, const struct proto_mqtt_packet *packet,
                         struct rt_bytes encoded) {
     terms_take(conn, packet);
-    if (conn->front->is_stopping) return mqtt_conn_end(conn, PROTO_MQTT_SERVER_UNAVAILABLE, NULL);
-    if (conn->admission.refusal)
+    if (conn->net.home->is_stopping)
+        return mqtt_conn_end(conn, PROTO_MQTT_SERVER_UNAVAILABLE, NULL);
+    if (conn->net.admission.refusal)
         return mqtt_conn_end(conn,
-                             conn->admission.is_unavailable ? PROTO_MQTT_SERVER_UNAVAILABLE
-                                                            : PROTO_MQTT_QUOTA_EXCEEDED,
-                             conn->admission.refusal);
+                             conn->net.admission.is_unavailable ? PROTO_MQTT_SERVER_UNAVAILABLE
+                                                                : PROTO_MQTT_QUOTA_EXCEEDED,
+                             conn->net.admission.refusal);
     if (conn->auth_method == AUTH_METHODS)
         return mqtt_conn_end(conn, PROTO_MQTT_BAD_AUTH_METHOD, "the methods are token and basic");
     if (!rate_admits(conn->front))

@@ -2,10 +2,53 @@
 
 #include <assert.h>
 
+#include "broker/config/config.h"
 #include "broker/listeners/mqtt/front/connect.h"
 #include "broker/listeners/mqtt/front/serving.h"
 
-enum { LOG_LINES_A_SECOND = 5 };
+enum { READ_BYTES_MAX = 64 << 10, STALL_MS = 10 * 60 * 1000, LAST_WORDS_MS = 2500 };
+
+rt_err mqtt_front_check(const struct broker_config *config, const struct mqtt_settings *settings,
+                        struct rt_why *why) {
+    struct rt_arena arena = {0};
+    struct mqtt_endpoints endpoints;
+    if (settings->needs_authentication && !config->authenticates)
+        return rt_why_set(why, RT_EINVAL, "mqttAuthenticationEnabled needs authenticationEnabled");
+    if (settings->needs_authorization && !config->authorizes)
+        return rt_why_set(why, RT_EINVAL, "mqttAuthorizationEnabled needs authorizationEnabled");
+    rt_err err = mqtt_endpoints_parse(settings, &arena, &endpoints, why);
+    if (!err && broker_endpoints_check(endpoints.items, endpoints.count, config, why))
+        err = rt_why_prefix(why, RT_EINVAL, "mqttListeners");
+    rt_arena_fini(&arena);
+    return err;
+}
+
+struct broker_net *mqtt_front_net_new(struct mqtt_server *servers) {
+    const struct mqtt_settings *settings = servers->settings;
+    // The credit of the channel and `unread_bytes` limit the output.
+    const struct rt_stream_options stream = {.framing = RT_FRAMES_RAW,
+                                             .frame_size_max = READ_BYTES_MAX,
+                                             .out_high_bytes = (size_t)settings->output_bytes_max,
+                                             .out_bytes_max = SIZE_MAX,
+                                             .open_timeout_ms = RT_NO_TIMEOUT,
+                                             .stall_timeout_ms = STALL_MS,
+                                             .is_mostly_idle = true};
+    struct broker_net *net = broker_net_new(
+        &(struct broker_net_options){.protocol = &mqtt_serving_protocol,
+                                     .listener = servers->listener,
+                                     .config = servers->config,
+                                     .loop = servers->loop,
+                                     .loop_count = servers->count,
+                                     .stream = stream,
+                                     .buffer_bytes = (size_t)settings->buffer_bytes,
+                                     .login_ms = (uint64_t)settings->connect_timeout_ms,
+                                     .resumes_tls_sessions = true,
+                                     .drain_spread_ms = (uint64_t)settings->stop_ms,
+                                     .drain_ms = LAST_WORDS_MS,
+                                     .drain_closes = true});
+    for (unsigned i = 0; i < servers->count; i++) servers[i].net = net;
+    return net;
+}
 
 static void on_turn_end(struct rt_flush *flush) {
     struct mqtt_front *front = rt_container_of(flush, struct mqtt_front, turn_end);
@@ -25,12 +68,14 @@ void mqtt_front_open(struct mqtt_server *server, const struct mqtt_caller *calle
     front->settings = server->settings;
     front->links = mqtt_front_end_open(caller, &mqtt_serving_events);
     front->logins = broker_logins_open(server->loop, server->auth);
-    front->log_limit.burst = LOG_LINES_A_SECOND;
-    rt_list_init(&front->conns);
+    front->home = broker_net_loop(server->net, server->index);
+    front->home->owner = front;
     rt_list_init(&front->hoarders);
-    rt_budget_init(&front->stream_budget, MQTT_LISTENER,
-                   (size_t)server->settings->buffer_bytes / server->count);
     rt_flush_init(&front->turn_end, on_turn_end, "mqtt.turn_end");
+}
+
+static void rules_apply(struct broker_net_conn *net, void *rules) {
+    if (mqtt_conn_rules(mqtt_conn_of(net)) == rules) mqtt_connect_apply_rules(mqtt_conn_of(net));
 }
 
 void mqtt_front_set_rules(struct mqtt_server *server, struct mqtt_rules *rules) {
@@ -43,21 +88,18 @@ void mqtt_front_set_rules(struct mqtt_server *server, struct mqtt_rules *rules) 
         front->rules[i] = mqtt_rules_hold(rules);
         has_changed = true;
     }
-    if (!has_changed) return;
-    rt_list_each (node, &front->conns) {
-        struct mqtt_conn *conn = rt_container_of(node, struct mqtt_conn, link);
-        if (mqtt_conn_rules(conn) == rules) mqtt_connect_apply_rules(conn);
-    }
+    if (has_changed) broker_net_each(front->home, rules_apply, rules);
 }
 
 void mqtt_front_close(struct mqtt_server *server, struct rt_task *closed) {
     struct mqtt_front *front = server->front;
-    assert(!front->conn_count && !front->payload_count);
+    assert(!front->home->conn_count && !front->payload_count);
     mqtt_front_end_close(front->links);
     broker_logins_close(front->logins, closed);
     for (size_t i = 0; i < server->endpoints->count; i++) mqtt_rules_drop(front->rules[i]);
     rt_flush_forget(front->loop, &front->turn_end);
     rt_buf_fini(&front->scratch);
+    front->home->owner = NULL;
     rt_free(front);
     server->front = NULL;
 }

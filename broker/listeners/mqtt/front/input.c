@@ -112,7 +112,7 @@ static void hoard_note(struct mqtt_conn *conn) {
     if (!conn->hoarded_bytes) rt_list_push_back(&front->hoarders, &conn->hoarder);
     front->hoarded_bytes += conn->input.size - conn->hoarded_bytes;
     conn->hoarded_bytes = (uint32_t)conn->input.size;
-    while (front->hoarded_bytes - conn->hoarded_bytes > front->stream_budget.limit_bytes) {
+    while (front->hoarded_bytes - conn->hoarded_bytes > front->home->budget->limit_bytes) {
         struct mqtt_conn *oldest = rt_container_of(front->hoarders.next, struct mqtt_conn, hoarder);
         input_drop(oldest);
         mqtt_conn_end(oldest, PROTO_MQTT_SERVER_BUSY,

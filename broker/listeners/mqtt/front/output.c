@@ -10,9 +10,9 @@ enum { ALIAS_GROWTH_MAX = 5 };  // the property, and one more byte in each of tw
 
 static void answer_send(struct mqtt_conn *conn, struct rt_bytes packet) {
     if (!packet.size) return;
-    if (rt_conn_is_full(&conn->stream)) conn->unread_bytes += (uint32_t)packet.size;
+    if (rt_conn_is_full(&conn->net.stream)) conn->unread_bytes += (uint32_t)packet.size;
     if (conn->websocket) mqtt_websocket_begin_frame(conn, packet.size);
-    rt_conn_send(&conn->stream, packet);
+    rt_conn_send(&conn->net.stream, packet);
 }
 
 bool mqtt_output_packet(struct mqtt_conn *conn, struct proto_mqtt_packet *packet,
@@ -43,7 +43,7 @@ static struct rt_slice payload_share(struct mqtt_front *front, struct rt_bytes p
     }
     struct rt_slice *oldest = &front->payloads[front->payload_count++ % MQTT_FRONT_PAYLOADS];
     rt_slice_drop(oldest);
-    *oldest = rt_slice_copy(rt_loop_slabs(front->loop), &front->stream_budget, payload);
+    *oldest = rt_slice_copy(rt_loop_slabs(front->loop), front->home->budget, payload);
     return *oldest;
 }
 
@@ -51,8 +51,8 @@ static void large_publish_send(struct mqtt_conn *conn, const struct proto_mqtt_d
     struct rt_buf head = {0};
     struct rt_writer w = rt_writer_into(&head);
     proto_mqtt_encode_delivery_head(&w, publish, conn->version);
-    rt_conn_send(&conn->stream, rt_buf_bytes(&head));
-    rt_conn_send_slice(&conn->stream, payload_share(conn->front, publish->payload));
+    rt_conn_send(&conn->net.stream, rt_buf_bytes(&head));
+    rt_conn_send_slice(&conn->net.stream, payload_share(conn->front, publish->payload));
     rt_buf_fini(&head);
 }
 
@@ -60,7 +60,7 @@ static void publish_send(struct mqtt_conn *conn, const struct proto_mqtt_deliver
                          size_t size) {
     if (conn->websocket) mqtt_websocket_begin_frame(conn, size);
     if (size > IN_PLACE_MAX) return large_publish_send(conn, publish);
-    struct rt_writer w = rt_writer_over(rt_conn_reserve(&conn->stream, size), size);
+    struct rt_writer w = rt_writer_over(rt_conn_reserve(&conn->net.stream, size), size);
     proto_mqtt_encode_delivery_head(&w, publish, conn->version);
     rt_write_bytes(&w, publish->payload);
     assert(w.written == size);
@@ -80,8 +80,8 @@ static void alias_use(struct mqtt_conn *conn, struct proto_mqtt_delivery *publis
 
 // The shard stops sending to a full socket by itself. This is for very many of them at once.
 static bool must_shed(const struct mqtt_conn *conn) {
-    const struct rt_budget *budget = &conn->front->stream_budget;
-    return rt_conn_is_full(&conn->stream) && rt_budget_used(budget) > budget->limit_bytes;
+    const struct rt_budget *budget = conn->net.home->budget;
+    return rt_conn_is_full(&conn->net.stream) && rt_budget_used(budget) > budget->limit_bytes;
 }
 
 bool mqtt_output_delivery(struct mqtt_conn *conn, const struct mqtt_delivery *delivery) {

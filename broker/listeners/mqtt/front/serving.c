@@ -7,8 +7,6 @@
 #include "broker/listeners/mqtt/front/requests.h"
 #include "broker/listeners/mqtt/front/websocket.h"
 
-enum { READ_BYTES_MAX = 64 << 10, STALL_MS = 10 * 60 * 1000 };
-
 // THE CHANNEL
 
 static bool on_deliver(void *owner, const struct mqtt_delivery *delivery) {
@@ -42,7 +40,7 @@ const struct mqtt_channel_events mqtt_serving_events = {.connected = mqtt_connec
 // THE STREAM
 
 static struct mqtt_conn *conn_of(struct rt_conn *stream) {
-    return rt_container_of(stream, struct mqtt_conn, stream);
+    return rt_container_of(stream, struct mqtt_conn, net.stream);
 }
 
 static void on_frame(struct rt_conn *stream, const struct rt_frame *frame) {
@@ -61,8 +59,8 @@ static void on_drained(struct rt_conn *stream) {
     mqtt_conn_steer(conn);
 }
 
-static void on_closed(struct rt_conn *stream, rt_err why) {
-    struct mqtt_conn *conn = conn_of(stream);
+static void on_closed(struct broker_net_conn *net, rt_err why) {
+    struct mqtt_conn *conn = mqtt_conn_of(net);
     if (why == RT_ETIMEDOUT && conn->state == MQTT_CONN_OPEN)
         mqtt_conn_log(conn, "closed a connection", "the client has stopped reading");
     mqtt_input_end(conn);
@@ -70,33 +68,19 @@ static void on_closed(struct rt_conn *stream, rt_err why) {
     mqtt_aliases_free(conn->aliases_out);
     rt_free(conn->unreleased);
     mqtt_websocket_free(conn->websocket);
-    broker_connection_end(&conn->admission);
     rt_timer_cancel(&conn->timer);
     rt_buf_fini(&conn->connect);
-    rt_list_remove(&conn->link);
-    conn->front->conn_count--;
     rt_free(conn);
 }
 
-static void on_admission(struct broker_connection *admission) {
-    mqtt_conn_steer(rt_container_of(admission, struct mqtt_conn, admission));
-}
-
-static void on_dismissed(struct broker_connection *admission) {
-    struct mqtt_conn *conn = rt_container_of(admission, struct mqtt_conn, admission);
-    mqtt_conn_end(conn,
-                  conn->state < MQTT_CONN_OPEN ? PROTO_MQTT_SERVER_UNAVAILABLE
-                                               : PROTO_MQTT_SHUTTING_DOWN,
-                  broker_stepped_aside);
-}
-
 // A refusal is the answer to CONNECT, which tells the version.
-static void on_peer(struct rt_conn *stream) {
-    struct mqtt_conn *conn = conn_of(stream);
-    conn->admission.decided = on_admission;
-    conn->admission.dismissed = on_dismissed;
-    (void)broker_connection_admit(&conn->admission, conn->front->server->listener,
-                                  conn->front->loop, rt_conn_peer(stream));
+static void on_admission(struct broker_net_conn *net) {
+    mqtt_conn_steer(mqtt_conn_of(net));
+}
+
+// The later states have time limits of their own.
+static bool has_sent_connect(const struct broker_net_conn *net) {
+    return rt_container_of(net, const struct mqtt_conn, net)->state > MQTT_CONN_NEW;
 }
 
 static void on_timer(struct rt_timer *timer) {
@@ -105,34 +89,46 @@ static void on_timer(struct rt_timer *timer) {
     mqtt_conn_check_time(conn);
 }
 
-void mqtt_serving_accept(struct mqtt_front *front, size_t endpoint, struct rt_incoming *incoming) {
-    static const struct rt_conn_events events = {.name = MQTT_LISTENER,
-                                                 .on_frame = on_frame,
-                                                 .on_closed = on_closed,
-                                                 .on_full = on_full,
-                                                 .on_drained = on_drained,
-                                                 .on_peer = on_peer};
-    // The credit of the channel and `unread_bytes` limit the output.
-    const struct rt_stream_options options = {.framing = RT_FRAMES_RAW,
-                                              .frame_size_max = READ_BYTES_MAX,
-                                              .out_high_bytes =
-                                                  (size_t)front->settings->output_bytes_max,
-                                              .out_bytes_max = SIZE_MAX,
-                                              .open_timeout_ms = RT_NO_TIMEOUT,
-                                              .stall_timeout_ms = STALL_MS,
-                                              .budget = &front->stream_budget,
-                                              .is_mostly_idle = true};
-    if (front->is_stopping) return rt_incoming_refuse(incoming);
+static void on_incoming(const struct broker_net_incoming *incoming) {
+    struct mqtt_front *front = incoming->home->owner;
     struct mqtt_conn *conn = RT_NEW(struct mqtt_conn);
     conn->front = front;
-    conn->endpoint = (uint8_t)endpoint;
     conn->packet_size_max = PROTO_MQTT_PACKET_SIZE_MAX;
-    if (mqtt_conn_endpoint(conn)->has_websocket) conn->websocket = mqtt_websocket_new();
+    if (front->server->endpoints->items[incoming->endpoint].has_websocket)
+        conn->websocket = mqtt_websocket_new();
     rt_list_init(&conn->hoarder);
-    rt_list_push_back(&front->conns, &conn->link);
-    front->conn_count++;
     rt_timer_init(&conn->timer, front->loop, on_timer, "mqtt.connection");
-    rt_conn_accept(&conn->stream, front->loop, incoming, &events, &options);
-    if (!rt_conn_awaits_peer(&conn->stream)) on_peer(&conn->stream);
-    mqtt_conn_become(conn, MQTT_CONN_NEW);
+    broker_net_conn_accept(&conn->net, incoming);
 }
+
+// STOPPING
+
+static uint8_t stop_code(const struct mqtt_conn *conn) {
+    return conn->state < MQTT_CONN_OPEN ? PROTO_MQTT_SERVER_UNAVAILABLE : PROTO_MQTT_SHUTTING_DOWN;
+}
+
+static void on_dismissed(struct broker_net_conn *net) {
+    mqtt_conn_end(mqtt_conn_of(net), stop_code(mqtt_conn_of(net)), broker_stepped_aside);
+}
+
+static void on_stop(struct broker_net_conn *net, bool is_graceful) {
+    (void)is_graceful;
+    mqtt_conn_finish(mqtt_conn_of(net), stop_code(mqtt_conn_of(net)), NULL);
+}
+
+static void links_drain(struct broker_net_loop *home, struct rt_task *done) {
+    const struct mqtt_front *front = home->owner;
+    mqtt_front_end_drain(front->links, done);
+}
+
+const struct broker_net_protocol mqtt_serving_protocol = {.key = "mqttListeners",
+                                                          .on_incoming = on_incoming,
+                                                          .on_frame = on_frame,
+                                                          .on_full = on_full,
+                                                          .on_drained = on_drained,
+                                                          .on_closed = on_closed,
+                                                          .on_admission = on_admission,
+                                                          .on_dismissed = on_dismissed,
+                                                          .is_busy = has_sent_connect,
+                                                          .on_stop = on_stop,
+                                                          .drain_end = links_drain};

@@ -5,8 +5,7 @@
 #include "broker/listeners/mqtt/front/state.h"
 
 extern const struct mqtt_channel_events mqtt_serving_events;
-
-// `endpoint` is an index. The connection frees itself when its stream has closed.
-void mqtt_serving_accept(struct mqtt_front *front, size_t endpoint, struct rt_incoming *incoming);
+// A connection frees itself when its stream has closed.
+extern const struct broker_net_protocol mqtt_serving_protocol;
 
 #endif

@@ -8,8 +8,8 @@
 #include "broker/listeners/mqtt/link/front_end.h"
 #include "broker/listeners/mqtt/rules/permissions.h"
 #include "broker/service/identity/logins.h"
+#include "broker/service/net/net.h"
 #include "proto/mqtt/packets.h"
-#include "runtime/stream.h"
 
 enum { MQTT_FRONT_PAYLOADS = 16 };
 
@@ -17,16 +17,12 @@ struct mqtt_front {
     struct mqtt_server *server;
     struct rt_loop *loop;
     const struct mqtt_settings *settings;
+    struct broker_net_loop *home;
     struct mqtt_front_end *links;
     struct broker_logins *logins;
-    struct mqtt_rules *rules[MQTT_ENDPOINTS_MAX];  // by endpoint; NULL: not known yet
-    struct rt_list conns;
-    size_t conn_count;
-    bool is_stopping;
+    struct mqtt_rules *rules[BROKER_ENDPOINTS_MAX];  // by endpoint; NULL: not known yet
     uint64_t rate_ns;  // when the accepted CONNECT packets would have ended at the permitted rate
 
-    // Devices have budgets of their own, so that they cannot use up that of other protocols.
-    struct rt_budget stream_budget;
     struct rt_list hoarders;  // connections with a large incomplete packet, the oldest first
     size_t hoarded_bytes;
 
@@ -36,7 +32,6 @@ struct mqtt_front {
     struct rt_slice payloads[MQTT_FRONT_PAYLOADS];  // the large ones of this turn, as a ring
     size_t payload_count;
     struct rt_buf scratch;
-    struct rt_log_limit log_limit;
 };
 
 // A connection takes these states in their order, and may skip any.
@@ -54,10 +49,9 @@ enum mqtt_conn_state {
 // There may be a million of them, so what few devices use is allocated apart. The struct just
 // fits the allocator's size class of 896 bytes.
 struct mqtt_conn {
-    struct rt_conn stream;
+    struct broker_net_conn net;
     struct mqtt_front *front;
-    struct rt_list link, hoarder;
-    struct broker_connection admission;
+    struct rt_list hoarder;
     struct mqtt_channel *channel;      // from AWAITS_SESSION to FINISHING
     struct broker_login_check *login;  // NULL: none is under way
     struct mqtt_websocket *websocket;
@@ -77,7 +71,6 @@ struct mqtt_conn {
     uint32_t session_expiry_s;  // as the device has asked for it
     uint16_t keep_alive_s, unreleased_count, aliases_out_max;
     uint8_t state, version, end_code;
-    uint8_t endpoint;     // an index
     uint8_t auth_method;  // an index into the table of connect.c; 0: none
     bool has_assigned_id : 1, has_server_keep_alive : 1;
     bool is_throttled : 1;  // the channel is full
@@ -85,12 +78,12 @@ struct mqtt_conn {
     bool has_left : 1;      // nothing follows `input`
 };
 
-static inline const struct mqtt_rules *mqtt_conn_rules(const struct mqtt_conn *conn) {
-    return conn->front->rules[conn->endpoint];
+static inline struct mqtt_conn *mqtt_conn_of(struct broker_net_conn *net) {
+    return rt_container_of(net, struct mqtt_conn, net);
 }
 
-static inline const struct mqtt_endpoint *mqtt_conn_endpoint(const struct mqtt_conn *conn) {
-    return &conn->front->server->endpoints->items[conn->endpoint];
+static inline const struct mqtt_rules *mqtt_conn_rules(const struct mqtt_conn *conn) {
+    return conn->front->rules[conn->net.endpoint];
 }
 
 static inline struct mqtt_actor mqtt_actor_of_device(const struct mqtt_device_facts *device) {

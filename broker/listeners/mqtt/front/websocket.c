@@ -1,5 +1,7 @@
 #include "broker/listeners/mqtt/front/websocket.h"
 
+#include <stdio.h>
+
 #include "broker/config/config.h"
 #include "runtime/address.h"
 #include "runtime/http/http_origin.h"
@@ -61,8 +63,9 @@ static const char *request_problem(const struct rt_http_parser *request,
 static bool page_is_foreign(const struct mqtt_conn *conn, const struct rt_http_parser *request) {
     const struct mqtt_server *server = conn->front->server;
     const struct broker_config *config = server->config;
-    const char *host = mqtt_conn_endpoint(conn)->host;
-    char certified[RT_HOST_SIZE];
+    const struct rt_bytes bound = broker_net_conn_endpoint(&conn->net)->host;
+    char host[RT_HOST_SIZE], certified[RT_HOST_SIZE];
+    snprintf(host, sizeof(host), "%.*s", (int)bound.size, (const char *)bound.data);
     const struct rt_http_page page = {.host = rt_http_parser_field(request, "Host"),
                                       .origin = rt_http_parser_field(request, "Origin")};
     const struct rt_http_sites sites = {
@@ -71,7 +74,7 @@ static bool page_is_foreign(const struct mqtt_conn *conn, const struct rt_http_p
         .allowed = config->http_allowed_origins,
         .serves_no_pages = true};
     bool needs_secret = config->authenticates && !config->anonymous_role[0] &&
-                        !rt_conn_certified_name(&conn->stream, certified, sizeof(certified));
+                        !rt_conn_certified_name(&conn->net.stream, certified, sizeof(certified));
     return page.origin && !needs_secret && rt_http_page_refusal(&page, &sites);
 }
 
@@ -82,7 +85,7 @@ static const char *handshake_refuse(struct mqtt_conn *conn, const char *status,
                  "HTTP/1.1 %s\r\nConnection: close\r\nSec-WebSocket-Version: 13\r\n"
                  "Content-Type: text/plain\r\nContent-Length: %zu\r\n\r\n%s\n",
                  status, strlen(problem) + 1, problem);
-    rt_conn_send(&conn->stream, rt_buf_bytes(&reply));
+    rt_conn_send(&conn->net.stream, rt_buf_bytes(&reply));
     rt_buf_fini(&reply);
     return problem;
 }
@@ -103,7 +106,7 @@ static const char *handshake_feed(struct mqtt_conn *conn, struct rt_bytes *bytes
                  "HTTP/1.1 101 Switching Protocols\r\nUpgrade: websocket\r\nConnection: Upgrade\r\n"
                  "Sec-WebSocket-Accept: %s\r\nSec-WebSocket-Protocol: %s\r\n\r\n",
                  accept, subprotocol_of(request));
-    rt_conn_send(&conn->stream, rt_buf_bytes(&reply));
+    rt_conn_send(&conn->net.stream, rt_buf_bytes(&reply));
     rt_buf_fini(&reply);
     request_free(conn->websocket);
     return NULL;
@@ -113,7 +116,7 @@ static const char *handshake_feed(struct mqtt_conn *conn, struct rt_bytes *bytes
 
 static void header_send(struct mqtt_conn *conn, enum websocket_opcode opcode, size_t size) {
     uint8_t header[WEBSOCKET_HEADER_MAX];
-    rt_conn_send(&conn->stream, RT_BYTES(header, websocket_header_write(opcode, size, header)));
+    rt_conn_send(&conn->net.stream, RT_BYTES(header, websocket_header_write(opcode, size, header)));
 }
 
 void mqtt_websocket_begin_frame(struct mqtt_conn *conn, size_t size) {
@@ -124,14 +127,14 @@ void mqtt_websocket_send_close(struct mqtt_conn *conn) {
     const uint16_t status = RT_BIG_ENDIAN(16, (uint16_t)conn->websocket->status);
     if (conn->websocket->request) return;
     header_send(conn, WEBSOCKET_CLOSE, sizeof(status));
-    rt_conn_send(&conn->stream, RT_BYTES(&status, sizeof(status)));
+    rt_conn_send(&conn->net.stream, RT_BYTES(&status, sizeof(status)));
 }
 
 static void control_take(struct mqtt_conn *conn, const struct websocket_event *event) {
     if (event->opcode == WEBSOCKET_CLOSE) conn->has_left = true;
-    if (event->opcode != WEBSOCKET_PING || rt_conn_is_full(&conn->stream)) return;
+    if (event->opcode != WEBSOCKET_PING || rt_conn_is_full(&conn->net.stream)) return;
     header_send(conn, WEBSOCKET_PONG, event->data.size);
-    rt_conn_send(&conn->stream, event->data);
+    rt_conn_send(&conn->net.stream, event->data);
 }
 
 static const char *frames_feed(struct mqtt_conn *conn, struct rt_bytes *bytes) {
