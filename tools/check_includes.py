@@ -77,6 +77,10 @@ HTTP_CLIENT_DOORS = ("broker/http/call/call.h", "broker/http/call/fields.h",
 BELOW_THE_SERVICE = re.compile(r"\bsite->(?!service\b)\w+|\bservice->topics\b|\badmin_visit\w*")
 HTTP_CLIENT_RULE = "a route for clients reaches topics, owners and schemas through broker/service/ only"
 
+# Of the listeners only Pulsar's opens ports and accepts connections by itself.
+OWN_PORT = re.compile(r"\b(?:rt_listener_open|rt_conn_accept)\b")
+OWN_PORT_DOOR = "broker/listeners/pulsar/"
+
 # A backend's headers are its own; these may be seen from elsewhere, by whom.
 BACKENDS = ("runtime/real/", "runtime/sim/")
 BACKEND_DOORS = {
@@ -227,6 +231,13 @@ def check_http_client(source, report):
             report.error(source.path, source.line_of(match.start()), f"{match.group()}: {HTTP_CLIENT_RULE}")
 
 
+def check_ports(source, report):
+    if source.path.startswith("broker/listeners/") and not source.path.startswith(OWN_PORT_DOOR):
+        for match in OWN_PORT.finditer(source.code):
+            report.error(source.path, source.line_of(match.start()),
+                         f"{match.group()}: a listener gets its ports and connections from broker/service/net")
+
+
 def check_backend(source, target, fail):
     for folder in BACKENDS:
         if target.startswith(folder) and not source.path.startswith(folder):
@@ -322,6 +333,7 @@ def check(root, report):
                 check_own(source, include, known, report)
             check_pure(source, include, report)
         check_http_client(source, report)
+        check_ports(source, report)
     check_lz4(sources, report)
     check_cycles(sources, report)
 

@@ -176,6 +176,11 @@ class Includes(Tree):
             self.write(path, "")
         self.assert_clean(*self.include("broker/http/topics/topics.c", "broker/topic/topic.h")[:2])
 
+    def test_only_pulsars_listener_opens_a_port_itself(self):
+        call = "\nint x = rt_listener_open(y);\n"
+        self.assert_clean("broker/listeners/pulsar/a.c", call)
+        self.assert_violation("broker/listeners/stomp/a.c", call, 2, "from broker/service/net")
+
     def test_pure_code_sees_pure_headers_only(self):
         self.assert_violation(*self.include("proto/a.c", "runtime/loop.h"), "is pure code")
         self.assert_violation(*self.include("meta/raft/a.c", "runtime/loop.h"), "is pure code")
