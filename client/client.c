@@ -5,6 +5,7 @@
 
 #include "client/service_url.h"
 #include "runtime/address.h"
+#include "runtime/backoff.h"
 
 enum { HOSTS_MAX = 64, PORT_PLAIN = 6650, PORT_TLS = 6651 };
 
@@ -220,12 +221,9 @@ uint64_t client_next_id(struct client *client) {
 }
 
 uint64_t client_backoff_ns(struct client *client, unsigned failures) {
-    uint64_t pause_ms = client->options.backoff_first_ms;
-    for (unsigned i = 1; i < failures && pause_ms < client->options.backoff_max_ms; i++)
-        pause_ms *= 2;
-    if (pause_ms > client->options.backoff_max_ms) pause_ms = client->options.backoff_max_ms;
-    uint64_t pause_ns = pause_ms * RT_NS_PER_MS;
-    return pause_ns - rt_random_below(rt_loop_random(client->loop), pause_ns / 5 + 1);
+    const struct rt_backoff backoff = {client->options.backoff_first_ms,
+                                       client->options.backoff_max_ms};
+    return rt_backoff_ns(backoff, failures, rt_loop_random(client->loop));
 }
 
 bool client_result_denies(client_result result) {

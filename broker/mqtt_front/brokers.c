@@ -3,7 +3,7 @@
 #include <assert.h>
 
 #include "broker/listeners/mqtt/core/placement.h"
-#include "broker/service/machines/remote_wire.h"
+#include "broker/service/rpc/remote_wire.h"
 #include "client/topic_request.h"
 
 enum {
@@ -16,7 +16,7 @@ enum {
 // An abandoned call runs to its end, because its failure makes the client look the owner up again.
 struct sent_call {
     struct rt_list link;
-    struct mqtt_call *call;  // NULL: abandoned
+    struct broker_remote_call *call;  // NULL: abandoned
     struct client_topic_request *request;
     const char *topic;
     struct rt_buf encoded;
@@ -62,30 +62,31 @@ static void on_response(void *owner, client_result result, const char *why,
              !broker_remote_answer_decode(response->get_schema_response.schema_version,
                                           &sent->arena, &refusal, &answer))
         refusal.why = "The broker does not serve MQTT";
-    sent->call->under_way = NULL;
-    sent->call->remote.done(&sent->call->remote, refusal.why ? &refusal : NULL, answer);
+    sent->call->transport = NULL;
+    sent->call->done(sent->call, refusal.why ? &refusal : NULL, answer);
     sent_free(sent);
 }
 
-static void call_start(const struct mqtt_caller *caller, struct mqtt_call *call) {
+static void call_start(const struct mqtt_caller *caller, uint32_t shard,
+                       struct broker_remote_call *call) {
     static const struct client_topic_request_events events = {command_fill, on_response};
     struct mqtt_brokers *brokers = caller->context;
-    struct sent_call *sent = call->under_way = RT_NEW(struct sent_call);
-    const uint32_t key = RT_BIG_ENDIAN(32, call->shard);
-    struct broker_remote_call keyed = call->remote;
+    struct sent_call *sent = call->transport = RT_NEW(struct sent_call);
+    const uint32_t key = RT_BIG_ENDIAN(32, shard);
+    struct broker_remote_call keyed = *call;
     keyed.key = RT_BYTES(&key, sizeof(key));
     broker_remote_call_encode(&keyed, &sent->encoded);
     sent->call = call;
     sent->arena.chunk_size = ARENA_CHUNK_SIZE;
-    sent->topic = rt_arena_print(&sent->arena, MQTT_SHARDS_TOPIC "-partition-%u", call->shard);
+    sent->topic = rt_arena_print(&sent->arena, MQTT_SHARDS_TOPIC "-partition-%u", shard);
     rt_list_push_back(&brokers->sent, &sent->link);
     sent->request = client_topic_request_send(brokers->client, sent->topic, &events, sent);
 }
 
-static void call_abandon(struct mqtt_call *call) {
-    struct sent_call *sent = call->under_way;
+static void call_abandon(struct broker_remote_call *call) {
+    struct sent_call *sent = call->transport;
     if (sent) sent->call = NULL;
-    call->under_way = NULL;
+    call->transport = NULL;
 }
 
 void mqtt_brokers_open(struct mqtt_brokers *brokers, struct rt_loop *loop,

@@ -22,8 +22,8 @@ static void ask(struct rt_timer *timer) {
     rt_write_bytes(&w, RT_BYTES(self->digest, sizeof(self->digest)));
     rt_write_varint(&w, self->received);
     rt_write_bytes(&w, rt_bytes_of(self->space));
-    self->call.remote.bytes = rt_buf_bytes(&bytes);
-    self->caller->start(self->caller, &self->call);
+    self->call.bytes = rt_buf_bytes(&bytes);
+    self->caller->start(self->caller, 0, &self->call);
     rt_buf_fini(&bytes);
 }
 
@@ -68,7 +68,7 @@ static rt_err piece_take(struct mqtt_rules_mirror *self, struct rt_bytes answer,
 
 static void on_answer(struct broker_remote_call *call, const struct broker_refusal *refusal,
                       struct rt_bytes answer) {
-    struct mqtt_rules_mirror *self = rt_container_of(call, struct mqtt_rules_mirror, call.remote);
+    struct mqtt_rules_mirror *self = rt_container_of(call, struct mqtt_rules_mirror, call);
     struct rt_why why = {{0}};
     if (refusal) return attempt_fail(self, refusal->why);
     if (piece_take(self, answer, &why)) {
@@ -81,11 +81,11 @@ static void on_answer(struct broker_remote_call *call, const struct broker_refus
 
 void mqtt_rules_mirror_start(struct mqtt_rules_mirror *mirror, struct mqtt_server *server,
                              const struct mqtt_caller *caller, const char *space) {
-    *mirror = (struct mqtt_rules_mirror){
-        .server = server,
-        .caller = caller,
-        .space = space,
-        .call.remote = {.handler = MQTT_RULES_HANDLER, .done = on_answer}};
+    *mirror =
+        (struct mqtt_rules_mirror){.server = server,
+                                   .caller = caller,
+                                   .space = space,
+                                   .call = {.handler = MQTT_RULES_HANDLER, .done = on_answer}};
     rt_timer_init(&mirror->timer, server->loop, ask, "mqtt.rules_mirror");
     rt_timer_after(&mirror->timer, 0);
 }

@@ -12,7 +12,7 @@ struct mqtt_rules_mirror {
     struct mqtt_server *server;  // private from here
     const struct mqtt_caller *caller;
     const char *space;
-    struct mqtt_call call;
+    struct broker_remote_call call;
     struct rt_timer timer;
     uint8_t digest[RT_SHA256_SIZE];
     size_t received;        // bytes of the rules with this digest

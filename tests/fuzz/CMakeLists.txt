@@ -85,7 +85,7 @@ gem_fuzz_target(stream_frames SOURCES fuzz_stream_frames.c DEPENDS gem_sim gem_r
 gem_fuzz_target(websocket_frames SOURCES fuzz_websocket_frames.c
     DEPENDS gem_broker_websocket gem_runtime)
 gem_fuzz_target(kafka_transactions SOURCES kafka/fuzz_kafka_transactions.c
-    DEPENDS gem_broker_kafka gem_broker_txn_calls gem_broker_machines gem_runtime)
+    DEPENDS gem_broker_kafka gem_broker_txn_calls gem_broker_rpc gem_runtime)
 gem_fuzz_target(message_json
     SOURCES fuzz_message_json.c ${PROJECT_SOURCE_DIR}/cli/messages/message_json.c
         ${PROJECT_SOURCE_DIR}/cli/zk/zk_print.c

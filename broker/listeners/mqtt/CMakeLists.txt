@@ -4,5 +4,5 @@ gem_library(gem_broker_mqtt
     SOURCES ${sources}
     DEPENDS
         gem_broker_documents gem_broker_net
-        gem_broker_machines gem_broker_fetch gem_broker_manage gem_broker_handles gem_broker_service
+        gem_broker_rpc gem_broker_fetch gem_broker_manage gem_broker_handles gem_broker_service
         gem_broker_holds gem_broker_config gem_broker_base gem_proto gem_runtime)

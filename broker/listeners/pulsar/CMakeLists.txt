@@ -26,6 +26,6 @@ gem_library(gem_broker_server
         topic_requests.c
         topic_selection.c
         transactions.c
-    DEPENDS gem_broker_txn_calls gem_broker_machines gem_broker_fetch gem_broker_service gem_proto gem_runtime)
+    DEPENDS gem_broker_txn_calls gem_broker_rpc gem_broker_fetch gem_broker_service gem_proto gem_runtime)
 
 gem_folders(front)

@@ -2,7 +2,7 @@
 #include "broker/service/attach/schemas.h"
 
 #include "broker/listeners/pulsar/commands.h"
-#include "broker/service/machines/remote_wire.h"
+#include "broker/service/rpc/remote_wire.h"
 
 // GET_SCHEMA may return a megabyte, so it counts as this many topics being loaded.
 enum { GET_LOADS = 25 };

@@ -1,8 +1,8 @@
 #include "broker/service/backlogs/removal.h"
 
 #include "broker/service/backlogs/placing.h"
-#include "broker/service/machines/remote.h"
 #include "broker/service/resolve.h"
+#include "broker/service/rpc/remote.h"
 
 #define HANDLER "backlogs.unsubscribe"  // a request is the name of the subscription
 

@@ -7,7 +7,7 @@
 #define GEMINGA_BROKER_SERVICE_HOLDS_HOLDS_H
 
 #include "broker/own_names.h"
-#include "broker/service/machines/remote.h"
+#include "broker/service/rpc/remote.h"
 #include "proto/pulsar/managed_ledger.h"
 
 enum { BROKER_HOLDERS_MAX = 4096, BROKER_DEPENDENTS_MAX = 10000 };

@@ -13,6 +13,10 @@
 
 enum { COMPACTION_BYTES_MIN = 1 << 20, REPLAY_WAIT_MS = 1000 };
 
+struct broker_service *broker_machine_service(const struct broker_machine *machine) {
+    return machine->machines->service;
+}
+
 uint32_t broker_machine_partition(const struct broker_machine *machine) {
     return machine->partition;
 }

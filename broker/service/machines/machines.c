@@ -248,6 +248,10 @@ static void patrol_fire(struct rt_timer *timer) {
 
 // OPENING AND CLOSING
 
+const struct broker_name *broker_machines_topic(const struct broker_machines *machines) {
+    return &machines->name;
+}
+
 uint32_t broker_machines_count(const struct broker_machines *machines) {
     return machines->count.partitions;
 }

@@ -54,6 +54,7 @@ struct broker_machines *broker_machines_open(struct broker_service *service,
                                              const struct broker_machine_kind *kind, void *context);
 // The number of partitions for keys, as it was last read. 0: it is not known.
 uint32_t broker_machines_count(const struct broker_machines *machines);
+const struct broker_name *broker_machines_topic(const struct broker_machines *machines);
 
 // CALLS, from any loop
 
@@ -119,5 +120,6 @@ rt_err broker_machine_append(struct broker_machine *machine, struct rt_bytes key
 uint32_t broker_machine_partition(const struct broker_machine *machine);
 uint32_t broker_machine_partitions(const struct broker_machine *machine);
 struct rt_loop *broker_machine_loop(const struct broker_machine *machine);
+struct broker_service *broker_machine_service(const struct broker_machine *machine);
 
 #endif

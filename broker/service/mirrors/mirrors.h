@@ -4,7 +4,7 @@
 #ifndef GEMINGA_BROKER_SERVICE_MIRRORS_MIRRORS_H
 #define GEMINGA_BROKER_SERVICE_MIRRORS_MIRRORS_H
 
-#include "broker/service/machines/remote.h"
+#include "broker/service/rpc/remote.h"
 
 #define BROKER_MIRROR_PREFIX "kafka."  // of the name of each mirror
 

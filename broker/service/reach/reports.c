@@ -1,6 +1,6 @@
 #include "broker/service/reach/reports.h"
 
-#include "broker/service/machines/brokers.h"
+#include "broker/service/rpc/brokers.h"
 
 #define FOLDER "/loadbalance/geminga-reach"
 

@@ -1,6 +1,6 @@
 #include "broker/service/transactions/call_wire.h"
 
-#include "broker/service/machines/remote_wire.h"
+#include "broker/service/rpc/remote_wire.h"
 
 void service_txn_order_encode(const struct service_txn_order *order, struct rt_buf *out) {
     struct rt_writer w = rt_writer_into(out);

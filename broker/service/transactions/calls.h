@@ -4,7 +4,7 @@
 #ifndef GEMINGA_BROKER_SERVICE_TRANSACTIONS_CALLS_H
 #define GEMINGA_BROKER_SERVICE_TRANSACTIONS_CALLS_H
 
-#include "broker/service/machines/remote.h"
+#include "broker/service/rpc/remote.h"
 #include "broker/service/transactions/call_wire.h"
 
 // Owned by the caller, and zeroed but for `done` before its first use.

@@ -2,7 +2,7 @@
 
 #include "broker/partitions.h"
 #include "broker/service/identity.h"
-#include "broker/service/machines/remote.h"
+#include "broker/service/rpc/remote.h"
 
 #define SYSTEM_PREFIX "persistent://pulsar/system/"
 #define MACHINE_PREFIX "geminga.machine:"

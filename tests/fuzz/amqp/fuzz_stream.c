@@ -25,8 +25,8 @@ static bool stream_copy(struct rt_bytes stream, size_t piece_size, struct rt_buf
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     const struct rt_bytes input = RT_BYTES(data, size);
     struct rt_buf whole = {0}, cut = {0}, again = {0};
-    struct amqp_stream_call call;
-    if (amqp_stream_call_read(input, &call)) assert(call.verb < AMQP_STREAM_VERB_COUNT);
+    struct broker_stream_call call;
+    if (amqp_stream_call_read(input, &call)) assert(call.verb < BROKER_STREAM_VERBS);
     bool is_valid = stream_copy(input, size + 1, &whole);
     bool is_cut_valid = stream_copy(input, size % 13 + 1, &cut);
     bool is_copy_valid = stream_copy(rt_buf_bytes(&whole), size + 1, &again);

@@ -4,7 +4,7 @@
 
 #include "broker/listeners/mqtt/log/entries.h"
 #include "broker/service/machines/own_log.h"
-#include "broker/service/machines/remote.h"
+#include "broker/service/rpc/remote.h"
 #include "runtime/mem.h"
 #include "runtime/random.h"
 #include "tests/fuzz/conversation/speaker.h"

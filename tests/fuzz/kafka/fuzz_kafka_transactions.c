@@ -3,7 +3,7 @@
 
 #include "broker/listeners/kafka/core/txn_check.h"
 #include "broker/listeners/kafka/transactions/record.h"
-#include "broker/service/machines/remote_wire.h"
+#include "broker/service/rpc/remote_wire.h"
 #include "broker/service/transactions/call_wire.h"
 #include "tests/fuzz/fuzz.h"
 

@@ -48,18 +48,20 @@ static void on_request(void *peer, const struct mqtt_request *request) {
 static void shard_feed(struct rt_loop *loop, struct rt_bytes input) {
     static const struct mqtt_peer_events events = {on_connect, on_claim, on_request, ignore,
                                                    ignore};
-    struct mqtt_peers peers = {.loop = loop, .events = &events, .front = 1, .shard_count = 1};
+    struct mqtt_peers peers = {.events = &events, .front = 1, .shard_count = 1};
     struct rt_buf partial = {0};
     rt_list_init(&peers.waiting);
-    rt_flush_init(&peers.flush, NULL, "never runs");
+    struct broker_stream_server *links = NULL;
+    broker_stream_server_open(&links, &peers.stream, 1, loop, NULL);  // closed in this turn
     (void)mqtt_peers_receive(&peers, input);
     for (size_t i = 0; i < input.size; i++) {
-        if (!mqtt_batches_receive(&partial, RT_BYTES(input.data + i, 1), mqtt_peers_receive,
-                                  &peers))
+        if (!broker_frames_receive(&partial, RT_BYTES(input.data + i, 1), MQTT_LINK_BATCH_MAX,
+                                   mqtt_peers_receive, &peers))
             break;
     }
     rt_buf_fini(&partial);
     mqtt_peers_close(&peers, true);
+    broker_stream_server_close(&links, &peers.stream, NULL);
 }
 
 // THE FRONT'S END. An owner is the pointer to its channel.
@@ -89,7 +91,7 @@ static void on_release(void *owner, uint16_t packet_id, uint8_t code) {
     mqtt_channel_request(*(struct mqtt_channel **)owner, &complete);
 }
 
-static void call_abandon(struct mqtt_call *call) {
+static void call_abandon(struct broker_remote_call *call) {
     (void)call;  // the front closes before it starts one
 }
 

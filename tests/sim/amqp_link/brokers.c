@@ -1,6 +1,6 @@
 #include "tests/sim/amqp_link/brokers.h"
 
-#include "broker/service/machines/brokers.h"
+#include "broker/service/rpc/brokers.h"
 
 enum { MESSAGE_SIZE_MAX = 3000, DELAY_MAX_US = 3000 };
 

@@ -4,7 +4,7 @@
 #define GEMINGA_TESTS_SIM_AMQP_LINK_BROKERS_H
 
 #include "broker/listeners/amqp/link/links.h"
-#include "broker/service/machines/remote.h"
+#include "broker/service/rpc/remote.h"
 
 struct test_broker {
     const char *name;

@@ -3,7 +3,7 @@
 #include <stdlib.h>
 
 #include "broker/service/holds/holds.h"
-#include "broker/service/machines/remote.h"
+#include "broker/service/rpc/remote.h"
 #include "tests/lib/seeds.h"
 #include "tests/sim/mqtt/scene.h"
 

@@ -4,7 +4,7 @@ enum { MESSAGE_SIZE_MAX = 3000, DELAY_MAX_US = 3000 };
 
 struct trip {
     struct test_calls *calls;
-    struct mqtt_call *call;  // NULL: abandoned
+    struct broker_remote_call *call;  // NULL: abandoned
     struct broker_remote_request request;
     struct rt_buf bytes, answer;
     bool is_refused;
@@ -37,9 +37,8 @@ static void answer_arrive(struct rt_timer *timer) {
     struct trip *trip = rt_container_of(timer, struct trip, timer);
     if (fault_happens(trip->calls)) return travel(trip, call_arrive);
     if (trip->call) {
-        trip->call->under_way = NULL;
-        trip->call->remote.done(&trip->call->remote, trip->is_refused ? &lost : NULL,
-                                rt_buf_bytes(&trip->answer));
+        trip->call->transport = NULL;
+        trip->call->done(trip->call, trip->is_refused ? &lost : NULL, rt_buf_bytes(&trip->answer));
     }
     rt_buf_fini(&trip->bytes);
     rt_buf_fini(&trip->answer);
@@ -67,18 +66,20 @@ size_t broker_service_message_size_max(const struct broker_service *service) {
     return MESSAGE_SIZE_MAX;
 }
 
-static void call_start(const struct mqtt_caller *caller, struct mqtt_call *call) {
-    struct trip *trip = call->under_way = RT_NEW(struct trip);
+static void call_start(const struct mqtt_caller *caller, uint32_t shard,
+                       struct broker_remote_call *call) {
+    (void)shard;
+    struct trip *trip = call->transport = RT_NEW(struct trip);
     trip->calls = caller->context;
     trip->call = call;
-    rt_buf_append(&trip->bytes, call->remote.bytes);
+    rt_buf_append(&trip->bytes, call->bytes);
     trip->request.bytes = rt_buf_bytes(&trip->bytes);
     travel(trip, call_arrive);
 }
 
-static void call_abandon(struct mqtt_call *call) {
-    if (call->under_way) ((struct trip *)call->under_way)->call = NULL;
-    call->under_way = NULL;
+static void call_abandon(struct broker_remote_call *call) {
+    if (call->transport) ((struct trip *)call->transport)->call = NULL;
+    call->transport = NULL;
 }
 
 void test_calls_init(struct test_calls *calls, struct rt_loop *loop) {

@@ -1,7 +1,7 @@
 // A broker that is cut off steps aside, and returns (broker/service/reach).
-#include "broker/service/machines/brokers.h"
-#include "broker/service/machines/remote.h"
 #include "broker/service/reach/reach.h"
+#include "broker/service/rpc/brokers.h"
+#include "broker/service/rpc/remote.h"
 #include "broker/storage/log/fencing.h"
 #include "tests/sim/kafka/client.h"
 #include "tests/sim/service/fetching.h"

@@ -14,7 +14,7 @@ gem_sim_test(system
         together/amqp_guest.c together/mqtt_guest.c together/search.c together/setup.c together/test_together.c
         together/test_bugs.c together/trends.c
     DEPENDS gem_broker_service_planted gem_broker_topic_planted
-        gem_broker_node gem_broker_amqp gem_broker_mqtt gem_broker_fetch gem_broker_machines gem_broker_proxy
+        gem_broker_node gem_broker_amqp gem_broker_mqtt gem_broker_fetch gem_broker_rpc gem_broker_proxy
         gem_broker_config gem_client gem_autorecovery gem_bookie_repairer gem_ledger
         gem_bookie_node gem_meta_node gem_meta_client gem_sim gem_proto gem_runtime
     TIMEOUT 1500)

@@ -1,1 +1,1 @@
-gem_unit_test(kafka_transactions SOURCES test_rules.c DEPENDS gem_broker_kafka gem_broker_machines gem_runtime)
+gem_unit_test(kafka_transactions SOURCES test_rules.c DEPENDS gem_broker_kafka gem_broker_rpc gem_runtime)

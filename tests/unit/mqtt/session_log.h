@@ -6,7 +6,7 @@
 #include <assert.h>
 
 #include "broker/listeners/mqtt/sessions/records.h"
-#include "broker/service/machines/remote_wire.h"
+#include "broker/service/rpc/remote_wire.h"
 
 enum { LOG_PAYLOADS = 32, LOG_SLOTS = 256 };
 

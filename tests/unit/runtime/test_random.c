@@ -1,6 +1,7 @@
 #include <criterion/criterion.h>
 #include <string.h>
 
+#include "runtime/backoff.h"
 #include "runtime/random.h"
 
 Test(runtime_random, a_seed_gives_the_same_numbers_on_every_machine) {
@@ -64,4 +65,16 @@ Test(runtime_random, rt_random_chance_is_true_with_the_given_probability) {
         hits += rt_random_chance(&random, 100000);
     }
     cr_assert(hits > 9000 && hits < 11000, "%u", hits);
+}
+
+Test(runtime_random, backoff_doubles_up_to_its_limit_less_a_fifth_at_most) {
+    const struct rt_backoff backoff = {.first_ms = 50, .max_ms = 300};
+    const uint64_t pauses_ms[] = {0, 50, 100, 200, 300, 300};
+    struct rt_random random;
+    rt_random_seed(&random, 1);
+    for (unsigned i = 0; i < 600; i++) {
+        uint64_t most_ns = pauses_ms[i % 6] * RT_NS_PER_MS;
+        uint64_t pause_ns = rt_backoff_ns(backoff, i % 6 == 5 ? UINT32_MAX : i % 6, &random);
+        cr_assert(pause_ns <= most_ns && pause_ns >= most_ns - most_ns / 5);
+    }
 }

@@ -42,7 +42,7 @@ struct amqp_queue_definition {
 
     // A stored queue has a topic. A queue in memory has none, but a broker and a loop.
     struct rt_bytes topic;   // a full name
-    struct rt_bytes broker;  // broker/service/machines/brokers.h
+    struct rt_bytes broker;  // broker/service/rpc/brokers.h
     uint32_t loop;
 
     struct amqp_queue_terms terms;

@@ -3,26 +3,14 @@
 #include "broker/listeners/amqp/link/posts.h"
 #include "broker/listeners/amqp/link/streams.h"
 #include "broker/listeners/amqp/link/wire.h"
-#include "broker/service/machines/remote.h"
-
-enum {
-    POLL_WAIT_MS = 2000,  // then a poll gets an empty answer
-    SILENCE_MS = 5000,    // without a poll, after which the other broker counts as dead
-    DOWNLINKS_MAX = 16384,
-};
 
 struct amqp_downlink {
-    uint64_t id;
-    UT_hash_handle hh;
+    struct broker_stream_server stream;
     struct amqp_links *links;
     struct relay *relays;  // uthash by `remote_id`
     uint64_t last_remote_id;
-    uint64_t sequences[AMQP_STREAM_VERB_COUNT];
-    struct broker_remote_request *poll;  // NULL: none waits
     struct amqp_encoder out;
     struct amqp_decoder in;
-    struct rt_flush flush;
-    struct rt_timer timer;
 };
 
 // Continues a pipe of the other broker within this one.
@@ -33,18 +21,13 @@ struct relay {
     UT_hash_handle hh;
 };
 
-static void call_refuse(struct broker_remote_request *request, const char *why) {
-    const struct broker_refusal refusal = {BROKER_REASON_OTHER, why};
-    broker_remote_answer(request, &refusal, RT_BYTES(NULL, 0));
-}
-
 // RELAYS
 
 static void event_send(struct amqp_downlink *downlink, uint64_t pipe,
                        const struct amqp_queue_event *event) {
     const struct amqp_parcel parcel = {AMQP_PARCEL_EVENT, pipe, .event = *event};
     amqp_parcels_push(&downlink->out.waiting, &parcel);
-    if (downlink->poll) rt_flush_later(downlink->links->server->loop, &downlink->flush);
+    broker_stream_server_wake(&downlink->stream);
 }
 
 static void on_event(struct amqp_pipe *pipe, const struct amqp_queue_event *event) {
@@ -89,76 +72,59 @@ static bool parcel_relay(struct amqp_downlink *downlink, const struct amqp_parce
 
 // STREAMS
 
+static struct amqp_downlink *downlink_of(struct broker_stream_server *stream) {
+    return rt_container_of(stream, struct amqp_downlink, stream);
+}
+
 static void downlink_end(struct amqp_links *links, struct amqp_downlink *downlink) {
     while (downlink->relays) relay_close(downlink, downlink->relays, true);
-    if (downlink->poll) call_refuse(downlink->poll, "The stream has ended");
-    HASH_DEL(links->downlinks, downlink);
-    rt_timer_cancel(&downlink->timer);
-    rt_flush_forget(links->server->loop, &downlink->flush);
+    broker_stream_server_close(&links->downlinks, &downlink->stream, "The stream has ended");
     amqp_encoder_fini(&downlink->out);
     amqp_decoder_fini(&downlink->in);
     rt_free(downlink);
 }
 
-static void poll_answer(struct rt_flush *flush) {
-    struct amqp_downlink *downlink = rt_container_of(flush, struct amqp_downlink, flush);
-    struct rt_buf piece = {0};
-    amqp_encoder_take(&downlink->out, amqp_piece_size_max(downlink->links), &piece);
-    broker_remote_answer(downlink->poll, NULL, rt_buf_bytes(&piece));
-    rt_buf_fini(&piece);
-    downlink->poll = NULL;
-    rt_timer_after(&downlink->timer, SILENCE_MS * RT_NS_PER_MS);
+static bool piece_receive(struct broker_stream_server *stream, struct rt_bytes piece) {
+    struct amqp_downlink *downlink = downlink_of(stream);
+    struct rt_slab_pool *pool = rt_loop_slabs(downlink->links->server->loop);
+    struct amqp_parcels parcels = {0};
+    bool is_valid = amqp_decoder_feed(&downlink->in, pool, piece, &parcels);
+    for (; parcels.first; amqp_parcels_pop(&parcels))
+        is_valid = is_valid && parcel_relay(downlink, amqp_parcels_at(&parcels, 0));
+    return is_valid;
 }
 
-static void on_timer(struct rt_timer *timer) {
-    struct amqp_downlink *downlink = rt_container_of(timer, struct amqp_downlink, timer);
-    if (downlink->poll) return rt_flush_later(timer->loop, &downlink->flush);
-    if (downlink->relays && rt_log_allows(&downlink->links->log_limit, "amqp"))
+static bool has_output(struct broker_stream_server *stream) {
+    return !amqp_encoder_is_empty(&downlink_of(stream)->out);
+}
+
+static void poll_answer(struct broker_stream_server *stream, struct broker_remote_request *poll) {
+    struct rt_buf piece = {0};
+    amqp_encoder_take(&downlink_of(stream)->out, broker_stream_fragment_max(poll->service), &piece);
+    broker_remote_answer(poll, NULL, rt_buf_bytes(&piece));
+    rt_buf_fini(&piece);
+}
+
+static void downlink_fail(struct broker_stream_server *stream, bool is_silent) {
+    struct amqp_downlink *downlink = downlink_of(stream);
+    if (is_silent && downlink->relays && rt_log_allows(&downlink->links->log_limit, "amqp"))
         rt_log_info("amqp", "the stream from another broker has fallen silent queues=%u",
                     HASH_COUNT(downlink->relays));
     downlink_end(downlink->links, downlink);
 }
 
 // The first SEND opens a stream. Returns NULL if the call has none.
-static struct amqp_downlink *downlink_get(struct amqp_links *links, uint64_t id,
-                                          const struct amqp_stream_call *call) {
-    struct amqp_downlink *downlink;
-    HASH_FIND(hh, links->downlinks, &id, sizeof(id), downlink);
-    if (downlink || call->verb != AMQP_STREAM_SEND || call->sequence) return downlink;
-    if (HASH_COUNT(links->downlinks) == DOWNLINKS_MAX) return NULL;
-    downlink = RT_NEW(struct amqp_downlink);
-    downlink->id = id;
+static struct broker_stream_server *stream_get(struct amqp_links *links, uint64_t id,
+                                               const struct broker_stream_call *call) {
+    static const struct broker_stream_server_ops ops = {piece_receive, has_output, poll_answer,
+                                                        downlink_fail};
+    struct broker_stream_server *stream = broker_stream_server_find(links->downlinks, id);
+    if (stream || call->verb != BROKER_STREAM_SEND || call->sequence) return stream;
+    if (broker_stream_servers_are_full(links->downlinks)) return NULL;
+    struct amqp_downlink *downlink = RT_NEW(struct amqp_downlink);
     downlink->links = links;
-    rt_flush_init(&downlink->flush, poll_answer, "amqp.stream_answer");
-    rt_timer_init(&downlink->timer, links->server->loop, on_timer, "amqp.stream_silence");
-    rt_timer_after(&downlink->timer, SILENCE_MS * RT_NS_PER_MS);
-    HASH_ADD(hh, links->downlinks, id, sizeof(id), downlink);
-    return downlink;
-}
-
-// CALLS. These functions return false, and do not answer, if the call is invalid.
-
-static bool send_serve(struct amqp_downlink *downlink, struct broker_remote_request *request,
-                       struct rt_bytes piece) {
-    struct rt_slab_pool *pool = rt_loop_slabs(request->service->loop);
-    struct amqp_parcels parcels = {0};
-    bool is_valid = amqp_decoder_feed(&downlink->in, pool, piece, &parcels);
-    for (; parcels.first; amqp_parcels_pop(&parcels))
-        is_valid = is_valid && parcel_relay(downlink, amqp_parcels_at(&parcels, 0));
-    if (is_valid) broker_remote_answer(request, NULL, RT_BYTES(NULL, 0));
-    return is_valid;
-}
-
-static bool call_serve(struct amqp_downlink *downlink, struct broker_remote_request *request,
-                       const struct amqp_stream_call *call) {
-    if (call->sequence != downlink->sequences[call->verb]++) return false;
-    if (call->verb == AMQP_STREAM_SEND) return send_serve(downlink, request, call->piece);
-    if (downlink->poll) return false;
-    downlink->poll = request;
-    rt_timer_after(&downlink->timer, POLL_WAIT_MS * RT_NS_PER_MS);
-    if (!amqp_encoder_is_empty(&downlink->out))
-        rt_flush_later(request->service->loop, &downlink->flush);
-    return true;
+    broker_stream_server_open(&links->downlinks, &downlink->stream, id, links->server->loop, &ops);
+    return &downlink->stream;
 }
 
 // ALL DOWNLINKS OF A LOOP
@@ -167,16 +133,14 @@ static void on_call(struct broker_remote_request *request) {
     struct amqp_links *links = request->context;
     struct rt_reader key = rt_reader_over(request->key);
     uint64_t id = rt_read_be64(&key);
-    struct amqp_stream_call call;
+    struct broker_stream_call call;
     if (links->is_stopped || !request->service->addresses)
-        return call_refuse(request, "The broker is starting or stopping");
+        return broker_stream_refuse(request, "The broker is starting or stopping");
     if (!rt_reader_done(&key) || !amqp_stream_call_read(request->bytes, &call))
-        return call_refuse(request, "The call is not understood");
-    struct amqp_downlink *downlink = downlink_get(links, id, &call);
-    if (!downlink) return call_refuse(request, "The stream has ended");
-    if (call_serve(downlink, request, &call)) return;
-    call_refuse(request, "The stream is not understood");
-    downlink_end(links, downlink);
+        return broker_stream_refuse(request, "The call is not understood");
+    struct broker_stream_server *stream = stream_get(links, id, &call);
+    if (!stream) return broker_stream_refuse(request, "The stream has ended");
+    broker_stream_server_serve(stream, request, &call);
 }
 
 void amqp_downlinks_open(struct amqp_links *links) {
@@ -186,5 +150,5 @@ void amqp_downlinks_open(struct amqp_links *links) {
 }
 
 void amqp_downlinks_stop(struct amqp_links *links) {
-    while (links->downlinks) downlink_end(links, links->downlinks);
+    while (links->downlinks) downlink_end(links, downlink_of(links->downlinks));
 }

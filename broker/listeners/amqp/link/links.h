@@ -18,7 +18,7 @@ enum { AMQP_LINK_PATIENCE_MS = 30000 };
 struct amqp_destination {
     struct amqp_queue_address address;
     struct rt_bytes topic;   // the full name of the topic at whose owner it runs; empty: in memory
-    struct rt_bytes broker;  // of a memory queue (broker/service/machines/brokers.h)
+    struct rt_bytes broker;  // of a memory queue (broker/service/rpc/brokers.h)
     uint32_t loop;           // of a memory queue
     bool counts_failures;
 };

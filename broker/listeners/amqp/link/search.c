@@ -2,7 +2,7 @@
 
 #include "broker/listeners/amqp/link/posts.h"
 #include "broker/listeners/amqp/link/streams.h"
-#include "broker/service/machines/brokers.h"
+#include "broker/service/rpc/brokers.h"
 #include "runtime/digest/siphash.h"
 
 enum {

@@ -7,11 +7,11 @@
 
 struct amqp_links {
     struct amqp_server *server;
-    struct amqp_link *by_key;         // uthash of the links that have not ended
-    struct amqp_post *posts;          // one for each loop
-    struct amqp_uplink *uplinks;      // uthash by the broker's name
-    struct amqp_downlink *downlinks;  // uthash by the stream's id
-    struct amqp_reply_box *boxes;     // uthash by secret
+    struct amqp_link *by_key;     // uthash of the links that have not ended
+    struct amqp_post *posts;      // one for each loop
+    struct amqp_uplink *uplinks;  // uthash by the broker's name
+    struct broker_stream_server *downlinks;
+    struct amqp_reply_box *boxes;  // uthash by secret
     const struct amqp_queue_host *reply_host;
     struct rt_random random;  // for ids that have to be unique in the cluster
     uint64_t hash_secret;

@@ -5,19 +5,11 @@
 
 #include "broker/listeners/amqp/link/pipes.h"
 
-// Returns the carrier to a broker (broker/service/machines/brokers.h), for a pipe that opens now.
+// Returns the carrier to a broker (broker/service/rpc/brokers.h), for a pipe that opens now.
 struct amqp_carrier *amqp_uplink_carrier(struct amqp_links *links, struct rt_bytes broker);
 void amqp_uplinks_stop(struct amqp_links *links);
 
 void amqp_downlinks_open(struct amqp_links *links);
 void amqp_downlinks_stop(struct amqp_links *links);
-
-enum { AMQP_PIECE_SIZE_MAX = 1 << 20 };
-
-// A piece has to fit into a frame of Pulsar's protocol.
-static inline size_t amqp_piece_size_max(const struct amqp_links *links) {
-    size_t size = broker_service_message_size_max(links->server->service);
-    return size < AMQP_PIECE_SIZE_MAX ? size : AMQP_PIECE_SIZE_MAX;
-}
 
 #endif

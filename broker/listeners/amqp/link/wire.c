@@ -1,7 +1,9 @@
 #include "broker/listeners/amqp/link/wire.h"
 
-#include "broker/service/machines/pieces.h"
-#include "broker/service/machines/remote_wire.h"
+#include <assert.h>
+
+#include "broker/service/rpc/frames.h"
+#include "broker/service/rpc/remote_wire.h"
 
 enum {
     VERSION = 1,
@@ -13,11 +15,13 @@ enum {
 
 // CALLS
 
-void amqp_stream_call_write(struct rt_writer *w, const struct amqp_stream_call *call) {
+static_assert(BROKER_STREAM_SEND == 0 && BROKER_STREAM_POLL == 1, "these numbers are sent");
+
+void amqp_stream_call_write(struct rt_writer *w, const struct broker_stream_call *call) {
     rt_write_u8(w, VERSION);
     rt_write_varint(w, call->verb);
     rt_write_varint(w, call->sequence);
-    rt_write_bytes(w, call->piece);
+    rt_write_bytes(w, call->fragment);
 }
 
 static uint32_t bounded_read(struct rt_reader *r, uint32_t max) {
@@ -27,12 +31,12 @@ static uint32_t bounded_read(struct rt_reader *r, uint32_t max) {
     return 0;
 }
 
-bool amqp_stream_call_read(struct rt_bytes bytes, struct amqp_stream_call *call) {
+bool amqp_stream_call_read(struct rt_bytes bytes, struct broker_stream_call *call) {
     struct rt_reader r = rt_reader_over(bytes);
     if (rt_read_u8(&r) != VERSION) return false;
-    call->verb = bounded_read(&r, AMQP_STREAM_VERB_COUNT - 1);
+    call->verb = bounded_read(&r, BROKER_STREAM_VERBS - 1);
     call->sequence = rt_read_varint(&r);
-    call->piece = rt_read_rest(&r);
+    call->fragment = rt_read_rest(&r);
     return !rt_reader_failed(&r);
 }
 
@@ -323,7 +327,7 @@ static bool parcel_decode(void *context, struct rt_bytes bytes) {
 bool amqp_decoder_feed(struct amqp_decoder *decoder, struct rt_slab_pool *pool,
                        struct rt_bytes piece, struct amqp_parcels *parcels) {
     struct decoding decoding = {decoder, pool, parcels};
-    return broker_pieces_receive(&decoder->partial, piece, PARCEL_SIZE_MAX - SIZE_BYTES,
+    return broker_frames_receive(&decoder->partial, piece, PARCEL_SIZE_MAX - SIZE_BYTES,
                                  parcel_decode, &decoding);
 }
 

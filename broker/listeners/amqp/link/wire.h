@@ -3,20 +3,14 @@
 #define GEMINGA_BROKER_LISTENERS_AMQP_LINK_WIRE_H
 
 #include "broker/listeners/amqp/link/parcels.h"
+#include "broker/service/rpc/stream.h"
 
 // CALLS
 
 #define AMQP_STREAM_HANDLER "amqp.stream"
 
-enum amqp_stream_verb { AMQP_STREAM_SEND, AMQP_STREAM_POLL, AMQP_STREAM_VERB_COUNT };
-
-struct amqp_stream_call {
-    enum amqp_stream_verb verb;
-    uint64_t sequence;  // counts the calls with this verb from 0
-    struct rt_bytes piece;
-};
-void amqp_stream_call_write(struct rt_writer *w, const struct amqp_stream_call *call);
-bool amqp_stream_call_read(struct rt_bytes bytes, struct amqp_stream_call *call);
+void amqp_stream_call_write(struct rt_writer *w, const struct broker_stream_call *call);
+bool amqp_stream_call_read(struct rt_bytes bytes, struct broker_stream_call *call);
 
 // ONE DIRECTION OF A STREAM. Zeroed structs are ready for use.
 

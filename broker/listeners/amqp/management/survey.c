@@ -3,8 +3,8 @@
 #include "broker/json_size.h"
 #include "broker/listeners/amqp/management/scopes.h"
 #include "broker/listeners/amqp/management/values.h"
-#include "broker/service/machines/brokers.h"
-#include "broker/service/machines/remote.h"
+#include "broker/service/rpc/brokers.h"
+#include "broker/service/rpc/fan_out.h"
 
 #define HANDLER "amqp.facts"
 
@@ -58,63 +58,65 @@ void amqp_survey_serve(struct amqp_server *server) {
 
 // ASKING
 
-struct round {
-    struct amqp_call *call;
-    struct amqp_survey survey;
-    struct broker_remote_brokers brokers;
-    json_t *question;
-};
-
-// Fetches the pages of one broker, loop after loop.
-struct interview {
-    struct broker_remote_call remote;
-    struct round *round;
+// Where the next page of a broker begins. Its loops are asked one after another.
+struct cursor {
     const char *broker, *node;
     uint64_t loop, from, skip;
 };
 
-static void page_ask(struct interview *interview);
+struct round {
+    struct amqp_call *call;
+    struct amqp_survey survey;
+    struct broker_remote_brokers brokers;
+    struct broker_fan_out fan_out;
+    struct cursor *cursors;
+    json_t *question;
+};
 
-static void on_page(struct broker_remote_call *remote, const struct broker_refusal *refusal,
-                    struct rt_bytes bytes) {
-    struct interview *interview = rt_container_of(remote, struct interview, remote);
-    struct amqp_call *call = interview->round->call;
+static bool page_ask(struct broker_fan_out *fan_out, size_t index, struct broker_remote_call *call,
+                     struct rt_arena *scratch) {
+    const struct round *round = rt_container_of(fan_out, struct round, fan_out);
+    const struct cursor *cursor = &round->cursors[index];
+    struct rt_buf text = {0};
+    json_object_set_new(round->question, "node", json_string(cursor->node));
+    amqp_member_set_count(round->question, "loop", cursor->loop);
+    amqp_member_set_count(round->question, "from", cursor->from);
+    amqp_member_set_count(round->question, "skip", cursor->skip);
+    broker_json_print(round->question, &text);
+    call->handler = HANDLER;
+    call->broker = rt_bytes_of(cursor->broker);
+    call->bytes = rt_arena_copy(scratch, rt_buf_bytes(&text));
+    rt_buf_fini(&text);
+    return true;
+}
+
+static bool on_page(struct broker_fan_out *fan_out, size_t index,
+                    const struct broker_refusal *refusal, struct rt_bytes bytes) {
+    const struct round *round = rt_container_of(fan_out, struct round, fan_out);
+    struct cursor *cursor = &round->cursors[index];
+    struct amqp_call *call = round->call;
     struct rt_why why;
     json_t *page = refusal || call->server->is_stopping ? NULL : amqp_object_parse(bytes, &why);
     json_t *rows = json_object_get(page, "rows");
-    if (!rows && !interview->round->survey.accepts_gaps)
-        amqp_call_refuse(call, 503, "the broker %s does not answer", interview->node);
+    if (!rows && !round->survey.accepts_gaps)
+        amqp_call_refuse(call, 503, "the broker %s does not answer", cursor->node);
     json_array_extend(call->facts, rows);
-    interview->from = (uint64_t)json_integer_value(json_object_get(page, "from"));
+    cursor->from = (uint64_t)json_integer_value(json_object_get(page, "from"));
     if (!json_is_true(json_object_get(page, "more"))) {
-        interview->from = interview->skip = 0;
-        interview->loop++;
-    } else if (interview->from) {
-        interview->skip = (uint64_t)json_integer_value(json_object_get(page, "skip"));
+        cursor->from = cursor->skip = 0;
+        cursor->loop++;
+    } else if (cursor->from) {
+        cursor->skip = (uint64_t)json_integer_value(json_object_get(page, "skip"));
     } else {
-        interview->skip += json_array_size(rows);
+        cursor->skip += json_array_size(rows);
     }
-    if (interview->loop < (uint64_t)json_integer_value(json_object_get(page, "loops")))
-        page_ask(interview);
+    bool has_more = cursor->loop < (uint64_t)json_integer_value(json_object_get(page, "loops"));
     json_decref(page);
-    amqp_call_arrive(call);
+    return has_more;
 }
 
-static void page_ask(struct interview *interview) {
-    const struct round *round = interview->round;
-    struct rt_buf text = {0};
-    json_object_set_new(round->question, "node", json_string(interview->node));
-    amqp_member_set_count(round->question, "loop", interview->loop);
-    amqp_member_set_count(round->question, "from", interview->from);
-    amqp_member_set_count(round->question, "skip", interview->skip);
-    broker_json_print(round->question, &text);
-    interview->remote = (struct broker_remote_call){.handler = HANDLER,
-                                                    .broker = rt_bytes_of(interview->broker),
-                                                    .bytes = rt_buf_bytes(&text),
-                                                    .done = on_page};
-    amqp_call_await(round->call);
-    broker_remote_call_start(round->call->server->service, &interview->remote);
-    rt_buf_fini(&text);
+static void on_last_page(struct broker_fan_out *fan_out) {
+    amqp_call_arrive(rt_container_of(fan_out, struct round, fan_out)->call);
 }
 
 static void on_brokers(struct broker_remote_brokers *query,
@@ -122,20 +124,22 @@ static void on_brokers(struct broker_remote_brokers *query,
     struct round *round = rt_container_of(query, struct round, brokers);
     struct amqp_call *call = round->call;
     if (!count) amqp_call_refuse(call, 503, "the brokers of the cluster are not known now");
+    round->cursors = rt_arena_zero(&call->arena, count, sizeof(*round->cursors));
     for (size_t i = 0; i < count; i++) {
-        struct interview *interview = rt_arena_zero(&call->arena, 1, sizeof(*interview));
-        interview->round = round;
-        interview->broker = rt_arena_optional_text(&call->arena, brokers[i].name);
-        interview->node = rt_arena_print(&call->arena, "geminga@%s", brokers[i].id);
-        if (brokers[i].is_self) call->node = interview->node;
-        if (round->survey.about)
-            page_ask(interview);
-        else
+        struct cursor *cursor = &round->cursors[i];
+        cursor->broker = rt_arena_optional_text(&call->arena, brokers[i].name);
+        cursor->node = rt_arena_print(&call->arena, "geminga@%s", brokers[i].id);
+        if (brokers[i].is_self) call->node = cursor->node;
+        if (!round->survey.about)
             json_array_append_new(call->facts,
-                                  json_pack("{s:s, s:s, s:b, s:b}", "name", interview->node, "type",
+                                  json_pack("{s:s, s:s, s:b, s:b}", "name", cursor->node, "type",
                                             "disc", "running", true, "being_drained", false));
     }
-    amqp_call_arrive(call);
+    round->fan_out = (struct broker_fan_out){.count = round->survey.about ? count : 0,
+                                             .prepare = page_ask,
+                                             .answered = on_page,
+                                             .done = on_last_page};
+    if (!broker_fan_out_start(call->server->service, &round->fan_out)) amqp_call_arrive(call);
 }
 
 void amqp_survey_start(struct amqp_call *call, struct amqp_survey survey) {

@@ -2,7 +2,7 @@
 // each of them to sync the vhost. A broker that does not answer in time learns of the change from
 // the metadata service, and later rounds leave it out until its call has ended.
 #include "broker/listeners/amqp/topology/keeper.h"
-#include "broker/service/machines/remote.h"
+#include "broker/service/rpc/remote.h"
 
 enum { PATIENCE_MS = 1000 };
 

@@ -3,7 +3,7 @@
 #include "broker/listeners/amqp/topology/keeper.h"
 
 #include "broker/service/documents/snapshot.h"
-#include "broker/service/machines/brokers.h"
+#include "broker/service/rpc/brokers.h"
 
 enum { TICK_MS = 500, LISTENING_CHECK_MS = 10 };
 

@@ -7,7 +7,7 @@
 
 #include "broker/listeners/amqp/topology/state.h"
 #include "broker/service/documents/watch.h"
-#include "broker/service/machines/brokers.h"
+#include "broker/service/rpc/brokers.h"
 
 // The way to the vhost of another loop.
 struct amqp_copy {

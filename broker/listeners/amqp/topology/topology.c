@@ -1,7 +1,7 @@
 #include <assert.h>
 
 #include "broker/listeners/amqp/topology/keeper.h"
-#include "broker/service/machines/remote.h"
+#include "broker/service/rpc/remote.h"
 #include "runtime/machine.h"
 
 // OPENING A VHOST

@@ -185,11 +185,11 @@ static void on_checked(struct kafka_request *request, const enum kafka_verdict *
                           rt_arena_optional_text(&request->arena, why.text));
     self->question = (struct kafka_question){
         .server = request->server,
-        .call = {.handler = HANDLER,
-                 .key = kafka_group_key(request->conn->space, call->name, &request->arena)},
+        .call.remote = {.handler = HANDLER,
+                        .key = kafka_group_key(request->conn->space, call->name, &request->arena)},
         .answer_table = &config_answer_table,
         .arena = &request->arena,
-        .patience_ms = KAFKA_QUESTION_PATIENCE_MS,
+        .call.retry_ms = KAFKA_QUESTION_PATIENCE_MS,
         .done = on_answered};
     kafka_question_ask(&self->question, &config_list_table, &changes);
 }

@@ -1,59 +1,50 @@
 #include "broker/listeners/kafka/assigned/questions.h"
 
-#include "runtime/mem.h"
-
-enum { RETRY_MS = 100 };
-
 static const struct broker_refusal malformed = {BROKER_REASON_OTHER,
                                                 "A call between brokers is malformed"};
 
-static const void *bytes_decode(const struct proto_kafka_table *table, struct rt_bytes bytes,
-                                struct rt_arena *arena) {
+struct rt_bytes kafka_question_encode(const struct proto_kafka_table *table, const void *value,
+                                      struct rt_arena *arena) {
+    struct rt_buf out = {0};
+    proto_kafka_struct_encode(table, 0, true, value, &out);
+    struct rt_bytes bytes = rt_arena_copy(arena, rt_buf_bytes(&out));
+    rt_buf_fini(&out);
+    return bytes;
+}
+
+const void *kafka_question_decode(const struct proto_kafka_table *table, struct rt_bytes bytes,
+                                  struct rt_arena *arena, const struct broker_refusal **refusal) {
     struct rt_reader reader = rt_reader_over(rt_arena_copy(arena, bytes));
     void *value = NULL;
-    return proto_kafka_struct_decode(table, 0, true, &reader, arena, &value) ? NULL : value;
+    if (!proto_kafka_struct_decode(table, 0, true, &reader, arena, &value)) return value;
+    *refusal = &malformed;
+    return NULL;
 }
 
-static void on_retry(struct rt_timer *timer) {
-    struct kafka_question *self = rt_container_of(timer, struct kafka_question, retry);
-    broker_remote_call_start(self->server->service, &self->call);
-}
-
-static void on_answered(struct broker_remote_call *call, const struct broker_refusal *refusal,
+static void on_answered(struct broker_retried_call *call, const struct broker_refusal *refusal,
                         struct rt_bytes bytes) {
     struct kafka_question *self = rt_container_of(call, struct kafka_question, call);
-    if (!refusal) {
-        const void *answer = bytes_decode(self->answer_table, bytes, self->arena);
-        return self->done(self, answer ? NULL : &malformed, answer);
-    }
-    if (!broker_reason_is_temporary(refusal->reason) || self->server->is_stopping ||
-        rt_loop_now(self->server->loop) >= self->end_ns)
-        return self->done(self, refusal, NULL);
-    rt_timer_after(&self->retry, RETRY_MS * RT_NS_PER_MS);
+    const void *answer =
+        refusal ? NULL : kafka_question_decode(self->answer_table, bytes, self->arena, &refusal);
+    self->done(self, refusal, answer);
 }
 
 void kafka_question_ask(struct kafka_question *question, const struct proto_kafka_table *table,
                         const void *value) {
-    struct rt_loop *loop = question->server->loop;
-    struct rt_buf out = {0};
-    if (table) proto_kafka_struct_encode(table, 0, true, value, &out);
-    question->call.bytes = rt_arena_copy(question->arena, rt_buf_bytes(&out));
-    rt_buf_fini(&out);
+    if (table) question->call.remote.bytes = kafka_question_encode(table, value, question->arena);
     question->call.done = on_answered;
-    question->end_ns = rt_loop_now(loop) + question->patience_ms * RT_NS_PER_MS;
-    rt_timer_init(&question->retry, loop, on_retry, "kafka.question");
-    on_retry(&question->retry);
+    broker_retried_call_start(question->server->service, &question->call);
 }
 
 void kafka_question_abandon(struct kafka_question *question) {
-    if (question->call.done) rt_timer_cancel(&question->retry);
-    broker_remote_call_abandon(&question->call);
+    broker_retried_call_abandon(&question->call);
 }
 
 const void *kafka_question_read(struct broker_remote_request *request,
                                 const struct proto_kafka_table *table, struct rt_arena *arena) {
-    const void *value = bytes_decode(table, request->bytes, arena);
-    if (!value) kafka_question_refuse(request, malformed.reason, malformed.why);
+    const struct broker_refusal *refusal = NULL;
+    const void *value = kafka_question_decode(table, request->bytes, arena, &refusal);
+    if (!value) broker_remote_answer(request, refusal, RT_BYTES(NULL, 0));
     return value;
 }
 

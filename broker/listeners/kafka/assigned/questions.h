@@ -1,4 +1,4 @@
-// Calls to coordinators and owners of topics (broker/service/machines/remote.h) whose bytes are
+// Calls to coordinators and owners of topics (broker/service/rpc/remote.h) whose bytes are
 // structs in Kafka's flexible encoding. They are repeated after temporary refusals, because Kafka's
 // admin clients report such an error to the user.
 //
@@ -7,28 +7,30 @@
 #define GEMINGA_BROKER_LISTENERS_KAFKA_ASSIGNED_QUESTIONS_H
 
 #include "broker/listeners/kafka/core/server.h"
-#include "broker/service/machines/remote.h"
+#include "broker/service/rpc/retry.h"
 
 enum { KAFKA_QUESTION_PATIENCE_MS = 15000 };
 
 // Owned by the caller. What it points to is borrowed until `done`.
 struct kafka_question {
     struct kafka_server *server;
-    struct broker_remote_call call;  // the caller sets `handler`, and `key` or `topic`
+    struct broker_retried_call call;  // the caller sets `retry_ms`, the handler and its key
     const struct proto_kafka_table *answer_table;
     struct rt_arena *arena;  // of the answer
-    uint64_t patience_ms;    // no attempt begins after this time
     // Runs once, in a later turn, with either a refusal or an answer.
     void (*done)(struct kafka_question *question, const struct broker_refusal *refusal,
                  const void *answer);
-
-    struct rt_timer retry;  // private from here
-    uint64_t end_ns;
 };
 // `table` NULL: the call has no bytes.
 void kafka_question_ask(struct kafka_question *question, const struct proto_kafka_table *table,
                         const void *value);
 void kafka_question_abandon(struct kafka_question *question);  // also if it is zeroed or has ended
+
+struct rt_bytes kafka_question_encode(const struct proto_kafka_table *table, const void *value,
+                                      struct rt_arena *arena);
+// Returns NULL if the bytes are malformed, and then sets `refusal`.
+const void *kafka_question_decode(const struct proto_kafka_table *table, struct rt_bytes bytes,
+                                  struct rt_arena *arena, const struct broker_refusal **refusal);
 
 // For handlers. The first returns NULL after refusing a malformed request.
 const void *kafka_question_read(struct broker_remote_request *request,

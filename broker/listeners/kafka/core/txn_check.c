@@ -3,7 +3,7 @@
 // ANSWER  uint8 verdict, uint64 coordinator, uint64 number of the transaction
 #include "broker/listeners/kafka/core/txn_check.h"
 
-#include "broker/service/machines/remote_wire.h"
+#include "broker/service/rpc/remote_wire.h"
 
 enum { ANSWER_SIZE = 17 };
 

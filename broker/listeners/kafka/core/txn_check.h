@@ -10,7 +10,7 @@
 #define GEMINGA_BROKER_LISTENERS_KAFKA_CORE_TXN_CHECK_H
 
 #include "broker/service/attach/transactions.h"
-#include "broker/service/machines/remote.h"
+#include "broker/service/rpc/remote.h"
 
 enum kafka_txn_verdict {
     KAFKA_TXN_OPEN,

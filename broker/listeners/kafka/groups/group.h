@@ -109,7 +109,7 @@ struct kafka_group {
     bool was_refused;   // an append since the last review
 };
 
-// For handlers of broker/service/machines/remote.h, whose `state` is then the coordinator.
+// For handlers of broker/service/rpc/remote.h, whose `state` is then the coordinator.
 struct broker_machines *kafka_group_machines(const struct kafka_server *server);
 struct rt_bytes kafka_group_key(const char *space, struct rt_bytes name, struct rt_arena *arena);
 // Returns the group, which need not exist. NULL: the key is invalid.

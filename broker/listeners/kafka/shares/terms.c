@@ -85,11 +85,12 @@ void kafka_share_terms_find(struct kafka_share_terms_query *query) {
     if (kept_terms_suffice(conn, query)) return query->done(request, conn->terms);
     query->question = (struct kafka_question){
         .server = request->server,
-        .call = {.handler = HANDLER,
-                 .key = kafka_group_key(request->conn->space, query->group, &request->arena)},
+        .call.remote = {.handler = HANDLER,
+                        .key =
+                            kafka_group_key(request->conn->space, query->group, &request->arena)},
         .answer_table = &kafka_share_terms_table,
         .arena = &request->arena,
-        .patience_ms = conn->terms ? 0 : PATIENCE_MS,
+        .call.retry_ms = conn->terms ? 0 : PATIENCE_MS,
         .done = on_answered};
     kafka_question_ask(&query->question, NULL, NULL);
 }

@@ -4,6 +4,8 @@
 
 #define HANDLER "kafka.share-offsets"
 
+enum { CONCURRENCY = 16 };
+
 // clang-format off
 PROTO_KAFKA_RECORD(stop_question,
     (string, group),
@@ -60,53 +62,46 @@ void kafka_tours_serve(struct kafka_server *server) {
 
 // THE TOUR
 
-// Returns NULL at the end. Afterwards `next_topic` is the topic of the stop.
-static struct kafka_tour_stop *stop_next(struct kafka_tour *self) {
-    for (; !self->is_undecided && self->next_topic < self->topic_count; self->next_topic++) {
-        const struct kafka_tour_topic *topic = &self->topics[self->next_topic];
-        while (self->next_stop < topic->stop_count) {
-            struct kafka_tour_stop *stop = &topic->stops[self->next_stop++];
-            if (!stop->error) return stop;
-        }
-        self->next_stop = 0;
-    }
-    return NULL;
-}
+// A stop whose partition is called.
+struct kafka_tour_target {
+    struct kafka_tour_stop *stop;
+    const struct kafka_topic *topic;
+};
 
-static void lane_continue(struct kafka_tour_lane *lane);
-
-static void on_answered(struct kafka_question *question, const struct broker_refusal *refusal,
-                        const void *answer) {
-    struct kafka_tour_lane *lane = rt_container_of(question, struct kafka_tour_lane, question);
-    struct kafka_tour *self = lane->tour;
-    if (refusal) {
-        lane->stop->error = kafka_share_error(refusal);
-        lane->stop->message = rt_arena_copy(self->arena, rt_bytes_of(refusal->why));
-        self->is_undecided |= broker_reason_is_temporary(refusal->reason);
-    } else {
-        lane->stop->offset = ((const struct stop_answer *)answer)->offset;
-        lane->stop->lag = ((const struct stop_answer *)answer)->lag;
-    }
-    lane_continue(lane);
-    if (!--self->under_way) self->done(self);
-}
-
-static void lane_continue(struct kafka_tour_lane *lane) {
-    struct kafka_tour *self = lane->tour;
-    lane->stop = stop_next(self);
-    if (!lane->stop) return;
-    const struct broker_name name = kafka_topic_partition_name(
-        &self->lookup.topics[self->next_topic], (uint32_t)lane->stop->partition, self->arena);
+static bool call_prepare(struct broker_fan_out *fan_out, size_t index,
+                         struct broker_remote_call *call, struct rt_arena *scratch) {
+    const struct kafka_tour *self = rt_container_of(fan_out, struct kafka_tour, fan_out);
+    const struct kafka_tour_target *target = &self->targets[index];
+    if (self->is_undecided) return false;
     const struct stop_question question = {self->group, self->act == BROKER_LEASE_RESET,
-                                           self->act == BROKER_LEASE_DELETE, lane->stop->offset};
-    self->under_way++;
-    lane->question = (struct kafka_question){.server = self->server,
-                                             .call = {.handler = HANDLER, .topic = name.full},
-                                             .answer_table = &stop_answer_table,
-                                             .arena = self->arena,
-                                             .patience_ms = KAFKA_QUESTION_PATIENCE_MS,
-                                             .done = on_answered};
-    kafka_question_ask(&lane->question, &stop_question_table, &question);
+                                           self->act == BROKER_LEASE_DELETE, target->stop->offset};
+    call->handler = HANDLER;
+    call->topic =
+        kafka_topic_partition_name(target->topic, (uint32_t)target->stop->partition, scratch).full;
+    call->bytes = kafka_question_encode(&stop_question_table, &question, scratch);
+    return true;
+}
+
+static bool on_answered(struct broker_fan_out *fan_out, size_t index,
+                        const struct broker_refusal *refusal, struct rt_bytes bytes) {
+    struct kafka_tour *self = rt_container_of(fan_out, struct kafka_tour, fan_out);
+    struct kafka_tour_stop *stop = self->targets[index].stop;
+    const struct stop_answer *answer =
+        refusal ? NULL : kafka_question_decode(&stop_answer_table, bytes, self->arena, &refusal);
+    if (answer) {
+        stop->offset = answer->offset;
+        stop->lag = answer->lag;
+    } else {
+        stop->error = kafka_share_error(refusal);
+        stop->message = rt_arena_copy(self->arena, rt_bytes_of(refusal->why));
+        self->is_undecided |= broker_reason_is_temporary(refusal->reason);
+    }
+    return false;
+}
+
+static void on_all_answered(struct broker_fan_out *fan_out) {
+    struct kafka_tour *self = rt_container_of(fan_out, struct kafka_tour, fan_out);
+    self->done(self);
 }
 
 static void topic_prepare(struct kafka_tour *self, struct kafka_tour_topic *topic,
@@ -130,13 +125,24 @@ static void topic_prepare(struct kafka_tour *self, struct kafka_tour_topic *topi
 
 static void on_topics_found(struct kafka_lookup *lookup) {
     struct kafka_tour *self = rt_container_of(lookup, struct kafka_tour, lookup);
-    for (size_t i = 0; i < self->topic_count; i++)
+    size_t stop_count = 0;
+    for (size_t i = 0; i < self->topic_count; i++) {
         topic_prepare(self, &self->topics[i], &lookup->topics[i]);
-    for (size_t i = 0; i < KAFKA_TOUR_LANES; i++) {
-        self->lanes[i].tour = self;
-        lane_continue(&self->lanes[i]);
+        stop_count += self->topics[i].stop_count;
     }
-    if (!self->under_way) self->done(self);
+    self->targets = rt_arena_zero(self->arena, stop_count, sizeof(*self->targets));
+    self->fan_out = (struct broker_fan_out){.concurrency = CONCURRENCY,
+                                            .retry_ms = KAFKA_QUESTION_PATIENCE_MS,
+                                            .prepare = call_prepare,
+                                            .answered = on_answered,
+                                            .done = on_all_answered};
+    for (size_t t = 0; t < self->topic_count; t++) {
+        for (size_t i = 0; i < self->topics[t].stop_count; i++) {
+            struct kafka_tour_target target = {&self->topics[t].stops[i], &lookup->topics[t]};
+            if (!target.stop->error) self->targets[self->fan_out.count++] = target;
+        }
+    }
+    if (!broker_fan_out_start(self->server->service, &self->fan_out)) self->done(self);
 }
 
 void kafka_tour_start(struct kafka_tour *tour) {
@@ -154,7 +160,7 @@ void kafka_tour_start(struct kafka_tour *tour) {
 
 void kafka_tour_abandon(struct kafka_tour *tour) {
     kafka_lookup_abandon(&tour->lookup);
-    for (size_t i = 0; i < KAFKA_TOUR_LANES; i++) kafka_question_abandon(&tour->lanes[i].question);
+    broker_fan_out_abandon(&tour->fan_out);
 }
 
 int16_t kafka_tour_topic_error(const struct kafka_tour_topic *topic) {

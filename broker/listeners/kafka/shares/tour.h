@@ -8,8 +8,9 @@
 #include "broker/listeners/kafka/assigned/questions.h"
 #include "broker/listeners/kafka/topics/directory.h"
 #include "broker/service/leases/leases.h"
+#include "broker/service/rpc/fan_out.h"
 
-enum { KAFKA_TOUR_LANES = 16, KAFKA_TOUR_STOPS_MAX = 200000 };
+enum { KAFKA_TOUR_STOPS_MAX = 200000 };
 
 struct kafka_tour_stop {
     int32_t partition;
@@ -39,12 +40,8 @@ struct kafka_tour {
     bool is_undecided;  // result: a topic or partition could not be reached, and the rest was left
 
     struct kafka_lookup lookup;  // private from here
-    struct kafka_tour_lane {
-        struct kafka_tour *tour;
-        struct kafka_tour_stop *stop;
-        struct kafka_question question;
-    } lanes[KAFKA_TOUR_LANES];
-    size_t next_topic, next_stop, under_way;
+    struct broker_fan_out fan_out;
+    struct kafka_tour_target *targets;
 };
 void kafka_tour_start(struct kafka_tour *tour);
 void kafka_tour_abandon(struct kafka_tour *tour);

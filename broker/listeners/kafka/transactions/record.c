@@ -13,7 +13,7 @@
 
 #include <stdlib.h>
 
-#include "broker/service/machines/remote_wire.h"
+#include "broker/service/rpc/remote_wire.h"
 
 #define GROUP_PREFIX RT_BYTES_LITERAL("group:")
 

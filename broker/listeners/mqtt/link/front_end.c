@@ -4,7 +4,7 @@
 
 #include "broker/listeners/mqtt/core/placement.h"
 #include "broker/listeners/mqtt/link/channel.h"
-#include "broker/service/machines/remote_wire.h"
+#include "broker/service/rpc/remote_wire.h"
 #include "proto/mqtt/codes.h"
 #include "runtime/machine.h"
 

@@ -4,7 +4,7 @@
 
 #include "broker/listeners/mqtt/core/placement.h"
 #include "broker/listeners/mqtt/link/wire.h"
-#include "broker/service/machines/remote_wire.h"
+#include "broker/service/rpc/remote_wire.h"
 #include "proto/mqtt/codes.h"
 #include "runtime/hash.h"
 
@@ -35,9 +35,9 @@ void mqtt_peer_set_owner(struct mqtt_peer *peer, void *owner) {
 
 static struct rt_writer event_begin(struct mqtt_peers *peers, enum mqtt_shard_event type,
                                     uint64_t connection) {
-    struct rt_writer w = mqtt_batch_writer(&peers->out);
+    struct rt_writer w = broker_frames_writer(&peers->out);
     mqtt_link_event_write(&w, type, connection);
-    rt_flush_later(peers->loop, &peers->flush);
+    broker_stream_server_wake(&peers->stream);
     return w;
 }
 
@@ -75,7 +75,7 @@ static size_t message_share(struct mqtt_peers *peers, uint64_t key,
     struct mqtt_message anonymous = *message;
     anonymous.client = anonymous.role = RT_BYTES(NULL, 0);
     struct rt_writer w = event_begin(peers, MQTT_EVENT_MESSAGE, 0);
-    *shared = (struct mqtt_shared_message){key, peers->batch, mqtt_batch_size(&peers->out)};
+    *shared = (struct mqtt_shared_message){key, peers->batch, broker_frames_open_size(&peers->out)};
     mqtt_message_write(&w, &anonymous);
     return shared->offset;
 }
@@ -104,14 +104,14 @@ void mqtt_peer_close(struct mqtt_peer *peer, uint8_t code) {
 }
 
 void mqtt_peers_seal(struct mqtt_peers *peers) {
-    mqtt_batch_seal(&peers->out);
+    broker_frames_seal(&peers->out);
     peers->batch++;
 }
 
 // CREDIT
 
 static bool output_has_room(const struct mqtt_peers *peers) {
-    return mqtt_batches_queued(&peers->out) < OUTPUT_BYTES_MAX;
+    return broker_frames_queued(&peers->out) < OUTPUT_BYTES_MAX;
 }
 
 bool mqtt_peer_can_take(struct mqtt_peer *peer) {
@@ -243,6 +243,5 @@ void mqtt_peers_close(struct mqtt_peers *peers, bool reports_loss) {
         peer_free(peers, peers->items);
         if (reports_loss) peers->events->lost(owner);
     }
-    rt_flush_forget(peers->loop, &peers->flush);
-    mqtt_batches_clear(&peers->out);
+    broker_frames_clear(&peers->out);
 }

@@ -2,22 +2,22 @@
 #ifndef GEMINGA_BROKER_LISTENERS_MQTT_LINK_PEERS_H
 #define GEMINGA_BROKER_LISTENERS_MQTT_LINK_PEERS_H
 
-#include "broker/listeners/mqtt/link/batches.h"
 #include "broker/listeners/mqtt/link/shard_end.h"
+#include "broker/service/rpc/frames.h"
+#include "broker/service/rpc/stream.h"
 
 enum { MQTT_SHARED_MESSAGE_BITS = 8 };
 
 // The link sets the members above `out`, and initialises `waiting`.
 struct mqtt_peers {
-    struct rt_loop *loop;
+    struct broker_stream_server stream;  // woken for each event
     const struct mqtt_peer_events *events;
     void *context;
     uint64_t front;
     uint32_t shard, shard_count;
-    bool keeps_stamps;      // an older front does not know that event
-    struct rt_flush flush;  // requested for each event
+    bool keeps_stamps;  // an older front does not know that event
 
-    struct mqtt_batch_output out;
+    struct broker_frames out;
     struct mqtt_peer *items;  // uthash by number
     struct rt_list waiting;   // peers that wait for room in `out`
     // Where the open batch has a message, by the hash of its key.
@@ -28,7 +28,7 @@ struct mqtt_peers {
     uint64_t batch;  // counts the sealed ones
 };
 
-bool mqtt_peers_receive(void *context, struct rt_bytes batch);  // an mqtt_batch_fn for the peers
+bool mqtt_peers_receive(void *context, struct rt_bytes batch);  // a broker_frame_fn for the peers
 void mqtt_peers_seal(struct mqtt_peers *peers);
 void mqtt_peers_wake(struct mqtt_peers *peers);  // after output was taken
 void mqtt_peers_close(struct mqtt_peers *peers, bool reports_loss);

@@ -3,7 +3,7 @@
 #include "broker/config/config.h"
 #include "broker/listeners/mqtt/link/wire.h"
 #include "broker/listeners/mqtt/rules/watch.h"
-#include "broker/service/machines/remote.h"
+#include "broker/service/rpc/stream.h"
 #include "runtime/digest/sha256.h"
 #include "runtime/hash.h"
 
@@ -57,7 +57,7 @@ static struct mqtt_offered_rules *offer_get(struct mqtt_server *server, struct r
 static void piece_answer(struct broker_remote_request *request,
                          const struct mqtt_offered_rules *offer, size_t offset) {
     struct rt_bytes piece = rt_bytes_skip(rt_buf_bytes(&offer->encoded), offset);
-    size_t size_max = mqtt_link_piece_max(broker_service_message_size_max(request->service));
+    size_t size_max = broker_stream_fragment_max(request->service);
     if (piece.size > size_max) piece.size = size_max;
     struct rt_buf answer = {0};
     struct rt_writer w = rt_writer_into(&answer);

@@ -1,153 +1,121 @@
 // The links of a shard, and the calls that carry them.
-#include <assert.h>
-
 #include "broker/listeners/mqtt/link/peers.h"
 #include "broker/listeners/mqtt/link/wire.h"
-#include "runtime/hash.h"
 
-enum {
-    POLL_MS = 2000,     // then a POLL is answered without events
-    SILENCE_MS = 5000,  // then a front that has not polled again counts as gone
-    LINKS_MAX = 16384,
-    TERMS_SIZE_MAX = 16,
-};
-static_assert(2 * POLL_MS < BROKER_REMOTE_PATIENCE_MS, "an idle POLL does not time out");
+enum { TERMS_SIZE_MAX = 16 };
 
 struct mqtt_shard_end {
     struct rt_loop *loop;
     uint32_t shard_count;
     const struct mqtt_peer_events *events;
     void *context;
-    struct downlink *links;  // uthash by front
+    struct broker_stream_server *links;  // by front
 };
 
 struct downlink {
-    UT_hash_handle hh;
     struct mqtt_shard_end *end;
-    uint64_t generation, sequences[MQTT_LINK_VERB_COUNT];
+    uint64_t generation;
     uint32_t piece_max;
-    struct broker_remote_request *poll;  // NULL: none waits
     struct rt_buf partial;
-    struct rt_timer timer;
     struct mqtt_peers peers;
 };
 
-static void refuse(struct broker_remote_request *request, const char *why) {
-    broker_remote_answer(request, &(struct broker_refusal){BROKER_REASON_OTHER, why},
-                         RT_BYTES(NULL, 0));
+static struct downlink *link_of(struct broker_stream_server *stream) {
+    return rt_container_of(stream, struct downlink, peers.stream);
 }
 
-static void link_free(struct downlink *link, bool reports_loss) {
-    mqtt_peers_close(&link->peers, reports_loss);
-    HASH_DEL(link->end->links, link);
-    rt_timer_cancel(&link->timer);
+// `why` NULL: the shard stops.
+static void link_free(struct downlink *link, const char *why) {
+    mqtt_peers_close(&link->peers, why != NULL);
+    broker_stream_server_close(&link->end->links, &link->peers.stream, why);
     rt_buf_fini(&link->partial);
     rt_free(link);
 }
 
-static void link_break(struct downlink *link, const char *why) {
-    if (link->poll) refuse(link->poll, why);
-    link_free(link, true);
+// THE STREAM
+
+static bool fragment_receive(struct broker_stream_server *stream, struct rt_bytes fragment) {
+    struct downlink *link = link_of(stream);
+    return broker_frames_receive(&link->partial, fragment, MQTT_LINK_BATCH_MAX, mqtt_peers_receive,
+                                 &link->peers);
 }
 
-// POLLS
-
-static void poll_answer(struct downlink *link) {
-    struct rt_bytes piece = mqtt_batches_peek(&link->peers.out, link->piece_max);
-    broker_remote_answer(link->poll, NULL, piece);
-    link->poll = NULL;
-    mqtt_batches_take(&link->peers.out, piece.size);
-    rt_timer_after(&link->timer, SILENCE_MS * RT_NS_PER_MS);
+static bool batch_seal(struct broker_stream_server *stream) {
+    struct mqtt_peers *peers = &link_of(stream)->peers;
+    mqtt_peers_seal(peers);
+    return broker_frames_queued(&peers->out);
 }
 
-static void flush_run(struct rt_flush *flush) {
-    struct downlink *link = rt_container_of(flush, struct downlink, peers.flush);
-    mqtt_peers_seal(&link->peers);
-    if (!link->poll || !mqtt_batches_queued(&link->peers.out)) return;
-    poll_answer(link);
+static void poll_answer(struct broker_stream_server *stream, struct broker_remote_request *poll) {
+    struct downlink *link = link_of(stream);
+    struct rt_bytes piece = broker_frames_peek(&link->peers.out, link->piece_max);
+    broker_remote_answer(poll, NULL, piece);
+    broker_frames_take(&link->peers.out, piece.size);
     mqtt_peers_wake(&link->peers);
 }
 
-static void timer_fire(struct rt_timer *timer) {
-    struct downlink *link = rt_container_of(timer, struct downlink, timer);
-    if (!link->poll) return link_free(link, true);
-    if (!mqtt_batches_queued(&link->peers.out)) poll_answer(link);  // otherwise a flush follows
+static void stream_fail(struct broker_stream_server *stream, bool is_silent) {
+    (void)is_silent;
+    link_free(link_of(stream), "The link has broken");
 }
 
-static bool poll_serve(struct downlink *link, struct broker_remote_request *request) {
-    if (link->poll) return false;
-    link->poll = request;
-    rt_timer_after(&link->timer, POLL_MS * RT_NS_PER_MS);
-    if (mqtt_batches_queued(&link->peers.out)) rt_flush_later(link->end->loop, &link->peers.flush);
-    return true;
-}
-
-// OTHER CALLS
-
-static bool send_serve(struct downlink *link, struct broker_remote_request *request,
-                       struct rt_bytes piece) {
-    if (!mqtt_batches_receive(&link->partial, piece, mqtt_peers_receive, &link->peers))
-        return false;
-    broker_remote_answer(request, NULL, RT_BYTES(NULL, 0));
-    return true;
-}
+// CALLS
 
 static struct downlink *link_new(struct mqtt_shard_end *end, const struct mqtt_link_call *call,
                                  uint32_t shard) {
+    static const struct broker_stream_server_ops ops = {fragment_receive, batch_seal, poll_answer,
+                                                        stream_fail};
     struct downlink *link = RT_NEW(struct downlink);
     link->end = end;
     link->generation = call->generation;
-    link->peers = (struct mqtt_peers){.loop = end->loop,
-                                      .events = end->events,
+    link->peers = (struct mqtt_peers){.events = end->events,
                                       .context = end->context,
                                       .front = call->front,
                                       .shard = shard,
                                       .shard_count = end->shard_count};
     link->peers.keeps_stamps = call->piece.size && call->piece.data[0] & MQTT_LINK_KEEPS_STAMPS;
     rt_list_init(&link->peers.waiting);
-    rt_flush_init(&link->peers.flush, flush_run, "mqtt.link_answer");
-    rt_timer_init(&link->timer, end->loop, timer_fire, "mqtt.link_silence");
-    rt_timer_after(&link->timer, SILENCE_MS * RT_NS_PER_MS);
-    HASH_ADD(hh, end->links, peers.front, sizeof(link->peers.front), link);
+    broker_stream_server_open(&end->links, &link->peers.stream, call->front, end->loop, &ops);
     return link;
 }
 
 static void open_serve(struct mqtt_shard_end *end, struct broker_remote_request *request,
                        const struct mqtt_link_call *call) {
-    if (HASH_COUNT(end->links) >= LINKS_MAX) return refuse(request, "The shard has too many links");
+    if (broker_stream_servers_are_full(end->links))
+        return broker_stream_refuse(request, "The shard has too many links");
     struct downlink *link = link_new(end, call, broker_machine_partition(request->machine));
-    link->piece_max = mqtt_link_piece_max(broker_service_message_size_max(request->service));
+    link->piece_max = broker_stream_fragment_max(request->service);
     uint8_t terms[TERMS_SIZE_MAX];
     struct rt_writer w = rt_writer_over(terms, sizeof(terms));
     mqtt_link_terms_write(&w, &(struct mqtt_link_terms){end->shard_count, link->piece_max});
     broker_remote_answer(request, NULL, RT_BYTES(terms, w.written));
 }
 
-// A call that runs twice breaks the link, because the front has not got the first answer.
 static void call_serve(struct downlink *link, struct broker_remote_request *request,
                        const struct mqtt_link_call *call) {
-    const char *why = "A call of the link has come twice or out of order";
-    if (call->sequence == link->sequences[call->verb]++) {
-        if (call->verb == MQTT_LINK_POLL && poll_serve(link, request)) return;
-        if (call->verb == MQTT_LINK_SEND && send_serve(link, request, call->piece)) return;
-        if (call->verb == MQTT_LINK_SEND) why = "An event of the front is not understood";
+    if (call->verb == MQTT_LINK_OPEN) {  // The front has not got the first answer.
+        broker_stream_refuse(request, "The link was opened twice");
+        return stream_fail(&link->peers.stream, false);
     }
-    refuse(request, why);
-    link_break(link, why);
+    const struct broker_stream_call stream_call = {
+        call->verb == MQTT_LINK_POLL ? BROKER_STREAM_POLL : BROKER_STREAM_SEND, call->sequence,
+        call->piece};
+    broker_stream_server_serve(&link->peers.stream, request, &stream_call);
 }
 
 void mqtt_shard_end_serve(struct mqtt_shard_end *end, struct broker_remote_request *request) {
     struct mqtt_link_call call;
-    struct downlink *link = NULL;
     rt_err err = mqtt_link_call_read(request->bytes, &call);
     if (err == RT_EUNSUPPORTED)
-        return refuse(request, "The broker does not know this version of the link; upgrade it");
-    if (err) return refuse(request, "A call of the link is not understood");
-    HASH_FIND(hh, end->links, &call.front, sizeof(call.front), link);
+        return broker_stream_refuse(
+            request, "The broker does not know this version of the link; upgrade it");
+    if (err) return broker_stream_refuse(request, "A call of the link is not understood");
+    struct broker_stream_server *stream = broker_stream_server_find(end->links, call.front);
+    struct downlink *link = stream ? link_of(stream) : NULL;
     if (link && call.generation == link->generation) return call_serve(link, request, &call);
     if (call.verb != MQTT_LINK_OPEN || (link && call.generation < link->generation))
-        return refuse(request, "The shard does not have this link any more");
-    if (link) link_break(link, "The front has opened a new link");
+        return broker_stream_refuse(request, "The shard does not have this link any more");
+    if (link) link_free(link, "The front has opened a new link");
     open_serve(end, request, &call);
 }
 
@@ -161,7 +129,6 @@ struct mqtt_shard_end *mqtt_shard_end_open(struct rt_loop *loop, uint32_t shard_
 
 // The machine refuses the polls that wait.
 void mqtt_shard_end_close(struct mqtt_shard_end *end) {
-    struct downlink *link, *next;
-    HASH_ITER (hh, end->links, link, next) link_free(link, false);
+    while (end->links) link_free(link_of(end->links), NULL);
     rt_free(end);
 }

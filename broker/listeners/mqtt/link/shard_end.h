@@ -7,7 +7,7 @@
 #define GEMINGA_BROKER_LISTENERS_MQTT_LINK_SHARD_END_H
 
 #include "broker/listeners/mqtt/link/events.h"
-#include "broker/service/machines/remote.h"
+#include "broker/service/rpc/remote.h"
 
 struct mqtt_shard_end;  // one for each shard that serves
 struct mqtt_peer;

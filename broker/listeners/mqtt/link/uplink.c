@@ -3,11 +3,10 @@
 #include <assert.h>
 
 #include "broker/listeners/mqtt/link/shard_end.h"
-#include "broker/service/machines/remote_wire.h"
+#include "broker/service/rpc/remote_wire.h"
+#include "runtime/backoff.h"
 
 enum {
-    PAUSE_STEP_MS = 20,
-    PAUSE_MAX_MS = 500,
     // Well below the time for claims, since an attempt may hang at a broker that has lost the
     // shard.
     OPEN_PATIENCE_MS = 4000,
@@ -16,15 +15,14 @@ enum {
     BATCH_SIZE = 256 << 10,
 };
 
+static const struct rt_backoff backoff = {.first_ms = 20, .max_ms = 300};
+
 void mqtt_uplink_stop(struct mqtt_uplink *uplink) {
-    const struct mqtt_caller *caller = &uplink->all->caller;
-    caller->abandon(&uplink->send);
-    caller->abandon(&uplink->poll);
+    uplink->all->caller.abandon(&uplink->open);
+    broker_stream_client_stop(&uplink->stream);
     rt_timer_cancel(&uplink->timer);
-    rt_flush_forget(caller->loop, &uplink->flush);
-    mqtt_batches_clear(&uplink->out);
+    broker_frames_clear(&uplink->out);
     rt_buf_fini(&uplink->partial);
-    uplink->is_sending = false;
     uplink->state = MQTT_UPLINK_STOPPED;
 }
 
@@ -38,33 +36,87 @@ static void uplink_fail(struct mqtt_uplink *self, const char *why) {
     self->all->failed(self);
 }
 
-static void call_start(struct mqtt_uplink *self, enum mqtt_link_verb verb, struct rt_bytes piece) {
-    struct mqtt_call *call = verb == MQTT_LINK_POLL ? &self->poll : &self->send;
+static void call_start(struct mqtt_uplink *self, struct mqtt_link_call header,
+                       struct broker_remote_call *call) {
     struct rt_buf bytes = {0};
     struct rt_writer w = rt_writer_into(&bytes);
-    mqtt_link_call_write(&w, &(struct mqtt_link_call){.verb = verb,
-                                                      .front = self->all->front,
-                                                      .generation = self->generation,
-                                                      .sequence = self->sequences[verb]++,
-                                                      .piece = piece});
-    call->shard = self->shard;
-    call->remote.handler = MQTT_LINK_HANDLER;
-    call->remote.bytes = rt_buf_bytes(&bytes);
-    self->all->caller.start(&self->all->caller, call);
+    header.front = self->all->front;
+    header.generation = self->generation;
+    mqtt_link_call_write(&w, &header);
+    call->handler = MQTT_LINK_HANDLER;
+    call->bytes = rt_buf_bytes(&bytes);
+    self->all->caller.start(&self->all->caller, self->shard, call);
     rt_buf_fini(&bytes);
 }
 
+// SENDING AND RECEIVING
+
+static struct mqtt_uplink *uplink_of(struct broker_stream_client *stream) {
+    return rt_container_of(stream, struct mqtt_uplink, stream);
+}
+
+void mqtt_uplink_send(struct mqtt_uplink *uplink, enum mqtt_front_event type, uint64_t connection,
+                      struct rt_bytes body) {
+    assert(uplink->state == MQTT_UPLINK_OPEN);
+    if (broker_frames_open_size(&uplink->out) >= BATCH_SIZE) broker_frames_seal(&uplink->out);
+    struct rt_writer w = broker_frames_writer(&uplink->out);
+    mqtt_link_event_write(&w, type, connection);
+    broker_sized_write(&w, body);
+    broker_stream_client_wake(&uplink->stream);
+}
+
+static void stream_call_start(struct broker_stream_client *stream, enum broker_stream_verb verb,
+                              uint64_t sequence, struct broker_remote_call *call) {
+    struct mqtt_uplink *self = uplink_of(stream);
+    struct mqtt_link_call header = {.verb = MQTT_LINK_POLL, .sequence = sequence};
+    if (verb == BROKER_STREAM_POLL) return call_start(self, header, call);
+    broker_frames_seal(&self->out);
+    header.verb = MQTT_LINK_SEND;
+    header.piece = broker_frames_peek(&self->out, self->piece_max);
+    call_start(self, header, call);
+    broker_frames_take(&self->out, header.piece.size);
+}
+
+static void stream_call_abandon(struct broker_stream_client *stream,
+                                struct broker_remote_call *call) {
+    uplink_of(stream)->all->caller.abandon(call);
+}
+
+static bool has_output(struct broker_stream_client *stream) {
+    return broker_frames_queued(&uplink_of(stream)->out);
+}
+
+static bool fragment_receive(struct broker_stream_client *stream, struct rt_bytes fragment) {
+    struct mqtt_uplink *self = uplink_of(stream);
+    if (!broker_frames_receive(&self->partial, fragment, MQTT_LINK_BATCH_MAX, self->all->received,
+                               self)) {
+        uplink_fail(self, "An event of the shard is not understood");
+        return false;
+    }
+    self->failures = 0;
+    return true;
+}
+
+static void stream_fail(struct broker_stream_client *stream, const char *why) {
+    uplink_fail(uplink_of(stream), why);
+}
+
+static const struct broker_stream_client_ops stream_ops = {
+    stream_call_start, stream_call_abandon, has_output, fragment_receive, stream_fail};
+
 // OPENING
 
-static void open_finish(struct mqtt_uplink *self, struct rt_bytes answer) {
+static void on_opened(struct broker_remote_call *call, const struct broker_refusal *refusal,
+                      struct rt_bytes answer) {
+    struct mqtt_uplink *self = rt_container_of(call, struct mqtt_uplink, open);
     struct mqtt_link_terms terms;
+    if (refusal) return uplink_fail(self, refusal->why);
     if (!mqtt_link_terms_read(answer, &terms))
         return uplink_fail(self, "The shard's answer is not understood");
     rt_timer_cancel(&self->timer);
-    self->send.remote.place = self->poll.remote.place = self->send.remote.found;
     self->piece_max = terms.piece_max;
     self->state = MQTT_UPLINK_OPEN;
-    call_start(self, MQTT_LINK_POLL, RT_BYTES(NULL, 0));
+    broker_stream_client_opened(&self->stream, call->found);
     self->all->opened(self, terms.shard_count);
 }
 
@@ -73,67 +125,23 @@ static void timer_fire(struct rt_timer *timer) {
     if (self->state == MQTT_UPLINK_OPENING) return uplink_fail(self, "The shard does not answer");
     assert(self->state == MQTT_UPLINK_WAITING);
     self->state = MQTT_UPLINK_OPENING;
-    self->send.remote.place = BROKER_MACHINE_ANYWHERE;
     self->generation = ++self->all->generation;
-    memset(self->sequences, 0, sizeof(self->sequences));
     rt_timer_after(timer, OPEN_PATIENCE_MS * RT_NS_PER_MS);
     const uint8_t abilities = MQTT_LINK_KEEPS_STAMPS;
-    call_start(self, MQTT_LINK_OPEN, RT_BYTES(&abilities, 1));
+    const struct mqtt_link_call header = {.verb = MQTT_LINK_OPEN, .piece = RT_BYTES(&abilities, 1)};
+    call_start(self, header, &self->open);
 }
 
 void mqtt_uplink_start(struct mqtt_uplink *uplink, uint32_t shard) {
     if (uplink->state != MQTT_UPLINK_STOPPED) return;
-    uint64_t pause_ms = (uint64_t)uplink->failures * PAUSE_STEP_MS;
-    if (pause_ms > PAUSE_MAX_MS) pause_ms = PAUSE_MAX_MS;
     uplink->shard = shard;
     uplink->state = MQTT_UPLINK_WAITING;
-    rt_timer_after(&uplink->timer, pause_ms * RT_NS_PER_MS);
-}
-
-// SENDING AND RECEIVING
-
-void mqtt_uplink_send(struct mqtt_uplink *uplink, enum mqtt_front_event type, uint64_t connection,
-                      struct rt_bytes body) {
-    assert(uplink->state == MQTT_UPLINK_OPEN);
-    if (mqtt_batch_size(&uplink->out) >= BATCH_SIZE) mqtt_batch_seal(&uplink->out);
-    struct rt_writer w = mqtt_batch_writer(&uplink->out);
-    mqtt_link_event_write(&w, type, connection);
-    broker_sized_write(&w, body);
-    if (!uplink->is_sending) rt_flush_later(uplink->all->caller.loop, &uplink->flush);
-}
-
-static void flush_run(struct rt_flush *flush) {
-    struct mqtt_uplink *self = rt_container_of(flush, struct mqtt_uplink, flush);
-    assert(!self->is_sending);
-    mqtt_batch_seal(&self->out);
-    struct rt_bytes piece = mqtt_batches_peek(&self->out, self->piece_max);
-    self->is_sending = true;
-    call_start(self, MQTT_LINK_SEND, piece);
-    mqtt_batches_take(&self->out, piece.size);
-}
-
-static void on_sent(struct broker_remote_call *call, const struct broker_refusal *refusal,
-                    struct rt_bytes answer) {
-    struct mqtt_uplink *self = rt_container_of(call, struct mqtt_uplink, send.remote);
-    if (refusal) return uplink_fail(self, refusal->why);
-    if (self->state == MQTT_UPLINK_OPENING) return open_finish(self, answer);
-    self->is_sending = false;
-    if (mqtt_batches_queued(&self->out)) rt_flush_later(self->all->caller.loop, &self->flush);
-}
-
-static void on_polled(struct broker_remote_call *call, const struct broker_refusal *refusal,
-                      struct rt_bytes answer) {
-    struct mqtt_uplink *self = rt_container_of(call, struct mqtt_uplink, poll.remote);
-    if (refusal) return uplink_fail(self, refusal->why);
-    if (!mqtt_batches_receive(&self->partial, answer, self->all->received, self))
-        return uplink_fail(self, "An event of the shard is not understood");
-    self->failures = 0;
-    call_start(self, MQTT_LINK_POLL, RT_BYTES(NULL, 0));
+    rt_timer_after(&uplink->timer,
+                   rt_backoff_ns(backoff, uplink->failures, rt_loop_random(uplink->timer.loop)));
 }
 
 void mqtt_uplink_init(struct mqtt_uplink *uplink, struct mqtt_uplinks *all) {
-    *uplink = (struct mqtt_uplink){
-        .all = all, .send.remote.done = on_sent, .poll.remote.done = on_polled};
-    rt_flush_init(&uplink->flush, flush_run, "mqtt.link_send");
+    *uplink = (struct mqtt_uplink){.all = all, .open.done = on_opened};
+    broker_stream_client_init(&uplink->stream, all->caller.loop, &stream_ops);
     rt_timer_init(&uplink->timer, all->caller.loop, timer_fire, "mqtt.link_open");
 }

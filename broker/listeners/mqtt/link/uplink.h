@@ -1,13 +1,14 @@
-// The calls by which a front keeps its link to one shard: OPEN, and then at most one SEND and one
-// POLL at a time. Any failure breaks the link.
+// The link of a front to one shard: an OPEN call, and then a stream (broker/service/rpc/stream.h)
+// whose frames are batches of events. Any failure breaks the link.
 //
 // Loop: the caller's.
 #ifndef GEMINGA_BROKER_LISTENERS_MQTT_LINK_UPLINK_H
 #define GEMINGA_BROKER_LISTENERS_MQTT_LINK_UPLINK_H
 
-#include "broker/listeners/mqtt/link/batches.h"
 #include "broker/listeners/mqtt/link/caller.h"
 #include "broker/listeners/mqtt/link/wire.h"
+#include "broker/service/rpc/frames.h"
+#include "broker/service/rpc/stream.h"
 
 struct mqtt_uplink;
 
@@ -16,7 +17,7 @@ struct mqtt_uplinks {
     struct mqtt_caller caller;
     uint64_t front;
     void (*opened)(struct mqtt_uplink *uplink, uint32_t shard_count);
-    mqtt_batch_fn *received;  // its context is the link
+    broker_frame_fn *received;  // its context is the link
     // The link has broken or could not be opened, and is stopped.
     void (*failed)(struct mqtt_uplink *uplink);
     struct rt_log_limit log_limit;
@@ -37,12 +38,11 @@ struct mqtt_uplink {
     unsigned failures;  // since the shard last answered a POLL
 
     uint32_t shard, piece_max;  // private from here
-    uint64_t generation, sequences[MQTT_LINK_VERB_COUNT];
-    struct mqtt_call send, poll;  // OPEN uses `send`
-    bool is_sending;
-    struct mqtt_batch_output out;
+    uint64_t generation;
+    struct broker_remote_call open;
+    struct broker_stream_client stream;
+    struct broker_frames out;
     struct rt_buf partial;
-    struct rt_flush flush;
     struct rt_timer timer;
 };
 

@@ -1,6 +1,7 @@
 #include "broker/listeners/mqtt/link/wire.h"
 
-#include "broker/service/machines/remote_wire.h"
+#include "broker/service/rpc/remote_wire.h"
+#include "broker/service/rpc/stream.h"
 #include "proto/mqtt/names.h"
 #include "proto/mqtt/properties.h"
 
@@ -28,11 +29,6 @@ static bool flag_read(struct rt_reader *r) {
 }
 
 // CALLS
-
-uint32_t mqtt_link_piece_max(size_t message_size_max) {
-    return message_size_max < MQTT_LINK_PIECE_MAX ? (uint32_t)message_size_max
-                                                  : MQTT_LINK_PIECE_MAX;
-}
 
 void mqtt_link_call_write(struct rt_writer *w, const struct mqtt_link_call *call) {
     rt_write_u8(w, MQTT_LINK_VERSION);
@@ -62,7 +58,7 @@ void mqtt_link_terms_write(struct rt_writer *w, const struct mqtt_link_terms *te
 bool mqtt_link_terms_read(struct rt_bytes bytes, struct mqtt_link_terms *terms) {
     struct rt_reader r = rt_reader_over(bytes);
     terms->shard_count = number_read(&r, 1, MQTT_LINK_SHARDS_MAX);
-    terms->piece_max = number_read(&r, 1, MQTT_LINK_PIECE_MAX);
+    terms->piece_max = number_read(&r, 1, BROKER_STREAM_FRAGMENT_MAX);
     return !rt_reader_failed(&r);
 }
 

@@ -9,16 +9,13 @@ enum {
     MQTT_LINK_VERSION = 1,
     MQTT_LINK_KEEPS_STAMPS = 0x01,  // a bit of the first byte in the piece of OPEN
     MQTT_LINK_SHARDS_MAX = 1024,
-    MQTT_LINK_PIECE_MAX = 1 << 20,  // of the stream, in one call or answer
-    MQTT_LINK_CREDIT = 256 << 10,   // for the deliveries to one connection
+    MQTT_LINK_BATCH_MAX = 512 << 20,  // twice the largest packet of MQTT
+    MQTT_LINK_CREDIT = 256 << 10,     // for the deliveries to one connection
 };
 
 bool mqtt_link_space_is_valid(struct rt_bytes space);
 
 // CALLS
-
-// A piece has to fit into a frame of Pulsar's protocol, which maxMessageSize limits.
-uint32_t mqtt_link_piece_max(size_t message_size_max);
 
 enum mqtt_link_verb { MQTT_LINK_OPEN, MQTT_LINK_SEND, MQTT_LINK_POLL, MQTT_LINK_VERB_COUNT };
 

@@ -30,7 +30,7 @@
 
 #include "broker/listeners/mqtt/core/placement.h"
 #include "broker/service/listener.h"
-#include "broker/service/machines/remote.h"
+#include "broker/service/rpc/remote.h"
 
 // These numbers are stored. Parts open and start in this order, and close in the opposite one.
 enum mqtt_part {

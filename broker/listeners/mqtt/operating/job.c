@@ -5,23 +5,17 @@
 
 #include "broker/listeners/mqtt/log/shard.h"
 
-enum { PATIENCE_MS = 10000, RETRY_MS = 200, CATCH_UP_PATIENCE_MS = 3000 };
-
-struct shard_call {
-    struct broker_remote_call remote;
-    struct mqtt_job *job;
-    uint32_t placement;
-    bool needs_start;
+enum {
+    PATIENCE_MS = 10000,
+    RETRY_MS = PATIENCE_MS - 500,  // so that the last refusal comes before the deadline
+    CATCH_UP_PATIENCE_MS = 3000,
 };
 
 // LIFE
 
 static void shard_calls_end(struct mqtt_job *job) {
-    for (uint32_t i = 0; i < job->shard_call_count; i++)
-        broker_remote_call_abandon(&job->shard_calls[i].remote);
-    job->shard_call_count = 0;
+    broker_fan_out_abandon(&job->shards);
     rt_timer_cancel(&job->deadline);
-    rt_timer_cancel(&job->retry);
 }
 
 static void job_free(struct broker_operator_call *call) {
@@ -64,7 +58,8 @@ void mqtt_job_refuse(struct mqtt_job *job, enum broker_manage_error error, const
 
 static void on_rules(struct mqtt_rules_watch *watch) {
     struct mqtt_job *job = rt_container_of(watch, struct mqtt_job, watch);
-    if (job->shard_call_count) return;  // The rules have changed during a later step.
+    // The rules may change during a later step.
+    if (broker_fan_out_is_active(&job->shards)) return;
     rt_timer_cancel(&job->deadline);
     job->next(job);
 }
@@ -78,7 +73,8 @@ void mqtt_job_read_rules(struct mqtt_job *job, mqtt_job_fn *next) {
 
 // SHARDS. A shard that moves or replays is asked again until the deadline.
 
-static void asking_finish(struct mqtt_job *job) {
+static void asking_finish(struct broker_fan_out *shards) {
+    struct mqtt_job *job = rt_container_of(shards, struct mqtt_job, shards);
     const char *failure =
         json_string_value(json_object_get(json_array_get(job->answers, 0), "failure"));
     shard_calls_end(job);
@@ -92,49 +88,42 @@ static json_t *failure_of(const char *why) {
     return json_pack("{s:o}", "failure", broker_json_text(rt_bytes_of(why)));
 }
 
-static void on_answer(struct broker_remote_call *remote, const struct broker_refusal *refusal,
-                      struct rt_bytes bytes) {
-    struct shard_call *call = rt_container_of(remote, struct shard_call, remote);
-    struct mqtt_job *job = call->job;
+static bool on_answer(struct broker_fan_out *shards, size_t index,
+                      const struct broker_refusal *refusal, struct rt_bytes bytes) {
     json_t *answer = NULL;
     if (refusal || broker_json_parse(bytes, &answer, NULL) || !answer)
         answer = failure_of(refusal ? refusal->why : "Its answer cannot be read");
-    json_array_set_new(job->answers, (size_t)(call - job->shard_calls), answer);
-    call->needs_start = refusal && broker_reason_is_temporary(refusal->reason);
-    if (call->needs_start) return rt_timer_after(&job->retry, RETRY_MS * RT_NS_PER_MS);
-    if (--job->unanswered == 0) asking_finish(job);
+    json_array_set_new(rt_container_of(shards, struct mqtt_job, shards)->answers, index, answer);
+    return false;
 }
 
-static void shard_calls_start(struct rt_timer *retry) {
-    struct mqtt_job *job = rt_container_of(retry, struct mqtt_job, retry);
-    struct rt_buf question = {0};
-    broker_json_print(job->question, &question);
-    for (uint32_t i = 0; i < job->shard_call_count; i++) {
-        struct shard_call *call = &job->shard_calls[i];
-        const uint32_t key = RT_BIG_ENDIAN(32, call->placement);
-        if (!call->needs_start) continue;
-        call->needs_start = false;
-        call->remote = (struct broker_remote_call){.handler = MQTT_QUESTIONS_HANDLER,
-                                                   .key = RT_BYTES(&key, sizeof(key)),
-                                                   .bytes = rt_buf_bytes(&question),
-                                                   .done = on_answer};
-        broker_remote_call_start(job->server->service, &call->remote);
-    }
-    rt_buf_fini(&question);
+static bool shard_call_prepare(struct broker_fan_out *shards, size_t index,
+                               struct broker_remote_call *call, struct rt_arena *scratch) {
+    const struct mqtt_job *job = rt_container_of(shards, struct mqtt_job, shards);
+    const uint32_t key = RT_BIG_ENDIAN(32, job->first_placement + (uint32_t)index);
+    call->handler = MQTT_QUESTIONS_HANDLER;
+    call->key = rt_arena_copy(scratch, RT_BYTES(&key, sizeof(key)));
+    call->bytes = job->printed_question;
+    return true;
 }
 
 static void shards_ask(struct mqtt_job *job, const char *ask, uint32_t first, uint32_t count) {
+    struct rt_buf question = {0};
     json_object_set_new(job->question, "ask", json_string(ask));
+    broker_json_print(job->question, &question);
+    job->printed_question = rt_arena_copy(&job->arena, rt_buf_bytes(&question));
+    rt_buf_fini(&question);
     json_array_clear(job->answers);
-    job->shard_calls = rt_arena_zero(&job->arena, count, sizeof(*job->shard_calls));
-    job->shard_call_count = job->unanswered = count;
-    for (uint32_t i = 0; i < count; i++) {
-        job->shard_calls[i] =
-            (struct shard_call){.job = job, .placement = first + i, .needs_start = true};
+    for (uint32_t i = 0; i < count; i++)
         json_array_append_new(job->answers, failure_of("It did not answer in time"));
-    }
+    job->first_placement = first;
+    job->shards = (struct broker_fan_out){.count = count,
+                                          .retry_ms = RETRY_MS,
+                                          .prepare = shard_call_prepare,
+                                          .answered = on_answer,
+                                          .done = asking_finish};
     rt_timer_after(&job->deadline, PATIENCE_MS * RT_NS_PER_MS);
-    shard_calls_start(&job->retry);
+    (void)broker_fan_out_start(job->server->service, &job->shards);  // `count` is not 0
 }
 
 void mqtt_job_ask_shard(struct mqtt_job *job, const char *ask, uint32_t placement,
@@ -176,7 +165,7 @@ void mqtt_job_answer_when_followed(struct mqtt_job *job, uint32_t digest) {
 static void on_deadline(struct rt_timer *deadline) {
     struct mqtt_job *job = rt_container_of(deadline, struct mqtt_job, deadline);
     if (job->catch_up.calls) return mqtt_job_answer(job, NULL);
-    if (job->shard_call_count) return asking_finish(job);
+    if (broker_fan_out_is_active(&job->shards)) return asking_finish(&job->shards);
     mqtt_job_refuse(job, BROKER_MANAGE_UNAVAILABLE, "The namespace's MQTT rules cannot be read");
 }
 
@@ -190,6 +179,5 @@ struct mqtt_job *mqtt_job_new(struct mqtt_server *server, struct broker_operator
     job->answers = json_array();
     json_object_set_new(job->question, "namespace", broker_json_text(job->space));
     rt_timer_init(&job->deadline, server->loop, on_deadline, "mqtt.operator_deadline");
-    rt_timer_init(&job->retry, server->loop, shard_calls_start, "mqtt.operator_retry");
     return job;
 }

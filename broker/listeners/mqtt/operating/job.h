@@ -11,6 +11,7 @@
 #include "broker/listeners/mqtt/rules/watch.h"
 #include "broker/service/documents/edit.h"
 #include "broker/service/operator_call.h"
+#include "broker/service/rpc/fan_out.h"
 
 struct mqtt_job;
 typedef void mqtt_job_fn(struct mqtt_job *job);
@@ -33,9 +34,10 @@ struct mqtt_job {
     struct mqtt_catch_up catch_up;
 
     mqtt_job_fn *next;  // private from here
-    struct rt_timer deadline, retry;
-    struct shard_call *shard_calls;
-    uint32_t shard_call_count, unanswered;
+    struct rt_timer deadline;
+    struct broker_fan_out shards;
+    uint32_t first_placement;
+    struct rt_bytes printed_question;
     bool needs_answer;
 };
 

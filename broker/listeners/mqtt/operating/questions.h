@@ -5,7 +5,7 @@
 #define GEMINGA_BROKER_LISTENERS_MQTT_OPERATING_QUESTIONS_H
 
 #include "broker/json.h"
-#include "broker/service/machines/remote.h"
+#include "broker/service/rpc/remote.h"
 
 #define MQTT_QUESTIONS_HANDLER "mqtt.operating"
 

@@ -5,7 +5,7 @@
 
 #include "broker/listeners/mqtt/retained/internal.h"
 #include "broker/listeners/mqtt/retained/questions.h"
-#include "broker/service/machines/remote_wire.h"
+#include "broker/service/rpc/remote_wire.h"
 
 enum { ANSWER_BYTES = 1 << 20, TAG_EPOCH_SHIFT = 44 };
 

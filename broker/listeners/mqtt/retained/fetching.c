@@ -4,7 +4,7 @@
 
 #include "broker/listeners/mqtt/retained/internal.h"
 #include "broker/listeners/mqtt/retained/questions.h"
-#include "broker/service/machines/remote_wire.h"
+#include "broker/service/rpc/remote_wire.h"
 #include "proto/mqtt/names.h"
 #include "runtime/digest/siphash.h"
 

@@ -1,6 +1,6 @@
 #include "broker/listeners/mqtt/retained/questions.h"
 
-#include "broker/service/machines/remote_wire.h"
+#include "broker/service/rpc/remote_wire.h"
 #include "proto/mqtt/names.h"
 
 static void cut_write(struct rt_writer *w, struct mqtt_retained_cut cut) {

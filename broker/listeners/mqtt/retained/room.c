@@ -8,7 +8,7 @@
 // whether there is room, and the allowance as a varint.
 #include "broker/listeners/mqtt/retained/internal.h"
 #include "broker/listeners/mqtt/retained/questions.h"
-#include "broker/service/machines/remote_wire.h"
+#include "broker/service/rpc/remote_wire.h"
 #include "proto/mqtt/names.h"
 #include "runtime/log.h"
 

@@ -1,7 +1,7 @@
 // The retained topics of a shard: their records, their images, and the removal of expired ones.
 #include "broker/listeners/mqtt/core/server.h"
 #include "broker/listeners/mqtt/retained/internal.h"
-#include "broker/service/machines/remote_wire.h"
+#include "broker/service/rpc/remote_wire.h"
 #include "proto/mqtt/names.h"
 #include "runtime/log.h"
 

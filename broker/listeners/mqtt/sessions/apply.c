@@ -2,7 +2,7 @@
 // out of range or does not fit the state fails the reader.
 #include "broker/listeners/mqtt/sessions/internal.h"
 #include "broker/names.h"
-#include "broker/service/machines/remote_wire.h"
+#include "broker/service/rpc/remote_wire.h"
 #include "proto/mqtt/fields.h"
 #include "proto/mqtt/names.h"
 

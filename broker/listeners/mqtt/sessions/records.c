@@ -1,6 +1,6 @@
 // Writes records and images. apply.c reads their fields in the same order.
 #include "broker/listeners/mqtt/sessions/internal.h"
-#include "broker/service/machines/remote_wire.h"
+#include "broker/service/rpc/remote_wire.h"
 
 static struct rt_writer *record_begin(struct mqtt_sessions *sessions, enum mqtt_session_record type,
                                       uint64_t subject) {

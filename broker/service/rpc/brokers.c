@@ -1,4 +1,4 @@
-#include "broker/service/machines/brokers.h"
+#include "broker/service/rpc/brokers.h"
 
 #include "broker/topic/topic.h"
 

@@ -1,9 +1,9 @@
 // The form in which calls (remote.h) and their answers travel between brokers. See
 // docs/protocols/pulsar-wire-behaviour.md, 9.4. Pure.
-#ifndef GEMINGA_BROKER_SERVICE_MACHINES_REMOTE_WIRE_H
-#define GEMINGA_BROKER_SERVICE_MACHINES_REMOTE_WIRE_H
+#ifndef GEMINGA_BROKER_SERVICE_RPC_REMOTE_WIRE_H
+#define GEMINGA_BROKER_SERVICE_RPC_REMOTE_WIRE_H
 
-#include "broker/service/machines/remote.h"
+#include "broker/service/rpc/remote.h"
 
 // A varint with the size, then the bytes. Handlers use these for their own fields, too.
 void broker_sized_write(struct rt_writer *w, struct rt_bytes bytes);

@@ -7,8 +7,8 @@
 // or from a record that a broker has written, never from a client.
 //
 // Loop: that of any service.
-#ifndef GEMINGA_BROKER_SERVICE_MACHINES_BROKERS_H
-#define GEMINGA_BROKER_SERVICE_MACHINES_BROKERS_H
+#ifndef GEMINGA_BROKER_SERVICE_RPC_BROKERS_H
+#define GEMINGA_BROKER_SERVICE_RPC_BROKERS_H
 
 #include "broker/service/resolve.h"
 

@@ -1,12 +1,12 @@
-#include "broker/service/machines/remote.h"
+#include "broker/service/rpc/remote.h"
 
 #include <assert.h>
 
 #include "broker/parts/replication/cluster_data.h"
-#include "broker/service/machines/brokers.h"
-#include "broker/service/machines/internal.h"
-#include "broker/service/machines/remote_wire.h"
+#include "broker/service/rpc/brokers.h"
+#include "broker/service/rpc/remote_wire.h"
 #include "client/topic_request.h"
+#include "runtime/hash.h"
 
 enum { HANDLERS_MAX = 32, ROUTE_CHUNK_SIZE = 512 };
 
@@ -121,7 +121,7 @@ static void on_machine(struct broker_machine_call *call, struct broker_machine *
                        void *state) {
     struct broker_remote_route *route =
         rt_container_of(call, struct broker_remote_route, machine_call);
-    route->request.service = machine->machines->service;
+    route->request.service = broker_machine_service(machine);
     route->request.machine = machine;
     route->request.state = state;
     handler_run(route);
@@ -223,7 +223,7 @@ static void on_machine_done(struct broker_machine_call *call, const struct broke
         owner ? handler_find(route->origin, route->handler) : NULL;
     if (!handler) return route_complete(route, refusal);
     struct rt_buf full = {0};
-    broker_partition_name(&handler->machines->name, call->partition, &full);
+    broker_partition_name(broker_machines_topic(handler->machines), call->partition, &full);
     route->topic.full = rt_arena_copy(&route->arena, rt_buf_bytes(&full));
     rt_buf_fini(&full);
     route_send(route);

@@ -1,4 +1,4 @@
-#include "broker/service/machines/remote_wire.h"
+#include "broker/service/rpc/remote_wire.h"
 
 #define CALL_MAGIC RT_BYTES_LITERAL("geminga.call")
 #define ANSWER_MAGIC RT_BYTES_LITERAL("geminga.answer")

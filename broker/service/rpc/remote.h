@@ -4,8 +4,8 @@
 //
 // A call may run more than once, and after a refusal it may have run. Calls may overtake each
 // other. Without authorization any client can make one, so a handler checks its bytes.
-#ifndef GEMINGA_BROKER_SERVICE_MACHINES_REMOTE_H
-#define GEMINGA_BROKER_SERVICE_MACHINES_REMOTE_H
+#ifndef GEMINGA_BROKER_SERVICE_RPC_REMOTE_H
+#define GEMINGA_BROKER_SERVICE_RPC_REMOTE_H
 
 #include "broker/service/machines/machines.h"
 
@@ -63,7 +63,10 @@ struct broker_remote_call {
     enum broker_machine_place place, found;
     bool is_unanswered;  // result: another broker was asked, and has not even refused the call
 
-    struct broker_remote_route *route;  // private; NULL: the call is not under way
+    union {  // private; NULL: the call is not under way
+        struct broker_remote_route *route;
+        void *transport;  // of a process without a service, which sends the call itself
+    };
 };
 void broker_remote_call_start(struct broker_service *service, struct broker_remote_call *call);
 // `done` is not called, and the struct may be freed at once. Harmless if it is not under way.
