@@ -210,6 +210,10 @@ rt_err broker_auth_identify(const struct broker_auth *auth,
                       (int)(method.size < 32 ? method.size : 32), (const char *)method.data);
 }
 
+bool broker_auth_may_know_password(const struct broker_auth *auth, struct rt_bytes credentials) {
+    return broker_password_may_match(&auth->passwords, credentials);
+}
+
 // Returns the role, or one of the list, that is among the configured ones. It is empty if none is.
 static struct rt_bytes role_among(const char *configured, const char *role, const char *list) {
     if (role && list_has(configured, role)) return rt_bytes_of(role);
@@ -279,6 +283,11 @@ bool broker_auth_guards_metrics(const struct broker_auth *auth) {
 
 uint64_t broker_auth_refresh_ms(const struct broker_auth *auth) {
     return auth->config->auth_refresh_s * 1000;
+}
+
+uint64_t broker_auth_leeway_s(const struct broker_auth *auth) {
+    uint64_t of_openid_s = auth->takes_openid ? auth->config->openid.leeway_s : 0;
+    return auth->tokens.skew_s > of_openid_s ? auth->tokens.skew_s : of_openid_s;
 }
 
 uint64_t broker_auth_now_s(const struct broker_auth *auth) {

@@ -44,6 +44,9 @@ RT_CHECK
 rt_err broker_auth_identify(const struct broker_auth *auth,
                             const struct broker_credentials *credentials, struct rt_arena *arena,
                             struct broker_identity *identity, struct rt_why *why);
+// The method "basic" hashes a password, which blocks. Returns false if these credentials, whose
+// form is "user:password", are refused without a hash.
+bool broker_auth_may_know_password(const struct broker_auth *auth, struct rt_bytes credentials);
 
 // `done` is called once on the caller's loop, in a later turn and after 8 s at the latest.
 void broker_auth_await_keys(const struct broker_auth *auth, struct broker_key_wait *wait,
@@ -72,6 +75,8 @@ bool broker_auth_authorizes(const struct broker_auth *auth);
 bool broker_auth_guards_metrics(const struct broker_auth *auth);
 // Interval of the checks for expired credentials.
 uint64_t broker_auth_refresh_ms(const struct broker_auth *auth);
+// For how long an expired token may still be accepted, because clocks differ.
+uint64_t broker_auth_leeway_s(const struct broker_auth *auth);
 uint64_t broker_auth_now_s(const struct broker_auth *auth);
 
 // AUTHORIZATION

@@ -9,8 +9,7 @@
 
 enum { DIGEST = RT_MD5_SIZE, ROUNDS = 1000, SALT_MAX = 8, SUM_SIZE = 22, PASSWORD_MAX = 256 };
 enum { DES_SIZE = 13, BCRYPT_SIZE = 60, BCRYPT_PREFIX_SIZE = 7 };
-// A check runs on the loop of its connection. Cost 8 takes about 15 ms, and 12 a quarter of a
-// second.
+// A loop has one thread for its checks. Cost 8 takes about 15 ms, and 12 a quarter of a second.
 enum { COST_MIN = 4, COST_QUIET_MAX = 8, COST_MAX = 12 };
 
 static const char letters[] = "./0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz";
@@ -184,7 +183,7 @@ rt_err broker_passwords_parse(struct broker_passwords *passwords, struct rt_byte
     if (highest_cost > COST_QUIET_MAX)
         rt_log_warn("broker",
                     "basicAuthConf has the bcrypt cost %u: each login of that user delays other "
-                    "clients; use a cost of %d or less, or tokens",
+                    "logins; use a cost of %d or less, or tokens",
                     highest_cost, COST_QUIET_MAX);
     return RT_OK;
 }
@@ -201,6 +200,11 @@ rt_err broker_passwords_open(struct broker_passwords *passwords, struct rt_machi
 void broker_passwords_close(struct broker_passwords *passwords) {
     HASH_CLEAR(hh, passwords->users);
     rt_arena_fini(&passwords->arena);
+}
+
+bool broker_password_may_match(const struct broker_passwords *passwords,
+                               struct rt_bytes credentials) {
+    return user_find(passwords, field_next(&credentials, ':')) && credentials.size <= PASSWORD_MAX;
 }
 
 rt_err broker_password_check(const struct broker_passwords *passwords, struct rt_bytes credentials,

@@ -24,6 +24,9 @@ rt_err broker_passwords_parse(struct broker_passwords *passwords, struct rt_byte
                               struct rt_why *why);
 void broker_passwords_close(struct broker_passwords *passwords);
 
+// Returns false if the check below fails without hashing.
+bool broker_password_may_match(const struct broker_passwords *passwords,
+                               struct rt_bytes credentials);
 // credentials: NAME:PASSWORD; the name is the role. RT_EACCESS: name or password is wrong.
 RT_CHECK
 rt_err broker_password_check(const struct broker_passwords *passwords, struct rt_bytes credentials,

@@ -24,6 +24,8 @@ struct broker_identity {
     const char *role;       // allocated in the caller's arena
     const char *role_list;  // as in broker/roles.h, in that arena; or NULL
     uint64_t expires_s;     // since 1970; 0: never
+    struct rt_bytes method,
+        data;  // the credentials that gave this result, as other brokers take them
 };
 
 // Reads a key. `given` is file:///path, data:;base64,..., a path, or Base64.

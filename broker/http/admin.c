@@ -1,6 +1,7 @@
 // Opens and closes the HTTP server. Its routes come from the tables of all files.
 #include "broker/http/call/http_server.h"
 #include "broker/http/search/search_call.h"
+#include "broker/service/identity/logins.h"
 
 #include <string.h>
 
@@ -317,8 +318,10 @@ void broker_admin_detach(struct broker_admin *admin, struct rt_task *detached) {
     closing_begin(admin);
     rt_list_each_safe (node, &admin->calls) {
         struct admin_call *call = rt_container_of(node, struct admin_call, link);
-        if (broker_key_wait_cancel(&call->key_wait))
-            admin_refuse(call, 503, "The broker is stopping");
+        if (!call->login) continue;
+        broker_login_check_abandon(call->login);
+        call->login = NULL;
+        admin_refuse(call, 503, "The broker is stopping");
     }
     admin->detached = detached;
     rt_list_each (node, &admin->calls) {

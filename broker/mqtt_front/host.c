@@ -27,7 +27,6 @@ struct mqtt_host {
     unsigned open_loops;
     struct broker_net *net;
     struct mqtt_host_web web;
-    struct rt_http_closing web_closing;
     struct rt_task step, *closed;
 };
 
@@ -49,16 +48,14 @@ static void host_free(struct rt_task *task) {
     rt_free(host);
 }
 
-static void auth_stop(struct rt_http_closing *closing) {
-    struct mqtt_host *host = rt_container_of(closing, struct mqtt_host, web_closing);
+static void auth_stop(struct rt_task *task) {
+    struct mqtt_host *host = rt_container_of(task, struct mqtt_host, step);
     broker_auth_stop(host->auth, next_step(&host->step, host_free));
 }
 
 static void web_close(struct rt_task *task) {
     struct mqtt_host *host = rt_container_of(task, struct mqtt_host, step);
-    if (!host->web.http) return auth_stop(&host->web_closing);
-    host->web_closing.closed = auth_stop;
-    rt_http_server_close(host->web.http, &host->web_closing);
+    mqtt_host_web_close(&host->web, next_step(task, auth_stop));
 }
 
 static void on_loop_closed(struct rt_task *task) {

@@ -1,7 +1,7 @@
 #include "broker/mqtt_front/web.h"
 
 #include "broker/auth/auth.h"
-#include "broker/auth/http_credentials.h"
+#include "broker/service/identity/logins.h"
 #include "runtime/address.h"
 #include "runtime/http/http_origin.h"
 #include "runtime/http/metrics_http.h"
@@ -23,24 +23,13 @@ static void get_ready(struct rt_http_request *request) {
 
 // METRICS
 
-struct scrape {
-    struct rt_http_request *request;
-    struct broker_credentials credentials;
-    struct broker_key_wait wait;
-};
-
-static void scrape_identify(struct broker_key_wait *wait) {
-    struct scrape *self = rt_container_of(wait, struct scrape, wait);
-    const struct broker_auth *auth = web_of(self->request)->server->auth;
-    struct broker_identity identity = {0};
-    struct rt_why why = {{0}};
-    rt_err err = broker_auth_identify(auth, &self->credentials, rt_http_arena(self->request),
-                                      &identity, &why);
-    if (!err) return rt_metrics_reply(self->request);
-    if (err != RT_EAGAIN)
-        return rt_http_reply_reason(self->request, err == RT_EACCESS ? 401 : 503, why.text);
-    self->credentials.has_waited = true;
-    broker_auth_await_keys(auth, wait, self->credentials.data, scrape_identify);
+static void on_scraper_checked(void *request, rt_err err, const struct broker_identity *identity,
+                               const char *why) {
+    (void)identity;
+    if (err)
+        rt_http_reply_reason(request, err == RT_EACCESS ? 401 : 503, why);
+    else
+        rt_metrics_reply(request);
 }
 
 static void get_metrics(struct rt_http_request *request) {
@@ -52,10 +41,9 @@ static void get_metrics(struct rt_http_request *request) {
     const char *refusal = rt_http_site_refusal(request, &sites);
     if (refusal) return rt_http_reply_reason(request, 403, refusal);
     if (!broker_auth_guards_metrics(server->auth)) return rt_metrics_reply(request);
-    struct scrape *scrape = rt_arena_zero(rt_http_arena(request), 1, sizeof(*scrape));
-    scrape->request = request;
-    scrape->credentials = broker_http_credentials(request, false);
-    scrape_identify(&scrape->wait);
+    struct broker_login login = broker_login_of_http(request, false);
+    login.allows_proxy = true;
+    (void)broker_login_check_start(web_of(request)->logins, &login, request, on_scraper_checked);
 }
 
 static const struct rt_http_route routes[] = {
@@ -75,5 +63,20 @@ rt_err mqtt_host_web_listen(struct mqtt_host_web *web, struct rt_why *why) {
                      (unsigned)config->web_port);
     rt_err err = rt_http_server_open(web->server->loop, address, routes,
                                      sizeof(routes) / sizeof(routes[0]), &options, &web->http, why);
-    return err ? rt_why_prefix(why, err, "webServicePort") : RT_OK;
+    if (err) return rt_why_prefix(why, err, "webServicePort");
+    web->logins = broker_logins_open(web->server->loop, web->server->auth);
+    return RT_OK;
+}
+
+// The server has closed after the answer to its last request, so no check is under way.
+static void on_http_closed(struct rt_http_closing *closing) {
+    struct mqtt_host_web *web = rt_container_of(closing, struct mqtt_host_web, closing);
+    broker_logins_close(web->logins, web->closed);
+}
+
+void mqtt_host_web_close(struct mqtt_host_web *web, struct rt_task *closed) {
+    if (!web->http) return rt_defer(rt_loop_current(), closed);
+    web->closed = closed;
+    web->closing.closed = on_http_closed;
+    rt_http_server_close(web->http, &web->closing);
 }

@@ -14,9 +14,13 @@ struct mqtt_host_web {
 
     struct rt_http_server *http;  // NULL: the port is closed
     struct rt_http_owner owner;
+    struct broker_logins *logins;
+    struct rt_http_closing closing;
+    struct rt_task *closed;
 };
 
 RT_CHECK
 rt_err mqtt_host_web_listen(struct mqtt_host_web *web, struct rt_why *why);
+void mqtt_host_web_close(struct mqtt_host_web *web, struct rt_task *closed);
 
 #endif

@@ -7,36 +7,19 @@
 
 enum { VERSION_SIZE_MAX = 128, NAME_SIZE = 256 };
 
-struct client_offer {
-    struct proxy_client *client;
-    struct proxy_login login;
-    struct rt_buf method, data;
-    char certificate[NAME_SIZE];
-};
-
-static void expiry_check(struct rt_timer *timer);
+static void on_expired(struct broker_expiry *expiry);
 
 // LIFE
 
 void proxy_client_init(struct proxy_client *client, struct proxy_shard *shard) {
     *client = (struct proxy_client){.shard = shard, .holds = 1};
     rt_list_init(&client->renewals);
-    rt_timer_init(&client->expiry, shard->loop, expiry_check, "proxy.expiry");
-}
-
-static void offer_free(struct proxy_client *client) {
-    struct client_offer *offer = client->offer;
-    if (!offer) return;
-    proxy_login_cancel(&offer->login);
-    rt_buf_fini(&offer->method);
-    rt_buf_fini(&offer->data);
-    rt_free(offer);
-    client->offer = NULL;
+    broker_expiry_init(&client->expiry, shard->loop, shard->site->auth, on_expired);
 }
 
 void proxy_client_forget_credentials(struct proxy_client *client) {
-    offer_free(client);
-    rt_timer_cancel(&client->expiry);
+    proxy_login_cancel(&client->login);
+    broker_expiry_stop(&client->expiry);
     rt_buf_fini(&client->method);
     rt_buf_fini(&client->data);
 }
@@ -92,14 +75,6 @@ void proxy_client_refuse(struct proxy_client *client, uint64_t request,
 
 // EXPIRY
 
-static void expiry_arm(struct proxy_client *client) {
-    uint64_t interval_ms = broker_auth_refresh_ms(client->shard->site->auth);
-    if (interval_ms && (client->expires_s || client->is_challenged))
-        rt_timer_after(&client->expiry, interval_ms * RT_NS_PER_MS);
-    else
-        rt_timer_cancel(&client->expiry);
-}
-
 bool proxy_client_has_expired(const struct proxy_client *client) {
     return client->expires_s && broker_auth_now_s(client->shard->site->auth) >= client->expires_s;
 }
@@ -118,15 +93,13 @@ static bool challenge_send(struct proxy_client *client) {
     if (client->is_challenged) return true;
     client->is_challenged = true;
     proxy_command_send(&client->conn, &command);
-    expiry_arm(client);
+    broker_expiry_set(&client->expiry, 1, false);  // The next check expects the answer.
     return true;
 }
 
-static void expiry_check(struct rt_timer *timer) {
-    struct proxy_client *client = rt_container_of(timer, struct proxy_client, expiry);
-    bool is_setting_up = client->pauses & PROXY_PAUSE_SETUP;
-    if (is_setting_up || (!client->is_challenged && !proxy_client_has_expired(client)))
-        return expiry_arm(client);
+static void on_expired(struct broker_expiry *expiry) {
+    struct proxy_client *client = rt_container_of(expiry, struct proxy_client, expiry);
+    if (client->pauses & PROXY_PAUSE_SETUP) return;
     if (client->is_challenged || !challenge_send(client))
         proxy_client_refuse(client, PROXY_NO_REQUEST, PROTO_PULSAR_ERR_AUTHENTICATION_ERROR,
                             "The credentials have expired");
@@ -140,22 +113,17 @@ bool proxy_client_await_renewal(struct proxy_client *client, struct proxy_renewa
 
 // CREDENTIALS
 
-static void buffers_swap(struct rt_buf *a, struct rt_buf *b) {
-    struct rt_buf kept = *a;
-    *a = *b;
-    *b = kept;
-}
-
-static void offer_accept(struct proxy_client *client, const struct broker_identity *identity) {
+static void identity_accept(struct proxy_client *client, const struct broker_identity *identity) {
     struct rt_list waiting;
     if (identity->role && client->shard->site->config->forwards_credentials) {
-        buffers_swap(&client->method, &client->offer->method);
-        buffers_swap(&client->data, &client->offer->data);
+        rt_buf_clear(&client->method);
+        rt_buf_clear(&client->data);
+        rt_buf_append(&client->method, identity->method);
+        rt_buf_append(&client->data, identity->data);
     }
-    offer_free(client);
     client->expires_s = identity->expires_s;
     client->is_challenged = false;
-    expiry_arm(client);
+    broker_expiry_set(&client->expiry, identity->expires_s, false);
     rt_list_init(&waiting);
     rt_list_splice(&waiting, &client->renewals);
     for (struct rt_list *node; (node = rt_list_pop_front(&waiting));) {
@@ -166,37 +134,33 @@ static void offer_accept(struct proxy_client *client, const struct broker_identi
 
 static void on_checked(struct proxy_login *login, rt_err err,
                        const struct broker_identity *identity, const char *why) {
-    struct proxy_client *client = rt_container_of(login, struct client_offer, login)->client;
+    struct proxy_client *client = rt_container_of(login, struct proxy_client, login);
     if (!err && client->is_logged_in && strcmp(identity->role, client->role) != 0) {
         err = RT_EACCESS;
         why = "the new credentials are for another role";
     }
-    if (err) {
-        offer_free(client);
+    if (err)
         return proxy_client_refuse(client, PROXY_NO_REQUEST,
                                    err == RT_EACCESS ? PROTO_PULSAR_ERR_AUTHENTICATION_ERROR
                                                      : PROTO_PULSAR_ERR_SERVICE_NOT_READY,
                                    "%s", why);
-    }
-    offer_accept(client, identity);
+    identity_accept(client, identity);
     if (client->is_logged_in) return;
     client->is_logged_in = true;
     client->role = identity->role ? rt_strdup(identity->role) : NULL;
     client->logged_in(client);
 }
 
-static void offer_check(struct proxy_client *client, struct rt_bytes method, struct rt_bytes data) {
-    struct client_offer *offer = client->offer = RT_NEW(struct client_offer);
-    offer->client = client;
-    rt_buf_append(&offer->method, method);
-    rt_buf_append(&offer->data, data);
-    if (!rt_conn_certified_name(&client->conn, offer->certificate, NAME_SIZE))
-        offer->certificate[0] = '\0';
-    offer->login.done = on_checked;
-    offer->login.credentials = (struct broker_credentials){.method = rt_buf_bytes(&offer->method),
-                                                           .data = rt_buf_bytes(&offer->data),
-                                                           .certificate = offer->certificate};
-    proxy_login_start(&offer->login, client->shard);
+static void credentials_check(struct proxy_client *client, struct rt_bytes method,
+                              struct rt_bytes data) {
+    char name[NAME_SIZE];
+    const struct broker_login given = {
+        .method = method,
+        .data = data,
+        .certificate = rt_conn_certified_name(&client->conn, name, sizeof(name)) ? name : NULL,
+        .peer = rt_conn_peer(&client->conn)};
+    client->login.done = on_checked;
+    proxy_login_start(&client->login, client->shard, given);
 }
 
 void proxy_client_login(struct proxy_client *client, const struct proto_pulsar_connect *connect) {
@@ -206,11 +170,11 @@ void proxy_client_login(struct proxy_client *client, const struct proto_pulsar_c
     if (version.size) memcpy(client->version, version.data, version.size);
     client->protocol_version = connect->protocol_version;
     client->features = connect->feature_flags;
-    offer_check(client, connect->auth_method_name, connect->auth_data);
+    credentials_check(client, connect->auth_method_name, connect->auth_data);
 }
 
 void proxy_client_renew(struct proxy_client *client,
                         const struct proto_pulsar_auth_data *response) {
-    if (client->is_challenged && !client->offer)
-        offer_check(client, response->auth_method_name, response->auth_data);
+    if (client->is_challenged && !client->login.check)
+        credentials_check(client, response->auth_method_name, response->auth_data);
 }

@@ -7,6 +7,7 @@
 
 #include "broker/proxy/frames.h"
 #include "broker/proxy/login.h"
+#include "broker/service/identity/expiry.h"
 
 // The request id of an ERROR that concerns the whole connection.
 #define PROXY_NO_REQUEST UINT64_MAX
@@ -40,8 +41,8 @@ struct proxy_client {
     char *role;                  // NULL: the proxy does not authenticate.
     struct rt_buf method, data;  // They are empty unless brokers get them.
     uint64_t expires_s;          // 0: never
-    struct client_offer *offer;  // The credentials that are being checked, or NULL.
-    struct rt_timer expiry;
+    struct proxy_login login;
+    struct broker_expiry expiry;
     struct rt_list renewals;
     bool is_logged_in, is_challenged;
 };

@@ -12,36 +12,34 @@ static bool role_can_be_named(const char *role) {
            !broker_auth_is_websocket(text);
 }
 
-static void identify(struct proxy_login *login);
-
-static void on_keys(struct broker_key_wait *wait) {
-    struct proxy_login *login = rt_container_of(wait, struct proxy_login, wait);
-    login->credentials.has_waited = true;
-    identify(login);
+static void on_checked(void *owner, rt_err err, const struct broker_identity *identity,
+                       const char *why) {
+    struct proxy_login *login = owner;
+    login->check = NULL;
+    if (!err && identity->role && !role_can_be_named(identity->role)) {
+        err = RT_EACCESS;
+        why = "this role cannot be used through a proxy";
+    }
+    if (err == RT_EACCESS) proxy_count(login->shard, PROXY_LOGINS_REJECTED, 1);
+    login->done(login, err, identity, why);
 }
 
-static void identify(struct proxy_login *login) {
-    struct broker_auth *auth = login->shard->site->auth;
-    struct broker_identity identity = {0};
+void proxy_login_start(struct proxy_login *login, struct proxy_shard *shard,
+                       struct broker_login given) {
+    struct broker_identity identity;
     struct rt_arena arena = {0};
     struct rt_why why = {{0}};
-    rt_err err = broker_auth_identify(auth, &login->credentials, &arena, &identity, &why);
-    if (!err && identity.role && !role_can_be_named(identity.role))
-        err = rt_why_set(&why, RT_EACCESS, "this role cannot be used through a proxy");
-    if (err == RT_EACCESS) proxy_count(login->shard, PROXY_LOGINS_REJECTED, 1);
+    login->shard = shard;
+    given.allows_proxy = true;
+    rt_err err = broker_login_try(shard->logins, &given, &arena, &identity, &why);
     if (err == RT_EAGAIN)
-        broker_auth_await_keys(auth, &login->wait, login->credentials.data, on_keys);
+        login->check = broker_login_check_start(shard->logins, &given, login, on_checked);
     else
-        login->done(login, err, &identity, why.text);
+        on_checked(login, err, &identity, why.text);
     rt_arena_fini(&arena);
 }
 
-void proxy_login_start(struct proxy_login *login, struct proxy_shard *shard) {
-    login->shard = shard;
-    login->credentials.has_waited = false;
-    identify(login);
-}
-
 void proxy_login_cancel(struct proxy_login *login) {
-    broker_key_wait_cancel(&login->wait);
+    if (login->check) broker_login_check_abandon(login->check);
+    login->check = NULL;
 }

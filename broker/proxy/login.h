@@ -6,19 +6,19 @@
 
 // The caller zeroes it once and sets `done`.
 struct proxy_login {
-    // RT_EACCESS: the credentials are refused. RT_EUNREACHABLE: they cannot be checked now. `why`
+    // RT_EACCESS: the credentials are refused. Other errors: they cannot be checked now. `why`
     // is for the client. Without authentication the role is NULL. The arguments are valid during
     // the call, which may free the login.
     void (*done)(struct proxy_login *login, rt_err err, const struct broker_identity *identity,
                  const char *why);
-    struct broker_credentials credentials;  // What they point to is borrowed until `done`.
     // Private
     struct proxy_shard *shard;
-    struct broker_key_wait wait;
+    struct broker_login_check *check;
 };
 
-// `done` is called once: before this returns, unless the keys of an issuer have to be fetched.
-void proxy_login_start(struct proxy_login *login, struct proxy_shard *shard);
+// `done` is called once: before this returns, unless the check has to wait.
+void proxy_login_start(struct proxy_login *login, struct proxy_shard *shard,
+                       struct broker_login given);
 // `done` is not called. Harmless for a login that is not waiting.
 void proxy_login_cancel(struct proxy_login *login);
 

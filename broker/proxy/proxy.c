@@ -89,12 +89,18 @@ static void shard_finish(struct rt_task *task) {
     rt_post(shard->site->shards[0].loop, task);
 }
 
+static void shard_close_logins(struct rt_task *task) {
+    struct proxy_shard *shard = rt_container_of(task, struct proxy_shard, closed);
+    rt_task_init(task, shard_finish, "proxy.shard_closed");
+    broker_logins_close(shard->logins, task);
+}
+
 static void shard_release(struct rt_task *task) {
     struct proxy_shard *shard = rt_container_of(task, struct proxy_shard, released);
     rt_timer_cancel(&shard->deadline);
     proxy_directory_close(shard);
     rt_splice_pipe_fini(&shard->pipe);
-    rt_task_init(&shard->closed, shard_finish, "proxy.shard_closed");
+    rt_task_init(&shard->closed, shard_close_logins, "proxy.shard_closed");
     client_credentials_close(shard->credentials, &shard->closed);
 }
 
@@ -122,6 +128,7 @@ static void shard_start(struct rt_task *task) {
                                          config->client_auth_params, &shard->credentials, NULL);
     assert(!err);  // The configuration was settled.
     rt_timer_init(&shard->deadline, shard->loop, shard_abort, "proxy.deadline");
+    shard->logins = broker_logins_open(shard->loop, shard->site->auth);
     proxy_directory_open(shard);
 }
 

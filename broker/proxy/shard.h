@@ -5,6 +5,7 @@
 #include "broker/auth/auth.h"
 #include "broker/proxy/config.h"
 #include "broker/proxy/metrics.h"
+#include "broker/service/identity/logins.h"
 #include "client/credentials.h"
 #include "runtime/log.h"
 #include "runtime/splice.h"
@@ -26,8 +27,9 @@ struct proxy_shard {
     struct proxy_site *site;
     struct rt_loop *loop;
     struct client_credentials *credentials;  // The proxy's own, for brokers.
-    struct proxy_directory *directory;       // NULL once the shard has closed.
-    struct proxy_address_count *addresses;   // The first shard counts the connections of each.
+    struct broker_logins *logins;
+    struct proxy_directory *directory;      // NULL once the shard has closed.
+    struct proxy_address_count *addresses;  // The first shard counts the connections of each.
     struct rt_list sessions, tunnels, calls;
     struct rt_splice_pipe pipe;
     struct rt_log_limit log_limit;

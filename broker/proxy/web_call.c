@@ -3,7 +3,6 @@
 #include <assert.h>
 #include <string.h>
 
-#include "broker/auth/http_credentials.h"
 #include "runtime/http/http_origin.h"
 
 struct proxy_call *proxy_call_new(struct proxy_shard *shard, struct rt_http_request *request,
@@ -56,7 +55,7 @@ void proxy_call_authenticate(struct proxy_call *call, proxy_call_fn *run) {
     bool is_websocket = strncmp(rt_http_matched(call->request)->pattern, "/ws/", 4) == 0;
     call->run = run;
     call->login.done = on_checked;
-    call->login.credentials = broker_http_credentials(call->request, is_websocket);
-    call->has_credentials = call->login.credentials.method.size > 0;
-    proxy_login_start(&call->login, call->shard);
+    const struct broker_login given = broker_login_of_http(call->request, is_websocket);
+    call->has_credentials = given.method.size > 0;
+    proxy_login_start(&call->login, call->shard, given);
 }

@@ -23,11 +23,16 @@ gem_library(gem_broker_service
         attach/topic_load.c
         attach/transactions.c
         attach/unsubscribing.c
+        identity/expiry.c
         identity/grant_watch.c
+        identity/http_login.c
         identity/logins.c
+        identity/password_queue.c
         identity/permission.c
         identity/principal.c
         identity/role_share.c
+        identity/sasl.c
+        identity/scram.c
         resolve/assignment.c
         resolve/batch.c
         resolve/list_query.c

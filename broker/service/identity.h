@@ -13,6 +13,8 @@
 
 #include "broker/auth/grants.h"
 #include "broker/roles.h"
+#include "broker/service/identity/expiry.h"
+#include "broker/service/identity/logins.h"
 #include "broker/service/service.h"
 #include "runtime/arena.h"
 
@@ -48,50 +50,33 @@ struct broker_principal {
     bool is_broker, can_renew, has_expired, knows_share;  // private from here
     broker_access_lost_fn *lost;
     struct rt_arena arena;
-    struct rt_timer expiry;
-    struct broker_login_wait *wait;
-    bool has_grants;     // it has held one
-    bool has_waited[2];  // for the keys of the credentials, and of the original ones
+    struct broker_expiry expiry;
+    struct broker_login_attempt *attempt;  // a login or renewal that waits
+    bool has_grants;                       // it has held one
     struct broker_role_share *share;
     uint64_t blocks_seen;
-};
-
-// What a client presents. All members may be empty.
-struct broker_login {
-    // The method as Pulsar's providers name it: "token", "basic" (data is "user:password"), "tls".
-    struct rt_bytes method, data;
-    // For protocols that have only these two, and no `method`: a line of basicAuthConf, or any user
-    // with a token as the password.
-    struct rt_bytes user, password;
-    const char *certificate;  // the common name of a verified certificate; NULL or "": none
-    bool can_renew;           // the protocol can ask this client for new credentials
-    // A proxy names the role on whose behalf it connects, and may pass on that role's credentials.
-    struct rt_bytes original_role, original_method, original_data;
-    bool claims_proxy;  // the client says that it is a proxy
-    // The client follows redirects, so the principal need not keep `method` and `data`.
-    bool forgets_credentials;
-    // Ends a wait for the keys of a token's issuer; the listener then repeats its call with the
-    // same login. NULL: the login does not wait, and uses the keys that are known.
-    void (*keys_arrived)(struct broker_principal *principal);
 };
 
 // `lost` may be NULL if the principal never logs in and its grants have their own `revoked`.
 void broker_principal_init(struct broker_principal *principal, struct broker_service *service,
                            broker_access_lost_fn *lost);
 // RT_EACCESS: the credentials prove no role. RT_EREFUSED: they do, but the roles of proxy and
-// client do not fit together. RT_EAGAIN: `keys_arrived` follows within 8 s, unless the principal
-// stops. RT_EUNREACHABLE: the issuer's keys cannot be had, so the client should try again later.
-// `why` is for the client and has no secret. After an error the
-// principal is not known, and may try again.
+// client do not fit together. RT_EUNREACHABLE, RT_EBUSY: the credentials cannot be checked now, so
+// the client should try again later. `why` is for the client and has no secret. After an error the
+// principal is not known, and may try again. RT_EAGAIN: `done` of the login gets one of the other
+// results in a later turn, unless the principal stops; no other login may begin until then.
 RT_CHECK
 rt_err broker_principal_login(struct broker_principal *principal, const struct broker_login *login,
                               struct rt_why *why);
 // Replaces the credentials of a known principal at any time. RT_EACCESS: they are invalid or prove
-// another role, and nothing has changed. RT_EAGAIN and RT_EUNREACHABLE are as above. RT_ERESET:
-// they are valid, but end a superuser's rights, so the client has to connect anew.
+// another role, and nothing has changed. RT_ERESET: they are valid, but end a superuser's rights,
+// so the client has to connect anew. The other results are as above.
 RT_CHECK
 rt_err broker_principal_renew(struct broker_principal *principal, const struct broker_login *login,
                               struct rt_why *why);
+static inline bool broker_principal_is_logging_in(const struct broker_principal *principal) {
+    return principal->attempt != NULL;
+}
 // Logs in, or in again, with a role whose password the listener has checked itself. RT_EACCESS: the
 // principal has another role or has used a token. RT_EREFUSED: the role is that of a proxy.
 RT_CHECK

@@ -3,6 +3,7 @@
 #include <assert.h>
 #include <string.h>
 
+#include "broker/service/identity/logins.h"
 #include "broker/shards.h"
 #include "broker/topic/topic.h"
 
@@ -94,6 +95,7 @@ void broker_service_open(struct broker_service *service, struct rt_loop *loop,
                                        .all = options->all,
                                        .topics = options->topics,
                                        .auth = options->auth,
+                                       .logins = broker_logins_open(loop, options->auth),
                                        .log_limit.burst = LOG_BURST};
     rt_list_init(&service->assignments);
     rt_list_init(&service->hooks);
@@ -110,7 +112,7 @@ void broker_service_unref(struct broker_service *service) {
     assert(service->refs);
     if (--service->refs || !service->closed) return;
     assert(!service->grant_watches && !service->topic_lists && !service->list_rounds);
-    rt_defer(service->loop, service->closed);
+    broker_logins_close(service->logins, service->closed);
     service->closed = NULL;
 }
 

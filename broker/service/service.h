@@ -38,6 +38,8 @@ struct broker_service {
     // NULL.
     const char *partitioned_name;
 
+    struct broker_logins *logins;  // checks credentials; only `loop` uses it
+
     struct broker_topics *topics;  // private to broker/service from here
     const struct broker_auth *auth;
     struct broker_grant_watch *grant_watches;  // uthash by namespace

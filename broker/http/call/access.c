@@ -2,38 +2,11 @@
 // whether it may use the route. operations.h has the permission that each route needs.
 #include <string.h>
 
-#include "broker/auth/http_credentials.h"
 #include "broker/http/call/call_limits.h"
 #include "broker/http/call/forward.h"
 #include "broker/http/call/http_server.h"
+#include "broker/service/identity/logins.h"
 #include "runtime/http/http_origin.h"
-
-struct broker_credentials admin_credentials(const struct admin_call *call) {
-    return broker_http_credentials(call->http, strncmp(call->route->pattern, "/ws/", 4) == 0);
-}
-
-static void on_keys(struct broker_key_wait *wait) {
-    struct admin_call *call = rt_container_of(wait, struct admin_call, key_wait);
-    call->has_waited_for_keys = true;
-    admin_access(call);
-}
-
-// Returns false if the call was refused, or waits for the keys of its token's issuer.
-static bool identify(struct admin_call *call) {
-    const struct broker_auth *auth = call->site->auth;
-    struct broker_credentials credentials = admin_credentials(call);
-    struct broker_identity identity;
-    struct rt_why why = {{0}};
-    credentials.has_waited = call->has_waited_for_keys || admin_is_closing(call->admin);
-    rt_err err = broker_auth_identify(auth, &credentials, call->arena, &identity, &why);
-    call->role = identity.role;
-    call->lists.client = identity.role_list;
-    if (err == RT_EAGAIN)
-        broker_auth_await_keys(auth, &call->key_wait, credentials.data, on_keys);
-    else if (err)
-        admin_refuse(call, err == RT_EUNREACHABLE ? 503 : 401, "%s", why.text);
-    return !err;
-}
 
 static const char *role_shown(const struct admin_call *call) {
     const char *role = call->proxy ? call->proxy : call->role;
@@ -174,7 +147,7 @@ static bool is_open_to_pages(struct admin_call *call) {
     const struct broker_config *config = call->site->config;
     if (!config->authenticates) return true;
     if (!call->role) return false;
-    return strcmp(call->role, config->anonymous_role) == 0 || !admin_credentials(call).method.size;
+    return strcmp(call->role, config->anonymous_role) == 0 || !call->identity.method.size;
 }
 
 // Probes hold nothing of tenants, and load balancers send them with any Host.
@@ -194,14 +167,15 @@ static bool page_admit(struct admin_call *call) {
     return !reason;
 }
 
-void admin_access(struct admin_call *call) {
-    const struct broker_auth *auth = call->site ? call->site->auth : NULL;
-    bool is_open =
-        call->route->need == ADMIN_ANYBODY && (!auth || !broker_auth_guards_metrics(auth) ||
-                                               strncmp(call->route->pattern, "/metrics", 8) != 0);
-    if (!is_open && !identify(call)) return;
+static void on_identified(void *owner, rt_err err, const struct broker_identity *identity,
+                          const char *why) {
+    struct admin_call *call = owner;
+    call->login = NULL;
+    if (err) return admin_refuse(call, err == RT_EACCESS ? 401 : 503, "%s", why);
+    call->identity = broker_identity_copy(identity, call->arena);
+    call->role = call->identity.role;
+    call->lists.client = call->identity.role_list;
     if (!page_admit(call)) return;
-    if (is_open) return call->route->run(call);
     if (!original_take(call))
         return admin_refuse(call, 401,
                             "Invalid combination of Original principal cannot be empty if the "
@@ -214,4 +188,26 @@ void admin_access(struct admin_call *call) {
     if (call->route->need == ADMIN_SUPERUSER || !has_tenant)
         return admin_deny(call, ADMIN_SUPERUSER);
     permit_ask(call);
+}
+
+static void identify(struct admin_call *call) {
+    struct broker_logins *logins = call->site->service->logins;
+    struct broker_login login =
+        broker_login_of_http(call->http, strncmp(call->route->pattern, "/ws/", 4) == 0);
+    struct broker_identity identity;
+    struct rt_why why = {{0}};
+    login.allows_proxy = true;
+    rt_err err = broker_login_try(logins, &login, call->arena, &identity, &why);
+    if (err != RT_EAGAIN) return on_identified(call, err, &identity, why.text);
+    if (admin_is_closing(call->admin)) return admin_refuse(call, 503, "The broker is stopping");
+    call->login = broker_login_check_start(logins, &login, call, on_identified);
+}
+
+void admin_access(struct admin_call *call) {
+    const struct broker_auth *auth = call->site ? call->site->auth : NULL;
+    bool is_open =
+        call->route->need == ADMIN_ANYBODY && (!auth || !broker_auth_guards_metrics(auth) ||
+                                               strncmp(call->route->pattern, "/metrics", 8) != 0);
+    if (!is_open) return identify(call);
+    if (page_admit(call)) call->route->run(call);
 }

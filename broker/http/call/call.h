@@ -60,6 +60,7 @@ struct admin_call {
     const char *role;                // role of the client; NULL: not authenticated
     const char *proxy;               // role of the proxy that has forwarded the request; NULL: none
     struct broker_role_lists lists;  // the roles in the tokens of the two
+    struct broker_identity identity;  // what the credentials of the request have proven
     struct rt_arena *arena;
     json_t *body;               // after admin_body
     struct broker_steps steps;  // the path for the next step on the metadata, and its results
@@ -69,10 +70,9 @@ struct admin_call {
     // NULL.
     admin_handler *cancel;
 
-    unsigned shard;                   // index of the loop that the call is on, see OTHER LOOPS
-    struct rt_list link;              // private from here
-    struct broker_key_wait key_wait;  // for the issuer of the client's token
-    bool has_waited_for_keys;
+    unsigned shard;                    // index of the loop that the call is on, see OTHER LOOPS
+    struct rt_list link;               // private from here
+    struct broker_login_check *login;  // NULL: none is under way
     struct rt_task travel;
     admin_handler *arrived, *each, *then;
     // Request to another broker that is under way (forward.h); NULL: none.
@@ -213,8 +213,6 @@ struct rt_http_request *admin_take_request(struct admin_call *call);
 // access.c: identifies the role of the client and decides whether it may use the route. Then runs
 // the handler or refuses the call.
 void admin_access(struct admin_call *call);
-// Returns the credentials of the request, which are valid as long as the call.
-struct broker_credentials admin_credentials(const struct admin_call *call);
 // If a proxy has forwarded the call, both must be superusers.
 bool admin_is_superuser(const struct admin_call *call);
 // Refuses with 401 or 403, as Pulsar does.

@@ -9,26 +9,29 @@
 #include "broker/service/listener.h"
 
 // Returns why the user's credentials cannot be used for connections to brokers, or NULL.
-static const char *credentials_problem(const struct admin_call *call,
-                                       const struct broker_credentials *credentials) {
+static const char *credentials_problem(const struct admin_call *call) {
     if (call->proxy) return "WebSocket requests cannot be forwarded on behalf of another role";
-    bool has_only_certificate =
-        call->role && !credentials->data.size && credentials->certificate[0];
-    return has_only_certificate ? "A certificate is not enough here: send a token or a password"
-                                : NULL;
+    if (call->role && !call->identity.data.size && rt_http_certified_name(call->http))
+        return "A certificate is not enough here: send a token or a password";
+    return broker_auth_original_fault(call->site->auth, call->identity.role, RT_BYTES(NULL, 0),
+                                      false);
 }
 
 static void serve(struct admin_call *call, struct broker_websocket_target *target) {
     struct broker_websockets *sockets = call->admin->websockets;
     if (admin_is_closing(call->admin)) return admin_refuse(call, 503, "The broker is stopping");
     if (!sockets) return admin_refuse(call, 404, "The WebSocket service is not enabled");
-    const struct broker_credentials credentials = admin_credentials(call);
-    const char *problem = credentials_problem(call, &credentials);
-    if (!problem && credentials.data.size) {
-        target->auth_method = rt_arena_text(call->arena, credentials.method);
-        target->auth_data = rt_arena_text(call->arena, credentials.data);
-    }
+    const char *problem = credentials_problem(call);
     if (problem) return admin_refuse(call, 401, "%s", problem);
+    const struct broker_identity *identity = &call->identity;
+    target->user = (struct broker_handle_user){.role = identity->role,
+                                               .lists.client = identity->role_list,
+                                               .expires_s = identity->expires_s,
+                                               .client = "WebSocket"};
+    if (identity->data.size) {
+        target->user.auth_method = rt_arena_text(call->arena, identity->method);
+        target->user.auth_data = rt_arena_text(call->arena, identity->data);
+    }
     broker_websocket_serve(sockets, admin_take_request(call), target);
 }
 

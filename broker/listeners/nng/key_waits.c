@@ -7,11 +7,10 @@ enum { PENDING_BYTES_PARTS = 4 };  // Waiting requests may have this part of nng
 struct broker_nng_key_wait {
     UT_hash_handle hh;
     struct broker_nng_server *server;
-    struct broker_principal principal;
+    struct broker_login_check *check;  // NULL: it has ended
     broker_nng_retry_fn *retry;
     struct rt_list requests;
     struct rt_buf held;  // It has the results of rt_nng_hold.
-    bool has_ended;
     char token[];
 };
 
@@ -42,7 +41,7 @@ static void call_add(struct broker_nng_key_wait *wait, struct broker_nng_call *c
 
 static void calls_resume(struct broker_nng_key_wait *wait) {
     struct broker_nng_server *server = wait->server;
-    wait->has_ended = true;
+    wait->check = NULL;
     while (!rt_list_is_empty(&wait->requests)) {
         struct waiting_request *request =
             rt_container_of(rt_list_pop_front(&wait->requests), struct waiting_request, link);
@@ -61,24 +60,31 @@ static void calls_resume(struct broker_nng_key_wait *wait) {
     rt_buf_fini(&wait->held);
 }
 
-static void on_keys(struct broker_principal *principal) {
-    calls_resume(rt_container_of(principal, struct broker_nng_key_wait, principal));
+// Each request is checked again, now with the keys that have arrived.
+static void on_checked(void *wait, rt_err err, const struct broker_identity *identity,
+                       const char *why) {
+    (void)err, (void)identity, (void)why;
+    calls_resume(wait);
 }
 
 // Returns NULL if the token can be checked at once.
 static struct broker_nng_key_wait *wait_begin(struct broker_nng_server *server,
                                               struct rt_bytes token, broker_nng_retry_fn *retry) {
+    const struct broker_login login = {.method = RT_BYTES_LITERAL("token"), .data = token};
+    struct broker_logins *logins = server->service->logins;
+    struct broker_identity identity;
+    struct rt_arena arena = {0};
+    rt_err err = broker_login_try(logins, &login, &arena, &identity, NULL);
+    rt_arena_fini(&arena);
+    if (err != RT_EAGAIN) return NULL;
     struct broker_nng_key_wait *wait = rt_alloc_zero(1, sizeof(*wait) + token.size + 1);
     wait->server = server;
     wait->retry = retry;
     rt_list_init(&wait->requests);
     memcpy(wait->token, token.data, token.size);
-    if (broker_nng_await_keys(server, &wait->principal, token, on_keys)) {
-        HASH_ADD_KEYPTR(hh, server->key_waits, wait->token, token.size, wait);
-        return wait;
-    }
-    rt_free(wait);
-    return NULL;
+    wait->check = broker_login_check_start(logins, &login, wait, on_checked);
+    HASH_ADD_KEYPTR(hh, server->key_waits, wait->token, token.size, wait);
+    return wait;
 }
 
 const struct broker_nng_login *broker_nng_call_log_in(struct broker_nng_server *server,
@@ -90,11 +96,10 @@ const struct broker_nng_login *broker_nng_call_log_in(struct broker_nng_server *
     struct broker_nng_key_wait *wait = NULL;
     struct rt_why why = {{0}};
     if (token.size) HASH_FIND(hh, server->key_waits, token.data, token.size, wait);
-    rt_err err =
-        wait && !wait->has_ended ? RT_EAGAIN : broker_nng_log_in(server, token, &login, &why);
+    rt_err err = wait && wait->check ? RT_EAGAIN : broker_nng_log_in(server, token, &login, &why);
     if (!err) return login;
     if (!wait && token.size && !server->is_stopping) wait = wait_begin(server, token, retry);
-    if (wait && (!wait->has_ended || (err == RT_EUNREACHABLE && broker_nng_call_is_push(call))))
+    if (wait && (wait->check || (err == RT_EUNREACHABLE && broker_nng_call_is_push(call))))
         call_add(wait, call, body);
     else
         broker_nng_call_refuse(call, err == RT_EUNREACHABLE ? "unavailable" : "unauthenticated",
@@ -105,10 +110,10 @@ const struct broker_nng_login *broker_nng_call_log_in(struct broker_nng_server *
 void broker_nng_key_waits_sweep(struct broker_nng_server *server) {
     struct broker_nng_key_wait *wait, *next;
     HASH_ITER (hh, server->key_waits, wait, next) {
-        if (!wait->has_ended && !server->is_stopping) continue;
+        if (wait->check && !server->is_stopping) continue;
         HASH_DEL(server->key_waits, wait);
+        if (wait->check) broker_login_check_abandon(wait->check);
         calls_resume(wait);
-        broker_principal_fini(&wait->principal);
         rt_free(wait);
     }
 }

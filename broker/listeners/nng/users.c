@@ -3,6 +3,7 @@
 #include <assert.h>
 
 #include "broker/service/identity.h"
+#include "broker/service/identity/sasl.h"
 
 // ACCOUNTS
 
@@ -51,14 +52,17 @@ static struct broker_nng_login *login_add(struct broker_nng_server *server, cons
                                           const struct broker_principal *principal) {
     struct broker_nng_login *login = RT_NEW(struct broker_nng_login);
     login->token = rt_strdup(token);
+    struct rt_bytes bare = rt_bytes_of(login->token);
+    (void)broker_sasl_strip(&bare, "token:");
     if (principal->lists.client) login->role_list = rt_strdup(principal->lists.client);
     login->account = account_of(server, principal);
-    login->user = (struct broker_handle_user){.role = principal->role ? login->account->role : NULL,
-                                              .lists.client = login->role_list,
-                                              .expires_s = principal->expires_s,
-                                              .auth_method = token[0] ? "token" : NULL,
-                                              .auth_data = token[0] ? login->token : NULL,
-                                              .client = "nng"};
+    login->user =
+        (struct broker_handle_user){.role = principal->role ? login->account->role : NULL,
+                                    .lists.client = login->role_list,
+                                    .expires_s = principal->expires_s,
+                                    .auth_method = token[0] ? "token" : NULL,
+                                    .auth_data = token[0] ? (const char *)bare.data : NULL,
+                                    .client = "nng"};
     HASH_ADD_KEYPTR(hh, server->logins, login->token, strlen(token), login);
     return login;
 }
@@ -81,17 +85,6 @@ rt_err broker_nng_log_in(struct broker_nng_server *server, struct rt_bytes token
         rt_why_set(why, err, "this broker needs the option token=TOKEN in each request");
     broker_principal_fini(&principal);
     return err;
-}
-
-bool broker_nng_await_keys(struct broker_nng_server *server, struct broker_principal *principal,
-                           struct rt_bytes token,
-                           void (*arrived)(struct broker_principal *principal)) {
-    const struct broker_login presented = {
-        .method = RT_BYTES_LITERAL("token"), .data = token, .keys_arrived = arrived};
-    broker_principal_init(principal, server->service, on_access_lost);
-    if (broker_principal_login(principal, &presented, NULL) == RT_EAGAIN) return true;
-    broker_principal_fini(principal);
-    return false;
 }
 
 void broker_nng_logins_forget(struct broker_nng_server *server) {

@@ -31,12 +31,6 @@ struct broker_nng_login {
 RT_CHECK
 rt_err broker_nng_log_in(struct broker_nng_server *server, struct rt_bytes token,
                          const struct broker_nng_login **login, struct rt_why *why);
-// After a failed login: returns true if keys that may be fetched could change the result. Then
-// `arrived` follows, and the caller ends the principal.
-struct broker_principal;
-bool broker_nng_await_keys(struct broker_nng_server *server, struct broker_principal *principal,
-                           struct rt_bytes token,
-                           void (*arrived)(struct broker_principal *principal));
 // Called every second, so that a token is verified once a second, and not for each request.
 void broker_nng_logins_forget(struct broker_nng_server *server);
 

@@ -10,24 +10,6 @@ enum { NAME_SIZE = 256 };
 
 // AUTHENTICATION
 
-static void on_keys(struct broker_principal *principal) {
-    enum { SIZE_SIZE = 4 };
-    struct broker_conn *conn = rt_container_of(principal, struct broker_conn, principal);
-    struct rt_buf frame = conn->waiting_login;
-    struct proto_pulsar_frame parts;
-    struct proto_pulsar_command command;
-    conn->waiting_login = (struct rt_buf){0};
-    rt_arena_clear(&conn->arena);
-    rt_err err = proto_pulsar_frame_decode(rt_bytes_skip(rt_buf_bytes(&frame), SIZE_SIZE), &parts);
-    if (!err) err = proto_pulsar_command_decode(parts.command, &conn->arena, &command);
-    if (err)
-        rt_conn_close(&conn->stream, err);
-    else
-        conn->login_again(conn, &command, NULL);
-    rt_buf_fini(&frame);
-    broker_conn_pause_update(conn);
-}
-
 // `name` receives the common name of the client's certificate, unless a front has forwarded it.
 static struct broker_login login_of(struct broker_conn *conn, struct rt_bytes method,
                                     struct rt_bytes data, char name[NAME_SIZE]) {
@@ -35,8 +17,8 @@ static struct broker_login login_of(struct broker_conn *conn, struct rt_bytes me
     return (struct broker_login){.method = method,
                                  .data = data,
                                  .certificate = conn->certificate ? conn->certificate : name,
-                                 .forgets_credentials = true,
-                                 .keys_arrived = on_keys};
+                                 .peer = rt_conn_peer(&conn->stream),
+                                 .forgets_credentials = true};
 }
 
 static void client_refuse(struct broker_conn *conn, enum proto_pulsar_server_error error,
@@ -50,19 +32,23 @@ static void client_refuse(struct broker_conn *conn, enum proto_pulsar_server_err
 
 // Clients give up after AuthenticationError and AuthorizationError, and try again after
 // ServiceNotReady.
-static void login_fail(struct broker_conn *conn, const struct proto_pulsar_command *command,
-                       rt_err err, const char *why) {
+static void login_fail(struct broker_conn *conn, rt_err err, const char *why) {
     if (err == RT_EACCESS) return client_refuse(conn, PROTO_PULSAR_ERR_AUTHENTICATION_ERROR, why);
     if (err == RT_EREFUSED) return client_refuse(conn, PROTO_PULSAR_ERR_AUTHORIZATION_ERROR, why);
-    if (err != RT_EAGAIN) return client_refuse(conn, PROTO_PULSAR_ERR_SERVICE_NOT_READY, why);
-    struct rt_writer w = rt_writer_into(&conn->waiting_login);
-    proto_pulsar_command_encode(command, 0, &w);
+    client_refuse(conn, PROTO_PULSAR_ERR_SERVICE_NOT_READY, why);
+}
+
+static void on_login(struct broker_principal *principal, rt_err err, const char *why) {
+    struct broker_conn *conn = rt_container_of(principal, struct broker_conn, principal);
+    if (err)
+        login_fail(conn, err, why);
+    else
+        conn->logged_in(conn);
     broker_conn_pause_update(conn);
 }
 
-bool conn_access_authenticate(struct broker_conn *conn,
-                              const struct proto_pulsar_command *command) {
-    const struct proto_pulsar_connect *connect = &command->connect;
+void conn_access_authenticate(struct broker_conn *conn,
+                              const struct proto_pulsar_connect *connect) {
     char name[NAME_SIZE];
     struct rt_why why = {{0}};
     struct broker_login login = login_of(conn, connect->auth_method_name, connect->auth_data, name);
@@ -71,9 +57,10 @@ bool conn_access_authenticate(struct broker_conn *conn,
     login.original_method = connect->original_auth_method;
     login.original_data = connect->original_auth_data;
     login.claims_proxy = connect->has_proxy_version;
+    login.done = on_login;
     rt_err err = broker_principal_login(&conn->principal, &login, &why);
-    if (err) login_fail(conn, command, err, why.text);
-    return !err;
+    if (err == RT_EAGAIN) return broker_conn_pause_update(conn);
+    on_login(&conn->principal, err, why.text);
 }
 
 // BEHIND A FRONT. The first server that gets the client authenticates it and refreshes its
@@ -172,21 +159,28 @@ static void on_access_lost(struct broker_principal *principal, enum broker_acces
     client_refuse(conn, PROTO_PULSAR_ERR_AUTHENTICATION_ERROR, "The credentials have expired");
 }
 
+static void on_renewal(struct broker_principal *principal, rt_err err, const char *why) {
+    struct broker_conn *conn = rt_container_of(principal, struct broker_conn, principal);
+    if (err)
+        login_fail(conn, err, why);
+    else if (conn->server->is_shard)
+        conn_forwarded_client_give(conn);  // the roles may have changed
+}
+
 rt_err on_auth_response(struct broker_conn *conn, struct proto_pulsar_command *command) {
     const struct proto_pulsar_auth_data *data = &command->auth_response.response;
     char name[NAME_SIZE];
     struct rt_why why = {{0}};
-    if (!conn->principal.is_renewing || conn->waiting_login.size) return RT_OK;
-    const struct broker_login login = login_of(conn, data->auth_method_name, data->auth_data, name);
+    if (!conn->principal.is_renewing || broker_principal_is_logging_in(&conn->principal))
+        return RT_OK;
+    struct broker_login login = login_of(conn, data->auth_method_name, data->auth_data, name);
+    login.done = on_renewal;
     rt_err err = broker_principal_renew(&conn->principal, &login, &why);
-    if (err)
-        login_fail(conn, command, err, why.text);
-    else if (conn->server->is_shard)
-        conn_forwarded_client_give(conn);  // the roles may have changed
+    if (err != RT_EAGAIN) on_renewal(&conn->principal, err, why.text);
     return RT_OK;
 }
 
-void conn_access_init(struct broker_conn *conn, conn_permitted_fn *login_again) {
-    conn->login_again = login_again;
+void conn_access_init(struct broker_conn *conn, void (*logged_in)(struct broker_conn *conn)) {
+    conn->logged_in = logged_in;
     broker_principal_init(&conn->principal, conn->server->service, on_access_lost);
 }

@@ -17,11 +17,9 @@ struct broker_refusal;
 typedef void conn_permitted_fn(struct broker_conn *conn, struct proto_pulsar_command *command,
                                const struct broker_refusal *refusal);
 
-// `login_again` runs CONNECT or AUTH_RESPONSE again after a wait for the keys of an issuer.
-void conn_access_init(struct broker_conn *conn, conn_permitted_fn *login_again);
-// Authenticates the client. Returns false if the command waits, or if the client is refused; then
-// the error was sent, and the connection ends.
-bool conn_access_authenticate(struct broker_conn *conn, const struct proto_pulsar_command *command);
+void conn_access_init(struct broker_conn *conn, void (*logged_in)(struct broker_conn *conn));
+// Calls `logged_in`, perhaps before it returns, or sends an error and ends the connection.
+void conn_access_authenticate(struct broker_conn *conn, const struct proto_pulsar_connect *connect);
 // conn_forwarded_client_take accepts the identity of a client that a front forwards, or
 // its new roles.
 // conn_forwarded_client_give sends the identity of a client that was authenticated here to the

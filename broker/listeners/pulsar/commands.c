@@ -57,19 +57,9 @@ static void on_closed(struct rt_conn *stream, rt_err why) {
 
 // CONNECT
 
-static rt_err on_connect(struct broker_conn *conn, struct proto_pulsar_command *command) {
-    const struct proto_pulsar_connect *connect = &command->connect;
+static void on_logged_in(struct broker_conn *conn) {
     struct broker_server *server = conn->server;
-    int32_t version = connect->protocol_version;
-    if (!conn_access_authenticate(conn, command)) return RT_OK;
-    conn->version = version < PROTO_PULSAR_VERSION ? version : PROTO_PULSAR_VERSION;
-    conn->takes_entry_metadata = server->exposes_entry_metadata &&
-                                 conn->version >= ENTRY_METADATA_VERSION &&
-                                 connect->feature_flags.supports_broker_entry_metadata;
-    conn->expects_sources = connect->feature_flags.supports_repl_dedup_by_lid_and_eid;
     conn->state = CONN_READY;
-    snprintf(conn->client, sizeof(conn->client), "%.*s", (int)connect->client_version.size,
-             (const char *)connect->client_version.data);
     rt_log_info("broker", "client connected peer=%s version=%s protocol=%d",
                 rt_conn_peer(&conn->stream), conn->client, conn->version);
     if (server->is_shard) conn_forwarded_client_give(conn);
@@ -91,6 +81,20 @@ static rt_err on_connect(struct broker_conn *conn, struct proto_pulsar_command *
                               .has_supports_scalable_topics = server->config->serves_layouts},
             .has_feature_flags = true}};
     broker_conn_send(conn, &answer);
+}
+
+static rt_err on_connect(struct broker_conn *conn, struct proto_pulsar_command *command) {
+    const struct proto_pulsar_connect *connect = &command->connect;
+    struct broker_server *server = conn->server;
+    int32_t version = connect->protocol_version;
+    conn->version = version < PROTO_PULSAR_VERSION ? version : PROTO_PULSAR_VERSION;
+    conn->takes_entry_metadata = server->exposes_entry_metadata &&
+                                 conn->version >= ENTRY_METADATA_VERSION &&
+                                 connect->feature_flags.supports_broker_entry_metadata;
+    conn->expects_sources = connect->feature_flags.supports_repl_dedup_by_lid_and_eid;
+    snprintf(conn->client, sizeof(conn->client), "%.*s", (int)connect->client_version.size,
+             (const char *)connect->client_version.data);
+    conn_access_authenticate(conn, connect);
     return RT_OK;
 }
 
@@ -194,7 +198,7 @@ static void refuse_command(struct broker_conn *conn, rt_err err) {
     rt_conn_close(&conn->stream, err);
 }
 
-// Continues with a command that has waited for its permission, or for the keys of an issuer.
+// Continues with a command that has waited for its permission.
 static void on_permitted(struct broker_conn *conn, struct proto_pulsar_command *command,
                          const struct broker_refusal *refusal) {
     uint64_t request = refusal ? request_of(command) : 0;
@@ -279,7 +283,7 @@ void broker_conn_accept(struct broker_server *server, struct rt_incoming *incomi
     struct broker_conn *conn = broker_conn_new(server);
     conn->client_lives = client_lives;
     if (network[0]) conn->network = rt_strdup(network);
-    conn_access_init(conn, on_permitted);
+    conn_access_init(conn, on_logged_in);
     broker_conn_keep_alive(conn);
     rt_conn_accept(&conn->stream, server->loop, incoming, &events, &server->streams);
     if (!server->is_shard && !rt_conn_awaits_peer(&conn->stream)) on_peer(&conn->stream);

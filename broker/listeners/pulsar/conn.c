@@ -105,7 +105,8 @@ void broker_conn_pause_update(struct broker_conn *conn) {
     size_t requests_max = conn->is_paused ? REQUESTS_HIGH / 2 : REQUESTS_HIGH;
     bool is_over = has_pending(conn, 1) || conn->holds > conn->attached + requests_max ||
                    rt_timer_is_armed(&conn->throttle) || conn->loads > LOADS_HIGH ||
-                   has_unread(conn) || (conn->state == CONN_NEW && conn->waiting_login.size);
+                   has_unread(conn) ||
+                   (conn->state == CONN_NEW && broker_principal_is_logging_in(&conn->principal));
     if (is_over == conn->is_paused || conn->state == CONN_OVER) return;
     conn->is_paused = is_over;
     if (is_over && !rt_timer_is_armed(&conn->paused_ping))
@@ -189,7 +190,6 @@ void broker_conn_drop(struct broker_conn *conn) {
     rt_free(conn->certificate);
     rt_free(conn->network);
     rt_arena_fini(&conn->arena);
-    rt_buf_fini(&conn->waiting_login);
     rt_buf_fini(&conn->out);
     rt_free(conn);
     server->conn_count--;

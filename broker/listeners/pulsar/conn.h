@@ -81,9 +81,7 @@ struct broker_conn {
     bool is_paused;         // it is not read
     struct rt_arena arena;  // of the current command
     struct broker_principal principal;
-    // CONNECT or AUTH_RESPONSE while it waits for the keys of an issuer, encoded; otherwise empty.
-    struct rt_buf waiting_login;
-    conn_permitted_fn *login_again;
+    void (*logged_in)(struct broker_conn *conn);
     // The common name of the client's certificate if a front has forwarded it, otherwise NULL.
     char *certificate;
     char *network;  // the advertised listener of the port that the client came in on; NULL: none

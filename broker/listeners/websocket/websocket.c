@@ -163,13 +163,8 @@ static void session_open(struct broker_websockets *sockets, struct rt_http_reque
         return rt_http_reply_reason(request, 503,
                                     "The broker or this role has the maximum number of WebSockets "
                                     "(geminga.maxWebSockets)");
-    const struct broker_handle_user user = {.role = principal->role,
-                                            .lists = principal->lists,
-                                            .expires_s = principal->expires_s,
-                                            .auth_method = target->auth_method,
-                                            .auth_data = target->auth_data,
-                                            .client = "WebSocket"};
-    const struct websocket_opening opening = {sockets->service, &user, role, request, target};
+    const struct websocket_opening opening = {sockets->service, &target->user, role, request,
+                                              target};
     struct websocket_session *session = target->kind == BROKER_WEBSOCKET_PRODUCER
                                             ? websocket_producer_new(&opening, &why)
                                             : websocket_consumer_new(&opening, &why);
@@ -184,34 +179,18 @@ static void session_open(struct broker_websockets *sockets, struct rt_http_reque
     rt_list_push_back(&sockets->sessions, &session->link);
 }
 
-static void on_access_lost(struct broker_principal *principal, enum broker_access_loss loss,
-                           struct broker_grant *grant) {
-    (void)principal;  // it ends with the handshake; the session's handle watches the access
-    (void)loss;
-    (void)grant;
-}
-
 void broker_websocket_serve(struct broker_websockets *sockets, struct rt_http_request *request,
                             const struct broker_websocket_target *target) {
-    struct rt_why why = {{0}};
     struct broker_principal principal;
-    struct broker_login login = {0};
     const char *problem = websocket_handshake_problem(request);
     if (problem) return rt_http_reply_reason(request, 400, problem);
     if (sockets->closed) return rt_http_reply_reason(request, 503, "The broker is stopping");
     if (broker_reach_problem(sockets->service))
         return rt_http_reply_reason(request, 503, broker_stepped_aside);
-    if (target->auth_data) {
-        login.method = rt_bytes_of(target->auth_method);
-        login.data = rt_bytes_of(target->auth_data);
-    }
-    broker_principal_init(&principal, sockets->service, on_access_lost);
-    rt_err err = broker_principal_login(&principal, &login, &why);
-    if (err)
-        refuse(request, err == RT_EUNREACHABLE ? 503 : 401,
-               "Failed to create producer/consumer: ", why.text);
-    else
-        session_open(sockets, request, target, &principal);
+    broker_principal_init(&principal, sockets->service, NULL);
+    broker_principal_assume(&principal, target->user.role, NULL);
+    broker_principal_set_role_lists(&principal, target->user.lists);
+    session_open(sockets, request, target, &principal);
     broker_principal_fini(&principal);
 }
 

@@ -9,6 +9,7 @@
 #define GEMINGA_BROKER_LISTENERS_WEBSOCKET_WEBSOCKET_H
 
 #include "broker/listeners/websocket/connection.h"
+#include "broker/service/handles/handle.h"
 
 struct broker_service;
 struct broker_websockets;
@@ -28,10 +29,9 @@ enum broker_websocket_kind {
 // What a path names. Borrowed for the call. The other parameters are read from the query.
 struct broker_websocket_target {
     enum broker_websocket_kind kind;
-    const char *topic;         // full name; NULL: the query names topics or a pattern
-    const char *subscription;  // of a consumer
-    const char *auth_method;   // "token" or "basic"
-    const char *auth_data;     // NULL: the user has sent none
+    const char *topic;               // full name; NULL: the query names topics or a pattern
+    const char *subscription;        // of a consumer
+    struct broker_handle_user user;  // as the HTTP server has identified it
 };
 
 struct broker_websockets *broker_websockets_open(struct broker_service *service,

@@ -1,125 +1,182 @@
 #include "broker/service/identity/logins.h"
 
 #include "broker/auth/auth.h"
-#include "runtime/work.h"
+#include "broker/service/identity/password_queue.h"
+#include "broker/service/identity/sasl.h"
 
-enum { HASH_WAIT_MS = 5000, CHECKS_A_TURN = 32, ARENA_BYTES = 256 };
+enum { CHECKS_A_TURN = 32, ARENA_BYTES = 256 };
 
 struct broker_logins {
     struct rt_loop *loop;
     const struct broker_auth *auth;
-    struct rt_list fresh, to_hash;  // of checks
+    struct password_queue *passwords;  // NULL: none has come yet
+    struct rt_list fresh;              // of checks
     struct rt_timer turn;
-    struct rt_work work;
-    struct broker_login_check *hashing;  // the worker uses its arena and its result
-    struct rt_task *closed;
+};
+
+// What is known about a login so far. It borrows from the login and from `arena`.
+struct proof {
+    struct broker_logins *logins;
+    const struct broker_login *login;
+    struct rt_arena *arena;
+    struct broker_identity *identity;
+    struct rt_why *why;
+    struct rt_bytes token;           // after RT_EAGAIN, if `password` has no credentials
+    struct password_check password;  // after RT_EAGAIN otherwise
+    bool is_token_refused;  // The password has the form of a token, and `why` is its fault.
 };
 
 struct broker_login_check {
     struct rt_list link;
-    struct broker_logins *logins;
-    broker_login_checked_fn *checked;  // NULL: abandoned
+    broker_login_checked_fn *checked;
     void *owner;
-    // `quick` is tried first, on the loop, so that a token never waits behind passwords.
-    struct broker_credentials quick, hashed;
-    bool has_quick, has_hashed;
-    struct broker_key_wait keys;
-    uint64_t began_ns;
-    struct rt_arena arena;
-    rt_err err;  // the result from here
+    struct proof proof;
+    struct broker_login login;
     struct broker_identity identity;
-    const char *why;
+    struct rt_why why;
+    struct broker_key_wait keys;
+    struct rt_arena arena;
 };
 
-static void check_free(struct broker_login_check *check) {
-    (void)broker_key_wait_cancel(&check->keys);
-    rt_list_remove(&check->link);
-    rt_arena_fini(&check->arena);
-    rt_free(check);
+// PROOFS
+
+// The providers answer at once for all methods but "basic".
+static rt_err method_prove(struct proof *proof, struct rt_bytes method, struct rt_bytes data) {
+    const char *certificate = proof->login->certificate;
+    if (rt_bytes_equal(method, RT_BYTES_LITERAL("token"))) (void)broker_sasl_strip(&data, "token:");
+    const struct broker_credentials given = {method, data, certificate ? certificate : "",
+                                             proof->login->uses_known_keys};
+    rt_err err = broker_auth_identify(proof->logins->auth, &given, proof->arena, proof->identity,
+                                      proof->why);
+    proof->identity->method = method;
+    proof->identity->data = proof->token = data;
+    return err;
 }
 
-static void check_end(struct broker_login_check *check) {
-    if (check->checked) check->checked(check->owner, check->err, &check->identity, check->why);
-    check_free(check);
+static rt_err password_conclude(struct proof *proof, rt_err err) {
+    struct rt_bytes credentials = proof->password.credentials;
+    if (err == RT_EBUSY)
+        return rt_why_set(proof->why, err, "too many passwords wait to be checked");
+    if (err == RT_EACCESS && !proof->is_token_refused)
+        return rt_why_set(proof->why, err, "unknown user or invalid password");
+    if (err) return err;
+    *proof->identity =
+        (struct broker_identity){.method = RT_BYTES_LITERAL("basic"), .data = credentials};
+    proof->identity->role = rt_arena_text(proof->arena, broker_sasl_cut(&credentials, ':'));
+    return RT_OK;
 }
 
-static void check_identify(struct broker_login_check *check,
-                           const struct broker_credentials *credentials) {
-    const struct broker_auth *auth = check->logins->auth;
-    struct rt_why why = {{0}};
-    check->err = broker_auth_identify(auth, credentials, &check->arena, &check->identity, &why);
-    check->why = rt_arena_text(&check->arena, rt_bytes_of(why.text));
+static rt_err password_recall(struct proof *proof, struct rt_bytes user, struct rt_bytes password) {
+    struct broker_logins *logins = proof->logins;
+    size_t size = user.size + 1 + password.size;
+    uint8_t *joined = rt_arena_alloc(proof->arena, size);
+    struct rt_writer w = rt_writer_over(joined, size);
+    rt_write_bytes(&w, user);
+    rt_write_u8(&w, ':');
+    rt_write_bytes(&w, password);
+    proof->password.credentials = RT_BYTES(joined, size);
+    if (!broker_auth_may_know_password(logins->auth, proof->password.credentials))
+        return password_conclude(proof, RT_EACCESS);
+    if (!logins->passwords) logins->passwords = password_queue_open(logins->loop, logins->auth);
+    return password_conclude(
+        proof, password_queue_recall(logins->passwords, &proof->password, proof->login->peer));
+}
+
+// The token comes first, so that it never waits behind passwords. If no provider takes the
+// password, `method` decides: the client may have its certificate's role, or the anonymous one.
+static rt_err password_prove(struct proof *proof, struct rt_bytes user, struct rt_bytes password) {
+    const struct broker_auth *auth = proof->logins->auth;
+    const struct broker_login *login = proof->login;
+    const bool is_basic = login->method.size > 0;
+    if (broker_auth_takes_tokens(auth)) {
+        rt_err err = method_prove(proof, RT_BYTES_LITERAL("token"), password);
+        if (err != RT_EACCESS) return err;
+        if (!is_basic && (!user.size || !broker_auth_takes_passwords(auth))) return err;
+        proof->is_token_refused = rt_bytes_starts_with(proof->token, RT_BYTES_LITERAL("eyJ"));
+    }
+    if (broker_auth_takes_passwords(auth) && (is_basic || user.size))
+        return password_recall(proof, user, password);
+    return method_prove(proof, login->method, login->data);
+}
+
+static rt_err proof_begin(struct proof *proof) {
+    const struct broker_login *login = proof->login;
+    struct rt_bytes password = login->data;
+    if (!login->method.size && login->password.size)
+        return password_prove(proof, login->user, login->password);
+    if (!rt_bytes_equal(login->method, RT_BYTES_LITERAL("basic")))
+        return method_prove(proof, login->method, login->data);
+    const struct rt_bytes user = broker_sasl_cut(&password, ':');
+    return password_prove(proof, user, password);
 }
 
 // The role of a proxy may only act for another role.
-static void check_conclude(struct broker_login_check *check) {
-    const char *role = check->err ? NULL : check->identity.role;
-    if (role && broker_auth_original_fault(check->logins->auth, role, RT_BYTES(NULL, 0), false)) {
-        check->err = RT_EACCESS;
-        check->why = "the role is that of a proxy";
-    }
-    check_end(check);
+static rt_err proof_end(const struct proof *proof, rt_err err) {
+    const struct broker_login *login = proof->login;
+    const char *role = err ? NULL : proof->identity->role;
+    if (!role) return err;
+    if (login->wanted_role.size && !rt_bytes_equal(login->wanted_role, rt_bytes_of(role)))
+        return rt_why_set(proof->why, RT_EACCESS,
+                          "the token is for another role than the authorization id");
+    if (!login->allows_proxy &&
+        broker_auth_original_fault(proof->logins->auth, role, RT_BYTES(NULL, 0), false))
+        return rt_why_set(proof->why, RT_EACCESS, "the role is that of a proxy");
+    return RT_OK;
 }
 
-static void logins_free(struct broker_logins *logins) {
-    rt_defer(logins->loop, logins->closed);
-    rt_free(logins);
+rt_err broker_login_try(struct broker_logins *logins, const struct broker_login *login,
+                        struct rt_arena *arena, struct broker_identity *identity,
+                        struct rt_why *why) {
+    struct proof proof = {
+        .logins = logins, .login = login, .arena = arena, .identity = identity, .why = why};
+    *identity = (struct broker_identity){0};
+    return proof_end(&proof, proof_begin(&proof));
 }
 
-// PASSWORDS
-
-static void hash_next(struct broker_logins *logins);
-
-static void hash_run(struct rt_work *work) {
-    struct broker_login_check *check = rt_container_of(work, struct broker_logins, work)->hashing;
-    check_identify(check, &check->hashed);
-}
-
-static void on_hashed(struct rt_work *work) {
-    struct broker_logins *logins = rt_container_of(work, struct broker_logins, work);
-    check_conclude(logins->hashing);
-    logins->hashing = NULL;
-    if (logins->closed) return logins_free(logins);
-    hash_next(logins);
-}
-
-// The work is detached, since the machine's few workers also serve storage.
-static void hash_next(struct broker_logins *logins) {
-    while (!logins->hashing && !rt_list_is_empty(&logins->to_hash)) {
-        struct broker_login_check *check =
-            rt_container_of(rt_list_pop_front(&logins->to_hash), struct broker_login_check, link);
-        if (rt_loop_now(logins->loop) - check->began_ns > HASH_WAIT_MS * RT_NS_PER_MS) {
-            check->err = RT_EBUSY;
-            check->why = "too many passwords wait to be checked";
-            check_end(check);
-            continue;
-        }
-        logins->hashing = check;
-        rt_work_submit_detached(&logins->work, logins->loop, hash_run, on_hashed,
-                                "broker.password");
-    }
+struct broker_identity broker_identity_copy(const struct broker_identity *identity,
+                                            struct rt_arena *arena) {
+    return (struct broker_identity){.role = rt_arena_optional_text(arena, identity->role),
+                                    .role_list = rt_arena_optional_text(arena, identity->role_list),
+                                    .expires_s = identity->expires_s,
+                                    .method = rt_arena_copy(arena, identity->method),
+                                    .data = rt_arena_copy(arena, identity->data)};
 }
 
 // CHECKS
 
+static void check_end(struct broker_login_check *check, rt_err err) {
+    err = proof_end(&check->proof, err);
+    check->proof.password.done = NULL;
+    check->checked(check->owner, err, &check->identity, check->why.text);
+    broker_login_check_abandon(check);
+}
+
 static void check_queue(struct broker_login_check *check) {
-    rt_list_push_back(&check->logins->fresh, &check->link);
-    if (!rt_timer_is_armed(&check->logins->turn)) rt_timer_after(&check->logins->turn, 0);
+    struct broker_logins *logins = check->proof.logins;
+    rt_list_push_back(&logins->fresh, &check->link);
+    if (!rt_timer_is_armed(&logins->turn)) rt_timer_after(&logins->turn, 0);
 }
 
 static void on_keys(struct broker_key_wait *keys) {
     struct broker_login_check *check = rt_container_of(keys, struct broker_login_check, keys);
-    check->quick.has_waited = true;
+    check->login.uses_known_keys = true;
     check_queue(check);
 }
 
+static void on_password(struct password_check *password, rt_err err) {
+    struct broker_login_check *check =
+        rt_container_of(password, struct broker_login_check, proof.password);
+    check_end(check, password_conclude(&check->proof, err));
+}
+
 static void check_run(struct broker_login_check *check) {
-    struct broker_logins *logins = check->logins;
-    if (check->has_quick) check_identify(check, &check->quick);
-    if (check->err == RT_EAGAIN)
-        return broker_auth_await_keys(logins->auth, &check->keys, check->quick.data, on_keys);
-    if (check->err != RT_EACCESS || !check->has_hashed) return check_conclude(check);
-    rt_list_push_back(&logins->to_hash, &check->link);
+    struct proof *proof = &check->proof;
+    rt_err err = proof_begin(proof);
+    if (err != RT_EAGAIN) return check_end(check, err);
+    if (!proof->password.credentials.size)
+        return broker_auth_await_keys(proof->logins->auth, &check->keys, proof->token, on_keys);
+    proof->password.done = on_password;
+    password_queue_add(proof->logins->passwords, &proof->password);
 }
 
 static void turn_run(struct rt_timer *timer) {
@@ -128,70 +185,60 @@ static void turn_run(struct rt_timer *timer) {
         check_run(
             rt_container_of(rt_list_pop_front(&logins->fresh), struct broker_login_check, link));
     if (!rt_list_is_empty(&logins->fresh)) rt_timer_after(timer, 0);
-    hash_next(logins);
-}
-
-// A password that no provider could check does not count, so the certificate decides.
-static void password_take(struct broker_login_check *check, const struct broker_login *login) {
-    const struct broker_auth *auth = check->logins->auth;
-    size_t size = login->user.size + 1 + login->password.size;
-    uint8_t *joined = rt_arena_alloc(&check->arena, size);
-    struct rt_writer w = rt_writer_over(joined, size);
-    rt_write_bytes(&w, login->user);
-    rt_write_u8(&w, ':');
-    rt_write_bytes(&w, login->password);
-    check->hashed.data = RT_BYTES(joined, size);
-    check->has_hashed = login->user.size && broker_auth_takes_passwords(auth);
-    check->has_quick = !check->has_hashed || broker_auth_takes_tokens(auth);
-    if (!broker_auth_takes_tokens(auth)) return;
-    check->quick.method = RT_BYTES_LITERAL("token");
-    check->quick.data = rt_bytes_skip(check->hashed.data, login->user.size + 1);
-}
-
-static void credentials_take(struct broker_login_check *check, const struct broker_login *login) {
-    const char *certificate = rt_arena_optional_text(&check->arena, login->certificate);
-    check->quick.certificate = check->hashed.certificate = certificate ? certificate : "";
-    check->hashed.method = RT_BYTES_LITERAL("basic");
-    if (!login->method.size && login->password.size) return password_take(check, login);
-    check->quick.method = rt_arena_copy(&check->arena, login->method);
-    check->quick.data = check->hashed.data = rt_arena_copy(&check->arena, login->data);
-    check->has_hashed = rt_bytes_equal(login->method, check->hashed.method) &&
-                        broker_auth_takes_passwords(check->logins->auth);
-    check->has_quick = !check->has_hashed;
 }
 
 struct broker_login_check *broker_login_check_start(struct broker_logins *logins,
                                                     const struct broker_login *login, void *owner,
                                                     broker_login_checked_fn *checked) {
     struct broker_login_check *check = RT_NEW(struct broker_login_check);
-    *check = (struct broker_login_check){.logins = logins,
-                                         .checked = checked,
-                                         .owner = owner,
-                                         .began_ns = rt_loop_now(logins->loop),
-                                         .arena.chunk_size = ARENA_BYTES,
-                                         .err = RT_EACCESS};
-    credentials_take(check, login);
+    struct rt_arena *arena = &check->arena;
+    arena->chunk_size = ARENA_BYTES;
+    check->checked = checked;
+    check->owner = owner;
+    check->login =
+        (struct broker_login){.method = rt_arena_copy(arena, login->method),
+                              .data = rt_arena_copy(arena, login->data),
+                              .user = rt_arena_copy(arena, login->user),
+                              .password = rt_arena_copy(arena, login->password),
+                              .wanted_role = rt_arena_copy(arena, login->wanted_role),
+                              .certificate = rt_arena_optional_text(arena, login->certificate),
+                              .peer = rt_arena_optional_text(arena, login->peer),
+                              .allows_proxy = login->allows_proxy,
+                              .uses_known_keys = login->uses_known_keys};
+    check->proof = (struct proof){.logins = logins,
+                                  .login = &check->login,
+                                  .arena = arena,
+                                  .identity = &check->identity,
+                                  .why = &check->why};
     check_queue(check);
     return check;
 }
 
 void broker_login_check_abandon(struct broker_login_check *check) {
-    check->checked = NULL;
-    if (check != check->logins->hashing) check_free(check);
+    struct proof *proof = &check->proof;
+    if (proof->password.done) password_queue_remove(proof->logins->passwords, &proof->password);
+    (void)broker_key_wait_cancel(&check->keys);
+    rt_list_remove(&check->link);
+    rt_arena_fini(&check->arena);
+    rt_free(check);
 }
+
+// OPENING AND CLOSING
 
 struct broker_logins *broker_logins_open(struct rt_loop *loop, const struct broker_auth *auth) {
     struct broker_logins *logins = RT_NEW(struct broker_logins);
     logins->loop = loop;
     logins->auth = auth;
     rt_list_init(&logins->fresh);
-    rt_list_init(&logins->to_hash);
     rt_timer_init(&logins->turn, loop, turn_run, "broker.logins");
     return logins;
 }
 
 void broker_logins_close(struct broker_logins *logins, struct rt_task *closed) {
     rt_timer_cancel(&logins->turn);
-    logins->closed = closed;
-    if (!logins->hashing) logins_free(logins);
+    if (logins->passwords)
+        password_queue_close(logins->passwords, closed);
+    else
+        rt_defer(logins->loop, closed);
+    rt_free(logins);
 }

@@ -1,4 +1,4 @@
-// Logging in, and the expiry of credentials.
+// The login of a principal, and the renewal of its credentials.
 #include <assert.h>
 #include <string.h>
 
@@ -7,55 +7,9 @@
 #include "broker/service/identity/grant_watch.h"
 #include "broker/service/identity/role_share.h"
 
+enum { ARENA_BYTES = 256 };
+
 // CREDENTIALS
-
-// What a login has proven, and by which credentials.
-struct proof {
-    struct broker_identity identity;
-    struct rt_bytes method, data;
-    bool has_waited;  // The caller sets it before the credentials are checked.
-};
-
-static rt_err credentials_prove(const struct broker_auth *auth, struct broker_credentials given,
-                                struct rt_arena *arena, struct proof *proof, struct rt_why *why) {
-    if (!given.certificate) given.certificate = "";
-    given.has_waited = proof->has_waited;
-    proof->method = given.method;
-    proof->data = given.data;
-    return broker_auth_identify(auth, &given, arena, &proof->identity, why);
-}
-
-// The error of the password is reported if both fail, since a user name suggests a password.
-static rt_err password_prove(const struct broker_auth *auth, const struct broker_login *login,
-                             struct rt_arena *arena, struct proof *proof, struct rt_why *why) {
-    const struct broker_credentials token = {.method = RT_BYTES_LITERAL("token"),
-                                             .data = login->password,
-                                             .certificate = login->certificate};
-    struct rt_why token_why = {{0}};
-    if (!login->user.size || !broker_auth_takes_passwords(auth))
-        return credentials_prove(auth, token, arena, proof, why);
-    size_t size = login->user.size + 1 + login->password.size;
-    uint8_t *joined = rt_arena_alloc(arena, size);
-    memcpy(joined, login->user.data, login->user.size);
-    joined[login->user.size] = ':';
-    memcpy(joined + login->user.size + 1, login->password.data, login->password.size);
-    const struct broker_credentials basic = {.method = RT_BYTES_LITERAL("basic"),
-                                             .data = RT_BYTES(joined, size),
-                                             .certificate = login->certificate};
-    rt_err err = credentials_prove(auth, basic, arena, proof, why);
-    if (!err || !broker_auth_takes_tokens(auth)) return err;
-    err = credentials_prove(auth, token, arena, proof, &token_why);
-    return err == RT_EUNREACHABLE ? rt_why_set(why, err, "%s", token_why.text) : err;
-}
-
-static rt_err login_prove(const struct broker_auth *auth, const struct broker_login *login,
-                          struct rt_arena *arena, struct proof *proof, struct rt_why *why) {
-    const struct broker_credentials given = {
-        .method = login->method, .data = login->data, .certificate = login->certificate};
-    if (!login->method.size && login->password.size)
-        return password_prove(auth, login, arena, proof, why);
-    return credentials_prove(auth, given, arena, proof, why);
-}
 
 void broker_principal_set_credentials(struct broker_principal *principal, struct rt_bytes method,
                                       struct rt_bytes data) {
@@ -64,142 +18,6 @@ void broker_principal_set_credentials(struct broker_principal *principal, struct
     if (!data.size) return;
     rt_buf_append(&principal->method, method);
     rt_buf_append(&principal->data, data);
-}
-
-// WAITING FOR THE KEYS OF AN ISSUER
-
-struct broker_login_wait {
-    struct broker_key_wait keys;
-    struct broker_principal *principal;
-    void (*arrived)(struct broker_principal *principal);
-};
-
-static void wait_end(struct broker_principal *principal) {
-    if (principal->wait) (void)broker_key_wait_cancel(&principal->wait->keys);
-    rt_free(principal->wait);
-    principal->wait = NULL;
-}
-
-static void on_keys(struct broker_key_wait *keys) {
-    const struct broker_login_wait wait = *rt_container_of(keys, struct broker_login_wait, keys);
-    wait_end(wait.principal);
-    wait.arrived(wait.principal);
-}
-
-static bool has_waited(const struct broker_principal *principal, const struct broker_login *login,
-                       bool is_original) {
-    return !login->keys_arrived || principal->has_waited[is_original];
-}
-
-// Ends an attempt to log in or to renew, and begins a wait if its proof needs one.
-static rt_err attempt_end(struct broker_principal *principal, const struct broker_login *login,
-                          const struct proof *proof, bool is_original, rt_err err) {
-    if (err != RT_EAGAIN) {
-        principal->has_waited[0] = principal->has_waited[1] = false;
-        return err;
-    }
-    assert(!principal->wait);
-    principal->has_waited[is_original] = true;
-    principal->wait = RT_NEW(struct broker_login_wait);
-    principal->wait->principal = principal;
-    principal->wait->arrived = login->keys_arrived;
-    broker_auth_await_keys(principal->service->auth, &principal->wait->keys, proof->data, on_keys);
-    return err;
-}
-
-// EXPIRY. Credentials are checked at the interval authenticationRefreshCheckSeconds. A client that
-// can renew them gets one more interval to do so.
-
-static void expiry_arm(struct broker_principal *principal) {
-    if (!principal->expires_s) return rt_timer_cancel(&principal->expiry);
-    if (rt_timer_is_armed(&principal->expiry)) return;
-    rt_timer_after(&principal->expiry,
-                   broker_auth_refresh_ms(principal->service->auth) * RT_NS_PER_MS);
-}
-
-static void expiry_check(struct rt_timer *timer) {
-    struct broker_principal *principal = rt_container_of(timer, struct broker_principal, expiry);
-    if (principal->wait || broker_auth_now_s(principal->service->auth) < principal->expires_s)
-        return expiry_arm(principal);
-    if (principal->can_renew && !principal->is_renewing) {
-        principal->is_renewing = true;
-        expiry_arm(principal);
-        return principal->lost(principal, BROKER_ACCESS_NEEDS_RENEWAL, NULL);
-    }
-    principal->has_expired = true;
-    principal->is_renewing = false;
-    principal->lost(principal, BROKER_ACCESS_EXPIRED, NULL);
-}
-
-static void proof_accept(struct broker_principal *principal, const struct broker_login *login,
-                         const struct proof *proof) {
-    principal->expires_s = proof->identity.expires_s;
-    principal->is_renewing = false;
-    if (!login->forgets_credentials)
-        broker_principal_set_credentials(principal, proof->method, proof->data);
-    expiry_arm(principal);
-}
-
-// LOGGING IN
-
-struct roles {
-    const char *role, *proxy;
-    struct broker_role_lists lists;
-    bool is_original_checked;
-};
-
-// Finds the role on whose behalf a proxy connects. If the broker checks the original credentials,
-// they determine the role. Otherwise the proof is the proxy's, and cannot be passed on.
-static rt_err original_prove(const struct broker_auth *auth, const struct broker_login *login,
-                             struct rt_arena *arena, struct proof *proof, struct roles *roles,
-                             struct rt_why *why) {
-    const struct broker_credentials original = {.method = login->original_method,
-                                                .data = login->original_data};
-    if (!login->original_role.size || broker_auth_is_websocket(login->original_role)) return RT_OK;
-    roles->proxy = roles->role;
-    roles->lists = (struct broker_role_lists){.proxy = roles->lists.client};
-    roles->role = rt_arena_text(arena, login->original_role);
-    proof->method = proof->data = (struct rt_bytes){0};
-    if (!broker_auth_checks_original(auth)) return RT_OK;
-    rt_err err = credentials_prove(auth, original, arena, proof, why);
-    roles->role = proof->identity.role;
-    roles->lists.client = proof->identity.role_list;
-    roles->is_original_checked = true;
-    return err;
-}
-
-static rt_err roles_check(const struct broker_auth *auth, const struct broker_login *login,
-                          const struct roles *roles, struct rt_why *why) {
-    const char *shown = roles->proxy ? roles->proxy : roles->role;
-    struct rt_bytes original = roles->proxy ? rt_bytes_of(roles->role) : login->original_role;
-    const char *fault = broker_auth_original_fault(auth, shown, original, false);
-    if (!fault && login->claims_proxy && !broker_auth_is_proxy(auth, shown) &&
-        broker_auth_authorizes(auth))
-        fault = "Must not set proxyVersion without connecting as a ProxyRole.";
-    return fault ? rt_why_set(why, RT_EREFUSED, "%s", fault) : RT_OK;
-}
-
-rt_err broker_principal_login(struct broker_principal *principal, const struct broker_login *login,
-                              struct rt_why *why) {
-    const struct broker_auth *auth = principal->service->auth;
-    struct rt_arena arena = {0};
-    struct proof proof = {.has_waited = has_waited(principal, login, false)};
-    assert(!principal->is_known && principal->lost);
-    rt_err err = login_prove(auth, login, &arena, &proof, why);
-    struct roles roles = {.role = proof.identity.role, .lists.client = proof.identity.role_list};
-    proof.has_waited = has_waited(principal, login, true);
-    if (!err && roles.role) err = original_prove(auth, login, &arena, &proof, &roles, why);
-    err = attempt_end(principal, login, &proof, roles.is_original_checked, err);
-    if (!err && roles.role) err = roles_check(auth, login, &roles, why);
-    if (!err) {
-        broker_principal_assume(principal, roles.role, roles.proxy);
-        broker_principal_set_role_lists(principal, roles.lists);
-        // A proxy that keeps its client's credentials to itself cannot pass on new ones.
-        principal->can_renew = login->can_renew && (!roles.proxy || roles.is_original_checked);
-        proof_accept(principal, login, &proof);
-    }
-    rt_arena_fini(&arena);
-    return err;
 }
 
 static bool is_same_text(const char *a, const char *b) {
@@ -226,39 +44,180 @@ void broker_principal_set_role_lists(struct broker_principal *principal,
     if (principal->has_grants) grant_watch_recheck(principal);
 }
 
+// EXPIRY. A client that can renew its credentials gets one more check to do so.
+
+static void on_expired(struct broker_expiry *expiry) {
+    struct broker_principal *principal = rt_container_of(expiry, struct broker_principal, expiry);
+    if (principal->attempt) return;
+    if (principal->can_renew && !principal->is_renewing) {
+        principal->is_renewing = true;
+        return principal->lost(principal, BROKER_ACCESS_NEEDS_RENEWAL, NULL);
+    }
+    broker_expiry_stop(expiry);
+    principal->has_expired = true;
+    principal->is_renewing = false;
+    principal->lost(principal, BROKER_ACCESS_EXPIRED, NULL);
+}
+
+// LOGGING IN. The client's credentials are checked, and then those that a proxy has passed on.
+
+struct broker_login_attempt {
+    struct broker_principal *principal;
+    struct broker_login login;  // Of its texts, only `peer` and the original credentials are kept.
+    struct broker_login_check *check;
+    const char *proxy, *proxy_list;  // set once the credentials of a proxy were accepted
+    struct rt_arena arena;
+};
+
+static void identity_accept(const struct broker_login_attempt *attempt,
+                            const struct broker_identity *identity) {
+    struct broker_principal *principal = attempt->principal;
+    principal->expires_s = identity->expires_s;
+    principal->is_renewing = false;
+    if (!attempt->login.forgets_credentials)
+        broker_principal_set_credentials(principal, identity->method, identity->data);
+    broker_expiry_set(&principal->expiry, identity->expires_s, attempt->login.expires_promptly);
+}
+
 // What a superuser has opened holds no grant that could be revoked.
-static rt_err role_list_renew(struct broker_principal *principal, const char *list,
-                              struct rt_why *why) {
+static rt_err renewal_accept(const struct broker_login_attempt *attempt,
+                             const struct broker_identity *identity, struct rt_why *why) {
+    struct broker_principal *principal = attempt->principal;
+    if (!is_same_text(identity->role, principal->role))
+        return rt_why_set(why, RT_EACCESS, "the new credentials are for another role");
     if (broker_principal_is_superuser(principal) &&
-        !broker_auth_is_superuser(principal->service->auth, principal->role, list))
+        !broker_auth_is_superuser(principal->service->auth, principal->role, identity->role_list))
         return rt_why_set(why, RT_ERESET, "the new token has no role of a superuser");
-    broker_principal_set_role_lists(principal,
-                                    (struct broker_role_lists){list, principal->lists.proxy});
+    broker_principal_set_role_lists(
+        principal, (struct broker_role_lists){identity->role_list, principal->lists.proxy});
+    identity_accept(attempt, identity);
     return RT_OK;
+}
+
+static rt_err roles_check(const struct broker_auth *auth, const struct broker_login *login,
+                          const char *role, const char *proxy, struct rt_why *why) {
+    const char *shown = proxy ? proxy : role;
+    struct rt_bytes original = proxy ? rt_bytes_of(role) : login->original_role;
+    const char *fault = broker_auth_original_fault(auth, shown, original, false);
+    if (!fault && login->claims_proxy && !broker_auth_is_proxy(auth, shown) &&
+        broker_auth_authorizes(auth))
+        fault = "Must not set proxyVersion without connecting as a ProxyRole.";
+    return fault ? rt_why_set(why, RT_EREFUSED, "%s", fault) : RT_OK;
+}
+
+static rt_err login_accept(const struct broker_login_attempt *attempt,
+                           const struct broker_identity *identity, struct rt_why *why) {
+    struct broker_principal *principal = attempt->principal;
+    const struct broker_auth *auth = principal->service->auth;
+    rt_err err = identity->role
+                     ? roles_check(auth, &attempt->login, identity->role, attempt->proxy, why)
+                     : RT_OK;
+    if (err) return err;
+    broker_principal_assume(principal, identity->role, attempt->proxy);
+    broker_principal_set_role_lists(
+        principal, (struct broker_role_lists){identity->role_list, attempt->proxy_list});
+    // A proxy that keeps its client's credentials to itself cannot pass on new ones.
+    principal->can_renew =
+        attempt->login.can_renew && (!attempt->proxy || broker_auth_checks_original(auth));
+    identity_accept(attempt, identity);
+    return RT_OK;
+}
+
+static rt_err credentials_check(struct broker_login_attempt *attempt, struct broker_login given,
+                                struct rt_why *why);
+
+// If the broker checks the original credentials behind a proxy, they determine the role. Otherwise
+// the proof is the proxy's, and cannot be passed on.
+static rt_err identity_take(struct broker_login_attempt *attempt,
+                            const struct broker_identity *identity, struct rt_why *why) {
+    const struct broker_login *login = &attempt->login;
+    if (attempt->principal->is_known) return renewal_accept(attempt, identity, why);
+    if (attempt->proxy || !identity->role || !login->original_role.size ||
+        broker_auth_is_websocket(login->original_role))
+        return login_accept(attempt, identity, why);
+    attempt->proxy = rt_arena_optional_text(&attempt->arena, identity->role);
+    attempt->proxy_list = rt_arena_optional_text(&attempt->arena, identity->role_list);
+    const struct broker_login original = {
+        .method = login->original_method, .data = login->original_data, .peer = login->peer};
+    if (broker_auth_checks_original(attempt->principal->service->auth))
+        return credentials_check(attempt, original, why);
+    const struct broker_identity named = {.role =
+                                              rt_arena_text(&attempt->arena, login->original_role),
+                                          .expires_s = identity->expires_s};
+    return login_accept(attempt, &named, why);
+}
+
+static void attempt_end(struct broker_principal *principal) {
+    struct broker_login_attempt *attempt = principal->attempt;
+    if (!attempt) return;
+    if (attempt->check) broker_login_check_abandon(attempt->check);
+    rt_arena_fini(&attempt->arena);
+    rt_free(attempt);
+    principal->attempt = NULL;
+}
+
+static void on_checked(void *owner, rt_err err, const struct broker_identity *identity,
+                       const char *refusal) {
+    struct broker_login_attempt *attempt = owner;
+    struct broker_principal *principal = attempt->principal;
+    const struct broker_login login = attempt->login;
+    struct rt_why why = {{0}};
+    attempt->check = NULL;
+    err = err ? rt_why_set(&why, err, "%s", refusal) : identity_take(attempt, identity, &why);
+    if (err == RT_EAGAIN) return;
+    attempt_end(principal);
+    login.done(principal, err, why.text);
+}
+
+static rt_err credentials_check(struct broker_login_attempt *attempt, struct broker_login given,
+                                struct rt_why *why) {
+    struct broker_logins *logins = attempt->principal->service->logins;
+    struct broker_identity identity;
+    given.allows_proxy = true;
+    given.uses_known_keys = !attempt->login.done;
+    rt_err err = broker_login_try(logins, &given, &attempt->arena, &identity, why);
+    if (!err) return identity_take(attempt, &identity, why);
+    if (err != RT_EAGAIN) return err;
+    if (!attempt->login.done) return rt_why_set(why, RT_EBUSY, "a password cannot be checked here");
+    attempt->check = broker_login_check_start(logins, &given, attempt, on_checked);
+    return RT_EAGAIN;
+}
+
+static rt_err attempt_start(struct broker_principal *principal, const struct broker_login *login,
+                            struct rt_why *why) {
+    assert(principal->lost && !principal->attempt);
+    struct broker_login_attempt *attempt = principal->attempt = RT_NEW(struct broker_login_attempt);
+    struct rt_arena *arena = &attempt->arena;
+    arena->chunk_size = ARENA_BYTES;
+    attempt->principal = principal;
+    attempt->login = *login;
+    attempt->login.peer = rt_arena_optional_text(arena, login->peer);
+    attempt->login.original_role = rt_arena_copy(arena, login->original_role);
+    attempt->login.original_method = rt_arena_copy(arena, login->original_method);
+    attempt->login.original_data = rt_arena_copy(arena, login->original_data);
+    rt_err err = credentials_check(attempt, *login, why);
+    if (err != RT_EAGAIN) attempt_end(principal);
+    return err;
+}
+
+rt_err broker_principal_login(struct broker_principal *principal, const struct broker_login *login,
+                              struct rt_why *why) {
+    assert(!principal->is_known);
+    return attempt_start(principal, login, why);
 }
 
 rt_err broker_principal_renew(struct broker_principal *principal, const struct broker_login *login,
                               struct rt_why *why) {
-    struct rt_arena arena = {0};
-    struct proof proof = {.has_waited = has_waited(principal, login, false)};
-    assert(principal->is_known && principal->lost);
+    assert(principal->is_known);
     if (principal->has_expired) return rt_why_set(why, RT_EACCESS, "The credentials have expired");
-    rt_err err = login_prove(principal->service->auth, login, &arena, &proof, why);
-    if (!err && !is_same_text(proof.identity.role, principal->role))
-        err = rt_why_set(why, RT_EACCESS, "the new credentials are for another role");
-    err = attempt_end(principal, login, &proof, false, err);
-    if (!err) err = role_list_renew(principal, proof.identity.role_list, why);
-    if (!err) proof_accept(principal, login, &proof);
-    rt_arena_fini(&arena);
-    return err;
+    return attempt_start(principal, login, why);
 }
 
 rt_err broker_principal_login_proven(struct broker_principal *principal, const char *role,
                                      struct rt_why *why) {
     if (principal->is_known && (principal->method.size || !is_same_text(role, principal->role)))
         return rt_why_set(why, RT_EACCESS, "the first login had another role or method");
-    rt_err err = roles_check(principal->service->auth, &(struct broker_login){0},
-                             &(struct roles){.role = role}, why);
+    rt_err err = roles_check(principal->service->auth, &(struct broker_login){0}, role, NULL, why);
     if (!err && !principal->is_known) broker_principal_assume(principal, role, NULL);
     return err;
 }
@@ -320,12 +279,12 @@ void broker_principal_init(struct broker_principal *principal, struct broker_ser
     enum { ROLES_BYTES = 128 };
     *principal = (struct broker_principal){
         .service = service, .lost = lost, .arena.chunk_size = ROLES_BYTES};
-    rt_timer_init(&principal->expiry, service->loop, expiry_check, "broker.expiry");
+    broker_expiry_init(&principal->expiry, service->loop, service->auth, on_expired);
 }
 
 void broker_principal_stop(struct broker_principal *principal) {
-    wait_end(principal);
-    rt_timer_cancel(&principal->expiry);
+    attempt_end(principal);
+    broker_expiry_stop(&principal->expiry);
 }
 
 void broker_principal_fini(struct broker_principal *principal) {

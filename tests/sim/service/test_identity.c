@@ -119,13 +119,13 @@ static void logins_try(struct broker_service *service) {
     const struct rt_bytes token = stage_token(service, "app", 0, text),
                           proxy = stage_token(service, "proxy", 0, proxy_text),
                           admin = RT_BYTES_LITERAL("admin"), app = RT_BYTES_LITERAL("app"),
-                          right = RT_BYTES_LITERAL("123456"), wrong = RT_BYTES_LITERAL("1234567");
+                          wrong = RT_BYTES_LITERAL("1234567");
     const struct {
         struct broker_login given;
         rt_err err;
         const char *role, *method;
-    } cases[] = {{{.user = admin, .password = right}, RT_OK, "admin", "basic"},
-                 {{.user = admin, .password = wrong}, RT_EACCESS, "", ""},
+    } cases[] = {{{.user = admin, .password = wrong}, RT_EBUSY, "", ""},  // it needs a hash
+                 {{.user = app, .password = wrong}, RT_EACCESS, "", ""},
                  {{.user = admin, .password = token}, RT_OK, "app", "token"},
                  {{.password = token, .forgets_credentials = true}, RT_OK, "app", ""},
                  {{.password = {token.data, token.size - 2}}, RT_EACCESS, "", ""},
@@ -142,6 +142,55 @@ static void logins_try(struct broker_service *service) {
 Test(service_identity, only_credentials_give_a_role) {
     stage_open(&(struct stage_options){.seed = 1});
     stage_call(stage_service(0, 1), logins_try);
+    stage_close();
+}
+
+enum { STORM = 200 };
+static struct {
+    struct broker_principal principals[STORM + 1];
+    size_t ended, place;  // `place` of the last login among those that have ended
+    bool is_over;
+} storm;
+
+static void on_storm_login(struct broker_principal *principal, rt_err err, const char *why) {
+    bool is_last = principal == &storm.principals[STORM];
+    cr_expect(is_last ? !err : err == RT_EACCESS || err == RT_EBUSY, "%s", why);
+    if (is_last) cr_expect_str_eq(principal->role, "admin");
+    if (is_last) storm.place = storm.ended;
+    broker_principal_fini(principal);
+    storm.is_over = ++storm.ended == STORM;
+}
+
+// The first client leaves while its password waits.
+static void storm_begin(struct broker_service *service) {
+    for (unsigned i = 0; i <= STORM; i++) {
+        char password[16];
+        snprintf(password, sizeof(password), "%u", i < STORM ? i : 123456);
+        const struct broker_login given = {.user = RT_BYTES_LITERAL("admin"),
+                                           .password = rt_bytes_of(password),
+                                           .peer = i < STORM ? "storm:1" : "good:1",
+                                           .done = on_storm_login};
+        broker_principal_init(&storm.principals[i], service, on_lost);
+        cr_assert_eq(broker_principal_login(&storm.principals[i], &given, NULL), RT_EAGAIN);
+    }
+    broker_principal_fini(&storm.principals[0]);
+}
+
+static void results_recall(struct broker_service *service) {
+    struct broker_login given = {.method = RT_BYTES_LITERAL("basic"),
+                                 .data = RT_BYTES_LITERAL("admin:123456"),
+                                 .peer = "good:2"};
+    expect_login(service, given, RT_OK, "admin", "basic");
+    given.peer = "storm:2";
+    expect_login(service, given, RT_EBUSY, "", "");
+}
+
+Test(service_identity, a_right_password_overtakes_a_storm_and_is_remembered_for_its_host) {
+    stage_open(&(struct stage_options){.seed = 1});
+    stage_call(stage_service(0, 1), storm_begin);
+    stage_wait(&storm.is_over);
+    cr_expect_lt(storm.place, 10);
+    stage_call(stage_service(0, 1), results_recall);
     stage_close();
 }
 

@@ -1,14 +1,13 @@
 #include "broker/listeners/amqp/management/port.h"
 
-#include <ctype.h>
 #include <string.h>
 
 #include "broker/config/config.h"
 #include "broker/listeners/amqp/management/routes.h"
+#include "broker/service/identity/sasl.h"
 #include "runtime/address.h"
 #include "runtime/http/http_origin.h"
 #include "runtime/http/http_route.h"
-#include "runtime/text/base64.h"
 
 struct amqp_api {
     struct rt_http_owner owner;
@@ -105,14 +104,15 @@ static void arguments_read(const struct request *request, struct amqp_call *call
         argument_set(call, "operator", "true");
 }
 
-// A vhost is created through the admin API, which takes no token as a password.
-static const char *authorization_of(const struct request *request) {
-    struct rt_bytes password = request->login.password;
-    bool is_token = rt_bytes_starts_with(password, RT_BYTES_LITERAL("eyJ"));
-    for (size_t i = 0; i < password.size; i++) is_token &= isgraph(password.data[i]) != 0;
+// A vhost is created through the admin API, where an older broker takes no token as a password.
+static const char *authorization_of(const struct request *request,
+                                    const struct broker_identity *identity) {
+    const struct rt_bytes token = identity->data;
+    bool is_token = rt_bytes_equal(identity->method, RT_BYTES_LITERAL("token"));
+    for (size_t i = 0; i < token.size; i++) is_token &= token.data[i] > ' ';
     if (!is_token) return rt_http_header(request->http, "Authorization");
-    return rt_arena_print(rt_http_arena(request->http), "Bearer %.*s", (int)password.size,
-                          (const char *)password.data);
+    return rt_arena_print(rt_http_arena(request->http), "Bearer %.*s", (int)token.size,
+                          (const char *)token.data);
 }
 
 static void on_login(void *owner, rt_err err, const struct broker_identity *identity,
@@ -124,7 +124,7 @@ static void on_login(void *owner, rt_err err, const struct broker_identity *iden
     struct amqp_call *call = request->call =
         amqp_call_new(api->calls, amqp_api_routes[request->route - api->routes].operation);
     amqp_principal_init(&call->principal, call->server, identity);
-    call->authorization = rt_arena_optional_text(&call->arena, authorization_of(request));
+    call->authorization = rt_arena_optional_text(&call->arena, authorization_of(request, identity));
     call->user = call->principal.role ? call->principal.role
                                       : rt_arena_text(&call->arena, request->login.user);
     call->text = rt_arena_copy(&call->arena, rt_http_body(request->http));
@@ -137,26 +137,13 @@ static void on_login(void *owner, rt_err err, const struct broker_identity *iden
 
 // REQUESTS
 
-// Returns what follows the scheme in the header Authorization, or NULL.
-static const char *credentials_of(const struct rt_http_request *http, const char *scheme) {
-    const char *header = rt_http_header(http, "Authorization");
-    return header && strncasecmp(header, scheme, strlen(scheme)) == 0 ? header + strlen(scheme)
-                                                                      : NULL;
-}
-
+// As on AMQP's port, a password that no provider takes leaves the role to the certificate.
 static struct broker_login login_read(struct rt_http_request *http) {
-    struct broker_login login = {.certificate = rt_http_certified_name(http)};
-    const char *basic = credentials_of(http, "Basic "), *token = credentials_of(http, "Bearer ");
-    struct rt_buf decoded = {0};
-    if (token) {
-        login.method = RT_BYTES_LITERAL("token");
-        login.data = rt_bytes_of(token);
-    } else if (basic && !rt_base64_decode(rt_bytes_of(basic), &decoded)) {
-        const char *pair = rt_arena_text(rt_http_arena(http), rt_buf_bytes(&decoded));
-        login.user = RT_BYTES(pair, strcspn(pair, ":"));
-        login.password = rt_bytes_skip(RT_BYTES(pair, decoded.size), login.user.size + 1);
-    }
-    rt_buf_fini(&decoded);
+    struct broker_login login = broker_login_of_http(http, false);
+    if (!rt_bytes_equal(login.method, RT_BYTES_LITERAL("basic"))) return login;
+    login.user = broker_sasl_cut(&login.data, ':');
+    login.password = login.data;
+    login.method = login.data = (struct rt_bytes){0};
     return login;
 }
 
@@ -206,7 +193,8 @@ static void on_request(struct rt_http_request *http) {
                               "docs/amqp/operating.md");
     request->route = match.route;
     request->login = login_read(http);
-    request->check = amqp_login_check(server, &request->login, request, on_login);
+    request->check =
+        broker_login_check_start(server->service->logins, &request->login, request, on_login);
 }
 
 // OPENING AND CLOSING

@@ -5,7 +5,7 @@
 #define GEMINGA_BROKER_LISTENERS_AMQP_SESSION_ACCESS_H
 
 #include "broker/listeners/amqp/core/server.h"
-#include "broker/service/identity/logins.h"
+#include "broker/service/identity.h"
 
 // Rights in a vhost come from the grants of its namespace.
 enum amqp_right {
@@ -16,7 +16,7 @@ enum amqp_right {
 };
 
 // Checks `user` and `password`, which may be a token, or `certificate`. The callback and the way to
-// abandon the check are in broker/service/identity/logins.h. Without authentication every login
+// abandon the check are in broker/service/identity.h. Without authentication every login
 // succeeds and has no role.
 struct broker_login_check *amqp_login_check(struct amqp_server *server,
                                             const struct broker_login *login, void *owner,

@@ -2,7 +2,7 @@
 
 #include "broker/listeners/kafka/core/names.h"
 #include "broker/listeners/kafka/security/managing.h"
-#include "broker/listeners/kafka/security/sasl_messages.h"
+#include "broker/service/identity/sasl.h"
 
 enum { ANY = 1 };  // in each number of a filter
 enum resource_type { TOPIC = 2, GROUP = 3, CLUSTER = 4, TRANSACTIONAL_ID = 5 };
@@ -40,7 +40,7 @@ const char *kafka_acl_to_grant(const struct kafka_acl *acl, const char *space,
     struct rt_bytes role = acl->principal;
     if (acl->permission_type != ALLOW || acl->pattern_type != LITERAL || !is_wildcard(acl->host))
         return "Only ACLs that allow, with a literal name and the host *, are supported";
-    if (!kafka_sasl_strip(&role, "User:") || !kafka_security_name_is_valid(role))
+    if (!broker_sasl_strip(&role, "User:") || !kafka_security_name_is_valid(role))
         return "The principal must be User:ROLE";
     if (!kafka_security_name_is_valid(acl->name) ||
         (acl->resource_type == TOPIC && !is_wildcard(acl->name) &&

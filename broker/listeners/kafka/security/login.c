@@ -2,8 +2,8 @@
 
 #include "broker/listeners/kafka/core/names.h"
 #include "broker/listeners/kafka/security/managing.h"
-#include "broker/listeners/kafka/security/sasl_messages.h"
-#include "broker/listeners/kafka/security/scram.h"
+#include "broker/service/identity/sasl.h"
+#include "broker/service/identity/scram.h"
 #include "proto/kafka/errors.h"
 #include "proto/kafka/session.h"
 #include "runtime/text/base64.h"
@@ -11,7 +11,7 @@
 
 enum { NONCE_BYTES = 24, MS_PER_S = 1000 };
 
-// The first two are in the order of kafka_scram_kinds.
+// The first two are in the order of broker_scram_kinds.
 enum mechanism { SCRAM_SHA_256, SCRAM_SHA_512, PLAIN, OAUTHBEARER, MECHANISMS };
 static const char *const mechanism_names[MECHANISMS] = {"SCRAM-SHA-256", "SCRAM-SHA-512", "PLAIN",
                                                         "OAUTHBEARER"};
@@ -24,10 +24,11 @@ struct login {
     enum mechanism mechanism;
     struct kafka_request *request;  // awaits its answer; NULL also if the frames are bare
     struct rt_arena arena;
-    struct kafka_sasl_claim claim;
-    struct kafka_scram scram;
+    struct rt_bytes space;  // "tenant/namespace"; empty: the listener's
+    struct rt_bytes user;
+    struct broker_scram scram;
     struct broker_manage_request reading;  // of the SCRAM user
-    bool is_waiting;                       // for that user, or for the keys of a token's issuer
+    bool is_waiting;                       // for that user, or for the check of the secret
 };
 
 // MECHANISMS
@@ -119,7 +120,7 @@ static void login_accept(struct login *login, struct rt_bytes message) {
 // Returns false after refusing the login. A second login cannot change the namespace.
 static bool namespace_enter(struct login *login) {
     struct kafka_conn *conn = login->conn;
-    struct rt_bytes space = login->claim.space;
+    struct rt_bytes space = login->space;
     if (!space.size || rt_bytes_equal(space, rt_bytes_of(conn->space))) return true;
     if (conn->principal.is_known || !kafka_namespace_is_legal(space)) {
         login_refuse(login, "the namespace is invalid, or is not that of the first login");
@@ -129,46 +130,67 @@ static bool namespace_enter(struct login *login) {
     return true;
 }
 
+// Takes "user", "tenant/namespace" or "tenant/namespace/user" apart.
+static void name_split(struct login *login, struct rt_bytes name) {
+    struct rt_bytes rest = name;
+    struct rt_bytes tenant = broker_sasl_cut(&rest, '/');
+    struct rt_bytes space = broker_sasl_cut(&rest, '/');
+    login->space = RT_BYTES(name.data, space.size ? tenant.size + 1 + space.size : 0);
+    login->user = space.size ? rest : name;
+}
+
 // PASSWORDS AND TOKENS
 
-static void on_key_wait_hurried(struct kafka_request *request) {
+static void on_secret_hurried(struct kafka_request *request) {
     broker_principal_stop(&request->conn->principal);
     login_abandon(request->conn->states[KAFKA_SECURITY], NULL);
 }
 
-static void secret_check(struct broker_principal *principal) {
+static void on_secret_checked(struct broker_principal *principal, rt_err err, const char *why) {
     struct login *login =
         rt_container_of(principal, struct kafka_conn, principal)->states[KAFKA_SECURITY];
-    const struct kafka_sasl_claim *claim = &login->claim;
-    const struct broker_login given = {
-        .user = claim->user, .password = claim->secret, .keys_arrived = secret_check};
-    struct rt_why why;
+    if (err == RT_EACCESS || err == RT_EREFUSED) return login_refuse(login, why);
+    if (err) return login_abandon(login, why);
+    login_accept(login, RT_BYTES_LITERAL(""));
+}
+
+static bool secret_read(struct login *login, struct rt_bytes message, struct broker_login *given) {
+    if (login->mechanism == OAUTHBEARER) {
+        login->space = broker_sasl_bearer_value(message, "namespace=");
+        return broker_sasl_bearer_read(message, &login->arena, given);
+    }
+    if (!broker_sasl_plain_read(message, given) || !given->user.size) return false;
+    name_split(login, given->user);
+    given->user = login->user;
+    return given->password.size > 0;
+}
+
+static void secret_check(struct login *login, struct rt_bytes message) {
+    struct broker_principal *principal = &login->conn->principal;
+    struct broker_login given = {.peer = rt_conn_peer(&login->conn->net.stream),
+                                 .done = on_secret_checked};
+    struct rt_why why = {{0}};
+    if (!secret_read(login, message, &given))
+        return login_refuse(login, "the message of SASL is malformed");
+    if (!namespace_enter(login)) return;
     rt_err err = principal->is_known ? broker_principal_renew(principal, &given, &why)
                                      : broker_principal_login(principal, &given, &why);
-    login->is_waiting = err == RT_EAGAIN;
-    if (login->is_waiting) {
-        if (login->request) login->request->hurry = on_key_wait_hurried;
-        return;
-    }
-    if (err == RT_EUNREACHABLE || err == RT_ERESET) return login_abandon(login, why.text);
-    if (err) return login_refuse(login, why.text);
-    if (claim->wanted_role.size && principal->role &&
-        !rt_bytes_equal(claim->wanted_role, rt_bytes_of(principal->role)))
-        return login_refuse(login, "the token is for another role than the authorization id");
-    login_accept(login, RT_BYTES_LITERAL(""));
+    if (err != RT_EAGAIN) return on_secret_checked(principal, err, why.text);
+    login->is_waiting = true;
+    if (login->request) login->request->hurry = on_secret_hurried;
 }
 
 // SCRAM
 
 static void scram_challenge_send(struct login *login, const json_t *users) {
-    struct rt_bytes name = login->claim.user;
+    struct rt_bytes name = login->user;
     const json_t *user = json_object_getn(users, (const char *)name.data, name.size);
     const json_t *verifier = json_object_get(user, login->scram.kind->mechanism);
     uint8_t random[NONCE_BYTES];
     struct rt_buf nonce = {0};
     rt_machine_entropy(rt_loop_machine(login->conn->server->loop), random, sizeof(random));
     rt_base64_encode_url(RT_BYTES(random, sizeof(random)), &nonce);
-    login_reply(login, kafka_scram_challenge(&login->scram, verifier, rt_buf_bytes(&nonce)), 0);
+    login_reply(login, broker_scram_challenge(&login->scram, verifier, rt_buf_bytes(&nonce)), 0);
     rt_buf_fini(&nonce);
 }
 
@@ -186,20 +208,19 @@ static void on_user_read(struct broker_manage_request *reading) {
 static void scram_begin(struct login *login, struct rt_bytes message) {
     const struct kafka_server *server = login->conn->server;
     struct broker_principal broker;
-    login->scram.kind = &kafka_scram_kinds[login->mechanism];
-    if (!kafka_scram_read_first(&login->scram, message))
+    login->scram.kind = &broker_scram_kinds[login->mechanism];
+    if (!broker_scram_read_first(&login->scram, message))
         return login_refuse(login, "the first message of SCRAM is malformed");
-    kafka_sasl_user_split(login->scram.user, &login->claim);
-    if (!kafka_security_name_is_valid(login->claim.user))
-        return login_refuse(login, wrong_password);
+    name_split(login, login->scram.user);
+    if (!kafka_security_name_is_valid(login->user)) return login_refuse(login, wrong_password);
     if (!namespace_enter(login)) return;
     login->is_waiting = true;
-    login->reading = (struct broker_manage_request){
-        .action = BROKER_MANAGE_READ_USERS,
-        .tenant = server->settings->tenant,
-        .space = server->settings->space,
-        .value = json_pack("[o]", broker_json_text(login->claim.user)),
-        .done = on_user_read};
+    login->reading =
+        (struct broker_manage_request){.action = BROKER_MANAGE_READ_USERS,
+                                       .tenant = server->settings->tenant,
+                                       .space = server->settings->space,
+                                       .value = json_pack("[o]", broker_json_text(login->user)),
+                                       .done = on_user_read};
     kafka_conn_ref(login->conn);
     broker_principal_init(&broker, server->service, NULL);
     broker_principal_assume_broker(&broker);
@@ -209,8 +230,8 @@ static void scram_begin(struct login *login, struct rt_bytes message) {
 
 static void scram_finish(struct login *login, struct rt_bytes message) {
     struct broker_principal *principal = &login->conn->principal;
-    struct rt_bytes signature = kafka_scram_verify(&login->scram, message);
-    const char *role = rt_arena_text(&login->arena, login->claim.user);
+    struct rt_bytes signature = broker_scram_verify(&login->scram, message);
+    const char *role = rt_arena_text(&login->arena, login->user);
     struct rt_why why;
     if (!signature.size) return login_refuse(login, wrong_password);
     if (broker_principal_login_proven(principal, role, &why)) return login_refuse(login, why.text);
@@ -224,11 +245,7 @@ static void message_handle(struct kafka_conn *conn, struct rt_bytes message) {
     if (login->is_waiting) return kafka_conn_close(conn, "a message of SASL came out of turn");
     if (login->mechanism <= SCRAM_SHA_512)
         return (login->scram.kind ? scram_finish : scram_begin)(login, message);
-    message = rt_arena_copy(&login->arena, message);
-    bool is_parsed = login->mechanism == PLAIN ? kafka_sasl_plain_parse(message, &login->claim)
-                                               : kafka_sasl_bearer_parse(message, &login->claim);
-    if (!is_parsed) return login_refuse(login, "the message of SASL is malformed");
-    if (namespace_enter(login)) secret_check(&conn->principal);
+    secret_check(login, message);
 }
 
 void kafka_sasl_authenticate_handle(struct kafka_request *request) {

@@ -1,7 +1,7 @@
 #include "broker/listeners/kafka/security/users.h"
 
 #include "broker/listeners/kafka/security/managing.h"
-#include "broker/listeners/kafka/security/scram.h"
+#include "broker/service/identity/scram.h"
 #include "proto/kafka/errors.h"
 #include "proto/kafka/security.h"
 
@@ -22,9 +22,9 @@ static void user_describe(struct kafka_request *request, struct rt_bytes name,
     const json_t *record = json_object_getn(users, (const char *)name.data, name.size);
     user->user = name;
     user->credential_infos =
-        rt_arena_zero(&request->arena, KAFKA_SCRAM_KINDS, sizeof(*user->credential_infos));
-    for (size_t i = 0; i < KAFKA_SCRAM_KINDS; i++) {
-        const json_t *verifier = json_object_get(record, kafka_scram_kinds[i].mechanism);
+        rt_arena_zero(&request->arena, BROKER_SCRAM_KINDS, sizeof(*user->credential_infos));
+    for (size_t i = 0; i < BROKER_SCRAM_KINDS; i++) {
+        const json_t *verifier = json_object_get(record, broker_scram_kinds[i].mechanism);
         if (!verifier) continue;
         size_t at = user->credential_infos_count++;
         user->credential_infos[at].mechanism = (int8_t)(i + 1);
@@ -95,9 +95,9 @@ static size_t user_result_find(struct kafka_request *request, struct rt_bytes na
 
 static bool password_is_acceptable(
     const struct proto_kafka_alter_user_scram_credentials_request_upsertion *password,
-    const struct kafka_scram_kind *kind) {
-    return password->iterations >= KAFKA_SCRAM_ITERATIONS_MIN &&
-           password->iterations <= KAFKA_SCRAM_ITERATIONS_MAX && password->salt.size &&
+    const struct broker_scram_kind *kind) {
+    return password->iterations >= BROKER_SCRAM_ITERATIONS_MIN &&
+           password->iterations <= BROKER_SCRAM_ITERATIONS_MAX && password->salt.size &&
            password->salt.size <= SALT_BYTES_MAX &&
            password->salted_password.size == kind->digest_size;
 }
@@ -109,10 +109,10 @@ static void change_add(
     const struct alteration *alteration = request->state;
     size_t at = user_result_find(request, name);
     json_t *changes = json_array_get(alteration->changes, at);
-    if (mechanism < 1 || mechanism > KAFKA_SCRAM_KINDS)
+    if (mechanism < 1 || mechanism > BROKER_SCRAM_KINDS)
         return user_refuse(request, at, PROTO_KAFKA_UNSUPPORTED_SASL_MECHANISM,
                            RT_BYTES_LITERAL("The mechanism is unknown"));
-    const struct kafka_scram_kind *kind = &kafka_scram_kinds[mechanism - 1];
+    const struct broker_scram_kind *kind = &broker_scram_kinds[mechanism - 1];
     if (!user_name_is_valid(name) || (password && !password_is_acceptable(password, kind)))
         return user_refuse(
             request, at, PROTO_KAFKA_UNACCEPTABLE_CREDENTIAL,
@@ -122,9 +122,9 @@ static void change_add(
         return user_refuse(request, at, PROTO_KAFKA_DUPLICATE_RESOURCE,
                            RT_BYTES_LITERAL("The request changes a password twice"));
     json_object_set_new(changes, kind->mechanism,
-                        password ? kafka_scram_verifier_new(kind, password->salt,
-                                                            password->salted_password,
-                                                            password->iterations)
+                        password ? broker_scram_verifier_new(kind, password->salt,
+                                                             password->salted_password,
+                                                             password->iterations)
                                  : json_null());
 }
 

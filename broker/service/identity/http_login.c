@@ -1,7 +1,9 @@
-#include "broker/auth/http_credentials.h"
-
+// The credentials of an HTTP request: its header Authorization and the certificate of its
+// connection.
 #include <string.h>
 
+#include "broker/service/identity/logins.h"
+#include "runtime/http/http.h"
 #include "runtime/text/base64.h"
 
 static bool scheme_skip(const char **header, const char *scheme) {
@@ -22,20 +24,19 @@ static struct rt_bytes decoded(const char *text, struct rt_arena *arena) {
     return bytes;
 }
 
-struct broker_credentials broker_http_credentials(struct rt_http_request *request,
-                                                  bool is_websocket) {
+struct broker_login broker_login_of_http(struct rt_http_request *request, bool is_websocket) {
     const char *header = rt_http_header(request, "authorization");
-    const char *certificate = rt_http_certified_name(request);
     const char *token = is_websocket && !header ? rt_http_query(request, "token") : NULL;
-    struct broker_credentials credentials = {.certificate = certificate ? certificate : ""};
+    struct broker_login login = {.certificate = rt_http_certified_name(request),
+                                 .peer = rt_http_peer(request)};
     if (token || (header && scheme_skip(&header, "bearer "))) {
-        credentials.method = RT_BYTES_LITERAL("token");
-        credentials.data = rt_bytes_of(token ? token : header);
+        login.method = RT_BYTES_LITERAL("token");
+        login.data = rt_bytes_of(token ? token : header);
     } else if (header && scheme_skip(&header, "basic ")) {
-        credentials.method = RT_BYTES_LITERAL("basic");
-        credentials.data = decoded(header, rt_http_arena(request));
+        login.method = RT_BYTES_LITERAL("basic");
+        login.data = decoded(header, rt_http_arena(request));
     } else if (header) {
-        credentials.method = RT_BYTES_LITERAL("of this header");
+        login.method = RT_BYTES_LITERAL("of this header");
     }
-    return credentials;
+    return login;
 }

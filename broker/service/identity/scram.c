@@ -1,6 +1,6 @@
-#include "broker/listeners/kafka/security/scram.h"
+#include "broker/service/identity/scram.h"
 
-#include "broker/listeners/kafka/security/sasl_messages.h"
+#include "broker/service/identity/sasl.h"
 #include "runtime/digest/sha256.h"
 #include "runtime/text/base64.h"
 
@@ -8,7 +8,7 @@ enum { MESSAGE_BYTES_MAX = 4096 };
 
 #define TEXT(bytes) (int)(bytes).size, (const char *)(bytes).data
 
-const struct kafka_scram_kind kafka_scram_kinds[KAFKA_SCRAM_KINDS] = {
+const struct broker_scram_kind broker_scram_kinds[BROKER_SCRAM_KINDS] = {
     {"SCRAM-SHA-256", "SHA-256", 32}, {"SCRAM-SHA-512", "SHA-512", 64}};
 
 static const char *base64_of(struct rt_arena *arena, struct rt_bytes bytes) {
@@ -28,19 +28,19 @@ static struct rt_bytes bytes_of_base64(struct rt_arena *arena, struct rt_bytes t
     return copy;
 }
 
-static struct rt_bytes digest_of(struct kafka_scram *scram, struct rt_bytes bytes) {
+static struct rt_bytes digest_of(struct broker_scram *scram, struct rt_bytes bytes) {
     uint8_t *digest = rt_arena_alloc(&scram->arena, RT_DIGEST_SIZE_MAX);
     return RT_BYTES(digest, rt_digest_of(scram->kind->digest, bytes, digest));
 }
 
-static struct rt_bytes hmac_of(struct kafka_scram *scram, struct rt_bytes key, const char *text) {
+static struct rt_bytes hmac_of(struct broker_scram *scram, struct rt_bytes key, const char *text) {
     uint8_t *digest = rt_arena_alloc(&scram->arena, RT_DIGEST_SIZE_MAX);
     return RT_BYTES(digest, rt_hmac_of(scram->kind->digest, key, rt_bytes_of(text), digest));
 }
 
-json_t *kafka_scram_verifier_new(const struct kafka_scram_kind *kind, struct rt_bytes salt,
-                                 struct rt_bytes salted_password, int32_t iterations) {
-    struct kafka_scram scram = {.kind = kind};
+json_t *broker_scram_verifier_new(const struct broker_scram_kind *kind, struct rt_bytes salt,
+                                  struct rt_bytes salted_password, int32_t iterations) {
+    struct broker_scram scram = {.kind = kind};
     struct rt_bytes stored_key = digest_of(&scram, hmac_of(&scram, salted_password, "Client Key"));
     struct rt_bytes server_key = hmac_of(&scram, salted_password, "Server Key");
     json_t *verifier = json_pack("{ss ss ss si}", "salt", base64_of(&scram.arena, salt),
@@ -55,47 +55,29 @@ static bool is_text(struct rt_bytes message) {
            !memchr(message.data, 0, message.size);
 }
 
-static bool user_unescape(struct kafka_scram *scram, struct rt_bytes name) {
-    uint8_t *user = rt_arena_alloc(&scram->arena, name.size + 1);
-    size_t size = 0;
-    while (name.size) {
-        if (name.data[0] != '=') {
-            user[size++] = name.data[0];
-            name = rt_bytes_skip(name, 1);
-        } else if (kafka_sasl_strip(&name, "=2C")) {
-            user[size++] = ',';
-        } else if (kafka_sasl_strip(&name, "=3D")) {
-            user[size++] = '=';
-        } else {
-            return false;
-        }
-    }
-    scram->user = RT_BYTES(user, size);
-    return size > 0;
-}
-
-bool kafka_scram_read_first(struct kafka_scram *scram, struct rt_bytes message) {
+bool broker_scram_read_first(struct broker_scram *scram, struct rt_bytes message) {
     if (!is_text(message)) return false;
     struct rt_bytes rest = scram->header = rt_arena_copy(&scram->arena, message);
-    if (!kafka_sasl_strip(&rest, "n,") && !kafka_sasl_strip(&rest, "y,")) return false;
-    struct rt_bytes acts_as = kafka_sasl_cut(&rest, ',');
+    if (!broker_sasl_strip(&rest, "n,") && !broker_sasl_strip(&rest, "y,")) return false;
+    struct rt_bytes acts_as = broker_sasl_cut(&rest, ',');
     scram->header.size -= rest.size;
     scram->client_first = rest;
-    struct rt_bytes name = kafka_sasl_cut(&rest, ',');
-    scram->nonce = kafka_sasl_cut(&rest, ',');
-    if (!kafka_sasl_strip(&name, "n=") || !kafka_sasl_strip(&scram->nonce, "r=")) return false;
-    if (acts_as.size && !(kafka_sasl_strip(&acts_as, "a=") && rt_bytes_equal(acts_as, name)))
+    struct rt_bytes name = broker_sasl_cut(&rest, ',');
+    scram->nonce = broker_sasl_cut(&rest, ',');
+    if (!broker_sasl_strip(&name, "n=") || !broker_sasl_strip(&scram->nonce, "r=")) return false;
+    if (acts_as.size && !(broker_sasl_strip(&acts_as, "a=") && rt_bytes_equal(acts_as, name)))
         return false;
-    return scram->nonce.size && user_unescape(scram, name);
+    scram->user = name;
+    return scram->nonce.size && name.size && broker_sasl_name_unescape(&scram->user, &scram->arena);
 }
 
-struct rt_bytes kafka_scram_challenge(struct kafka_scram *scram, const json_t *verifier,
-                                      struct rt_bytes nonce) {
+struct rt_bytes broker_scram_challenge(struct broker_scram *scram, const json_t *verifier,
+                                       struct rt_bytes nonce) {
     struct rt_arena *arena = &scram->arena;
     const char *salt = json_string_value(json_object_get(verifier, "salt"));
     const char *stored_key = json_string_value(json_object_get(verifier, "storedKey"));
     const char *server_key = json_string_value(json_object_get(verifier, "serverKey"));
-    int iterations = KAFKA_SCRAM_ITERATIONS_MIN;
+    int iterations = BROKER_SCRAM_ITERATIONS_MIN;
     if (salt && stored_key && server_key) {
         scram->stored_key = bytes_of_base64(arena, rt_bytes_of(stored_key));
         scram->server_key = bytes_of_base64(arena, rt_bytes_of(server_key));
@@ -110,12 +92,13 @@ struct rt_bytes kafka_scram_challenge(struct kafka_scram *scram, const json_t *v
 }
 
 // librdkafka before 2.6.1 puts its own nonce in front of the whole one again.
-static bool nonce_is_repeated(const struct kafka_scram *scram, struct rt_bytes field) {
-    return kafka_sasl_strip(&field, "r=") && field.size >= scram->nonce.size &&
+static bool nonce_is_repeated(const struct broker_scram *scram, struct rt_bytes field) {
+    return broker_sasl_strip(&field, "r=") && field.size >= scram->nonce.size &&
            rt_bytes_equal(rt_bytes_skip(field, field.size - scram->nonce.size), scram->nonce);
 }
 
-static bool proof_is_right(struct kafka_scram *scram, const char *exchange, struct rt_bytes proof) {
+static bool proof_is_right(struct broker_scram *scram, const char *exchange,
+                           struct rt_bytes proof) {
     size_t size = scram->kind->digest_size;
     if (proof.size != size || scram->stored_key.size != size) return false;
     uint8_t client_key[RT_DIGEST_SIZE_MAX], difference = 0;
@@ -126,16 +109,16 @@ static bool proof_is_right(struct kafka_scram *scram, const char *exchange, stru
     return difference == 0;
 }
 
-struct rt_bytes kafka_scram_verify(struct kafka_scram *scram, struct rt_bytes message) {
+struct rt_bytes broker_scram_verify(struct broker_scram *scram, struct rt_bytes message) {
     const struct rt_bytes refusal = {0};
     struct rt_arena *arena = &scram->arena;
     struct rt_bytes rest = message, proof = {0};
-    if (!is_text(message) || !kafka_sasl_strip(&rest, "c=")) return refusal;
-    if (!rt_bytes_equal(bytes_of_base64(arena, kafka_sasl_cut(&rest, ',')), scram->header) ||
-        !nonce_is_repeated(scram, kafka_sasl_cut(&rest, ',')))
+    if (!is_text(message) || !broker_sasl_strip(&rest, "c=")) return refusal;
+    if (!rt_bytes_equal(bytes_of_base64(arena, broker_sasl_cut(&rest, ',')), scram->header) ||
+        !nonce_is_repeated(scram, broker_sasl_cut(&rest, ',')))
         return refusal;
-    while (rest.size) proof = kafka_sasl_cut(&rest, ',');
-    if (!kafka_sasl_strip(&proof, "p=")) return refusal;
+    while (rest.size) proof = broker_sasl_cut(&rest, ',');
+    if (!broker_sasl_strip(&proof, "p=")) return refusal;
     message.size = (size_t)(proof.data - message.data) - strlen(",p=");
     const char *exchange = rt_arena_print(arena, "%.*s,%.*s,%.*s", TEXT(scram->client_first),
                                           TEXT(scram->server_first), TEXT(message));
