@@ -48,6 +48,7 @@ struct broker_settings {
     struct broker_rate_limit publish, dispatch, subscription_dispatch;
     struct broker_rate_limit subscribe;  // messages: subscribeThrottlingRatePerConsumer
     size_t message_size_max;             // [5 MiB]
+    size_t entry_size_max;               // [5 MiB] the same for producers with `has_own_size_limit`
 
     // Flags and small enums, side by side to save memory.
     bool deletes_idle : 1;  // [true] brokerDeleteInactiveTopicsEnabled

@@ -84,6 +84,8 @@ struct rt_conn_events {
 struct rt_stream_options {
     enum rt_framing framing;
     rt_measure_fn *measure;
+    // With RT_FRAMES_BE32: may permit a frame above frame_size_max by its first bytes.
+    rt_measure_fn *measure_oversized;
     size_t frame_size_max;  // [1 MiB]; for RAW the most bytes delivered at once [256 KiB]
     size_t out_high_bytes;  // [1 MiB] threshold of on_full
     size_t out_low_bytes;   // [half of high] threshold of on_drained

@@ -4,7 +4,11 @@
 // bookies_send starts every kind of request. Operations are caller-owned and complete exactly once,
 // on the loop, never before the starting call returned. The first request to a bookie opens the
 // connection; after a connection has broken, the next request opens a new one. Adds to one ledger
-// arrive in the order in which they were started. Answers come in any order.
+// arrive in the order in which they were started, but for bulk ones. Answers come in any order.
+//
+// Bulk requests, those for large entries, have a connection, a memory limit and a longer timeout of
+// their own. So other ledgers neither wait behind them, nor fail when a bookie closes the
+// connection because of their size.
 //
 // Memory: the bytes of unanswered requests are counted for each bookie, so that one slow replica
 // cannot take all memory. An add that would exceed pending_bytes_max ends with BOOKIES_FULL and is
@@ -66,7 +70,7 @@ struct bookies_options {
     struct bookie_registry *registry;
     unsigned channels;  // [1] connections to a bookie; all requests of a ledger use the same one
     bool v3_only;       // false: v2 for adds and reads, v3 for operations that v2 lacks
-    size_t frame_size_max;     // [PROTO_BK_FRAME_MAX] the bookies' nettyMaxFrameSizeBytes
+    size_t frame_size_max;     // [PROTO_BK_FRAME_LIMIT] of requests and answers
     size_t pending_bytes_max;  // [64 MiB] unanswered bytes for each bookie; see above
     // [half of it] bookies_await_room waits until no more than this is unanswered.
     size_t pending_bytes_low;
@@ -89,6 +93,8 @@ struct bookies *bookies_open(struct rt_loop *loop, const struct bookies_options 
 void bookies_close(struct bookies *bookies, struct rt_task *closed);
 
 // REQUESTS
+
+enum { BOOKIES_BULK_BYTES = 2 << 20 };  // an add of this size is always a bulk request
 
 // The members that each kind of request (enum proto_bk_kind) uses beside the ledger; the rest is
 // zero.
@@ -115,6 +121,7 @@ struct bookies_request {
     int64_t previous_lac, timeout_ms, lac;
     int32_t count_max;
     int64_t size_max;
+    bool is_bulk;  // a read that expects large entries, or an add that follows one
 };
 
 // Borrowed for the callback; rt_slice_hold keeps a slice longer. The digests of entries have not
@@ -164,7 +171,8 @@ bool bookies_batch_next(struct rt_slice *rest, struct rt_slice *entry);
 
 // FLOW CONTROL AND QUARANTINE
 
-// Whether an add with a payload of `size` bytes would end with BOOKIES_FULL now.
+// Whether an add with a payload of `size` bytes should wait now. Unless it is a bulk request, it
+// would end with BOOKIES_FULL.
 bool bookies_is_full(const struct bookies *bookies, struct rt_bytes bookie, size_t size);
 // Ends with OK once no more than pending_bytes_low is unanswered by the bookie; in the next turn if
 // that is so already.

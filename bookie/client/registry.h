@@ -19,6 +19,7 @@ struct bookie_registration {
     struct rt_bytes id;
     // "host:port"; empty: the registration has no usable address
     char address[BOOKIE_ADDRESS_SIZE];
+    size_t frame_size_max;  // its nettyMaxFrameSizeBytes; 0: not announced
     bool read_only;
     bool lists_entries;  // it answers PROTO_BK_LIST_ENTRIES (proto/bookkeeper/features.h)
 };
@@ -53,5 +54,8 @@ const struct bookie_registration *bookie_registry_at(const struct bookie_registr
 // NULL: not registered.
 const struct bookie_registration *bookie_registry_find(const struct bookie_registry *registry,
                                                        struct rt_bytes id);
+// The largest frame with a new entry that every writable bookie takes, so that each can replace any
+// other. `assumed` counts for bookies that announce no limit.
+size_t bookie_registry_frame_size_max(const struct bookie_registry *registry, size_t assumed);
 
 #endif

@@ -101,7 +101,8 @@ struct broker_config {
     char *configuration_store;  // configurationMetadataStoreUrl
     uint64_t session_timeout_ms, keep_alive_s;
     int64_t port, web_port;
-    uint64_t message_size_max;
+    uint64_t message_size_max, entry_size_max;
+    int64_t bookie_frame_size;
     int64_t loops;                                    // numIOThreads
     uint64_t shutdown_ms;                             // brokerShutdownTimeoutMs
     int64_t connections_max, connections_per_ip_max;  // brokerMaxConnections(PerIp)

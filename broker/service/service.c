@@ -31,6 +31,10 @@ const char *broker_service_cluster(const struct broker_service *service) {
     return service->topics->spaces.cluster;
 }
 
+size_t broker_service_entry_size_max(const struct broker_service *service) {
+    return service->topics->spaces.settings.entry_size_max;
+}
+
 size_t broker_service_message_size_max(const struct broker_service *service) {
     return (size_t)service->topics->spaces.settings.message_size_max;
 }

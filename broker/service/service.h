@@ -74,7 +74,10 @@ struct broker_service *broker_service_of_namespace(const struct broker_service *
 const struct broker_address *broker_service_address(const struct broker_service *service,
                                                     const char *listener);
 const char *broker_service_cluster(const struct broker_service *service);
+// The limit of Pulsar's protocol and of handles, and the higher one for a listener that has a limit
+// of its own and publishes on the topic's broker.
 size_t broker_service_message_size_max(const struct broker_service *service);
+size_t broker_service_entry_size_max(const struct broker_service *service);
 // Whether the broker has begun to close the topics of this loop.
 bool broker_service_is_stopping(const struct broker_service *service);
 // The session of this loop with the metadata service, for the files of broker/service.

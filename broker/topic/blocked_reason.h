@@ -22,6 +22,7 @@
     X(BROKER_BLOCK_TAKEOVER, "takeover", "the active consumer has changed just now")            \
     X(BROKER_BLOCK_NO_PERMITS, "noPermits", "the consumer asks for nothing")                    \
     X(BROKER_BLOCK_CONSUMER_UNACKED, "consumerUnacked", "its limit; count: messages")           \
+    X(BROKER_BLOCK_TOO_LARGE, "entryTooLarge", "for the consumer's client")                     \
     X(BROKER_BLOCK_FULL, "connectionFull", "the consumer does not read")                        \
     X(BROKER_BLOCK_DRAINING, "keysDraining", "behind the consumer; count: entries it has")      \
     X(BROKER_BLOCK_NO_OWNER, "keysWithoutConsumer", "of sticky ranges; count: entries")         \

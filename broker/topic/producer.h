@@ -76,7 +76,8 @@ struct broker_producer {
     bool is_replicator;
     // Each entry has its slab to itself, with BROKER_ENTRY_HEADROOM unused bytes in front.
     bool has_headroom;
-    bool stops_at_failure;  // no entry is stored behind a failed one, even with `is_unnumbered`
+    bool has_own_size_limit;  // its listener limits its messages, so `entry_size_max` applies
+    bool stops_at_failure;    // no entry is stored behind a failed one, even with `is_unnumbered`
     // Its receipts name offsets, and its batches may be `sequenced` (broker/parts/idempotence).
     bool needs_offsets;
     // Result: the highest sequence id that the topic has stored for this producer name, or -1.

@@ -65,8 +65,9 @@ struct broker_consumer {
     struct rt_bytes name;  // owned by the connection
     struct broker_party party;
     int32_t priority;
-    uint32_t distance;     // private: Failover, see active_choose
-    uint32_t range_count;  // of the ranges below
+    uint32_t distance;        // private: Failover, see active_choose
+    uint32_t range_count;     // of the ranges below
+    uint32_t entry_size_max;  // its client closes the connection at a larger entry; 0: any
     // It decodes messages with the topic's schemas (AUTO_CONSUME).
     bool takes_any_schema;
     bool reads_compacted;      // readCompacted
@@ -83,8 +84,10 @@ struct broker_consumer {
     struct broker_subscription *subscription;  // private from here
     struct rt_list link;
     struct broker_member member;
-    uint64_t turn;         // takers.h: when it joined or was served last
-    uint32_t taker_place;  // its index in their heap, from 1 on; 0: not there
+    uint64_t turn;            // takers.h: when it joined or was served last
+    uint32_t taker_place;     // its index in their heap, from 1 on; 0: not there
+    uint32_t oversized_size;  // of the entry above entry_size_max at which it has stopped; 0: none
+    uint64_t oversized;       // the ordinal of that entry
     int64_t permits;
     uint64_t unacked;             // Shared, Key_Shared: messages
     struct broker_note *notes;    // of features (part.h)
@@ -169,10 +172,11 @@ struct broker_subscription {
     bool is_lost;
     // The next entry is damaged in all copies, or in tiered storage. It is tried again and again.
     bool is_unreadable;
-    bool is_ranked;    // if it is Shared, a feature orders its entries (`ranks` in part.h)
-    bool is_system;    // the cursor `__compaction`: nothing expires or is skipped
-    bool is_mirror;    // see mirror.h
-    bool is_filtered;  // features select its entries and consumers (`accepts` in part.h)
+    bool is_ranked;      // if it is Shared, a feature orders its entries (`ranks` in part.h)
+    bool is_system;      // the cursor `__compaction`: nothing expires or is skipped
+    bool has_oversized;  // a consumer may have an `oversized_size`
+    bool is_mirror;      // see mirror.h
+    bool is_filtered;    // features select its entries and consumers (`accepts` in part.h)
     struct rt_flush dispatch;
     uint64_t seeing_parts;  // a bit for each row of the table of features that has `sees`
     struct broker_rate dispatched;

@@ -201,8 +201,9 @@ struct broker_topics {
     // Key_Shared: limits of broker_subscription_waiting_max for a subscription, and for each of its
     // consumers. 0: none.
     uint64_t waiting_max, consumer_waiting_max;
-    uint64_t redeliveries;      // entries whose redeliveries are counted, of all subscriptions
-    bool counts_batches;        // dispatchThrottlingOnBatchMessageEnabled
+    uint64_t redeliveries;  // entries whose redeliveries are counted, of all subscriptions
+    struct rt_log_limit size_log_limit;  // for entries above a limit of bookies or clients
+    bool counts_batches;                 // dispatchThrottlingOnBatchMessageEnabled
     bool limits_backlogs_only;  // the inverse of dispatchThrottlingOnNonBacklogConsumerEnabled
     bool skips_lost;            // autoSkipNonRecoverableData
     uint64_t lost_entries;      // entries that were found lost, since the start

@@ -14,8 +14,11 @@
 enum {
     PROTO_BK_KEY_SIZE = 20,        // size of a master key
     PROTO_BK_FRAME_MAX = 5253120,  // Pulsar's nettyMaxFrameSizeBytes; includes the length word
-    PROTO_BK_V2_READ_HEAD = 24,    // size of a v2 read response before the entry
-    PROTO_BK_BATCH_HEAD = 32,      // size of a v2 batch read response before the first entry
+    // The highest nettyMaxFrameSizeBytes: a message of 64 MiB with its metadata. Stored entries are
+    // read and copied up to this size, whatever the setting is now.
+    PROTO_BK_FRAME_LIMIT = 65 << 20,
+    PROTO_BK_V2_READ_HEAD = 24,  // size of a v2 read response before the entry
+    PROTO_BK_BATCH_HEAD = 32,    // size of a v2 batch read response before the first entry
     // Upper limit for a response without body and strings, and for a v3 read response without the
     // entry.
     PROTO_BK_HEAD_MAX = 128

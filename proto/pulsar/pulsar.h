@@ -158,8 +158,10 @@ struct proto_pulsar_command {
 const char *proto_pulsar_type_name(enum proto_pulsar_type type);  // "SEND"
 
 enum {
-    PROTO_PULSAR_MESSAGE_SIZE_MAX = 5 << 20,  // maxMessageSize, unless configured
-    PROTO_PULSAR_FRAME_PADDING = 10 << 10     // maximum size of a frame beyond maxMessageSize
+    PROTO_PULSAR_MESSAGE_SIZE_MAX = 5 << 20,     // maxMessageSize, unless configured
+    PROTO_PULSAR_MESSAGE_SIZE_LIMIT = 64 << 20,  // the highest maxMessageSize
+    PROTO_PULSAR_FRAME_LIMIT = 66 << 20,   // a frame with the largest entry that bookies store
+    PROTO_PULSAR_FRAME_PADDING = 10 << 10  // maximum size of a frame beyond maxMessageSize
 };
 
 // FRAMES

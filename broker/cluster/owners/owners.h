@@ -48,9 +48,9 @@ struct broker_owners_options {
     // Another broker uses the other load manager (`manager`), so this one has to end. Called
     // once. May be NULL.
     void (*conflicts)(struct broker_owners *owners, const char *id, const char *manager);
-    // Whether a broker of another release, or of Apache Pulsar, is registered has changed. May be
-    // NULL.
-    void (*mixed)(struct broker_owners *owners, bool is_mixed);
+    // Whether a broker of another release, or of Apache Pulsar, is registered has changed; or
+    // whether one of these is Apache's or from before 0.4 (`has_older`). May be NULL.
+    void (*mixed)(struct broker_owners *owners, bool is_mixed, bool has_older);
     struct broker_owners_owner *owner;
 };
 struct broker_owners_owner {

@@ -11,6 +11,10 @@
 
 struct broker_server;
 
+// Queued output above this closes a connection. The largest entry fits behind a full queue.
+enum { BROKER_CLIENT_OUTPUT_MAX = 80 << 20 };
+size_t broker_client_frame_size_max(const struct broker_config *config);  // without the length
+
 // is_shard: connections come from a front (broker/listeners/pulsar/front), which forwards the
 // clients' identities, and counts the connections.
 struct broker_server *broker_server_new(const struct broker_listener *listener,

@@ -79,6 +79,7 @@ struct service_consumer_options {
     uint64_t rollback_s;
 
     int32_t priority;
+    uint32_t entry_size_max;  // the client cannot read a larger entry; 0: any
     bool reads_compacted;
     bool is_replicated;  // geo-replication keeps the position up to date in other clusters
     // The consumer gets only the keys whose hashes lie in `ranges`.

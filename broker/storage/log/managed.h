@@ -43,6 +43,7 @@ struct managed_context {
     // Tell whether the bookies of a cursor's ledger are registered. NULL: not known.
     struct ledger_store *store;
     struct bookie_registry *registry;
+    size_t assumed_frame_size;  // of bookies that announce none (bookie_registry_frame_size_max)
     // Where ledgers may be stored, ends with NULL. NULL: managed_sources.
     const struct managed_source_kind *const *sources;
     struct offload_storage *offload;  // of the sources in tiered storage; NULL: there are none
@@ -52,6 +53,7 @@ struct managed_context {
     // A broker that may not know mirrors could take a topic over, so none is begun: appends wait
     // while the record is uncertain (managed_mirror.c).
     bool avoids_mirrors;
+    bool has_older_brokers;  // a broker that reads no frame above assumed_frame_size is registered
 };
 
 struct managed_events {
@@ -151,6 +153,9 @@ struct managed_add {
     bool is_stored;  // in the current ledger
     uint64_t copy;   // number of its copy in the next ledger (managed_mirror.c); 0: none
 };
+// The largest payload that the bookies take and all brokers read now. If that sinks below a pending
+// append, and the append fails, the topic is lost with RT_ETOOBIG.
+size_t managed_ledger_payload_max(const struct managed_ledger *ledger);
 // Holds the payload. Errors of the call: RT_EBUSY (pending_bytes_max is reached), RT_ETOOBIG,
 // RT_ECLOSED (terminated or closing), RT_ELOCKED (another broker owns the topic). Errors of the
 // completion: RT_EUNREACHABLE (too few bookies), RT_ELOCKED, RT_ECLOSED.

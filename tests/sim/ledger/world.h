@@ -30,6 +30,8 @@ struct world_bookie {
     struct rt_http_owner owner;
     struct rt_sim_event restart;
     struct rt_why why;  // of the last start that has failed
+    int64_t
+        frame_size;  // set by tests: nettyMaxFrameSizeBytes from the next start on; 0: the default
     bool has_failed;
     bool has_new_disks;  // set by tests: the bookie starts with empty directories
 };

@@ -6,6 +6,7 @@
 
 #include "broker/listeners/amqp/core/settings.h"
 #include "broker/listeners/amqp/core/statistics.h"
+#include "broker/service/service.h"
 
 #define AMQP_LISTENER "amqp"
 
@@ -33,6 +34,12 @@ struct amqp_server {
 static inline void amqp_count(const struct amqp_server *server, enum amqp_statistic statistic,
                               int64_t more) {
     if (more) broker_listener_count(server->listener, statistic, more);
+}
+
+static inline size_t amqp_body_size_max(const struct amqp_server *server) {
+    size_t own = (size_t)server->settings->body_bytes_max;
+    size_t most = broker_service_entry_size_max(server->service);
+    return own < most ? own : most;
 }
 
 #endif

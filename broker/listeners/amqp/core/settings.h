@@ -10,6 +10,7 @@ struct amqp_settings {
     char *listeners;
     char *product, *version;
     int64_t channels_max, frame_bytes_max, heartbeat_s;
+    int64_t body_bytes_max;
     int64_t consumers_max;  // of one connection
     int64_t handshake_ms, deadlock_ms;
     int64_t consumer_timeout_ms;    // 0: no limit

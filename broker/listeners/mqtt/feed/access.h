@@ -15,7 +15,7 @@ static inline const struct broker_handle_user *mqtt_broker_user(void) {
 
 // The limit of a batch or chunked message once it is expanded. A larger one is skipped.
 static inline size_t mqtt_expanded_bytes_max(const struct mqtt_shards *shards) {
-    const size_t usual = 16 << 20, entry = broker_service_message_size_max(shards->service);
+    const size_t usual = 16 << 20, entry = broker_service_entry_size_max(shards->service);
     return entry > usual ? entry : usual;
 }
 
