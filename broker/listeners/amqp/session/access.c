@@ -1,13 +1,5 @@
 #include "broker/listeners/amqp/session/access.h"
 
-#include "broker/listeners/amqp/session/state.h"
-
-struct broker_login_check *amqp_login_check(struct amqp_server *server,
-                                            const struct broker_login *login, void *owner,
-                                            broker_login_checked_fn *checked) {
-    return broker_login_check_start(server->sessions->logins, login, owner, checked);
-}
-
 void amqp_principal_init(struct broker_principal *principal, struct amqp_server *server,
                          const struct broker_identity *identity) {
     broker_principal_init(principal, server->service, NULL);

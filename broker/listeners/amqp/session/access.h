@@ -15,12 +15,6 @@ enum amqp_right {
     AMQP_RIGHTS_ALL = 7
 };
 
-// Checks `user` and `password`, which may be a token, or `certificate`. The callback and the way to
-// abandon the check are in broker/service/identity.h. Without authentication every login
-// succeeds and has no role.
-struct broker_login_check *amqp_login_check(struct amqp_server *server,
-                                            const struct broker_login *login, void *owner,
-                                            broker_login_checked_fn *checked);
 // Initialises a principal with the result of a login. It ends by broker_principal_fini.
 void amqp_principal_init(struct broker_principal *principal, struct amqp_server *server,
                          const struct broker_identity *identity);

@@ -40,8 +40,7 @@ void amqp_conn_become(struct amqp_conn *conn, enum amqp_conn_state state, uint64
     for (struct amqp_channel *at = conn->channels; at; at = at->hh.next) amqp_channel_wake(at);
     amqp_conn_wake(conn);
     if (state <= AMQP_CONN_OPEN) return;
-    if (conn->login) broker_login_check_abandon(conn->login);
-    conn->login = NULL;
+    broker_principal_stop(&conn->principal);
     amqp_rights_abandon(&conn->opening);
 }
 

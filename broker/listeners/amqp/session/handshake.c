@@ -1,6 +1,7 @@
 #include "broker/listeners/amqp/session/handshake.h"
 
 #include "broker/listeners/amqp/session/permits.h"
+#include "broker/service/identity/sasl.h"
 
 enum { CERTIFIED_NAME_SIZE = 256, LOGIN_NAME_MAX = 1024, PROTOCOL_MINOR = 9 };
 
@@ -51,21 +52,6 @@ void amqp_handshake_begin(struct amqp_conn *conn, struct rt_bytes header) {
 
 // MECHANISMS. Each returns whether the response has its form.
 
-static struct rt_bytes read_until_nul(struct rt_reader *r) {
-    const uint8_t *end = memchr(r->at, 0, rt_reader_left(r));
-    struct rt_bytes text = rt_read_bytes(r, end ? (size_t)(end - r->at) : rt_reader_left(r));
-    rt_read_u8(r);
-    return text;
-}
-
-static bool plain_read(struct rt_bytes response, struct broker_login *login) {
-    struct rt_reader r = rt_reader_over(response);
-    const struct rt_bytes acts_for = read_until_nul(&r);
-    login->user = read_until_nul(&r);
-    login->password = rt_read_rest(&r);
-    return !rt_reader_failed(&r) && (!acts_for.size || rt_bytes_equal(acts_for, login->user));
-}
-
 static bool string_find(struct rt_bytes table, const char *name, struct rt_bytes *text) {
     struct proto_amqp_value value;
     if (!proto_amqp_table_find(table, rt_bytes_of(name), &value) || value.kind != PROTO_AMQP_STRING)
@@ -81,24 +67,18 @@ static bool amqplain_read(struct rt_bytes response, struct broker_login *login) 
 
 static bool anonymous_read(struct rt_bytes response, struct broker_login *login) {
     (void)response;
-    *login = (struct broker_login){.user = RT_BYTES_LITERAL("guest")};
+    login->user = RT_BYTES_LITERAL("guest");
+    login->certificate = NULL;
     return true;
-}
-
-static bool external_read(struct rt_bytes response, struct broker_login *login) {
-    (void)response;
-    login->method = RT_BYTES_LITERAL("tls");
-    login->user = rt_bytes_of(login->certificate);
-    return login->user.size;
 }
 
 static const struct mechanism {
     const char *name;
     bool (*read)(struct rt_bytes response, struct broker_login *login);
-} mechanisms[] = {{"PLAIN", plain_read},
+} mechanisms[] = {{"PLAIN", broker_sasl_plain_read},
                   {"AMQPLAIN", amqplain_read},
                   {"ANONYMOUS", anonymous_read},
-                  {"EXTERNAL", external_read}};
+                  {"EXTERNAL", broker_sasl_external_read}};
 
 static const struct mechanism *mechanism_find(struct rt_bytes name) {
     for (size_t i = 0; i < sizeof(mechanisms) / sizeof(mechanisms[0]); i++) {
@@ -109,12 +89,10 @@ static const struct mechanism *mechanism_find(struct rt_bytes name) {
 
 // LOGINS
 
-static void expiry_set(struct amqp_conn *conn, uint64_t expires_s) {
-    uint64_t now_s = rt_machine_wall_ns(rt_loop_machine(conn->server->loop)) / RT_NS_PER_S;
-    uint64_t left_s = expires_s > now_s ? expires_s - now_s : 0;
-    conn->expires_ns =
-        !expires_s || left_s > UINT32_MAX ? AMQP_NEVER : amqp_conn_now(conn) + left_s * RT_NS_PER_S;
-    amqp_conn_check_by(conn, conn->expires_ns);
+static struct broker_login login_begin(struct amqp_conn *conn) {
+    return (struct broker_login){.peer = rt_conn_peer(&conn->net.stream),
+                                 .expires_promptly = true,
+                                 .forgets_credentials = true};
 }
 
 static void login_refuse(struct amqp_conn *conn, const char *why) {
@@ -124,17 +102,13 @@ static void login_refuse(struct amqp_conn *conn, const char *why) {
                    "Login was refused using authentication mechanism %s: %s", conn->mechanism, why);
 }
 
-static void on_login(void *owner, rt_err err, const struct broker_identity *identity,
-                     const char *why) {
-    struct amqp_conn *conn = owner;
+static void on_login(struct broker_principal *principal, rt_err err, const char *why) {
+    struct amqp_conn *conn = rt_container_of(principal, struct amqp_conn, principal);
     const struct amqp_settings *settings = conn->server->settings;
-    conn->login = NULL;
-    if (err == RT_EACCESS) return login_refuse(conn, why);
+    if (err == RT_EACCESS || err == RT_EREFUSED) return login_refuse(conn, why);
     if (err)
         return amqp_conn_fail(conn, 0, PROTO_AMQP_INTERNAL_ERROR,
                               "the login cannot be checked now: %s", why);
-    amqp_principal_init(&conn->principal, conn->server, identity);
-    expiry_set(conn, identity->expires_s);
     amqp_output_method(conn, 0,
                        AMQP_METHOD(PROTO_AMQP_CONNECTION_TUNE,
                                    .channel_max = (uint16_t)settings->channels_max,
@@ -155,10 +129,10 @@ static bool has_capability(struct rt_bytes properties, const char *name) {
 static void do_start_ok(struct amqp_conn *conn, const struct proto_amqp_method *method) {
     const struct mechanism *mechanism = mechanism_find(method->mechanism);
     char certified[CERTIFIED_NAME_SIZE];
-    struct broker_login login = {
-        .certificate = rt_conn_certified_name(&conn->net.stream, certified, sizeof(certified))
-                           ? certified
-                           : ""};
+    struct broker_login login = login_begin(conn);
+    struct rt_why why = {0};
+    if (rt_conn_certified_name(&conn->net.stream, certified, sizeof(certified)))
+        login.certificate = certified;
     rt_buf_append(&conn->client_properties, method->properties);
     conn->takes_cancels = has_capability(method->properties, "consumer_cancel_notify");
     conn->takes_blocked = has_capability(method->properties, "connection.blocked");
@@ -171,41 +145,29 @@ static void do_start_ok(struct amqp_conn *conn, const struct proto_amqp_method *
     if (!mechanism->read(method->response, &login) || login.user.size > LOGIN_NAME_MAX)
         return login_refuse(conn, "the credentials are missing or malformed");
     rt_buf_append(&conn->login_name, login.user);
-    conn->login = amqp_login_check(conn->server, &login, conn, on_login);
+    login.done = on_login;
+    rt_err err = broker_principal_login(&conn->principal, &login, &why);
+    if (err != RT_EAGAIN) on_login(&conn->principal, err, why.text);
 }
 
-// Returns why the connection cannot go on with this identity, or NULL.
-static const char *identity_renew(struct amqp_conn *conn, const struct broker_identity *identity) {
-    struct broker_principal *principal = &conn->principal;
-    bool was_superuser = broker_principal_is_superuser(principal);
-    if (principal->role && (!identity->role || strcmp(principal->role, identity->role) != 0))
-        return "it belongs to another role";
-    broker_principal_set_role_lists(principal,
-                                    (struct broker_role_lists){.client = identity->role_list});
-    // The rights of a superuser are not watched, so they could not be revoked.
-    if (was_superuser && !broker_principal_is_superuser(principal))
-        return "it ends the rights of a superuser";
-    expiry_set(conn, identity->expires_s);
-    return NULL;
-}
-
-static void on_new_secret(void *owner, rt_err err, const struct broker_identity *identity,
-                          const char *why) {
-    struct amqp_conn *conn = owner;
-    const char *fault = err ? why : identity_renew(conn, identity);
-    conn->login = NULL;
+static void on_new_secret(struct broker_principal *principal, rt_err err, const char *why) {
+    struct amqp_conn *conn = rt_container_of(principal, struct amqp_conn, principal);
     amqp_conn_wake(conn);
-    if (!err && !fault)
+    if (!err)
         return amqp_output_method(conn, 0, AMQP_METHOD(PROTO_AMQP_CONNECTION_UPDATE_SECRET_OK));
     amqp_count(conn->server, AMQP_STATISTIC_FAILED_LOGINS, 1);
     amqp_conn_fail(conn, PROTO_AMQP_CONNECTION_UPDATE_SECRET, PROTO_AMQP_NOT_ALLOWED,
-                   "New secret was refused: %s", fault ? fault : rt_err_text(err));
+                   "New secret was refused: %s", why);
 }
 
 static void do_update_secret(struct amqp_conn *conn, const struct proto_amqp_method *method) {
-    const struct broker_login login = {.user = rt_buf_bytes(&conn->login_name),
-                                       .password = method->secret};
-    conn->login = amqp_login_check(conn->server, &login, conn, on_new_secret);
+    struct broker_login login = login_begin(conn);
+    struct rt_why why = {0};
+    login.user = rt_buf_bytes(&conn->login_name);
+    login.password = method->secret;
+    login.done = on_new_secret;
+    rt_err err = broker_principal_renew(&conn->principal, &login, &why);
+    if (err != RT_EAGAIN) on_new_secret(&conn->principal, err, why.text);
 }
 
 // TUNE AND OPEN

@@ -60,7 +60,8 @@ static void blocked_set(struct amqp_conn *conn, bool is_blocked) {
 static bool conn_must_pause(const struct amqp_conn *conn) {
     size_t waiting_max = (size_t)conn->server->settings->publish_bytes_max + SPARE_COMMAND_BYTES;
     if (conn->state > AMQP_CONN_OPEN) return false;
-    if (conn->login || conn->state == AMQP_CONN_OPENS_VHOST) return true;
+    if (broker_principal_is_logging_in(&conn->principal) || conn->state == AMQP_CONN_OPENS_VHOST)
+        return true;
     if (conn->state < AMQP_CONN_OPEN) return false;
     return (conn->awaits_room && !conn->sheds) || conn->unread_bytes > UNREAD_BYTES_MAX ||
            conn->held_bytes[AMQP_MEMORY_WAITING] > waiting_max;

@@ -84,20 +84,24 @@ static void on_timer(struct rt_timer *timer) {
     if (conn->net.is_closed) return;
     amqp_pressure_check(conn);
     heartbeat_send(conn);
-    if (conn->state > AMQP_CONN_OPEN) return;
-    silence_check(conn);
-    if (is_due(conn, conn->expires_ns))
-        amqp_conn_fail(conn, 0, PROTO_AMQP_CONNECTION_FORCED, "the token has expired");
+    if (conn->state <= AMQP_CONN_OPEN) silence_check(conn);
+}
+
+static void on_expired(struct broker_principal *principal, enum broker_access_loss loss,
+                       struct broker_grant *grant) {
+    assert(loss == BROKER_ACCESS_EXPIRED && !grant);
+    amqp_conn_fail(rt_container_of(principal, struct amqp_conn, principal), 0,
+                   PROTO_AMQP_CONNECTION_FORCED, "the token has expired");
 }
 
 // THE END
 
 static void conn_free(struct amqp_conn *conn) {
     for (size_t i = 0; i < AMQP_MEMORY_KINDS; i++) assert(!conn->held_bytes[i]);
-    assert(!conn->consumers && !conn->open_channels && !conn->login);
+    assert(!conn->consumers && !conn->open_channels);
     amqp_permits_end(conn);
     amqp_vhost_close(&conn->hold);
-    if (conn->principal.is_known) broker_principal_fini(&conn->principal);
+    broker_principal_fini(&conn->principal);
     rt_buf_fini(&conn->client_properties);
     rt_buf_fini(&conn->login_name);
     rt_buf_fini(&conn->vhost_name);
@@ -171,11 +175,11 @@ static void on_incoming(const struct broker_net_incoming *incoming) {
                                .port = incoming->port,
                                .state_deadline_ns = AMQP_NEVER,
                                .frame_max = HANDSHAKE_FRAME_MAX,
-                               .timer_ns = AMQP_NEVER,
-                               .expires_ns = AMQP_NEVER};
+                               .timer_ns = AMQP_NEVER};
     rt_machine_entropy(rt_loop_machine(server->loop), &conn->id, sizeof(conn->id));
     conn->id = conn->id >> 1 | 1;  // positive as an int64_t
     conn->connected_ms = amqp_conn_wall_ms(conn);
+    broker_principal_init(&conn->principal, server->service, on_expired);
     rt_list_init(&conn->wake_link);
     rt_list_init(&conn->woken_channels);
     conn->number = ++sessions->last_number;

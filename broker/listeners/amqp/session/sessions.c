@@ -10,7 +10,7 @@ static void on_tally(struct rt_flush *tally) {
 }
 
 static void sessions_free(struct amqp_sessions *sessions) {
-    broker_logins_close(sessions->logins, sessions->closed);
+    rt_defer(sessions->server->loop, sessions->closed);
     rt_flush_forget(sessions->server->loop, &sessions->tally);
     rt_buf_fini(&sessions->scratch);
     sessions->server->sessions = NULL;
@@ -31,7 +31,6 @@ static void on_turn(struct rt_task *turn) {
 void amqp_sessions_open(struct amqp_server *server) {
     struct amqp_sessions *sessions = server->sessions = RT_NEW(struct amqp_sessions);
     sessions->server = server;
-    sessions->logins = broker_logins_open(server->loop, server->service->auth);
     sessions->held_bytes_max = (size_t)server->settings->buffer_bytes / server->service->count;
     rt_machine_entropy(rt_loop_machine(server->loop), &sessions->hash_secret,
                        sizeof(sessions->hash_secret));

@@ -19,7 +19,6 @@
 
 struct amqp_sessions {
     struct amqp_server *server;
-    struct broker_logins *logins;
     struct amqp_conn *conns;  // uthash by number, the oldest first; they may outlast their sockets
     uint64_t last_number;
     struct rt_list woken;  // connections that `turn` looks at
@@ -80,8 +79,7 @@ struct amqp_conn {
     struct amqp_vhost_hold hold;
 
     // Access.
-    struct broker_login_check *login;
-    struct broker_principal principal;  // if it `is_known`
+    struct broker_principal principal;
     struct amqp_rights_check opening;
     unsigned rights;  // enum amqp_right
     struct broker_grant write_grant, read_grant;
@@ -106,7 +104,7 @@ struct amqp_conn {
     // Time.
     struct rt_timer timer;
     uint64_t timer_ns;
-    uint64_t state_deadline_ns, expires_ns;
+    uint64_t state_deadline_ns;
     uint64_t heard_ns, heard_bytes, spoke_ns;
     uint64_t room_wait_ns;  // when `awaits_room` began
     uint64_t connected_ms;  // wall clock
