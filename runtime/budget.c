@@ -4,6 +4,7 @@
 // other and wakes the waiters.
 #include <assert.h>
 
+#include "runtime/account.h"
 #include "runtime/backend.h"
 #include "runtime/mem.h"
 
@@ -33,6 +34,9 @@ void rt_budget_init(struct rt_budget *budget, const char *name, size_t limit_byt
     budget->limit_bytes = limit_bytes;
     atomic_init(&budget->used_bytes, 0);
     atomic_init(&budget->peak_bytes, 0);
+    atomic_init(&budget->refusals, 0);
+    budget->whole = NULL;
+    budget->account = NULL;
     atomic_init(&budget->starved, false);
     pthread_mutex_init(&budget->waiters_lock, NULL);
     rt_list_init(&budget->waiters);
@@ -47,10 +51,65 @@ static void note_peak(struct rt_budget *budget, size_t used) {
     }
 }
 
+// ROOM
+
+static size_t left_by_others(size_t limit, size_t used, size_t own) {
+    size_t others = used > own ? used - own : 0;
+    return limit > others ? limit - others : 0;
+}
+
+size_t rt_budget_room(const struct rt_budget *budget) {
+    if (!budget->whole) return budget->limit_bytes;
+    size_t limit = budget->whole->limit_bytes, used = rt_budget_used(budget->whole);
+    size_t room = left_by_others(limit, used, rt_budget_used(budget));
+    bool is_far_over = used > limit && used - limit > limit / 2;
+    return room > limit / 16 || is_far_over ? room : limit / 16;
+}
+
+static bool fits(size_t limit, size_t used, size_t more) {
+    return used <= limit && more <= limit - used;
+}
+
+bool rt_share_admits(size_t limit, size_t used, size_t own, size_t more) {
+    size_t room = left_by_others(limit, used, own);
+    return fits(room - room / 8, own, more);
+}
+
+bool rt_budget_admits(const struct rt_budget *budget, size_t size) {
+    size_t room = rt_budget_room(budget);
+    return fits(budget->whole ? room - room / 8 : room, rt_budget_used(budget), size);
+}
+
+bool rt_budget_is_scarce(const struct rt_budget *budget) {
+    return rt_budget_used(budget) > rt_budget_room(budget) / 2;
+}
+
+bool rt_budget_is_tight(const struct rt_budget *budget) {
+    size_t room = rt_budget_room(budget);
+    return rt_budget_used(budget) > room - room / 4 || !room;
+}
+
+// CHARGES
+
+void rt_budget_count_refusal(struct rt_budget *budget) {
+    atomic_fetch_add_explicit(&budget->refusals, 1, memory_order_relaxed);
+}
+
+static bool refuse(struct rt_budget *budget) {
+    rt_budget_count_refusal(budget);
+    return false;
+}
+
+// Loops that charge one share at the same moment may each exceed its room by their size.
 bool rt_budget_try_charge(struct rt_budget *budget, size_t size) {
+    if (budget->whole) {
+        if (!rt_budget_admits(budget, size)) return refuse(budget);
+        rt_budget_charge(budget, size);
+        return true;
+    }
     size_t used = atomic_load_explicit(&budget->used_bytes, memory_order_relaxed);
     do {
-        if (used > budget->limit_bytes || size > budget->limit_bytes - used) return false;
+        if (!fits(budget->limit_bytes, used, size)) return refuse(budget);
     } while (!atomic_compare_exchange_weak_explicit(&budget->used_bytes, &used, used + size,
                                                     memory_order_relaxed, memory_order_relaxed));
     note_peak(budget, used + size);
@@ -59,6 +118,11 @@ bool rt_budget_try_charge(struct rt_budget *budget, size_t size) {
 
 void rt_budget_charge(struct rt_budget *budget, size_t size) {
     size_t used = atomic_fetch_add_explicit(&budget->used_bytes, size, memory_order_relaxed);
+    if (budget->whole) {
+        if (!used && size) rt_account_hold(budget->account);
+        budget = budget->whole;
+        used = atomic_fetch_add_explicit(&budget->used_bytes, size, memory_order_relaxed);
+    }
     note_peak(budget, used + size);
 }
 
@@ -79,7 +143,18 @@ static void wake_waiters(struct rt_budget *budget) {
     pthread_mutex_unlock(&budget->waiters_lock);
 }
 
+// Returns the whole budget. After the subtraction another thread may free the share.
+static struct rt_budget *share_release(struct rt_budget *share, size_t size) {
+    struct rt_budget *whole = share->whole;
+    struct rt_account *account = share->account;
+    size_t used = atomic_fetch_sub(&share->used_bytes, size);
+    assert(used >= size);
+    if (size && used == size) rt_account_drop(account);
+    return whole;
+}
+
 void rt_budget_release(struct rt_budget *budget, size_t size) {
+    if (budget->whole) budget = share_release(budget, size);
     size_t used = atomic_fetch_sub(&budget->used_bytes, size);
     assert(used >= size);
     if (atomic_load(&budget->starved) && has_room(budget, used - size)) wake_waiters(budget);
@@ -90,6 +165,7 @@ size_t rt_budget_used(const struct rt_budget *budget) {
 }
 
 void rt_budget_wait(struct rt_budget *budget, struct rt_loop *loop, struct rt_task *wake) {
+    assert(!budget->whole);
     struct rt_budget_waiter *waiter = RT_NEW(struct rt_budget_waiter);
     waiter->loop = loop;
     waiter->wake = wake;

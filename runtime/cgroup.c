@@ -219,3 +219,9 @@ uint64_t rt_memory_share(uint64_t limit_bytes, uint64_t bytes) {
     uint64_t spare_mib = (limit_bytes - RT_MEMORY_BASE_BYTES) >> 20;
     return bytes * spare_mib / ((RT_MEMORY_FULL_BYTES - RT_MEMORY_BASE_BYTES) >> 20);
 }
+
+uint64_t rt_memory_for_state(uint64_t limit_bytes) {
+    if (!limit_bytes) return SIZE_MAX / 2;
+    uint64_t beyond = limit_bytes > RT_MEMORY_FULL_BYTES ? limit_bytes - RT_MEMORY_FULL_BYTES : 0;
+    return rt_memory_share(limit_bytes, 256 << 20) + beyond - beyond / 8;
+}

@@ -35,6 +35,9 @@ double rt_cgroup_cpus(const struct rt_cgroup *group, const char *request, double
 // The defaults of caches and budgets are made for a process with 1 GiB. Returns what a default of
 // `bytes` becomes under a lower limit. A limit of 0 is no limit.
 uint64_t rt_memory_share(uint64_t limit_bytes, uint64_t bytes);
+// The limit of a machine's budget of state (account.h): a share of 256 MiB, and seven eighths of
+// all memory beyond 1 GiB.
+uint64_t rt_memory_for_state(uint64_t limit_bytes);
 enum {
     RT_MEMORY_BASE_BYTES = 64 << 20,    // for code, stacks, connections and topics
     RT_MEMORY_LEAST_BYTES = 128 << 20,  // shares do not shrink below this limit

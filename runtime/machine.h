@@ -23,6 +23,16 @@ struct rt_inproc {
     struct inproc_listener *listeners;
 };
 
+// The accounts of a machine (account.h). Private to account*.c.
+struct rt_accounts {
+    pthread_mutex_t lock;
+    struct rt_account *table;  // uthash by name
+    struct rt_accounts_use {   // of each resource: its last user, and until when uses count
+        const struct rt_account *last;
+        uint64_t last_until_ns, other_until_ns;
+    } uses[2];
+};
+
 struct rt_machine {
     const struct rt_backend *backend;
     const char *name;  // in every log line; "" on the real machine unless it hosts several nodes
@@ -31,10 +41,16 @@ struct rt_machine {
     struct rt_log *log;
     struct rt_metrics *metrics;
     struct rt_budget budget;  // memory limit that slabs of this node are charged to by default
+    struct rt_budget state_budget;  // for what clients keep in memory (account.h)
+    struct rt_budget login_budget;  // for the input of connections that have not logged in
+    struct rt_accounts accounts;
     struct rt_inproc inproc;
     _Atomic(void *) files;    // state of the file backend, made when the first file is opened
     _Atomic(void *) fetches;  // state of the HTTP client, made with the first request
 };
+
+// For backends.
+void rt_machine_budgets_init(struct rt_machine *machine, size_t flight_bytes, size_t state_bytes);
 
 static inline struct rt_loop *rt_machine_loop(const struct rt_machine *machine, unsigned index) {
     return machine->loops[index % machine->loop_count];

@@ -144,7 +144,7 @@ static struct rt_slab *slab_get(struct rt_slab_pool *pool, unsigned class_index,
         slab->pool = pool;
     }
     atomic_store_explicit(&slab->refs, 1, memory_order_relaxed);
-    slab->budget = budget;
+    atomic_store_explicit(&slab->budget, budget, memory_order_relaxed);
     slab->next_free = NULL;
     if (budget) rt_budget_charge(budget, slab_footprint(slab));
     atomic_fetch_add_explicit(&pool->users, 1, memory_order_relaxed);
@@ -165,6 +165,14 @@ size_t rt_slab_charge_size(size_t size) {
     unsigned class_index = class_of(size);
     size_t capacity = class_index == RT_SLAB_LARGE ? size : class_sizes[class_index];
     return sizeof(struct rt_slab) + capacity;
+}
+
+void rt_slab_recharge(struct rt_slab *slab, struct rt_budget *from, struct rt_budget *to) {
+    if (from == to || slab->budget != from) return;
+    rt_budget_charge(to, slab_footprint(slab));
+    // Another loop may have moved it meanwhile.
+    if (!atomic_compare_exchange_strong(&slab->budget, &from, to)) from = to;
+    if (from) rt_budget_release(from, slab_footprint(slab));
 }
 
 struct rt_slab *rt_slab_hold(struct rt_slab *slab) {

@@ -7,6 +7,12 @@
 // list. A budget is a limit in bytes that several loops share. A slab is charged to it with its
 // whole size from its allocation until its last slice is dropped.
 //
+// A share is the part of a budget that one account holds (account.h). It has no limit of its own:
+// its room is what the other shares leave, and it is full at seven eighths of that. So a party that
+// is alone may take nearly all, several heavy ones end up with equal parts, and the rest stays free
+// for light ones. A share has room for a sixteenth of the budget even if the others have taken all,
+// until the budget is exceeded by half.
+//
 // Data that is kept for long should be copied out (rt_slice_copy), so that a small slice does not
 // keep a large slab in memory.
 #ifndef GEMINGA_RUNTIME_SLAB_H
@@ -19,6 +25,7 @@
 #include "runtime/list.h"
 
 struct rt_slab_pool;
+struct rt_account;
 struct rt_conn;
 
 // Tasks that wait for free memory (rt_budget_wait, backend.h) are in a separate list, off the fast
@@ -28,6 +35,9 @@ struct rt_budget {
     size_t limit_bytes;
     atomic_size_t used_bytes;
     atomic_size_t peak_bytes;
+    atomic_uint_fast64_t refusals;
+    struct rt_budget *whole;     // of which this is a share; NULL: it is no share
+    struct rt_account *account;  // that has the share
     // A task is waiting: the release that frees enough memory must look at the waiters.
     atomic_bool starved;
     pthread_mutex_t waiters_lock;
@@ -42,13 +52,26 @@ bool rt_budget_try_charge(struct rt_budget *budget, size_t size);  // false: ove
 void rt_budget_charge(struct rt_budget *budget, size_t size);      // may exceed the limit
 void rt_budget_release(struct rt_budget *budget, size_t size);
 size_t rt_budget_used(const struct rt_budget *budget);
+// The limit, or for a share what the others leave of it. It includes what is used.
+size_t rt_budget_room(const struct rt_budget *budget);
+// Whether rt_budget_try_charge would succeed.
+bool rt_budget_admits(const struct rt_budget *budget, size_t size);
+void rt_budget_count_refusal(struct rt_budget *budget);  // rt_budget_try_charge counts its own
+// More than half of the room is used: reads become small, and caches give memory back.
+bool rt_budget_is_scarce(const struct rt_budget *budget);
+// More than three quarters are used: nothing is read ahead. Below that, one piece of any size may
+// be charged, so that a piece that is larger than the room does not wait for ever.
+bool rt_budget_is_tight(const struct rt_budget *budget);
+// The rule of shares for a pool that has counters of its own: whether a party that holds `own` of
+// the `used` bytes may take `more`. It never exceeds the limit.
+bool rt_share_admits(size_t limit, size_t used, size_t own, size_t more);
 
 struct rt_slab {
     atomic_uint refs;
-    uint32_t class_index;       // of its pool, or RT_SLAB_LARGE
-    size_t capacity;            // of data
-    struct rt_slab_pool *pool;  // held: the pool outlives its last slab
-    struct rt_budget *budget;   // may be NULL
+    uint32_t class_index;                // of its pool, or RT_SLAB_LARGE
+    size_t capacity;                     // of data
+    struct rt_slab_pool *pool;           // held: the pool outlives its last slab
+    _Atomic(struct rt_budget *) budget;  // may be NULL
     struct rt_slab *next_free;
     _Alignas(16) uint8_t data[];
 };
@@ -78,7 +101,9 @@ struct rt_slab *rt_slab_get(struct rt_slab_pool *pool, size_t size, struct rt_bu
 struct rt_slab *rt_slab_hold(struct rt_slab *slab);
 void rt_slab_drop(struct rt_slab *slab);
 bool rt_slab_is_shared(const struct rt_slab *slab);  // there is more than one reference
-size_t rt_slab_charge_size(size_t size);             // charge of rt_slab_get for `size`
+// Moves the slab's charge if it is charged to `from`. The caller has a reference.
+void rt_slab_recharge(struct rt_slab *slab, struct rt_budget *from, struct rt_budget *to);
+size_t rt_slab_charge_size(size_t size);  // charge of rt_slab_get for `size`
 
 struct rt_slice rt_slice_of_slab(struct rt_slab *slab, size_t offset,
                                  size_t size);           // adds a reference

@@ -21,6 +21,10 @@ static void conn_gone(struct rt_conn *conn) {
     conn->state = CONN_CLOSED;
     rt_input_fini(conn);
     rt_output_fini(conn);
+    // Output that is queued after the close takes scratch memory.
+    if (conn->account) conn->options.budget = rt_flight_budget(conn->loop, NULL);
+    rt_account_drop(conn->account);
+    conn->account = NULL;
     conn->events->on_closed(conn, conn->why);
 }
 
@@ -114,6 +118,7 @@ void rt_conn_slide_under(struct rt_conn *conn, struct rt_conn *under,
     assert(conn->state == CONN_OPEN && !conn->receiving && !conn->ended);
     conn_init(under, conn->loop, events, options);
     under->dialed = conn->dialed;
+    under->account = rt_account_hold(conn->account);
     memcpy(under->peer, conn->peer, sizeof(under->peer));
     under->transport = conn->transport;
     conn->transport->move(conn, under);

@@ -19,6 +19,7 @@
 
 #include <stdatomic.h>
 
+#include "runtime/account.h"
 #include "runtime/log.h"
 #include "runtime/loop.h"
 #include "runtime/machine.h"
@@ -146,12 +147,17 @@ struct rt_conn {
     struct rt_task wake;   // runs when the budget has room again
     struct rt_task grant;  // runs when this connection may exceed it (stream_budget.c)
     struct rt_conn *next_overdraft;
+    struct rt_account *account;   // held; NULL: none
+    struct rt_login_wait *login;  // stream_login.c; NULL: the peer has logged in, or need not
+    struct rt_account_wait wait;  // for the account's turn, or for room in its share
     struct rt_conn_stats stats;
     rt_err why;
     unsigned state;
     bool dialed, paused, receiving, unreceiving, ended, saw_frame;
     bool behind_send;  // the next receive starts only after this turn's output has been sent
     bool parked, wake_waits, overdraws, overdraft_spent;
+    bool is_working;     // its frames are being delivered, and the time counts for `account`
+    bool grant_is_void;  // the posted `grant` is of a budget that the connection has left
     bool grant_posted, in_overdraft_queue;  // guarded by the budget's lock
     bool sending, full, told_full, finishing, task_queued, detached, upgraded;
     bool is_local;
@@ -183,6 +189,13 @@ bool rt_conn_is_full(const struct rt_conn *conn);
 // name that a client verifies if the context has none; servers pass NULL. In-process connections do
 // not support TLS and are closed with RT_EUNSUPPORTED.
 void rt_conn_start_tls(struct rt_conn *conn, struct rt_tls_context *context, const char *host);
+
+// From now on the time of on_frame counts for this account, frames wait for its turn, and buffers
+// are charged to its memory in flight. It is held until on_closed. Does nothing after on_closed.
+void rt_conn_set_account(struct rt_conn *conn, struct rt_account *account);
+// Replaces options.budget, and moves the connection's own buffers there. Slices that on_frame has
+// passed on may move with them. A share must be that of the connection's account.
+void rt_conn_set_budget(struct rt_conn *conn, struct rt_budget *budget);
 
 // No on_frame until resumed; the peer notices through flow control.
 void rt_conn_pause(struct rt_conn *conn);

@@ -14,21 +14,14 @@
 //      one, in the order in which their connections were parked.
 //
 // Rules 3 and 4 exceed the limit by at most one frame for each loop and one more; rule 1 by a
-// kilobyte for each connection; rule 2 is bounded by our own requests.
+// kilobyte for each connection; rule 2 is bounded by our own requests. The rules hold for each
+// share of a budget by itself, so a tenant never queues behind the frames of another one.
 #include <assert.h>
 
 #include "runtime/backend.h"
 #include "runtime/stream_private.h"
 
 static const uint64_t settle_ms = 10;
-
-bool rt_budget_is_scarce(const struct rt_budget *budget) {
-    return rt_budget_used(budget) > budget->limit_bytes / 2;
-}
-
-static bool has_room(struct rt_budget *budget) {
-    return rt_budget_used(budget) <= budget->limit_bytes - budget->limit_bytes / 4;
-}
 
 // Rule 4. The holder keeps the permission until its frame is complete and released; other
 // connections queue for it.
@@ -105,20 +98,28 @@ void rt_input_overdraft_settle(struct rt_conn *conn) {
 
 static bool may_go_over(struct rt_conn *conn) {
     bool mid_frame = conn->in.end > conn->in.start;
-    if (!conn->in.slab || conn->dialed || has_room(conn->options.budget)) return true;
-    if (!mid_frame) return false;
+    if (!conn->in.slab || conn->dialed || !rt_budget_is_tight(conn->options.budget)) return true;
+    if (!mid_frame || conn->grant_is_void) return false;
     if (!conn->overdraws) conn->overdraws = overdraft_take(conn);
     return conn->overdraws && !conn->overdraft_spent;
 }
 
 static struct rt_slab *slab_of_charged(struct rt_conn *conn, size_t size) {
     struct rt_slab *slab = rt_slab_get(rt_loop_slabs(conn->loop), size, NULL);
-    slab->budget = conn->options.budget;  // the caller has charged it
+    // The caller has charged it.
+    atomic_store_explicit(&slab->budget, conn->options.budget, memory_order_relaxed);
     return slab;
+}
+
+static void share_has_room(struct rt_account_wait *wait) {
+    struct rt_conn *conn = rt_container_of(wait, struct rt_conn, wait);
+    if (conn->state == CONN_OPEN) unpark(conn);
 }
 
 static void park(struct rt_conn *conn) {
     conn->parked = true;
+    if (conn->options.budget->whole)
+        return rt_account_await_memory(conn->account, conn->loop, &conn->wait, share_has_room);
     if (conn->wake_waits) return;
     conn->wake_waits = true;
     rt_budget_wait(conn->options.budget, conn->loop, &conn->wake);
@@ -152,7 +153,8 @@ static void grant_run(struct rt_task *task) {
     pthread_mutex_lock(&budget->waiters_lock);
     conn->grant_posted = false;
     pthread_mutex_unlock(&budget->waiters_lock);
-    conn->overdraws = true;
+    conn->overdraws = !conn->grant_is_void;
+    conn->grant_is_void = false;
     if (conn->state == CONN_OPEN && conn->parked)
         unpark(conn);
     else
@@ -165,15 +167,68 @@ void rt_input_budget_init(struct rt_conn *conn) {
     rt_task_init(&conn->grant, grant_run, conn->events->name);
 }
 
-bool rt_input_budget_fini(struct rt_conn *conn) {
+// Leaves all queues of the budget. Tasks that are already posted still run.
+static void budget_leave(struct rt_conn *conn) {
     struct rt_budget *budget = conn->options.budget;
-    conn->parked = false;
     overdraft_end(conn);
     if (conn->wake_waits && rt_budget_forget(budget, conn->loop, &conn->wake))
         conn->wake_waits = false;
     pthread_mutex_lock(&budget->waiters_lock);
     overdraft_unqueue(&budget->overdraft, conn);
-    bool granted = conn->grant_posted;
+    if (conn->grant_posted && !conn->grant_is_void) {
+        conn->grant_is_void = true;
+        overdraft_pass_on(&budget->overdraft);
+    }
     pthread_mutex_unlock(&budget->waiters_lock);
-    return !conn->wake_waits && !granted;
+}
+
+bool rt_input_budget_fini(struct rt_conn *conn) {
+    conn->parked = false;
+    rt_account_wait_cancel(&conn->wait);
+    budget_leave(conn);
+    return !conn->wake_waits && !conn->grant_is_void;
+}
+
+// ACCOUNTS
+
+static struct rt_conn *under_of(struct rt_conn *conn) {
+    bool has_one = conn->state < CONN_CLOSING && conn->transport && conn->transport->under;
+    return has_one ? conn->transport->under(conn) : NULL;
+}
+
+static void budget_change(struct rt_conn *conn, struct rt_budget *budget) {
+    struct rt_budget *before = conn->options.budget;
+    if (budget == before) return;
+    assert(!budget->whole || budget->account == conn->account);
+    budget_leave(conn);
+    conn->options.budget = budget;
+    if (conn->in.slab) rt_slab_recharge(conn->in.slab, before, budget);
+    if (conn->out.staging) rt_slab_recharge(conn->out.staging, before, budget);
+    if (!conn->parked) return;
+    conn->parked = false;
+    rt_account_wait_cancel(&conn->wait);
+    if (conn->state == CONN_OPEN) rt_conn_continue_later(conn);
+}
+
+void rt_conn_set_budget(struct rt_conn *conn, struct rt_budget *budget) {
+    for (; conn && conn->state != CONN_CLOSED; conn = under_of(conn)) budget_change(conn, budget);
+}
+
+static void account_change(struct rt_conn *conn, struct rt_account *account) {
+    struct rt_account *before = conn->account;
+    if (account != before && conn->is_working) {
+        conn->is_working = false;
+        rt_account_work_end(before, conn->loop);
+    }
+    conn->account = rt_account_hold(account);
+    budget_change(conn, rt_flight_budget(conn->loop, account));
+    if (account != before && rt_account_is_waiting(&conn->wait)) {
+        rt_account_wait_cancel(&conn->wait);
+        if (conn->state == CONN_OPEN) rt_conn_continue_later(conn);
+    }
+    rt_account_drop(before);
+}
+
+void rt_conn_set_account(struct rt_conn *conn, struct rt_account *account) {
+    for (; conn && conn->state != CONN_CLOSED; conn = under_of(conn)) account_change(conn, account);
 }

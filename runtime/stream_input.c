@@ -30,6 +30,8 @@ enum {
     MEASURE_MAX = 64,
     TURN_FRAMES = 1024,
     TURN_BYTES = 256 << 10,
+    UNTIMED_FRAMES = 8,
+    UNTIMED_SIZE = 16 << 10,
     RECEIVE_DELAY_MS = 100
 };
 
@@ -196,8 +198,24 @@ static void discard(struct rt_conn *conn) {
     conn->in.frame_since_ns = 0;
 }
 
+static void turn_came(struct rt_account_wait *wait) {
+    struct rt_conn *conn = rt_container_of(wait, struct rt_conn, wait);
+    if (conn->state != CONN_OPEN) return;
+    if (!conn->paused) rt_input_restart_clocks(conn);
+    rt_input_continue(conn);
+}
+
+// Whether the connection's account has time for the next frame. Reading the clock for each small
+// frame would slow publishing down.
+static bool has_turn(struct rt_conn *conn, size_t frames, size_t size) {
+    if (!conn->is_working)
+        return conn->is_working = rt_account_work_begin(conn->account, conn->loop);
+    if (size <= UNTIMED_SIZE && frames % UNTIMED_FRAMES) return true;
+    return !rt_account_should_yield(conn->account, conn->loop);
+}
+
 // Returns true when more input is needed.
-static bool deliver(struct rt_conn *conn) {
+static bool frames_deliver(struct rt_conn *conn) {
     size_t frames = 0, bytes = 0;
     for (;;) {
         if (conn->state != CONN_OPEN) return false;
@@ -221,6 +239,10 @@ static bool deliver(struct rt_conn *conn) {
             rt_conn_continue_later(conn);
             return false;
         }
+        if (conn->account && !has_turn(conn, frames, size)) {
+            rt_account_await_turn(conn->account, conn->loop, &conn->wait, turn_came);
+            return false;
+        }
         frames++;
         bytes += size;
         frame_deliver(conn);
@@ -230,6 +252,13 @@ static bool deliver(struct rt_conn *conn) {
         rt_limits_watch(conn, conn->in.frame_since_ns, conn->options.frame_timeout_ms);
     }
     return true;
+}
+
+static bool deliver(struct rt_conn *conn) {
+    bool needs_input = frames_deliver(conn);
+    if (conn->is_working) rt_account_work_end(conn->account, conn->loop);
+    conn->is_working = false;
+    return needs_input;
 }
 
 // MEMORY

@@ -59,7 +59,6 @@ void rt_input_overdraft_settle(struct rt_conn *conn);
 // when that task has run.
 bool rt_input_budget_fini(struct rt_conn *conn);
 void rt_conn_task_ran(struct rt_conn *conn);
-bool rt_budget_is_scarce(const struct rt_budget *budget);  // more than half of it is used
 
 // LIMITS
 void rt_stream_defaults(struct rt_stream_options *options, struct rt_loop *loop);

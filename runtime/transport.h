@@ -41,6 +41,9 @@ struct rt_transport {
     // NULL: the transport buffers little, and reports all progress with rt_conn_sent.
     uint64_t (*read_ns)(struct rt_conn *conn);
 
+    // Returns the open connection that carries this one, or NULL. NULL if there never is one.
+    struct rt_conn *(*under)(struct rt_conn *conn);
+
     // From now on reports to `to`, also for operations in flight. NULL if not supported.
     void (*move)(struct rt_conn *from, struct rt_conn *to);
 

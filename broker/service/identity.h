@@ -16,6 +16,7 @@
 #include "broker/service/identity/expiry.h"
 #include "broker/service/identity/logins.h"
 #include "broker/service/service.h"
+#include "runtime/account.h"
 #include "runtime/arena.h"
 
 struct broker_allowance;
@@ -47,6 +48,9 @@ struct broker_principal {
     bool is_known;     // it has logged in, or has assumed a role
     bool is_renewing;  // BROKER_ACCESS_NEEDS_RENEWAL was reported, and nothing was renewed since
 
+    // Called when broker_principal_account has changed. Set by the listener; may be NULL.
+    void (*account_changed)(struct broker_principal *principal);
+
     bool is_broker, can_renew, has_expired, knows_share;  // private from here
     broker_access_lost_fn *lost;
     struct rt_arena arena;
@@ -55,6 +59,10 @@ struct broker_principal {
     bool has_grants;                       // it has held one
     struct broker_role_share *share;
     uint64_t blocks_seen;
+    struct rt_account *account, *tenant;  // both held
+    bool has_more_tenants;
+    struct rt_conn *stream;
+    struct rt_charge state;
 };
 
 // `lost` may be NULL if the principal never logs in and its grants have their own `revoked`.
@@ -166,8 +174,25 @@ void broker_grant_watch(struct broker_grant *grant, struct broker_principal *pri
                         const struct broker_access *access);
 void broker_grant_end(struct broker_grant *grant);  // harmless if it watches nothing
 
+// ACCOUNTS (runtime/account.h). A tenant's account has the tenant's name. A principal is charged to
+// the account of its role ("role/NAME"; "role/" without one) until it uses a tenant, then to that
+// tenant's. If it uses a second tenant, as a proxy's or another broker's connection does, it goes
+// back to its role's. A topic and what is read from it are always charged to the topic's tenant.
+
+// Valid until it changes. NULL for the broker's own principal, and before a login that is needed.
+struct rt_account *broker_principal_account(struct broker_principal *principal);
+// Called only after a permission in this tenant was checked, so that no client can charge a tenant
+// on which it has no right. broker_grant_watch calls it. The tenant `pulsar` does not count.
+void broker_principal_use_tenant(struct broker_principal *principal, struct rt_bytes tenant);
+// The first tenant that it has used, also if it uses others. NULL: none yet.
+const char *broker_principal_tenant(const struct broker_principal *principal);
+// Called after the login: the stream is charged to the principal's account, and follows it until
+// broker_principal_stop. Both belong to one loop.
+void broker_principal_charge_stream(struct broker_principal *principal, struct rt_conn *stream);
+
 // THE SHARE OF A ROLE in a loop: memory (geminga.roleMemoryBytes) and time. The principals of a
-// role share it across all listeners. Superusers have no limits.
+// role share it across all listeners. Superusers have no limits. What is charged here is also
+// charged to the state of the principal's account, and is admitted only if that has room.
 
 // For the consumers of broker/topic. Valid as long as the principal. NULL: no limit.
 struct broker_allowance *broker_principal_allowance(struct broker_principal *principal);

@@ -85,6 +85,9 @@ void broker_topic_maybe_closed(struct broker_topic *topic) {
     broker_walks_forget(topic);
     HASH_DEL(topics->items, topic);
     broker_topic_policies_drop(topic);
+    rt_budget_release(rt_state_budget(topic->loop, topic->account),
+                      broker_topic_resident_size(topic));
+    rt_account_drop(topic->account);
     rt_free(topic->in);
     rt_free(topic->out);
     rt_free(topic->writes);

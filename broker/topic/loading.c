@@ -140,6 +140,8 @@ static void log_open(struct broker_topic *topic) {
     options.retention_bytes = topic->settings.retention_bytes;
     options.recipe = broker_topic_ledger_recipe(topic);
     options.events = &topic->events;
+    options.account = topic->account;
+    options.is_of_system = broker_topic_is_system(topic);
     topic->events =
         (struct managed_events){.lost = on_lost, .rolled = on_rolled, .followed = on_followed};
     managed_ledger_open(&topic->topics->storage->context, &topic->loading->open,
@@ -365,6 +367,9 @@ static struct broker_topic *topic_new(struct broker_topics *topics,
     assert(!err);  // it was parsed before
     if (topic->name.partition >= 0 && (uint32_t)topic->name.partition >= topics->partition_bound)
         topics->partition_bound = (uint32_t)topic->name.partition + 1;
+    topic->account = rt_account_get(rt_loop_machine(topic->loop), topic->name.tenant);
+    rt_budget_charge(rt_state_budget(topic->loop, topic->account),
+                     broker_topic_resident_size(topic));
     topic->began_ms = broker_stats_now_ms(topics);
     rt_list_init(&topic->waiting);
     broker_admission_init(topic);

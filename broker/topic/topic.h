@@ -19,6 +19,7 @@
 #include "broker/topic/subscribing.h"
 #include "broker/topic/subscription.h"
 #include "broker/topic/trimming.h"
+#include "runtime/account.h"
 
 struct broker_topics;
 struct broker_topic;
@@ -93,7 +94,8 @@ struct broker_trimming {
 struct broker_topic {
     struct broker_topics *topics;
     struct rt_loop *loop;
-    UT_hash_handle hh;  // by full name
+    struct rt_account *account;  // of its tenant; held
+    UT_hash_handle hh;           // by full name
     char *full;
     struct broker_name name;  // borrows from `full`
     struct broker_settings settings;
@@ -275,6 +277,12 @@ static inline bool broker_topic_is_internal(const struct broker_name *name) {
 static inline bool broker_topic_is_system(const struct broker_topic *topic) {
     return broker_topic_is_internal(&topic->name) ||
            rt_bytes_equal(topic->name.tenant, RT_BYTES_LITERAL("pulsar"));
+}
+
+// What a loaded topic is charged to its tenant: itself, its log, an open ledger, and the copies of
+// its name.
+static inline size_t broker_topic_resident_size(const struct broker_topic *topic) {
+    return (5 << 10) + 4 * topic->name.full.size;
 }
 
 // Applies new settings to a topic that is ready.

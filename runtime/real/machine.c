@@ -164,9 +164,10 @@ rt_err rt_real_open(const struct rt_real_options *options, struct rt_machine **m
     real->base.metrics = rt_metrics_new();
     struct rt_host host;
     rt_host_look(&host);
-    size_t share = rt_memory_share(rt_host_memory_usable(&host), RT_HOST_BUDGET_BYTES);
-    rt_budget_init(&real->base.budget, "memory",
-                   options->memory_bytes ? options->memory_bytes : share);
+    uint64_t usable = rt_host_memory_usable(&host);
+    size_t share = rt_memory_share(usable, RT_HOST_BUDGET_BYTES);
+    rt_machine_budgets_init(&real->base, options->memory_bytes ? options->memory_bytes : share,
+                            rt_memory_for_state(usable));
     real->reaper = real_reaper_new(&real->base);
     real->detached = real_detached_new(&real->base);
     real->workers =

@@ -121,7 +121,7 @@ static void machine_build(struct rt_sim_node *node) {
         .log = rt_log_to_sink(&node->log_sink, level),
         .metrics = rt_metrics_new(),
     };
-    rt_budget_init(&machine->budget, "machine", MACHINE_BYTES_MAX);
+    rt_machine_budgets_init(machine, MACHINE_BYTES_MAX, MACHINE_BYTES_MAX);
     machine->loops = rt_alloc_zero(node->loop_count, sizeof *machine->loops);
     for (unsigned i = 0; i < node->loop_count; i++) {
         struct sim_loop *driver = &node->drivers[i];

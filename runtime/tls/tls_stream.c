@@ -505,6 +505,11 @@ static void tls_unlisten(struct rt_listener *listener) {
     plain_of(listener->loop)->unlisten(listener);
 }
 
+static struct rt_conn *tls_under(struct rt_conn *conn) {
+    struct tls_link *link = conn->transport_state;
+    return link && link->under.state && !link->under_closed ? &link->under : NULL;
+}
+
 static const struct rt_transport tls = {
     .scheme = "tls+tcp",
     .dial = tls_dial,
@@ -514,6 +519,7 @@ static const struct rt_transport tls = {
     .unreceive = tls_unreceive,
     .send = tls_send,
     .read_ns = tls_read_ns,
+    .under = tls_under,
     .close = tls_close,
     .listen = tls_listen,
     .unlisten = tls_unlisten,

@@ -38,7 +38,7 @@ void hand_machine_init(struct hand_machine *hand, unsigned loop_count) {
     hand->machine.backend = &hand->backend;
     hand->machine.name = "";
     hand->machine.log = rt_log_to_sink(&hand->sink, RT_LOG_DEBUG);
-    rt_budget_init(&hand->machine.budget, "memory", SIZE_MAX);
+    rt_machine_budgets_init(&hand->machine, SIZE_MAX, SIZE_MAX);
     hand->machine.loop_count = loop_count;
     hand->machine.loops = rt_alloc_zero(loop_count, sizeof(hand->machine.loops[0]));
     for (unsigned i = 0; i < loop_count; i++) {

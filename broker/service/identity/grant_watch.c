@@ -213,6 +213,10 @@ void broker_grant_watch(struct broker_grant *grant, struct broker_principal *pri
     const struct rt_bytes subscription = access->subscription;
     assert(grant->revoked || principal->lost);
     broker_grant_end(grant);
+    struct rt_bytes tenant = broker_access_space(access);
+    const uint8_t *slash = tenant.size ? memchr(tenant.data, '/', tenant.size) : NULL;
+    if (slash) tenant.size = (size_t)(slash - tenant.data);
+    broker_principal_use_tenant(principal, tenant);
     if (broker_principal_is_superuser(principal) || principal->service->is_closing) return;
     struct broker_grant_watch *watch = watch_of(principal->service, access);
     struct broker_grant_entry *entry = rt_alloc(sizeof(*entry) + topic.size + subscription.size);

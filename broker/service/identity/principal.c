@@ -239,6 +239,9 @@ void broker_principal_copy(struct broker_principal *principal,
     principal->is_known = from->is_known;
     principal->is_broker = from->is_broker;
     principal->has_expired = from->has_expired;
+    principal->account = rt_account_hold(from->account);
+    principal->tenant = rt_account_hold(from->tenant);
+    principal->has_more_tenants = from->has_more_tenants;
 }
 
 void broker_principal_assume_broker(struct broker_principal *principal) {
@@ -283,6 +286,7 @@ void broker_principal_init(struct broker_principal *principal, struct broker_ser
 }
 
 void broker_principal_stop(struct broker_principal *principal) {
+    principal->stream = NULL;
     attempt_end(principal);
     broker_expiry_stop(&principal->expiry);
 }

@@ -1,4 +1,5 @@
-// What one role may take of a loop: memory, and time for its requests.
+// What a principal is charged to: the account of its tenant or role, and its role's share of a
+// loop.
 #include "broker/service/identity/role_share.h"
 
 #include <assert.h>
@@ -7,6 +8,7 @@
 #include "broker/config/config.h"
 #include "broker/topic/allowance.h"
 #include "runtime/hash.h"
+#include "runtime/stream.h"
 
 struct broker_role_share {
     UT_hash_handle hh;
@@ -40,6 +42,10 @@ static struct broker_role_share *share_of(struct broker_principal *principal) {
 
 void role_share_leave(struct broker_principal *principal) {
     struct broker_role_share *share = principal->share;
+    rt_charge_end(&principal->state);
+    rt_account_drop(principal->account);
+    rt_account_drop(principal->tenant);
+    principal->account = principal->tenant = NULL;
     principal->share = NULL;
     if (!share || --share->principals) return;
     assert(!share->allowance.used_bytes);
@@ -47,11 +53,53 @@ void role_share_leave(struct broker_principal *principal) {
     rt_free(share);
 }
 
+// ACCOUNTS
+
+struct rt_account *broker_principal_account(struct broker_principal *principal) {
+    if (principal->account || principal->is_broker) return principal->account;
+    if (!principal->is_known && broker_service_authenticates(principal->service)) return NULL;
+    struct rt_buf name = {0};
+    rt_buf_print(&name, "role/%s", principal->role ? principal->role : "");
+    principal->account =
+        rt_account_get(rt_loop_machine(principal->service->loop), rt_buf_bytes(&name));
+    rt_buf_fini(&name);
+    return principal->account;
+}
+
+static struct rt_budget *state_of(struct broker_principal *principal) {
+    return rt_state_budget(principal->service->loop, broker_principal_account(principal));
+}
+
+void broker_principal_use_tenant(struct broker_principal *principal, struct rt_bytes tenant) {
+    struct rt_account *before = principal->account;
+    if (principal->is_broker || principal->has_more_tenants || !tenant.size ||
+        rt_bytes_equal(tenant, rt_bytes_of(rt_account_name(principal->tenant))) ||
+        rt_bytes_equal(tenant, RT_BYTES_LITERAL("pulsar")))
+        return;
+    principal->has_more_tenants = principal->tenant != NULL;
+    if (!principal->tenant)
+        principal->tenant = rt_account_get(rt_loop_machine(principal->service->loop), tenant);
+    principal->account = principal->has_more_tenants ? NULL : rt_account_hold(principal->tenant);
+    rt_charge_set(&principal->state, state_of(principal), principal->state.bytes);
+    if (principal->stream) rt_conn_set_account(principal->stream, principal->account);
+    rt_account_drop(before);
+    if (principal->account_changed) principal->account_changed(principal);
+}
+
+const char *broker_principal_tenant(const struct broker_principal *principal) {
+    return principal->tenant ? rt_account_name(principal->tenant) : NULL;
+}
+
+void broker_principal_charge_stream(struct broker_principal *principal, struct rt_conn *stream) {
+    principal->stream = stream;
+    rt_conn_set_account(stream, broker_principal_account(principal));
+}
+
 // MEMORY
 
 const char broker_role_memory_used_up[] =
     "The producers, consumers and requests of this role have used up its memory "
-    "(geminga.roleMemoryBytes)";
+    "(geminga.roleMemoryBytes), or its tenant's share of the broker's memory";
 
 struct broker_allowance *broker_principal_allowance(struct broker_principal *principal) {
     return share_of(principal) ? &principal->share->allowance : NULL;
@@ -59,18 +107,29 @@ struct broker_allowance *broker_principal_allowance(struct broker_principal *pri
 
 bool broker_principal_admits(struct broker_principal *principal, size_t bytes, const char *peer) {
     const struct broker_allowance *allowance = broker_principal_allowance(principal);
-    if (!allowance || allowance->used_bytes + bytes <= allowance->max_bytes) return true;
-    if (rt_log_allows(&principal->service->log_limit, "broker"))
+    if (!allowance) return true;
+    bool role_has_room = allowance->used_bytes + bytes <= allowance->max_bytes;
+    struct rt_budget *state = state_of(principal);
+    if (role_has_room && rt_budget_admits(state, bytes)) return true;
+    rt_budget_count_refusal(state);
+    if (!rt_log_allows(&principal->service->log_limit, "broker")) return false;
+    if (role_has_room)
+        rt_log_warn("broker", "a tenant has used up its share of memory peer=%s role=%s tenant=%s",
+                    peer, principal->share->role, rt_account_name(principal->account));
+    else
         rt_log_warn("broker", "a role has used up geminga.roleMemoryBytes peer=%s role=%s", peer,
                     principal->share->role);
     return false;
 }
 
 void broker_principal_charge(struct broker_principal *principal, size_t bytes) {
+    rt_charge_set(&principal->state, state_of(principal), principal->state.bytes + bytes);
     if (share_of(principal)) principal->share->allowance.used_bytes += bytes;
 }
 
 void broker_principal_release(struct broker_principal *principal, size_t bytes) {
+    assert(principal->state.bytes >= bytes);
+    rt_charge_set(&principal->state, principal->state.budget, principal->state.bytes - bytes);
     if (!principal->share) return;
     assert(principal->share->allowance.used_bytes >= bytes);
     principal->share->allowance.used_bytes -= bytes;

@@ -4,7 +4,8 @@
 
 #include "broker/service/identity.h"
 
-// The principal ends. The share of its role is freed with the last principal.
+// The principal ends, and leaves its accounts. The share of its role is freed with the last
+// principal.
 void role_share_leave(struct broker_principal *principal);
 
 #endif

@@ -31,6 +31,7 @@ struct offload_storage;  // broker/storage/offload/storage.h
 // drops its own oldest cached entries when it appends.
 struct managed_tails {
     size_t bytes, bytes_max;
+    struct managed_tenant *tenants;  // private; uthash by account
 };
 
 // Shared by the managed ledgers of a loop; outlives them.
@@ -91,6 +92,10 @@ struct managed_options {
     // managedLedgerForceRecovery: cursors open whatever error their ledger has.
     bool forces_recovery;
     struct managed_events *events;
+    // Is charged for the entries that are read, and takes turns at the bookies. Borrowed until the
+    // log has closed. NULL: none.
+    struct rt_account *account;
+    bool is_of_system;  // the log serves all tenants, so it never waits for its turn
 };
 void managed_options_init(struct managed_options *options);  // Pulsar's defaults
 

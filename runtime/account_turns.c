@@ -1,0 +1,189 @@
+// The time of accounts, and their queues of waiting work.
+//
+// A request passes several turns of a loop until it is answered, so what one party adds to
+// another's latency is a multiple of its slice. Short slices make batches smaller, so a party that
+// is alone gets long ones.
+#include <assert.h>
+
+#include "runtime/account_private.h"
+
+static const uint64_t slice_ns = 250 * RT_NS_PER_US, lone_slice_ns = 10 * RT_NS_PER_MS;
+// A piece of work that could not yield is followed by a pause of the same length, once the credit
+// is used up. The credit covers a party that was only unlucky with the kernel's scheduler.
+static const uint64_t long_work_ns = 2 * RT_NS_PER_MS, credit_ns = 50 * RT_NS_PER_MS;
+static const uint64_t use_check_ns = 20 * RT_NS_PER_MS, use_lasts_ns = 3 * RT_NS_PER_S;
+// Room in a share depends on all other shares, so no single release could announce it.
+static const uint64_t memory_check_ns = 5 * RT_NS_PER_MS;
+enum { YIELDS_PER_MILLION = 20000 };
+
+static_assert(RT_RESOURCE_COUNT == sizeof(((struct rt_accounts *)0)->uses) /
+                                       sizeof(((struct rt_accounts *)0)->uses[0]),
+              "the machine has a record for each resource");
+
+static struct rt_account_loop *place_of(struct rt_account *account, const struct rt_loop *loop) {
+    return &account->loops[rt_loop_index(loop)];
+}
+
+static void count(atomic_uint_fast64_t *counter, uint64_t more) {
+    uint64_t value = atomic_load_explicit(counter, memory_order_relaxed);
+    atomic_store_explicit(counter, value + more, memory_order_relaxed);
+}
+
+bool rt_account_contends(struct rt_account *account, struct rt_loop *loop,
+                         enum rt_resource resource) {
+    if (!account) return false;
+    struct rt_account_loop *place = place_of(account, loop);
+    uint64_t now_ns = rt_loop_now(loop);
+    if (now_ns < place->uses[resource].next_check_ns) return place->uses[resource].is_contended;
+    struct rt_accounts *accounts = &account->machine->accounts;
+    struct rt_accounts_use *use = &accounts->uses[resource];
+    pthread_mutex_lock(&accounts->lock);
+    if (use->last && use->last != account) use->other_until_ns = use->last_until_ns;
+    use->last = account;
+    use->last_until_ns = now_ns + use_lasts_ns;
+    bool is_contended = now_ns < use->other_until_ns;
+    pthread_mutex_unlock(&accounts->lock);
+    place->uses[resource].next_check_ns = now_ns + use_check_ns;
+    return place->uses[resource].is_contended = is_contended;
+}
+
+// WORK
+
+static bool is_contended(struct rt_account_loop *place) {
+    return rt_account_contends(place->account, place->timer.loop, RT_RESOURCE_LOOPS);
+}
+
+static bool has_time(struct rt_account_loop *place, uint64_t running_ns) {
+    uint64_t now_ns = rt_loop_now(place->timer.loop);
+    if (place->turn_ns != now_ns) place->spent_ns = 0;
+    place->turn_ns = now_ns;
+    if (!is_contended(place)) return place->spent_ns + running_ns < lone_slice_ns;
+    return place->spent_ns + running_ns < slice_ns && place->paid_ns <= now_ns + credit_ns;
+}
+
+static void work_begin(struct rt_account_loop *place) {
+    if (!place->depth++) place->began_ns = rt_loop_clock(place->timer.loop);
+}
+
+static void work_end(struct rt_account_loop *place) {
+    assert(place->depth);
+    if (--place->depth) return;
+    uint64_t took_ns = rt_loop_clock(place->timer.loop) - place->began_ns;
+    place->spent_ns += took_ns;
+    count(&place->busy_ns, took_ns);
+    if (took_ns < long_work_ns || !is_contended(place)) return;
+    if (place->paid_ns < place->began_ns) place->paid_ns = place->began_ns;
+    place->paid_ns += 2 * took_ns;
+}
+
+bool rt_account_work_begin(struct rt_account *account, struct rt_loop *loop) {
+    if (!account) return true;
+    struct rt_account_loop *place = place_of(account, loop);
+    if (!place->depth && (!rt_list_is_empty(&place->queues[RT_WAITS_TURN]) || !has_time(place, 0)))
+        return false;
+    work_begin(place);
+    return true;
+}
+
+void rt_account_work_end(struct rt_account *account, struct rt_loop *loop) {
+    if (account) work_end(place_of(account, loop));
+}
+
+bool rt_account_should_yield(struct rt_account *account, struct rt_loop *loop) {
+    if (!account) return false;
+    struct rt_account_loop *place = place_of(account, loop);
+    return !has_time(place, place->depth ? rt_loop_clock(loop) - place->began_ns : 0) ||
+           rt_machine_chance(account->machine, "account.yield", YIELDS_PER_MILLION);
+}
+
+// WAITING
+
+static void timer_advance(struct rt_account_loop *place, uint64_t due_ns) {
+    if (rt_timer_is_armed(&place->timer) && place->timer_ns <= due_ns) return;
+    place->timer_ns = due_ns;
+    rt_timer_at(&place->timer, due_ns);
+}
+
+static void timer_update(struct rt_account_loop *place) {
+    if (!rt_list_is_empty(&place->queues[RT_WAITS_TURN]))
+        timer_advance(place, place->paid_ns > credit_ns ? place->paid_ns - credit_ns : 0);
+    else if (!rt_list_is_empty(&place->queues[RT_WAITS_MEMORY]))
+        timer_advance(place, rt_loop_now(place->timer.loop) + memory_check_ns);
+    else
+        rt_timer_cancel(&place->timer);
+}
+
+void rt_account_wait_cancel(struct rt_account_wait *wait) {
+    struct rt_account_loop *place = wait->place;
+    if (!wait->queue) return;
+    count(&place->waiting[wait->queue - place->queues], (uint64_t)-1);
+    rt_list_remove(&wait->link);
+    wait->queue = NULL;
+    timer_update(place);
+    rt_account_drop(place->account);
+}
+
+// Work that waits again goes behind the others, and is left for the next turn.
+static void queue_run(struct rt_account_loop *place, enum rt_wait_reason reason) {
+    struct rt_account *account = place->account;
+    struct rt_list *queue = &place->queues[reason];
+    const struct rt_budget *budget = account->name[0] ? &account->flight : account->flight.whole;
+    for (uint64_t left = atomic_load(&place->waiting[reason]); left; left--) {
+        if (rt_list_is_empty(queue) || !has_time(place, 0)) return;
+        if (reason == RT_WAITS_MEMORY && rt_budget_is_tight(budget)) return;
+        struct rt_account_wait *wait = rt_container_of(queue->next, struct rt_account_wait, link);
+        rt_account_wait_cancel(wait);
+        work_begin(place);
+        wait->run(wait);
+        work_end(place);
+    }
+}
+
+static void queues_fire(struct rt_timer *timer) {
+    struct rt_account_loop *place = rt_container_of(timer, struct rt_account_loop, timer);
+    struct rt_account *account = rt_account_hold(place->account);
+    queue_run(place, RT_WAITS_MEMORY);
+    queue_run(place, RT_WAITS_TURN);
+    timer_update(place);
+    rt_account_drop(account);
+}
+
+// Waits of the process itself are kept by the account without a name.
+static void await(struct rt_account *account, struct rt_loop *loop, struct rt_account_wait *wait,
+                  enum rt_wait_reason reason) {
+    if (account && wait->queue == &place_of(account, loop)->queues[reason]) return;
+    account = account ? rt_account_hold(account)
+                      : rt_account_get(rt_loop_machine(loop), (struct rt_bytes){0});
+    rt_account_wait_cancel(wait);
+    struct rt_account_loop *place = wait->place = place_of(account, loop);
+    wait->queue = &place->queues[reason];
+    rt_list_push_back(wait->queue, &wait->link);
+    count(&place->waiting[reason], 1);
+    timer_update(place);
+}
+
+void rt_account_await_turn(struct rt_account *account, struct rt_loop *loop,
+                           struct rt_account_wait *wait, void (*run)(struct rt_account_wait *)) {
+    wait->run = run;
+    await(account, loop, wait, RT_WAITS_TURN);
+}
+
+void rt_account_await_memory(struct rt_account *account, struct rt_loop *loop,
+                             struct rt_account_wait *wait, void (*run)(struct rt_account_wait *)) {
+    wait->run = run;
+    await(account, loop, wait, RT_WAITS_MEMORY);
+}
+
+void rt_account_count_waiting(struct rt_account *account, const struct rt_loop *loop,
+                              enum rt_wait_reason reason, int more) {
+    assert(reason == RT_WAITS_STORAGE);
+    if (account) count(&place_of(account, loop)->waiting[reason], (uint64_t)more);
+}
+
+void rt_account_loop_init(struct rt_account_loop *place, struct rt_account *account,
+                          struct rt_loop *loop) {
+    place->account = account;
+    rt_timer_init(&place->timer, loop, queues_fire, "account.turn");
+    rt_list_init(&place->queues[RT_WAITS_MEMORY]);
+    rt_list_init(&place->queues[RT_WAITS_TURN]);
+}
