@@ -38,7 +38,7 @@ gem_program(geminga ""
     shared/client_conf_file.c shared/pause.c shared/unknown_word.c
     status/cmd_doctor.c status/cmd_status.c status/doctor_host.c status/doctor_server.c status/status_advice.c
     status/status_brokers.c status/status_damage.c status/status_findings.c status/status_json.c
-    status/status_view.c status/status_reach.c
+    status/status_view.c status/status_memory.c status/status_reach.c
     zk/cmd_zk.c zk/zk_commands.c zk/zk_print.c zk/zk_session.c zk/zk_words.c)
 gem_ban_calls(geminga)
 # `geminga init --hosts` recognizes the package's sample files by their MD5 sums.

@@ -148,7 +148,7 @@ struct rt_conn {
     struct rt_task grant;  // runs when this connection may exceed it (stream_budget.c)
     struct rt_conn *next_overdraft;
     struct rt_account *account;   // held; NULL: none
-    struct rt_login_wait *login;  // stream_login.c; NULL: the peer has logged in, or need not
+    struct rt_login_wait *login;  // login/login_budget.c; NULL: the peer has logged in, or need not
     struct rt_account_wait wait;  // for the account's turn, or for room in its share
     struct rt_conn_stats stats;
     rt_err why;

@@ -96,9 +96,14 @@ void rt_input_overdraft_settle(struct rt_conn *conn) {
     unpark(conn);
 }
 
+// Rule 3. Each share could else exceed a full budget by another frame.
+static bool takes_any_frame(const struct rt_budget *budget) {
+    return !rt_budget_is_tight(budget) && (!budget->whole || rt_budget_admits(budget->whole, 0));
+}
+
 static bool may_go_over(struct rt_conn *conn) {
     bool mid_frame = conn->in.end > conn->in.start;
-    if (!conn->in.slab || conn->dialed || !rt_budget_is_tight(conn->options.budget)) return true;
+    if (!conn->in.slab || conn->dialed || takes_any_frame(conn->options.budget)) return true;
     if (!mid_frame || conn->grant_is_void) return false;
     if (!conn->overdraws) conn->overdraws = overdraft_take(conn);
     return conn->overdraws && !conn->overdraft_spent;

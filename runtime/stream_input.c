@@ -305,6 +305,12 @@ static size_t step_to_frame(const struct rt_conn_input *in, size_t step) {
     return in->frame_size <= step + step / 4 ? in->frame_size : step;
 }
 
+static void slab_release(struct rt_conn_input *in) {
+    if (in->slab) rt_slab_drop(in->slab);
+    in->slab = NULL;
+    in->start = in->end = 0;
+}
+
 // Ensures free space after the received bytes. Returns false when the connection was parked.
 static bool make_room(struct rt_conn *conn) {
     struct rt_conn_input *in = &conn->in;
@@ -319,6 +325,9 @@ static bool make_room(struct rt_conn *conn) {
         least = step_to_frame(in, max_size(have * 2, RECEIVE_MIN));
     }
     struct rt_slab *slab = rt_input_slab(conn, size, min_size(size, least));
+    // Parked connections must not wait for each other's empty buffers. One that has exceeded the
+    // budget still has to see when its frame is released.
+    if (!slab && have == 0 && !conn->overdraws) slab_release(in);
     if (!slab) return false;
     if (have > 0) memcpy(slab->data, in->slab->data + in->start, have);
     if (in->slab) rt_slab_drop(in->slab);
@@ -411,12 +420,6 @@ uint64_t rt_input_delay_deadline(const struct rt_conn *conn) {
 
 void rt_input_undelay(struct rt_conn *conn) {
     if (conn->behind_send) rt_input_continue(conn);
-}
-
-static void slab_release(struct rt_conn_input *in) {
-    if (in->slab) rt_slab_drop(in->slab);
-    in->slab = NULL;
-    in->start = in->end = 0;
 }
 
 static bool waits_without_slab(struct rt_conn *conn) {

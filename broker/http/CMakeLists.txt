@@ -13,7 +13,7 @@ gem_library(gem_broker_admin
         functions/multipart.c functions/package_call.c functions/package_download.c
         functions/package_metadata.c functions/package_store.c functions/package_upload.c
         functions/packages.c functions/workers.c
-        metrics/group_metrics.c metrics/load_metrics.c metrics/metric_rows.c metrics/metrics.c
+        cluster/accounts.c metrics/group_metrics.c metrics/load_metrics.c metrics/metric_rows.c metrics/metrics.c
         metrics/offload_metrics.c metrics/otlp.c metrics/otlp_topics.c metrics/telemetry.c
         metrics/telemetry_settings.c metrics/topic_metrics.c metrics/transaction_metrics.c
         namespaces/bundle_split.c namespaces/bundles.c namespaces/hash_positions.c namespaces/local.c

@@ -184,8 +184,6 @@ struct rt_account *broker_principal_account(struct broker_principal *principal);
 // Called only after a permission in this tenant was checked, so that no client can charge a tenant
 // on which it has no right. broker_grant_watch calls it. The tenant `pulsar` does not count.
 void broker_principal_use_tenant(struct broker_principal *principal, struct rt_bytes tenant);
-// The first tenant that it has used, also if it uses others. NULL: none yet.
-const char *broker_principal_tenant(const struct broker_principal *principal);
 // Called after the login: the stream is charged to the principal's account, and follows it until
 // broker_principal_stop. Both belong to one loop.
 void broker_principal_charge_stream(struct broker_principal *principal, struct rt_conn *stream);

@@ -9,6 +9,9 @@
 // acknowledgements always keep it going.
 enum { BROKER_ALLOWANCE_UNACKED_MIN = 10 };
 
+// Unacknowledged entries of a subscription are charged to its tenant's state this many at a time.
+enum { BROKER_PENDING_CHARGE_STEP = 64 };
+
 struct broker_allowance {
     size_t used_bytes, max_bytes;
     uint64_t blocks;  // how often a consumer got no entry because it was used up

@@ -34,8 +34,10 @@ enum broker_block broker_consumer_block(const struct broker_consumer *consumer) 
     if (settings->consumer_unacked_max && consumer->unacked >= settings->consumer_unacked_max)
         return BROKER_BLOCK_CONSUMER_UNACKED;
     struct broker_allowance *allowance = consumer->allowance;
-    if (allowance && allowance->used_bytes > allowance->max_bytes &&
-        consumer->unacked >= BROKER_ALLOWANCE_UNACKED_MIN) {
+    const struct broker_topic *topic = subscription->topic;
+    if (allowance && consumer->unacked >= BROKER_ALLOWANCE_UNACKED_MIN &&
+        (allowance->used_bytes > allowance->max_bytes ||
+         !rt_budget_admits(rt_state_budget(topic->loop, topic->account), 0))) {
         allowance->blocks++;
         return BROKER_BLOCK_CONSUMER_UNACKED;
     }

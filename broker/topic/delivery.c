@@ -83,6 +83,9 @@ static void pending_add(struct broker_subscription *subscription,
     *pending = *what;
     pending->sent_ns = rt_loop_now(subscription->topic->loop);
     HASH_ADD(hh, subscription->pending, ordinal, sizeof(pending->ordinal), pending);
+    if (HASH_COUNT(subscription->pending) % BROKER_PENDING_CHARGE_STEP == 0)
+        rt_budget_charge(rt_state_budget(subscription->topic->loop, subscription->topic->account),
+                         BROKER_PENDING_CHARGE_STEP * sizeof(*pending));
     pending->before = NULL;
     pending->after = consumer->held;
     if (consumer->held) consumer->held->before = pending;

@@ -548,9 +548,9 @@ static bool next_dispatch(struct broker_subscription *subscription) {
     return entry_dispatch(subscription, entry);
 }
 
-static void dispatch_run(struct rt_flush *flush) {
+static void dispatch(struct rt_account_wait *turn) {
     struct broker_subscription *subscription =
-        rt_container_of(flush, struct broker_subscription, dispatch);
+        rt_container_of(turn, struct broker_subscription, turn_wait);
     if (subscription->notes) broker_subscription_send_chunks(subscription);
     if (subscription->is_reading || subscription->is_fenced) return;
     end_tell(subscription);
@@ -567,6 +567,22 @@ static void dispatch_run(struct rt_flush *flush) {
     const struct broker_consumer *consumer = taker(subscription);
     if (consumer && !(has_rate && is_throttled(subscription)))
         read_more(subscription, consumer->permits);
+}
+
+// One entry may wake thousands of subscriptions, so they work within their tenant's turn.
+static void dispatch_run(struct rt_flush *flush) {
+    struct broker_subscription *subscription =
+        rt_container_of(flush, struct broker_subscription, dispatch);
+    struct rt_account *account = subscription->topic->account;
+    struct rt_loop *loop = subscription->topic->loop;
+    bool is_woken = subscription->window_place.is_woken;
+    subscription->window_place.is_woken = false;
+    if (is_woken || (subscription->is_reading && !subscription->notes))
+        return dispatch(&subscription->turn_wait);
+    if (!rt_account_work_begin(account, loop))
+        return rt_account_await_turn(account, loop, &subscription->turn_wait, dispatch);
+    dispatch(&subscription->turn_wait);
+    rt_account_work_end(account, loop);
 }
 
 void broker_dispatch_init(struct broker_subscription *subscription) {

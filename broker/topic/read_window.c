@@ -39,6 +39,7 @@ static void waiting_dispatch(struct rt_timer *timer) {
         struct broker_window_place *place = first_of(&window->waiting);
         place_remove(place);
         window->next = place;
+        place->is_woken = true;
         place->dispatch->run(place->dispatch);
         window->next = NULL;
     }

@@ -17,7 +17,8 @@ struct broker_window_place {
     struct rt_list link;
     struct rt_flush *dispatch;  // runs when the subscription may read
     uint64_t since_ns;
-    size_t bytes;  // 0: it waits
+    size_t bytes;   // 0: it waits
+    bool is_woken;  // the window runs `dispatch`, which clears this and must not be put off
 };
 
 struct broker_read_window {

@@ -183,6 +183,9 @@ struct broker_subscription {
     struct broker_rate_limit *rate;  // from its own policy; NULL: that of the topic's settings
     // Wakes the dispatch when a rate limit permits it.
     struct rt_timer throttle;
+    struct rt_account_wait memory_wait;  // before a read from storage
+    bool has_memory_turn;
+    struct rt_account_wait turn_wait;  // of the dispatch, for the turn of its tenant
     // Until the new active consumer gets entries.
     struct rt_timer takeover;
     // Called when the read under way has ended.

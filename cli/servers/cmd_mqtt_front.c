@@ -1,5 +1,6 @@
 // `geminga mqtt-front`: holds the connections of MQTT devices for the brokers.
 #include "broker/mqtt_front/host.h"
+#include "cli/servers/sizing.h"
 #include "cli/servers/stateless.h"
 #include "runtime/address.h"
 
@@ -12,7 +13,10 @@ struct state {
 
 static rt_err config_load(void *state, const struct rt_config_source *source,
                           struct rt_config_report *report) {
-    return mqtt_host_config_load(&((struct state *)state)->config, source, report);
+    struct mqtt_host_config *config = &((struct state *)state)->config;
+    rt_err err = mqtt_host_config_load(config, source, report);
+    if (!err) cli_size_broker(&config->shared, source, report);
+    return err;
 }
 
 static rt_err config_settle(void *state, const struct broker_config **shared, struct rt_why *why) {

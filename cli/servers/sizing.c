@@ -1,7 +1,7 @@
 #include "cli/servers/sizing.h"
 
 #include "bookie/server/node/bk_config.h"
-#include "broker/config/config.h"
+#include "broker/node/listener_table.h"
 #include "cli/servers/standalone_options.h"
 #include "meta/server/node/zoo_config.h"
 #include "runtime/cgroup.h"
@@ -15,8 +15,6 @@ static const struct rt_memory_key bookie_keys[] = {
     {"journalMaxMemorySizeMb", .times = 1},
     {"geminga.indexCacheMB", .times = 1},
     {0}};
-static const struct rt_memory_key broker_keys[] = {
-    {"geminga.compactionKeyBytes", .times = 1}, {"geminga.roleMemoryBytes", .times = 0}, {0}};
 static const struct rt_memory_key meta_keys[] = {
     {"geminga.cacheBytes", .times = 1}, {"geminga.nodeBytes", .times = 1}, {0}};
 
@@ -24,6 +22,32 @@ static struct rt_memory_plan plan_begin(void) {
     struct rt_host host;
     rt_host_look(&host);
     return (struct rt_memory_plan){.limit_bytes = rt_host_memory_usable(&host)};
+}
+
+// Most of the broker's keys limit parts of the machine's two pools (runtime/account.h), and then
+// only the pools count towards the sum.
+static void broker_fit(struct broker_config *config, const struct rt_config_source *source,
+                       uint64_t flight, struct rt_memory_plan *plan) {
+    const uint64_t state = rt_memory_for_state(plan->limit_bytes);
+    const struct rt_memory_key keys[] = {
+        {"geminga.compactionKeyBytes", .pool_bytes = state},
+        {"geminga.roleMemoryBytes", .pool_bytes = state},
+        {"geminga.kafkaMaxRequestBytes", .pool_bytes = flight},
+        {"geminga.kafkaGroupBytesPerNamespace", .pool_bytes = state},
+        {"geminga.mqttBufferBytes", .pool_bytes = flight},
+        {"geminga.mqttCacheBytes", .times = 1},
+        {"geminga.mqttSharedGroupBytes", .pool_bytes = flight},
+        {"geminga.amqpBufferBytes", .pool_bytes = flight},
+        {"geminga.amqpMemoryQueuesBytes", .pool_bytes = state},
+        {"geminga.amqpMaxTransactionBytes", .pool_bytes = state},
+        {"geminga.nngMaxPendingBytes", .pool_bytes = flight},
+        {0}};
+    struct rt_option_table table;
+    broker_node_keys_open(&table);
+    rt_config_fit_memory(&table, config, source, keys, plan);
+    broker_node_keys_close(&table);
+    // The least for state, and the input before logins.
+    plan->bytes += rt_memory_share(plan->limit_bytes, RT_HOST_BUDGET_BYTES) + flight / 8;
 }
 
 static void server_size(const struct rt_option_table *table, void *config,
@@ -42,7 +66,10 @@ void cli_size_bookie(struct bookie_values *values, const struct rt_config_source
 
 void cli_size_broker(struct broker_config *config, const struct rt_config_source *source,
                      struct rt_config_report *report) {
-    server_size(&broker_options, config, source, broker_keys, report);
+    struct rt_memory_plan plan = plan_begin();
+    plan.bytes = rt_memory_share(plan.limit_bytes, RT_HOST_BUDGET_BYTES);
+    broker_fit(config, source, plan.bytes, &plan);
+    rt_memory_plan_finish(&plan, report);
 }
 
 void cli_size_meta(struct meta_zoo_values *values, const struct rt_config_source *source,
@@ -57,8 +84,8 @@ void cli_size_standalone(struct standalone_config *config, struct broker_config 
     const uint64_t cache_bytes = 32 << 20;
     const struct rt_memory_key own[] = {{"memory", .times = 1}, {0}};
     const struct rt_memory_key of_bookies[] = {
-        {"dbStorage_writeCacheMaxSizeMb", cache_bytes, 2 * bookies},
-        {"dbStorage_readAheadCacheMaxSizeMb", cache_bytes, bookies},
+        {"dbStorage_writeCacheMaxSizeMb", cache_bytes, .times = 2 * bookies},
+        {"dbStorage_readAheadCacheMaxSizeMb", cache_bytes, .times = bookies},
         {"journalMaxMemorySizeMb", .times = bookies},
         {"geminga.indexCacheMB", .times = bookies},
         {0}};
@@ -67,7 +94,7 @@ void cli_size_standalone(struct standalone_config *config, struct broker_config 
                                             .environment = source->environment};
     struct rt_memory_plan plan = plan_begin();
     rt_config_fit_memory(&standalone_options, config, source, own, &plan);
-    rt_config_fit_memory(&broker_options, broker, &shared, broker_keys, &plan);
+    broker_fit(broker, &shared, config->memory_bytes, &plan);
     rt_config_fit_memory(&bookie_options, bookie, &shared, of_bookies, &plan);
     rt_memory_plan_finish(&plan, report);
 }

@@ -141,6 +141,7 @@ static void screen_print(const struct status_facts *facts, const struct status_f
     }
     rt_buf_print(out, "\n");
     status_servers_print(facts, out);
+    status_memory_print(facts, out);
     status_topics_print(facts, out);
     status_findings_print(findings, out);
 }

@@ -49,6 +49,7 @@ void status_findings_fini(struct status_findings *findings);
 
 // Append their part of the screen.
 void status_servers_print(const struct status_facts *facts, struct rt_buf *out);
+void status_memory_print(const struct status_facts *facts, struct rt_buf *out);
 void status_topics_print(const struct status_facts *facts, struct rt_buf *out);
 void status_findings_print(const struct status_findings *findings, struct rt_buf *out);
 // Returns the output of --json.

@@ -17,8 +17,16 @@ static inline double status_number_of(const json_t *object, const char *key) {
     return json_number_value(json_object_get(object, key));
 }
 
+// The name in a row of a broker's `memory`.
+static inline const char *status_holder_of(const json_t *row) {
+    const char *tenant = status_text_of(row, "tenant");
+    return tenant[0] ? tenant : "(no tenant)";
+}
+
 // Append problems.
 void status_views_check(const struct status_facts *facts, json_t *problems);   // status_reach.c
 void status_damage_check(const struct status_facts *facts, json_t *problems);  // status_damage.c
+
+void status_memory_check(const struct status_facts *facts, json_t *notes);  // status_memory.c
 
 #endif

@@ -34,6 +34,19 @@ static json_t *servers_json(const json_t *servers) {
     return list;
 }
 
+static json_t *memory_json(const json_t *view) {
+    static const char *const pools[] = {"flightBytes", "flightLimitBytes", "stateBytes",
+                                        "stateLimitBytes", NULL};
+    static const char *const tenant[] = {"tenant",   "flightBytes",      "stateBytes",
+                                         "refusals", "waitingForMemory", "waitingForTurn",
+                                         NULL};
+    const json_t *memory = json_object_get(view, "memory");
+    if (!memory) return json_null();
+    return members_copy(
+        memory, pools,
+        json_pack("{s:o}", "tenants", rows_copy(json_object_get(memory, "tenants"), tenant)));
+}
+
 static json_t *brokers_json(const struct status_facts *facts) {
     static const char *const names[] = {"msgRateIn", "msgRateOut", "numTopics", NULL};
     const char *id, *leader = json_string_value(json_object_get(facts->leader, "brokerId"));
@@ -44,6 +57,7 @@ static json_t *brokers_json(const struct status_facts *facts) {
                                 json_object_get(report, "brokerVersionString"), "cpuPercent",
                                 status_percent_used(report, "cpu"), "memoryPercent",
                                 status_percent_used(report, "memory"));
+        json_object_set_new(row, "memory", memory_json(json_object_get(facts->views, id)));
         json_array_append_new(list, members_copy(report, names, row));
     }
     return list;

@@ -131,6 +131,53 @@ void status_servers_print(const struct status_facts *facts, struct rt_buf *out) 
     if (facts->mqtt) mqtt_print(facts->mqtt, out);
 }
 
+// MEMORY
+
+enum { SHOWN_BYTES_MIN = 1 << 20 };
+
+static void sizes_print(const json_t *object, const char *before, const char *key,
+                        const char *limit_key, struct rt_buf *out) {
+    rt_buf_print(out, "  %s ", before);
+    status_size_print(status_number_of(object, key), out);
+    if (!json_object_get(object, limit_key)) return;
+    rt_buf_print(out, " of ");
+    status_size_print(status_number_of(object, limit_key), out);
+}
+
+static void pools_print(const json_t *object, struct rt_buf *out) {
+    double waiting =
+        status_number_of(object, "waitingForMemory") + status_number_of(object, "waitingForTurn");
+    sizes_print(object, "in flight", "flightBytes", "flightLimitBytes", out);
+    sizes_print(object, "state", "stateBytes", "stateLimitBytes", out);
+    if (waiting > 0)
+        rt_buf_print(out, "  waiting: %.0f for memory, %.0f for their turn",
+                     status_number_of(object, "waitingForMemory"),
+                     status_number_of(object, "waitingForTurn"));
+    rt_buf_print(out, "\n");
+}
+
+void status_memory_print(const struct status_facts *facts, struct rt_buf *out) {
+    const char *id;
+    json_t *view, *row;
+    size_t shown = 0, i = 0;
+    json_object_foreach(facts->views, id, view) {
+        const json_t *memory = json_object_get(view, "memory");
+        if (!memory) continue;
+        rt_buf_print(out, "%s  %-28s", shown++ ? "" : "\nmemory\n", id);
+        pools_print(memory, out);
+        json_array_foreach(json_object_get(memory, "tenants"), i, row) {
+            double bytes =
+                status_number_of(row, "flightBytes") + status_number_of(row, "stateBytes");
+            if (bytes < SHOWN_BYTES_MIN && status_number_of(row, "waitingForMemory") <= 0) continue;
+            size_t start = out->size;
+            rt_buf_print(out, "    ");
+            rt_escape_text(out, rt_bytes_of(status_holder_of(row)), false);
+            while (out->size < start + 30) rt_buf_print(out, " ");
+            pools_print(row, out);
+        }
+    }
+}
+
 // TOPICS
 
 static void topic_print(const json_t *topic, struct rt_buf *out) {

@@ -14,20 +14,29 @@ static bool is_given(const struct rt_config_loading *loading, int option) {
     return false;
 }
 
+static uint64_t unit_of(const struct rt_option *option) {
+    assert(option->type == RT_OPTION_INT && option->unit_bytes);
+    return option->unit_bytes;
+}
+
 static uint64_t bytes_load(const struct rt_option *option, const void *config) {
     union rt_option_value value = rt_option_load(option, config);
     if (option->type == RT_OPTION_SIZE) return value.amount;
-    assert(option->type == RT_OPTION_INT && option->unit_bytes);
-    return (uint64_t)value.integer * option->unit_bytes;
+    return (uint64_t)value.integer * unit_of(option);
 }
 
 static void bytes_store(const struct rt_option *option, void *config, uint64_t bytes) {
     bool is_size = option->type == RT_OPTION_SIZE;
-    int64_t units = (int64_t)(is_size ? bytes : bytes / option->unit_bytes);
+    int64_t units = (int64_t)(is_size ? bytes : bytes / unit_of(option));
     if (units < option->min) units = option->min;
     union rt_option_value value = {.integer = units};
     if (is_size) value.amount = (uint64_t)units;
     rt_option_store(option, config, value);
+}
+
+static void key_list(struct rt_buf *list, const struct rt_option *option, const void *config) {
+    rt_buf_print(list, "%s%s=", list->size ? ", " : "", option->name);
+    rt_config_get(option, config, list);
 }
 
 static void key_fit(const struct rt_config_loading *loading, void *config,
@@ -39,8 +48,9 @@ static void key_fit(const struct rt_config_loading *loading, void *config,
         uint64_t standard = key->standard_bytes ? key->standard_bytes : bytes_load(option, config);
         bytes_store(option, config, rt_memory_share(plan->limit_bytes, standard));
     } else if (key->times) {
-        rt_buf_print(&plan->given, "%s%s=", plan->given.size ? ", " : "", key->name);
-        rt_config_get(option, config, &plan->given);
+        key_list(&plan->given, option, config);
+    } else if (key->pool_bytes && bytes_load(option, config) > key->pool_bytes) {
+        key_list(&plan->beyond_pool, option, config);
     }
     plan->bytes += key->times * bytes_load(option, config);
 }
@@ -72,5 +82,11 @@ void rt_memory_plan_finish(struct rt_memory_plan *plan, struct rt_config_report 
             "with %.*s the server may need %" PRIu64 " MiB and be killed at its limit of %" PRIu64
             " MiB: raise the limit, or remove these settings",
             (int)plan->given.size, (const char *)plan->given.data, need >> 20, limit >> 20);
+    if (plan->beyond_pool.size)
+        rt_config_say(report, CONFIG_WARNING, "memory",
+                      "clients cannot use %.*s in full, since that does not fit into the server's "
+                      "memory: raise its limit, or lower these settings",
+                      (int)plan->beyond_pool.size, (const char *)plan->beyond_pool.data);
+    rt_buf_fini(&plan->beyond_pool);
     rt_buf_fini(&plan->given);
 }

@@ -10,13 +10,16 @@ struct rt_memory_key {
     // How many times the process may hold this amount. 0: the amount is seldom used in full, or is
     // part of another, so it does not count towards the sum.
     unsigned times;
+    // The amount is a part of a pool of this size, so a higher value has no effect. 0: of none.
+    uint64_t pool_bytes;
 };
 
 // What the options of a process take together. Several tables may add to it.
 struct rt_memory_plan {
     uint64_t limit_bytes;  // 0: none
     uint64_t bytes;
-    struct rt_buf given;  // "key=value, key=value": the values of a source that count
+    struct rt_buf given;        // "key=value, key=value": the values of a source that count
+    struct rt_buf beyond_pool;  // the same for values that are larger than their pool
 };
 
 // Gives each key that `source` does not set its share of the limit (rt_memory_share), and adds all
@@ -24,7 +27,8 @@ struct rt_memory_plan {
 void rt_config_fit_memory(const struct rt_option_table *table, void *config,
                           const struct rt_config_source *source, const struct rt_memory_key *keys,
                           struct rt_memory_plan *plan);
-// Warns if the limit is too low for any configuration, or for the given values. Frees the plan.
+// Warns if the limit is too low for any configuration, or for the given values, and about
+// values that cannot take effect. Frees the plan.
 void rt_memory_plan_finish(struct rt_memory_plan *plan, struct rt_config_report *report);
 
 #endif

@@ -154,6 +154,9 @@ void rt_http_upgrade_expect(struct rt_http_request *request);
 // be called exactly once, also after `gone`. Callbacks run in later turns.
 void rt_http_upgrade(struct rt_http_request *request, const char *protocol,
                      struct rt_http_upgrade *upgrade);
+// Charges the request's connection to this account (runtime/account.h), until the next call.
+struct rt_account;
+void rt_http_set_account(struct rt_http_request *request, struct rt_account *account);
 // The connection after rt_http_upgrade, for output and flow control. Do not close it.
 struct rt_conn *rt_http_upgraded_stream(struct rt_http_request *request);
 void rt_http_upgrade_end(struct rt_http_request *request);  // closes once output has been sent

@@ -236,6 +236,10 @@ void rt_http_upgrade(struct rt_http_request *request, const char *protocol,
     http_conn_upgraded(conn);
 }
 
+void rt_http_set_account(struct rt_http_request *request, struct rt_account *account) {
+    rt_conn_set_account(&request->conn->stream, account);
+}
+
 struct rt_conn *rt_http_upgraded_stream(struct rt_http_request *request) {
     assert(request->upgrade);
     return &request->conn->stream;

@@ -96,6 +96,14 @@ static uint64_t read_budget_peak(const struct series *series) {
     return atomic_load_explicit(&series->machine->budget.peak_bytes, memory_order_relaxed);
 }
 
+static uint64_t read_state_limit(const struct series *series) {
+    return series->machine->state_budget.limit_bytes;
+}
+
+static uint64_t read_state_used(const struct series *series) {
+    return rt_budget_used(&series->machine->state_budget);
+}
+
 static const struct row machine_rows[] = {
     {"geminga_memory_budget_limit_bytes", "Limit of the memory for payloads.", RT_METRIC_GAUGE, 0,
      read_budget_limit},
@@ -103,6 +111,10 @@ static const struct row machine_rows[] = {
      read_budget_used},
     {"geminga_memory_budget_peak_bytes", "Highest use of the memory for payloads.", RT_METRIC_GAUGE,
      0, read_budget_peak},
+    {"geminga_memory_state_limit_bytes", "Limit of the memory for the state of clients.",
+     RT_METRIC_GAUGE, 0, read_state_limit},
+    {"geminga_memory_state_used_bytes", "Memory for the state of clients in use.", RT_METRIC_GAUGE,
+     0, read_state_used},
 };
 
 static int64_t series_read(struct rt_metric_read *metric) {

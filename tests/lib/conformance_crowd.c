@@ -38,7 +38,24 @@ static void served_closed(struct rt_conn *conn, rt_err why) {
     HARNESS_CHECK(&run->harness, run->frames == CROWD_SIZE || run->abort_ms > 0);
     HARNESS_CHECK(&run->harness, rt_budget_used(&run->budget) == 0);
     HARNESS_CHECK(&run->harness, atomic_load(&run->budget.peak_bytes) <= most);
+    rt_timer_cancel(&run->move);
+    HARNESS_CHECK(&run->harness, !rt_loop_machine(run->move.loop)->accounts.table);
     rt_listener_close(&run->listener);
+}
+
+static void move_fire(struct rt_timer *timer) {
+    static const char *const names[] = {"a", "b"};
+    struct crowd_run *run = rt_container_of(timer, struct crowd_run, move);
+    for (unsigned i = 0; i < run->accepted; i++) {
+        uint64_t draw = rt_random_u64(rt_loop_random(timer->loop)) % 6;
+        if (run->served[i].closed || draw > 2) continue;
+        struct rt_account *account =
+            draw < 2 ? rt_account_get(rt_loop_machine(timer->loop), rt_bytes_of(names[draw]))
+                     : NULL;
+        rt_conn_set_account(&run->served[i].conn, account);
+        rt_account_drop(account);
+    }
+    rt_timer_after(timer, run->move_ms * RT_NS_PER_MS);
 }
 
 // When this timer fires, most connections wait for memory, and some of them for permission to
@@ -59,7 +76,7 @@ static void on_incoming(struct rt_listener *listener, struct rt_loop *loop,
     if (run->accepted == CROWD_SIZE && run->abort_ms > 0)
         rt_timer_after(&run->abort, run->abort_ms * RT_NS_PER_MS);
     const struct rt_stream_options options = {.frame_size_max = CROWD_FRAME,
-                                              .budget = &run->budget};
+                                              .budget = run->move_ms ? NULL : &run->budget};
     member->run = run;
     rt_timer_init(&member->timer, loop, keep_fire, "keep");
     rt_conn_accept(&member->conn, loop, incoming, &served_events, &options);
@@ -78,6 +95,11 @@ static void server_start(struct harness *harness, struct rt_loop *loop) {
     struct rt_why why;
     rt_budget_init(&run->budget, "crowd", CROWD_BUDGET);
     rt_timer_init(&run->abort, loop, abort_fire, "abort");
+    rt_timer_init(&run->move, loop, move_fire, "move");
+    if (run->move_ms) {
+        rt_loop_machine(loop)->budget.limit_bytes = CROWD_BUDGET;
+        rt_timer_after(&run->move, 0);
+    }
     if (rt_listener_open(&run->listener, loop, harness->listen, &listener_events, false, NULL,
                          &why))
         harness_fail(harness, "%s", why.text);

@@ -21,12 +21,15 @@ struct crowd_run {
     size_t first_part;  // each client sends this much of its frame before any client sends the rest
     uint64_t keep_ms;   // the server keeps each frame for this long
     uint64_t abort_ms;  // the server closes all connections after this; 0: never
+    // The server's connections move between two accounts and the machine's budget at this interval;
+    // 0: they use `budget`.
+    uint64_t move_ms;
     struct rt_budget budget;
     // Server side
     struct rt_listener listener;
     struct crowd_member served[CROWD_SIZE];
     unsigned accepted, frames, served_closed;
-    struct rt_timer abort;
+    struct rt_timer abort, move;
     // Client side
     struct crowd_member clients[CROWD_SIZE];
     struct rt_timer rest;

@@ -13,6 +13,11 @@ static uint64_t hand_mono_ns(const struct rt_machine *machine) {
     return hand->now_ns;
 }
 
+static bool hand_chance(struct rt_machine *machine, const char *point, uint32_t per_million) {
+    (void)machine, (void)point, (void)per_million;
+    return false;
+}
+
 static void hand_notify(struct rt_loop *loop) {
     hand_of(rt_loop_machine(loop))->notified[rt_loop_index(loop)]++;
 }
@@ -34,6 +39,7 @@ void hand_machine_init(struct hand_machine *hand, unsigned loop_count) {
     hand->backend.name = (const char *)hand;  // lets hand_of() find the struct from the backend
     hand->backend.mono_ns = hand_mono_ns;
     hand->backend.wall_ns = hand_mono_ns;
+    hand->backend.chance = hand_chance;
     hand->backend.notify = hand_notify;
     hand->machine.backend = &hand->backend;
     hand->machine.name = "";

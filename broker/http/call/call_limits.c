@@ -4,7 +4,7 @@
 
 #include "broker/http/call/http_server.h"
 #include "broker/json_size.h"
-#include "runtime/machine.h"
+#include "broker/service/identity/role_account.h"
 
 // The HTTP server has 1,024 connections.
 enum { ROLE_CALLS_MAX = 256, CALLS_MAX = 896 };
@@ -23,11 +23,15 @@ static bool has_too_many(const struct admin_call *call) {
 }
 
 bool admin_call_is_within_limits(struct admin_call *call) {
-    const struct rt_budget *budget = &rt_loop_machine(call->admin->loop)->budget;
-    if (!call->site || admin_is_superuser(call)) return true;
+    if (!call->site) return true;
+    struct rt_account *account = broker_role_account_get(call->admin->loop, call->role);
+    bool has_memory = rt_budget_admits(rt_flight_budget(call->admin->loop, account), 1);
+    rt_http_set_account(call->http, account);
+    rt_account_drop(account);
+    if (admin_is_superuser(call)) return true;
     if (has_too_many(call))
         admin_refuse(call, 429, "Too many requests are under way; retry later");
-    else if (rt_budget_used(budget) >= budget->limit_bytes)
+    else if (!has_memory)
         admin_refuse(call, 503, "The broker has no memory for answers now; retry later");
     else if (broker_json_is_too_large(rt_http_body(call->http)))
         admin_refuse(call, 413, "The body has more than %d JSON values", BROKER_JSON_VALUES_MAX);

@@ -3,6 +3,7 @@
 #include "bookie/client/registry.h"
 #include "broker/http/call/fields.h"
 #include "broker/http/call/redirect.h"
+#include "broker/http/cluster/accounts.h"
 #include "broker/http/cluster/metadata_survey.h"
 #include "broker/service/reach/reach.h"
 #include "broker/storage/log/managed_stats.h"
@@ -59,6 +60,8 @@ static void view_reply(struct admin_call *call) {
     field_int(self->answer, "stalledTopicCount", self->stalled_count);
     if (self->stalled_topic)
         field_text(self->answer, "stalledTopic", rt_bytes_of(self->stalled_topic));
+    json_object_set_new(self->answer, "memory",
+                        admin_accounts_json(rt_loop_machine(call->site->topics->loop)));
     admin_reply_json(call, self->answer);
 }
 

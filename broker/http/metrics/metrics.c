@@ -10,6 +10,7 @@
 
 #include "broker/http/call/call.h"
 #include "broker/http/call/http_server.h"
+#include "broker/http/cluster/accounts.h"
 #include "broker/http/cluster/reachability.h"
 #include "broker/http/metrics/group_metrics.h"
 #include "broker/http/metrics/load_metrics.h"
@@ -144,6 +145,7 @@ static void broker_print(struct scrape *scrape) {
     admin_txn_print(&scrape->totals.transactions, (const char *)scrape->labels.data,
                     &scrape->piece);
     admin_groups_print(&scrape->totals.groups, scrape->call.site->cluster, &scrape->piece);
+    admin_accounts_print(rt_loop_machine(rt_http_loop(scrape->call.http)), &scrape->piece);
     spaces_print(scrape, &scrape->spaces);
 }
 

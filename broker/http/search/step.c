@@ -179,15 +179,15 @@ static bool is_over(const struct search_step *self) {
 }
 
 static struct rt_budget *budget_of(const struct search_step *self) {
-    return &rt_loop_machine(self->walk.topic->loop)->budget;
+    return rt_flight_budget(self->walk.topic->loop, self->walk.topic->account);
 }
 
 // Producers and consumers get the last quarter of the memory. A step's own buffers do not count
 // against it, or no step could pass a large batch.
 static bool lacks_memory(const struct search_step *self) {
     const struct rt_budget *budget = budget_of(self);
-    return rt_budget_used(budget) - self->charged_bytes >
-           budget->limit_bytes - budget->limit_bytes / 4;
+    size_t room = rt_budget_room(budget);
+    return rt_budget_used(budget) - self->charged_bytes > room - room / 4;
 }
 
 // A small entry may expand to many megabytes, which each waiting step keeps.

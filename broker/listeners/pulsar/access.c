@@ -106,6 +106,7 @@ rt_err conn_forwarded_client_take(struct broker_conn *conn, struct rt_bytes pack
     conn->takes_entry_metadata = forwarded_client.takes_entry_metadata;
     conn->expects_sources = forwarded_client.expects_sources;
     conn->state = CONN_READY;
+    broker_conn_logged_in(conn, false);
     rt_timer_cancel(&conn->keep_alive);
     return RT_OK;
 }

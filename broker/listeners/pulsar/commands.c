@@ -60,6 +60,7 @@ static void on_closed(struct rt_conn *stream, rt_err why) {
 static void on_logged_in(struct broker_conn *conn) {
     struct broker_server *server = conn->server;
     conn->state = CONN_READY;
+    broker_conn_logged_in(conn, true);
     rt_log_info("broker", "client connected peer=%s version=%s protocol=%d",
                 rt_conn_peer(&conn->stream), conn->client, conn->version);
     if (server->is_shard) conn_forwarded_client_give(conn);

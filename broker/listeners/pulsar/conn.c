@@ -5,15 +5,18 @@
 #include <assert.h>
 #include <stdio.h>
 
+#include "broker/listeners/pulsar/forwarded_client.h"
+
 // Limits of the messages that are being appended for one connection. Above them the connection is
-// not read. Once the total of all connections exceeds the ALL_ limits, each connection gets only a
-// small share, so that clients that send little do not wait for those that send as much as they
-// can.
+// not read. Once the total of a tenant's connections exceeds the ALL_ limits, each of them gets
+// only a small share, so that clients that send little do not wait for those that send as much as
+// they can.
 enum {
     PENDING_HIGH = 1000,  // maxPendingPublishRequestsPerConnection
     PENDING_BYTES_HIGH = 16 << 20,
     ALL_PENDING_HIGH = 10000,
     ALL_PENDING_BYTES_HIGH = 64 << 20,
+    CROWD_BYTES_MIN = 1 << 20,
     PENDING_SHARE = 10,
     PENDING_BYTES_SHARE = 64 << 10
 };
@@ -91,13 +94,21 @@ static bool has_unread(const struct broker_conn *conn) {
            (!conn->consumers || rt_conn_queued_bytes(&conn->stream) > UNREAD_BYTES_HIGH);
 }
 
+// A tenant's producers leave most of its memory to its consumers.
+static bool is_crowded(const struct conn_load *load, const struct rt_loop *loop) {
+    if (load->pending > ALL_PENDING_HIGH || load->pending_bytes > ALL_PENDING_BYTES_HIGH)
+        return true;
+    return load->pending_bytes > CROWD_BYTES_MIN &&
+           load->pending_bytes > rt_budget_room(rt_flight_budget(loop, load->account)) / 3;
+}
+
 // Whether more than 1/`part` of the limits is used.
 static bool has_pending(const struct broker_conn *conn, unsigned part) {
-    const struct broker_server *server = conn->server;
-    bool is_crowded =
-        server->pending > ALL_PENDING_HIGH || server->pending_bytes > ALL_PENDING_BYTES_HIGH;
-    return conn->pending > (is_crowded ? PENDING_SHARE : PENDING_HIGH) / part ||
-           conn->pending_bytes > (is_crowded ? PENDING_BYTES_SHARE : PENDING_BYTES_HIGH) / part;
+    if (conn->pending > PENDING_HIGH / part || conn->pending_bytes > PENDING_BYTES_HIGH / part)
+        return true;
+    return (conn->pending > PENDING_SHARE / part ||
+            conn->pending_bytes > PENDING_BYTES_SHARE / part) &&
+           is_crowded(conn->load, conn->server->loop);
 }
 
 void broker_conn_pause_update(struct broker_conn *conn) {
@@ -125,16 +136,16 @@ void broker_conn_loads(struct broker_conn *conn, int more) {
 void broker_conn_charge(struct broker_conn *conn, size_t bytes) {
     conn->pending_bytes += bytes;
     conn->pending++;
-    conn->server->pending_bytes += bytes;
-    conn->server->pending++;
+    conn->load->pending_bytes += bytes;
+    conn->load->pending++;
     broker_conn_pause_update(conn);
 }
 
 void broker_conn_release(struct broker_conn *conn, size_t bytes) {
     conn->pending_bytes -= bytes;
     conn->pending--;
-    conn->server->pending_bytes -= bytes;
-    conn->server->pending--;
+    conn->load->pending_bytes -= bytes;
+    conn->load->pending--;
     if (!conn->is_paused || !has_pending(conn, 2)) broker_conn_pause_update(conn);
 }
 
@@ -146,6 +157,55 @@ void broker_conn_throttle(struct broker_conn *conn, uint64_t wait_ns) {
     uint64_t max_ns = THROTTLE_MAX_MS * RT_NS_PER_MS;
     rt_timer_after(&conn->throttle, wait_ns < max_ns ? wait_ns : max_ns);
     broker_conn_pause_update(conn);
+}
+
+// THE ACCOUNT
+
+static void load_leave(struct broker_conn *conn) {
+    struct conn_load *load = conn->load;
+    if (!load) return;
+    load->pending -= conn->pending;
+    load->pending_bytes -= conn->pending_bytes;
+    if (--load->conns) return;
+    HASH_DEL(conn->server->loads, load);
+    rt_account_drop(load->account);
+    rt_free(load);
+}
+
+static void load_join(struct broker_conn *conn) {
+    struct rt_account *account = broker_principal_account(&conn->principal);
+    struct conn_load *load = NULL;
+    load_leave(conn);
+    HASH_FIND_PTR(conn->server->loads, &account, load);
+    if (!load) {
+        load = RT_NEW(struct conn_load);
+        load->account = rt_account_hold(account);
+        HASH_ADD_PTR(conn->server->loads, account, load);
+    }
+    load->conns++;
+    load->pending += conn->pending;
+    load->pending_bytes += conn->pending_bytes;
+    conn->load = load;
+}
+
+// A front has the socket, and so the receive buffers.
+static void front_tell(struct broker_conn *conn) {
+    if (!conn->server->is_shard || conn->state == CONN_OVER) return;
+    broker_forwarded_account_encode(rt_bytes_of(rt_account_name(conn->load->account)), &conn->out);
+    rt_conn_send(&conn->stream, rt_buf_bytes(&conn->out));
+}
+
+static void on_account_changed(struct broker_principal *principal) {
+    struct broker_conn *conn = rt_container_of(principal, struct broker_conn, principal);
+    load_join(conn);
+    front_tell(conn);
+}
+
+void broker_conn_logged_in(struct broker_conn *conn, bool is_first) {
+    conn->principal.account_changed = on_account_changed;
+    broker_principal_charge_stream(&conn->principal, &conn->stream);
+    load_join(conn);
+    if (is_first) front_tell(conn);
 }
 
 // CREATION AND END
@@ -186,6 +246,7 @@ void broker_conn_drop(struct broker_conn *conn) {
     if (--conn->holds && conn->is_paused) broker_conn_pause_update(conn);
     if (conn->holds) return;
     assert(conn->state == CONN_OVER && !conn->producers && !conn->consumers);
+    load_leave(conn);
     broker_principal_fini(&conn->principal);
     rt_free(conn->certificate);
     rt_free(conn->network);

@@ -21,6 +21,14 @@ struct broker_port {
     const char *network;  // the advertised listener of its clients; "": none
 };
 
+// The messages that are being appended for the connections of one account.
+struct conn_load {
+    UT_hash_handle hh;
+    struct rt_account *account;  // held
+    size_t pending_bytes;
+    unsigned pending, conns;
+};
+
 struct broker_server {
     struct rt_loop *loop;
     const struct broker_listener *listener;
@@ -33,8 +41,7 @@ struct broker_server {
     struct rt_stream_options streams;
     struct rt_list conns;
     unsigned conn_count;
-    size_t pending_bytes;  // messages being appended, of all connections
-    unsigned pending;
+    struct conn_load *loads;         // uthash by account
     struct topic_job_group *groups;  // uthash by namespace (topic_jobs.h)
     struct rt_list job_groups;       // the same, in the order of their turns
     struct rt_timer jobs_timer;
@@ -77,9 +84,10 @@ struct broker_conn {
     unsigned holds;               // operations under way; at 0 the connection is freed
     size_t pending_bytes;         // size of the messages being appended, and their number:
     unsigned pending;
-    unsigned loads;         // topics being loaded for its producers and consumers
-    bool is_paused;         // it is not read
-    struct rt_arena arena;  // of the current command
+    struct conn_load *load;  // of its account; NULL: it has not logged in
+    unsigned loads;          // topics being loaded for its producers and consumers
+    bool is_paused;          // it is not read
+    struct rt_arena arena;   // of the current command
     struct broker_principal principal;
     void (*logged_in)(struct broker_conn *conn);
     // The common name of the client's certificate if a front has forwarded it, otherwise NULL.
@@ -129,6 +137,9 @@ void broker_conn_hold(struct broker_conn *conn);
 void broker_conn_drop(struct broker_conn *conn);  // may free it
 void broker_conn_refuse(struct broker_conn *conn, uint64_t request,
                         const struct broker_refusal *refusal);
+// The client has logged in: charges the connection to the account of its principal.
+// `is_first`: no server of another loop has this client yet.
+void broker_conn_logged_in(struct broker_conn *conn, bool is_first);
 // Counts a message that is being appended. A connection with too many of them is not read.
 void broker_conn_charge(struct broker_conn *conn, size_t bytes);
 void broker_conn_release(struct broker_conn *conn, size_t bytes);

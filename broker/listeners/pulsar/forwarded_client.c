@@ -1,6 +1,7 @@
 #include "broker/listeners/pulsar/forwarded_client.h"
 
 #define MARK UINT32_MAX
+#define ACCOUNT_MARK (UINT32_MAX - 1)
 
 enum { SIZE_SIZE = 4 };
 
@@ -66,4 +67,19 @@ void broker_forwarded_client_encode(const struct broker_forwarded_client *forwar
     text_write(&w, forwarded_client->proxy_list);
     struct rt_writer size = rt_writer_over(frame->data, SIZE_SIZE);
     rt_write_be32(&size, (uint32_t)(frame->size - SIZE_SIZE));
+}
+
+void broker_forwarded_account_encode(struct rt_bytes name, struct rt_buf *frame) {
+    struct rt_writer w = rt_writer_into(frame);
+    rt_buf_clear(frame);
+    rt_write_be32(&w, (uint32_t)(SIZE_SIZE + name.size));
+    rt_write_be32(&w, ACCOUNT_MARK);
+    rt_write_bytes(&w, name);
+}
+
+bool broker_forwarded_account_decode(struct rt_bytes packet, struct rt_bytes *name) {
+    struct rt_reader r = rt_reader_over(packet);
+    if (rt_read_be32(&r) != ACCOUNT_MARK) return false;
+    *name = rt_bytes_skip(packet, SIZE_SIZE);
+    return true;
 }

@@ -19,10 +19,11 @@ struct topic_job_group {  // exists while it has jobs
 };
 
 static bool has_room(const struct topic_job *job) {
-    const struct rt_budget *budget = &rt_loop_machine(job->conn->server->loop)->budget;
+    const struct rt_budget *budget =
+        rt_flight_budget(job->conn->server->loop, broker_principal_account(&job->conn->principal));
     size_t unread = rt_conn_queued_bytes(&job->conn->stream);
     return unread <= UNREAD_MAX &&
-           (job->selection.count <= SMALL_NAMES || rt_budget_used(budget) < budget->limit_bytes);
+           (job->selection.count <= SMALL_NAMES || rt_budget_admits(budget, 1));
 }
 
 static void list_rotate(struct rt_list *list) {

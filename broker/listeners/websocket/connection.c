@@ -5,6 +5,7 @@
 #include "runtime/machine.h"
 
 enum { REASON_SIZE_MAX = WEBSOCKET_CONTROL_MAX - 2 };
+enum { KEPT_BYTES_MAX = 4 << 10 };  // a larger buffer is freed after its message
 #define CLOSE_NS (5 * RT_NS_PER_S)  // time for the peer's close frame
 
 const char *websocket_handshake_problem(const struct rt_http_request *request) {
@@ -28,8 +29,7 @@ static struct rt_conn *stream_of(const struct websocket_connection *conn) {
 
 static void on_over(struct rt_task *task) {
     struct websocket_connection *conn = rt_container_of(task, struct websocket_connection, later);
-    struct rt_budget *budget = &rt_loop_machine(conn->loop)->budget;
-    if (conn->charged_bytes) rt_budget_release(budget, conn->charged_bytes);
+    rt_charge_end(&conn->charge);
     rt_http_upgrade_end(conn->request);
     websocket_parser_fini(&conn->parser);
     rt_buf_fini(&conn->held);
@@ -122,11 +122,16 @@ static void on_event(struct websocket_connection *conn, const struct websocket_e
 }
 
 static bool memory_charge(struct websocket_connection *conn) {
-    struct rt_budget *budget = &rt_loop_machine(conn->loop)->budget;
+    if (conn->parser.has_message && conn->parser.message.capacity > KEPT_BYTES_MAX)
+        rt_buf_fini(&conn->parser.message);
     size_t holds = conn->parser.message.capacity + conn->held.capacity;
-    if (holds <= conn->charged_bytes) return true;
-    if (!rt_budget_try_charge(budget, holds - conn->charged_bytes)) return false;
-    conn->charged_bytes = holds;
+    struct rt_budget *share = rt_flight_budget(conn->loop, conn->account);
+    size_t more = holds > conn->charge.bytes ? holds - conn->charge.bytes : 0;
+    // A socket is closed only as the last resort: its tenant's other connections wait earlier.
+    if (more && holds > 2 * (size_t)KEPT_BYTES_MAX && !rt_budget_admits(share, more) &&
+        !rt_budget_admits(rt_flight_budget(conn->loop, NULL), more))
+        return false;
+    rt_charge_set(&conn->charge, share, holds);
     return true;
 }
 
@@ -159,6 +164,7 @@ static void on_later(struct rt_task *task) {
     conn->held = (struct rt_buf){0};
     rt_buf_append(&conn->held, consume(conn, rt_buf_bytes(&held)));
     rt_buf_fini(&held);
+    (void)memory_charge(conn);  // what was held is charged already
 }
 
 void websocket_connection_pause(struct websocket_connection *conn) {

@@ -5,6 +5,7 @@
 #ifndef GEMINGA_BROKER_LISTENERS_WEBSOCKET_CONNECTION_H
 #define GEMINGA_BROKER_LISTENERS_WEBSOCKET_CONNECTION_H
 
+#include "runtime/account.h"
 #include "runtime/http/http.h"
 #include "runtime/http/websocket_frames.h"
 
@@ -30,8 +31,9 @@ struct websocket_connection {
     const struct websocket_limits *limits;
     struct rt_loop *loop;
     struct websocket_parser parser;
-    struct rt_buf held;  // input that arrived while the connection was paused
-    size_t charged_bytes;
+    struct rt_buf held;          // input that arrived while the connection was paused
+    struct rt_account *account;  // borrowed; set by the owner after the accept
+    struct rt_charge charge;
     struct rt_timer idle, ping;
     uint64_t active_ns;
     struct rt_task later;

@@ -27,6 +27,7 @@ enum { UNSUBSCRIBE_MS = 5000 };
 
 struct consumer {
     struct websocket_session session;
+    struct rt_account_wait turn;
     struct broker_subscriber_owner owner;
     struct broker_subscriber *subscriber;
     struct broker_handle_call unsubscribe;
@@ -65,12 +66,11 @@ static void on_ack_timer(struct rt_timer *timer) {
 // DELIVERY
 
 static const struct rt_budget *budget_of(const struct consumer *self) {
-    return &rt_loop_machine(self->session.conn.loop)->budget;
+    return rt_flight_budget(self->session.conn.loop, self->session.account);
 }
 
 static bool memory_is_short(const struct consumer *self) {
-    const struct rt_budget *budget = budget_of(self);
-    return rt_budget_used(budget) > budget->limit_bytes - budget->limit_bytes / 4;
+    return rt_budget_is_tight(budget_of(self));
 }
 
 static bool delivery_waits(struct consumer *self) {
@@ -128,12 +128,13 @@ static void holding_limit(struct consumer *self) {
                                  "The WebSockets of this role hold too many unread messages");
 }
 
-static void deliver(struct consumer *self) {
+// Returns false if the tenant's turn has ended first.
+static bool messages_send(struct consumer *self) {
     struct websocket_connection *conn = &self->session.conn;
     struct rt_buf text = {0};
-    if (self->session.phase != WEBSOCKET_OPEN) return;
+    bool yields = false;
     uint64_t began_ns = rt_loop_clock(conn->loop);
-    while (self->room > 0 && websocket_connection_sends(conn) &&
+    while (!yields && self->room > 0 && websocket_connection_sends(conn) &&
            !websocket_connection_is_full(conn) && !delivery_waits(self)) {
         const struct broker_message *message = broker_subscriber_pop(self->subscriber);
         if (!message) break;
@@ -141,10 +142,27 @@ static void deliver(struct consumer *self) {
         uint64_t ended_ns = rt_loop_clock(conn->loop);
         self->session.role->spent_ns += ended_ns - began_ns;
         began_ns = ended_ns;
+        yields = rt_account_should_yield(self->session.account, conn->loop);
     }
     rt_buf_fini(&text);
+    return !yields;
+}
+
+static void on_turn(struct rt_account_wait *wait);
+
+static void deliver(struct consumer *self) {
+    struct rt_account *account = self->session.account;
+    struct rt_loop *loop = self->session.conn.loop;
+    if (self->session.phase != WEBSOCKET_OPEN) return;
+    bool has_turn = rt_account_work_begin(account, loop), is_done = has_turn && messages_send(self);
+    if (has_turn) rt_account_work_end(account, loop);
+    if (!is_done) rt_account_await_turn(account, loop, &self->turn, on_turn);
     holding_limit(self);
     ack_timer_arm(self);
+}
+
+static void on_turn(struct rt_account_wait *wait) {
+    deliver(rt_container_of(wait, struct consumer, turn));
 }
 
 static void on_later(struct rt_timer *timer) {
@@ -258,6 +276,7 @@ static void consumer_close(struct websocket_session *session) {
     struct consumer *self = rt_container_of(session, struct consumer, session);
     rt_timer_cancel(&self->ack_timer);
     rt_timer_cancel(&self->later);
+    rt_account_wait_cancel(&self->turn);
     // A client may close its socket directly after asking to unsubscribe.
     if (self->is_unsubscribing)
         return rt_timer_after(&self->patience, UNSUBSCRIBE_MS * RT_NS_PER_MS);

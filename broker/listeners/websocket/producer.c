@@ -12,7 +12,9 @@ struct producer {
     struct websocket_session session;
     struct broker_writer_owner owner;
     struct broker_writer *writer;
-    struct rt_buf waiting;   // a message that has to wait for room in the writer's queue
+    struct rt_buf waiting;  // a message that has to wait for room in the writer's queue
+    unsigned unanswered;
+    bool lacks_memory;       // it is not read until its messages are answered
     bool refuses_when_full;  // maxPendingMessages was given: full is an error, as in Pulsar
 };
 
@@ -20,10 +22,15 @@ struct send {
     struct broker_write write;
     struct producer *producer;
     char *context;
+    struct rt_charge charge;  // the writer keeps the message until its result
 };
 
 static struct producer *producer_of(struct websocket_connection *conn) {
     return rt_container_of(conn, struct producer, session.conn);
+}
+
+static struct rt_budget *budget_of(const struct producer *self) {
+    return rt_flight_budget(self->session.conn.loop, self->session.account);
 }
 
 static void reply(struct producer *self, const struct broker_message_id *id, int error,
@@ -38,15 +45,28 @@ static void reply(struct producer *self, const struct broker_message_id *id, int
         websocket_connection_pause(&self->session.conn);
 }
 
-static void on_sent(struct broker_write *write, const struct broker_write_result *result) {
-    struct send *send = rt_container_of(write, struct send, write);
-    reply(send->producer, result->result.status ? NULL : &result->id, WEBSOCKET_UNKNOWN_ERROR,
-          result->result.text, send->context);
-    rt_free(send->context);
-    rt_free(send);
+// Continues with the input, unless a message still waits for room.
+static void continue_reading(struct producer *self) {
+    struct websocket_connection *conn = &self->session.conn;
+    if (self->session.phase != WEBSOCKET_OPEN || self->waiting.size || self->lacks_memory) return;
+    if (!websocket_connection_is_full(conn)) websocket_connection_resume(conn);
 }
 
-static enum broker_handle_status publish(struct producer *self, struct websocket_publish *publish) {
+static void on_sent(struct broker_write *write, const struct broker_write_result *result) {
+    struct send *send = rt_container_of(write, struct send, write);
+    struct producer *self = send->producer;
+    reply(self, result->result.status ? NULL : &result->id, WEBSOCKET_UNKNOWN_ERROR,
+          result->result.text, send->context);
+    rt_charge_end(&send->charge);
+    rt_free(send->context);
+    rt_free(send);
+    if (--self->unanswered || !self->lacks_memory) return;
+    self->lacks_memory = false;
+    continue_reading(self);
+}
+
+static enum broker_handle_status publish(struct producer *self, struct websocket_publish *publish,
+                                         size_t size) {
     struct rt_machine *machine = rt_loop_machine(self->session.conn.loop);
     struct send *send = RT_NEW(struct send);
     send->producer = self;
@@ -54,9 +74,12 @@ static enum broker_handle_status publish(struct producer *self, struct websocket
     if (publish->delay_ms)
         publish->payload.deliver_at_ms =
             rt_machine_wall_ns(machine) / RT_NS_PER_MS + publish->delay_ms;
+    rt_charge_set(&send->charge, budget_of(self), sizeof(*send) + size);
     enum broker_handle_status status =
         broker_writer_publish(self->writer, &publish->payload, &send->write, on_sent);
+    self->unanswered += !status;
     if (!status) return status;
+    rt_charge_end(&send->charge);
     rt_free(send->context);
     rt_free(send);
     return status;
@@ -68,7 +91,8 @@ static void on_text(struct websocket_connection *conn, struct rt_bytes message) 
     struct rt_arena arena = {0};
     struct rt_why why = {{0}};
     int error = websocket_publish_parse(message, &arena, &parsed, &why);
-    enum broker_handle_status status = error ? BROKER_HANDLE_OK : publish(self, &parsed);
+    enum broker_handle_status status =
+        error ? BROKER_HANDLE_OK : publish(self, &parsed, message.size);
     if (error) {
         reply(self, NULL, error, why.text, parsed.context);
     } else if (status == BROKER_HANDLE_FULL && !self->refuses_when_full) {
@@ -79,13 +103,10 @@ static void on_text(struct websocket_connection *conn, struct rt_bytes message) 
               parsed.context);
     }
     rt_arena_fini(&arena);
-}
-
-// Continues with the input, unless a message still waits for room.
-static void continue_reading(struct producer *self) {
-    struct websocket_connection *conn = &self->session.conn;
-    if (self->session.phase != WEBSOCKET_OPEN || self->waiting.size) return;
-    if (!websocket_connection_is_full(conn)) websocket_connection_resume(conn);
+    // Waiting for the tenant's memory instead could be waiting for the buffers of paused sockets.
+    if (!self->unanswered || !rt_budget_is_scarce(budget_of(self))) return;
+    self->lacks_memory = true;
+    websocket_connection_pause(conn);
 }
 
 static void has_room(struct broker_writer_owner *owner) {

@@ -46,6 +46,7 @@ struct websocket_session {
     struct rt_list link;
     struct broker_websockets *sockets;
     struct websocket_role *role;
+    struct rt_account *account;  // held; it is charged once the topic has accepted the user
     const struct websocket_session_kind *kind;
     struct rt_http_request *request;  // while OPENING
     struct websocket_connection conn;

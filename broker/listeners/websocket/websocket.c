@@ -5,6 +5,7 @@
 
 #include "broker/listeners/websocket/session.h"
 #include "broker/service/identity.h"
+#include "broker/service/identity/role_account.h"
 #include "broker/service/listener.h"
 #include "broker/service/reach/reach.h"
 
@@ -60,6 +61,7 @@ static void session_free(struct rt_task *task) {
     struct broker_websockets *sockets = session->sockets;
     rt_list_remove(&session->link);
     role_leave(sockets, session->role);
+    rt_account_drop(session->account);
     session->kind->release(session);
     maybe_closed(sockets);
 }
@@ -134,6 +136,8 @@ bool websocket_session_opened(struct websocket_session *session,
         session->phase = WEBSOCKET_OPEN;
         websocket_connection_accept(&session->conn, request, &session->sockets->limits,
                                     &session->kind->events);
+        session->conn.account = session->account;
+        rt_http_set_account(request, session->account);
         return true;
     }
     refuse(request, status_of(result->status),
@@ -152,6 +156,14 @@ static struct websocket_role *principal_enter(struct broker_websockets *sockets,
     struct websocket_role *role = role_enter(sockets, (const char *)name.data);
     rt_buf_fini(&name);
     return role;
+}
+
+// That of the topic's tenant. A socket with several topics has that of its role.
+static struct rt_account *account_get(struct rt_loop *loop, const char *topic, const char *role) {
+    struct broker_name name;
+    if (!topic || broker_name_parse(rt_bytes_of(topic), &name))
+        return broker_role_account_get(loop, role);
+    return rt_account_get(rt_loop_machine(loop), name.tenant);
 }
 
 static void session_open(struct broker_websockets *sockets, struct rt_http_request *request,
@@ -174,6 +186,7 @@ static void session_open(struct broker_websockets *sockets, struct rt_http_reque
     }
     rt_http_upgrade_expect(request);
     session->role = role;
+    session->account = account_get(sockets->service->loop, target->topic, principal->role);
     session->sockets = sockets;
     session->request = request;
     rt_list_push_back(&sockets->sessions, &session->link);

@@ -4,6 +4,8 @@
 
 #include "runtime/log.h"
 
+enum { KEY_BYTES_MIN = 1 << 20 };
+
 static struct broker_compaction_run *run_of(struct broker_compaction_stream *stream) {
     return rt_container_of(stream, struct broker_compaction_run, stream);
 }
@@ -11,6 +13,7 @@ static struct broker_compaction_run *run_of(struct broker_compaction_stream *str
 static void finish(struct broker_compaction_run *self, rt_err err) {
     broker_chunks_finish(&self->chunks, &self->survivors->kept);
     broker_survivors_free(self->survivors);
+    rt_charge_end(&self->key_charge);
     broker_unit_rows_free(&self->units);
     broker_entry_messages_fini(&self->messages);
     broker_cleanup_fini(&self->cleanup);
@@ -177,9 +180,21 @@ static void entry_clean(struct broker_compaction_run *self, const struct managed
     rt_buf_fini(&remains);
 }
 
+static struct rt_budget *state_of(const struct broker_compaction_run *self) {
+    return rt_state_budget(self->stream.topic->loop, self->stream.topic->account);
+}
+
+// Half of what the tenant has left. With less memory a run needs more passes.
+static size_t key_bytes_allowed(const struct broker_compaction_run *self) {
+    size_t room = rt_budget_room(state_of(self)), used = rt_budget_used(state_of(self));
+    size_t bytes = room > used + 2 * (size_t)KEY_BYTES_MIN ? (room - used) / 2 : KEY_BYTES_MIN;
+    return bytes < self->key_bytes_max ? bytes : self->key_bytes_max;
+}
+
 static bool take(struct broker_compaction_stream *stream, const struct managed_entry *entry) {
     struct broker_compaction_run *self = run_of(stream);
     if (self->is_writing && broker_compaction_output_is_full(&self->output)) return false;
+    rt_charge_set(&self->key_charge, state_of(self), self->survivors->bytes);
     self->read_entries++;
     self->read_bytes += entry->payload.size;
     if (self->is_cleanup) {
@@ -213,7 +228,7 @@ void broker_compaction_run_begin(struct broker_compaction_run *self) {
     struct rt_loop *loop = self->stream.topic->loop;
     uint64_t seed[2];
     rt_machine_entropy(rt_loop_machine(loop), seed, sizeof(seed));
-    self->survivors = broker_survivors_new(seed, self->key_bytes_max);
+    self->survivors = broker_survivors_new(seed, key_bytes_allowed(self));
     self->stream.take = take;
     self->stream.ended = ended;
     self->output = (struct broker_compaction_output){

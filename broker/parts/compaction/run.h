@@ -16,6 +16,7 @@
 #include "broker/parts/compaction/output.h"
 #include "broker/parts/compaction/stream.h"
 #include "broker/parts/compaction/survivors.h"
+#include "runtime/account.h"
 
 struct broker_compaction_run;
 typedef void broker_compaction_done_fn(struct broker_compaction_run *run, rt_err err);
@@ -36,6 +37,7 @@ struct broker_compaction_run {
     uint64_t total;   // messages of the pass before; 0: this is the first one
     struct proto_ml_position last_read;
     struct broker_survivors *survivors;
+    struct rt_charge key_charge;
     // Of the topic with the ownership table of bundles: rows that all brokers drop must not replace
     // others.
     struct broker_unit_row *units;

@@ -12,7 +12,7 @@ struct publish {
     struct broker_relay_event event;  // first: it is freed as an event
     struct rt_list link;
     struct rt_slice entry;  // until the topic has got it
-    size_t bytes;           // charged to the machine's budget
+    size_t bytes;           // counted towards the window
     bool has_result;
 };
 
@@ -28,10 +28,6 @@ struct relay_producer {
     struct broker_relay_event *closed;  // waits for the results of the publishes under way
 };
 
-static struct rt_budget *budget_of(const struct broker_relay *relay) {
-    return &rt_loop_machine(relay->far->loop)->budget;
-}
-
 static struct publish *publish_first(const struct rt_list *list) {
     return rt_list_is_empty(list) ? NULL : rt_container_of(list->next, struct publish, link);
 }
@@ -40,7 +36,6 @@ static struct publish *publish_first(const struct rt_list *list) {
 
 static void publish_return(struct publish *publish) {
     rt_slice_drop(&publish->entry);
-    rt_budget_release(budget_of(publish->event.relay), publish->bytes);
     broker_relay_event_post(&publish->event);
 }
 
@@ -91,6 +86,11 @@ static void publishes_advance(struct relay_producer *self) {
 static void publish_arrive(struct rt_task *task) {
     struct publish *publish = rt_container_of(task, struct publish, event.task);
     struct relay_producer *self = (struct relay_producer *)publish->event.relay;
+    if (self->relay.is_attached && publish->entry.slab) {
+        struct rt_account *account = broker_principal_account(&self->relay.principal);
+        rt_slab_recharge(publish->entry.slab, NULL,
+                         rt_flight_budget(self->relay.far->loop, account));
+    }
     rt_list_push_back(&self->held, &publish->link);
     publishes_advance(self);
 }
@@ -105,7 +105,6 @@ void broker_relay_publish(struct broker_relay *relay, struct rt_slice entry, uin
         .sequence = sequence, .highest = highest, .position = {-1, -1}, .index = -1};
     publish->entry = rt_slice_hold(entry);
     publish->bytes = entry.size + sizeof(*publish);
-    rt_budget_charge(budget_of(relay), publish->bytes);
     rt_task_init(&publish->event.task, publish_arrive, "service.relay_publish");
     rt_post(relay->far->loop, &publish->event.task);
 }

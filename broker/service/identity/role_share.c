@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "broker/config/config.h"
+#include "broker/service/identity/role_account.h"
 #include "broker/topic/allowance.h"
 #include "runtime/hash.h"
 #include "runtime/stream.h"
@@ -55,14 +56,18 @@ void role_share_leave(struct broker_principal *principal) {
 
 // ACCOUNTS
 
+struct rt_account *broker_role_account_get(const struct rt_loop *loop, const char *role) {
+    struct rt_buf name = {0};
+    rt_buf_print(&name, "role/%s", role ? role : "");
+    struct rt_account *account = rt_account_get(rt_loop_machine(loop), rt_buf_bytes(&name));
+    rt_buf_fini(&name);
+    return account;
+}
+
 struct rt_account *broker_principal_account(struct broker_principal *principal) {
     if (principal->account || principal->is_broker) return principal->account;
     if (!principal->is_known && broker_service_authenticates(principal->service)) return NULL;
-    struct rt_buf name = {0};
-    rt_buf_print(&name, "role/%s", principal->role ? principal->role : "");
-    principal->account =
-        rt_account_get(rt_loop_machine(principal->service->loop), rt_buf_bytes(&name));
-    rt_buf_fini(&name);
+    principal->account = broker_role_account_get(principal->service->loop, principal->role);
     return principal->account;
 }
 
@@ -84,10 +89,6 @@ void broker_principal_use_tenant(struct broker_principal *principal, struct rt_b
     if (principal->stream) rt_conn_set_account(principal->stream, principal->account);
     rt_account_drop(before);
     if (principal->account_changed) principal->account_changed(principal);
-}
-
-const char *broker_principal_tenant(const struct broker_principal *principal) {
-    return principal->tenant ? rt_account_name(principal->tenant) : NULL;
 }
 
 void broker_principal_charge_stream(struct broker_principal *principal, struct rt_conn *stream) {

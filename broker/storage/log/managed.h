@@ -23,6 +23,7 @@
 #include "broker/storage/log/record_codec.h"
 #include "broker/storage/log/source.h"
 #include "meta/client/records.h"
+#include "runtime/account.h"
 
 struct managed_ledger;
 struct offload_storage;  // broker/storage/offload/storage.h
@@ -208,6 +209,7 @@ struct managed_read {
     struct rt_list fetch, followers;
     struct rt_task finish;
     struct ledger_read read;
+    struct rt_charge charge;                   // of the entries that are on their way
     const struct managed_source_kind *source;  // where the ledger is read from
     struct managed_handle *handle;
     bool is_second;    // the other source has failed

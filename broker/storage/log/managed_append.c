@@ -8,6 +8,11 @@ static struct managed_add *add_of(struct rt_list *node) {
     return rt_container_of(node, struct managed_add, link);
 }
 
+// A small entry costs the bookies as much as half a kilobyte of a large one.
+static size_t window_bytes(const struct managed_add *add) {
+    return add->payload.size + 512;
+}
+
 static void add_end(struct managed_ledger *ledger, struct managed_add *add, rt_err err) {
     rt_list_remove(&add->link);
     ledger->pending_bytes -= add->payload.size;
@@ -77,6 +82,7 @@ static void add_complete(struct managed_ledger *ledger, struct managed_add *add)
     add->position = (struct proto_ml_position){ledger->current->id, add->add.entry};
     struct managed_entry entry = {add->ordinal, add->position, add->payload};
     managed_tail_put(&ledger->tail, &entry, rt_loop_slabs(ledger->context->loop));
+    managed_tenant_note_cached(ledger);
     add_end(ledger, add, RT_OK);
 }
 
@@ -99,6 +105,7 @@ static void stored_complete(struct managed_ledger *ledger) {
 static void on_added(struct ledger_add *ledger_add, rt_err err) {
     struct managed_add *add = rt_container_of(ledger_add, struct managed_add, add);
     struct managed_ledger *ledger = add->ledger;
+    managed_window_leave(&ledger->appending, window_bytes(add));
     if (err) return on_failed(ledger, add, err);
     ledger->sent_count--;
     add->is_stored = true;
@@ -153,17 +160,24 @@ static rt_err append_send(struct ledger *writer, struct managed_add *add) {
     return ledger_append_summed(writer, &add->add, add->payload, add->crc32c, on_added);
 }
 
-bool managed_append_run(struct managed_ledger *ledger) {
-    if (ledger->shadow) managed_shadow_run(ledger);
-    stored_complete(ledger);
-    managed_mirror_run(ledger);
+// The replacement of a ledger relies on a queue that drains, so it is never held up. A log with
+// overdue appends goes on when they end.
+static bool has_turn(struct managed_ledger *ledger) {
+    if (ledger->job == MANAGED_JOB_ROLLOVER || ledger->mirror || ledger->appends_ended) return true;
+    return !managed_window_is_overdue(&ledger->appending) &&
+           managed_window_admits(&ledger->appending);
+}
+
+// RT_EBUSY: the bookies have no room. RT_EAGAIN: the tenant has to wait for its turn.
+static rt_err queue_send(struct managed_ledger *ledger) {
     while (may_send(ledger)) {
+        if (!has_turn(ledger)) return RT_EAGAIN;
         struct managed_add *add = add_of(ledger->queue.next);
         rt_err err = managed_mirror_append(ledger, add);
         if (!err) err = append_send(ledger->current->writer, add);
         if (err == RT_EBUSY) {
             retry_when_bookies_have_room(ledger);
-            return false;
+            return err;
         }
         if (err == RT_ETOOBIG) {
             add_end(ledger, add, err);
@@ -173,8 +187,24 @@ bool managed_append_run(struct managed_ledger *ledger) {
             rt_list_remove(&add->link);
             rt_list_push_back(&ledger->sent, &add->link);
             ledger->sent_count++;
+            managed_window_enter(&ledger->appending, window_bytes(add));
         }
     }
+    return RT_OK;
+}
+
+static void turn_came(struct managed_window_user *user) {
+    struct managed_ledger *ledger = rt_container_of(user, struct managed_ledger, appending);
+    RT_IGNORE(queue_send(ledger));
+    managed_run_later(ledger);
+}
+
+bool managed_append_run(struct managed_ledger *ledger) {
+    if (ledger->shadow) managed_shadow_run(ledger);
+    stored_complete(ledger);
+    managed_mirror_run(ledger);
+    rt_err err = queue_send(ledger);
+    if (err) return err == RT_EAGAIN;
     wait_limit_start(ledger);
     if (!ledger->appends_ended || !rt_list_is_empty(&ledger->sent)) return true;
     void (*appends_ended)(struct managed_ledger *) = ledger->appends_ended;
@@ -191,10 +221,19 @@ void managed_append_init(struct managed_ledger *ledger) {
     rt_list_init(&ledger->queue);
     rt_list_init(&ledger->sent);
     rt_list_init(&ledger->again);
+    ledger->appending.resume = turn_came;
     rt_timer_init(&ledger->retry, ledger->context->loop, retry_fire, "managed.retry");
     rt_timer_init(&ledger->wait_limit, ledger->context->loop, wait_limit_fire,
                   "managed.wait_limit");
     managed_wait_limit_end(ledger);
+}
+
+// A copy that a listener or a feature has made is the tenant's from here on.
+static void payload_charge(const struct managed_ledger *ledger, struct rt_slab *slab) {
+    struct rt_budget *charged = slab->budget;
+    if (charged && charged->whole) return;
+    struct rt_budget *share = rt_flight_budget(ledger->context->loop, ledger->options.account);
+    rt_slab_recharge(slab, charged ? share->whole : NULL, share);
 }
 
 rt_err managed_ledger_append(struct managed_ledger *ledger, struct managed_add *add,
@@ -206,6 +245,7 @@ rt_err managed_ledger_append(struct managed_ledger *ledger, struct managed_add *
     size_t pending = ledger->pending_bytes;
     if (pending && pending + payload.size > ledger->options.pending_bytes_max) return RT_EBUSY;
     *add = (struct managed_add){.ledger = ledger, .payload = rt_slice_hold(payload), .done = done};
+    if (payload.slab && ledger->options.account) payload_charge(ledger, payload.slab);
     if (!pending) ledger->progress_ns = rt_loop_now(ledger->context->loop);
     ledger->pending_bytes += payload.size;
     rt_list_push_back(&ledger->queue, &add->link);

@@ -38,8 +38,9 @@ static void managed_free(struct managed_ledger *ledger) {
     rt_flush_forget(ledger->context->loop, &ledger->run);
     rt_timer_cancel(&ledger->retry);
     rt_timer_cancel(&ledger->wait_limit);
+    managed_read_cache_clear(ledger, false);  // it is counted through the tail
     managed_tail_fini(&ledger->tail);
-    managed_read_cache_clear(ledger, false);
+    managed_tenant_leave(ledger);
     managed_info_free(ledger->info);
     broker_ledger_list_fini(&ledger->ledger_list);
     managed_job_state_free(ledger);

@@ -15,6 +15,7 @@
 //   managed_delete.c   deletes ledgers in the background
 //   intent.c           notes offloaded ledgers before the record drops them
 //   managed_handles.c  ledgers that are open
+//   managed_tenant.c   what the logs of a tenant share
 //   managed_read_cache.c    cache of entries that were read from ledgers
 //   managed_tail.c     cache of the newest entries
 //
@@ -28,7 +29,9 @@
 
 #include "broker/storage/log/absence.h"
 #include "broker/storage/log/loading_reads.h"
+#include "broker/storage/log/window.h"
 #include "meta/client/records_mount.h"
+#include "runtime/hash.h"
 
 // A topic's record, decoded.
 struct managed_info {
@@ -53,11 +56,28 @@ struct managed_handle {
     struct rt_list waiting;  // reads
 };
 
+// A tenant's part of the caches of a loop.
+struct managed_cache_share {
+    size_t bytes;              // of managed_tails.bytes
+    struct rt_budget *budget;  // its memory in flight
+};
+
+struct managed_tenant {
+    UT_hash_handle hh;
+    struct rt_account *account;  // borrowed from its ledgers
+    size_t ledgers;
+    struct managed_window appends, reads;
+    struct managed_cache_share share;
+    struct rt_list caching;  // ledgers that may have cached entries
+    struct rt_timer cache_check;
+};
+
 struct managed_tail {
     struct managed_entry *entries;  // ring buffer
     size_t first, count, capacity;
     size_t bytes, bytes_max;
-    struct managed_tails *all;       // limit shared by the loop; may be NULL
+    struct managed_tails *all;          // limit shared by the loop; may be NULL
+    struct managed_cache_share *share;  // NULL: it has no tenant
     struct managed_tail_run {        // the latest payloads that lie one after the other in one slab
         const struct rt_slab *slab;  // for comparison only: it may have been freed
         const uint8_t *end;
@@ -117,6 +137,12 @@ struct managed_ledger {
 
     struct broker_ledger_list ledger_list;
     struct managed_shadow *shadow;  // NULL: the topic has its own ledgers
+
+    struct managed_tenant *tenant;  // NULL: none
+    struct managed_window_user appending, reading;
+    struct rt_list queued_reads;  // wait for the window
+    struct rt_list caching;
+    bool is_caching;  // it is in the tenant's list
 
     // Appending.
     struct managed_handle *current;  // the ledger that is written; NULL: none
@@ -316,6 +342,14 @@ void managed_handle_cancel(struct managed_handle *handle);
 void managed_handles_forget(struct managed_ledger *ledger, int64_t id);  // the ledger is deleted
 bool managed_handles_close(struct managed_ledger *ledger);  // false: some are still being opened
 
+// managed_read.c
+void managed_reads_init(struct managed_ledger *ledger);
+
+// managed_tenant.c
+void managed_tenant_join(struct managed_ledger *ledger);
+void managed_tenant_leave(struct managed_ledger *ledger);  // its caches are empty
+void managed_tenant_note_cached(struct managed_ledger *ledger);
+
 // managed_read_cache.c
 bool managed_read_cache_take(struct managed_read *read);  // true: the cache had the entries
 // Caches the entries and copies the requested ones.
@@ -331,6 +365,11 @@ void managed_read_cache_clear(struct managed_ledger *ledger, bool spares_used);
 void managed_tail_put(struct managed_tail *tail, const struct managed_entry *entry,
                       struct rt_slab_pool *slabs);
 const struct managed_entry *managed_tail_find(const struct managed_tail *tail, uint64_t ordinal);
+// Counts bytes of either cache of the log for the loop and the tenant. `more` may be negative.
+void managed_tail_count(struct managed_tail *tail, ptrdiff_t more);
+// Whether the loop, and the tenant's share of it, have room for this much more in the caches.
+bool managed_tail_may_cache(const struct managed_tail *tail, size_t more);
+void managed_tail_clear(struct managed_tail *tail);
 void managed_tail_fini(struct managed_tail *tail);
 
 #endif

@@ -245,7 +245,9 @@ static struct managed_ledger *ledger_new(const struct managed_context *context, 
     rt_list_init(&ledger->fetches);
     rt_list_init(&ledger->read_cache);
     managed_append_init(ledger);
+    managed_reads_init(ledger);
     managed_jobs_init(ledger);
+    managed_tenant_join(ledger);
     return ledger;
 }
 

@@ -4,7 +4,7 @@
 #include "broker/storage/log/thinning.h"
 
 // A shared read fetches at least SHARED_COUNT entries or SHARED_BYTES, but at most SCARCE_BYTES
-// while more than half of the machine's memory budget is used.
+// while more than half of the tenant's room in memory is used.
 enum { SHARED_COUNT = 100, SHARED_BYTES = 1 << 20, SCARCE_BYTES = 64 << 10 };
 
 // While tiered storage does not answer, a read waits for seconds before it goes to the bookies. So
@@ -63,8 +63,28 @@ void managed_read_fini(struct managed_read *read) {
 
 // FROM LEDGERS
 
+static struct rt_budget *budget_of(const struct managed_ledger *ledger) {
+    return rt_flight_budget(ledger->context->loop, ledger->options.account);
+}
+
+// The entries lie in the receive buffers of a connection that all tenants share. A buffer becomes
+// the tenant's if its entries fill half of it, or if memory is scarce: buffers are small then.
+static void entries_charge(const struct managed_ledger *ledger, const struct ledger_read *read) {
+    struct rt_budget *process = rt_flight_budget(ledger->context->loop, NULL);
+    size_t bytes = 0;
+    for (unsigned i = 0; ledger->options.account && i < read->count; i++) {
+        struct rt_slab *slab = read->entries[i].payload.slab;
+        bytes += read->entries[i].payload.size;
+        if (i + 1 < read->count && read->entries[i + 1].payload.slab == slab) continue;
+        if (slab && (bytes >= slab->capacity / 2 || rt_budget_is_scarce(process)))
+            rt_slab_recharge(slab, process, budget_of(ledger));
+        bytes = 0;
+    }
+}
+
 static void ledger_entries_take(struct managed_read *read) {
     struct ledger_read *from = &read->read;
+    entries_charge(read->ledger, from);
     read->entries = rt_alloc(from->count * sizeof(*read->entries));
     read->count = from->count;
     for (unsigned i = 0; i < from->count; i++) {
@@ -138,9 +158,20 @@ static bool reads_again(struct managed_read *read, rt_err err) {
     return false;
 }
 
+// Tiered storage has limits of its own, and is no queue that publishes wait in.
+static bool uses_window(const struct managed_read *read) {
+    return read->handle->kind == &managed_bookies;
+}
+
+static size_t window_bytes(const struct managed_read *read) {
+    size_t size = read->read.size_max;
+    return size && size < SHARED_BYTES ? size : SHARED_BYTES;
+}
+
 static void on_read(struct ledger_read *ledger_read, rt_err err) {
     struct managed_read *read = rt_container_of(ledger_read, struct managed_read, read);
     struct managed_handle *handle = read->handle;
+    if (uses_window(read)) managed_window_leave(&read->ledger->reading, window_bytes(read));
     if (!err) ledger_entries_take(read);
     ledger_read_fini(ledger_read);
     if (err && reads_again(read, err)) {
@@ -153,17 +184,17 @@ static void on_read(struct ledger_read *ledger_read, rt_err err) {
     waiting_reads_resume(read, err);
     // After the waiting reads have taken their entries from the cache.
     managed_read_cache_limit(read->ledger);
+    if (read->ledger->read_cache_bytes) managed_tenant_note_cached(read->ledger);
     managed_handle_release(handle);
     read->done(read, managed_absence_judge(read, err));
 }
 
 static size_t shared_read_bytes(const struct managed_read *read) {
-    const struct rt_budget *budget = &rt_loop_machine(read->ledger->context->loop)->budget;
-    if (rt_budget_used(budget) > budget->limit_bytes / 2) return SCARCE_BYTES;
+    if (rt_budget_is_scarce(budget_of(read->ledger))) return SCARCE_BYTES;
     return read->size_max && read->size_max < SHARED_BYTES ? SHARED_BYTES : read->size_max;
 }
 
-static void read_start(struct managed_read *read) {
+static void read_send(struct managed_read *read) {
     const struct broker_ledger_span *span =
         broker_ledger_list_find(&read->ledger->ledger_list, read->handle->id);
     if (!span) {  // trimmed while the ledger was being opened
@@ -179,7 +210,25 @@ static void read_start(struct managed_read *read) {
                                       .count_max = left < count ? (unsigned)left : count,
                                       .size_max = size,
                                       .takes_unconfirmed = read->ledger->shadow != NULL};
+    if (uses_window(read)) managed_window_enter(&read->ledger->reading, window_bytes(read));
     read->handle->source->kind->read(read->handle->source, &read->read, on_read);
+}
+
+static void queued_reads_send(struct managed_window_user *user) {
+    struct managed_ledger *ledger = rt_container_of(user, struct managed_ledger, reading);
+    while (!rt_list_is_empty(&ledger->queued_reads) && managed_window_admits(user))
+        read_send(read_of(rt_list_pop_front(&ledger->queued_reads)));
+}
+
+static void read_start(struct managed_read *read) {
+    if (!uses_window(read)) return read_send(read);
+    rt_list_push_back(&read->ledger->queued_reads, &read->link);
+    queued_reads_send(&read->ledger->reading);
+}
+
+void managed_reads_init(struct managed_ledger *ledger) {
+    rt_list_init(&ledger->queued_reads);
+    ledger->reading.resume = queued_reads_send;
 }
 
 // Continues a read whose ledger could not be opened. RT_ENOTFOUND: the ledger was deleted.

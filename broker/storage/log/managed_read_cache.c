@@ -23,9 +23,8 @@ static struct managed_chunk *chunk_of(struct rt_list *node) {
 }
 
 static void chunk_free(struct managed_ledger *ledger, struct managed_chunk *chunk) {
-    struct managed_tails *all = ledger->context->tails;
     ledger->read_cache_bytes -= chunk->bytes;
-    if (all) all->bytes -= chunk->bytes;
+    managed_tail_count(&ledger->tail, -(ptrdiff_t)chunk->bytes);
     for (unsigned i = 0; i < chunk->count; i++) rt_slice_drop(&chunk->entries[i].payload);
     rt_list_remove(&chunk->link);
     rt_free(chunk->entries);
@@ -43,10 +42,9 @@ void managed_read_cache_clear(struct managed_ledger *ledger, bool spares_used) {
 }
 
 void managed_read_cache_limit(struct managed_ledger *ledger) {
-    const struct managed_tails *all = ledger->context->tails;
-    while (
-        !rt_list_is_empty(&ledger->read_cache) &&
-        (ledger->read_cache_bytes > READ_CACHE_BYTES_MAX || (all && all->bytes > all->bytes_max)))
+    while (!rt_list_is_empty(&ledger->read_cache) &&
+           (ledger->read_cache_bytes > READ_CACHE_BYTES_MAX ||
+            !managed_tail_may_cache(&ledger->tail, 0)))
         chunk_free(ledger, chunk_of(ledger->read_cache.next));
 }
 
@@ -116,13 +114,15 @@ static bool pins_much(const struct managed_chunk *chunk, size_t size) {
 }
 
 // Copies small entries out of large slabs into one of their own.
-static void compact(struct managed_chunk *chunk, size_t size, struct rt_slab_pool *slabs) {
+static void compact(struct managed_chunk *chunk, size_t size, const struct managed_ledger *ledger) {
+    struct rt_loop *loop = ledger->context->loop;
     struct rt_buf all = {0};
     size_t offset = 0;
     rt_buf_reserve(&all, size);
     for (unsigned i = 0; i < chunk->count; i++)
         rt_buf_append(&all, rt_slice_bytes(chunk->entries[i].payload));
-    struct rt_slice copy = rt_slice_copy(slabs, NULL, rt_buf_bytes(&all));
+    struct rt_slice copy = rt_slice_copy(
+        rt_loop_slabs(loop), rt_flight_budget(loop, ledger->options.account), rt_buf_bytes(&all));
     for (unsigned i = 0; i < chunk->count; i++) {
         struct rt_slice *payload = &chunk->entries[i].payload;
         size_t own = payload->size;
@@ -136,7 +136,6 @@ static void compact(struct managed_chunk *chunk, size_t size, struct rt_slab_poo
 
 void managed_read_cache_put(struct managed_read *read) {
     struct managed_ledger *ledger = read->ledger;
-    struct managed_tails *all = ledger->context->tails;
     struct managed_chunk *chunk = RT_NEW(struct managed_chunk);
     size_t size = 0;
     chunk->entries = read->entries;
@@ -144,11 +143,11 @@ void managed_read_cache_put(struct managed_read *read) {
     chunk->count = read->count;
     chunk->is_used = true;
     for (unsigned i = 0; i < chunk->count; i++) size += chunk->entries[i].payload.size;
-    if (pins_much(chunk, size)) compact(chunk, size, rt_loop_slabs(ledger->context->loop));
-    if (pins_much(chunk, size)) size = pinned_bytes(chunk);  // even the smallest slab is too large
+    if (pins_much(chunk, size)) compact(chunk, size, ledger);
+    if (pinned_bytes(chunk) > size) size = pinned_bytes(chunk);
     chunk->bytes = sizeof(*chunk) + chunk->count * sizeof(chunk->entries[0]) + size;
     ledger->read_cache_bytes += chunk->bytes;
-    if (all) all->bytes += chunk->bytes;
+    managed_tail_count(&ledger->tail, (ptrdiff_t)chunk->bytes);
     rt_list_push_back(&ledger->read_cache, &chunk->link);
     copy(read, chunk->entries, chunk->count);
 }

@@ -20,13 +20,22 @@ static bool is_small(struct rt_slice payload) {
     return payload.slab && payload.slab->capacity / PINNED_RATIO_MAX > payload.size;
 }
 
-// Bytes counted towards the limit of the loop. A small entry counts as its whole slab, which
-// neighbours in the cache count once: the first one when it comes, the last one when it goes.
+// Bytes counted towards the limit of the loop. An entry counts as its whole slab, which neighbours
+// in the cache count once: the first one when it comes, the last one when it goes.
 static size_t counted_bytes(struct rt_slice payload, const struct managed_entry *neighbour) {
-    if (!is_small(payload)) return payload.size;
-    bool is_counted =
-        neighbour && neighbour->payload.slab == payload.slab && is_small(neighbour->payload);
-    return is_counted ? 0 : payload.slab->capacity;
+    if (!payload.slab) return payload.size;
+    return neighbour && neighbour->payload.slab == payload.slab ? 0 : payload.slab->capacity;
+}
+
+void managed_tail_count(struct managed_tail *tail, ptrdiff_t more) {
+    if (tail->all) tail->all->bytes += (size_t)more;
+    if (tail->share) tail->share->bytes += (size_t)more;
+}
+
+bool managed_tail_may_cache(const struct managed_tail *tail, size_t more) {
+    const struct managed_tails *all = tail->all;
+    if (!tail->share) return !all || all->bytes + more <= all->bytes_max;
+    return rt_share_admits(all->bytes_max, all->bytes, tail->share->bytes, more);
 }
 
 static size_t counted_if_put(const struct managed_tail *tail, struct rt_slice payload) {
@@ -37,7 +46,7 @@ static void oldest_drop(struct managed_tail *tail) {
     struct managed_entry *entry = entry_at(tail, 0);
     const struct managed_entry *next = tail->count > 1 ? entry_at(tail, 1) : NULL;
     tail->bytes -= entry->payload.size;
-    if (tail->all) tail->all->bytes -= counted_bytes(entry->payload, next);
+    managed_tail_count(tail, -(ptrdiff_t)counted_bytes(entry->payload, next));
     rt_slice_drop(&entry->payload);
     tail->first = (tail->first + 1) & (tail->capacity - 1);
     tail->count--;
@@ -60,7 +69,7 @@ static bool has_room(const struct managed_tail *tail, struct rt_slice payload) {
         all->bytes + payload.size > all->bytes_max / UNREAD_SHARE)
         return false;
     return tail->bytes + payload.size <= tail->bytes_max &&
-           (!all || all->bytes + counted_if_put(tail, payload) <= all->bytes_max);
+           managed_tail_may_cache(tail, counted_if_put(tail, payload));
 }
 
 // Notes where the payload lies. Expects the next slab to be as full as the last one.
@@ -82,10 +91,11 @@ void managed_tail_put(struct managed_tail *tail, const struct managed_entry *ent
     tail->idle_since = 0;
     run_note(tail, payload);
     if (tail->has_full_slabs) pins = false;
-    payload = pins ? rt_slice_copy(slabs, NULL, rt_slice_bytes(payload)) : rt_slice_hold(payload);
+    struct rt_budget *budget = tail->share ? tail->share->budget : NULL;
+    payload = pins ? rt_slice_copy(slabs, budget, rt_slice_bytes(payload)) : rt_slice_hold(payload);
     while (tail->count && !has_room(tail, payload)) oldest_drop(tail);
     if (!has_room(tail, payload)) return rt_slice_drop(&payload);
-    if (tail->all) tail->all->bytes += counted_if_put(tail, payload);
+    managed_tail_count(tail, (ptrdiff_t)counted_if_put(tail, payload));
     if (tail->count == tail->capacity) capacity_grow(tail);
     struct managed_entry *last = entry_at(tail, tail->count++);
     *last = *entry;
@@ -101,7 +111,7 @@ const struct managed_entry *managed_tail_find(const struct managed_tail *tail, u
                : NULL;
 }
 
-static void entries_free(struct managed_tail *tail) {
+void managed_tail_clear(struct managed_tail *tail) {
     while (tail->count) oldest_drop(tail);
     rt_free(tail->entries);
     tail->entries = NULL;
@@ -112,11 +122,11 @@ void managed_caches_expire(struct managed_ledger *ledger) {
     struct managed_tail *tail = &ledger->tail;
     uint64_t now = rt_loop_now(ledger->context->loop);
     if (!tail->idle_since) tail->idle_since = now;
-    if (now - tail->idle_since >= IDLE_S * RT_NS_PER_S) entries_free(tail);
+    if (now - tail->idle_since >= IDLE_S * RT_NS_PER_S) managed_tail_clear(tail);
     managed_read_cache_clear(ledger, true);
 }
 
 void managed_tail_fini(struct managed_tail *tail) {
-    entries_free(tail);
+    managed_tail_clear(tail);
     *tail = (struct managed_tail){0};
 }

@@ -21,6 +21,9 @@ void broker_pending_drop(struct broker_subscription *subscription, struct broker
     broker_takers_offer(pending->consumer);
     struct broker_chunked_message *message =
         subscription->notes ? broker_chunked_of(subscription, pending->ordinal) : NULL;
+    if (HASH_COUNT(subscription->pending) % BROKER_PENDING_CHARGE_STEP == 0)
+        rt_budget_release(rt_state_budget(subscription->topic->loop, subscription->topic->account),
+                          BROKER_PENDING_CHARGE_STEP * sizeof(*pending));
     HASH_DEL(subscription->pending, pending);
     rt_free(pending);
     if (message) broker_chunked_drop(message);

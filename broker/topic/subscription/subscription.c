@@ -28,6 +28,11 @@ static void throttle_fire(struct rt_timer *timer) {
     broker_subscription_wake(rt_container_of(timer, struct broker_subscription, throttle));
 }
 
+// With its cursor, and the copies of its name.
+static size_t resident_size(const struct broker_subscription *subscription) {
+    return sizeof(*subscription) + 1024 + 3 * strlen(subscription->name);
+}
+
 struct broker_subscription *broker_subscription_new(struct broker_topic *topic,
                                                     struct rt_bytes name,
                                                     struct managed_cursor *cursor, uint64_t done) {
@@ -36,6 +41,7 @@ struct broker_subscription *broker_subscription_new(struct broker_topic *topic,
     subscription->name = rt_alloc(name.size + 1);
     memcpy(subscription->name, name.data, name.size);
     subscription->name[name.size] = '\0';
+    rt_budget_charge(rt_state_budget(topic->loop, topic->account), resident_size(subscription));
     subscription->cursor = cursor;
     subscription->is_system = rt_bytes_equal(name, RT_BYTES_LITERAL(BROKER_COMPACTION_CURSOR));
     if (!cursor) {
@@ -63,6 +69,7 @@ void broker_subscription_free(struct broker_subscription *subscription) {
         if (part->kind->frees) part->kind->frees(part, subscription);
     }
     rt_flush_forget(subscription->topic->loop, &subscription->dispatch);
+    rt_account_wait_cancel(&subscription->turn_wait);
     rt_timer_cancel(&subscription->throttle);
     rt_timer_cancel(&subscription->takeover);
     broker_subscription_read_drop(subscription);
@@ -76,6 +83,8 @@ void broker_subscription_free(struct broker_subscription *subscription) {
     broker_place_free(subscription->place);
     rt_free(subscription->out);
     rt_free(subscription->rate);
+    rt_budget_release(rt_state_budget(subscription->topic->loop, subscription->topic->account),
+                      resident_size(subscription));
     rt_free(subscription->name);
     rt_free(subscription);
 }

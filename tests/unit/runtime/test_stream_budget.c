@@ -50,6 +50,16 @@ Test(runtime_stream_budget, simulated_connections_share_the_budget) {
     }
 }
 
+Test(runtime_stream_budget, connections_that_wait_for_memory_can_change_their_account) {
+    for (uint64_t seed = 1; seed <= 6; seed++) {
+        crowd_set(HARNESS_TWO_NODES, 300 << 10);
+        run.move_ms = seed * seed;
+        run.abort_ms = seed % 2 ? 0 : 60;
+        run.harness.seed = seed;
+        cr_assert(harness_run_sim(&run.harness), "%s", run.harness.failure);
+    }
+}
+
 // A budget without free memory. Each connection has one kilobyte beyond it, which is enough for
 // short frames.
 static struct rt_budget used_up;

@@ -211,6 +211,19 @@ static void forwarded_client_take(struct front_link *from, const struct rt_frame
     }
 }
 
+// Returns false if the frame names no account.
+static bool account_take(struct front_client *client, const struct rt_frame *frame) {
+    struct rt_bytes name;
+    if (frame->size < PREFIX_SIZE + COMMAND_SIZE) return false;
+    if (!broker_forwarded_account_decode(
+            rt_frame_bytes(frame, PREFIX_SIZE, frame->size - PREFIX_SIZE), &name))
+        return false;
+    struct rt_account *account = rt_account_get(rt_loop_machine(client->worker->loop), name);
+    rt_conn_set_account(&client->stream, account);
+    rt_account_drop(account);
+    return true;
+}
+
 static void on_link_frame(struct rt_conn *stream, const struct rt_frame *frame) {
     struct front_link *link = rt_container_of(stream, struct front_link, stream);
     struct front_client *client = link->client;
@@ -221,6 +234,7 @@ static void on_link_frame(struct rt_conn *stream, const struct rt_frame *frame) 
         broker_forwarded_client_matches(rt_frame_bytes(frame, PREFIX_SIZE, COMMAND_SIZE)))
         return forwarded_client_take(link, frame);
     rt_err err = command_of(frame, &command);
+    if (err && account_take(client, frame)) return;
     if (!err) err = proto_pulsar_command_peek(command, &type, &body);
     if (err) return rt_conn_close(stream, err);
     if (type == PROTO_PULSAR_PONG) return on_shard_pong(link);

@@ -67,3 +67,19 @@ Test(runtime_config_memory, a_given_value_wins_and_is_warned_about_if_it_cannot_
 Test(runtime_config_memory, a_limit_that_no_server_fits_is_warned_about) {
     cr_expect(strstr(fitted(64, NULL).warning, "at least 128 MiB"));
 }
+
+Test(runtime_config_memory, a_value_that_is_larger_than_its_pool_is_warned_about) {
+    static const struct rt_memory_key keys[] = {
+        {"cacheMb", .pool_bytes = 50 * MIB}, {"queueBytes", .pool_bytes = 50 * MIB}, {0}};
+    const char *const environment[] = {"GEMINGA_cacheMb=51", "GEMINGA_queueBytes=50M", NULL};
+    const struct rt_config_source source = {.environment = environment};
+    struct rt_memory_plan plan = {.limit_bytes = 256 * MIB};
+    struct rt_config_report report = {0};
+    struct sample sample = {0};
+    cr_assert_eq(rt_config_load(&table, &sample, &source, &report, NULL, NULL), RT_OK);
+    rt_config_fit_memory(&table, &sample, &source, keys, &plan);
+    rt_memory_plan_finish(&plan, &report);
+    rt_buf_append(&report.text, RT_BYTES("", 1));
+    cr_expect(strstr((const char *)report.text.data, "cannot use cacheMb=51 in full"));
+    rt_config_report_fini(&report);
+}

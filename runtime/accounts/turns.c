@@ -3,9 +3,11 @@
 // A request passes several turns of a loop until it is answered, so what one party adds to
 // another's latency is a multiple of its slice. Short slices make batches smaller, so a party that
 // is alone gets long ones.
+#include "runtime/accounts/turns.h"
+
 #include <assert.h>
 
-#include "runtime/account_private.h"
+#include "runtime/accounts/accounts_private.h"
 
 static const uint64_t slice_ns = 250 * RT_NS_PER_US, lone_slice_ns = 10 * RT_NS_PER_MS;
 // A piece of work that could not yield is followed by a pause of the same length, once the credit
@@ -172,6 +174,11 @@ void rt_account_await_memory(struct rt_account *account, struct rt_loop *loop,
                              struct rt_account_wait *wait, void (*run)(struct rt_account_wait *)) {
     wait->run = run;
     await(account, loop, wait, RT_WAITS_MEMORY);
+}
+
+bool rt_account_has_waiting(struct rt_account *account, const struct rt_loop *loop,
+                            enum rt_wait_reason reason) {
+    return account && atomic_load(&place_of(account, loop)->waiting[reason]);
 }
 
 void rt_account_count_waiting(struct rt_account *account, const struct rt_loop *loop,

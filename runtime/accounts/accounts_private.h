@@ -1,6 +1,6 @@
-// Shared by account.c (the table, memory) and account_turns.c (time, waiting).
-#ifndef GEMINGA_RUNTIME_ACCOUNT_PRIVATE_H
-#define GEMINGA_RUNTIME_ACCOUNT_PRIVATE_H
+// Shared by accounts.c (the table, memory) and turns.c (time, waiting).
+#ifndef GEMINGA_RUNTIME_ACCOUNTS_ACCOUNTS_PRIVATE_H
+#define GEMINGA_RUNTIME_ACCOUNTS_ACCOUNTS_PRIVATE_H
 
 #include "runtime/account.h"
 #include "runtime/hash.h"

@@ -2,7 +2,7 @@
 #include <assert.h>
 #include <string.h>
 
-#include "runtime/account_private.h"
+#include "runtime/accounts/accounts_private.h"
 
 static void share_init(struct rt_budget *share, struct rt_budget *whole,
                        struct rt_account *account) {

@@ -1,0 +1,69 @@
+// What the logs of one tenant share on a loop: their windows, and their part of the caches.
+#include "broker/storage/log/managed_internal.h"
+
+// The caches are charged to the tenant, and idle topics must not keep its readers waiting.
+enum { CACHE_CHECK_MS = 200 };
+
+static void caches_check(struct rt_timer *timer) {
+    struct managed_tenant *tenant = rt_container_of(timer, struct managed_tenant, cache_check);
+    if (rt_budget_is_tight(tenant->share.budget)) {
+        for (struct rt_list *node; (node = rt_list_pop_front(&tenant->caching));) {
+            struct managed_ledger *ledger = rt_container_of(node, struct managed_ledger, caching);
+            ledger->is_caching = false;
+            managed_tail_clear(&ledger->tail);
+            managed_read_cache_clear(ledger, false);
+        }
+    }
+    if (tenant->share.bytes) rt_timer_after(timer, CACHE_CHECK_MS * RT_NS_PER_MS);
+}
+
+void managed_tenant_note_cached(struct managed_ledger *ledger) {
+    struct managed_tenant *tenant = ledger->tenant;
+    if (!tenant) return;
+    if (!ledger->is_caching) rt_list_push_back(&tenant->caching, &ledger->caching);
+    ledger->is_caching = true;
+    if (!rt_timer_is_armed(&tenant->cache_check))
+        rt_timer_after(&tenant->cache_check, CACHE_CHECK_MS * RT_NS_PER_MS);
+}
+
+static struct managed_tenant *tenant_new(struct rt_loop *loop, struct rt_account *account) {
+    struct managed_tenant *tenant = RT_NEW(struct managed_tenant);
+    tenant->account = account;
+    tenant->share.budget = rt_flight_budget(loop, account);
+    managed_window_init(&tenant->appends, loop, account, false);
+    managed_window_init(&tenant->reads, loop, account, true);
+    rt_list_init(&tenant->caching);
+    rt_timer_init(&tenant->cache_check, loop, caches_check, "managed.caches");
+    return tenant;
+}
+
+void managed_tenant_join(struct managed_ledger *ledger) {
+    struct managed_tails *all = ledger->context->tails;
+    struct rt_account *account = ledger->options.account;
+    struct managed_tenant *tenant = NULL;
+    if (!all || !account) return;
+    HASH_FIND_PTR(all->tenants, &account, tenant);
+    if (!tenant) {
+        tenant = tenant_new(ledger->context->loop, account);
+        HASH_ADD_PTR(all->tenants, account, tenant);
+    }
+    tenant->ledgers++;
+    ledger->tenant = tenant;
+    ledger->tail.share = &tenant->share;
+    if (ledger->options.is_of_system) return;
+    ledger->appending.window = &tenant->appends;
+    ledger->reading.window = &tenant->reads;
+}
+
+void managed_tenant_leave(struct managed_ledger *ledger) {
+    struct managed_tenant *tenant = ledger->tenant;
+    if (!tenant) return;
+    managed_window_user_end(&ledger->appending);
+    managed_window_user_end(&ledger->reading);
+    if (ledger->is_caching) rt_list_remove(&ledger->caching);
+    if (--tenant->ledgers) return;
+    assert(!tenant->share.bytes);
+    rt_timer_cancel(&tenant->cache_check);
+    HASH_DEL(ledger->context->tails->tenants, tenant);
+    rt_free(tenant);
+}

@@ -1,0 +1,47 @@
+// Limits the bytes of one tenant that are under way to or from the bookies.
+//
+// Connections to bookies and their journals are queues that all tenants share. What one tenant has
+// put there, another one waits for. So while several tenants use the storage, each one's excess
+// waits here instead, where its logs take turns. The window follows the round trip as that of TCP
+// Vegas does: it grows until the tenant's own requests begin to wait. A tenant that is alone has no
+// limit.
+#ifndef GEMINGA_BROKER_STORAGE_LOG_WINDOW_H
+#define GEMINGA_BROKER_STORAGE_LOG_WINDOW_H
+
+#include "runtime/account.h"
+
+struct managed_window {  // private
+    struct rt_account *account;
+    struct rt_timer timer;  // armed while users wait
+    struct rt_list waiting;
+    const struct managed_window_user *turn;  // is being resumed
+    bool is_reserved;                        // its bytes are not charged to the account yet
+    size_t bytes, limit;
+    uint64_t epoch, progress_ns;
+    // A round lasts until as many bytes have returned as were under way when it began.
+    uint64_t round_ns, base_ns, probe_ns;
+    size_t round_bytes, round_left;
+};
+
+// A log. Zeroed, it has no window and never waits.
+struct managed_window_user {
+    struct managed_window *window;
+    void (*resume)(struct managed_window_user *user);
+    struct rt_list link;  // private from here
+    bool is_waiting;
+    uint64_t epoch;
+    size_t bytes, overdue_bytes;
+};
+
+// `is_reserved`: the bytes under way will take memory, so the account has to have room for them.
+void managed_window_init(struct managed_window *window, struct rt_loop *loop,
+                         struct rt_account *account, bool is_reserved);
+// Whether the user may start a request now. Otherwise `resume` is called in a later turn.
+bool managed_window_admits(struct managed_window_user *user);
+void managed_window_enter(struct managed_window_user *user, size_t bytes);
+void managed_window_leave(struct managed_window_user *user, size_t bytes);
+// Whether requests of the user have been under way for so long that the window has passed them.
+bool managed_window_is_overdue(struct managed_window_user *user);
+void managed_window_user_end(struct managed_window_user *user);  // nothing is under way
+
+#endif
