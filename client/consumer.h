@@ -25,9 +25,11 @@ struct client_consumer_owner {
 };
 
 // Zero fields select the default in brackets. Strings are copied.
-// Limits for a consumer that a server runs for a user. Its memory is charged to the machine's
-// budget.
+// Limits for a consumer that a server runs for a user.
 struct client_holding {
+    // Prefetched entries count as its data in flight; expanded and incomplete messages, which stay
+    // until further entries come, as its state. NULL: the process.
+    struct rt_account *account;
     // A message that is larger once it is expanded or assembled is not unpacked: is_too_large.
     size_t message_bytes_max;
     // Fewer messages are prefetched than queue_size if they would take more than this. The owner
