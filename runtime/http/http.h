@@ -8,7 +8,9 @@
 //
 // Limits on peers: the head of a request must be complete 30 s after its first byte, a body must
 // not pause for 30 s, a reply must not stall for 30 s, and heads and bodies are charged to the
-// machine's memory budget (503 for large ones when it is exhausted). Requests of one connection are
+// machine's memory budget (503 for large ones when it is exhausted). A new connection, and one with
+// an incomplete request that `trusts_head` has not accepted, awaits a login (login/login_budget.h).
+// Requests of one connection are
 // answered one after the other; meanwhile a few KiB are read ahead, then the connection is not
 // read.
 #ifndef GEMINGA_RUNTIME_HTTP_HTTP_H
@@ -56,6 +58,9 @@ struct rt_http_options {
     // Asked when the head of a request with a body has arrived and has matched a route. True: the
     // handler takes the body in pieces (http_body.h). May be NULL.
     bool (*streams_body)(const struct rt_http_request *request);
+    // Asked once for a large body that has not arrived yet: whether the head has valid credentials,
+    // or needs none. Otherwise the body waits for room among those without a login. May be NULL.
+    bool (*trusts_head)(struct rt_http_request *request);
 };
 
 // Routes are borrowed for the server's life. The first match wins, and fixed segments are preferred
