@@ -5,6 +5,7 @@
 #include "broker/mqtt_front/brokers.h"
 #include "broker/mqtt_front/rules_mirror.h"
 #include "broker/mqtt_front/web.h"
+#include "broker/service/identity/logins.h"
 #include "broker/service/listener_internal.h"
 
 struct host_loop {
@@ -77,7 +78,8 @@ static void loop_close_brokers(struct rt_task *task) {
 static void loop_close_front(struct rt_task *task) {
     struct host_loop *loop = rt_container_of(task, struct host_loop, step);
     for (size_t i = 0; i < loop->mirror_count; i++) mqtt_rules_mirror_stop(&loop->mirrors[i]);
-    mqtt_front_close(loop->server, next_step(task, loop_close_brokers));
+    mqtt_front_close(loop->server);
+    broker_logins_close(loop->server->logins, next_step(task, loop_close_brokers));
 }
 
 static void loops_close(struct rt_task *task) {
@@ -104,6 +106,7 @@ static void loop_start(struct rt_task *task) {
     struct host_loop *loop = rt_container_of(task, struct host_loop, start);
     const struct mqtt_endpoints *endpoints = loop->server->endpoints;
     mqtt_brokers_open(&loop->brokers, loop->server->loop, loop->host->config);
+    loop->server->logins = broker_logins_open(loop->server->loop, loop->server->auth);
     mqtt_front_open(loop->server, &loop->brokers.caller);
     for (size_t i = 0; i < endpoints->count; i++) {
         if (!is_first_of_namespace(endpoints, i)) continue;

@@ -77,6 +77,7 @@ rt_err mqtt_listener_open(struct broker_listener *listener, struct rt_why *why) 
                                                  .settings = listener->settings,
                                                  .config = service->config,
                                                  .auth = service->auth,
+                                                 .logins = service->logins,
                                                  .endpoints = &state->endpoints,
                                                  .all = state->servers,
                                                  .index = i,

@@ -122,6 +122,7 @@ static void boot(struct rt_sim_program *program, struct rt_machine *machine) {
                                       .settings = &settings,
                                       .config = &config,
                                       .auth = auth,
+                                      .logins = broker_logins_open(loop, auth),
                                       .endpoints = &rig.endpoints,
                                       .all = &rig.server,
                                       .count = 1};
@@ -182,7 +183,8 @@ void rig_stop(bool is_gradual) {
 static void close_run(struct rt_task *task) {
     assert(!rig.server.front->hoarded_bytes && !rt_budget_used(rig.server.front->home->budget));
     rt_task_init(task, act_end, "rig");
-    mqtt_front_close(&rig.server, task);
+    mqtt_front_close(&rig.server);
+    broker_logins_close(rig.server.logins, task);
     broker_net_free(rig.server.net);
     broker_listener_meters_close(&rig.listener);
 }

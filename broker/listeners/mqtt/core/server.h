@@ -18,6 +18,7 @@ struct mqtt_server {
     const struct broker_config *config;
     const struct broker_auth *auth;
     const struct mqtt_endpoints *endpoints;  // the ports of this process, with their namespaces
+    struct broker_logins *logins;            // of this loop
     struct broker_net *net;
     struct mqtt_server *all;  // the servers of the process, by index
     unsigned index, count;    // `index` is also that of the loop

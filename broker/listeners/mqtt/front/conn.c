@@ -31,11 +31,8 @@ static uint64_t deadline_after(const struct mqtt_conn *conn, uint64_t limit_ms) 
 }
 
 static uint64_t open_deadline(const struct mqtt_conn *conn) {
-    uint64_t deadline_ns = UINT64_MAX;
-    if (conn->keep_alive_s && !waits_for_server(conn))
-        deadline_ns = deadline_after(conn, (uint64_t)conn->keep_alive_s * SILENCE_MS_PER_S);
-    bool expires_first = conn->expires_ns && !conn->login && conn->expires_ns < deadline_ns;
-    return expires_first ? conn->expires_ns : deadline_ns;
+    if (!conn->keep_alive_s || waits_for_server(conn)) return UINT64_MAX;
+    return deadline_after(conn, (uint64_t)conn->keep_alive_s * SILENCE_MS_PER_S);
 }
 
 // The wait for CONNECT, logins and links have time limits of their own.
@@ -82,8 +79,6 @@ static void stream_finish(struct mqtt_conn *conn) {
 }
 
 static void open_time_out(struct mqtt_conn *conn) {
-    if (open_deadline(conn) == conn->expires_ns)
-        return mqtt_conn_end(conn, PROTO_MQTT_NOT_AUTHORIZED, "the token has expired");
     mqtt_count(conn->front->server, MQTT_STATISTIC_KEEP_ALIVE_TIMEOUTS, 1);
     mqtt_conn_end(conn, PROTO_MQTT_KEEP_ALIVE_TIMEOUT, NULL);
 }

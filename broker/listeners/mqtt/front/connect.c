@@ -150,15 +150,11 @@ void mqtt_connect_answered(void *owner, const struct mqtt_connected *connected) 
 
 // LOGINS
 
-static void expiry_note(struct mqtt_conn *conn, uint64_t expires_s) {
-    enum { MS_PER_S = 1000 };
-    struct mqtt_front *front = conn->front;
-    uint64_t now_s = mqtt_front_wall_ms(front) / MS_PER_S;
-    conn->expires_ns = 0;
-    if (!expires_s || expires_s > now_s + UINT32_MAX) return;
-    expires_s += (uint64_t)front->server->config->token_skew_s;
-    uint64_t left_s = expires_s > now_s ? expires_s - now_s : 1;
-    conn->expires_ns = rt_loop_now(front->loop) + left_s * RT_NS_PER_S;
+// The check is repeated, so a connection that is not open yet or renews its token is left to it.
+void mqtt_connect_expired(struct broker_expiry *expiry) {
+    struct mqtt_conn *conn = rt_container_of(expiry, struct mqtt_conn, expiry);
+    if (conn->state == MQTT_CONN_OPEN && !conn->login)
+        mqtt_conn_end(conn, PROTO_MQTT_NOT_AUTHORIZED, "the token has expired");
 }
 
 static uint8_t login_refusal(const struct mqtt_conn *conn, rt_err err) {
@@ -191,7 +187,7 @@ static void on_login(void *owner, rt_err err, const struct broker_identity *iden
     struct mqtt_conn *conn = owner;
     conn->login = NULL;
     if (err) return mqtt_conn_end(conn, login_refusal(conn, err), why);
-    expiry_note(conn, identity->expires_s);
+    broker_expiry_set(&conn->expiry, identity->expires_s, true);
     if (conn->state == MQTT_CONN_AWAITS_LOGIN) return session_open(conn, identity);
     if (conn->state == MQTT_CONN_OPEN) renewal_accept(conn, identity);
 }
@@ -203,8 +199,9 @@ static void login_start(struct mqtt_conn *conn, const struct proto_mqtt_packet *
         .data = proto_mqtt_property_bytes(packet->properties, PROTO_MQTT_AUTH_DATA),
         .user = packet->connect.user,
         .password = packet->connect.password,
+        .peer = rt_conn_peer(&conn->net.stream),
         .certificate = rt_conn_certified_name(&conn->net.stream, name, sizeof(name)) ? name : NULL};
-    conn->login = broker_login_check_start(conn->front->logins, &login, conn, on_login);
+    conn->login = broker_login_check_start(conn->front->server->logins, &login, conn, on_login);
 }
 
 void mqtt_connect_renew(struct mqtt_conn *conn, const struct proto_mqtt_packet *auth) {

@@ -11,5 +11,6 @@ void mqtt_connect_answered(void *owner, const struct mqtt_connected *connected);
 // Goes on with a CONNECT that has waited for rules, or ends a connection that they do not permit.
 void mqtt_connect_apply_rules(struct mqtt_conn *conn);
 void mqtt_connect_renew(struct mqtt_conn *conn, const struct proto_mqtt_packet *auth);
+void mqtt_connect_expired(struct broker_expiry *expiry);
 
 #endif

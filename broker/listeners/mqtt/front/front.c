@@ -67,7 +67,6 @@ void mqtt_front_open(struct mqtt_server *server, const struct mqtt_caller *calle
     front->loop = server->loop;
     front->settings = server->settings;
     front->links = mqtt_front_end_open(caller, &mqtt_serving_events);
-    front->logins = broker_logins_open(server->loop, server->auth);
     front->home = broker_net_loop(server->net, server->index);
     front->home->owner = front;
     rt_list_init(&front->hoarders);
@@ -91,11 +90,10 @@ void mqtt_front_set_rules(struct mqtt_server *server, struct mqtt_rules *rules) 
     if (has_changed) broker_net_each(front->home, rules_apply, rules);
 }
 
-void mqtt_front_close(struct mqtt_server *server, struct rt_task *closed) {
+void mqtt_front_close(struct mqtt_server *server) {
     struct mqtt_front *front = server->front;
     assert(!front->home->conn_count && !front->payload_count);
     mqtt_front_end_close(front->links);
-    broker_logins_close(front->logins, closed);
     for (size_t i = 0; i < server->endpoints->count; i++) mqtt_rules_drop(front->rules[i]);
     rt_flush_forget(front->loop, &front->turn_end);
     rt_buf_fini(&front->scratch);

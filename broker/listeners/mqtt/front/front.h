@@ -24,6 +24,6 @@ struct broker_net *mqtt_front_net_new(struct mqtt_server *servers);
 // These three run on the server's loop. The close follows broker_net_close().
 void mqtt_front_open(struct mqtt_server *server, const struct mqtt_caller *caller);
 void mqtt_front_set_rules(struct mqtt_server *server, struct mqtt_rules *rules);  // holds them
-void mqtt_front_close(struct mqtt_server *server, struct rt_task *closed);
+void mqtt_front_close(struct mqtt_server *server);
 
 #endif

@@ -31,5 +31,6 @@ void mqtt_front_close_in_broker(struct mqtt_server *server, struct rt_task *clos
     for (size_t i = 0; i < server->endpoints->count; i++)
         mqtt_rules_watch_end(&server->endpoint_watches[i].rules);
     rt_free(server->endpoint_watches);
-    mqtt_front_close(server, closed);
+    mqtt_front_close(server);
+    rt_defer(server->loop, closed);
 }

@@ -68,6 +68,7 @@ static void on_closed(struct broker_net_conn *net, rt_err why) {
     mqtt_aliases_free(conn->aliases_out);
     rt_free(conn->unreleased);
     mqtt_websocket_free(conn->websocket);
+    broker_expiry_stop(&conn->expiry);
     rt_timer_cancel(&conn->timer);
     rt_buf_fini(&conn->connect);
     rt_free(conn);
@@ -97,6 +98,7 @@ static void on_incoming(const struct broker_net_incoming *incoming) {
     if (front->server->endpoints->items[incoming->endpoint].has_websocket)
         conn->websocket = mqtt_websocket_new();
     rt_list_init(&conn->hoarder);
+    broker_expiry_init(&conn->expiry, front->loop, front->server->auth, mqtt_connect_expired);
     rt_timer_init(&conn->timer, front->loop, on_timer, "mqtt.connection");
     broker_net_conn_accept(&conn->net, incoming);
 }

@@ -7,6 +7,7 @@
 #include "broker/listeners/mqtt/front/aliases.h"
 #include "broker/listeners/mqtt/link/front_end.h"
 #include "broker/listeners/mqtt/rules/permissions.h"
+#include "broker/service/identity/expiry.h"
 #include "broker/service/identity/logins.h"
 #include "broker/service/net/net.h"
 #include "proto/mqtt/packets.h"
@@ -19,7 +20,6 @@ struct mqtt_front {
     const struct mqtt_settings *settings;
     struct broker_net_loop *home;
     struct mqtt_front_end *links;
-    struct broker_logins *logins;
     struct mqtt_rules *rules[BROKER_ENDPOINTS_MAX];  // by endpoint; NULL: not known yet
     uint64_t rate_ns;  // when the accepted CONNECT packets would have ended at the permitted rate
 
@@ -46,8 +46,8 @@ enum mqtt_conn_state {
     MQTT_CONN_CLOSING     // its last output is being sent
 };
 
-// There may be a million of them, so what few devices use is allocated apart. The struct just
-// fits the allocator's size class of 896 bytes.
+// There may be a million of them, so what few devices use is allocated apart. The struct fits
+// the allocator's size class of 1,024 bytes.
 struct mqtt_conn {
     struct broker_net_conn net;
     struct mqtt_front *front;
@@ -60,9 +60,9 @@ struct mqtt_conn {
     struct mqtt_aliases *aliases_in, *aliases_out;
     uint16_t *unreleased;  // MQTT 5: the ids of QoS 2 publishes without PUBREL
 
+    struct broker_expiry expiry;
     struct rt_timer timer;
     uint64_t since_ns;       // of the state; while OPEN, of the last packet
-    uint64_t expires_ns;     // of the credentials; 0: never
     const char *end_reason;  // static; with `end_code` while FINISHING
     uint32_t hoarded_bytes;
     uint32_t unanswered;        // requests
