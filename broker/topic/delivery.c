@@ -5,14 +5,38 @@
 #include "broker/topic/events.h"
 #include "broker/topic/pulsar_form.h"
 #include "broker/topic/topic.h"
+#include "runtime/accounts/turns.h"
 
-enum { SCARCE_WAIT_MS = 20 };
+// MEMORY
 
-bool broker_subscription_lacks_memory(struct broker_subscription *subscription) {
-    const struct rt_budget *budget = &rt_loop_machine(subscription->topic->loop)->budget;
-    if (rt_budget_used(budget) <= budget->limit_bytes - budget->limit_bytes / 4) return false;
-    rt_timer_after(&subscription->throttle, SCARCE_WAIT_MS * RT_NS_PER_MS);
+bool broker_topic_lacks_memory(const struct broker_topic *topic, uint64_t ordinal) {
+    return rt_budget_is_tight(rt_flight_budget(topic->loop, topic->account)) &&
+           !managed_ledger_is_at_hand(topic->log, ordinal);
+}
+
+bool broker_topic_awaits_memory(const struct broker_topic *topic, uint64_t ordinal, bool has_turn,
+                                struct rt_account_wait *wait,
+                                void (*run)(struct rt_account_wait *wait)) {
+    bool is_behind =
+        !has_turn && rt_account_has_waiting(topic->account, topic->loop, RT_WAITS_MEMORY);
+    if (is_behind ? managed_ledger_is_at_hand(topic->log, ordinal)
+                  : !broker_topic_lacks_memory(topic, ordinal))
+        return false;
+    rt_account_await_memory(topic->account, topic->loop, wait, run);
     return true;
+}
+
+// The dispatch runs at once, so that its read is charged before the next waiter is considered.
+static void on_memory(struct rt_account_wait *wait) {
+    struct broker_subscription *subscription =
+        rt_container_of(wait, struct broker_subscription, memory_wait);
+    subscription->has_memory_turn = true;
+    subscription->dispatch.run(&subscription->dispatch);
+}
+
+bool broker_subscription_awaits_memory(struct broker_subscription *subscription, uint64_t ordinal) {
+    return broker_topic_awaits_memory(subscription->topic, ordinal, subscription->has_memory_turn,
+                                      &subscription->memory_wait, on_memory);
 }
 
 void broker_subscription_discard(struct broker_subscription *subscription, uint64_t ordinal) {
@@ -253,9 +277,8 @@ static void chunks_read(struct broker_chunking *chunks, struct broker_chunked_me
     struct broker_topic *topic = chunks->subscription->topic;
     uint64_t ordinals[MANAGED_GATHER_MAX] = {message->chunks[message->sent].ordinal};
     unsigned count = 1;
-    if (!managed_ledger_is_at_hand(topic->log, ordinals[0]) &&
-        broker_subscription_lacks_memory(chunks->subscription))
-        return;
+    if (broker_subscription_awaits_memory(chunks->subscription, ordinals[0])) return;
+    chunks->subscription->has_memory_turn = false;
     for (; count < MANAGED_GATHER_MAX && message->sent + count < message->key.count; count++)
         ordinals[count] = message->chunks[message->sent + count].ordinal;
     rt_list_remove(&message->link);

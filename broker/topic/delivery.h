@@ -16,9 +16,16 @@ void broker_consumer_hand_over(struct broker_consumer *consumer, struct broker_d
 void broker_subscription_send_chunks(struct broker_subscription *subscription);
 // Acknowledges an entry that no consumer is to get.
 void broker_subscription_discard(struct broker_subscription *subscription, uint64_t ordinal);
-// When three quarters of the memory budget are used, nothing is read from bookies. If this returns
-// true, the dispatch runs again a moment later.
-bool broker_subscription_lacks_memory(struct broker_subscription *subscription);
+// Whether the entry would have to come from storage while three quarters of the tenant's room in
+// memory are used. Nothing is read ahead then.
+bool broker_topic_lacks_memory(const struct broker_topic *topic, uint64_t ordinal);
+// The same, but the readers of a tenant take turns. If it returns true, `run` is called later, and
+// the reader asks with `has_turn` until it has read.
+bool broker_topic_awaits_memory(const struct broker_topic *topic, uint64_t ordinal, bool has_turn,
+                                struct rt_account_wait *wait,
+                                void (*run)(struct rt_account_wait *wait));
+// If it returns true, the dispatch runs again in its turn.
+bool broker_subscription_awaits_memory(struct broker_subscription *subscription, uint64_t ordinal);
 // Whether the subscription, its topic or the broker has a limit of the dispatch rate.
 bool broker_subscription_has_rate(const struct broker_subscription *subscription);
 // As broker_rate_take(). A limit that is relative to the publish rate is raised by the topic's.

@@ -20,8 +20,9 @@ enum { READ_COUNT_MAX = 100, GAP_MAX = 8, LONERS_MAX = 8 };
 enum { FAR_COUNT_MAX = 1000 };
 
 // MEMORY. Consumers that take no entries must not use up the memory that others need. Read entries
-// that no consumer takes for HOLD_MS are released and read again later.
-enum { HOLD_MS = 1000 };
+// that no consumer takes for HOLD_MS are released and read again later; after TIGHT_HOLD_MS if
+// other reads of the tenant have to wait.
+enum { HOLD_MS = 1000, TIGHT_HOLD_MS = 100 };
 // A cursor learns that its state has become smaller when it writes it, and wakes no dispatch.
 enum { FULL_ACKS_WAIT_MS = 200 };
 
@@ -374,7 +375,7 @@ static size_t read_size_bound(const struct broker_topic *topic, uint64_t ordinal
 static bool waits_for_memory(struct broker_subscription *subscription, uint64_t ordinal) {
     const struct broker_topic *topic = subscription->topic;
     if (managed_ledger_is_at_hand(topic->log, ordinal)) return false;
-    if (broker_subscription_lacks_memory(subscription)) return true;
+    if (broker_subscription_awaits_memory(subscription, ordinal)) return true;
     const struct broker_consumer *consumer = taker(subscription);
     return consumer && consumer->window &&
            !broker_read_window_enter(consumer->window, &subscription->window_place,
@@ -384,6 +385,7 @@ static bool waits_for_memory(struct broker_subscription *subscription, uint64_t 
 static struct managed_read *reading_new(struct broker_subscription *subscription,
                                         enum broker_reads reads) {
     subscription->is_reading = true;
+    subscription->has_memory_turn = false;
     subscription->reads = reads;
     struct broker_reading *reading = subscription->reading = RT_NEW(struct broker_reading);
     reading->subscription = subscription;
@@ -392,16 +394,15 @@ static struct managed_read *reading_new(struct broker_subscription *subscription
 }
 
 // A filter or a queue reads far ahead by itself, so the log's cache is only of use to other
-// subscriptions. Its reads also become small when memory is scarce.
+// subscriptions.
 static bool needs_cache(const struct broker_subscription *subscription) {
     const struct broker_topic *topic = subscription->topic;
-    const struct rt_budget *budget = &rt_loop_machine(topic->loop)->budget;
     if (HASH_COUNT(topic->subscriptions) > LONERS_MAX) return true;
     for (const struct broker_subscription *other = topic->subscriptions; other;
          other = other->hh.next) {
         if (other != subscription && other->consumer_count) return true;
     }
-    return rt_budget_used(budget) > budget->limit_bytes / 2;
+    return false;
 }
 
 static void read_start(struct broker_subscription *subscription, enum broker_reads reads,
@@ -509,13 +510,15 @@ static bool has_left(const struct broker_subscription *subscription) {
     return subscription->has_entries && subscription->read_at < subscription->reading->read.count;
 }
 
-// Whether to release entries that no consumer takes. They are kept for HOLD_MS.
+// Whether to release entries that no consumer takes.
 static bool let_go(struct broker_subscription *subscription) {
     const struct broker_reading *reading = subscription->reading;
-    uint64_t until_ns = reading->came_ns + HOLD_MS * RT_NS_PER_MS;
-    if (rt_loop_now(subscription->topic->loop) < until_ns) {
+    const struct broker_topic *topic = subscription->topic;
+    uint64_t held_ms = (rt_loop_now(topic->loop) - reading->came_ns) / RT_NS_PER_MS;
+    if (held_ms < TIGHT_HOLD_MS ||
+        (held_ms < HOLD_MS && !rt_budget_is_tight(rt_flight_budget(topic->loop, topic->account)))) {
         if (!rt_timer_is_armed(&subscription->throttle))
-            rt_timer_at(&subscription->throttle, until_ns);
+            rt_timer_after(&subscription->throttle, TIGHT_HOLD_MS * RT_NS_PER_MS);
         return false;
     }
     new_begins(subscription, &reading->read.entries[subscription->read_at], false);

@@ -15,6 +15,7 @@ struct rt_account_loop {
     uint64_t began_ns;           // of the work under way
     unsigned depth;              // of nested work
     uint64_t paid_ns;            // its long pieces of work are paid for at this time
+    uint64_t report_ns;          // when a wait for memory is logged next
     struct {
         uint64_t next_check_ns;
         bool is_contended;

@@ -8,6 +8,7 @@
 #include <assert.h>
 
 #include "runtime/accounts/accounts_private.h"
+#include "runtime/log.h"
 
 static const uint64_t slice_ns = 250 * RT_NS_PER_US, lone_slice_ns = 10 * RT_NS_PER_MS;
 // A piece of work that could not yield is followed by a pause of the same length, once the credit
@@ -16,6 +17,8 @@ static const uint64_t long_work_ns = 2 * RT_NS_PER_MS, credit_ns = 50 * RT_NS_PE
 static const uint64_t use_check_ns = 20 * RT_NS_PER_MS, use_lasts_ns = 3 * RT_NS_PER_S;
 // Room in a share depends on all other shares, so no single release could announce it.
 static const uint64_t memory_check_ns = 5 * RT_NS_PER_MS;
+// The log names an account whose queue for memory has not been empty for a while.
+static const uint64_t report_after_ns = 2 * RT_NS_PER_S, report_every_ns = 60 * RT_NS_PER_S;
 enum { YIELDS_PER_MILLION = 20000 };
 
 static_assert(RT_RESOURCE_COUNT == sizeof(((struct rt_accounts *)0)->uses) /
@@ -141,10 +144,24 @@ static void queue_run(struct rt_account_loop *place, enum rt_wait_reason reason)
     }
 }
 
+static void memory_wait_report(struct rt_account_loop *place) {
+    const struct rt_account *account = place->account;
+    uint64_t now_ns = rt_loop_now(place->timer.loop);
+    if (rt_list_is_empty(&place->queues[RT_WAITS_MEMORY]) || now_ns < place->report_ns) return;
+    place->report_ns = now_ns + report_every_ns;
+    rt_log_warn("memory",
+                "a tenant has waited for memory tenant=%s waiting=%llu bytes=%zu room_bytes=%zu "
+                "all_bytes=%zu",
+                account->name, (unsigned long long)atomic_load(&place->waiting[RT_WAITS_MEMORY]),
+                rt_budget_used(&account->flight), rt_budget_room(&account->flight),
+                rt_budget_used(account->flight.whole));
+}
+
 static void queues_fire(struct rt_timer *timer) {
     struct rt_account_loop *place = rt_container_of(timer, struct rt_account_loop, timer);
     struct rt_account *account = rt_account_hold(place->account);
     queue_run(place, RT_WAITS_MEMORY);
+    memory_wait_report(place);
     queue_run(place, RT_WAITS_TURN);
     timer_update(place);
     rt_account_drop(account);
@@ -159,6 +176,9 @@ static void await(struct rt_account *account, struct rt_loop *loop, struct rt_ac
     rt_account_wait_cancel(wait);
     struct rt_account_loop *place = wait->place = place_of(account, loop);
     wait->queue = &place->queues[reason];
+    uint64_t report_ns = rt_loop_now(loop) + report_after_ns;
+    if (reason == RT_WAITS_MEMORY && rt_list_is_empty(wait->queue) && place->report_ns < report_ns)
+        place->report_ns = report_ns;
     rt_list_push_back(wait->queue, &wait->link);
     count(&place->waiting[reason], 1);
     timer_update(place);

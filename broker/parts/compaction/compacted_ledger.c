@@ -30,6 +30,8 @@ struct reading {
     struct managed_read *into;
     managed_read_done_fn *done;
     struct ledger_read read;
+    struct rt_charge charge;  // of the entries that are on their way
+    unsigned count_max;       // fewer than `into` asks for if entries are large
     struct proto_ml_position wanted;
     int64_t low, high;  // the wanted entry is one of these, or between them
 };
@@ -52,6 +54,7 @@ static void finish(struct reading *reading, rt_err err) {
     struct managed_read *into = reading->into;
     managed_read_done_fn *done = reading->done;
     ledger_read_fini(&reading->read);
+    rt_charge_end(&reading->charge);
     broker_compacted_drop(reading->compacted);
     rt_free(reading);
     // Whatever the error, it says nothing about the topic's log.
@@ -79,6 +82,10 @@ static void on_probe(struct ledger_read *read, rt_err err) {
 
 // READING
 
+static struct rt_budget *budget_of(const struct broker_compacted *compacted) {
+    return rt_flight_budget(compacted->context->loop, compacted->account);
+}
+
 static rt_err entries_take(struct reading *reading) {
     const struct ledger_read *from = &reading->read;
     struct managed_read *into = reading->into;
@@ -93,6 +100,10 @@ static rt_err entries_take(struct reading *reading) {
         entry->ordinal = broker_ordinal_of(reading->compacted->spans, entry->position);
         entry->payload = rt_slice_sub(payload, (size_t)(message.data - payload.data), message.size);
         into->count++;
+        if (payload.slab)
+            rt_slab_recharge(payload.slab,
+                             rt_flight_budget(reading->compacted->context->loop, NULL),
+                             budget_of(reading->compacted));
     }
     const struct managed_entry *last = &into->entries[into->count - 1];
     mark_add(reading->compacted, last->position, from->first + from->count - 1);
@@ -110,9 +121,22 @@ static void search(struct reading *reading) {
     bool is_found = reading->low >= reading->high;
     int64_t at = is_found ? reading->high : reading->low + (reading->high - reading->low) / 2;
     reading->read = (struct ledger_read){.first = at, .count_max = 1};
-    if (is_found) reading->read.count_max = reading->into->count_max;
+    if (is_found) reading->read.count_max = reading->count_max;
     if (is_found) reading->read.size_max = reading->into->size_max;
     ledger_read(reading->compacted->ledger, &reading->read, is_found ? on_read : on_probe);
+}
+
+// The mean size of the ledger's entries stands for that of the wanted ones.
+static void reading_charge(struct reading *reading) {
+    const struct broker_compacted *compacted = reading->compacted;
+    const struct managed_read *into = reading->into;
+    size_t entry = (size_t)(ledger_length(compacted->ledger) / compacted->count);
+    size_t size = entry * into->count_max;
+    if (into->size_max && size > into->size_max)
+        size = entry > into->size_max ? entry : into->size_max;
+    reading->count_max =
+        entry > into->size_max / 16 && size ? (unsigned)(size / entry) : into->count_max;
+    rt_charge_set(&reading->charge, budget_of(compacted), size);
 }
 
 static struct reading *reading_new(struct broker_compacted *compacted, struct managed_read *read,
@@ -121,6 +145,7 @@ static struct reading *reading_new(struct broker_compacted *compacted, struct ma
     reading->compacted = broker_compacted_hold(compacted);
     reading->into = read;
     reading->done = done;
+    reading_charge(reading);
     return reading;
 }
 
@@ -193,11 +218,12 @@ static void on_opened(struct ledger_open *ledger, rt_err err) {
 }
 
 void broker_compacted_open(const struct managed_context *context,
-                           const struct broker_ledger_list *spans,
+                           const struct broker_ledger_list *spans, struct rt_account *account,
                            struct broker_compacted_open *open, int64_t id,
                            broker_compacted_open_done_fn *done) {
     open->done = done;
     open->compacted = RT_NEW(struct broker_compacted);
-    *open->compacted = (struct broker_compacted){.refs = 1, .context = context, .spans = spans};
+    *open->compacted = (struct broker_compacted){
+        .refs = 1, .context = context, .spans = spans, .account = account};
     ledger_open(context->ledgers, &open->open, id, (struct rt_bytes){0}, LEDGER_RECOVER, on_opened);
 }

@@ -16,6 +16,7 @@ struct broker_compacted {
     unsigned refs;
     const struct managed_context *context;   // borrowed
     const struct broker_ledger_list *spans;  // of the topic, borrowed
+    struct rt_account *account;              // of the topic, borrowed
     struct ledger *ledger;
     int64_t id;
     int64_t count;                  // entries
@@ -39,7 +40,7 @@ struct broker_compacted_open {
 };
 // RT_ENOTFOUND: the ledger does not exist.
 void broker_compacted_open(const struct managed_context *context,
-                           const struct broker_ledger_list *spans,
+                           const struct broker_ledger_list *spans, struct rt_account *account,
                            struct broker_compacted_open *open, int64_t id,
                            broker_compacted_open_done_fn *done);
 struct broker_compacted *broker_compacted_hold(struct broker_compacted *compacted);

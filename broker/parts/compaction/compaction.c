@@ -84,7 +84,7 @@ static void on_named_checked(struct broker_ownership_check *check, rt_err err) {
     struct broker_topic *topic = self->part.topic;
     if (err) return on_open(&self->open, err);
     broker_compacted_open(&topic->topics->storage->context, managed_ledger_spans(topic->log),
-                          &self->open, check->ledger, on_open);
+                          topic->account, &self->open, check->ledger, on_open);
 }
 
 static void named_open(struct broker_compaction *self) {
@@ -293,7 +293,7 @@ void broker_compaction_take(struct broker_compaction *self) {
     struct broker_topic *topic = self->part.topic;
     self->is_opening = true;
     broker_compacted_open(&topic->topics->storage->context, managed_ledger_spans(topic->log),
-                          &self->open, self->run->output.id, on_new_open);
+                          topic->account, &self->open, self->run->output.id, on_new_open);
 }
 
 static void on_run(struct broker_compaction_run *run, rt_err err) {

@@ -18,7 +18,8 @@ enum {
     // More entries than queue_size are sent while they need less memory than this together.
     // Otherwise a link of 100 ms would carry no more than 10,000 entries a second.
     SMALL_BYTES = 16 << 20,
-    ENTRY_COST = 1536,        // memory of an entry on its way besides its bytes
+    ENTRY_COST = 1536,  // memory of an entry on its way besides its bytes
+    LARGE_BYTES = 5 << 20,
     SCARCE_BYTES = 64 << 10,  // of a read while memory is scarce
     QUEUE_BYTES = 64 << 20,
     QUEUE_COUNT_MAX = 1000000,
@@ -325,8 +326,7 @@ static bool has_room(const struct broker_replicator *self) {
 // Entries that wait for another cluster keep their memory. While it is away, those of all topics
 // must leave enough for clients. on_sent goes on.
 static bool is_memory_scarce(const struct broker_replicator *self) {
-    const struct rt_budget *budget = &rt_loop_machine(self->loop)->budget;
-    return rt_budget_used(budget) > budget->limit_bytes / 2;
+    return rt_budget_is_scarce(rt_flight_budget(self->loop, self->topic->account));
 }
 
 // As in Pulsar, messages are lost while the producer is not open or its queue is full, and while a
@@ -432,7 +432,9 @@ static void on_read(struct managed_read *read, rt_err err) {
 static bool read_prepare(struct broker_replicator *self, uint64_t count) {
     bool is_scarce = is_memory_scarce(self);
     if (!has_room(self) || (self->in_flight && is_scarce)) return false;
-    if (is_scarce && !replication_memory_take(&self->user, SCARCE_BYTES)) {
+    // The entry may be of any size, so few replicators read at a time while the tenant has no room.
+    size_t bytes = broker_topic_lacks_memory(self->topic, self->next) ? LARGE_BYTES : SCARCE_BYTES;
+    if (is_scarce && !replication_memory_take(&self->user, bytes)) {
         rt_timer_after(&self->timer, WAIT_MS * RT_NS_PER_MS);
         return false;
     }

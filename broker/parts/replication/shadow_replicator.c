@@ -4,6 +4,7 @@
 
 #include "broker/partitions.h"
 #include "broker/parts/replication/shadow_record.h"
+#include "broker/topic/delivery.h"
 #include "runtime/log.h"
 
 enum {
@@ -134,6 +135,8 @@ static void go_on(struct shadow_replicator *self) {
     }
     entries_drop(self);
     if (self->next > last) return;
+    if (broker_topic_lacks_memory(self->topic, self->next))
+        return rt_timer_after(&self->timer, READ_AGAIN_MS * RT_NS_PER_MS);
     uint64_t left = last - self->next + 1;
     self->read = (struct managed_read){.first = self->next,
                                        .count_max = left < READ_COUNT ? (unsigned)left : READ_COUNT,

@@ -4,7 +4,7 @@
 // It gets what an Exclusive reader would get: no markers, no messages of open or aborted
 // transactions, delayed messages at once, offloaded entries like any others. It counts against the
 // dispatch rates of the topic, its resource group and the broker, reads nothing from storage while
-// the broker's memory is short, and keeps the topic from being deleted as unused.
+// its tenant's memory is short, and keeps the topic from being deleted as unused.
 //
 // A TOPIC OF ANOTHER BROKER is read by that broker, with the same result, after it has checked the
 // user's credentials and permission. A broker of Apache Pulsar or of a release before 0.3 cannot do

@@ -26,8 +26,8 @@ struct broker_fetch_range {
     // The size of all entries together; 0: the default. The first entry is returned even if it is
     // larger.
     size_t bytes_max;
-    // The fetch waits up to wait_ms while it has no entry, or fewer bytes than bytes_min. Entries
-    // that are readable already are read however long that takes.
+    // The fetch waits up to wait_ms while it has no entry, or fewer bytes than bytes_min and memory
+    // is not scarce. Entries that are readable already are read however long that takes.
     size_t bytes_min;
     uint64_t wait_ms;
     bool reads_compacted;    // up to the end of the last compaction, the last message of each key

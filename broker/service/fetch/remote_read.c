@@ -5,8 +5,12 @@
 #include "broker/service/handles/links.h"
 #include "broker/topic/entry.h"
 #include "client/fetch_request.h"
+#include "runtime/account.h"
+
+enum { SCARCE_BYTES = 256 << 10 };  // the most that is asked for while memory is scarce
 
 struct broker_remote_read {
+    struct rt_account *account;  // of the topic's tenant
     struct broker_service *service;
     struct broker_link *link;
     struct client_fetch *request;
@@ -39,6 +43,9 @@ static void on_arrived(struct client_fetch_owner *owner, int64_t ledger, int64_t
     if (!broker_fetched_has_room(&self->fetched, &self->range, bytes.size) ||
         broker_entry_facts(rt_slice_bytes(bytes), &facts))
         return answer_reject(self);
+    if (bytes.slab)
+        rt_slab_recharge(bytes.slab, rt_flight_budget(self->service->loop, NULL),
+                         rt_flight_budget(self->service->loop, self->account));
     broker_fetched_add(&self->fetched, (struct proto_ml_position){ledger, entry}, bytes, &facts);
 }
 
@@ -71,6 +78,18 @@ static void on_failed(struct client_fetch_owner *owner, client_result result, co
     read_refuse(read_of(owner), reason, why);
 }
 
+static void account_find(struct broker_remote_read *self, struct rt_bytes topic) {
+    struct rt_loop *loop = self->service->loop;
+    struct broker_name name;
+    if (broker_name_parse(topic, &name)) return;
+    self->account = rt_account_get(rt_loop_machine(loop), name.tenant);
+    if (self->range.bytes_max <= SCARCE_BYTES ||
+        !rt_budget_is_scarce(rt_flight_budget(loop, self->account)))
+        return;
+    self->range.bytes_max = SCARCE_BYTES;
+    broker_fetch_range_limit(&self->range);
+}
+
 struct broker_remote_read *broker_remote_read_open(
     struct broker_service *service, const struct broker_remote_read_options *options) {
     struct broker_link *link = broker_link_ref_remote(service, options->user);
@@ -88,6 +107,7 @@ struct broker_remote_read *broker_remote_read_open(
                                         .done = options->done,
                                         .context = options->context};
     broker_service_ref(service);
+    account_find(self, options->topic);
     broker_fetch_range_encode(&self->range, &range);
     const struct client_fetch_options request = {.topic = rt_arena_text(&arena, options->topic),
                                                  .url = options->owner->url,
@@ -108,6 +128,7 @@ static void on_closed(struct rt_task *task) {
     struct broker_remote_read *self = rt_container_of(task, struct broker_remote_read, closed);
     struct broker_service *service = self->service;
     broker_link_unref(self->link);
+    rt_account_drop(self->account);
     rt_free(self);
     broker_service_unref(service);
 }

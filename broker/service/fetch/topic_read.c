@@ -7,6 +7,8 @@
 enum { READ_COUNT_MAX = 100, READ_BYTES_MAX = 1 << 20 };
 // A read takes a turn of the loop, in which producers can add thousands of small entries.
 enum { TAIL_COUNT_MAX = 4096 };
+// A fetch that holds entries while it waits for more looks this often whether memory is scarce.
+enum { HOLD_CHECK_MS = 100 };
 
 static struct broker_topic_read *read_of(struct broker_reader *reader) {
     return rt_container_of(reader, struct broker_topic_read, reader);
@@ -204,6 +206,13 @@ static enum broker_reader_state read_prepare(struct broker_reader *reader) {
     return self->fetched.is_at_end ? BROKER_READER_IDLE : BROKER_READER_READABLE;
 }
 
+static bool has_enough(const struct broker_topic_read *self) {
+    const struct broker_topic *topic = self->topic;
+    return broker_fetched_is_enough(&self->fetched, &self->range) ||
+           (self->fetched.count &&
+            rt_budget_is_scarce(rt_flight_budget(topic->loop, topic->account)));
+}
+
 static void step_run(struct rt_flush *flush) {
     struct broker_topic_read *self = rt_container_of(flush, struct broker_topic_read, step);
     struct broker_reader *reader = &self->reader;
@@ -217,8 +226,10 @@ static void step_run(struct rt_flush *flush) {
         return allowance_charge(self, self->storage.size_max);
     uint64_t now_ns = rt_loop_now(self->topic->loop);
     if (self->is_over || (fetched->is_at_end && self->is_replay)) return read_finish(self);
-    if (now_ns < self->deadline_ns && !broker_fetched_is_enough(fetched, &self->range))
-        return rt_timer_at(&self->timer, self->deadline_ns);
+    uint64_t check_ns = fetched->count ? now_ns + HOLD_CHECK_MS * RT_NS_PER_MS : UINT64_MAX;
+    if (now_ns < self->deadline_ns && !has_enough(self))
+        return rt_timer_at(&self->timer,
+                           check_ns < self->deadline_ns ? check_ns : self->deadline_ns);
     if (reader->throttled_until_ns > now_ns)
         fetched->throttled_ns = reader->throttled_until_ns - now_ns;
     if (!self->has_start)

@@ -8,10 +8,11 @@
 
 // Entries of other producers may lie between the chunks, up to LOOK_BACK_MAX in all.
 enum { LOOK_BACK_MAX = 100000, STRIDE_MAX = 256, READ_BYTES_MAX = 1 << 20 };
+enum { TOTAL_SIZE_FIELD = 28 };  // of MessageMetadata
 
 struct chunk {
     struct rt_bytes uuid;
-    uint64_t id, count;
+    uint64_t id, count, message_bytes;
 };
 
 static struct chunk chunk_of(const struct broker_entry_facts *facts) {
@@ -22,6 +23,7 @@ static struct chunk chunk_of(const struct broker_entry_facts *facts) {
         if (item.number == PROTO_METADATA_UUID) chunk.uuid = item.bytes;
         if (item.number == PROTO_METADATA_CHUNK_ID) chunk.id = item.value;
         if (item.number == PROTO_METADATA_NUM_CHUNKS) chunk.count = item.value;
+        if (item.number == TOTAL_SIZE_FIELD) chunk.message_bytes = item.value;
     }
     return chunk;
 }
@@ -60,11 +62,18 @@ static void horizon_follow(struct broker_chunk_search *search) {
         search->floor = horizon;
 }
 
+static void charge_set(struct broker_chunk_search *search, size_t bytes) {
+    rt_charge_set(&search->charge, rt_flight_budget(search->topic->loop, search->topic->account),
+                  bytes);
+}
+
 static void end_check(struct broker_chunk_search *search) {
     horizon_follow(search);
     bool fits = search->found_bytes <= BROKER_POLL_CHUNKED_BYTES_MAX;
     search->is_over = !search->missing || !fits || search->place.point.ordinal <= search->floor;
-    if (search->is_over) found_release(search, fits && !search->missing);
+    if (!search->is_over) return;
+    found_release(search, fits && !search->missing);
+    charge_set(search, search->payload.capacity);
 }
 
 static void chunk_keep(struct broker_chunk_search *search, struct rt_slice entry,
@@ -76,14 +85,22 @@ static void chunk_keep(struct broker_chunk_search *search, struct rt_slice entry
 }
 
 struct broker_chunk_search *broker_chunk_search_new(struct broker_topic *topic,
-                                                    const struct broker_walked_entry *last) {
+                                                    const struct broker_walked_entry *last,
+                                                    void (*on_abandoned)(struct rt_timer *timer),
+                                                    void *context) {
     struct broker_chunk_search *search = RT_NEW(struct broker_chunk_search);
     struct chunk chunk = chunk_of(&last->facts);
     *search = (struct broker_chunk_search){.offset = last->offset,
                                            .topic = topic,
                                            .missing = chunk.id,
+                                           .announced_bytes =
+                                               chunk.message_bytes < BROKER_POLL_CHUNKED_BYTES_MAX
+                                                   ? chunk.message_bytes
+                                                   : BROKER_POLL_CHUNKED_BYTES_MAX,
                                            .place = last->behind,
                                            .stride = 1};
+    rt_timer_init(&search->patience, topic->loop, on_abandoned, "service.chunk_search");
+    search->context = context;
     search->place.point.ordinal--;
     place_set(search, search->place);
     rt_buf_append(&search->uuid, chunk.uuid);
@@ -133,12 +150,12 @@ static void on_read(struct managed_read *read, rt_err err) {
 }
 
 bool broker_chunk_search_step(struct broker_chunk_search *search,
-                              void (*done)(void *context, rt_err err), void *context) {
+                              void (*done)(void *context, rt_err err)) {
     assert(!search->is_over);
     uint64_t left = search->place.point.ordinal - search->floor;
     unsigned count = left < search->stride ? (unsigned)left : search->stride;
+    charge_set(search, search->announced_bytes + 1);
     search->done = done;
-    search->context = context;
     search->read = (struct managed_read){.first = search->place.point.ordinal - count + 1,
                                          .count_max = count,
                                          .size_max = READ_BYTES_MAX};
@@ -150,5 +167,7 @@ void broker_chunk_search_free(struct broker_chunk_search *search) {
     found_release(search, false);
     rt_buf_fini(&search->uuid);
     rt_buf_fini(&search->payload);
+    rt_charge_end(&search->charge);
+    rt_timer_cancel(&search->patience);
     rt_free(search);
 }

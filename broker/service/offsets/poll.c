@@ -4,13 +4,18 @@
 
 #include "broker/service/offsets/lane.h"
 
+// A round that holds entries while it waits for more looks this often whether memory is scarce.
+enum { HOLD_CHECK_MS = 100 };
+
 struct broker_poll {
     struct broker_service *service;
+    struct rt_account *account;  // of the tenant of the latest item
     bool reads_uncommitted, is_closing;
     unsigned visits;  // under way
 
     struct broker_poll_round *round;  // NULL: none is under way
     struct rt_timer wait;
+    uint64_t deadline_ns;
     size_t read_bytes;
     bool has_advanced, is_due;
 
@@ -20,7 +25,9 @@ struct broker_poll {
 // ROUNDS
 
 static bool round_is_over(const struct broker_poll *poll) {
-    return poll->is_due || (poll->has_advanced && poll->read_bytes >= poll->round->bytes_min);
+    if (poll->is_due || !poll->has_advanced) return poll->is_due;
+    return poll->read_bytes >= poll->round->bytes_min ||
+           rt_budget_is_scarce(rt_flight_budget(poll->service->loop, poll->account));
 }
 
 static void round_end(struct broker_poll *poll) {
@@ -55,13 +62,21 @@ static void lanes_visit(struct broker_poll *poll, bool is_first) {
 
 static void round_continue(struct broker_poll *poll) {
     if (!poll->round) return;
-    if (!round_is_over(poll)) return lanes_visit(poll, false);
-    if (!poll->visits) round_end(poll);
+    if (round_is_over(poll)) {
+        poll->is_due = true;
+        if (!poll->visits) round_end(poll);
+        return;
+    }
+    uint64_t check_ns = rt_loop_now(poll->service->loop) + HOLD_CHECK_MS * RT_NS_PER_MS;
+    if (poll->has_advanced)
+        rt_timer_at(&poll->wait, check_ns < poll->deadline_ns ? check_ns : poll->deadline_ns);
+    lanes_visit(poll, false);
 }
 
 static void poll_destroy(struct broker_poll *poll) {
     struct broker_service *service = poll->service;
     for (unsigned i = 0; i < service->count; i++) rt_free(poll->lanes[i]);
+    rt_account_drop(poll->account);
     rt_free(poll);
     broker_service_unref(service);
 }
@@ -85,7 +100,7 @@ static void on_woken(struct rt_task *task) {
 
 static void on_waited(struct rt_timer *timer) {
     struct broker_poll *poll = rt_container_of(timer, struct broker_poll, wait);
-    poll->is_due = true;
+    poll->is_due |= rt_loop_now(poll->service->loop) >= poll->deadline_ns;
     round_continue(poll);
 }
 
@@ -98,11 +113,13 @@ void broker_poll_start(struct broker_poll *poll, struct broker_poll_round *round
     poll->round = round;
     poll->read_bytes = 0;
     poll->has_advanced = poll->is_due = false;
-    rt_timer_after(&poll->wait, round->wait_ms * RT_NS_PER_MS);
+    poll->deadline_ns = rt_loop_now(poll->service->loop) + round->wait_ms * RT_NS_PER_MS;
+    rt_timer_at(&poll->wait, poll->deadline_ns);
     lanes_visit(poll, true);
 }
 
 void broker_poll_hurry(struct broker_poll *poll) {
+    poll->deadline_ns = 0;
     if (poll->round) rt_timer_after(&poll->wait, 0);
 }
 
@@ -141,6 +158,10 @@ struct broker_poll_item *broker_poll_item_add(struct broker_poll *poll,
                                               const struct broker_name *name, void *context) {
     struct broker_lane_item *item = rt_alloc_zero(1, sizeof(*item) + name->full.size);
     assert(!poll->round);
+    if (!rt_bytes_equal(name->tenant, rt_bytes_of(rt_account_name(poll->account)))) {
+        rt_account_drop(poll->account);
+        poll->account = rt_account_get(rt_loop_machine(poll->service->loop), name->tenant);
+    }
     memcpy(item->full_name, name->full.data, name->full.size);
     item->lane = lane_of(poll, broker_service_of_topic(poll->service, name));
     item->shown.context = context;

@@ -36,7 +36,7 @@ struct broker_poll;
 // Values above the limits count as the limits.
 struct broker_poll_round {
     // The round waits up to wait_ms while it has nothing or fewer than bytes_min, unless an item
-    // has failed or is full.
+    // has failed or is full. It does not wait with entries while memory is scarce.
     size_t bytes_min;
     uint64_t wait_ms;
     // For all items together. It may be exceeded, because an item gets its first entry whatever the

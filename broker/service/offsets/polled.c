@@ -32,6 +32,7 @@ void broker_polled_reset(struct broker_polled *polled, int64_t offset) {
     for (size_t i = 0; i < polled->count; i++) {
         rt_slice_drop(&polled->entries[i].bytes);
         rt_buf_fini(&polled->entries[i].chunks);
+        rt_charge_end(&polled->entries[i].chunks_charge);
     }
     rt_free(polled->entries);
     *polled = (struct broker_polled){.begin = offset, .end = offset};

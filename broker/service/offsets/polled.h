@@ -3,7 +3,7 @@
 #define GEMINGA_BROKER_SERVICE_OFFSETS_POLLED_H
 
 #include "broker/parts/offsets/segments.h"
-#include "runtime/slab.h"
+#include "runtime/account.h"
 
 struct broker_polled_entry {
     struct rt_slice bytes;  // as it is stored
@@ -12,6 +12,7 @@ struct broker_polled_entry {
     // If it is the last chunk of a message: the payloads of all chunks. Empty if some are gone, or
     // if they exceed BROKER_POLL_CHUNKED_BYTES_MAX.
     struct rt_buf chunks;
+    struct rt_charge chunks_charge;
 };
 
 enum { BROKER_POLL_CHUNKED_BYTES_MAX = 64 << 20 };

@@ -7,6 +7,8 @@
 #include "proto/pulsar/metadata_fields.h"
 
 enum { READ_BYTES_MAX = 4 << 20 };
+// The chunks of a message are released if its client stops polling for this long, and read again.
+enum { CHUNKS_HOLD_MS = 5000 };
 
 static struct broker_offset_reader *reader_of(struct broker_offset_walk *walk) {
     return rt_container_of(walk, struct broker_offset_reader, walk);
@@ -102,10 +104,21 @@ static uint64_t next_ordinal(const struct broker_offset_reader *self) {
     return place->compacted_ledger < 0 ? place->point.ordinal + 1 : 1;
 }
 
+static void on_chunks_abandoned(struct rt_timer *timer) {
+    struct broker_offset_reader *self =
+        rt_container_of(timer, struct broker_chunk_search, patience)->context;
+    const struct broker_topic *topic = self->base.topic;
+    if (self->base.is_working ||
+        !rt_budget_is_scarce(rt_flight_budget(topic->loop, topic->account)))
+        return rt_timer_after(timer, CHUNKS_HOLD_MS * RT_NS_PER_MS);
+    chunks_forget(self);
+}
+
 static bool chunks_are_found(struct broker_offset_reader *self,
                              const struct broker_walked_entry *entry) {
     if (self->chunks && self->chunks->offset != entry->offset) chunks_forget(self);
-    if (!self->chunks) self->chunks = broker_chunk_search_new(self->base.topic, entry);
+    if (!self->chunks)
+        self->chunks = broker_chunk_search_new(self->base.topic, entry, on_chunks_abandoned, self);
     return self->chunks->is_over;
 }
 
@@ -131,11 +144,16 @@ static bool entry_take(struct broker_offset_reader *self, struct broker_subscrip
     size_t size = size_when_sent(facts, stored_size);
     const struct broker_stored sent = {stored_size, facts->messages, facts->is_chunk};
     if (!broker_reader_take(&self->base, view, &sent, size)) return false;
-    if (facts->is_chunk) self->chunks->payload = (struct rt_buf){0};
+    struct rt_charge charge = {0};
+    if (facts->is_chunk) {
+        charge = self->chunks->charge;
+        self->chunks->charge = (struct rt_charge){0};
+        self->chunks->payload = (struct rt_buf){0};
+    }
     chunks_forget(self);
     broker_polled_add(&self->polled,
                       (struct broker_polled_entry){rt_slice_hold(entry->stored->payload),
-                                                   entry->offset, entry->behind, chunks});
+                                                   entry->offset, entry->behind, chunks, charge});
     self->polled.bytes += size;
     // A read for the rest would most likely be in vain.
     self->base.is_full = self->base.room < size;
@@ -165,6 +183,7 @@ static bool entry_visit(struct broker_offset_walk *walk, const struct broker_wal
 
 static void on_stepped(void *context, rt_err err) {
     struct broker_offset_reader *self = context;
+    if (self->chunks) rt_timer_after(&self->chunks->patience, CHUNKS_HOLD_MS * RT_NS_PER_MS);
     if (self->polled.count) broker_offset_walk_mark(&self->walk);
     work_end(self, err && !self->must_seek ? BROKER_OFFSETS_UNREADABLE : BROKER_OFFSETS_OK);
 }
@@ -176,7 +195,7 @@ static void on_walked(struct broker_offset_walk *walk, rt_err err) {
 static bool step_start(struct broker_reader *base) {
     struct broker_offset_reader *self = offset_reader_of(base);
     if (self->chunks && !self->chunks->is_over) {
-        if (broker_chunk_search_step(self->chunks, on_stepped, self)) return true;
+        if (broker_chunk_search_step(self->chunks, on_stepped)) return true;
         chunks_forget(self);
     }
     uint64_t last =
@@ -212,7 +231,8 @@ static enum broker_reader_state step_prepare(struct broker_reader *base) {
         chunks_forget(self);
         self->must_seek = base->is_blocked = false;
     }
-    base->next = next_ordinal(self);
+    base->has_memory = self->chunks && self->chunks->charge.bytes;
+    base->next = self->chunks && !base->has_memory ? 1 : next_ordinal(self);  // 1 is not at hand
     return range_check(self);
 }
 

@@ -5,9 +5,9 @@
 #include "broker/own_names.h"
 #include "broker/topic/allowance.h"
 #include "broker/topic/blocked_reason.h"
-#include "runtime/machine.h"
+#include "broker/topic/delivery.h"
 
-enum { SCARCE_WAIT_MS = 20 };
+enum { ALLOWANCE_WAIT_MS = 20 };
 
 // THE TOPIC
 
@@ -55,6 +55,7 @@ void broker_reader_fini(struct broker_reader *reader) {
     struct broker_topic *topic = reader->topic;
     assert(!reader->is_working);
     rt_timer_cancel(&reader->timer);
+    rt_account_wait_cancel(&reader->memory_wait);
     if (!topic) return;
     reader->topic = NULL;
     broker_watcher_remove(&reader->watcher);
@@ -131,22 +132,21 @@ bool broker_reader_take(struct broker_reader *reader, struct broker_subscription
     return true;
 }
 
-// As the dispatch does, a reader reads nothing from storage while memory is short.
-static bool waits_for_memory(const struct broker_reader *self) {
-    const struct rt_budget *budget = &rt_loop_machine(self->topic->loop)->budget;
-    if (self->allowance && self->allowance->used_bytes >= self->allowance->max_bytes) return true;
-    return rt_budget_used(budget) > budget->limit_bytes - budget->limit_bytes / 4 &&
-           !managed_ledger_is_at_hand(self->topic->log, self->next);
+static void on_memory(struct rt_account_wait *wait) {
+    struct broker_reader *self = rt_container_of(wait, struct broker_reader, memory_wait);
+    self->has_memory_turn = true;
+    change_report(self);
 }
 
-// Returns for how long a rate or the memory keeps the reader from reading.
+// Returns for how long a rate or the allowance keeps the reader from reading.
 static uint64_t pause_ns(struct broker_reader *self) {
     struct broker_subscription view;
     broker_reader_stand_in(self, &view);
     uint64_t wait_ns = self->is_replay ? 0 : broker_subscription_throttled(&view);
     if (wait_ns) self->throttled_until_ns = rt_loop_now(self->topic->loop) + wait_ns;
     if (wait_ns) return wait_ns;
-    return waits_for_memory(self) ? SCARCE_WAIT_MS * RT_NS_PER_MS : 0;
+    bool is_used_up = self->allowance && self->allowance->used_bytes >= self->allowance->max_bytes;
+    return is_used_up ? ALLOWANCE_WAIT_MS * RT_NS_PER_MS : 0;
 }
 
 // READING
@@ -160,6 +160,11 @@ enum broker_reader_state broker_reader_advance(struct broker_reader *reader, siz
     uint64_t wait_ns = pause_ns(reader);
     if (wait_ns) rt_timer_after(&reader->timer, wait_ns);
     if (wait_ns || !room) return wait_ns ? BROKER_READER_IDLE : BROKER_READER_READABLE;
+    if (!reader->has_memory &&
+        broker_topic_awaits_memory(reader->topic, reader->next, reader->has_memory_turn,
+                                   &reader->memory_wait, on_memory))
+        return BROKER_READER_IDLE;
+    reader->has_memory_turn = false;
     reader->room = room;
     reader->takes_oversized = takes_oversized;
     reader->is_working = reader->kind->read(reader);

@@ -11,7 +11,7 @@
 
 enum broker_reader_state {
     BROKER_READER_BUSY,     // it loads, searches or reads, or the topic's bounds are not known yet
-    BROKER_READER_IDLE,     // it is at the end, is throttled, or has failed
+    BROKER_READER_IDLE,     // it is at the end, is throttled, waits for memory, or has failed
     BROKER_READER_READABLE  // it would read if it had room
 };
 
@@ -45,11 +45,14 @@ struct broker_reader {
     struct broker_topic *topic;             // NULL: it is not loaded, or has closed
     struct broker_watcher watcher;
     struct rt_timer timer;
+    struct rt_account_wait memory_wait;
     uint64_t next;               // the ordinal of the next entry, as far as it is known
     struct broker_place *place;  // as that of a subscription that reads the compacted ledger
     size_t room;
     bool takes_oversized;
-    bool is_blocked;  // a feature keeps the next entry back until the topic is woken
+    bool has_memory_turn;  // it has waited for memory, and not read since
+    bool has_memory;       // the next read is charged already, so it must not wait for memory
+    bool is_blocked;       // a feature keeps the next entry back until the topic is woken
 };
 
 // The caller has set the members before the results, and zeroed the others.

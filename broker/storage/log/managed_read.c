@@ -3,9 +3,11 @@
 #include "broker/storage/log/managed_internal.h"
 #include "broker/storage/log/thinning.h"
 
-// A shared read fetches at least SHARED_COUNT entries or SHARED_BYTES, but at most SCARCE_BYTES
-// while more than half of the tenant's room in memory is used.
-enum { SHARED_COUNT = 100, SHARED_BYTES = 1 << 20, SCARCE_BYTES = 64 << 10 };
+// A shared read fetches at least SHARED_COUNT entries or SHARED_BYTES. Reads shrink as the tenant's
+// room in memory fills, down to SMALL_BYTES.
+enum { SHARED_COUNT = 100, SHARED_BYTES = 1 << 20, SMALL_BYTES = 64 << 10 };
+// A ledger's client may ask for this many entries at once, before it knows their size.
+enum { BLIND_COUNT = 16 };
 
 // While tiered storage does not answer, a read waits for seconds before it goes to the bookies. So
 // the following ones go there first for this long.
@@ -24,6 +26,7 @@ static void read_begin(struct managed_read *read);
 static void read_end_later(struct managed_read *read, rt_err err);
 
 static void read_restart(struct managed_read *read) {
+    rt_charge_end(&read->charge);
     rt_list_remove(&read->fetch);
     read_begin(read);
 }
@@ -48,6 +51,7 @@ static void read_end_gone(struct managed_read *read, uint64_t gone) {
 }
 
 static void read_end_later(struct managed_read *read, rt_err err) {
+    rt_charge_end(&read->charge);
     waiting_reads_resume(read, err);
     read->err = err;
     rt_task_init(&read->finish, read_finish, "managed.read");
@@ -173,6 +177,7 @@ static void on_read(struct ledger_read *ledger_read, rt_err err) {
     struct managed_handle *handle = read->handle;
     if (uses_window(read)) managed_window_leave(&read->ledger->reading, window_bytes(read));
     if (!err) ledger_entries_take(read);
+    rt_charge_end(&read->charge);
     ledger_read_fini(ledger_read);
     if (err && reads_again(read, err)) {
         managed_handle_release(handle);
@@ -189,9 +194,40 @@ static void on_read(struct ledger_read *ledger_read, rt_err err) {
     read->done(read, managed_absence_judge(read, err));
 }
 
-static size_t shared_read_bytes(const struct managed_read *read) {
-    if (rt_budget_is_scarce(budget_of(read->ledger))) return SCARCE_BYTES;
-    return read->size_max && read->size_max < SHARED_BYTES ? SHARED_BYTES : read->size_max;
+// Returns 0 if the read has no limit.
+static size_t size_allowed(const struct managed_read *read) {
+    const struct rt_budget *budget = budget_of(read->ledger);
+    size_t size = read->size_max, room = rt_budget_room(budget), used = rt_budget_used(budget);
+    size_t ahead_max = room - room / 4,
+           own = used > read->charge.bytes ? used - read->charge.bytes : 0;
+    size_t allowed = ahead_max > own ? (ahead_max - own) / 4 : 0;
+    if (allowed < SMALL_BYTES) allowed = SMALL_BYTES;
+    if (read->is_shared && size && size < SHARED_BYTES) size = SHARED_BYTES;
+    return size < allowed ? size : allowed;
+}
+
+// The size of an entry is not known before it has come, so the mean of its ledger stands for it.
+static size_t mean_entry_bytes(const struct managed_read *read,
+                               const struct proto_ml_ledger *item) {
+    const struct managed_ledger *ledger = read->ledger;
+    const struct broker_ledger_span *span =
+        broker_ledger_list_find(&ledger->ledger_list, item->ledger);
+    bool is_current = ledger->current && ledger->current->id == item->ledger;
+    int64_t bytes = is_current ? ledger_length(ledger->current->writer) : item->size;
+    return span && span->entries && bytes > 0 ? (uint64_t)bytes / span->entries : 0;
+}
+
+// Charges the entries before they are asked for, so that readers who begin at the same time see
+// each other. Tiered storage has limits of its own, and its outage must not stop reads from the
+// bookies.
+static void coming_charge(struct managed_read *read, const struct proto_ml_ledger *item) {
+    size_t entry = mean_entry_bytes(read, item), size = size_allowed(read);
+    uint64_t count = broker_ledger_list_last(&read->ledger->ledger_list) - read->first + 1;
+    if (!read->is_shared && count > read->count_max) count = read->count_max;
+    if (!size || (entry && count < size / entry)) size = count * entry;
+    if (size < entry) size = entry;
+    rt_charge_set(&read->charge, budget_of(read->ledger),
+                  read->source == &managed_bookies ? size : 0);
 }
 
 static void read_send(struct managed_read *read) {
@@ -203,9 +239,13 @@ static void read_send(struct managed_read *read) {
     }
     uint64_t skipped = read->first - span->before - 1, left = span->entries - skipped;
     unsigned count = read->count_max;
-    size_t size = read->is_shared ? shared_read_bytes(read) : read->size_max;
+    const struct proto_ml_ledger item = ledger_of(read);
+    size_t size = size_allowed(read), entry = mean_entry_bytes(read, &item);
+    coming_charge(read, &item);
     if (read->is_shared && count < SHARED_COUNT) count = SHARED_COUNT;
     if (read->is_shared) count = managed_read_cache_plan(read->ledger, read->first, count);
+    if (size && entry > size / BLIND_COUNT && count > size / entry)
+        count = size > entry ? (unsigned)(size / entry) : 1;
     read->read = (struct ledger_read){.first = (int64_t)skipped,
                                       .count_max = left < count ? (unsigned)left : count,
                                       .size_max = size,
@@ -278,6 +318,7 @@ static void from_ledger(struct managed_read *read) {
         return source_open_failed(read, item.ledger, RT_ECANCELED);
     if (ledger->pauses_tiered && read->source != &managed_bookies)
         return rt_list_push_back(&ledger->paused, &read->link);
+    coming_charge(read, &item);
     struct managed_handle *handle = managed_handle_find(ledger, item.ledger, read->source);
     bool is_new = !handle;
     if (is_new) handle = managed_handle_add(ledger, item.ledger, read->source);

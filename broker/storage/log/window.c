@@ -44,12 +44,8 @@ static void round_end(struct managed_window *window) {
 // WAITING
 
 static bool has_room(struct managed_window *window) {
-    struct rt_loop *loop = window->timer.loop;
-    if (rt_account_contends(window->account, loop, RT_RESOURCE_STORAGE) &&
-        window->bytes >= window->limit)
-        return false;
-    return !window->is_reserved || !window->bytes ||
-           rt_budget_admits(rt_flight_budget(loop, window->account), window->bytes);
+    return !rt_account_contends(window->account, window->timer.loop, RT_RESOURCE_STORAGE) ||
+           window->bytes < window->limit;
 }
 
 static void timer_update(struct managed_window *window) {
@@ -146,9 +142,8 @@ void managed_window_user_end(struct managed_window_user *user) {
 }
 
 void managed_window_init(struct managed_window *window, struct rt_loop *loop,
-                         struct rt_account *account, bool is_reserved) {
-    *window =
-        (struct managed_window){.account = account, .is_reserved = is_reserved, .limit = LIMIT_MIN};
+                         struct rt_account *account) {
+    *window = (struct managed_window){.account = account, .limit = LIMIT_MIN};
     rt_timer_init(&window->timer, loop, users_resume, "managed.window");
     rt_list_init(&window->waiting);
 }

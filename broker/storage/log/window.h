@@ -15,7 +15,6 @@ struct managed_window {  // private
     struct rt_timer timer;  // armed while users wait
     struct rt_list waiting;
     const struct managed_window_user *turn;  // is being resumed
-    bool is_reserved;                        // its bytes are not charged to the account yet
     size_t bytes, limit;
     uint64_t epoch, progress_ns;
     // A round lasts until as many bytes have returned as were under way when it began.
@@ -33,9 +32,8 @@ struct managed_window_user {
     size_t bytes, overdue_bytes;
 };
 
-// `is_reserved`: the bytes under way will take memory, so the account has to have room for them.
 void managed_window_init(struct managed_window *window, struct rt_loop *loop,
-                         struct rt_account *account, bool is_reserved);
+                         struct rt_account *account);
 // Whether the user may start a request now. Otherwise `resume` is called in a later turn.
 bool managed_window_admits(struct managed_window_user *user);
 void managed_window_enter(struct managed_window_user *user, size_t bytes);

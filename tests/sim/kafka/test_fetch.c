@@ -40,6 +40,21 @@ Test(sim_kafka_fetch, waits_for_enough_bytes_or_for_its_time) {
     reading_close();
 }
 
+Test(sim_kafka_fetch, does_not_wait_with_records_while_the_memory_of_its_tenant_is_scarce) {
+    struct rt_charge charge = {0};
+    BEGIN(SIM_KAFKA_FLAGS);
+    publish("a");
+    reading_find_leader();
+    wait_begin(0, 1000);
+    const struct broker_topic *topic = cluster_topic(cluster_owner(TOPIC), TOPIC);
+    struct rt_budget *budget = rt_flight_budget(topic->loop, topic->account);
+    rt_charge_set(&charge, budget, rt_budget_room(budget) / 8 * 5);
+    cluster_pass_ms(100);
+    cr_assert_str_eq(wait_ends_at_once(), "0:a");
+    rt_charge_end(&charge);
+    reading_close();
+}
+
 Test(sim_kafka_fetch, an_unload_ends_the_wait_and_a_stop_does_not_wait_for_it) {
     BEGIN(SIM_KAFKA_FLAGS);
     reading_find_leader();

@@ -358,36 +358,6 @@ Test(sim_fetch, is_charged_to_the_dispatch_rate_of_the_topic) {
     cluster_close();
 }
 
-static void memory_use(void *argument) {
-    struct rt_budget *budget = &rt_loop_machine(argument)->budget;
-    rt_budget_charge(budget, budget->limit_bytes / 5 * 4);
-}
-
-static void memory_release(void *argument) {
-    struct rt_budget *budget = &rt_loop_machine(argument)->budget;
-    rt_budget_release(budget, budget->limit_bytes / 5 * 4);
-}
-
-Test(sim_fetch, reads_nothing_from_bookies_while_memory_is_short) {
-    BEGIN(KEEPS_ALL);
-    publish("a");
-    cr_assert_eq(owner_admin("PUT", TOPIC_PATH "/unload", NULL), 204);
-    publish("b");
-    struct broker_service *service = cluster_service(cluster_owner(TOPIC), 0);
-    struct fetching waiting = {.fetch.range.wait_ms = 60000};
-    cluster_run(service->loop, memory_use, service->loop);
-    const struct fetching *got = fetch_here(EARLIEST());
-    expect_words(got, "");
-    cr_assert(!got->fetched.is_at_end);
-    fetching_start(&waiting, service);
-    cluster_pass_ms(1000);
-    cr_assert(!waiting.is_done);
-    cluster_run(service->loop, memory_release, service->loop);
-    cluster_pass_ms(100);
-    expect_words(&waiting, "a b");
-    cluster_close();
-}
-
 Test(sim_fetch, fails_and_skips_nothing_while_the_bookies_are_away) {
     BEGIN(KEEPS_ALL, NUMBERS);
     publish("0 1 2");

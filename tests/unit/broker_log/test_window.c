@@ -66,7 +66,7 @@ static uint64_t run(uint64_t sync_ms, bool has_neighbour) {
     hand_machine_init(&hand, 1);
     heavy = rt_account_get(&hand.machine, RT_BYTES_LITERAL("heavy"));
     light = rt_account_get(&hand.machine, RT_BYTES_LITERAL("light"));
-    managed_window_init(&window, hand_loop(&hand, 0), heavy, false);
+    managed_window_init(&window, hand_loop(&hand, 0), heavy);
     for (unsigned i = 0; i < LOGS; i++)
         logs[i].user = (struct managed_window_user){.window = &window, .resume = log_send};
     bookie.sync_ns = sync_ms * RT_NS_PER_MS;

@@ -9,6 +9,7 @@
 #include "broker/parts/queues/shared/mover_link.h"
 #include "broker/storage/log/ledger_dates.h"
 #include "broker/storage/log/scattered_read.h"
+#include "broker/topic/delivery.h"
 #include "broker/topic/pulsar_form.h"
 #include "client/routing.h"
 #include "proto/pulsar/metadata_fields.h"
@@ -19,6 +20,7 @@ enum {
     READ_COUNT = 100,
     READ_BYTES = 1 << 20,
     READ_AGAIN_MS = 1000,
+    MEMORY_WAIT_MS = 20,
     IDLE_S = 60,
     PATIENCE_S = 10  // without an answer of the target, then it counts as trouble
 };
@@ -176,16 +178,17 @@ static void given_take(struct queue_mover *self) {
 
 // While the target is away or memory is scarce, the mover keeps as few entries as it can.
 static void read_more(struct queue_mover *self) {
-    const struct rt_budget *budget = &rt_loop_machine(self->loop)->budget;
+    const struct rt_budget *budget = rt_flight_budget(self->loop, self->link.topic->account);
     uint64_t ordinals[READ_COUNT];
-    bool is_frugal =
-        self->link.state != MOVER_OPEN || rt_budget_used(budget) > budget->limit_bytes / 2;
+    bool is_frugal = self->link.state != MOVER_OPEN || rt_budget_is_scarce(budget);
     if (self->is_reading || rt_timer_is_armed(&self->read_again)) return;
     if (self->window_count + READ_COUNT > WINDOW_COUNT || self->window_bytes >= WINDOW_BYTES)
         return;
     if (rt_list_is_empty(&self->waiting) || (is_frugal && self->window_count)) return;
     if (move_of(self->waiting.next)->entry.size) return given_take(self);
     unsigned count = ordinals_collect(self, ordinals);
+    if (broker_topic_lacks_memory(self->link.topic, ordinals[0]))
+        return rt_timer_after(&self->read_again, MEMORY_WAIT_MS * RT_NS_PER_MS);
     self->is_reading = true;
     self->read = (struct managed_read){.size_max = READ_BYTES};
     broker_topic_hold(self->link.topic);

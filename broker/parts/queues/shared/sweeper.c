@@ -2,7 +2,7 @@
 
 #include "broker/storage/log/scattered_read.h"
 #include "broker/topic/blocked_reason.h"
-#include "runtime/machine.h"
+#include "broker/topic/delivery.h"
 
 enum {
     READ_COUNT = MANAGED_GATHER_MAX,
@@ -186,12 +186,6 @@ static unsigned ordinals_collect(struct queue_sweeper *self, uint64_t last,
     return count;
 }
 
-static bool is_memory_scarce(const struct queue_sweeper *self, uint64_t ordinal) {
-    const struct rt_budget *budget = &rt_loop_machine(self->topic->loop)->budget;
-    return !managed_ledger_is_at_hand(self->topic->log, ordinal) &&
-           rt_budget_used(budget) > budget->limit_bytes / 2;
-}
-
 // Entries that consumers had are due once there are no consumers.
 static void passed_update(struct queue_sweeper *self) {
     bool is_alone = !self->subscription->consumer_count;
@@ -221,7 +215,7 @@ static void read_more(struct queue_sweeper *self, bool yields) {
     if (yields && first_new && first_new <= last) last = first_new - 1;
     unsigned count = ordinals_collect(self, last, ordinals);
     if (!count && !is_complete) return pause_for(self, PAUSE_MS);
-    if (count && !is_memory_scarce(self, ordinals[0])) {
+    if (count && !broker_topic_lacks_memory(self->topic, ordinals[0])) {
         self->is_reading = true;
         self->read = (struct managed_read){.size_max = READ_BYTES};
         broker_topic_hold(self->topic);
