@@ -4,15 +4,25 @@
 
 #include <string.h>
 
-#include "runtime/machine.h"
+#include "runtime/account.h"
 
 // MEMORY of a consumer with a client_holding
 
+enum { SCARCE_QUEUE_BYTES = 64 << 10 };
+
+static struct rt_budget *flight_of(const struct client_receiver *receiver) {
+    return rt_flight_budget(receiver->link.client->loop, receiver->options->holding->account);
+}
+
+// Many consumers may hold the same entry, so its slab is charged, and only once.
+static void entry_charge(const struct client_receiver *receiver, struct rt_slice entry) {
+    struct rt_budget *process = rt_flight_budget(receiver->link.client->loop, NULL);
+    if (entry.slab)
+        rt_slab_recharge(entry.slab, entry.slab->budget ? process : NULL, flight_of(receiver));
+}
+
 static void holding_change(struct client_receiver *receiver, size_t from, size_t to) {
     struct client_holding *holding = receiver->options->holding;
-    struct rt_budget *budget = &rt_loop_machine(receiver->link.client->loop)->budget;
-    if (to > from) rt_budget_charge(budget, to - from);
-    if (to < from) rt_budget_release(budget, from - to);
     holding->held_bytes += to - from;
     *holding->all_bytes += to - from;
     if (to > receiver->largest_bytes) receiver->largest_bytes = to;
@@ -23,6 +33,10 @@ void client_holding_update(struct client_receiver *receiver) {
     if (!receiver->options->holding) return;
     size_t bytes = current->plain.size + current->joined.size + current->arena.used_bytes +
                    client_chunk_assembly_bytes(&receiver->assembly);
+    struct rt_budget *state =
+        rt_state_budget(receiver->link.client->loop, receiver->options->holding->account);
+    if (bytes > receiver->open_bytes) rt_budget_charge(state, bytes - receiver->open_bytes);
+    if (bytes < receiver->open_bytes) rt_budget_release(state, receiver->open_bytes - bytes);
     holding_change(receiver, receiver->open_bytes, bytes);
     receiver->open_bytes = bytes;
 }
@@ -30,7 +44,10 @@ void client_holding_update(struct client_receiver *receiver) {
 // Permits count messages, whose size is not known before they arrive. So the window begins with one
 // and grows while they are small.
 static void window_adapt(struct client_receiver *receiver) {
-    size_t wanted = receiver->options->holding->queue_bytes / (receiver->largest_bytes + 1);
+    size_t bytes = receiver->options->holding->queue_bytes;
+    if (bytes > SCARCE_QUEUE_BYTES && rt_budget_is_scarce(flight_of(receiver)))
+        bytes = SCARCE_QUEUE_BYTES;
+    size_t wanted = bytes / (receiver->largest_bytes + 1);
     if (wanted > receiver->queue_size) wanted = receiver->queue_size;
     if (wanted > 4 * (size_t)receiver->window) wanted = 4 * (size_t)receiver->window;
     if (wanted + receiver->freed < receiver->window) wanted = receiver->window - receiver->freed;
@@ -92,7 +109,10 @@ void client_prefetch_add(struct client_receiver *receiver,
     arrival->ack_set_count = message->ack_set_count;
     if (set_size) memcpy(arrival->ack_set, message->ack_set, set_size);
     receiver->queued += arrival->permits;
-    if (receiver->options->holding) holding_change(receiver, 0, entry.size);
+    if (receiver->options->holding) {
+        entry_charge(receiver, entry);
+        holding_change(receiver, 0, entry.size);
+    }
     rt_list_push_back(&receiver->arrivals, &arrival->link);
 }
 

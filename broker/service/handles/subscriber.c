@@ -2,10 +2,13 @@
 #include "broker/service/handles/subscriber.h"
 
 #include <assert.h>
+#include <string.h>
 
 #include "broker/service/handles/conversions.h"
 #include "broker/service/handles/lifetime.h"
+#include "broker/service/service.h"
 #include "client/batching.h"
+#include "runtime/account.h"
 
 enum { QUEUE_BYTES = 1 << 20 };
 
@@ -60,7 +63,20 @@ static void on_refused(struct broker_handle_lifetime *lifetime,
 }
 
 static void subscriber_free(struct broker_handle_lifetime *lifetime) {
-    rt_free(rt_container_of(lifetime, struct broker_subscriber, lifetime));
+    struct broker_subscriber *self = rt_container_of(lifetime, struct broker_subscriber, lifetime);
+    rt_account_drop(self->holding.account);
+    rt_free(self);
+}
+
+// That of the pattern or the first topic, whose name may be short or invalid.
+static struct rt_bytes tenant_of(const struct broker_subscriber_options *options) {
+    const char *name = options->pattern       ? options->pattern
+                       : options->topic_count ? options->topics[0]
+                                              : "";
+    const char *scheme_end = strstr(name, "://");
+    if (scheme_end) name = scheme_end + strlen("://");
+    const char *slash = strchr(name, '/');
+    return slash ? RT_BYTES(name, (size_t)(slash - name)) : RT_BYTES_LITERAL("public");
 }
 
 static struct client_id start_of(const struct broker_subscriber_options *options) {
@@ -117,6 +133,7 @@ struct broker_subscriber *broker_subscriber_open(struct broker_service *service,
     subscriber->consumer_owner = (struct client_consumer_owner){
         .opened = on_opened, .arrived = on_arrived, .activated = on_activated, .ended = on_ended};
     subscriber->holding = (struct client_holding){
+        .account = rt_account_get(rt_loop_machine(service->loop), tenant_of(options)),
         .message_bytes_max =
             options->message_bytes_max ? options->message_bytes_max : CLIENT_BODY_MAX,
         .queue_bytes = options->queue_bytes ? options->queue_bytes : QUEUE_BYTES,
