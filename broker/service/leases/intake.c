@@ -1,11 +1,13 @@
 #include "broker/service/leases/intake.h"
 
 #include <assert.h>
+#include <string.h>
 
 #include "broker/forms/offset_stamp.h"
 #include "broker/forms/to_kafka.h"
 #include "broker/parts/offsets/offsets.h"
 #include "broker/topic/chunks.h"
+#include "runtime/exact_slab.h"
 
 struct lease_search {
     struct broker_offset_query query;
@@ -16,15 +18,17 @@ struct lease_search {
 
 // OFFSETS
 
-// Takes over the entry and the buffer. The copy keeps no larger slab of a read in memory.
+// Takes over the entry and the buffer. The copy keeps no larger slab of a read in memory. The
+// queue charges it, together with the entry.
 static void entry_place(struct lease_intake *self, struct lease_entry *entry, struct rt_buf *batch,
                         int64_t offset) {
     struct rt_loop *loop = self->subscription->topic->loop;
     if (batch->size) {
         struct rt_writer base_offset = rt_writer_over(batch->data, batch->size);
         rt_write_be64(&base_offset, (uint64_t)offset);
-        entry->batch =
-            rt_slice_copy(rt_loop_slabs(loop), &rt_loop_machine(loop)->budget, rt_buf_bytes(batch));
+        struct rt_slab *slab = rt_slab_get_exact(rt_loop_slabs(loop), batch->size);
+        memcpy(slab->data, batch->data, batch->size);
+        entry->batch = (struct rt_slice){slab, slab->data, batch->size};
     }
     rt_buf_fini(batch);
     entry->offset = offset;

@@ -7,7 +7,6 @@ enum {
     IDLE_MS = 10000,
     RETRY_MS = 1000,       // of failed reads of the compacted ledger
     RELEASE_STEP_MS = 20,  // leases that end within this time share a pass over the table
-    FREE_BYTES_MAX = 1 << 20,
     BYTES_MAX = 64 << 20
 };
 
@@ -31,6 +30,7 @@ static void waiters_wake(struct lease_queue *self, bool is_closed) {
 static void queue_free(struct broker_consumer *consumer) {
     struct lease_queue *self = queue_of(consumer);
     waiters_wake(self, true);
+    lease_memory_fini(&self->memory);
     rt_timer_cancel(&self->timer);
     rt_list_remove(&self->link);
     lease_compacted_close(self->compacted);
@@ -47,19 +47,30 @@ void lease_queue_close(struct lease_queue *queue) {
 
 static bool has_enough(const struct lease_queue *self) {
     const struct lease_table *table = &self->table;
-    return table->counts[LEASE_FREE] >= self->wanted || table->free_bytes >= FREE_BYTES_MAX ||
+    return table->counts[LEASE_FREE] >= self->wanted || table->free_bytes >= LEASE_READ_BYTES ||
            table->bytes >= BYTES_MAX;
 }
 
 // A filter cuts batches, whose messages would then lose their offsets.
 static bool is_full(const struct broker_consumer *consumer) {
-    const struct lease_queue *self = queue_of(consumer);
+    struct lease_queue *self = queue_of(consumer);
     if (self->intake.search || self->compacted || consumer->subscription->is_filtered) return true;
-    return !self->intake.chunk_ordinals.size && has_enough(self);
+    if (self->intake.chunk_ordinals.size) return false;
+    if (has_enough(self) || lease_memory_waits(&self->memory)) return true;
+    if (!lease_memory_is_short(&self->memory)) return false;
+    rt_timer_after(&self->timer, 0);  // to ask for a turn
+    return true;
+}
+
+static void memory_count(struct lease_queue *self) {
+    const struct lease_table *table = &self->table;
+    lease_memory_count(&self->memory, table->fresh_bytes,
+                       table->bytes - table->fresh_bytes + self->intake.chunks.capacity);
 }
 
 static void on_delivery(struct broker_consumer *consumer, const struct broker_delivery *delivery) {
     lease_intake_add(&queue_of(consumer)->intake, delivery);
+    memory_count(queue_of(consumer));
     rt_timer_after(&queue_of(consumer)->timer, 0);
 }
 
@@ -98,22 +109,62 @@ static void entry_ack(struct lease_queue *self, struct lease_entry *entry) {
     lease_table_remove(&self->table, entry);
 }
 
+static bool is_pending_here(const struct lease_queue *self, const struct lease_entry *entry) {
+    const struct broker_pending *pending =
+        broker_pending_of(self->consumer.subscription, entry->ordinal);
+    return pending && pending->consumer == &self->consumer;
+}
+
+// The queue reads again when a holder waits.
+static void fresh_entries_return(struct lease_queue *self) {
+    struct broker_subscription *subscription = self->consumer.subscription;
+    self->wanted = 0;
+    rt_list_each_safe (node, &self->table.entries) {
+        struct lease_entry *entry = rt_container_of(node, struct lease_entry, link);
+        if (entry->is_kept) continue;
+        if (is_pending_here(self, entry)) {
+            broker_subscription_release(subscription, entry->ordinal);
+            broker_subscription_due(subscription, entry->ordinal);
+        }
+        lease_table_remove(&self->table, entry);
+    }
+}
+
+static void memory_request(struct lease_queue *self) {
+    const struct broker_subscription *subscription = self->consumer.subscription;
+    bool has_backlog = self->compacted || subscription->reading || subscription->again.count ||
+                       subscription->next <= broker_topic_last_readable(subscription->topic);
+    memory_count(self);
+    lease_memory_request(&self->memory, !has_enough(self), has_backlog);
+}
+
+static void compacted_advance(struct lease_queue *self) {
+    memory_request(self);
+    if (lease_compacted_advance(self->compacted,
+                                !has_enough(self) && !lease_memory_is_short(&self->memory)))
+        return;
+    lease_compacted_close(self->compacted);
+    self->compacted = NULL;
+}
+
 void lease_queue_advance(struct lease_queue *queue) {
     struct lease_table *table = &queue->table;
     struct broker_consumer *consumer = &queue->consumer;
-    if (queue->compacted && !lease_compacted_advance(queue->compacted, !has_enough(queue))) {
-        lease_compacted_close(queue->compacted);
-        queue->compacted = NULL;
-    }
+    if (!rt_list_is_empty(&queue->waiters)) queue->memory.used_ns = now_ns(queue);
+    if (queue->compacted) compacted_advance(queue);
     for (struct rt_list *node; (node = rt_list_pop_front(&table->changed));)
         entry_ack(queue, rt_container_of(node, struct lease_entry, changed_link));
     if (table->have_failures_changed)
         lease_failures_store(&queue->intake.failures, table, consumer->subscription->cursor);
     table->have_failures_changed = false;
+    if (lease_memory_is_claimed(&queue->memory)) fresh_entries_return(queue);
+    memory_request(queue);
     if (lease_table_offers(table)) waiters_wake(queue, false);
     int64_t missing = (int64_t)queue->wanted - consumer->permits;
     if (!is_full(consumer)) broker_consumer_flow(consumer, missing > 0 ? (uint32_t)missing : 0);
     uint64_t review_ns = now_ns(queue) + (queue->compacted ? RETRY_MS : IDLE_MS) * RT_NS_PER_MS;
+    uint64_t memory_ns = lease_memory_review_ns(&queue->memory);
+    if (memory_ns < review_ns) review_ns = memory_ns;
     rt_timer_at(&queue->timer, table->first_end_ns < review_ns
                                    ? table->first_end_ns + RELEASE_STEP_MS * RT_NS_PER_MS
                                    : review_ns);
@@ -126,10 +177,10 @@ static void ended_leases_release(struct lease_queue *self) {
 
 static void on_timer(struct rt_timer *timer) {
     struct lease_queue *self = rt_container_of(timer, struct lease_queue, timer);
-    if (!rt_list_is_empty(&self->waiters)) self->used_ns = now_ns(self);
     ended_leases_release(self);
     lease_queue_advance(self);
-    if (!self->table.counts[LEASE_LEASED] && now_ns(self) - self->used_ns >= IDLE_MS * RT_NS_PER_MS)
+    if (!self->table.counts[LEASE_LEASED] &&
+        now_ns(self) - self->memory.used_ns >= IDLE_MS * RT_NS_PER_MS)
         lease_queue_close(self);
 }
 
@@ -151,8 +202,7 @@ static void stale_entries_drop(struct lease_queue *self) {
     rt_list_each_safe (node, &self->table.entries) {
         struct lease_entry *entry = rt_container_of(node, struct lease_entry, link);
         if (!entry->counts[LEASE_FREE]) continue;
-        const struct broker_pending *pending = broker_pending_of(subscription, entry->ordinal);
-        if (!entry->ordinal || (pending && pending->consumer == &self->consumer))
+        if (!entry->ordinal || is_pending_here(self, entry))
             lease_table_finish_free_below(&self->table, entry, start);
         else
             lease_table_remove(&self->table, entry);
@@ -164,7 +214,7 @@ void lease_queue_prepare(struct lease_queue *queue, const struct broker_lease_te
     queue->table.terms = *terms;
     queue->consumer.reads_uncommitted = terms->reads_uncommitted;
     queue->wanted = wanted < terms->leases_max ? wanted : terms->leases_max;
-    queue->used_ns = now_ns(queue);
+    queue->memory.used_ns = now_ns(queue);
     if (queue->table.counts[LEASE_FREE]) stale_entries_drop(queue);
 }
 
@@ -175,6 +225,16 @@ struct lease_queue *lease_queue_of(const struct broker_subscription *subscriptio
         const struct broker_consumer *consumer =
             rt_container_of(node, struct broker_consumer, link);
         if (consumer->events == &events) return queue_of(consumer);
+    }
+    return NULL;
+}
+
+static const struct lease_memory *sibling_find(const struct broker_service *service,
+                                               const struct broker_topic *topic) {
+    for (const struct rt_list *node = service->lease_queues.prev; node != &service->lease_queues;
+         node = node->prev) {
+        const struct lease_queue *queue = rt_container_of(node, struct lease_queue, link);
+        if (queue->intake.subscription->topic->account == topic->account) return &queue->memory;
     }
     return NULL;
 }
@@ -190,6 +250,9 @@ static struct lease_queue *queue_new(struct broker_service *service,
     self->intake = (struct lease_intake){
         .subscription = subscription, .table = &self->table, .searched = on_searched};
     lease_table_init(&self->table);
+    self->table.budget = rt_flight_budget(service->loop, subscription->topic->account);
+    self->memory.timer = &self->timer;
+    lease_memory_init(&self->memory, subscription, sibling_find(service, subscription->topic));
     lease_failures_load(&self->intake.failures, subscription->cursor);
     rt_list_init(&self->waiters);
     rt_list_push_back(&service->lease_queues, &self->link);

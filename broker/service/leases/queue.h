@@ -6,6 +6,7 @@
 #define GEMINGA_BROKER_SERVICE_LEASES_QUEUE_H
 
 #include "broker/service/leases/compacted.h"
+#include "broker/service/leases/memory.h"
 
 // Waits until messages can be taken, or the queue closes.
 struct lease_waiter {
@@ -18,11 +19,11 @@ struct lease_queue {
     struct rt_list link;  // in the service
     struct lease_table table;
     struct lease_intake intake;
+    struct lease_memory memory;
     struct lease_compacted *compacted;  // NULL: the subscription is in its log
     struct rt_list waiters;
     struct rt_timer timer;
     uint64_t wanted;  // free messages that are kept ready
-    uint64_t used_ns;
 };
 
 struct lease_queue *lease_queue_of(const struct broker_subscription *subscription);  // or NULL

@@ -42,7 +42,7 @@ void lease_table_init(struct lease_table *table) {
 
 void lease_table_fini(struct lease_table *table) {
     rt_list_each_safe (node, &table->entries) lease_table_remove(table, entry_of(node));
-    assert(!table->bytes && !table->free_bytes);
+    assert(!table->bytes && !table->free_bytes && !table->fresh_bytes);
 }
 
 void lease_table_add(struct lease_table *table, struct lease_entry *entry) {
@@ -52,12 +52,17 @@ void lease_table_add(struct lease_table *table, struct lease_entry *entry) {
     if (before != &table->entries && entry_of(before)->offset == entry->offset)
         return lease_entry_free(entry);
     rt_list_insert_before(before->next, &entry->link);
-    for (uint32_t i = 0; i < entry->count; i++) entry->counts[entry->messages[i].state]++;
+    entry->is_kept = !entry->ordinal || entry->earlier_chunks.size;
+    for (uint32_t i = 0; i < entry->count; i++) {
+        entry->counts[entry->messages[i].state]++;
+        entry->is_kept |= entry->messages[i].failures != 0;
+    }
     for (unsigned state = 0; state < LEASE_STATES; state++)
         table->counts[state] += entry->counts[state];
     assert(!entry->counts[LEASE_LEASED]);
     table->entry_count++;
     table->bytes += entry_bytes(entry);
+    if (!entry->is_kept) table->fresh_bytes += entry_bytes(entry);
     if (entry->counts[LEASE_FREE])
         table->free_bytes += entry_bytes(entry);
     else
@@ -69,6 +74,9 @@ void lease_table_remove(struct lease_table *table, struct lease_entry *entry) {
         table->counts[state] -= entry->counts[state];
     table->entry_count--;
     table->bytes -= entry_bytes(entry);
+    if (!entry->is_kept) table->fresh_bytes -= entry_bytes(entry);
+    if (entry->batch.slab && rt_slab_is_shared(entry->batch.slab))
+        rt_slab_recharge(entry->batch.slab, NULL, table->budget);
     if (entry->counts[LEASE_FREE]) table->free_bytes -= entry_bytes(entry);
     rt_list_remove(&entry->link);
     rt_list_remove(&entry->changed_link);
@@ -153,6 +161,8 @@ void lease_table_take(struct lease_table *table, const struct lease_taking *taki
         if (appetite->has_taken && (int64_t)entry->batch.size > appetite->bytes) return;
         goes_on = entry_take(table, entry, taking);
         if (entry->counts[LEASE_FREE] == free_count) return;
+        if (!entry->is_kept) table->fresh_bytes -= entry_bytes(entry);
+        entry->is_kept = true;
         const struct rt_slice batch = rt_slice_hold(entry->batch);
         rt_buf_append(taking->batches, RT_BYTES(&batch, sizeof(batch)));
         appetite->bytes -= (int64_t)batch.size;

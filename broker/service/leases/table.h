@@ -24,6 +24,9 @@ struct lease_entry {
     struct rt_slice batch;
     uint64_t ordinal;              // 0: it is from the compacted ledger
     struct rt_buf earlier_chunks;  // their ordinals
+    // The subscription could not simply deliver it again: it was leased, has failures or chunks, or
+    // is compacted.
+    bool is_kept;
     struct rt_list link, changed_link;
     struct lease_message messages[];
 };
@@ -32,7 +35,10 @@ struct lease_table {
     struct broker_lease_terms terms;
     struct rt_list entries;  // by offset
     uint64_t entry_count, bytes, counts[LEASE_STATES];
-    uint64_t free_bytes;    // of entries with a free message
+    uint64_t free_bytes;   // of entries with a free message
+    uint64_t fresh_bytes;  // of entries that are not kept
+    // Is charged for a batch that a holder still has when its entry is removed. May be NULL.
+    struct rt_budget *budget;
     uint64_t first_end_ns;  // no lease ends earlier; UINT64_MAX: there is none
     // What the caller has to store, and then resets: entries with newly finished messages.
     struct rt_list changed;
