@@ -7,8 +7,8 @@
 enum { READ_COUNT_MAX = 100, READ_BYTES_MAX = 1 << 20 };
 // A read takes a turn of the loop, in which producers can add thousands of small entries.
 enum { TAIL_COUNT_MAX = 4096 };
-// A fetch that holds entries while it waits for more looks this often whether memory is scarce.
-enum { HOLD_CHECK_MS = 100 };
+// A fetch that holds entries, or waits for memory, looks at the memory this often.
+enum { MEMORY_CHECK_MS = 100, MEMORY_PATIENCE_MS = 1000 };
 
 static struct broker_topic_read *read_of(struct broker_reader *reader) {
     return rt_container_of(reader, struct broker_topic_read, reader);
@@ -193,6 +193,15 @@ static bool entries_read(struct broker_reader *reader) {
     return true;
 }
 
+// MQTT's requests keep their memory until its feed has read on. So a fetch that has waited in vain
+// may take the last part of its tenant's room, which nothing else uses.
+static bool may_exceed(const struct broker_topic_read *self) {
+    const struct rt_budget *budget = rt_flight_budget(self->topic->loop, self->topic->account);
+    uint64_t now_ns = rt_loop_now(self->topic->loop);
+    return !self->fetched.count && (now_ns >= self->patience_ns || now_ns >= self->deadline_ns) &&
+           rt_budget_used(budget) < rt_budget_room(budget);
+}
+
 // The features are asked before the start is known, since they decide where the topic ends, and
 // again for the entries behind the start.
 static enum broker_reader_state read_prepare(struct broker_reader *reader) {
@@ -202,6 +211,7 @@ static enum broker_reader_state read_prepare(struct broker_reader *reader) {
         start_find(self);
     if (self->is_over || !self->has_start || broker_reader_features_wait(reader))
         return BROKER_READER_IDLE;
+    reader->has_memory = may_exceed(self);
     self->fetched.is_at_end = !reader->place && reader->next > last_readable(self);
     return self->fetched.is_at_end ? BROKER_READER_IDLE : BROKER_READER_READABLE;
 }
@@ -226,7 +236,8 @@ static void step_run(struct rt_flush *flush) {
         return allowance_charge(self, self->storage.size_max);
     uint64_t now_ns = rt_loop_now(self->topic->loop);
     if (self->is_over || (fetched->is_at_end && self->is_replay)) return read_finish(self);
-    uint64_t check_ns = fetched->count ? now_ns + HOLD_CHECK_MS * RT_NS_PER_MS : UINT64_MAX;
+    bool checks = fetched->count || rt_account_is_waiting(&reader->memory_wait);
+    uint64_t check_ns = checks ? now_ns + MEMORY_CHECK_MS * RT_NS_PER_MS : UINT64_MAX;
     if (now_ns < self->deadline_ns && !has_enough(self))
         return rt_timer_at(&self->timer,
                            check_ns < self->deadline_ns ? check_ns : self->deadline_ns);
@@ -251,6 +262,7 @@ void broker_topic_read_start(struct broker_topic *topic, struct broker_topic_rea
     broker_fetch_range_limit(&read->range);
     read->topic = topic;
     read->deadline_ns = rt_loop_now(topic->loop) + read->range.wait_ms * RT_NS_PER_MS;
+    read->patience_ns = rt_loop_now(topic->loop) + MEMORY_PATIENCE_MS * RT_NS_PER_MS;
     read->reader =
         (struct broker_reader){.reads_uncommitted = read->range.reads_uncommitted,
                                .is_replay = read->is_replay,

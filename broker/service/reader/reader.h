@@ -51,7 +51,7 @@ struct broker_reader {
     size_t room;
     bool takes_oversized;
     bool has_memory_turn;  // it has waited for memory, and not read since
-    bool has_memory;       // the next read is charged already, so it must not wait for memory
+    bool has_memory;       // the kind has decided that the next read does not wait for memory
     bool is_blocked;       // a feature keeps the next entry back until the topic is woken
 };
 

@@ -38,7 +38,7 @@ Test(sim_read_ahead, only_the_tenant_that_holds_the_memory_waits) {
     struct fetching waiting = {.fetch.range.wait_ms = 60000};
     BEGIN(KEEPS_ALL);
     backlog_make(4);
-    struct rt_charge charge = hoard("public", 13);
+    struct rt_charge charge = hoard("public", 16);
     const struct fetching *got = fetch_here(EARLIEST());
     cr_assert(!got->is_refused && !got->fetched.count && !got->fetched.is_at_end);
     fetching_start(&waiting, cluster_service(cluster_owner(TOPIC), 0));
@@ -49,6 +49,20 @@ Test(sim_read_ahead, only_the_tenant_that_holds_the_memory_waits) {
     cluster_pass_ms(500);
     cr_assert(waiting.is_done && waiting.fetched.count);
     cr_assert_eq(fetch_here(EARLIEST(.bytes_max = 4 << 20))->fetched.count, 5);
+    rt_charge_end(&charge);
+    cluster_close();
+}
+
+Test(sim_read_ahead, a_fetch_that_has_waited_in_vain_gets_one_entry_of_the_last_room) {
+    struct fetching waiting = {.fetch.range.wait_ms = 60000};
+    BEGIN(KEEPS_ALL);
+    backlog_make(2);
+    struct rt_charge charge = hoard("public", 14);
+    fetching_start(&waiting, cluster_service(cluster_owner(TOPIC), 0));
+    cluster_pass_ms(900);
+    cr_assert(!waiting.is_done);
+    cluster_pass_ms(500);
+    cr_assert(waiting.is_done && waiting.fetched.count == 1);
     rt_charge_end(&charge);
     cluster_close();
 }
