@@ -69,7 +69,9 @@ static void charge_set(struct broker_chunk_search *search, size_t bytes) {
 
 static void end_check(struct broker_chunk_search *search) {
     horizon_follow(search);
-    bool fits = search->found_bytes <= BROKER_POLL_CHUNKED_BYTES_MAX;
+    // The memory was granted for the size that the producer has announced. Encryption adds to that.
+    bool fits = search->found_bytes <= BROKER_POLL_CHUNKED_BYTES_MAX &&
+                search->found_bytes <= 2 * search->announced_bytes + READ_BYTES_MAX;
     search->is_over = !search->missing || !fits || search->place.point.ordinal <= search->floor;
     if (!search->is_over) return;
     found_release(search, fits && !search->missing);
@@ -90,15 +92,14 @@ struct broker_chunk_search *broker_chunk_search_new(struct broker_topic *topic,
                                                     void *context) {
     struct broker_chunk_search *search = RT_NEW(struct broker_chunk_search);
     struct chunk chunk = chunk_of(&last->facts);
-    *search = (struct broker_chunk_search){.offset = last->offset,
-                                           .topic = topic,
-                                           .missing = chunk.id,
-                                           .announced_bytes =
-                                               chunk.message_bytes < BROKER_POLL_CHUNKED_BYTES_MAX
-                                                   ? chunk.message_bytes
-                                                   : BROKER_POLL_CHUNKED_BYTES_MAX,
-                                           .place = last->behind,
-                                           .stride = 1};
+    bool is_plausible = chunk.message_bytes && chunk.message_bytes < BROKER_POLL_CHUNKED_BYTES_MAX;
+    *search = (struct broker_chunk_search){
+        .offset = last->offset,
+        .topic = topic,
+        .missing = chunk.id,
+        .announced_bytes = is_plausible ? chunk.message_bytes : BROKER_POLL_CHUNKED_BYTES_MAX,
+        .place = last->behind,
+        .stride = 1};
     rt_timer_init(&search->patience, topic->loop, on_abandoned, "service.chunk_search");
     search->context = context;
     search->place.point.ordinal--;
@@ -154,7 +155,7 @@ bool broker_chunk_search_step(struct broker_chunk_search *search,
     assert(!search->is_over);
     uint64_t left = search->place.point.ordinal - search->floor;
     unsigned count = left < search->stride ? (unsigned)left : search->stride;
-    charge_set(search, search->announced_bytes + 1);
+    charge_set(search, search->announced_bytes);
     search->done = done;
     search->read = (struct managed_read){.first = search->place.point.ordinal - count + 1,
                                          .count_max = count,

@@ -192,11 +192,12 @@ struct managed_ledger {
     struct rt_list fetches;     // shared reads from ledgers that are under way
     struct rt_list read_cache;  // cached results of shared reads
     size_t read_cache_bytes;
-    uint64_t tiered_down_ms;  // when tiered storage did not answer; 0: never
-    bool has_left_tiered;     // managed_ledger_leave_tiered
-    bool pauses_tiered;       // managed_ledger_pause_tiered
-    struct rt_list paused;    // the reads that wait for its end; only valid while it lasts
-    uint64_t replayed_from;   // managed_ledger_replay_from; 0: nothing is replayed
+    size_t largest_read_bytes;  // the largest entry of the latest read from a ledger
+    uint64_t tiered_down_ms;    // when tiered storage did not answer; 0: never
+    bool has_left_tiered;       // managed_ledger_leave_tiered
+    bool pauses_tiered;         // managed_ledger_pause_tiered
+    struct rt_list paused;      // the reads that wait for its end; only valid while it lasts
+    uint64_t replayed_from;     // managed_ledger_replay_from; 0: nothing is replayed
     struct managed_absence absence;
     struct managed_ties *ties;  // thinning.c; NULL: none
 };

@@ -91,12 +91,15 @@ static void ledger_entries_take(struct managed_read *read) {
     entries_charge(read->ledger, from);
     read->entries = rt_alloc(from->count * sizeof(*read->entries));
     read->count = from->count;
+    size_t largest = 0;
     for (unsigned i = 0; i < from->count; i++) {
+        if (from->entries[i].payload.size > largest) largest = from->entries[i].payload.size;
         struct proto_ml_position position = {read->handle->id, from->entries[i].entry};
         read->entries[i] =
             (struct managed_entry){read->first + i, position, from->entries[i].payload};
         from->entries[i].payload = (struct rt_slice){0};
     }
+    read->ledger->largest_read_bytes = largest;
 }
 
 static struct proto_ml_ledger ledger_of(const struct managed_read *read) {
@@ -206,22 +209,24 @@ static size_t size_allowed(const struct managed_read *read) {
     return size < allowed ? size : allowed;
 }
 
-// The size of an entry is not known before it has come, so the mean of its ledger stands for it.
-static size_t mean_entry_bytes(const struct managed_read *read,
-                               const struct proto_ml_ledger *item) {
+// The size of an entry is not known before it has come, so the mean of its ledger stands for it, or
+// the largest entry of the latest read.
+static size_t entry_bytes_guess(const struct managed_read *read,
+                                const struct proto_ml_ledger *item) {
     const struct managed_ledger *ledger = read->ledger;
     const struct broker_ledger_span *span =
         broker_ledger_list_find(&ledger->ledger_list, item->ledger);
     bool is_current = ledger->current && ledger->current->id == item->ledger;
     int64_t bytes = is_current ? ledger_length(ledger->current->writer) : item->size;
-    return span && span->entries && bytes > 0 ? (uint64_t)bytes / span->entries : 0;
+    size_t mean = span && span->entries && bytes > 0 ? (uint64_t)bytes / span->entries : 0;
+    return mean > ledger->largest_read_bytes ? mean : ledger->largest_read_bytes;
 }
 
 // Charges the entries before they are asked for, so that readers who begin at the same time see
 // each other. Tiered storage has limits of its own, and its outage must not stop reads from the
 // bookies.
 static void coming_charge(struct managed_read *read, const struct proto_ml_ledger *item) {
-    size_t entry = mean_entry_bytes(read, item), size = size_allowed(read);
+    size_t entry = entry_bytes_guess(read, item), size = size_allowed(read);
     uint64_t count = broker_ledger_list_last(&read->ledger->ledger_list) - read->first + 1;
     if (!read->is_shared && count > read->count_max) count = read->count_max;
     if (!size || (entry && count < size / entry)) size = count * entry;
@@ -240,7 +245,7 @@ static void read_send(struct managed_read *read) {
     uint64_t skipped = read->first - span->before - 1, left = span->entries - skipped;
     unsigned count = read->count_max;
     const struct proto_ml_ledger item = ledger_of(read);
-    size_t size = size_allowed(read), entry = mean_entry_bytes(read, &item);
+    size_t size = size_allowed(read), entry = entry_bytes_guess(read, &item);
     coming_charge(read, &item);
     if (read->is_shared && count < SHARED_COUNT) count = SHARED_COUNT;
     if (read->is_shared) count = managed_read_cache_plan(read->ledger, read->first, count);
