@@ -12,11 +12,10 @@ static bool is_blank(struct rt_bytes text) {
     return true;
 }
 
-bool broker_json_is_too_large(struct rt_bytes text) {
+size_t broker_json_count_values(struct rt_bytes text) {
     size_t values = 1;
     bool is_quoted = false;
-    if (text.size < BROKER_JSON_VALUES_MAX) return false;
-    for (size_t i = 0; i < text.size && values <= BROKER_JSON_VALUES_MAX; i++) {
+    for (size_t i = 0; i < text.size; i++) {
         uint8_t c = text.data[i];
         if (c == '"') is_quoted = !is_quoted;
         if (is_quoted)
@@ -24,7 +23,12 @@ bool broker_json_is_too_large(struct rt_bytes text) {
         else
             values += c == ',' || c == '[' || c == '{';
     }
-    return values > BROKER_JSON_VALUES_MAX;
+    return values;
+}
+
+bool broker_json_is_too_large(struct rt_bytes text) {
+    return text.size >= BROKER_JSON_VALUES_MAX &&
+           broker_json_count_values(text) > BROKER_JSON_VALUES_MAX;
 }
 
 static rt_err text_parse(struct rt_bytes text, size_t flags, json_t **value, struct rt_why *why) {

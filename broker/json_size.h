@@ -7,7 +7,9 @@
 
 enum { BROKER_JSON_VALUES_MAX = 100000 };
 
-// Whether the text has more values than that. An empty array or object counts as two.
+// An empty array or object counts as two. The text is UTF-8, as the parser gets it.
+size_t broker_json_count_values(struct rt_bytes text);
+// Whether the text has more than BROKER_JSON_VALUES_MAX values.
 bool broker_json_is_too_large(struct rt_bytes text);
 
 #endif

@@ -323,6 +323,8 @@ class Management(AmqpCase):
         self.assertEqual(self.api(200, "POST", "definitions?dry-run=true&skip-invalid=true", faulty)["queues"], 2)
         self.api(404, "GET", "vhosts/shop")
 
+        hidden = '{"a": "\u2200", "b": [' + "0," * 100_000 + "0]}"  # in UTF-16 that letter has a byte like a quote
+        self.assertIn("JSON values", self.api(400, "PUT", "queues/%2F/hidden", hidden.encode("utf-16"))["reason"])
         report = self.api(200, "POST", "definitions", text.encode("utf-16"))
         self.assertEqual(report["changed"], 9)
         self.assertEqual([note.split()[0] for note in report["notes"]],

@@ -133,7 +133,8 @@ void amqp_change_abandon(struct amqp_change *change) {
 
 // THE TARGETS OF DEAD LETTERS
 
-struct amqp_route amqp_route_message(struct amqp_vhost *vhost, const struct amqp_message *message) {
+struct amqp_route amqp_route_dead_letter(struct amqp_vhost *vhost,
+                                         const struct amqp_message *message) {
     (void)vhost, (void)message;
     for (size_t i = 0; i < RIG_TARGETS; i++) {
         stage.targets[i].address.id = i;

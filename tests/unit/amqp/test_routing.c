@@ -287,3 +287,47 @@ Test(amqp_routing, stays_fast_with_many_wildcards) {
     cr_assert_eq(text_route(), 0);
     amqp_model_fini(&model);
 }
+
+static struct amqp_route many_keys_route(const char *word) {
+    struct rt_buf key = {0}, keys = {0};
+    struct rt_writer w = rt_writer_into(&keys);
+    for (unsigned i = 0; i < 120; i++) rt_buf_print(&key, "%s.", word);
+    for (unsigned i = 0; i < 400; i++) {
+        rt_write_u8(&w, 'S');
+        proto_amqp_write_long(&w, rt_buf_bytes(&key));
+    }
+    const struct amqp_message message = {.exchange = rt_bytes_of(end_names[0]),
+                                         .cc = rt_buf_bytes(&keys)};
+    const struct amqp_route route = amqp_model_route(&model, &message);
+    rt_buf_fini(&key);
+    rt_buf_fini(&keys);
+    return route;
+}
+
+Test(amqp_routing, neighbouring_wildcards_are_cheap_and_other_costly_messages_are_refused) {
+    pair_declare(AMQP_ROUTER_TOPIC);
+    for (unsigned i = 0; i < 40; i++) rt_buf_print(&text, "#.*.#.");
+    rt_buf_print(&text, "#");
+    struct amqp_record record = text_binding();
+    record_apply(&record, 0, true);
+    cr_assert_eq(many_keys_route("a").count, 1);
+    rt_buf_clear(&text);
+    for (unsigned i = 0; i < 60; i++) rt_buf_print(&text, "#.a.");
+    record = text_binding();
+    record_apply(&record, 1, true);
+    cr_assert(many_keys_route("a").is_too_costly && !many_keys_route("a").count);
+    cr_assert_eq(many_keys_route("b").count, 1);
+    amqp_model_fini(&model);
+}
+
+Test(amqp_routing, the_size_of_a_model_includes_the_nodes_of_its_routers) {
+    pair_declare(AMQP_ROUTER_TOPIC);
+    size_t before = model.resident_size;
+    for (unsigned i = 0; i < 120; i++) rt_buf_print(&text, "a.");
+    const struct amqp_record record = text_binding();
+    record_apply(&record, 0, true);
+    cr_assert_gt(model.resident_size - before, 100 * text.size);
+    record_apply(&record, 0, false);
+    cr_assert_eq(model.resident_size, before);
+    amqp_model_fini(&model);
+}

@@ -9,6 +9,7 @@
 #include "broker/listeners/amqp/management/values.h"
 
 enum { ROLE_CALLS_MAX = 256, BODIES_BYTES_MAX = 2 * AMQP_CALL_BODY_BYTES_MAX, REASON_SIZE = 4096 };
+enum { JSON_VALUE_BYTES = 100, SMALL_BODY_BYTES = 64 << 10 };
 
 // ENDING
 
@@ -23,6 +24,7 @@ static void on_released(struct rt_work *work) {
     json_decref(call->answer);
     rt_buf_fini(&call->printed);
     rt_arena_fini(&call->arena);
+    rt_charge_end(&call->body_charge);
     rt_free(call);
     if (calls->ended) amqp_calls_close(calls, calls->ended);
 }
@@ -79,6 +81,10 @@ static void on_job_done(struct rt_work *work) {
 
 void amqp_call_work(struct amqp_call *call, amqp_step *job) {
     assert(call->awaited == 1);
+    struct rt_account *account = broker_principal_account(&call->principal);
+    rt_charge_set(&call->body_charge, rt_flight_budget(call->server->loop, account),
+                  call->body_charge.bytes ? call->body_charge.bytes
+                                          : sizeof(*call) + call->text.size);
     call->job = job;
     amqp_call_await(call);
     rt_work_submit(&call->work, call->server->loop, job_run, on_job_done, "amqp.management");
@@ -179,13 +185,26 @@ struct rt_bytes amqp_call_exchange(const struct amqp_call *call, const char *arg
     return amqp_member_bytes(call->arguments, argument);
 }
 
+// The parser has each string twice while it reads it.
+struct rt_bytes amqp_call_admit_json(struct amqp_call *call, size_t values_max) {
+    struct rt_charge *charge = &call->body_charge;
+    const struct rt_bytes text = amqp_text_to_utf8(call->text, &call->arena);
+    size_t values = broker_json_count_values(text);
+    size_t bytes = call->arena.used_bytes + 2 * text.size + values * JSON_VALUE_BYTES;
+    if (values > values_max)
+        amqp_call_refuse(call, 400, "the body has more than %zu JSON values", values_max);
+    else if (bytes > SMALL_BODY_BYTES && !rt_charge_try_set(charge, charge->budget, bytes))
+        amqp_call_refuse(
+            call, 429,
+            "the broker has no memory for a body of this size now; split it, or retry later");
+    return call->reason ? RT_BYTES(NULL, 0) : text;
+}
+
 static void body_parse(struct amqp_call *call) {
     struct rt_why why;
-    if (broker_json_is_too_large(call->text))
-        return amqp_call_refuse(call, 400, "the body has more than %d JSON values",
-                                BROKER_JSON_VALUES_MAX);
-    call->body =
-        amqp_call_keep(call, call->text.size ? amqp_object_parse(call->text, &why) : json_object());
+    const struct rt_bytes text = amqp_call_admit_json(call, BROKER_JSON_VALUES_MAX);
+    if (call->reason) return;
+    call->body = amqp_call_keep(call, text.size ? amqp_object_parse(text, &why) : json_object());
     if (!call->body) amqp_call_refuse(call, 400, "%s", why.text);
 }
 

@@ -86,6 +86,7 @@ struct amqp_call {
     struct rt_task task;
     struct rt_work work;
     amqp_step *job;
+    struct rt_charge body_charge;
 };
 
 // The caller initialises the principal, and always starts the call.
@@ -114,6 +115,9 @@ struct rt_bytes amqp_call_name(const struct amqp_call *call);  // the argument "
 // An argument that names an exchange, where "amq.default" stands for the empty name.
 struct rt_bytes amqp_call_exchange(const struct amqp_call *call, const char *argument);
 
+// For a job: converts `text` to UTF-8, and charges the memory that its parsing takes. Returns no
+// bytes after refusing the call.
+struct rt_bytes amqp_call_admit_json(struct amqp_call *call, size_t values_max);
 void amqp_step_parse_body(struct amqp_call *call);  // An empty body becomes an empty object.
 
 #endif

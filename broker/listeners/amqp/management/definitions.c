@@ -4,8 +4,7 @@
 
 #include "broker/listeners/amqp/core/names.h"
 
-// A value takes about 100 bytes of memory, and a binding has eight.
-enum { VALUES_MAX = 2000000, OBJECTS_MAX = 250000, VHOSTS_MAX = 10000 };
+enum { OBJECTS_MAX = 250000, VHOSTS_MAX = 10000 };
 
 static void sentence_add(json_t *list, const struct amqp_definition *item, const char *reason) {
     struct rt_buf text = {0};
@@ -315,7 +314,7 @@ static json_t *value_own(struct amqp_definitions *file, json_t *value) {
 
 rt_err amqp_definitions_read(struct amqp_definitions *file, struct rt_bytes text,
                              struct rt_why *why) {
-    size_t values = 0, objects = 0;
+    size_t objects = 0;
     file->owner = json_array();
     file->spaces = value_own(file, json_pack("[s*]", file->only_space));
     file->faults = value_own(file, json_array());
@@ -323,11 +322,6 @@ rt_err amqp_definitions_read(struct amqp_definitions *file, struct rt_bytes text
     file->space_indexes = value_own(file, json_object());
     file->vhosts = value_own(file, json_array());
     file->declared = value_own(file, json_object());
-    for (size_t i = 0; i < text.size; i++)
-        values += text.data[i] == ',' || text.data[i] == '[' || text.data[i] == '{';
-    if (values > VALUES_MAX)
-        return rt_why_set(why, RT_EINVAL, "the file has more than %d JSON values; split it",
-                          VALUES_MAX);
     json_t *root = value_own(file, amqp_object_parse(text, why));
     if (!root || sections_check(file, root, &objects, why)) return RT_EINVAL;
     // The export of a single vhost has the vhost's metadata at its top, which is one more item.

@@ -24,10 +24,14 @@ struct import {
 
 // CHECKING
 
+enum { VALUES_MAX = 2000000 };  // a binding has eight
+
 static void file_parse(struct amqp_call *call) {
     struct import *import = call->state;
     struct rt_why why;
-    if (amqp_definitions_read(&import->file, call->text, &why))
+    const struct rt_bytes text = amqp_call_admit_json(call, VALUES_MAX);
+    if (call->reason) return;
+    if (amqp_definitions_read(&import->file, text, &why))
         amqp_call_refuse(call, 400, "%s", why.text);
     amqp_call_keep(call, import->file.owner);
 }

@@ -11,7 +11,7 @@ enum { TABLE_BYTES_MAX = 120 << 10 };
 // PARSING
 
 // Half of a surrogate pair becomes a byte that the parser refuses.
-static void utf16_convert(struct rt_bytes text, struct rt_buf *out) {
+static void utf16_convert(struct rt_bytes text, struct rt_writer *w) {
     enum { HIGH = 0xd800, LOW = 0xdc00, HALF_MASK = 0xfc00, HALF_BITS = 10, PLANE = 0x10000 };
     struct rt_reader r = rt_reader_over(text);
     bool is_big_endian = rt_read_be16(&r) == 0xfeff;
@@ -24,23 +24,27 @@ static void utf16_convert(struct rt_bytes text, struct rt_buf *out) {
             is_valid = (low & HALF_MASK) == LOW;
             if (is_valid) code = PLANE + ((code - HIGH) << HALF_BITS) + (low - LOW);
         }
-        rt_buf_append(out, RT_BYTES(encoded, is_valid ? rt_utf8_encode(code, encoded) : 1));
+        rt_write_bytes(w, RT_BYTES(encoded, is_valid ? rt_utf8_encode(code, encoded) : 1));
     }
 }
 
-json_t *amqp_object_parse(struct rt_bytes text, struct rt_why *why) {
+struct rt_bytes amqp_text_to_utf8(struct rt_bytes text, struct rt_arena *arena) {
     const struct rt_bytes mark = RT_BYTES_LITERAL("\xef\xbb\xbf");
-    struct rt_buf converted = {0};
+    if (rt_bytes_starts_with(text, mark)) return rt_bytes_skip(text, mark.size);
+    if (!rt_bytes_starts_with(text, RT_BYTES_LITERAL("\xff\xfe")) &&
+        !rt_bytes_starts_with(text, RT_BYTES_LITERAL("\xfe\xff")))
+        return text;
+    size_t size_max = text.size / 2 * 3;
+    uint8_t *converted = rt_arena_alloc(arena, size_max);
+    struct rt_writer w = rt_writer_over(converted, size_max);
+    utf16_convert(text, &w);
+    return RT_BYTES(converted, w.written);
+}
+
+json_t *amqp_object_parse(struct rt_bytes text, struct rt_why *why) {
     json_error_t error;
-    if (rt_bytes_starts_with(text, RT_BYTES_LITERAL("\xff\xfe")) ||
-        rt_bytes_starts_with(text, RT_BYTES_LITERAL("\xfe\xff"))) {
-        utf16_convert(text, &converted);
-        text = rt_buf_bytes(&converted);
-    }
-    if (rt_bytes_starts_with(text, mark)) text = rt_bytes_skip(text, mark.size);
     json_t *value =
         json_loadb(text.size ? (const char *)text.data : "", text.size, JSON_ALLOW_NUL, &error);
-    rt_buf_fini(&converted);
     if (json_is_object(value)) return value;
     if (value)
         rt_why_set(why, RT_EINVAL, "the body must be a JSON object");

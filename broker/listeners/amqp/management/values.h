@@ -7,8 +7,10 @@
 #include "proto/amqp/properties.h"
 #include "runtime/arena.h"
 
-// Accepts UTF-8, and UTF-16 with a byte order mark, as PowerShell writes it. Returns NULL and sets
-// `why` unless the text is one JSON object.
+// Accepts UTF-8, and UTF-16 with a byte order mark, as PowerShell writes it. The result has no
+// mark.
+struct rt_bytes amqp_text_to_utf8(struct rt_bytes text, struct rt_arena *arena);
+// Returns NULL and sets `why` unless the text is one JSON object in UTF-8.
 json_t *amqp_object_parse(struct rt_bytes text, struct rt_why *why);
 
 struct rt_bytes amqp_member_bytes(const json_t *object, const char *name);  // empty if no string

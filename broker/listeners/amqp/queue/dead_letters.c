@@ -252,7 +252,7 @@ static const struct amqp_message *letter_compose(const struct letter *letter) {
                                     &death);
 }
 
-// Publishes the copies, if there are any. False: the letter waits for its body or for a sync.
+// Publishes the copies, if there are any. False: the letter waits for its body, a sync or its turn.
 static bool letter_route(struct letter *letter) {
     struct amqp_dead_letters *letters = letter->letters;
     struct amqp_taken *taken = letter->taken;
@@ -262,7 +262,13 @@ static bool letter_route(struct letter *letter) {
     if (letters->syncing_number != letters->synced_number) return false;
 
     const struct amqp_message *message = letter_compose(letter);
-    struct amqp_route route = amqp_route_message(letters->queue->hold.vhost, message);
+    struct amqp_route route = amqp_route_dead_letter(letters->queue->hold.vhost, message);
+    if (route.due_ns) {
+        (void)amqp_queue_await(letters->queue, route.due_ns);  // that time is in the future
+        amqp_message_drop(message);
+        return false;
+    }
+    letter->has_failed |= route.is_too_costly;  // It stays in its queue until the bindings change.
     bool is_final = letter->number <= letters->synced_number || (route.count && !route.needs_sync);
     if (is_final) {
         if (taken) copies_reserve(taken, route.count);

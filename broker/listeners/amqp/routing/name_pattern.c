@@ -121,6 +121,13 @@ bool amqp_name_pattern_matches(const struct amqp_name_pattern *pattern, struct r
     return true;
 }
 
+size_t amqp_name_pattern_size(const struct amqp_name_pattern *pattern) {
+    size_t size = sizeof(*pattern);
+    for (size_t i = 0; i < pattern->count; i++)
+        size += rt_pattern_size(pattern->conditions[i].whole);
+    return size;
+}
+
 void amqp_name_pattern_free(struct amqp_name_pattern *pattern) {
     for (size_t i = 0; pattern && i < pattern->count; i++)
         rt_pattern_free(pattern->conditions[i].whole);

@@ -15,6 +15,7 @@ struct amqp_name_pattern;
 // Returns NULL if the pattern is invalid or not supported.
 struct amqp_name_pattern *amqp_name_pattern_new(struct rt_bytes text, struct rt_why *why);
 bool amqp_name_pattern_matches(const struct amqp_name_pattern *pattern, struct rt_bytes name);
-void amqp_name_pattern_free(struct amqp_name_pattern *pattern);  // accepts NULL
+size_t amqp_name_pattern_size(const struct amqp_name_pattern *pattern);  // of its memory
+void amqp_name_pattern_free(struct amqp_name_pattern *pattern);          // accepts NULL
 
 #endif

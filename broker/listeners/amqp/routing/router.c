@@ -2,7 +2,7 @@
 //
 //   fanout   at the root
 //   direct   at the root's child for the key
-//   topic    at the end of the path of the key's words
+//   topic    at the end of the path of the key's words; neighbouring wildcards have one # at most
 //   headers  at the root's children for conditions, which are fields in canonical form: a rule with
 //            `any` at each of them, and a rule with `all` at the one that has the fewest rules
 #include "broker/listeners/amqp/routing/router.h"
@@ -13,6 +13,11 @@
 #include "runtime/digest/siphash.h"
 #include "runtime/hash.h"
 #include "runtime/list.h"
+
+// What the allocator and the hash tables add.
+enum { ALLOCATION_BYTES = 32, TABLE_BYTES = 128 };
+// Sorting headers, or walking over routing keys, takes one step for so many bytes.
+enum { BYTES_PER_STEP = 4 };
 
 struct router_node {
     UT_hash_handle hh;  // in the parent's `children`, unless the node is a wildcard
@@ -56,7 +61,13 @@ static struct word word_of(const struct amqp_router *router, struct rt_bytes tex
     return (struct word){text, (unsigned)rt_siphash(router->secret, 0, text)};
 }
 
-static struct router_node *node_new(struct router_node *parent, struct rt_bytes word) {
+static size_t node_size(size_t word_size) {
+    return sizeof(struct router_node) + word_size + ALLOCATION_BYTES;
+}
+
+static struct router_node *node_new(struct amqp_router *router, struct router_node *parent,
+                                    struct rt_bytes word) {
+    router->resident_size += node_size(word.size);
     struct router_node *node = rt_alloc_zero(1, sizeof(*node) + word.size);
     node->parent = parent;
     rt_list_init(&node->postings);
@@ -70,10 +81,13 @@ static struct router_node *child_find(const struct router_node *parent, struct w
     return child;
 }
 
-static struct router_node *child_ensure(struct router_node *parent, struct word word) {
+static struct router_node *child_ensure(struct amqp_router *router, struct router_node *parent,
+                                        struct rt_bytes text) {
+    const struct word word = word_of(router, text);
     struct router_node *child = child_find(parent, word);
     if (child) return child;
-    child = node_new(parent, word.text);
+    if (!parent->children) router->resident_size += TABLE_BYTES;
+    child = node_new(router, parent, word.text);
     HASH_ADD_KEYPTR_BYHASHVALUE(hh, parent->children, child->word, word.text.size, word.hash,
                                 child);
     return child;
@@ -82,14 +96,17 @@ static struct router_node *child_ensure(struct router_node *parent, struct word 
 static void branch_prune(struct amqp_router *router, struct router_node *node) {
     while (node && !node->posting_count && !node->children && !node->one_word && !node->any_words) {
         struct router_node *parent = node->parent;
-        if (!parent)
+        router->resident_size -= node_size(node->hh.keylen);
+        if (!parent) {
             router->root = NULL;
-        else if (parent->one_word == node)
+        } else if (parent->one_word == node) {
             parent->one_word = NULL;
-        else if (parent->any_words == node)
+        } else if (parent->any_words == node) {
             parent->any_words = NULL;
-        else
+        } else {
             HASH_DEL(parent->children, node);
+            if (!parent->children) router->resident_size -= TABLE_BYTES;
+        }
         rt_free(node);
         node = parent;
     }
@@ -130,6 +147,11 @@ static struct amqp_rule *rule_new(size_t postings_max, struct rt_bytes required,
     return rule;
 }
 
+static size_t rule_size(const struct amqp_rule *rule) {
+    return sizeof(*rule) + rule->posting_count * sizeof(struct posting) + rule->required.size +
+           ALLOCATION_BYTES;
+}
+
 static void rule_post(struct amqp_rule *rule, struct router_node *node) {
     struct posting *posting = &rule->postings[rule->posting_count++];
     *posting = (struct posting){.node = node, .rule = rule};
@@ -137,18 +159,30 @@ static void rule_post(struct amqp_rule *rule, struct router_node *node) {
     node->posting_count++;
 }
 
-static struct router_node *topic_path_ensure(const struct amqp_router *router,
-                                             struct rt_bytes key) {
+static struct router_node *wildcard_ensure(struct amqp_router *router, struct router_node *parent,
+                                           struct router_node **wildcard) {
+    if (!*wildcard) *wildcard = node_new(router, parent, RT_BYTES(NULL, 0));
+    return *wildcard;
+}
+
+// A run of wildcards matches the same keys as its * followed by one #. So "#.*.#" takes the path
+// of "*.#", and a # has no wildcard as its child.
+static struct router_node *topic_path_ensure(struct amqp_router *router, struct rt_bytes key) {
     struct router_node *node = router->root;
     struct rt_bytes text;
+    bool owes_any_words = false;
     for (size_t at = 0; word_next(key, &at, &text);) {
-        struct router_node **wildcard = NULL;
-        if (rt_bytes_equal(text, RT_BYTES_LITERAL("*"))) wildcard = &node->one_word;
-        if (rt_bytes_equal(text, RT_BYTES_LITERAL("#"))) wildcard = &node->any_words;
-        if (wildcard && !*wildcard) *wildcard = node_new(node, text);
-        node = wildcard ? *wildcard : child_ensure(node, word_of(router, text));
+        if (rt_bytes_equal(text, RT_BYTES_LITERAL("#"))) {
+            owes_any_words = true;
+        } else if (rt_bytes_equal(text, RT_BYTES_LITERAL("*"))) {
+            node = wildcard_ensure(router, node, &node->one_word);
+        } else {
+            if (owes_any_words) node = wildcard_ensure(router, node, &node->any_words);
+            owes_any_words = false;
+            node = child_ensure(router, node, text);
+        }
     }
-    return node;
+    return owes_any_words ? wildcard_ensure(router, node, &node->any_words) : node;
 }
 
 // Appends the arguments that are compared with headers, and returns their number.
@@ -167,12 +201,12 @@ static size_t conditions_select(struct rt_bytes arguments, bool includes_x, stru
     return count;
 }
 
-static struct router_node *rarest_condition_ensure(const struct amqp_router *router,
+static struct router_node *rarest_condition_ensure(struct amqp_router *router,
                                                    struct rt_bytes conditions) {
     struct router_node *rarest = NULL;
     struct field field;
     for (struct rt_reader r = rt_reader_over(conditions); field_next(&r, &field);) {
-        struct router_node *node = child_ensure(router->root, word_of(router, field.encoded));
+        struct router_node *node = child_ensure(router, router->root, field.encoded);
         if (!node->posting_count) return node;
         if (!rarest || node->posting_count < rarest->posting_count) rarest = node;
     }
@@ -195,30 +229,33 @@ static struct amqp_rule *headers_rule_add(struct amqp_router *router, struct rt_
         rule = rule_new(count, RT_BYTES(NULL, 0), target);
         for (struct rt_reader r = rt_reader_over(rt_buf_bytes(&conditions));
              field_next(&r, &field);)
-            rule_post(rule, child_ensure(router->root, word_of(router, field.encoded)));
+            rule_post(rule, child_ensure(router, router->root, field.encoded));
         branch_prune(router, router->root);
     } else {
         rule = rule_new(1, rt_buf_bytes(&conditions), target);
         rule_post(rule, rarest_condition_ensure(router, rule->required));
     }
     rt_buf_fini(&conditions);
+    router->resident_size += rule_size(rule);
     return rule;
 }
 
 struct amqp_rule *amqp_router_add(struct amqp_router *router, struct rt_bytes key,
                                   struct rt_bytes arguments, void *target) {
     assert(router->kind != AMQP_ROUTER_UNKNOWN);
-    if (!router->root) router->root = node_new(NULL, RT_BYTES(NULL, 0));
+    if (!router->root) router->root = node_new(router, NULL, RT_BYTES(NULL, 0));
     if (router->kind == AMQP_ROUTER_HEADERS) return headers_rule_add(router, arguments, target);
     struct amqp_rule *rule = rule_new(1, RT_BYTES(NULL, 0), target);
     struct router_node *node = router->root;
-    if (router->kind == AMQP_ROUTER_DIRECT) node = child_ensure(node, word_of(router, key));
+    if (router->kind == AMQP_ROUTER_DIRECT) node = child_ensure(router, node, key);
     if (router->kind == AMQP_ROUTER_TOPIC) node = topic_path_ensure(router, key);
     rule_post(rule, node);
+    router->resident_size += rule_size(rule);
     return rule;
 }
 
 void amqp_router_remove(struct amqp_router *router, struct amqp_rule *rule) {
+    router->resident_size -= rule_size(rule);
     for (size_t i = 0; i < rule->posting_count; i++) {
         struct posting *posting = &rule->postings[i];
         rt_list_remove(&posting->link);
@@ -246,12 +283,12 @@ static void *const *pointers_of(const struct rt_buf *array, size_t *count) {
 }
 
 // Both tables are canonical, so their names have the same order.
-static bool headers_satisfy(struct rt_bytes headers, struct rt_bytes conditions) {
-    struct rt_reader rest = rt_reader_over(headers);
+static bool headers_satisfy(struct amqp_matches *matches, struct rt_bytes conditions) {
+    struct rt_reader rest = rt_reader_over(rt_buf_bytes(&matches->headers));
     struct field condition, header;
     for (struct rt_reader r = rt_reader_over(conditions); field_next(&r, &condition);) {
         do {
-            if (!field_next(&rest, &header)) return false;
+            if (--matches->steps_left < 0 || !field_next(&rest, &header)) return false;
         } while (!rt_bytes_equal(header.name, condition.name));
         if (condition.value.kind != PROTO_AMQP_VOID &&
             !rt_bytes_equal(header.encoded, condition.encoded))
@@ -266,8 +303,7 @@ static void node_report(const struct search *search, struct router_node *node) {
     node->reported = search->stamp;
     rt_list_each (link, &node->postings) {
         const struct amqp_rule *rule = rt_container_of(link, struct posting, link)->rule;
-        if (!rule->required.size ||
-            headers_satisfy(rt_buf_bytes(&matches->headers), rule->required))
+        if (!rule->required.size || headers_satisfy(matches, rule->required))
             pointer_push(&matches->found, rule->target);
     }
 }
@@ -280,6 +316,7 @@ static void headers_match(const struct search *search, struct rt_bytes headers) 
     static const struct proto_amqp_value any_value = {.kind = PROTO_AMQP_VOID};
     struct rt_buf *sorted = &search->matches->headers, *presence = &search->matches->active;
     struct field header;
+    search->matches->steps_left -= (int64_t)(headers.size / BYTES_PER_STEP);
     rt_buf_clear(sorted);
     proto_amqp_table_canonicalize(sorted, headers);
     node_report(search, search->router->root);
@@ -291,11 +328,19 @@ static void headers_match(const struct search *search, struct rt_bytes headers) 
     }
 }
 
-// A # may stand for no word, so it becomes active with its parent.
+static bool takes_any_words(const struct router_node *node) {
+    return node->parent && node->parent->any_words == node;
+}
+
+// A # may stand for no word, so it becomes active with its parent. At the end of a path it matches
+// the rest of the key, whatever that is.
 static void node_activate(const struct search *search, struct router_node *node) {
     for (; node && node->activated != search->router->stamp; node = node->any_words) {
         node->activated = search->router->stamp;
-        pointer_push(&search->matches->following, node);
+        if (takes_any_words(node) && !node->children)
+            node_report(search, node);
+        else
+            pointer_push(&search->matches->following, node);
     }
 }
 
@@ -317,10 +362,12 @@ static void topic_match(const struct search *search, struct rt_bytes key) {
     node_activate(search, search->router->root);
     void *const *nodes = active_nodes_take(search, &count);
     for (size_t at = 0; count && word_next(key, &at, &text);) {
+        search->matches->steps_left -= (int64_t)count + 1;
+        if (search->matches->steps_left < 0) return;
         struct word word = word_of(search->router, text);
         for (size_t i = 0; i < count; i++) {
             struct router_node *node = nodes[i];
-            if (node->parent && node->parent->any_words == node) node_activate(search, node);
+            if (takes_any_words(node)) node_activate(search, node);
             node_activate(search, node->one_word);
             node_activate(search, child_find(node, word));
         }
@@ -334,8 +381,10 @@ static void search_run(const struct search *search, const struct amqp_message *m
     struct rt_bytes key;
     if (kind == AMQP_ROUTER_FANOUT) return node_report(search, search->router->root);
     if (kind == AMQP_ROUTER_HEADERS) return headers_match(search, message->headers);
+    search->matches->steps_left -=
+        (int64_t)((message->cc.size + message->bcc.size) / BYTES_PER_STEP);
     for (struct amqp_key_walk keys = amqp_message_keys(message);
-         amqp_message_next_key(&keys, &key);) {
+         search->matches->steps_left >= 0 && amqp_message_next_key(&keys, &key);) {
         if (kind == AMQP_ROUTER_TOPIC)
             topic_match(search, key);
         else

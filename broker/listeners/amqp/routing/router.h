@@ -20,6 +20,7 @@ struct amqp_router {
     uint64_t secret;  // for hash tables
     struct router_node *root;
     uint64_t stamp;
+    size_t resident_size;  // of its nodes and rules
 };
 
 struct amqp_rule;
@@ -32,6 +33,9 @@ void amqp_router_remove(struct amqp_router *router, struct amqp_rule *rule);
 struct amqp_matches {
     void *const *targets;  // results: those of the matching rules; a target may repeat
     size_t count;
+    // Set by the caller, and counted down. A step takes about 20 ns. Below 0 the search has
+    // stopped, and its results are incomplete. Reporting a rule is free, since it happens once.
+    int64_t steps_left;
     struct rt_buf found, active, following, headers;  // private
 };
 void amqp_router_match(struct amqp_router *router, const struct amqp_message *message,

@@ -7,6 +7,9 @@
 #include "proto/amqp/tables.h"
 #include "runtime/digest/siphash.h"
 
+// What the allocator, the hash tables, an end and the watch of the folder add to a record.
+enum { ITEM_BYTES = 256 };
+
 // Stored bindings have these ids.
 static const struct {
     uint64_t id;
@@ -103,7 +106,9 @@ static void binding_activate(struct amqp_model *model, struct amqp_binding_item 
     binding->is_to_exchange = to->exchange != NULL;
     binding->destination =
         to->exchange ? to->exchange->exchange.name : to->queue->queue.address.name;
+    model->resident_size -= source->router.resident_size;
     self->rule = amqp_router_add(&source->router, binding->key, binding->arguments, to);
+    model->resident_size += source->router.resident_size;
     rt_list_remove(&self->item.link);
     source->active_count++;
     exchange_note_use(model, source);
@@ -112,7 +117,9 @@ static void binding_activate(struct amqp_model *model, struct amqp_binding_item 
 static void binding_deactivate(struct amqp_model *model, struct amqp_binding_item *self) {
     struct amqp_exchange_item *source = self->source->exchange;
     if (!self->rule) return;
+    model->resident_size -= source->router.resident_size;
     amqp_router_remove(&source->router, self->rule);
+    model->resident_size += source->router.resident_size;
     self->rule = NULL;
     rt_list_push_back(&model->orphans, &self->item.link);
     source->active_count--;
@@ -210,6 +217,7 @@ static void queue_add(struct amqp_model *model, struct amqp_queue_item *self,
                       const struct amqp_record *record) {
     struct rt_bytes name = record->name;
     queue_define(model, self, record);
+    model->resident_size += self->topic.capacity + self->pulsar_topic.capacity;
     if (record->kind == AMQP_RECORD_TOMBSTONE)
         return rt_list_push_back(&model->tombstones, &self->item.link);
     self->end = end_ensure(model, record->id);
@@ -230,6 +238,7 @@ static void queue_remove(struct amqp_model *model, struct amqp_queue_item *self,
         self->end = NULL;
         amqp_queue_watches_tell(self, news);
     }
+    model->resident_size -= self->topic.capacity + self->pulsar_topic.capacity;
     rt_buf_fini(&self->topic);
     rt_buf_fini(&self->pulsar_topic);
 }
@@ -244,8 +253,15 @@ static void policy_add(struct amqp_model *model, struct amqp_policy_item *self,
                                         .is_of_operator = record->flags & AMQP_RECORD_OF_OPERATOR};
     self->pattern = amqp_name_pattern_new(record->pattern, NULL);
     assert(self->pattern);
+    model->resident_size += amqp_name_pattern_size(self->pattern);
     rt_list_push_back(&model->policies, &self->item.link);
     model->policy_count++;
+}
+
+static void policy_remove(struct amqp_model *model, struct amqp_policy_item *self) {
+    model->resident_size -= amqp_name_pattern_size(self->pattern);
+    amqp_name_pattern_free(self->pattern);
+    model->policy_count--;
 }
 
 // ITEMS
@@ -256,6 +272,10 @@ static size_t item_size(unsigned kind) {
     if (kind == AMQP_RECORD_POLICY) return sizeof(struct amqp_policy_item);
     return kind && kind != AMQP_RECORD_DEFAULTS ? sizeof(struct amqp_queue_item)
                                                 : sizeof(struct amqp_item);
+}
+
+static size_t item_resident_size(const struct amqp_item *item) {
+    return item->key.text[0] ? item_size(item->kind) + item->data.size + ITEM_BYTES : 0;
 }
 
 // Returns the struct for the kind, with only its item filled in.
@@ -272,7 +292,7 @@ static void *item_new(struct amqp_model *model, const struct broker_folder_recor
     rt_list_init(&item->link);
     unsigned hash = hash_of(model, change->key);
     HASH_ADD_KEYPTR_BYHASHVALUE(hh, model->items, item->key.text, AMQP_KEY_SIZE, hash, item);
-    model->data_size += item->data.size;
+    model->resident_size += item_resident_size(item);
     return item;
 }
 
@@ -297,7 +317,7 @@ static void item_add(struct amqp_model *model, struct amqp_item *item) {
 static void item_remove(struct amqp_model *model, struct amqp_item *item,
                         enum amqp_queue_news news) {
     if (item->key.text[0]) HASH_DEL(model->items, item);
-    model->data_size -= item->data.size;
+    model->resident_size -= item_resident_size(item);
     switch ((enum amqp_record_kind)item->kind) {
     case AMQP_RECORD_EXCHANGE: exchange_remove(model, (void *)item); break;
     case AMQP_RECORD_QUEUE:
@@ -307,10 +327,7 @@ static void item_remove(struct amqp_model *model, struct amqp_item *item,
         model->defaults = RT_BYTES(NULL, 0);
         model->defaults_to_quorum = false;
         break;
-    case AMQP_RECORD_POLICY:
-        amqp_name_pattern_free(rt_container_of(item, struct amqp_policy_item, item)->pattern);
-        model->policy_count--;
-        break;
+    case AMQP_RECORD_POLICY: policy_remove(model, (void *)item); break;
     }
     rt_list_remove(&item->link);
 }
@@ -363,6 +380,7 @@ rt_err amqp_model_apply(struct amqp_model *model, const struct broker_folder_rec
     if (as_policy(former) || as_policy(added))
         amqp_policies_replace(model, as_policy(former), as_policy(added));
     rt_free(former);
+    if (model->budget) rt_charge_set(&model->charge, model->budget, model->resident_size);
     return is_unreadable ? RT_ECORRUPT : RT_OK;
 }
 
@@ -399,7 +417,8 @@ static struct amqp_item *item_to_clear(const struct amqp_model *model) {
 void amqp_model_clear(struct amqp_model *model) {
     for (struct amqp_item *item; (item = item_to_clear(model)) != NULL; rt_free(item))
         item_remove(model, item, AMQP_NEWS_VHOST_GONE);
-    assert(!model->ends && !model->data_size);
+    assert(!model->ends && !model->resident_size);
+    rt_charge_end(&model->charge);
 }
 
 void amqp_model_fini(struct amqp_model *model) {

@@ -9,6 +9,7 @@
 #include "broker/listeners/amqp/topology/record.h"
 #include "broker/listeners/amqp/topology/route.h"
 #include "broker/service/documents/folder.h"
+#include "runtime/account.h"
 #include "runtime/hash.h"
 
 #define AMQP_DELAYED_TYPE "x-delayed-message"
@@ -77,7 +78,11 @@ struct amqp_model {
     const char *name;
     uint64_t secret;
     uint64_t clock;  // counts the changes
-    size_t data_size, policy_count;
+    size_t policy_count;
+    size_t resident_size;      // of the records, with their routers and patterns
+    struct rt_budget *budget;  // is charged with that size; may be NULL
+    unsigned copies;           // the loops, each of which may have such a model
+    struct rt_charge charge;
     struct rt_bytes defaults;  // the arguments of that record
     bool defaults_to_quorum;
     struct amqp_item *items;  // by key; without the built-in exchanges

@@ -8,6 +8,9 @@
 // A queue is deleted in one write with so many of its bindings. The sweep removes the others.
 enum { BINDINGS_WITH_QUEUE_MAX = 16, ARENA_CHUNK_SIZE = 512 };
 
+// Room that a new record needs in the budget. Few records take more.
+enum { RECORD_BYTES = 4096 };
+
 struct planner {
     struct amqp_plan *plan;
     const struct amqp_model *model;
@@ -60,13 +63,19 @@ static enum proto_amqp_code record_create(const struct planner *self,
     enum broker_folder_verb verb =
         is_ephemeral ? BROKER_FOLDER_CREATE_EPHEMERAL : BROKER_FOLDER_CREATE;
     if (HASH_COUNT(model->items) >= AMQP_VHOST_RECORDS_MAX ||
-        model->data_size >= AMQP_VHOST_BYTES_MAX ||
+        model->resident_size >= AMQP_VHOST_BYTES_MAX ||
         (record->kind == AMQP_RECORD_POLICY && model->policy_count >= AMQP_VHOST_POLICIES_MAX))
         return proto_amqp_error_set(
             self->subject.error, PROTO_AMQP_PRECONDITION_FAILED,
-            "a limit in vhost '%s' is reached: %d definitions, %d MiB of them, or %d policies",
+            "a limit in vhost '%s' is reached: %d definitions, %d MiB of memory, or %d policies",
             model->name, AMQP_VHOST_RECORDS_MAX, AMQP_VHOST_BYTES_MAX >> 20,
             AMQP_VHOST_POLICIES_MAX);
+    if (model->budget && !rt_budget_admits(model->budget, (size_t)model->copies * RECORD_BYTES)) {
+        rt_budget_count_refusal(model->budget);
+        return proto_amqp_error_set(
+            self->subject.error, PROTO_AMQP_PRECONDITION_FAILED,
+            "the tenant of vhost '%s' has used up its share of the broker's memory", model->name);
+    }
     record_store(self->plan, verb, record);
     marker_edit(self->plan, verb, record->id);
     return PROTO_AMQP_OK;

@@ -12,7 +12,7 @@
 enum {
     AMQP_ARGUMENTS_SIZE_MAX = 16 << 10,
     AMQP_VHOST_RECORDS_MAX = 1000000,
-    AMQP_VHOST_BYTES_MAX = 128 << 20,
+    AMQP_VHOST_BYTES_MAX = 128 << 20,  // resident, on one loop
     AMQP_VHOST_POLICIES_MAX = 1024
 };
 

@@ -6,6 +6,10 @@
 
 #define DELAY_MS_MAX UINT32_MAX
 
+// A message may take about 5 ms, and more in a large vhost, whose bindings it may all match.
+enum { STEPS_MAX = 250000, STEPS_PER_RECORD = 4, HEADER_BYTES_PER_STEP = 16 };
+enum { LETTER_NS_PER_STEP = 100, LETTER_CREDIT_NS = 2000000 };
+
 struct hop {
     struct amqp_exchange_item *exchange;
     uint64_t delay_ms;
@@ -59,7 +63,10 @@ static void named_queues_reach(struct amqp_model *model, const struct amqp_messa
 static void hop_follow(struct amqp_model *model, struct hop hop, const struct amqp_message *message,
                        struct amqp_route *route) {
     struct amqp_matches *matches = &model->matches;
-    if (hop.exchange->delays) hop.delay_ms = delay_of(message);
+    if (hop.exchange->delays) {
+        hop.delay_ms = delay_of(message);
+        matches->steps_left -= (int64_t)(message->headers.size / HEADER_BYTES_PER_STEP);
+    }
     amqp_router_match(&hop.exchange->router, message, matches);
     for (size_t i = 0; i < matches->count; i++) end_reach(model, matches->targets[i], hop.delay_ms);
     if (matches->count || !hop.exchange->alternate.size) return;
@@ -69,7 +76,12 @@ static void hop_follow(struct amqp_model *model, struct hop hop, const struct am
     route->needs_sync = true;
 }
 
+static int64_t steps_max(const struct amqp_model *model) {
+    return STEPS_MAX + STEPS_PER_RECORD * (int64_t)HASH_COUNT(model->items);
+}
+
 struct amqp_route amqp_model_route(struct amqp_model *model, const struct amqp_message *message) {
+    model->matches.steps_left = steps_max(model);
     const struct amqp_exchange_item *first = amqp_model_exchange(model, message->exchange);
     if (!first) return (struct amqp_route){.needs_sync = true};
     struct amqp_route route = {.exchange = &first->exchange};
@@ -84,6 +96,8 @@ struct amqp_route amqp_model_route(struct amqp_model *model, const struct amqp_m
         struct hop hop;
         memcpy(&hop, model->hops.data + at, sizeof(hop));
         hop_follow(model, hop, message, &route);
+        if (model->matches.steps_left < 0)
+            return (struct amqp_route){.exchange = route.exchange, .is_too_costly = true};
     }
     route.targets = (const void *)model->targets.data;
     route.count = model->targets.size / sizeof(*route.targets);
@@ -95,12 +109,29 @@ struct amqp_route amqp_route_message(struct amqp_vhost *vhost, const struct amqp
     return amqp_model_route(&vhost->model, message);
 }
 
+struct amqp_route amqp_route_dead_letter(struct amqp_vhost *vhost,
+                                         const struct amqp_message *message) {
+    uint64_t now_ns = rt_loop_now(vhost->server->loop);
+    if (vhost->letters_paid_ns > now_ns + LETTER_CREDIT_NS)
+        return (struct amqp_route){.due_ns = vhost->letters_paid_ns};
+    const struct amqp_route route = amqp_model_route(&vhost->model, message);
+    uint64_t steps = (uint64_t)(steps_max(&vhost->model) - vhost->model.matches.steps_left);
+    if (vhost->letters_paid_ns < now_ns) vhost->letters_paid_ns = now_ns;
+    vhost->letters_paid_ns += steps * LETTER_NS_PER_STEP;
+    return route;
+}
+
 enum proto_amqp_code amqp_route_check(const struct amqp_vhost *vhost,
                                       const struct amqp_route *route,
                                       const struct amqp_message *message,
                                       struct proto_amqp_error *error) {
     const struct amqp_resource exchange = {"exchange", message->exchange, vhost->model.name, error};
     if (!route->exchange) return amqp_refuse_missing(&exchange);
+    if (route->is_too_costly)
+        return proto_amqp_error_set(
+            error, PROTO_AMQP_PRECONDITION_FAILED,
+            "too many routing keys or headers for the bindings of " AMQP_RESOURCE,
+            AMQP_RESOURCE_OF(&exchange));
     if (!route->exchange->is_internal) return PROTO_AMQP_OK;
     return proto_amqp_error_set(error, PROTO_AMQP_ACCESS_REFUSED,
                                 "cannot publish to internal " AMQP_RESOURCE,

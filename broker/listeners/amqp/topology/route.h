@@ -18,11 +18,19 @@ struct amqp_route {
     // No queue was found, an alternate exchange was used, or a key names a missing queue. Unless
     // the caller has synced since the message arrived, it does so and routes again.
     bool needs_sync;
+    bool
+        is_too_costly;  // Matching has taken too many steps. The targets are unknown, and left out.
+    uint64_t due_ns;    // of a dead letter that was not routed: when to try again
 };
 
 // Uses the message's exchange, its keys with CC and BCC, and its headers.
 struct amqp_route amqp_route_message(struct amqp_vhost *vhost, const struct amqp_message *message);
-// For the publish of a client: sets 404 for a missing exchange, and 403 for an internal one.
+// The same for a dead letter, whose time no connection pays for. The dead letters of a vhost get
+// about a fifth of a loop for their matching.
+struct amqp_route amqp_route_dead_letter(struct amqp_vhost *vhost,
+                                         const struct amqp_message *message);
+// For the publish of a client: sets 404 for a missing exchange, 403 for an internal one, and 406
+// for a route that is too costly.
 enum proto_amqp_code amqp_route_check(const struct amqp_vhost *vhost,
                                       const struct amqp_route *route,
                                       const struct amqp_message *message,

@@ -2,6 +2,7 @@
 
 #include <assert.h>
 
+#include "broker/service/identity/space_account.h"
 #include "runtime/digest/siphash.h"
 
 void amqp_topology_unref(struct amqp_server *server) {
@@ -83,6 +84,9 @@ struct amqp_vhost *amqp_vhost_new(struct amqp_server *server, struct rt_bytes sp
     rt_buf_append(&vhost->name, RT_BYTES("", 1));
     amqp_model_init(&vhost->model, rt_buf_bytes(&vhost->space), (const char *)vhost->name.data,
                     topology->secret);
+    vhost->account = broker_space_account(server->loop, space);
+    vhost->model.budget = rt_state_budget(server->loop, vhost->account);
+    vhost->model.copies = server->service->count;
     rt_list_init(&vhost->opening);
     rt_list_init(&vhost->holds);
     rt_list_init(&vhost->told);
@@ -117,6 +121,7 @@ void amqp_vhost_free(struct amqp_vhost *vhost) {
     rt_list_remove(&vhost->link);
     rt_flush_forget(vhost->server->loop, &vhost->step);
     amqp_model_fini(&vhost->model);
+    rt_account_drop(vhost->account);
     rt_buf_fini(&vhost->space);
     rt_buf_fini(&vhost->name);
     rt_free(vhost);

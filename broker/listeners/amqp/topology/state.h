@@ -26,6 +26,7 @@ struct amqp_vhost {
     struct rt_list link;  // after its end
     struct amqp_server *server;
     struct rt_buf space, name;
+    struct rt_account *account;  // of its tenant; held
     struct amqp_model model;
     struct amqp_keeper *keeper;  // on the first loop, until the end
     bool is_ready;
@@ -35,6 +36,7 @@ struct amqp_vhost {
     struct rt_list next_syncs, syncs;     // before their job is sent, and afterwards
     bool is_syncing;
     uint64_t trusted_until_ns;  // so long the copy answers repeated declares and binds by itself
+    uint64_t letters_paid_ns;   // when the routing of dead letters so far is paid for
     size_t job_count;
     uint32_t changes[AMQP_SUBJECT_BUCKETS];  // under way, by their subjects
     struct rt_task join;
