@@ -22,6 +22,8 @@ enum { BROKER_FORM_MARK_FIELD = 1001, BROKER_FORM_HEADERS_FIELD, BROKER_FORM_TIM
 struct broker_form_scratch {
     struct rt_buf plain, built, packed, metadata, text, headers;
     struct rt_expander *expander;
+    // A payload of Pulsar that expands to more is unreadable. 0: BROKER_FORM_PULSAR_PLAIN_MAX.
+    size_t pulsar_plain_max;
 };
 // Frees the buffers that a large entry has grown. For a scratch that is kept.
 void broker_form_scratch_trim(struct broker_form_scratch *scratch);

@@ -83,13 +83,15 @@ struct form_metadata form_metadata_read(const struct proto_pulsar_entry *entry) 
     return self;
 }
 
-bool form_payload_expand(const struct form_metadata *metadata, struct rt_buf *plain,
+bool form_payload_expand(const struct form_metadata *metadata, struct broker_form_scratch *scratch,
                          struct rt_bytes *payload) {
+    struct rt_buf *plain = &scratch->plain;
     struct rt_bytes packed = *payload;
     if (metadata->count > BROKER_FORM_RECORDS_MAX) return false;
     if (!metadata->compression) return true;
     if (metadata->compression >= RT_CODEC_COUNT ||
-        metadata->plain_size > BROKER_FORM_PULSAR_PLAIN_MAX)
+        metadata->plain_size > BROKER_FORM_PULSAR_PLAIN_MAX ||
+        (scratch->pulsar_plain_max && metadata->plain_size > scratch->pulsar_plain_max))
         return false;
     rt_buf_clear(plain);
     rt_buf_reserve(plain, metadata->plain_size + 1);

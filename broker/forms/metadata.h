@@ -29,7 +29,7 @@ struct form_metadata {
 
 struct form_metadata form_metadata_read(const struct proto_pulsar_entry *entry);
 // Expands a compressed payload of Pulsar into `plain`. False: it is damaged, or beyond a limit.
-bool form_payload_expand(const struct form_metadata *metadata, struct rt_buf *plain,
+bool form_payload_expand(const struct form_metadata *metadata, struct broker_form_scratch *scratch,
                          struct rt_bytes *payload);
 // Reads the next message of a batch. Returns false if it is malformed.
 bool form_message_next(struct rt_reader *payload, struct form_message *message);

@@ -182,10 +182,8 @@ static struct rt_slice entry_join(struct rt_buf *head, struct rt_bytes rest, siz
     return (struct rt_slice){.slab = slab, .data = slab->data + headroom, .size = size};
 }
 
-struct rt_slice broker_batch_recompress(struct broker_form_scratch *scratch,
-                                        struct proto_kafka_batch *batch,
-                                        enum proto_kafka_compression codec, size_t size_max,
-                                        struct rt_slab_pool *pool) {
+bool broker_batch_recompress(struct broker_form_scratch *scratch, struct proto_kafka_batch *batch,
+                             enum proto_kafka_compression codec, size_t size_max) {
     struct proto_kafka_batch changed = *batch;
     struct rt_reader plain;
     rt_err err = form_batch_expand(scratch, batch, BROKER_FORM_PLAIN_MAX, &plain);
@@ -193,11 +191,9 @@ struct rt_slice broker_batch_recompress(struct broker_form_scratch *scratch,
     changed.attributes &= (uint16_t)~PROTO_KAFKA_BATCH_COMPRESSION;
     changed.attributes |= (uint16_t)codec;
     form_batch_pack(scratch, &changed, rt_read_rest(&plain));
-    if (changed.records.size > size_max) return (struct rt_slice){0};
-    const struct rt_slice records = entry_join(&(struct rt_buf){0}, changed.records, 0, pool);
+    if (changed.records.size > size_max) return false;
     *batch = changed;
-    batch->records = rt_slice_bytes(records);
-    return records;
+    return true;
 }
 
 struct rt_slice broker_batch_entry(const struct proto_kafka_batch *batch,

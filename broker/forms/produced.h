@@ -49,12 +49,10 @@ struct broker_batch_verdict broker_batch_check(struct broker_form_scratch *scrat
                                                const struct broker_batch_rules *rules,
                                                struct proto_kafka_batch *batch);
 
-// Gives a batch that has passed the check another codec, and returns the holder of its new records.
-// If these have more than `size_max` bytes, the batch stays as it is and the slice is empty.
-struct rt_slice broker_batch_recompress(struct broker_form_scratch *scratch,
-                                        struct proto_kafka_batch *batch,
-                                        enum proto_kafka_compression codec, size_t size_max,
-                                        struct rt_slab_pool *pool);
+// Gives a batch that has passed the check another codec. Its new records are in the scratch.
+// Returns false, and leaves the batch as it is, if they have more than `size_max` bytes.
+bool broker_batch_recompress(struct broker_form_scratch *scratch, struct proto_kafka_batch *batch,
+                             enum proto_kafka_compression codec, size_t size_max);
 
 struct broker_batch_envelope {
     struct rt_bytes producer_name;

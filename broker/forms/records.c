@@ -36,7 +36,7 @@ static bool messages_max_timestamp(struct broker_form_scratch *scratch,
     struct rt_bytes payload = entry->payload;
     struct form_message message;
     if (metadata.is_marker || metadata.is_encrypted || metadata.chunks > 1 ||
-        !form_payload_expand(&metadata, &scratch->plain, &payload))
+        !form_payload_expand(&metadata, scratch, &payload))
         return false;
     struct rt_reader r = rt_reader_over(payload);
     for (uint32_t i = 0; i < metadata.count; i++) {

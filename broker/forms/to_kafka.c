@@ -72,7 +72,7 @@ static void message_add(struct conversion *self, const struct form_message *mess
 // Returns false if the messages cannot be read. Some may have been added.
 static bool messages_add(struct conversion *self, struct rt_bytes payload) {
     struct form_message message = self->metadata.message;
-    if (!form_payload_expand(&self->metadata, &self->scratch->plain, &payload)) return false;
+    if (!form_payload_expand(&self->metadata, self->scratch, &payload)) return false;
     if (!self->metadata.is_batch) {
         message.value = payload;
         message_add(self, &message, 0);

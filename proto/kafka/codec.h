@@ -19,6 +19,15 @@ enum {
     PROTO_KAFKA_STRING_SIZE_MAX = INT16_MAX,  // the encoder cuts a longer string
     // The structs of a request take at most this many bytes.
     PROTO_KAFKA_DECODED_SIZE_MAX = 16 << 20,
+    PROTO_KAFKA_NAMES_MAX = 100000,  // in a request (proto_kafka_counts)
+    PROTO_KAFKA_ITEMS_MAX = 200000,
+};
+
+// What the arrays of a request have, at all depths together.
+struct proto_kafka_counts {
+    size_t names;  // items that are, or begin with, a string or a uuid: topics, groups, members
+    size_t items;  // the others, such as partitions, but not single bytes. Also tagged fields.
+    size_t text_bytes;  // of all strings
 };
 
 struct proto_kafka_table;  // the fields of one struct (table.h)
@@ -62,16 +71,17 @@ void *proto_kafka_new(struct rt_arena *arena, const struct proto_kafka_table *ta
     ((struct proto_kafka_##name *)proto_kafka_new(arena, &proto_kafka_##name##_table, count))
 
 // A `frame` is without its length. Decoded messages borrow from it. RT_ECORRUPT: it is malformed.
-// RT_ETOOBIG: its structs would take more memory than a message may. Bytes behind the last field
-// are ignored, as in Kafka.
+// RT_ETOOBIG: it has more items, or its structs take more memory, than a message may. Bytes behind
+// the last field are ignored, as in Kafka.
 
 // Reads the fields that the headers of all versions have.
 RT_CHECK
 rt_err proto_kafka_header_decode(struct rt_bytes frame, struct proto_kafka_header *header);
-// The version in the frame's header must be one that `api` covers.
+// The version in the frame's header must be one that `api` covers. `counts` may be NULL.
 RT_CHECK
 rt_err proto_kafka_request_decode(const struct proto_kafka_api *api, struct rt_bytes frame,
-                                  struct rt_arena *arena, void **request);
+                                  struct rt_arena *arena, void **request,
+                                  struct proto_kafka_counts *counts);
 // Appends the length, the header and the response to `out`, and a struct proto_kafka_gap for each
 // field with outside bytes to `gaps`, which may be NULL if there are none.
 void proto_kafka_response_encode(const struct proto_kafka_api *api,

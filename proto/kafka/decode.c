@@ -14,8 +14,27 @@ struct decoder {
     struct rt_arena *arena;
     size_t memory_left;
     int16_t version;
-    bool is_flexible, is_too_big;
+    bool is_flexible, is_too_big, is_request;
+    struct proto_kafka_counts counts;
 };
+
+static void fail_too_big(struct decoder *d) {
+    d->is_too_big = true;
+    rt_reader_fail(&d->reader);
+}
+
+static bool counts_are_too_high(const struct decoder *d) {
+    return d->is_request &&
+           (d->counts.names > PROTO_KAFKA_NAMES_MAX || d->counts.items > PROTO_KAFKA_ITEMS_MAX);
+}
+
+static void items_count(struct decoder *d, const struct proto_kafka_field *field, size_t count) {
+    enum proto_kafka_kind first = field->table ? field->table->fields[0].kind : field->kind;
+    if (first == PROTO_KAFKA_KIND_STRING || first == PROTO_KAFKA_KIND_UUID)
+        d->counts.names += count;
+    else if (field->item_size > 1)
+        d->counts.items += count;
+}
 
 static void read_struct(struct decoder *d, const struct proto_kafka_table *table, uint8_t *value);
 
@@ -43,6 +62,8 @@ static struct rt_bytes read_bytes(struct decoder *d, const struct proto_kafka_fi
     bool is_nullable =
         field->shape == PROTO_KAFKA_SHAPE_ONE && proto_kafka_field_is_nullable(field, d->version);
     int64_t length = read_length(d, field->kind == PROTO_KAFKA_KIND_STRING, is_nullable);
+    if (length > 0 && field->kind == PROTO_KAFKA_KIND_STRING)
+        d->counts.text_bytes += (size_t)length;
     return length < 0 ? RT_BYTES(NULL, 0) : rt_read_bytes(&d->reader, (size_t)length);
 }
 
@@ -72,9 +93,9 @@ RT_ALWAYS_INLINE void read_item(struct decoder *d, const struct proto_kafka_fiel
 
 // Returns NULL if the items would take too much memory.
 static uint8_t *read_items(struct decoder *d, const struct proto_kafka_field *field, size_t count) {
-    if (count > d->memory_left / field->item_size) {
-        d->is_too_big = true;
-        rt_reader_fail(&d->reader);
+    items_count(d, field, count);
+    if (count > d->memory_left / field->item_size || counts_are_too_high(d)) {
+        fail_too_big(d);
         return NULL;
     }
     d->memory_left -= count * field->item_size;
@@ -125,6 +146,8 @@ static void read_tagged_fields(struct decoder *d, const struct proto_kafka_table
     for (uint32_t left = read_varint(&d->reader); left > 0; left--) {
         uint32_t tag = read_varint(&d->reader);
         struct rt_bytes data = rt_read_bytes(&d->reader, read_varint(&d->reader));
+        d->counts.items++;
+        if (counts_are_too_high(d)) fail_too_big(d);
         if (rt_reader_failed(&d->reader)) return;
         const struct proto_kafka_field *field =
             table ? find_tagged_field(table, tag, d->version) : NULL;
@@ -173,17 +196,21 @@ rt_err proto_kafka_header_decode(struct rt_bytes frame, struct proto_kafka_heade
 }
 
 rt_err proto_kafka_request_decode(const struct proto_kafka_api *api, struct rt_bytes frame,
-                                  struct rt_arena *arena, void **request) {
+                                  struct rt_arena *arena, void **request,
+                                  struct proto_kafka_counts *counts) {
     struct decoder d = {
         .reader = rt_reader_over(frame),
         .arena = arena,
         .memory_left = PROTO_KAFKA_DECODED_SIZE_MAX,
+        .is_request = true,
     };
     d.version = read_header(&d.reader).api_version;
     assert(rt_reader_failed(&d.reader) || proto_kafka_api_covers(api, d.version));
     d.is_flexible = d.version >= api->first_flexible;
     if (d.is_flexible) read_tagged_fields(&d, NULL, NULL);
-    return read_message(&d, api->request, request);
+    rt_err err = read_message(&d, api->request, request);
+    if (counts) *counts = d.counts;
+    return err;
 }
 
 rt_err proto_kafka_response_decode(const struct proto_kafka_api *api,

@@ -25,6 +25,9 @@ rt_err kafka_listener_open(struct broker_listener *listener, struct rt_why *why)
                                                   .all = ports->servers,
                                                   .log_limit.burst = LOG_LINES_A_SECOND};
         rt_list_init(&ports->servers[i].conns);
+        rt_list_init(&ports->servers[i].reservations);
+        rt_list_init(&ports->servers[i].overdrafts);
+        rt_list_init(&ports->servers[i].batch_checks);
         broker_net_loop(ports->net, i)->owner = &ports->servers[i];
     }
     return RT_OK;

@@ -32,6 +32,7 @@ struct idempotence {
     struct broker_part part;
     enum state state;
     struct broker_idempotents table;
+    struct rt_charge charge;  // for the table and its snapshot
     struct managed_cursor *cursor;
     // Ordinals of the last entry that the table, the last snapshot and the stored snapshot include.
     uint64_t known, saved, kept;
@@ -138,9 +139,39 @@ static bool idempotence_saves(struct broker_part *part, struct managed_op *op,
     return true;
 }
 
+// MEMORY. Without room in the tenant's share, producers that have long given up their retries are
+// forgotten. A new producer then waits, since forgetting a recent one could store duplicates.
+
+enum { PRODUCER_BYTES = 512, FREE_PRODUCERS = 16, IDLE_MS = 15 * 60 * 1000 };
+
+static struct rt_budget *budget_of(const struct idempotence *self) {
+    return rt_state_budget(self->part.topic->loop, self->part.topic->account);
+}
+
+static void table_recharge(struct idempotence *self) {
+    size_t bytes = broker_idempotents_count(&self->table) * PRODUCER_BYTES;
+    if (bytes != self->charge.bytes) rt_charge_set(&self->charge, budget_of(self), bytes);
+}
+
+static void table_shrink(struct idempotence *self) {
+    if (rt_budget_is_tight(budget_of(self)) && now_ms(self) > IDLE_MS)
+        broker_idempotents_forget_idle(&self->table, now_ms(self) - IDLE_MS);
+    table_recharge(self);
+}
+
+static bool table_admits(struct idempotence *self, int64_t producer_id) {
+    if (broker_idempotents_count(&self->table) < FREE_PRODUCERS ||
+        broker_idempotents_have(&self->table, producer_id))
+        return true;
+    table_shrink(self);
+    return rt_charge_try_set(&self->charge, budget_of(self), self->charge.bytes + PRODUCER_BYTES);
+}
+
 static void idempotence_look_after(struct broker_part *part) {
     struct idempotence *self = idempotence_of(part);
-    if (self->state == STATE_ON) broker_idempotents_expire(&self->table, now_ms(self));
+    if (self->state != STATE_ON) return;
+    broker_idempotents_expire(&self->table, now_ms(self));
+    table_shrink(self);
 }
 
 // CLOSING
@@ -170,6 +201,7 @@ static void idempotence_end(struct broker_part *part) {
     struct idempotence *self = idempotence_of(part);
     assert(self->state == STATE_OFF && !self->pending);
     broker_idempotents_clear(&self->table);
+    rt_charge_end(&self->charge);
     rt_free(self->keeping);
     rt_free(self);
 }
@@ -370,7 +402,11 @@ static enum broker_turn idempotence_publish(struct broker_part *part,
         return refuse(publish, BROKER_REASON_STORAGE, "The producers of the topic cannot be read");
     if (self->state == STATE_OFF) cursor_open(self);
     if (self->state != STATE_ON) return BROKER_TURN_WAITS;
+    if (!table_admits(self, publish->sequenced->producer_id))
+        return refuse(publish, BROKER_REASON_TOO_MANY_REQUESTS,
+                      "The tenant has no memory for a further idempotent producer");
     broker_idempotents_judge(&self->table, publish->sequenced);
+    table_recharge(self);
     switch (publish->sequenced->verdict) {
     case BROKER_SEQUENCE_NEXT: self->pending++; return BROKER_TURN_GOES_ON;
     case BROKER_SEQUENCE_DUPLICATE: return BROKER_TURN_DUPLICATE;

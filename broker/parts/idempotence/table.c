@@ -49,14 +49,27 @@ void broker_idempotents_clear(struct broker_idempotents *table) {
     assert(!table->by_id);
 }
 
-void broker_idempotents_expire(struct broker_idempotents *table, uint64_t now_ms) {
+void broker_idempotents_forget_idle(struct broker_idempotents *table, uint64_t since_ms) {
     rt_list_each_safe (node, &table->by_age) {
         struct broker_idempotent *oldest = producer_of(node);
         bool is_surplus = HASH_COUNT(table->by_id) > BROKER_IDEMPOTENT_PRODUCERS_MAX;
-        if (!is_surplus && oldest->written_ms + BROKER_IDEMPOTENT_EXPIRY_MS > now_ms) return;
+        if (!is_surplus && oldest->written_ms >= since_ms) return;
         if (oldest->pending) return;  // it moves to the end soon
         producer_forget(table, oldest);
     }
+}
+
+void broker_idempotents_expire(struct broker_idempotents *table, uint64_t now_ms) {
+    bool has_begun = now_ms >= BROKER_IDEMPOTENT_EXPIRY_MS;
+    broker_idempotents_forget_idle(table, has_begun ? now_ms - BROKER_IDEMPOTENT_EXPIRY_MS + 1 : 0);
+}
+
+bool broker_idempotents_have(const struct broker_idempotents *table, int64_t id) {
+    return producer_find(table, id) != NULL;
+}
+
+size_t broker_idempotents_count(const struct broker_idempotents *table) {
+    return HASH_COUNT(table->by_id);
 }
 
 // JUDGING

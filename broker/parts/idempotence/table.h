@@ -51,6 +51,10 @@ void broker_idempotents_replay(struct broker_idempotents *table,
                                const struct broker_sequenced *batch, uint64_t written_ms);
 // Forgets the producers that have expired, and the oldest ones beyond the limit.
 void broker_idempotents_expire(struct broker_idempotents *table, uint64_t now_ms);
+// Forgets the producers that have not written since this time.
+void broker_idempotents_forget_idle(struct broker_idempotents *table, uint64_t since_ms);
+bool broker_idempotents_have(const struct broker_idempotents *table, int64_t id);
+size_t broker_idempotents_count(const struct broker_idempotents *table);
 
 // A snapshot has one number of a cursor for each producer with a stored batch (table.c).
 struct proto_ml_number *broker_idempotents_save(const struct broker_idempotents *table,

@@ -1,4 +1,5 @@
 // Answers the questions of question.h.
+#include "broker/expansion_limit.h"
 #include "broker/forms/records.h"
 #include "broker/parts/offsets/record.h"
 #include "broker/parts/offsets/walk.h"
@@ -86,6 +87,7 @@ static rt_err records_search(struct inquiry *self, const struct broker_walked_en
     struct broker_offset_answer *answer = &self->query->answer;
     struct broker_records records;
     struct proto_kafka_record record;
+    self->scratch.pulsar_plain_max = broker_expansion_max(self->offsets->part.topic->loop);
     rt_err err = broker_records_open(&records, &self->scratch, &entry->facts.parts);
     while (!err && !self->is_found && proto_kafka_record_next(&records.reader, &record)) {
         int64_t offset = entry->offset + record.offset_delta;

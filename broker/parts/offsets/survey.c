@@ -33,7 +33,8 @@ struct broker_offset_survey {
 };
 
 int64_t broker_entry_latest_timestamp(const struct broker_entry_facts *facts) {
-    struct broker_form_scratch scratch = {0};
+    // This runs on the event loop for each batch. A larger one counts with its time of publishing.
+    struct broker_form_scratch scratch = {.pulsar_plain_max = 16 << 20};
     int64_t timestamp = broker_form_max_timestamp(&scratch, &facts->parts);
     broker_form_scratch_fini(&scratch);
     return timestamp < 0 ? -1 : timestamp;

@@ -27,7 +27,7 @@ static void check_frame(struct rt_bytes frame, struct rt_arena *arena) {
     const struct proto_kafka_api *api = proto_kafka_api_find(header.api_key);
     if (!api || header.api_version < api->version_min || header.api_version > api->version_max)
         return;
-    rt_err err = proto_kafka_request_decode(api, frame, arena, &request);
+    rt_err err = proto_kafka_request_decode(api, frame, arena, &request, NULL);
     assert((err == RT_OK) == (request != NULL));
 }
 

@@ -39,7 +39,7 @@ static struct rt_bytes encode(const struct proto_kafka_api *api, int version, en
 static rt_err decode(const struct proto_kafka_api *api, int version, enum side side,
                      struct rt_bytes frame, void **value) {
     const struct proto_kafka_header header = header_of(version);
-    return side == REQUEST ? proto_kafka_request_decode(api, frame, &arena, value)
+    return side == REQUEST ? proto_kafka_request_decode(api, frame, &arena, value, NULL)
                            : proto_kafka_response_decode(api, &header, frame, &arena, value);
 }
 

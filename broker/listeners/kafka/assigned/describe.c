@@ -4,6 +4,7 @@
 #include "broker/listeners/kafka/assigned/keeper.h"
 #include "broker/listeners/kafka/assigned/plan.h"
 #include "broker/listeners/kafka/assigned/topic_access.h"
+#include "broker/listeners/kafka/core/memory.h"
 #include "proto/kafka/assigned.h"
 
 enum {
@@ -105,6 +106,8 @@ static void group_describe(struct kafka_group_call *call) {
     const struct kafka_roster *roster = &((struct kafka_keeper *)call->group->state)->roster;
     if (roster->unknown_topics && !roster->digest)
         return kafka_group_call_fail(call, PROTO_KAFKA_COORDINATOR_LOAD_IN_PROGRESS);
+    int16_t error = kafka_request_grow(call->request, kafka_roster_memory(roster));
+    if (error) return kafka_group_call_fail(call, error);
     struct proto_kafka_consumer_group_describe_response_group *out = &self->groups[call->index];
     const char *assignor = roster->uses_range ? KAFKA_ASSIGNOR_RANGE : KAFKA_ASSIGNOR_UNIFORM;
     out->group_id = self->names.items[call->index];

@@ -3,6 +3,7 @@
 #include "broker/listeners/kafka/assigned/keeper.h"
 #include "broker/listeners/kafka/assigned/plan.h"
 #include "broker/listeners/kafka/assigned/topic_access.h"
+#include "broker/listeners/kafka/core/memory.h"
 #include "broker/listeners/kafka/core/names.h"
 #include "proto/kafka/assigned.h"
 
@@ -13,6 +14,7 @@ struct heartbeat {
     struct rt_bytes group;
     struct broker_access access;
     struct kafka_beat_call call;
+    struct rt_bytes pattern;  // that is being matched
     struct kafka_topic_match match;
     int16_t error;
     const char *message;  // NULL: none
@@ -114,14 +116,19 @@ static void on_matched(struct kafka_request *request) {
     kafka_group_topics_check(request, self->group, self->match.names, on_matched_checked);
 }
 
-static void pattern_match(struct kafka_request *request, struct rt_bytes pattern) {
+static void match_start(struct kafka_request *request) {
     struct heartbeat *self = request->state;
     struct rt_why why = {{0}};
     self->call.has_tried_pattern = true;
     self->match = (struct kafka_topic_match){.request = request, .done = on_matched};
-    if (kafka_topic_match_start(&self->match, pattern, &why))
+    if (kafka_topic_match_start(&self->match, self->pattern, &why))
         heartbeat_refuse(request, PROTO_KAFKA_INVALID_REGULAR_EXPRESSION,
                          rt_arena_print(&request->arena, "The pattern is invalid: %s", why.text));
+}
+
+static void pattern_match(struct kafka_request *request, struct rt_bytes pattern) {
+    ((struct heartbeat *)request->state)->pattern = pattern;
+    if (kafka_request_reserve(request, KAFKA_LIST_BYTES, match_start)) match_start(request);
 }
 
 // PERMISSIONS

@@ -76,6 +76,17 @@ static bool pattern_is_due(const struct kafka_keeper *self, const struct kafka_b
     return now_ns(self) >= member->matched_ns + skipped * interval_ns + interval_ns / 2;
 }
 
+// A topic's name may take two bytes in the record, and takes far more in memory.
+static size_t member_growth(const struct kafka_roster_member *member, const struct kafka_beat *beat,
+                            size_t record_size) {
+    size_t former_size = member ? member->value.size : 0,
+           former_topics = member ? member->topic_count : 0;
+    size_t topics = beat->named.items_count + beat->matched.items_count;
+    if (record_size <= former_size) return 0;
+    size_t new_topics = topics > former_topics ? topics - former_topics : 0;
+    return 2 * (record_size - former_size) + new_topics * sizeof(struct kafka_roster_topic);
+}
+
 static void beat_run(struct kafka_keeper *self, struct kafka_beat_call *beat) {
     struct kafka_group_call *call = beat->call;
     struct rt_arena *arena = &call->request->arena;
@@ -92,8 +103,8 @@ static void beat_run(struct kafka_keeper *self, struct kafka_beat_call *beat) {
     beat->awaits_plan = outcome.awaits_plan;
     beat->tells_assignment = outcome.tells_assignment;
     if (!outcome.record_count) return beat_conclude(self, beat);
-    size_t size = outcome.records[0].value.size, former = member ? member->value.size : 0;
-    if (outcome.awaits_plan && size > former && !kafka_group_has_room(self->group, size - former))
+    size_t growth = member_growth(member, &beat->beat, outcome.records[0].value.size);
+    if (outcome.awaits_plan && growth && !kafka_group_has_room(self->group, growth))
         return kafka_group_call_fail(call, PROTO_KAFKA_GROUP_MAX_SIZE_REACHED);
     rt_err err = records_append(self, outcome.records, outcome.record_count);
     if (err) return kafka_group_call_fail(call, kafka_append_error(err));

@@ -1,18 +1,19 @@
 #include "broker/listeners/kafka/core/access.h"
 
+#include "broker/listeners/kafka/core/memory.h"
 #include "runtime/hash.h"
 
 enum {
-    KNOWN_BYTES_MAX = 4 << 20,  // for one connection; beyond it the oldest are forgotten
-    TURN_ACCESSES_MAX = 256,    // are decided with one read of the records
-    CHECK_MAX_MS = 20000        // accesses that are not reached by then stay undecided
+    KNOWN_BYTES_MAX = 4 << 20,          // for one connection; beyond it the oldest are forgotten
+    SCARCE_KNOWN_BYTES_MAX = 16 << 10,  // the same while its account's memory is scarce
+    CHECK_MAX_MS = 20000                // accesses that are not reached by then stay undecided
 };
 
 // WHAT A CONNECTION IS KNOWN TO BE PERMITTED
 
 struct known_accesses {
     struct known_access *items;  // uthash, the oldest first
-    size_t bytes;
+    struct rt_charge charge;
     struct rt_buf key;
 };
 
@@ -43,9 +44,15 @@ static bool access_is_known(struct known_accesses *all, const struct broker_acce
     return known != NULL;
 }
 
+// The watch of the grant has the names again.
+static size_t known_bytes(size_t key_size) {
+    return 2 * (sizeof(struct known_access) + key_size);
+}
+
 static void access_forget(struct known_accesses *all, struct known_access *known) {
     broker_grant_end(&known->grant);
-    all->bytes -= sizeof(*known) + known->hh.keylen;
+    rt_charge_set(&all->charge, all->charge.budget,
+                  all->charge.bytes - known_bytes(known->hh.keylen));
     HASH_DEL(all->items, known);
     rt_free(known);
 }
@@ -59,12 +66,15 @@ static void access_remember(struct kafka_conn *conn, const struct broker_access 
     struct known_accesses *all = known_accesses_of(conn);
     bool can_be_watched = access->topic || memchr(access->space.data, '/', access->space.size);
     if (!can_be_watched || access_is_known(all, access)) return;
-    while (all->items && all->bytes > KNOWN_BYTES_MAX) access_forget(all, all->items);
+    struct rt_budget *budget =
+        rt_state_budget(conn->server->loop, broker_principal_account(&conn->principal));
+    size_t bytes_max = rt_budget_is_scarce(budget) ? SCARCE_KNOWN_BYTES_MAX : KNOWN_BYTES_MAX;
+    rt_charge_set(&all->charge, budget, all->charge.bytes + known_bytes(all->key.size));
+    while (all->items && all->charge.bytes > bytes_max) access_forget(all, all->items);
     struct known_access *known = rt_alloc_zero(1, sizeof(*known) + all->key.size);
     memcpy(known->key, all->key.data, all->key.size);
     known->all = all;
     known->grant.revoked = on_revoked;
-    all->bytes += sizeof(*known) + all->key.size;
     HASH_ADD_KEYPTR(hh, all->items, known->key, all->key.size, known);
     broker_grant_watch(&known->grant, &conn->principal, access);
 }
@@ -94,10 +104,19 @@ struct access_check {
 
 static void check_continue(struct access_check *check);
 
+static void check_resume(struct kafka_request *request) {
+    check_continue(request->check);
+}
+
+static void check_end(struct kafka_request *request) {
+    request->check->done(request, request->check->verdicts);
+}
+
 static void neighbours_decide(struct access_check *check) {
     struct kafka_conn *conn = check->request->conn;
     struct rt_bytes space = broker_access_space(&check->accesses[check->at]);
-    for (size_t left = TURN_ACCESSES_MAX; left && check->at < check->count; left--, check->at++) {
+    for (size_t left = KAFKA_ITEMS_PER_STEP; left && check->at < check->count;
+         left--, check->at++) {
         const struct broker_access *access = &check->accesses[check->at];
         if (!rt_bytes_equal(broker_access_space(access), space)) return;
         if (broker_permission_also_allows(&check->permission, &conn->principal, access))
@@ -118,22 +137,25 @@ static void check_continue(struct access_check *check) {
     struct kafka_conn *conn = check->request->conn;
     bool may_read = !check->has_failed && !conn->server->is_stopping &&
                     rt_loop_now(conn->server->loop) < check->deadline_ns;
-    for (; check->at < check->count; check->at++) {
+    for (size_t left = KAFKA_ITEMS_PER_STEP; check->at < check->count; check->at++) {
         const struct broker_access *access = &check->accesses[check->at];
+        if (!left--) return kafka_request_yield(check->request, check_resume);
         if (access_is_known(known_accesses_of(conn), access)) continue;
         if (may_read)
             return broker_permission_check(&check->permission, &conn->principal, access,
                                            on_permission);
         check->verdicts[check->at] = KAFKA_UNDECIDED;
     }
-    check->done(check->request, check->verdicts);
+    // The handler's next step is long, too.
+    if (check->count > KAFKA_ITEMS_PER_STEP) return kafka_request_yield(check->request, check_end);
+    check_end(check->request);
 }
 
 void kafka_request_check_access(struct kafka_request *request, const struct broker_access *accesses,
                                 size_t count, kafka_verdicts_fn *done) {
     enum kafka_verdict *verdicts = rt_arena_zero(&request->arena, count + 1, sizeof(*verdicts));
     if (broker_principal_is_superuser(&request->conn->principal)) return done(request, verdicts);
-    struct access_check *check = rt_arena_alloc(&request->arena, sizeof(*check));
+    struct access_check *check = request->check = rt_arena_alloc(&request->arena, sizeof(*check));
     *check = (struct access_check){
         .request = request,
         .accesses = accesses,

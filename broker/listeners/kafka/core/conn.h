@@ -30,6 +30,7 @@ struct kafka_conn {
     struct rt_list answered;        // requests that are freed in the next turn
     size_t request_count, request_bytes;
     struct rt_timer throttle;
+    struct rt_account_wait turn;  // for which `waiting` waits
     struct rt_task advance;
     uint64_t throttled_until_ns;
     unsigned refs;

@@ -19,6 +19,7 @@ bool kafka_topic_name_resolve(const char *space, struct rt_bytes given, struct r
     if (!given.size || given.size > BROKER_NAME_MAX || memchr(given.data, 0, given.size))
         return false;
     bool has_space = memchr(given.data, '/', given.size) != NULL;
+    if (!has_space && strlen(space) + given.size > BROKER_NAME_MAX) return false;
     const char *full =
         rt_arena_print(arena, "persistent://%s%s%.*s", has_space ? "" : space, has_space ? "" : "/",
                        (int)given.size, (const char *)given.data);

@@ -2,9 +2,10 @@
 
 #include <assert.h>
 
+#include "broker/listeners/kafka/core/memory.h"
 #include "proto/kafka/session.h"
 
-enum { ENCODED_KEPT_BYTES_MAX = 1 << 20 };
+enum { ENCODED_KEPT_BYTES_MAX = 1 << 20, TEXT_COPIES = 4 };
 
 // A piece of a field of records. The pieces of a field form a ring, and the field points to the
 // last one.
@@ -88,6 +89,7 @@ void kafka_request_answer(struct kafka_request *request) {
         request->encoded = rt_arena_copy(&request->arena, request->encoded);
         request->gaps = rt_arena_copy(&request->arena, request->gaps);
     }
+    if (request->arena.used_bytes > request->memory.charge.bytes) kafka_request_settle(request);
     request_end(request);
     if (server->encoded.capacity > ENCODED_KEPT_BYTES_MAX) rt_buf_fini(&server->encoded);
 }
@@ -141,6 +143,7 @@ struct kafka_request *kafka_request_new(struct kafka_conn *conn, struct rt_slice
                                       .frame = frame,
                                       .handler = handler,
                                       .frame_size = frame.size};
+    rt_list_init(&request->memory.link);
     conn->request_count++;
     conn->request_bytes += frame.size;
     return request;
@@ -151,32 +154,52 @@ static bool conn_is_logged_in(const struct kafka_conn *conn) {
            (!conn->login_end_ns || rt_loop_now(conn->server->loop) < conn->login_end_ns);
 }
 
-void kafka_request_start(struct kafka_request *request) {
+// Returns false after ending the request.
+static bool body_decode(struct kafka_request *request, struct proto_kafka_counts *counts) {
     const struct kafka_handler *handler = request->handler;
     void *body = NULL;
-    rt_err err = RT_OK;
+    if (!has_version(handler, request->header.api_version)) return true;
+    rt_err err = proto_kafka_request_decode(handler->api, rt_slice_bytes(request->frame),
+                                            &request->arena, &body, counts);
+    request->body = body;
+    if (!err) return true;
+    conn_refuse_frame(request->conn, &request->header,
+                      err == RT_ETOOBIG ? "has too many items" : "is malformed");
+    request_end(request);
+    return false;
+}
+
+static void request_handle(struct kafka_request *request) {
+    request->is_handled = true;
+    request->response = proto_kafka_new(&request->arena, request->handler->api->response, 1);
+    request->handler->handle(request);
+}
+
+static void on_memory_granted(struct kafka_request *request) {
+    if (request->conn->is_closed || request->server->is_stopping)
+        return kafka_request_disconnect(request, NULL);
+    kafka_conn_advance_later(request->conn);
+    if (body_decode(request, NULL)) request_handle(request);
+}
+
+// A request that waits for memory keeps only its frame.
+void kafka_request_start(struct kafka_request *request) {
+    struct proto_kafka_counts counts = {0};
     rt_list_push_back(&request->conn->running, &request->link);
     broker_listener_count(request->server->listener, KAFKA_STATISTIC_REQUESTS, 1);
-    if (!handler->precedes_login && !conn_is_logged_in(request->conn))
+    if (!request->handler->precedes_login && !conn_is_logged_in(request->conn))
         return kafka_request_disconnect(request, "the client has to log in with SASL first");
-    if (has_version(handler, request->header.api_version))
-        err = proto_kafka_request_decode(handler->api, rt_slice_bytes(request->frame),
-                                         &request->arena, &body);
-    if (err) {
-        conn_refuse_frame(request->conn, &request->header,
-                          err == RT_ETOOBIG ? "has too many items" : "is malformed");
-        return request_end(request);
-    }
-    request->body = body;
-    request->response = proto_kafka_new(&request->arena, handler->api->response, 1);
-    handler->handle(request);
+    if (!body_decode(request, &counts)) return;
+    size_t bytes = kafka_request_estimate(request, counts.names, counts.items) +
+                   TEXT_COPIES * counts.text_bytes;
+    if (kafka_request_reserve(request, bytes, on_memory_granted)) return request_handle(request);
+    rt_arena_fini(&request->arena);
+    if (!request->is_ended) kafka_request_settle(request);
 }
 
 void kafka_request_release_frame(struct kafka_request *request) {
-    assert(!request->charged);
-    request->charged = request->frame.slab ? request->frame.slab->budget : NULL;
-    if (request->charged) rt_budget_charge(request->charged, request->frame_size);
     rt_slice_drop(&request->frame);
+    kafka_request_settle(request);
 }
 
 void kafka_request_free(struct kafka_request *request) {
@@ -184,7 +207,7 @@ void kafka_request_free(struct kafka_request *request) {
         rt_slice_drop(&output->slice);
     request->conn->request_count--;
     request->conn->request_bytes -= request->frame_size;
-    if (request->charged) rt_budget_release(request->charged, request->frame_size);
+    kafka_request_release_memory(request);
     rt_slice_drop(&request->frame);
     rt_arena_fini(&request->arena);
     rt_free(request);

@@ -11,6 +11,18 @@
 
 #include "broker/listeners/kafka/core/conn.h"
 
+typedef void kafka_step_fn(struct kafka_request *request);
+
+struct kafka_request_memory {  // private to memory.c
+    struct rt_charge charge;
+    size_t wanted;
+    const struct rt_budget *overdrawn;  // NULL: it has no overdraft
+    struct rt_list link;
+    struct rt_account_wait turn;
+    kafka_step_fn *next;
+    int16_t error;
+};
+
 struct kafka_request {
     struct kafka_conn *conn;
     struct kafka_server *server;
@@ -27,10 +39,11 @@ struct kafka_request {
     const struct kafka_handler *handler;  // private from here
     struct rt_list link;
     size_t frame_size;
-    struct rt_budget *charged;  // with `frame_size`, once the frame is released; may be NULL
+    struct kafka_request_memory memory;
+    struct access_check *check;  // of access.c, while one is under way
     struct kafka_output *outputs;
     struct rt_bytes encoded, gaps;  // of a response that waits for earlier ones
-    bool is_ended;
+    bool is_handled, is_ended;
 };
 
 // Each of these ends the request, which is freed in a later turn.

@@ -63,7 +63,7 @@ struct kafka_module {
     void (*destroy)(struct kafka_server *server);
 };
 
-enum { KAFKA_API_KEYS = 128 };
+enum { KAFKA_API_KEYS = 128, KAFKA_HUGE_PAUSES = 64 };
 
 struct kafka_server {
     struct rt_loop *loop;
@@ -80,6 +80,10 @@ struct kafka_server {
     const struct kafka_handler *handlers[KAFKA_API_KEYS];
     struct rt_list conns;
     struct rt_buf encoded, gaps;
+    struct rt_list reservations, overdrafts;  // requests (memory.h); the first ones wait
+    struct rt_timer reservation_timer;
+    uint64_t huge_pauses_ns[KAFKA_HUGE_PAUSES];  // their ends, by the hash of an account
+    struct rt_list batch_checks;                 // that need a thread; the first one has it
 };
 
 #endif

@@ -2,7 +2,7 @@
 
 #include <assert.h>
 
-#include "broker/listeners/kafka/core/request.h"
+#include "broker/listeners/kafka/core/memory.h"
 
 enum {
     LENGTH_BYTES = 4,
@@ -29,13 +29,15 @@ static struct kafka_request *request_of(struct rt_list *node) {
 
 // STARTING REQUESTS
 
+// A connection waits for memory only while it has requests of its own, which give some back.
 static bool request_may_start(struct kafka_conn *conn, const struct kafka_request *request) {
     if (conn->is_closed || conn->server->is_stopping || rt_timer_is_armed(&conn->throttle) ||
         rt_conn_is_full(&conn->net.stream))
         return false;
-    return rt_list_is_empty(&conn->running) ||
-           (request->handler->overlaps &&
-            request_of(conn->running.prev)->handler == request->handler);
+    if (rt_list_is_empty(&conn->running)) return true;
+    const struct kafka_request *previous = request_of(conn->running.prev);
+    return request->handler->overlaps && previous->handler == request->handler &&
+           previous->is_handled && !kafka_conn_lacks_memory(conn);
 }
 
 static void waiting_request_start(struct kafka_conn *conn) {
@@ -55,6 +57,22 @@ static void reading_update(struct kafka_conn *conn) {
     bool is_full = conn->waiting || conn->request_bytes > RUNNING_BYTES_MAX ||
                    conn->request_count >= (size_t)conn->server->settings->queued_requests_max;
     broker_net_conn_set_reading(&conn->net, conn->is_closed || !is_full);
+}
+
+// Starts the waiting request outside of on_frame, as work of the connection's account.
+static void turn_take(struct rt_account_wait *turn) {
+    struct kafka_conn *conn = rt_container_of(turn, struct kafka_conn, turn);
+    struct rt_loop *loop = conn->server->loop;
+    if (!conn->waiting || !request_may_start(conn, conn->waiting)) return;
+    struct rt_account *account = rt_account_hold(broker_principal_account(&conn->principal));
+    if (rt_account_work_begin(account, loop)) {
+        waiting_request_start(conn);
+        rt_account_work_end(account, loop);
+        reading_update(conn);
+    } else {
+        rt_account_await_turn(account, loop, turn, turn_take);
+    }
+    rt_account_drop(account);
 }
 
 // On a port without SASL the client is its certificate's role, or the anonymous one.
@@ -119,6 +137,7 @@ static void modules_forget_conn(struct kafka_conn *conn) {
 
 static void conn_free(struct kafka_conn *conn) {
     rt_list_remove(&conn->link);
+    rt_account_wait_cancel(&conn->turn);
     broker_principal_fini(&conn->principal);
     rt_arena_fini(&conn->arena);
     rt_free(conn);
@@ -142,7 +161,7 @@ static void conn_advance(struct rt_task *task) {
     conn->is_advance_queued = false;
     for (struct rt_list *node; (node = rt_list_pop_front(&conn->answered));)
         kafka_request_free(request_of(node));
-    waiting_request_start(conn);
+    if (conn->waiting) turn_take(&conn->turn);
     reading_update(conn);
     if (conn->is_closed || conn->server->is_stopping) conn_wind_down(conn);
 }

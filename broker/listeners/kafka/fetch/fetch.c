@@ -1,5 +1,6 @@
 #include "broker/listeners/kafka/fetch/fetch.h"
 
+#include "broker/listeners/kafka/core/memory.h"
 #include "broker/listeners/kafka/fetch/response.h"
 #include "broker/listeners/kafka/fetch/targets.h"
 #include "broker/listeners/kafka/topics/leader_epochs.h"
@@ -55,6 +56,7 @@ static void round_start(struct kafka_request *request) {
         round->bytes_min = 0;
     session->request = request;
     request->hurry = fetch_hurry;
+    kafka_request_settle(request);
     broker_poll_start(session->poll, round);
     broker_principal_charge(principal, round->bytes_min);
 }

@@ -91,11 +91,8 @@ static void on_targets(struct kafka_targets *targets) {
     kafka_epoch_check_start(&all->epochs, errands_continue);
 }
 
-// Returns NULL if they are too many.
 static struct errands *errands_new(struct kafka_request *request, size_t topics,
                                    size_t partitions) {
-    if (topics > KAFKA_REQUEST_PARTITIONS_MAX || partitions > KAFKA_REQUEST_PARTITIONS_MAX)
-        return NULL;
     struct errands *all = rt_arena_zero(&request->arena, 1, sizeof(*all));
     kafka_targets_init(&all->targets, request, topics);
     all->items = rt_arena_zero(&request->arena, partitions + 1, sizeof(*all->items));
@@ -161,8 +158,6 @@ void kafka_list_offsets_handle(struct kafka_request *request) {
     size_t partitions = 0;
     for (size_t i = 0; i < body->topics_count; i++) partitions += body->topics[i].partitions_count;
     struct errands *all = errands_new(request, body->topics_count, partitions);
-    if (!all)
-        return kafka_request_disconnect(request, "ListOffsets names too many topics or partitions");
     if (request->header.api_version >= OFFSET_NOT_AVAILABLE_SINCE)
         all->not_known = PROTO_KAFKA_OFFSET_NOT_AVAILABLE;
     response->topics_count = body->topics_count;
@@ -203,9 +198,6 @@ void kafka_offset_for_leader_epoch_handle(struct kafka_request *request) {
     size_t partitions = 0;
     for (size_t i = 0; i < body->topics_count; i++) partitions += body->topics[i].partitions_count;
     struct errands *all = errands_new(request, body->topics_count, partitions);
-    if (!all)
-        return kafka_request_disconnect(request,
-                                        "OffsetForLeaderEpoch names too many topics or partitions");
     response->topics_count = body->topics_count;
     response->topics = PROTO_KAFKA_NEW(&request->arena, offset_for_leader_epoch_response_topic,
                                        body->topics_count);
@@ -243,9 +235,6 @@ void kafka_delete_records_handle(struct kafka_request *request) {
     size_t partitions = 0;
     for (size_t i = 0; i < body->topics_count; i++) partitions += body->topics[i].partitions_count;
     struct errands *all = errands_new(request, body->topics_count, partitions);
-    if (!all)
-        return kafka_request_disconnect(request,
-                                        "DeleteRecords names too many topics or partitions");
     response->topics_count = body->topics_count;
     response->topics =
         PROTO_KAFKA_NEW(&request->arena, delete_records_response_topic, body->topics_count);

@@ -3,13 +3,17 @@
 #include <assert.h>
 #include <stdlib.h>
 
+#include "broker/expansion_limit.h"
 #include "broker/forms/to_kafka.h"
+#include "broker/listeners/kafka/core/memory.h"
 #include "broker/listeners/kafka/fetch/targets.h"
 #include "proto/kafka/errors.h"
 
 enum {
     STORAGE_ERROR_SINCE = 6,
     KAFKAJS_VERSION = 11,
+    // A response ends after so many converted bytes if other accounts need the loop or the memory.
+    BUSY_COPIED_BYTES_MAX = 512 << 10,
     SHARED_BYTES_MIN = 512,  // smaller records are cheaper to copy than to refer to
     THROTTLE_MAX_MS = 1000   // the client pauses for all partitions, also for those without a rate
 };
@@ -20,6 +24,7 @@ struct filling {
     struct broker_form_scratch *scratch;
     struct rt_buf copied;  // not appended to the partition's records yet
     size_t bytes;          // of all records so far
+    size_t copied_left;
     uint64_t throttle_ns;  // the shortest pause of a partition; 0: none has one
     bool has_unthrottled;  // a partition has records and no pause
 };
@@ -65,11 +70,14 @@ static size_t records_fill(struct filling *self, const struct kafka_session_part
     size_t limit = self->bytes + partition->bytes_max, used = 0;
     int64_t reached = polled->begin;
     if (limit > self->session->round.bytes_max) limit = self->session->round.bytes_max;
-    for (; used < polled->count && (!self->bytes || self->bytes < limit); used++) {
+    for (; used < polled->count && self->copied_left && (!self->bytes || self->bytes < limit);
+         used++) {
         const struct broker_polled_entry *entry = &polled->entries[used];
         size_t before = self->copied.size;
         struct rt_bytes rest = batch_make(self, entry);
         size_t size = self->copied.size - before + rest.size;
+        size_t converted = size - rest.size;
+        self->copied_left -= converted < self->copied_left ? converted : self->copied_left;
         if (self->bytes && self->bytes + size > limit) {
             self->copied.size = before;
             break;
@@ -199,7 +207,16 @@ void kafka_fetch_response_fill(struct kafka_request *request, struct kafka_sessi
                                bool is_full) {
     struct proto_kafka_fetch_response *response = request->response;
     struct kafka_fetches *fetches = request->server->states[KAFKA_FETCH];
-    struct filling filling = {.request = request, .session = session, .scratch = &fetches->scratch};
+    struct rt_loop *loop = request->server->loop;
+    struct rt_account *account = broker_principal_account(&request->conn->principal);
+    bool is_busy = rt_account_contends(account, loop, RT_RESOURCE_LOOPS) ||
+                   kafka_conn_lacks_memory(request->conn);
+    struct filling filling = {.request = request,
+                              .session = session,
+                              .scratch = &fetches->scratch,
+                              .copied_left =
+                                  is_busy ? BUSY_COPIED_BYTES_MAX : 2 * BROKER_POLL_BYTES_MAX};
+    fetches->scratch.pulsar_plain_max = broker_expansion_max(loop);
     struct rt_buf candidates = {0};
     failed_unbind(session);
     candidates_list(session, is_full, &candidates);

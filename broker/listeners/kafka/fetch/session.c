@@ -10,6 +10,8 @@ enum {
     EPOCH_FINAL = -1,
     RESTING_MAX_S = 60,
     NAME_SIZE_MAX = 1024,
+    PARTITIONS_MAX = 100000,
+    NAME_COPIES = 3,        // here, in the watch of the grant, and on the topic's loop
     PARTITION_BYTES = 1024  // about what one takes here and on its topic's loop
 };
 
@@ -84,6 +86,10 @@ static struct kafka_session_partition *partition_find(const struct kafka_session
     return partition;
 }
 
+static size_t partition_bytes(const struct kafka_session *session, struct rt_bytes topic) {
+    return PARTITION_BYTES + NAME_COPIES * (strlen(session->conn->space) + topic.size);
+}
+
 static struct kafka_session_partition *partition_add(struct kafka_session_topic *topic,
                                                      int32_t index) {
     struct kafka_session *session = topic->session;
@@ -94,7 +100,7 @@ static struct kafka_session_partition *partition_add(struct kafka_session_topic 
     rt_list_init(&partition->unbound_link);
     HASH_ADD(hh, session->partitions, key, sizeof(partition->key), partition);
     topic->partition_count++;
-    broker_principal_charge(&session->conn->principal, PARTITION_BYTES);
+    broker_principal_charge(&session->conn->principal, partition_bytes(session, topic->name));
     return partition;
 }
 
@@ -107,7 +113,7 @@ static void partition_free(struct kafka_session *session,
     assert(session->partitions && session->topics);
     HASH_DEL(session->partitions, partition);
     rt_free(partition);
-    broker_principal_release(&session->conn->principal, PARTITION_BYTES);
+    broker_principal_release(&session->conn->principal, partition_bytes(session, topic->name));
     if (--topic->partition_count) return;
     broker_grant_end(&topic->grant);
     HASH_DEL(session->topics, topic);
@@ -145,10 +151,11 @@ static void partition_fetch(struct kafka_session_partition *partition,
         kafka_session_unbind(partition, PROTO_KAFKA_NONE);
 }
 
-static bool has_room(const struct kafka_session *session) {
+static bool has_room(const struct kafka_session *session, struct rt_bytes topic) {
     struct kafka_conn *conn = session->conn;
-    return HASH_COUNT(session->partitions) < KAFKA_REQUEST_PARTITIONS_MAX &&
-           broker_principal_admits(&conn->principal, PARTITION_BYTES, conn->software);
+    return HASH_COUNT(session->partitions) < PARTITIONS_MAX &&
+           broker_principal_admits(&conn->principal, partition_bytes(session, topic),
+                                   conn->software);
 }
 
 static bool topic_fetch(struct kafka_session *session,
@@ -157,7 +164,8 @@ static bool topic_fetch(struct kafka_session *session,
     for (size_t i = 0; i < asked->partitions_count; i++) {
         int32_t index = asked->partitions[i].partition;
         struct kafka_session_partition *partition = partition_find(topic, index);
-        if (!partition && (asked->topic.size > NAME_SIZE_MAX || !has_room(session))) return false;
+        if (!partition && (asked->topic.size > NAME_SIZE_MAX || !has_room(session, asked->topic)))
+            return false;
         if (!topic) topic = topic_add(session, asked->topic);
         partition_fetch(partition ? partition : partition_add(topic, index), &asked->partitions[i],
                         is_full);
@@ -184,16 +192,45 @@ static void resting_expire(struct kafka_session *session) {
 
 // SESSIONS
 
-// Each loop has its share of geminga.kafkaMaxFetchSessions.
+// The sessions with an id that one account has on this loop.
+struct kafka_session_holder {
+    struct rt_account *account;  // held
+    size_t count;
+    UT_hash_handle hh;
+};
+
+static void id_end(struct kafka_session *session, struct kafka_fetches *fetches) {
+    struct kafka_session_holder *holder = session->holder;
+    session->id = session->next_epoch = 0;
+    session->holder = NULL;
+    if (!holder) return;
+    fetches->session_count--;
+    if (--holder->count) return;
+    HASH_DEL(fetches->holders, holder);
+    rt_account_drop(holder->account);
+    rt_free(holder);
+}
+
+// Each loop has its part of geminga.kafkaMaxFetchSessions, and each account a share of that.
 static void id_renew(struct kafka_session *session, bool is_wanted) {
     const struct kafka_server *server = session->conn->server;
     struct kafka_fetches *fetches = server->states[KAFKA_FETCH];
-    fetches->session_count -= session->id != 0;
-    session->id = session->next_epoch = 0;
-    if (!is_wanted ||
-        fetches->session_count * server->service->count >= server->settings->fetch_sessions_max)
-        return;
+    id_end(session, fetches);
+    if (!is_wanted) return;
+    struct rt_account *account = broker_principal_account(&session->conn->principal);
+    struct kafka_session_holder *holder = NULL;
+    size_t loops = server->service->count;
+    size_t limit = ((size_t)server->settings->fetch_sessions_max + loops - 1) / loops;
+    HASH_FIND_PTR(fetches->holders, &account, holder);
+    if (!rt_share_admits(limit, fetches->session_count, holder ? holder->count : 0, 1)) return;
+    if (!holder) {
+        holder = RT_NEW(struct kafka_session_holder);
+        holder->account = rt_account_hold(account);
+        HASH_ADD_PTR(fetches->holders, account, holder);
+    }
+    holder->count++;
     fetches->session_count++;
+    session->holder = holder;
     session->id = 1 + (int32_t)rt_random_below(rt_loop_random(server->loop), INT32_MAX);
 }
 

@@ -15,7 +15,8 @@
 // The module's state on one loop.
 struct kafka_fetches {
     struct broker_form_scratch scratch;
-    int64_t session_count;  // the sessions that have an id
+    size_t session_count;                  // the sessions that have an id
+    struct kafka_session_holder *holders;  // uthash by account
 };
 
 struct kafka_session_topic {
@@ -52,7 +53,8 @@ struct kafka_session_partition {
 
 struct kafka_session {
     struct kafka_conn *conn;
-    int32_t id, next_epoch;  // id 0: the client has no session
+    int32_t id, next_epoch;               // id 0: the client has no session
+    struct kafka_session_holder *holder;  // NULL without an id
     bool reads_uncommitted, has_revoked;
     struct kafka_session_topic *topics;          // uthash
     struct kafka_session_partition *partitions;  // uthash

@@ -8,8 +8,6 @@
 #include "broker/listeners/kafka/topics/directory.h"
 #include "broker/service/offsets/lookup.h"
 
-enum { KAFKA_REQUEST_PARTITIONS_MAX = 100000 };  // also of a fetch session
-
 // Lives in the request's arena, and is its `state` until `done`.
 struct kafka_targets {
     struct kafka_request *request;

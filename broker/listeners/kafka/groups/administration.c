@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "broker/listeners/kafka/core/access.h"
+#include "broker/listeners/kafka/core/memory.h"
 #include "broker/listeners/kafka/groups/classic/kind.h"
 #include "broker/listeners/kafka/groups/coordinator.h"
 #include "broker/listeners/kafka/groups/handlers.h"
@@ -59,6 +60,8 @@ static void describe_run(struct kafka_group_call *call) {
                                          ? PROTO_KAFKA_GROUP_ID_NOT_FOUND
                                          : 0);
     }
+    int16_t error = kafka_request_grow(call->request, classic ? classic->bytes : 0);
+    if (error) return kafka_group_call_fail(call, error);
     const struct kafka_group_summary summary = summary_of(call->group);
     answer->group_state = rt_bytes_of(summary.state);
     answer->protocol_type = rt_arena_copy(arena, summary.protocol_type);
@@ -98,7 +101,10 @@ static void coordinator_list(struct kafka_request *request, void *state) {
     const struct proto_kafka_list_groups_request *body = request->body;
     const struct kafka_group_space *space =
         kafka_coordinator_space(state, rt_bytes_of(request->conn->space));
-    for (struct kafka_group *group = space ? space->groups : NULL; group; group = group->hh.next) {
+    if (!space ||
+        kafka_request_grow(request, kafka_request_estimate(request, 0, HASH_COUNT(space->groups))))
+        return;
+    for (struct kafka_group *group = space->groups; group; group = group->hh.next) {
         const struct kafka_group_summary summary = summary_of(group);
         const char *type = group->kind ? group->kind->name : kafka_classic_kind.name;
         if (!kafka_group_exists(group) ||

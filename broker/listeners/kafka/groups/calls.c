@@ -3,10 +3,9 @@
 #include <assert.h>
 
 #include "broker/listeners/kafka/core/access.h"
+#include "broker/listeners/kafka/core/memory.h"
 #include "broker/listeners/kafka/groups/changes.h"
 #include "proto/kafka/errors.h"
-
-enum { RESPONSE_BYTES_MAX = 128 << 20 };
 
 int16_t kafka_coordinator_error(const struct broker_refusal *refusal,
                                 const struct broker_location *owner) {
@@ -15,10 +14,6 @@ int16_t kafka_coordinator_error(const struct broker_refusal *refusal,
     if (refusal->reason == BROKER_REASON_TOO_MANY_REQUESTS)
         return PROTO_KAFKA_COORDINATOR_LOAD_IN_PROGRESS;
     return PROTO_KAFKA_COORDINATOR_NOT_AVAILABLE;
-}
-
-bool kafka_response_is_too_large(const struct kafka_request *request) {
-    return request->arena.used_bytes > RESPONSE_BYTES_MAX;
 }
 
 // A request on its way through its groups. It lives in the request's arena.
@@ -125,7 +120,7 @@ static void request_hurry(struct kafka_request *request) {
 }
 
 static int16_t group_refusal(const struct round *round) {
-    const struct kafka_request *request = round->call.request;
+    struct kafka_request *request = round->call.request;
     enum kafka_verdict verdict = round->verdicts[round->call.index];
     size_t size = round->names[round->call.index].size;
     if (verdict == KAFKA_DENIED) return PROTO_KAFKA_GROUP_AUTHORIZATION_FAILED;
@@ -135,7 +130,7 @@ static int16_t group_refusal(const struct round *round) {
         return PROTO_KAFKA_NOT_COORDINATOR;
     if (verdict == KAFKA_UNDECIDED || round->lacks_metadata)
         return PROTO_KAFKA_COORDINATOR_NOT_AVAILABLE;
-    return kafka_response_is_too_large(request) ? PROTO_KAFKA_INVALID_REQUEST : 0;
+    return kafka_request_grow(request, 0);
 }
 
 static void call_start(struct round *round) {
@@ -212,6 +207,8 @@ static void on_visited(struct broker_machine_call *call, const struct broker_ref
                        const struct broker_location *owner) {
     const struct tour *tour = rt_container_of(call, struct tour, call);
     if (refusal && !owner)
+        return tour->done(tour->request, PROTO_KAFKA_COORDINATOR_LOAD_IN_PROGRESS);
+    if (kafka_request_grow(tour->request, 0))
         return tour->done(tour->request, PROTO_KAFKA_COORDINATOR_LOAD_IN_PROGRESS);
     if (++call->partition == call->partitions) return tour->done(tour->request, 0);
     broker_machine_call_start(tour->machines, call);

@@ -49,9 +49,6 @@ void kafka_group_call_end(struct kafka_group_call *call);
 void kafka_group_call_fail(struct kafka_group_call *call, int16_t error);  // 0: as the former
 void kafka_group_call_delete(struct kafka_group_call *call);  // after `prepare_deletion`
 
-// A short request can name a large group or offset many times. Beyond a limit it is invalid.
-bool kafka_response_is_too_large(const struct kafka_request *request);
-
 // ALL MACHINES OF THIS BROKER
 
 // `visit` runs on the loop of each machine, one after the other, and borrows the request. `done`

@@ -2,7 +2,7 @@
 
 #include <assert.h>
 
-#include "runtime/machine.h"
+#include "broker/service/identity/space_account.h"
 
 enum { GROUP_BYTES = 1024 };  // what a group and its tables count for in the budget
 
@@ -19,6 +19,10 @@ struct broker_machines *kafka_group_machines(const struct kafka_server *server) 
     return groups->machines;
 }
 
+static void space_recharge(struct kafka_group_space *space, size_t former, size_t now) {
+    rt_charge_set(&space->charge, space->budget, space->charge.bytes - former + now);
+}
+
 // KINDS
 
 void kafka_group_kind_register(struct kafka_server *server, const struct kafka_group_kind *kind) {
@@ -30,7 +34,7 @@ void kafka_group_kind_register(struct kafka_server *server, const struct kafka_g
 void kafka_group_set_kind(struct kafka_group *group, const struct kafka_group_kind *kind) {
     if (group->kind == kind) return;
     if (group->kind) group->kind->close(group);
-    group->tenancy->bytes -= group->kind_bytes;
+    space_recharge(group->tenancy, group->kind_bytes, 0);
     group->kind_bytes = 0;
     group->kind = kind;
     group->state = kind ? kind->open(group) : NULL;
@@ -100,7 +104,7 @@ static size_t record_bytes(const struct kafka_stored *stored) {
 
 static void record_free(struct kafka_group *group, enum kafka_section section,
                         struct kafka_stored *stored) {
-    group->tenancy->bytes -= record_bytes(stored);
+    space_recharge(group->tenancy, record_bytes(stored), 0);
     rt_list_remove(&stored->mirror_link);
     HASH_DEL(group->records[section], stored);
     rt_free(stored);
@@ -117,7 +121,7 @@ static struct kafka_stored *record_add(struct kafka_group *group,
     stored->name = RT_BYTES(stored->bytes, key->name.size);
     stored->value = RT_BYTES(kept ? stored->bytes + key->name.size : NULL, value.size);
     HASH_ADD_KEYPTR(hh, group->records[key->section], stored->bytes, key->name.size, stored);
-    group->tenancy->bytes += record_bytes(stored);
+    space_recharge(group->tenancy, 0, record_bytes(stored));
     return stored;
 }
 
@@ -204,21 +208,27 @@ static struct kafka_group_space *space_open(struct kafka_coordinator *coordinato
     if (space) return space;
     space = rt_alloc_zero(1, sizeof(*space) + name.size + 1);
     memcpy(space->name, name.data, name.size);
+    space->account = broker_space_account(coordinator->server->loop, name);
+    space->budget = rt_state_budget(coordinator->server->loop, space->account);
     HASH_ADD_KEYPTR(hh, coordinator->spaces, space->name, name.size, space);
     return space;
 }
 
 bool kafka_group_has_room(struct kafka_group *group, size_t more_bytes) {
-    if (group->tenancy->bytes + more_bytes <= (size_t)group->server->settings->group_bytes_max)
-        return true;
+    const struct kafka_group_space *space = group->tenancy;
+    bool fits =
+        space->charge.bytes + more_bytes <= (size_t)group->server->settings->group_bytes_max;
+    if (fits && rt_budget_admits(space->budget, more_bytes)) return true;
+    rt_budget_count_refusal(space->budget);
     if (rt_log_allows(&group->server->log_limit, "kafka"))
-        rt_log_warn("kafka", "groups have used up geminga.kafkaGroupBytesPerNamespace namespace=%s",
+        rt_log_warn("kafka", "groups have used up %s namespace=%s",
+                    fits ? "their tenant's share of memory" : "geminga.kafkaGroupBytesPerNamespace",
                     group->space);
     return false;
 }
 
 void kafka_group_set_memory(struct kafka_group *group, size_t bytes) {
-    group->tenancy->bytes = group->tenancy->bytes - group->kind_bytes + bytes;
+    space_recharge(group->tenancy, group->kind_bytes, bytes);
     group->kind_bytes = bytes;
     kafka_group_settle_later(group);
 }
@@ -248,7 +258,7 @@ static struct kafka_group *group_new(struct kafka_coordinator *coordinator,
     rt_list_init(&group->unsettled_link);
     rt_list_push_back(&coordinator->reviews, &group->review_link);
     HASH_ADD_KEYPTR(hh, space->groups, group->key.data, key.size, group);
-    space->bytes += GROUP_BYTES + key.size;
+    space_recharge(space, 0, GROUP_BYTES + key.size);
     return group;
 }
 
@@ -301,11 +311,12 @@ void kafka_group_free(struct kafka_group *group) {
     while (!rt_list_is_empty(&group->calls)) rt_list_remove(group->calls.next);
     rt_list_remove(&group->review_link);
     rt_list_remove(&group->unsettled_link);
-    space->bytes -= GROUP_BYTES + group->key.size;
+    space_recharge(space, GROUP_BYTES + group->key.size, 0);
     HASH_DEL(space->groups, group);
     rt_free(group);
     if (space->groups) return;
-    assert(!space->bytes);
+    assert(!space->charge.bytes);
+    rt_account_drop(space->account);
     HASH_DEL(coordinator->spaces, space);
     rt_free(space);
 }

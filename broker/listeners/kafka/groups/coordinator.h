@@ -5,6 +5,7 @@
 #define GEMINGA_BROKER_LISTENERS_KAFKA_GROUPS_COORDINATOR_H
 
 #include "broker/listeners/kafka/groups/formats.h"
+#include "runtime/account.h"
 
 enum { KAFKA_REVIEW_MS = 5000 };
 
@@ -32,7 +33,9 @@ struct kafka_coordinator {
 // The groups of one namespace at a coordinator.
 struct kafka_group_space {
     struct kafka_group *groups;  // uthash by key
-    size_t bytes;
+    struct rt_account *account;  // of its tenant; held
+    struct rt_budget *budget;
+    struct rt_charge charge;
     UT_hash_handle hh;
     char name[];
 };

@@ -132,8 +132,9 @@ rt_err kafka_group_append(struct kafka_group *group, const struct broker_record 
 // Kafka's error for an error of that function; 0 for none.
 int16_t kafka_append_error(rt_err err);
 
-// LIMITS. A namespace has a budget of bytes at each coordinator. Stored records count by
-// themselves. Appends never check it: a kind asks before it takes a member or more metadata.
+// LIMITS. A namespace has a budget of bytes at each coordinator, within its tenant's share of the
+// broker's memory. Stored records count by themselves. Appends never check it: a kind asks before
+// it takes a member or more metadata.
 
 bool kafka_group_has_room(struct kafka_group *group, size_t more_bytes);
 // Sets the bytes that the kind has in memory beyond its records.

@@ -5,6 +5,7 @@
 #include <assert.h>
 #include <stdlib.h>
 
+#include "broker/listeners/kafka/core/memory.h"
 #include "broker/listeners/kafka/groups/changes.h"
 #include "broker/listeners/kafka/groups/handlers.h"
 #include "broker/listeners/kafka/groups/topic_checks.h"
@@ -118,8 +119,7 @@ static struct origins topic_fill(const struct kafka_group_call *call,
     struct kafka_offset wanted = {.topic =
                                       kafka_offset_topic_name(call->group->space, topic->name)},
                         found;
-    for (size_t i = 0; i < topic->partitions_count && !kafka_response_is_too_large(call->request);
-         i++) {
+    for (size_t i = 0; i < topic->partitions_count && !kafka_request_grow(call->request, 0); i++) {
         struct proto_kafka_offset_fetch_response_partition *partition = &topic->partitions[i];
         const struct place place = {wanted.topic, partition->partition_index};
         wanted.partition = place.partition;
@@ -147,6 +147,11 @@ static void on_confirmed(struct broker_machine_write *write, const struct broker
     const struct proto_kafka_offset_fetch_response_group *answer = answer_of(request, call->index);
     const struct fetch *fetch = request->state;
     if (refusal) return kafka_group_call_fail(call, kafka_coordinator_error(refusal, NULL));
+    size_t listed = HASH_COUNT(call->group->records[KAFKA_SECTION_PENDING]);
+    if (!fetch->groups[call->index].topics)
+        listed += HASH_COUNT(call->group->records[KAFKA_SECTION_OFFSETS]);
+    int16_t error = kafka_request_grow(request, kafka_request_estimate(request, 0, listed));
+    if (error) return kafka_group_call_fail(call, error);
     if (fetch->groups[call->index].topics)
         named_partitions_list(request, call->index, 0);
     else
@@ -158,8 +163,7 @@ static void on_confirmed(struct broker_machine_write *write, const struct broker
     for (size_t i = 0; i < answer->topics_count; i++)
         origins[i] = topic_fill(call, &answer->topics[i], unstable);
     fetch->origins[call->index] = origins;
-    kafka_group_call_fail(call,
-                          kafka_response_is_too_large(request) ? PROTO_KAFKA_INVALID_REQUEST : 0);
+    kafka_group_call_fail(call, kafka_request_grow(request, 0));
 }
 
 static void fetch_run(struct kafka_group_call *call) {

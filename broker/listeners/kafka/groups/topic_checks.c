@@ -1,6 +1,7 @@
 #include "broker/listeners/kafka/groups/topic_checks.h"
 
 #include "broker/listeners/kafka/core/access.h"
+#include "broker/listeners/kafka/core/memory.h"
 #include "broker/listeners/kafka/core/names.h"
 #include "proto/kafka/errors.h"
 
@@ -9,6 +10,9 @@ struct checking {
     struct kafka_request *request;
     struct kafka_topic_check *checks;
     size_t count;
+    size_t resolved, legal;  // of the checks
+    struct broker_access *accesses;
+    struct broker_name *names;
     void *handler_state;  // while the permissions are checked
     void (*done)(struct kafka_request *request);
 };
@@ -68,25 +72,32 @@ static void on_verdicts(struct kafka_request *request, const enum kafka_verdict 
     kafka_lookup_start(request->server, &self->lookup);
 }
 
+static void names_resolve(struct kafka_request *request) {
+    struct checking *self = request->state;
+    for (size_t left = KAFKA_ITEMS_PER_STEP; self->resolved < self->count; self->resolved++) {
+        struct kafka_topic_check *check = &self->checks[self->resolved];
+        struct broker_name *name = &self->names[self->resolved];
+        if (!left--) return kafka_request_yield(request, names_resolve);
+        if (kafka_topic_name_resolve(request->conn->space, check->key.name, &request->arena, name))
+            self->accesses[self->legal++] = (struct broker_access){
+                .action = BROKER_CONSUME, .topic = name, .subscription = check->group};
+        else
+            check->error = PROTO_KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
+    }
+    kafka_request_check_access(request, self->accesses, self->legal, on_verdicts);
+}
+
 void kafka_topics_check(struct kafka_request *request, struct kafka_topic_check *checks,
                         size_t count, void (*done)(struct kafka_request *request)) {
-    struct checking *self = rt_arena_alloc(&request->arena, sizeof(*self));
-    struct broker_access *accesses = rt_arena_zero(&request->arena, count + 1, sizeof(*accesses));
-    struct broker_name *names = rt_arena_zero(&request->arena, count + 1, sizeof(*names));
-    size_t legal = 0;
+    struct rt_arena *arena = &request->arena;
+    struct checking *self = rt_arena_alloc(arena, sizeof(*self));
     *self = (struct checking){.request = request,
                               .checks = checks,
                               .count = count,
+                              .accesses = rt_arena_zero(arena, count + 1, sizeof(*self->accesses)),
+                              .names = rt_arena_zero(arena, count + 1, sizeof(*self->names)),
                               .handler_state = request->state,
                               .done = done};
-    for (size_t i = 0; i < count; i++) {
-        if (kafka_topic_name_resolve(request->conn->space, checks[i].key.name, &request->arena,
-                                     &names[i]))
-            accesses[legal++] = (struct broker_access){
-                .action = BROKER_CONSUME, .topic = &names[i], .subscription = checks[i].group};
-        else
-            checks[i].error = PROTO_KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
-    }
     request->state = self;
-    kafka_request_check_access(request, accesses, legal, on_verdicts);
+    names_resolve(request);
 }

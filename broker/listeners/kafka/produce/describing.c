@@ -114,10 +114,7 @@ void kafka_describe_producers_handle(struct kafka_request *request) {
     const struct proto_kafka_describe_producers_request *body = request->body;
     struct proto_kafka_describe_producers_response *response = request->response;
     struct rt_arena *arena = &request->arena;
-    size_t count = body->topics_count, partitions = 0;
-    for (size_t i = 0; i < count; i++) partitions += body->topics[i].partition_indexes_count;
-    if (count > KAFKA_PRODUCE_TOPICS_MAX || partitions > KAFKA_REQUEST_PARTITIONS_MAX)
-        return kafka_request_disconnect(request, "DescribeProducers names too many partitions");
+    size_t count = body->topics_count;
     struct description *self = rt_arena_zero(arena, 1, sizeof(*self));
     kafka_targets_init(&self->targets, request, count);
     response->topics_count = count;

@@ -5,8 +5,6 @@
 #include "broker/listeners/kafka/core/request.h"
 
 // A request that names more closes its connection.
-enum { KAFKA_PRODUCE_TOPICS_MAX = 20000 };
-
 void kafka_produce_handle(struct kafka_request *request);
 void kafka_describe_producers_handle(struct kafka_request *request);
 

@@ -2,7 +2,9 @@
 // batches and sends one parcel to each loop concerned. From then on the requests overlap.
 #include <assert.h>
 
+#include "broker/listeners/kafka/core/memory.h"
 #include "broker/listeners/kafka/fetch/targets.h"
+#include "broker/listeners/kafka/produce/batch_check.h"
 #include "broker/listeners/kafka/produce/handlers.h"
 #include "broker/listeners/kafka/produce/outcomes.h"
 #include "broker/listeners/kafka/produce/routes.h"
@@ -14,7 +16,6 @@ enum {
     FIRST_ADDING_VERSION = 12,  // adds its partitions to the transaction
     BAD_RECORDS_MAX = 100000,   // that a response names
     GROWTH_MAX = 16 << 20,      // of the batches of a request, by the codecs of their topics
-    SLICE_MS = 4  // for which a request expands batches before other work has its turn
 };
 
 struct shipment {
@@ -29,9 +30,9 @@ struct production {
     const struct proto_kafka_produce_request *body;
     struct proto_kafka_produce_response *response;
     struct kafka_routes *routes;
-    struct rt_list link;  // in the `requests` of the routes
-    struct rt_task task;
-    size_t topic, partition;      // the batch that is checked next
+    struct rt_list link;      // in the `requests` of the routes
+    size_t topic, partition;  // the batch that is checked next
+    struct kafka_batch_check check;
     struct shipment **shipments;  // by loop; NULL: it gets no batch
     unsigned shipments_away;
     struct broker_access id_access;
@@ -39,6 +40,10 @@ struct production {
     size_t bad_records, growth;
     uint64_t throttled_until_ns;
 };
+
+static struct production *production_of(const struct kafka_request *request) {
+    return rt_container_of(request->state, struct production, targets);
+}
 
 static bool adds_partitions(const struct production *self) {
     return self->request->header.api_version >= FIRST_ADDING_VERSION &&
@@ -137,13 +142,16 @@ static struct kafka_parcel *parcel_for(struct production *self, unsigned loop) {
     return &shipment->parcel;
 }
 
+static void targets_find(struct kafka_request *request);
+
 static void shipments_send(struct production *self) {
     const struct kafka_server *server = self->request->server;
     struct rt_list *requests = &self->routes->requests;
     assert(requests->next == &self->link);
     rt_list_remove(&self->link);
     if (!rt_list_is_empty(requests))
-        rt_defer(server->loop, &rt_container_of(requests->next, struct production, link)->task);
+        kafka_request_yield(rt_container_of(requests->next, struct production, link)->request,
+                            targets_find);
     if (!self->shipments_away) return production_end(self);
     kafka_request_release_frame(self->request);
     for (unsigned i = 0; i < server->service->count; i++) {
@@ -189,12 +197,10 @@ static void bad_records_name(struct production *self, const struct broker_batch_
     }
 }
 
-static struct kafka_outcome batch_check(struct production *self, struct rt_bytes sent,
-                                        const struct broker_batch_rules *rules,
-                                        struct kafka_batch *batch) {
+static struct kafka_outcome check_outcome(struct production *self, struct kafka_batch *batch) {
     const struct kafka_server *server = self->request->server;
-    const struct broker_batch_verdict verdict =
-        broker_batch_check(server->states[KAFKA_PRODUCE], sent, rules, &batch->head);
+    const struct broker_batch_verdict verdict = self->check.verdict;
+    batch->head = self->check.head;
     bad_records_name(self, &verdict, batch->answer);
     if (verdict.error || !(batch->head.attributes & PROTO_KAFKA_BATCH_TRANSACTIONAL))
         return (struct kafka_outcome){(enum proto_kafka_error)verdict.error, verdict.message};
@@ -218,92 +224,123 @@ static struct broker_sequenced sequenced_of(const struct proto_kafka_batch *head
         .range = {head->base_sequence, (uint32_t)head->count, -1, head->max_timestamp}};
 }
 
-// A batch that the topic's codec would make too large is stored as it was sent.
-static void batch_recompress(struct production *self, struct kafka_batch *batch, int codec,
-                             const struct broker_batch_rules *rules) {
-    const struct kafka_server *server = self->request->server;
-    size_t sent = batch->head.records.size, size_max = sent + GROWTH_MAX - self->growth;
-    if (size_max > rules->size_max - PROTO_KAFKA_BATCH_HEAD_SIZE)
-        size_max = rules->size_max - PROTO_KAFKA_BATCH_HEAD_SIZE;
-    const struct rt_slice records = broker_batch_recompress(
-        server->states[KAFKA_PRODUCE], &batch->head, (enum proto_kafka_compression)codec, size_max,
-        rt_loop_slabs(server->loop));
-    if (!records.size) return;
-    if (records.size > sent) self->growth += records.size - sent;
-    rt_slice_drop(&batch->frame);
-    batch->frame = records;
+static struct rt_bytes next_batch(const struct production *self) {
+    return self->body->topic_data[self->topic].partition_data[self->partition].records.bytes;
 }
 
-// Puts the next batch into its parcel, or answers it. Returns whether a codec may have run.
-static bool batch_route(struct production *self, const struct broker_batch_rules *rules) {
+static void records_hold(struct production *self, struct kafka_batch *batch) {
+    const struct kafka_request *request = self->request;
+    if (!self->check.is_recompressed) {
+        batch->frame = rt_slice_hold(request->frame);
+        return;
+    }
+    size_t size = PROTO_KAFKA_BATCH_HEAD_SIZE + batch->head.records.size;
+    if (size > self->check.sent.size) self->growth += size - self->check.sent.size;
+    batch->frame = rt_slice_copy(rt_loop_slabs(request->server->loop), NULL, batch->head.records);
+    batch->head.records = rt_slice_bytes(batch->frame);
+}
+
+// Puts the next batch into its parcel, or answers it. Without an error, its check has ended.
+static void batch_route(struct production *self, int16_t error) {
     const struct kafka_topic *topic = &self->targets.lookup.topics[self->topic];
-    struct rt_bytes sent =
-        self->body->topic_data[self->topic].partition_data[self->partition].records.bytes;
+    struct rt_bytes sent = next_batch(self);
     struct kafka_batch *batch = rt_arena_zero(&self->request->arena, 1, sizeof(*batch));
     batch->answer = &self->response->responses[self->topic].partition_responses[self->partition++];
-    struct kafka_outcome outcome = {
-        .error = kafka_targets_partition(&self->targets, self->topic, batch->answer->index, NULL)};
-    if (!outcome.error)
-        outcome = batch_check(self, sent, rules, batch);
+    struct kafka_outcome outcome = {.error = error};
+    if (!error)
+        outcome = check_outcome(self, batch);
     else if (proto_kafka_batch_decode(&sent, &batch->head))
         batch->head.count = 0;
     bool has_route = batch->head.count > 0 && topic->name.full.size &&
                      outcome.error != PROTO_KAFKA_TOPIC_AUTHORIZATION_FAILED;
     struct kafka_route *route =
         has_route ? kafka_route_get(self->routes, topic, batch->answer->index) : NULL;
+    if (!outcome.error && !route) outcome = kafka_outcome_of_reason(BROKER_REASON_NOT_READY);
     batch->sequenced = sequenced_of(&batch->head, route && kafka_route_note(route, &batch->head));
     kafka_outcome_answer(outcome, batch->answer);
-    int codec = batch->head.attributes & PROTO_KAFKA_BATCH_COMPRESSION;
     if (!outcome.error) {
         unsigned loop;
         batch->writer = kafka_route_writer(self->routes, route, topic, &loop);
         batch->parcel = parcel_for(self, loop);
         batch->parcel->count++;
-        batch->frame = rt_slice_hold(self->request->frame);
-        if (topic->compression >= 0 && topic->compression != codec)
-            batch_recompress(self, batch, topic->compression, rules);
+        records_hold(self, batch);
         rt_list_push_back(&batch->parcel->batches, &batch->link);
     }
-    return codec || topic->compression > 0;
+    kafka_batch_check_end(&self->check);
 }
 
-static void batches_route(struct rt_task *task) {
-    struct production *self = rt_container_of(task, struct production, task);
-    const struct kafka_server *server = self->request->server;
-    uint64_t end_ns = rt_loop_clock(server->loop) + SLICE_MS * RT_NS_PER_MS;
+static void batches_route(struct kafka_request *request);
+
+static void on_checked(struct kafka_request *request) {
+    batch_route(production_of(request), 0);
+    batches_route(request);
+}
+
+// Returns false if the request goes on in a later turn.
+static bool batch_take(struct production *self) {
+    const struct kafka_topic *topic = &self->targets.lookup.topics[self->topic];
+    int32_t index = self->body->topic_data[self->topic].partition_data[self->partition].index;
+    int16_t error = kafka_targets_partition(&self->targets, self->topic, index, NULL);
+    self->check.sent = next_batch(self);
+    self->check.codec = topic->compression;
+    self->check.growth_max = GROWTH_MAX - self->growth;
+    if (!error && !kafka_batch_check_start(&self->check)) return false;
+    batch_route(self, error);
+    return true;
+}
+
+// The clock is read only after a codec may have run.
+static bool should_yield(struct production *self, size_t taken) {
+    struct kafka_conn *conn = self->request->conn;
+    if (!taken || taken == KAFKA_ITEMS_PER_STEP) return taken;
+    if (!(self->check.head.attributes & PROTO_KAFKA_BATCH_COMPRESSION) && self->check.codec < 0)
+        return false;
+    return rt_account_should_yield(broker_principal_account(&conn->principal), conn->server->loop);
+}
+
+static void batches_route(struct kafka_request *request) {
+    struct production *self = production_of(request);
+    const struct kafka_server *server = request->server;
+    size_t taken = 0;
     for (; self->topic < self->targets.count; self->topic++, self->partition = 0) {
-        const struct kafka_topic *topic = &self->targets.lookup.topics[self->topic];
-        const struct broker_batch_rules rules = rules_of(self->request, &topic->configs);
+        self->check.rules = rules_of(request, &self->targets.lookup.topics[self->topic].configs);
         if (server->is_stopping)
             self->targets.errors[self->topic] = PROTO_KAFKA_NOT_LEADER_OR_FOLLOWER;
         while (self->partition < self->body->topic_data[self->topic].partition_data_count) {
-            if (batch_route(self, &rules) && rt_loop_clock(server->loop) > end_ns)
-                return rt_defer(server->loop, task);
+            if (should_yield(self, taken++)) return kafka_request_yield(request, batches_route);
+            if (!batch_take(self)) return;
         }
     }
     broker_form_scratch_trim(server->states[KAFKA_PRODUCE]);
     shipments_send(self);
 }
 
+// After a lookup the request is outside of its connection's turn, whose time is counted.
+static void batches_begin(struct kafka_request *request) {
+    struct rt_account *account = broker_principal_account(&request->conn->principal);
+    struct rt_loop *loop = request->server->loop;
+    if (!rt_account_work_begin(account, loop)) return kafka_request_yield(request, batches_route);
+    batches_route(request);
+    rt_account_work_end(account, loop);
+}
+
 // THE REQUEST
 
 static void on_id_verdict(struct kafka_request *request, const enum kafka_verdict *verdict) {
-    struct production *self = rt_container_of(request->state, struct production, targets);
-    self->id_verdict = *verdict;
-    batches_route(&self->task);
+    production_of(request)->id_verdict = *verdict;
+    batches_begin(request);
 }
 
 // The topics may be of another namespace than the transactional id.
 static void on_targets(struct kafka_targets *targets) {
     struct production *self = rt_container_of(targets, struct production, targets);
-    rt_task_init(&self->task, batches_route, "kafka.produce_check");
-    if (!adds_partitions(self)) return batches_route(&self->task);
+    if (!adds_partitions(self)) return batches_begin(self->request);
     self->id_access = kafka_producer_access(self->request->conn);
     kafka_request_check_access(self->request, &self->id_access, 1, on_id_verdict);
 }
 
-static void targets_find(struct rt_task *task) {
-    struct production *self = rt_container_of(task, struct production, task);
+static void targets_find(struct kafka_request *request) {
+    struct production *self = production_of(request);
     size_t count = self->body->topic_data_count;
     kafka_targets_init(&self->targets, self->request, count);
     for (size_t i = 0; i < count; i++) {
@@ -315,14 +352,6 @@ static void targets_find(struct rt_task *task) {
     kafka_targets_find_at_once(&self->targets, BROKER_PRODUCE, on_targets);
 }
 
-static bool names_too_many(const struct proto_kafka_produce_request *body) {
-    size_t partitions = 0;
-    for (size_t i = 0; i < body->topic_data_count; i++)
-        partitions += body->topic_data[i].partition_data_count;
-    return body->topic_data_count > KAFKA_PRODUCE_TOPICS_MAX ||
-           partitions > KAFKA_REQUEST_PARTITIONS_MAX;
-}
-
 static enum proto_kafka_error request_error(const struct production *self) {
     if (self->request->header.api_version < FIRST_VERSION) return PROTO_KAFKA_UNSUPPORTED_VERSION;
     if (self->body->acks < -1 || self->body->acks > 1) return PROTO_KAFKA_INVALID_REQUIRED_ACKS;
@@ -330,19 +359,19 @@ static enum proto_kafka_error request_error(const struct production *self) {
 }
 
 void kafka_produce_handle(struct kafka_request *request) {
-    if (names_too_many(request->body))
-        return kafka_request_disconnect(request, "Produce names too many topics or partitions");
     struct production *self = rt_arena_zero(&request->arena, 1, sizeof(*self));
     self->request = request;
     self->body = request->body;
     self->response = request->response;
+    self->check.request = request;
+    self->check.done = on_checked;
     enum proto_kafka_error error = request_error(self);
     response_prepare(self, error);
     if (error) return production_end(self);
     self->shipments =
         rt_arena_zero(&request->arena, request->server->service->count, sizeof(*self->shipments));
     self->routes = kafka_routes_of(request->conn);
-    rt_task_init(&self->task, targets_find, "kafka.produce_start");
+    request->state = &self->targets;
     rt_list_push_back(&self->routes->requests, &self->link);
-    if (self->routes->requests.next == &self->link) targets_find(&self->task);
+    if (self->routes->requests.next == &self->link) targets_find(request);
 }

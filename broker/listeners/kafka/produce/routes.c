@@ -5,7 +5,7 @@
 
 #include "runtime/hash.h"
 
-enum { SWEEP_MS = 5 * 60 * 1000, WRITERLESS_MAX = 10000, NAME_BYTES = 512 };
+enum { SWEEP_MS = 5 * 60 * 1000, WRITERLESS_MAX = 10000, NAME_BYTES = 512, ROUTE_BYTES = 512 };
 
 struct route_end {
     struct kafka_writer *writer;  // NULL: none yet
@@ -28,12 +28,18 @@ static bool is_writerless(const struct kafka_route *route) {
     return !route->ends[0].writer && !route->ends[1].writer;
 }
 
+// With its writer, which has the name again.
+static size_t route_bytes(size_t key_size) {
+    return ROUTE_BYTES + 2 * key_size;
+}
+
 static void route_forget(struct kafka_routes *routes, struct kafka_route *route) {
     assert(routes->items);
     routes->writerless_count -= is_writerless(route);
     for (size_t i = 0; i < 2; i++) {
         if (route->ends[i].writer) kafka_writer_retire(route->ends[i].writer, routes->conn);
     }
+    broker_principal_release(&routes->conn->principal, route_bytes(route->hh.keylen));
     HASH_DEL(routes->items, route);
     rt_free(route);
 }
@@ -96,6 +102,8 @@ struct kafka_route *kafka_route_get(struct kafka_routes *routes, const struct ka
                                     int32_t partition) {
     struct kafka_route *route = NULL;
     struct rt_buf *key = &routes->key;
+    struct kafka_conn *conn = routes->conn;
+    if (routes->is_exhausted) return NULL;
     rt_buf_clear(key);
     rt_buf_append(key, topic->name.full);
     rt_buf_append(key, RT_BYTES(&partition, sizeof(partition)));
@@ -104,6 +112,12 @@ struct kafka_route *kafka_route_get(struct kafka_routes *routes, const struct ka
         bool exists =
             topic->presence == KAFKA_TOPIC_EXISTS && (uint32_t)partition < topic->partitions;
         if (routes->writerless_count >= WRITERLESS_MAX && !exists) return NULL;
+        if (!broker_principal_admits(&conn->principal, route_bytes(key->size), conn->software)) {
+            routes->is_exhausted = true;
+            kafka_conn_close(conn, NULL);
+            return NULL;
+        }
+        broker_principal_charge(&conn->principal, route_bytes(key->size));
         route = rt_alloc_zero(1, sizeof(*route) + key->size);
         route->partition = partition;
         route->producer_id = PROTO_KAFKA_ABSENT;

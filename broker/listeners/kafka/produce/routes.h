@@ -16,6 +16,7 @@ struct kafka_routes {
     struct kafka_route *items;     // uthash
     struct kafka_sender *senders;  // by loop
     size_t writerless_count;
+    bool is_exhausted;
     struct rt_buf key;
     struct rt_timer sweep;
 };
@@ -24,7 +25,8 @@ struct kafka_routes *kafka_routes_of(struct kafka_conn *conn);
 void kafka_routes_forget(struct kafka_conn *conn);
 
 // The topic has a legal name. May return NULL for a partition that is not known to exist, if the
-// connection has named too many of these.
+// connection has named too many of these. If the connection's account has no room, it closes the
+// connection and returns NULL from then on, so that no batch overtakes the one that was refused.
 struct kafka_route *kafka_route_get(struct kafka_routes *routes, const struct kafka_topic *topic,
                                     int32_t partition);
 // Notes the numbers of a batch, whatever becomes of it. Returns whether it is the sequel of the

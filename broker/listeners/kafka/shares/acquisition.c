@@ -1,5 +1,7 @@
 #include "broker/listeners/kafka/shares/acquisition.h"
 
+#include "broker/listeners/kafka/core/memory.h"
+
 enum {
     WAIT_MIN_MS = 10,  // for the calls to reach their topics
     WAIT_MAX_MS = 60000,
@@ -115,6 +117,7 @@ void kafka_share_acquire(struct kafka_share_exchange *exchange,
     if (!count || request->conn->is_closed || request->server->is_stopping) return done(exchange);
     exchange->acquired = done;
     request->hurry = wait_end;
+    kafka_request_settle(request);
     rt_list_init(&exchange->ready);
     rt_timer_init(&exchange->timer, loop, on_timer, "kafka.share_fetch");
     wait_limit(exchange, WAIT_MAX_MS);

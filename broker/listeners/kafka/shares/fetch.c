@@ -5,10 +5,11 @@
 
 #include "broker/listeners/kafka/assigned/config_values.h"
 #include "broker/listeners/kafka/assigned/topic_access.h"
+#include "broker/listeners/kafka/core/memory.h"
 #include "broker/listeners/kafka/shares/acknowledgements.h"
 #include "broker/listeners/kafka/shares/acquisition.h"
 
-enum { MEMBER_ID_MAX = 1024, RESPONSE_BYTES_MAX = 32 << 20, MODE_RECORD_LIMIT = 1 };
+enum { MEMBER_ID_MAX = 1024, MODE_RECORD_LIMIT = 1 };
 
 static bool is_fetch(const struct kafka_request *request) {
     return request->header.api_key == proto_kafka_share_fetch_api.key;
@@ -166,6 +167,7 @@ static struct broker_lease_start start_of(const struct kafka_server *server, int
 static void on_terms_found(struct kafka_request *request, const struct kafka_share_terms *terms) {
     struct kafka_share_exchange *self = request->state;
     const struct proto_kafka_share_fetch_request *body = &self->body;
+    int32_t bytes_max = (int32_t)(kafka_request_bytes_max(request->server->loop) / 4);
     self->terms = terms;
     self->terms_end_ns =
         kafka_share_conn_of(request->conn)->terms_ns + KAFKA_SHARE_CONFIGS_LIFE_MS * RT_NS_PER_MS;
@@ -177,8 +179,7 @@ static void on_terms_found(struct kafka_request *request, const struct kafka_sha
                       (uint32_t)terms->locks_max, !terms->reads_committed},
             .start = start_of(request->server, terms->start),
             .appetite = {.messages = body->max_records,
-                         .bytes = body->max_bytes < RESPONSE_BYTES_MAX ? body->max_bytes
-                                                                       : RESPONSE_BYTES_MAX,
+                         .bytes = body->max_bytes < bytes_max ? body->max_bytes : bytes_max,
                          .is_exact = body->share_acquire_mode == MODE_RECORD_LIMIT}};
     kafka_group_topics_check(request, body->group_id, self->query.topics, on_topics_checked);
 }

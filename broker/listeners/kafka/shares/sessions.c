@@ -10,6 +10,7 @@ enum { SESSIONS_PER_CONN_MAX = 64 };
 struct session {
     UT_hash_handle hh;
     struct rt_buf key, partitions;
+    struct rt_charge charge;
     uint64_t conn_number, holder;
     int32_t epoch;  // of the next request
 };
@@ -50,6 +51,7 @@ static void session_free(struct sessions *sessions, struct session *session) {
     HASH_DEL(sessions->items, session);
     rt_buf_fini(&session->key);
     rt_buf_fini(&session->partitions);
+    rt_charge_end(&session->charge);
     rt_free(session);
 }
 
@@ -79,6 +81,13 @@ static int16_t session_update(struct session *session, struct kafka_share_step *
     step->partitions = kafka_partition_set_without(all, step->forgotten, arena);
     if (step->partitions.items_count > KAFKA_SHARE_PARTITIONS_MAX)
         return PROTO_KAFKA_INVALID_REQUEST;
+    // The claim has the key again, and buffers grow by doubling.
+    size_t bytes =
+        2 * (sizeof(*session) + 2 * step->key.size + step->partitions.items_count * size);
+    if (bytes > session->charge.bytes &&
+        !rt_charge_try_set(&session->charge,
+                           rt_state_budget(step->request->server->loop, step->account), bytes))
+        return PROTO_KAFKA_SHARE_SESSION_LIMIT_REACHED;
     rt_buf_clear(&session->partitions);
     rt_buf_append(&session->partitions,
                   RT_BYTES(step->partitions.items, step->partitions.items_count * size));
@@ -156,6 +165,7 @@ static bool claims_update(struct kafka_share_conn *conn, const struct kafka_shar
 
 static void on_step_returned(struct rt_task *task) {
     struct kafka_share_step *step = rt_container_of(task, struct kafka_share_step, travel);
+    rt_account_drop(step->account);
     step->done(step->request);
 }
 
@@ -181,6 +191,7 @@ void kafka_share_step_start(struct kafka_share_step *step) {
         step->error = PROTO_KAFKA_SHARE_SESSION_LIMIT_REACHED;
         return step->done(request);
     }
+    step->account = rt_account_hold(broker_principal_account(&request->conn->principal));
     rt_task_init(&step->travel, on_step_arrived, "kafka.share_step");
     rt_post(home_of(request->server, step->key)->loop, &step->travel);
 }
@@ -210,6 +221,7 @@ void kafka_share_sessions_forget_conn(struct kafka_conn *conn) {
         rt_post(home_of(conn->server, rt_buf_bytes(&claim->key))->loop, &claim->travel);
     }
     rt_arena_fini(&self->terms_arena);
+    rt_charge_end(&self->terms_charge);
     rt_free(self);
 }
 

@@ -21,6 +21,7 @@ struct kafka_share_conn {
     struct rt_list claims;  // the sessions that it has opened
     // The terms of the group that it has used last (terms.h).
     struct rt_arena terms_arena;
+    struct rt_charge terms_charge;
     struct rt_bytes terms_group;
     const struct kafka_share_terms *terms;
     uint64_t terms_ns;
@@ -39,7 +40,8 @@ struct kafka_share_step {
     uint64_t holder;
     struct kafka_partition_set partitions;
 
-    struct rt_task travel;  // private from here
+    struct rt_account *account;  // held while it travels
+    struct rt_task travel;       // private from here
     struct rt_bytes key;
     uint64_t conn_number;
 };

@@ -64,7 +64,10 @@ static void on_answered(struct kafka_question *question, const struct broker_ref
     struct kafka_share_terms_query *query =
         rt_container_of(question, struct kafka_share_terms_query, question);
     struct kafka_share_conn *conn = kafka_share_conn_of(query->request->conn);
+    struct rt_account *account = broker_principal_account(&query->request->conn->principal);
     if (!refusal) terms_keep(conn, query->group, answer);
+    rt_charge_set(&conn->terms_charge, rt_state_budget(question->server->loop, account),
+                  conn->terms_arena.used_bytes);
     conn->terms_ns = rt_loop_now(question->server->loop);
     query->done(query->request, conn->terms);
 }

@@ -54,7 +54,7 @@ static void administration_start(struct administration *self, size_t count) {
     struct kafka_request *request = self->subject.request;
     struct rt_bytes *names = rt_arena_zero(&request->arena, count + 1, sizeof(*names));
     for (size_t i = 0; i < count; i++) names[i] = self->items[i].name;
-    const bool *duplicates = kafka_duplicates(names, count, &request->arena);
+    const bool *duplicates = kafka_duplicates(names, count, request);
     for (size_t i = 0; i < count; i++) {
         if (!duplicates[i] || *self->items[i].error) continue;
         *self->items[i].error = PROTO_KAFKA_INVALID_REQUEST;

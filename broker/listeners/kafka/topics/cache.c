@@ -3,9 +3,10 @@
 #include <assert.h>
 
 #include "proto/kafka/records/batch.h"
+#include "runtime/account.h"
 #include "runtime/digest/sha256.h"
 
-enum { TOPICS_MAX = 32768 };  // on each loop; a topic takes about 1 KiB
+enum { TOPICS_MAX = 32768, TOPIC_BYTES = 1024 };  // on each loop
 
 // TOPICS
 
@@ -127,7 +128,7 @@ void kafka_cache_add(struct kafka_cached_topic *item) {
     struct kafka_directory *directory = item->directory;
     if (directory->is_closed) return kafka_cached_topic_free(item);
     kafka_cache_forget(directory, item->topic.name.full);
-    if (HASH_COUNT(directory->by_name) == TOPICS_MAX) oldest_remove(directory);
+    if (HASH_COUNT(directory->by_name) == directory->topics_max) oldest_remove(directory);
     HASH_ADD_KEYPTR(hh, directory->by_name, item->full, item->topic.name.full.size, item);
     HASH_ADD_KEYPTR(id_hh, directory->by_id, &item->topic.id, sizeof(item->topic.id), item);
     (void)item_use(item);
@@ -171,6 +172,10 @@ const struct kafka_topic *kafka_directory_peek_id(struct kafka_server *server, c
 
 void kafka_directory_open(struct kafka_server *server) {
     struct kafka_directory *directory = RT_NEW(struct kafka_directory);
+    size_t bytes_max =
+        rt_budget_room(rt_state_budget(server->loop, NULL)) / 4 / server->service->count;
+    directory->topics_max =
+        bytes_max / TOPIC_BYTES < TOPICS_MAX ? bytes_max / TOPIC_BYTES + 1 : TOPICS_MAX;
     rt_list_init(&directory->by_use);
     server->states[KAFKA_TOPICS] = directory;
 }

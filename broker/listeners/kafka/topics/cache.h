@@ -13,6 +13,7 @@ enum { KAFKA_ID_NAME_SIZE = 8 };
 struct kafka_directory {
     struct kafka_cached_topic *by_name, *by_id;  // uthash
     struct rt_list by_use;                       // the least recently used first
+    size_t topics_max;
     struct rt_buf full;
     bool is_closed;
     const struct kafka_config_kind *group_configs;  // NULL: none is registered

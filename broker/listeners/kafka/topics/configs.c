@@ -1,6 +1,7 @@
 // DescribeConfigs, AlterConfigs and IncrementalAlterConfigs: one resource after the other.
 #include "proto/kafka/configs.h"
 
+#include "broker/listeners/kafka/core/memory.h"
 #include "broker/listeners/kafka/topics/config_resources.h"
 #include "broker/listeners/kafka/topics/handlers.h"
 
@@ -97,16 +98,23 @@ static void resource_describe(struct kafka_request *request, size_t at) {
     if (kind) kind->describe(&self->call);
 }
 
-void kafka_describe_configs_handle(struct kafka_request *request) {
+static void describing_start(struct kafka_request *request) {
     const struct proto_kafka_describe_configs_request *body = request->body;
     struct proto_kafka_describe_configs_response *response = request->response;
-    if (!kafka_sequence_admit(request, body->resources_count)) return;
     struct configs_request *self = configs_request_new(request);
     self->call.done = on_described;
     response->results_count = body->resources_count;
     response->results =
         PROTO_KAFKA_NEW(&request->arena, describe_configs_response_result, body->resources_count);
     kafka_sequence_start(&self->sequence, request, body->resources_count, resource_describe);
+}
+
+void kafka_describe_configs_handle(struct kafka_request *request) {
+    enum { RESOURCE_BYTES = 8192 };  // of all configs of a topic, in the arena and encoded
+    const struct proto_kafka_describe_configs_request *body = request->body;
+    if (kafka_sequence_admit(request, body->resources_count) &&
+        kafka_request_reserve(request, body->resources_count * RESOURCE_BYTES, describing_start))
+        describing_start(request);
 }
 
 // ALTERING
@@ -131,7 +139,7 @@ static const char *changes_take(
     struct kafka_config_change *changes = rt_arena_zero(arena, count + 1, sizeof(*changes));
     struct rt_bytes *names = rt_arena_zero(arena, count + 1, sizeof(*names));
     for (size_t i = 0; i < count; i++) names[i] = given[i].name;
-    const bool *duplicates = kafka_duplicates(names, count, arena);
+    const bool *duplicates = kafka_duplicates(names, count, call->request);
     for (size_t i = 0; i < count; i++) {
         uint8_t operation = (uint8_t)given[i].config_operation;
         if (duplicates[i]) return "The request names a config twice";
@@ -175,7 +183,7 @@ static struct proto_kafka_alter_configs_response_resource *altering_start(
     self->call.only_validates = body->validate_only;
     self->call.done = on_altered;
     self->resources = body->resources;
-    self->duplicates = kafka_duplicates(keys, count, &request->arena);
+    self->duplicates = kafka_duplicates(keys, count, request);
     self->results = PROTO_KAFKA_NEW(&request->arena, alter_configs_response_resource, count);
     kafka_sequence_start(&self->sequence, request, count, resource_alter);
     return self->results;

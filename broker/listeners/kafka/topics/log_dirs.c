@@ -75,8 +75,6 @@ static void on_found(struct kafka_view *view) {
 void kafka_describe_log_dirs_handle(struct kafka_request *request) {
     const struct proto_kafka_describe_log_dirs_request *body = request->body;
     struct proto_kafka_describe_log_dirs_response *response = request->response;
-    if (body->topics_count > BROKER_RESOLVE_NAMES_MAX)
-        return kafka_request_disconnect(request, "DescribeLogDirs names too many topics");
     struct log_dirs_call *call = request->state = rt_arena_zero(&request->arena, 1, sizeof(*call));
     struct kafka_topic_key *keys =
         rt_arena_zero(&request->arena, body->topics_count + 1, sizeof(*keys));

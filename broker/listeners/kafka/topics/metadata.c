@@ -238,7 +238,7 @@ static void keys_make(struct kafka_request *request, struct kafka_lookup *lookup
             keys[i].name = texts[i] = topic->name.data ? topic->name : RT_BYTES_LITERAL("");
         }
     }
-    const size_t *firsts = kafka_first_equals(texts, count, &request->arena);
+    const size_t *firsts = kafka_first_equals(texts, count, request);
     for (size_t i = 0; i < count; i++) {
         if (firsts[i] == i) keys[lookup->count++] = keys[i];
     }
@@ -247,8 +247,6 @@ static void keys_make(struct kafka_request *request, struct kafka_lookup *lookup
 
 void kafka_metadata_handle(struct kafka_request *request) {
     const struct proto_kafka_metadata_request *body = request->body;
-    if (body->topics_count > BROKER_RESOLVE_NAMES_MAX)
-        return kafka_request_disconnect(request, "Metadata names too many topics");
     struct metadata_call *call = request->state = rt_arena_zero(&request->arena, 1, sizeof(*call));
     call->view.request = request;
     call->view.lookup.lists = request->header.api_version ? !body->topics : !body->topics_count;

@@ -1,11 +1,17 @@
 // The topics of a request as its client may see them.
-#include <stdlib.h>
+#include <assert.h>
 
+#include "broker/listeners/kafka/core/memory.h"
 #include "broker/listeners/kafka/topics/handlers.h"
 #include "proto/kafka/errors.h"
+#include "runtime/digest/siphash.h"
 
 // Topics beyond PARTITIONS_MAX in one response have no leaders.
 enum { OWNERS_LIMIT_MS = 3000, OUTAGE_LIMIT_MS = 250, PARTITIONS_MAX = 500000 };
+enum { RESPONSE_ITEM_BYTES = 192 };  // of a topic or partition, in the arena and encoded
+
+static_assert((int)PROTO_KAFKA_NAMES_MAX <= (int)BROKER_RESOLVE_NAMES_MAX,
+              "a query takes the topics of a request");
 
 // FINDING
 
@@ -19,19 +25,28 @@ static int16_t error_of(const struct kafka_topic *topic, enum kafka_verdict verd
                                  : PROTO_KAFKA_UNKNOWN_TOPIC_ID;
 }
 
+static void view_end(struct kafka_request *request) {
+    struct kafka_view *view = request->state;
+    view->found(view);
+}
+
 static void on_verdicts(struct kafka_request *request, const enum kafka_verdict *verdicts) {
     struct kafka_view *view = request->state;
     struct kafka_lookup *lookup = &view->lookup;
+    size_t partitions = 0;
     view->errors = rt_arena_zero(&request->arena, lookup->count + 1, sizeof(*view->errors));
     for (size_t i = 0; i < lookup->count; i++) {
         const struct kafka_topic *topic = &lookup->topics[i];
         enum kafka_verdict verdict = topic->name.full.size ? *verdicts++ : KAFKA_PERMITTED;
         view->errors[i] = error_of(topic, verdict);
+        if (!view->errors[i]) partitions += topic->partitions;
         // Clients take a topic that a list lacks, or has without partitions, for deleted.
         lookup->is_list_undecided |=
             lookup->lists && view->errors[i] == PROTO_KAFKA_LEADER_NOT_AVAILABLE;
     }
-    view->found(view);
+    if (partitions > PARTITIONS_MAX) partitions = PARTITIONS_MAX;
+    size_t bytes = (lookup->count + partitions) * RESPONSE_ITEM_BYTES;
+    if (kafka_request_reserve(request, bytes, view_end)) view_end(request);
 }
 
 static void on_topics(struct kafka_lookup *lookup) {
@@ -47,12 +62,18 @@ static void on_topics(struct kafka_lookup *lookup) {
     kafka_request_check_access(view->request, accesses, count, on_verdicts);
 }
 
+static void lookup_start(struct kafka_request *request) {
+    struct kafka_view *view = request->state;
+    kafka_lookup_start(request->server, &view->lookup);
+}
+
 void kafka_view_find(struct kafka_view *view, void (*found)(struct kafka_view *view)) {
     view->found = found;
     view->lookup.space = view->request->conn->space;
     view->lookup.arena = &view->request->arena;
     view->lookup.done = on_topics;
-    kafka_lookup_start(view->request->server, &view->lookup);
+    if (!view->lookup.lists || kafka_request_reserve(view->request, KAFKA_LIST_BYTES, lookup_start))
+        lookup_start(view->request);
 }
 
 void kafka_view_find_owners(struct kafka_view *view,
@@ -81,28 +102,27 @@ void kafka_view_find_owners(struct kafka_view *view,
 
 // DUPLICATES
 
-static int key_compare(const void *a, const void *b) {
-    const struct rt_bytes *const *x = a, *const *y = b;
-    int order = rt_bytes_compare(**x, **y);
-    return order ? order : (*x > *y) - (*x < *y);
-}
-
+// Uses a table with open addressing, whose slots have an index plus one.
 const size_t *kafka_first_equals(const struct rt_bytes *keys, size_t count,
-                                 struct rt_arena *arena) {
-    const struct rt_bytes **sorted = rt_arena_zero(arena, count + 1, sizeof(*sorted));
-    size_t *firsts = rt_arena_zero(arena, count + 1, sizeof(*firsts));
-    for (size_t i = 0; i < count; i++) sorted[i] = &keys[i];
-    qsort(sorted, count, sizeof(*sorted), key_compare);
-    for (size_t i = 0, first = 0; i < count; i++) {
-        if (!rt_bytes_equal(*sorted[i], *sorted[first])) first = i;
-        firsts[sorted[i] - keys] = (size_t)(sorted[first] - keys);
+                                 struct kafka_request *request) {
+    size_t slot_count = 2 * count + 1;
+    uint32_t *slots = rt_arena_zero(&request->arena, slot_count, sizeof(*slots));
+    size_t *firsts = rt_arena_zero(&request->arena, count + 1, sizeof(*firsts));
+    uint64_t secret = rt_random_u64(rt_loop_random(request->server->loop));
+    for (size_t i = 0; i < count; i++) {
+        size_t at = rt_siphash(secret, 0, keys[i]) % slot_count;
+        while (slots[at] && !rt_bytes_equal(keys[slots[at] - 1], keys[i]))
+            at = (at + 1) % slot_count;
+        if (!slots[at]) slots[at] = (uint32_t)i + 1;
+        firsts[i] = slots[at] - 1;
     }
     return firsts;
 }
 
-const bool *kafka_duplicates(const struct rt_bytes *keys, size_t count, struct rt_arena *arena) {
-    const size_t *firsts = kafka_first_equals(keys, count, arena);
-    bool *duplicates = rt_arena_zero(arena, count + 1, sizeof(*duplicates));
+const bool *kafka_duplicates(const struct rt_bytes *keys, size_t count,
+                             struct kafka_request *request) {
+    const size_t *firsts = kafka_first_equals(keys, count, request);
+    bool *duplicates = rt_arena_zero(&request->arena, count + 1, sizeof(*duplicates));
     for (size_t i = 0; i < count; i++) {
         if (firsts[i] != i) duplicates[i] = duplicates[firsts[i]] = true;
     }

@@ -2,7 +2,7 @@
 
 #include <assert.h>
 
-#include "runtime/machine.h"
+#include "broker/service/identity/space_account.h"
 #include "runtime/utf8.h"
 
 enum { NAME_SIZE_MAX = 4096, MEMBERS_CHUNK_SIZE = 512 };
@@ -33,6 +33,14 @@ static struct rt_bytes space_of(struct rt_bytes key) {
 
 // THE TABLES
 
+static void space_recharge(struct kafka_txn_space *space, size_t former, size_t now) {
+    rt_charge_set(&space->charge, space->budget, space->charge.bytes - former + now);
+}
+
+static size_t members_bytes(const struct rt_arena *members) {
+    return members->chunk ? members->used_bytes + MEMBERS_CHUNK_SIZE : 0;
+}
+
 struct kafka_txn_space *kafka_txn_space_find(const struct kafka_txn_ids *ids,
                                              struct rt_bytes name) {
     struct kafka_txn_space *space = NULL;
@@ -45,6 +53,8 @@ static struct kafka_txn_space *space_get(struct kafka_txn_ids *ids, struct rt_by
     if (space) return space;
     space = rt_alloc_zero(1, sizeof(*space) + name.size + 1);
     memcpy(space->name, name.data, name.size);
+    space->account = broker_space_account(ids->server->loop, name);
+    space->budget = rt_state_budget(ids->server->loop, space->account);
     HASH_ADD_KEYPTR(hh, ids->spaces, space->name, name.size, space);
     return space;
 }
@@ -63,7 +73,7 @@ struct kafka_txn_id *kafka_txn_id_get(struct kafka_txn_ids *ids, struct rt_bytes
     memcpy(id->key, key.data, key.size);
     rt_list_init(&id->link);
     id->space = space_get(ids, space_of(key));
-    id->space->bytes += sizeof(*id) + key.size;
+    space_recharge(id->space, 0, sizeof(*id) + key.size);
     HASH_ADD_KEYPTR(hh, id->space->ids, id->key, key.size, id);
     return id;
 }
@@ -71,11 +81,12 @@ struct kafka_txn_id *kafka_txn_id_get(struct kafka_txn_ids *ids, struct rt_bytes
 void kafka_txn_id_release(struct kafka_txn_ids *ids, struct kafka_txn_id *id) {
     struct kafka_txn_space *space = id->space;
     if (id->state.exists || id->work) return;
-    space->bytes -= sizeof(*id) + id->hh.keylen;
+    space_recharge(space, sizeof(*id) + id->hh.keylen, 0);
     HASH_DEL(space->ids, id);
     rt_free(id);
     if (space->ids) return;
-    assert(ids->spaces && !space->bytes);
+    assert(ids->spaces && !space->charge.bytes);
+    rt_account_drop(space->account);
     HASH_DEL(ids->spaces, space);
     rt_free(space);
 }
@@ -83,7 +94,7 @@ void kafka_txn_id_release(struct kafka_txn_ids *ids, struct kafka_txn_id *id) {
 // RECORDS
 
 static void state_clear(struct kafka_txn_id *id) {
-    id->space->bytes -= id->members.used_bytes;
+    space_recharge(id->space, members_bytes(&id->members), 0);
     rt_arena_fini(&id->members);
     id->members = (struct rt_arena){0};
     id->state = (struct kafka_txn_state){0};
@@ -102,7 +113,7 @@ rt_err kafka_txn_ids_apply(struct kafka_txn_ids *ids, struct rt_bytes key, struc
     state_clear(id);
     id->state = state;
     id->members = members;
-    id->space->bytes += members.used_bytes;
+    space_recharge(id->space, 0, members_bytes(&members));
     if (state.exists)
         rt_list_push_back(kafka_txn_lacks_outcome(&state.record) ? &ids->open : &ids->idle,
                           &id->link);

@@ -4,6 +4,7 @@
 
 #include "broker/listeners/kafka/core/server.h"
 #include "broker/listeners/kafka/transactions/rules.h"
+#include "runtime/account.h"
 #include "runtime/hash.h"
 
 #define KAFKA_TXN_TOPIC "persistent://pulsar/system/__kafka_producers"
@@ -13,8 +14,10 @@ enum { KAFKA_TXN_SPACE_BYTES_MAX = 64 << 20 };
 
 struct kafka_txn_space {
     UT_hash_handle hh;
-    struct kafka_txn_id *ids;  // uthash by key
-    size_t bytes;
+    struct kafka_txn_id *ids;    // uthash by key
+    struct rt_account *account;  // of its tenant; held
+    struct rt_budget *budget;
+    struct rt_charge charge;
     char name[];
 };
 

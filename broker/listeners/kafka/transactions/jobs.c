@@ -205,17 +205,26 @@ static void groups_tell(struct kafka_txn_work *work) {
                               work->current->job.input.commits, &work->telling);
 }
 
+// Ids that exist go on working when new ones have filled the namespace or the tenant's share.
+static bool space_has_room(const struct kafka_txn_space *space, bool is_new) {
+    size_t factor = is_new ? 1 : 2;
+    bool fits = is_new ? rt_budget_admits(space->budget, 0)
+                       : rt_budget_used(space->budget) <= rt_budget_room(space->budget);
+    if (!fits) rt_budget_count_refusal(space->budget);
+    return fits && space->charge.bytes <= factor * KAFKA_TXN_SPACE_BYTES_MAX;
+}
+
 static void change_start(struct kafka_txn_work *work, struct queued *queued,
                          const struct kafka_txn_decision *decision) {
     bool is_new = decision->effect == KAFKA_EFFECT_RENEW && !work->id->state.exists;
-    // Ids that exist go on working when new ones have filled the namespace.
-    size_t bytes_max = is_new ? KAFKA_TXN_SPACE_BYTES_MAX : 2 * KAFKA_TXN_SPACE_BYTES_MAX;
     assert(!work->current);
     work->current = queued;
     work->decision = *decision;
     work->told = 0;
-    if ((is_new || decision->effect == KAFKA_EFFECT_JOIN) && work->id->space->bytes > bytes_max)
-        return change_refuse(work, "The namespace has too many transactional ids");
+    if ((is_new || decision->effect == KAFKA_EFFECT_JOIN) &&
+        !space_has_room(work->id->space, is_new))
+        return change_refuse(
+            work, "The namespace has too many transactional ids, or its tenant has no memory left");
     if (decision->effect == KAFKA_EFFECT_JOIN) return members_join(work);
     if (decision->effect == KAFKA_EFFECT_FINISH) return groups_tell(work);
     change_store(work);

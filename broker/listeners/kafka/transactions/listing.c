@@ -1,14 +1,13 @@
 // DescribeTransactions and ListTransactions. Both see only the namespace of the connection.
 #include <stdlib.h>
 
+#include "broker/listeners/kafka/core/memory.h"
 #include "broker/listeners/kafka/core/txn_check.h"
 #include "broker/listeners/kafka/groups/calls.h"
 #include "broker/listeners/kafka/transactions/handlers.h"
 #include "broker/listeners/kafka/transactions/ids.h"
 
 // A request may name one id many times. Beyond this size of the response, ids are refused.
-enum { DESCRIBED_BYTES_MAX = 64 << 20 };
-
 // Kafka's states. The first ones are those of enum kafka_txn_status, and the last two never occur.
 enum { PREPARE_COMMIT = KAFKA_STATUS_ABORTED + 1, STATES = PREPARE_COMMIT + 3 };
 static const char *const state_names[STATES] = {
@@ -84,7 +83,7 @@ static int16_t item_error(const struct describing *self) {
     if (self->access_error) return self->access_error;
     if (!kafka_txn_name_is_valid(self->item->transactional_id)) return PROTO_KAFKA_INVALID_REQUEST;
     if (self->request->conn->is_closed) return PROTO_KAFKA_COORDINATOR_NOT_AVAILABLE;
-    return self->request->arena.used_bytes > DESCRIBED_BYTES_MAX ? PROTO_KAFKA_POLICY_VIOLATION : 0;
+    return kafka_request_grow(self->request, 0);
 }
 
 static void describing_continue(struct describing *self) {
@@ -162,7 +161,8 @@ static void ids_list(struct kafka_request *request, void *ids) {
     const struct kafka_txn_space *space =
         kafka_txn_space_find(ids, rt_bytes_of(request->conn->space));
     uint64_t now_ms = kafka_txn_now_ms(ids);
-    for (const struct kafka_txn_id *id = space ? space->ids : NULL; id; id = id->hh.next) {
+    if (!space || kafka_request_grow(request, space->charge.bytes)) return;
+    for (const struct kafka_txn_id *id = space->ids; id; id = id->hh.next) {
         if (!is_listed(request, id, now_ms)) continue;
         const struct proto_kafka_list_transactions_response_state item = {
             .transactional_id = rt_arena_copy(&request->arena, kafka_txn_id_name(id)),

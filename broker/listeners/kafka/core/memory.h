@@ -1,0 +1,45 @@
+// The memory and the time of requests, which are charged to the account of their connection.
+//
+// A request reserves what it expects to take before it takes it: at its start by the number of its
+// items, and again before it lists or expands something. A small reservation is granted at once. A
+// large one waits while it would make the account's memory in flight scarce. Waiting requests hold
+// their frames, which may be what fills that memory. So on each loop one connection of an account
+// may overdraw.
+//
+// Loop: that of the connection.
+#ifndef GEMINGA_BROKER_LISTENERS_KAFKA_CORE_MEMORY_H
+#define GEMINGA_BROKER_LISTENERS_KAFKA_CORE_MEMORY_H
+
+#include "broker/listeners/kafka/core/request.h"
+
+enum {
+    KAFKA_LIST_BYTES = 1 << 20,  // reserved for a list whose length is not known yet
+    KAFKA_ITEMS_PER_STEP = 256   // a request with more items yields between them
+};
+
+// The most that one request may take, beside its frame. It follows the size of the machine.
+size_t kafka_request_bytes_max(const struct rt_loop *loop);
+// What a request with these names and other items takes, with its response.
+size_t kafka_request_estimate(const struct kafka_request *request, size_t names, size_t items);
+
+// Reserves `more` bytes beyond what the request has now. Returns true if it has them at once.
+// Otherwise `granted` runs in a later turn, also if the connection has closed. A request that asks
+// for more than kafka_request_bytes_max() is ended instead, and its connection is closed.
+bool kafka_request_reserve(struct kafka_request *request, size_t more, kafka_step_fn *granted);
+// Gives back what was reserved and not taken, and charges what was taken beyond it. Called before
+// a long wait.
+void kafka_request_settle(struct kafka_request *request);
+// For a response that grows by stored state, on any loop that has the arena. Charges `more` bytes
+// and returns 0. Or returns COORDINATOR_LOAD_IN_PROGRESS if there is no room now, or
+// INVALID_REQUEST if the request is too large; all later calls then do the same.
+int16_t kafka_request_grow(struct kafka_request *request, size_t more);
+
+// Runs `step` in a later turn, when the account has its turn, and counts its time.
+void kafka_request_yield(struct kafka_request *request, kafka_step_fn *step);
+
+// FOR THE CONNECTION
+
+bool kafka_conn_lacks_memory(struct kafka_conn *conn);
+void kafka_request_release_memory(struct kafka_request *request);
+
+#endif

@@ -1,0 +1,104 @@
+#include "broker/listeners/kafka/produce/batch_check.h"
+
+#include "broker/listeners/kafka/core/memory.h"
+
+// Expanded bytes for the event loop. The defaults of all clients make batches of 1 MB at most.
+enum { LOOP_BYTES_MAX = 2 << 20, LOOP_RECOMPRESSED_BYTES_MAX = 128 << 10, LIMIT_FACTOR = 8 };
+
+static bool needs_other_codec(const struct kafka_batch_check *check) {
+    return check->codec >= 0 &&
+           check->codec != (check->head.attributes & PROTO_KAFKA_BATCH_COMPRESSION);
+}
+
+static void check_run(struct kafka_batch_check *check, struct broker_form_scratch *scratch) {
+    check->verdict = broker_batch_check(scratch, check->sent, &check->rules, &check->head);
+    if (check->verdict.error || !needs_other_codec(check)) return;
+    size_t size_max = check->head.records.size + check->growth_max;
+    if (size_max > check->rules.size_max - PROTO_KAFKA_BATCH_HEAD_SIZE)
+        size_max = check->rules.size_max - PROTO_KAFKA_BATCH_HEAD_SIZE;
+    check->is_recompressed = broker_batch_recompress(
+        scratch, &check->head, (enum proto_kafka_compression)check->codec, size_max);
+}
+
+// The codec has a window or an output beside the expanded records.
+static size_t plain_max_of(const struct kafka_batch_check *check) {
+    size_t half = kafka_request_bytes_max(check->request->server->loop) / 2;
+    return half < BROKER_FORM_PLAIN_MAX ? half : BROKER_FORM_PLAIN_MAX;
+}
+
+static bool needs_higher_limit(const struct kafka_batch_check *check) {
+    return check->verdict.error == BROKER_BATCH_TOO_LARGE &&
+           check->sent.size <= check->rules.size_max &&
+           check->rules.plain_max < plain_max_of(check);
+}
+
+// ON A THREAD
+
+static void limit_raise(struct kafka_batch_check *check);
+
+static void work_run(struct rt_work *work) {
+    struct kafka_batch_check *check = rt_container_of(work, struct kafka_batch_check, work);
+    check_run(check, check->own_scratch);
+}
+
+static void on_worked(struct rt_work *work);
+
+// The machine's workers also serve the disks of a standalone, so each loop has a thread for this.
+static void first_submit(struct kafka_server *server) {
+    struct kafka_batch_check *first =
+        rt_container_of(server->batch_checks.next, struct kafka_batch_check, link);
+    rt_work_submit_detached(&first->work, server->loop, work_run, on_worked, "kafka.batch_check");
+}
+
+static void on_worked(struct rt_work *work) {
+    struct kafka_batch_check *check = rt_container_of(work, struct kafka_batch_check, work);
+    struct kafka_server *server = check->request->server;
+    rt_list_remove(&check->link);
+    if (!rt_list_is_empty(&server->batch_checks)) first_submit(server);
+    if (needs_higher_limit(check)) return limit_raise(check);
+    check->request->state = check->request_state;
+    kafka_request_yield(check->request, check->done);
+}
+
+static void work_submit(struct kafka_request *request) {
+    struct kafka_batch_check *check = request->state;
+    rt_list_push_back(&request->server->batch_checks, &check->link);
+    if (request->server->batch_checks.next == &check->link) first_submit(request->server);
+}
+
+static void limit_raise(struct kafka_batch_check *check) {
+    size_t limit = check->rules.plain_max * LIMIT_FACTOR;
+    check->rules.plain_max = limit < plain_max_of(check) ? limit : plain_max_of(check);
+    broker_form_scratch_fini(check->own_scratch);
+    if (kafka_request_reserve(check->request, 2 * check->rules.plain_max, work_submit))
+        work_submit(check->request);
+}
+
+// ON THE LOOP
+
+bool kafka_batch_check_start(struct kafka_batch_check *check) {
+    struct kafka_request *request = check->request;
+    struct broker_form_scratch *scratch = request->server->states[KAFKA_PRODUCE];
+    size_t loop_max = check->sent.size > LOOP_BYTES_MAX ? check->sent.size : LOOP_BYTES_MAX;
+    check->is_recompressed = false;
+    check->rules.plain_max = check->codec >= 0 ? LOOP_RECOMPRESSED_BYTES_MAX : loop_max;
+    check_run(check, scratch);
+    if (check->codec >= 0 && needs_higher_limit(check) && !needs_other_codec(check)) {
+        check->rules.plain_max = loop_max;
+        check_run(check, scratch);
+    }
+    if (!needs_higher_limit(check)) return true;
+    check->own_scratch = RT_NEW(struct broker_form_scratch);
+    check->request_state = request->state;
+    request->state = check;
+    limit_raise(check);
+    return false;
+}
+
+void kafka_batch_check_end(struct kafka_batch_check *check) {
+    if (!check->own_scratch) return;
+    broker_form_scratch_fini(check->own_scratch);
+    rt_free(check->own_scratch);
+    check->own_scratch = NULL;
+    kafka_request_settle(check->request);
+}
