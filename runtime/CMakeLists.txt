@@ -24,6 +24,7 @@ gem_library(gem_runtime
         tls/tls_stream.c tls/tls_subject.c tls/tls_verify.c
         compression/framing.c compression/gunzip.c
         damage/damage.c damage/damage_log.c
+        login/login_budget.c
     DEPENDS gem::lz4 gem::snappy gem::zlib gem::zstd gem::ssl gem::crypto)
 
 # The client library is made of these objects, too.

@@ -56,6 +56,7 @@ struct rt_loop {
     unsigned *targets;
     unsigned target_count;
     struct rt_slab_pool *slabs;
+    struct rt_login_pools *login_pools;
     struct rt_random random;
     uint64_t turn_tick, last_tick;
     uint64_t blocking_tick;  // start of the last callback that called rt_loop_may_block
@@ -366,6 +367,10 @@ bool rt_loop_has_work(const struct rt_loop *loop) {
 
 uint64_t rt_loop_next_deadline(const struct rt_loop *loop) {
     return timer_heap_deadline(&loop->timers);
+}
+
+struct rt_login_pools **rt_loop_login_pools(struct rt_loop *loop) {
+    return &loop->login_pools;
 }
 
 struct timer_heap *rt_loop_timers(struct rt_loop *loop) {

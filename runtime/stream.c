@@ -154,6 +154,7 @@ void rt_conn_resume(struct rt_conn *conn) {
 static void conn_stop(struct rt_conn *conn, rt_err why) {
     conn->state = CONN_CLOSING;
     conn->why = why;
+    if (conn->login) conn->login->leave(conn);
     rt_limits_fini(conn);
     rt_flush_forget(conn->loop, &conn->flush);
 }

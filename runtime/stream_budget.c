@@ -13,6 +13,8 @@
 //      been released. So if unfinished frames occupy the whole budget, they are completed one by
 //      one, in the order in which their connections were parked.
 //
+// A connection that awaits a login is never parked: login/login_budget.c makes room for it.
+//
 // Rules 3 and 4 exceed the limit by at most one frame for each loop and one more; rule 1 by a
 // kilobyte for each connection; rule 2 is bounded by our own requests. The rules hold for each
 // share of a budget by itself, so a tenant never queues behind the frames of another one.
@@ -133,6 +135,7 @@ static void park(struct rt_conn *conn) {
 struct rt_slab *rt_input_slab(struct rt_conn *conn, size_t size, size_t least) {
     struct rt_budget *budget = conn->options.budget;
     size_t charge = rt_slab_charge_size(size);
+    if (conn->login) return rt_slab_get(rt_loop_slabs(conn->loop), size, budget);
     if (rt_budget_try_charge(budget, charge)) return slab_of_charged(conn, size);
     charge = rt_slab_charge_size(least);
     if (!rt_budget_try_charge(budget, charge)) {
@@ -235,5 +238,6 @@ static void account_change(struct rt_conn *conn, struct rt_account *account) {
 }
 
 void rt_conn_set_account(struct rt_conn *conn, struct rt_account *account) {
+    if (conn->login) conn->login->leave(conn);
     for (; conn && conn->state != CONN_CLOSED; conn = under_of(conn)) account_change(conn, account);
 }

@@ -229,6 +229,7 @@ static bool frames_deliver(struct rt_conn *conn) {
             continue;
         }
         rt_err err = frame_measure(conn);
+        if (conn->login && conn->in.frame_size > RT_LOGIN_FRAME_MAX) err = RT_ETOOBIG;
         if (err) {
             rt_conn_close(conn, err);
             return false;
@@ -445,6 +446,7 @@ void rt_input_continue(struct rt_conn *conn) {
     else if (!waits_for_send(conn) && !waits_without_slab(conn))
         receive(conn);
     if (conn->overdraft_spent) rt_input_overdraft_settle(conn);
+    if (conn->login) conn->login->recount(conn);
 }
 
 static bool receive_failed(struct rt_conn *conn, size_t size, rt_err err) {

@@ -168,6 +168,7 @@ static void output_fell(struct rt_conn *conn) {
 
 static void output_flush(struct rt_flush *flush) {
     struct rt_conn *conn = rt_container_of(flush, struct rt_conn, flush);
+    if (conn->login) conn->login->recount(conn);
     if (conn->full && !conn->told_full) {
         conn->told_full = true;
         if (conn->events->on_full) conn->events->on_full(conn);

@@ -60,6 +60,14 @@ void rt_input_overdraft_settle(struct rt_conn *conn);
 bool rt_input_budget_fini(struct rt_conn *conn);
 void rt_conn_task_ran(struct rt_conn *conn);
 
+// LOGINS. What a connection's `login` points to (login/login_budget.h).
+enum { RT_LOGIN_FRAME_MAX = 1 << 20 };
+struct rt_login_wait {
+    void (*recount)(
+        struct rt_conn *conn);            // Its buffers have changed. May close other connections.
+    void (*leave)(struct rt_conn *conn);  // clears `login`, and keeps the budget
+};
+
 // LIMITS
 void rt_stream_defaults(struct rt_stream_options *options, struct rt_loop *loop);
 void rt_limits_init(struct rt_conn *conn);

@@ -33,8 +33,8 @@ MAY_INCLUDE = {
 # Folder: its subfolders, from the bottom up. Each may include those in front of it; "." stands for
 # the files of the folder itself.
 ORDER = {
-    "runtime": (".", "accounts", "compression", "damage", "digest", "text", "config", "metrics", "tls",
-                "http", "real", "sim"),
+    "runtime": (".", "accounts", "compression", "damage", "digest", "text", "config", "metrics", "login",
+                "tls", "http", "real", "sim"),
     "proto": (".", "protobuf", "pulsar", "bookkeeper", "zookeeper", "kafka", "mqtt", "amqp"),
     "cli": ("shared", "zk", "messages", "perf", "admin", "status", "bookie", "servers", "migrate", "keeper",
             "."),

@@ -2,6 +2,7 @@
 #include "broker/http/call/http_server.h"
 #include "broker/http/search/search_call.h"
 #include "broker/service/identity/logins.h"
+#include "broker/service/identity/role_account.h"
 
 #include <string.h>
 
@@ -110,6 +111,20 @@ static bool streams_body(const struct rt_http_request *request) {
     return has_route(&admin_workers, route) || has_route(&admin_package_uploads, route);
 }
 
+static bool trusts_head(struct rt_http_request *request) {
+    const struct broker_admin *admin = admin_of(request);
+    struct broker_login login = broker_login_of_http(request, false);
+    struct broker_identity identity;
+    login.allows_proxy = true;
+    if (!admin->site || broker_login_try(admin->site->service->logins, &login,
+                                         rt_http_arena(request), &identity, NULL))
+        return false;
+    struct rt_account *account = broker_role_account_get(admin->loop, identity.role);
+    rt_http_set_account(request, account);
+    rt_account_drop(account);
+    return true;
+}
+
 static void call_begin(struct rt_http_request *request) {
     struct broker_admin *admin = admin_of(request);
     const struct admin_route *route = route_of(request);
@@ -208,6 +223,7 @@ static rt_err port_open(struct broker_admin *admin, const struct broker_admin_op
                                       .tls = plan->uses_tls ? given->tls : NULL,
                                       .body_size_max = BODY_SIZE_MAX,
                                       .streams_body = streams_body,
+                                      .trusts_head = trusts_head,
                                       .label = plan->network};
     if (config) {
         options.proxies = (struct rt_http_proxies){

@@ -2,6 +2,7 @@
 
 #include "broker/proxy/admission.h"
 #include "broker/proxy/tunnel.h"
+#include "runtime/login/login_budget.h"
 
 // Clients of older versions know no proxies.
 enum { PROTOCOL_VERSION_MIN = 10, OUT_HIGH_BYTES = 256 << 10 };
@@ -103,6 +104,7 @@ static void command_run(struct session *session, struct proto_pulsar_command *co
 
 static void on_logged_in(struct proxy_client *client) {
     struct session *session = rt_container_of(client, struct session, client);
+    rt_conn_logged_in(&client->conn);
     if (session->tunnel.state != PROXY_TUNNEL_NONE) return proxy_tunnel_open(&session->tunnel);
     connected_send(session);
     lookups_begin(session);
@@ -233,6 +235,7 @@ void proxy_session_accept(struct proxy_shard *shard, struct rt_incoming *incomin
     }
     struct rt_conn *conn = &session_new(shard)->client.conn;
     rt_conn_accept(conn, shard->loop, incoming, &events, &options);
+    rt_conn_await_login(conn);
     if (!rt_conn_awaits_peer(conn)) on_peer(conn);
 }
 

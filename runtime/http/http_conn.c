@@ -3,6 +3,8 @@
 #include <assert.h>
 #include <string.h>
 
+#include "runtime/login/login_budget.h"
+
 static void conn_become(struct http_conn *conn, enum http_phase next) {
     static const unsigned legal_moves[] = {
         [HTTP_IDLE] = 1u << HTTP_READING | 1u << HTTP_LEAVING,
@@ -30,8 +32,9 @@ static void request_start(struct http_conn *conn) {
 }
 
 static void request_free(struct rt_http_request *request) {
-    if (request->charged_bytes)
-        rt_budget_release(conn_budget(request->conn), request->charged_bytes);
+    rt_charge_end(&request->charge);
+    rt_conn_login_charge(&request->conn->stream, 0);
+    rt_conn_login_unreserve(&request->conn->stream);
     rt_http_parser_fini(&request->parser);
     rt_arena_fini(&request->arena);
     rt_buf_fini(&request->reply_fields);
@@ -39,15 +42,19 @@ static void request_free(struct rt_http_request *request) {
     rt_free(request);
 }
 
+// A large body that was not trusted may wait for the check of a password, also after its peer has
+// gone and so has ended the reservation.
 static bool request_charge(struct rt_http_request *request) {
     size_t held = sizeof(*request) + request->parser.head.capacity + request->parser.body.capacity;
-    assert(held >= request->charged_bytes);
-    size_t more = held - request->charged_bytes;
-    if (held <= HTTP_SMALL_REQUEST)  // probes are answered when memory is short, too
-        rt_budget_charge(conn_budget(request->conn), more);
-    else if (more && !rt_budget_try_charge(conn_budget(request->conn), more))
-        return false;
-    request->charged_bytes = held;
+    const struct rt_conn *stream = &request->conn->stream;
+    struct rt_budget *budget = rt_flight_budget(stream->loop, stream->account);
+    if (request->body_room >= HTTP_BODY_AWAITS_ROOM) {
+        budget = &rt_loop_machine(stream->loop)->login_budget;
+        if (rt_budget_used(budget) > 2 * rt_budget_room(budget)) return false;
+    } else if (held > HTTP_SMALL_REQUEST) {
+        return rt_charge_try_set(&request->charge, budget, held);
+    }
+    rt_charge_set(&request->charge, budget, held);  // probes are answered when memory is short, too
     return true;
 }
 
@@ -121,14 +128,48 @@ static void request_continue(struct rt_http_request *request) {
     rt_conn_send(&request->conn->stream, RT_BYTES_LITERAL("HTTP/1.1 100 Continue\r\n\r\n"));
 }
 
+// REQUESTS WITHOUT A LOGIN. Credentials are checked by the handler, when the request is complete.
+
+static void on_body_room(struct rt_conn *stream) {
+    struct http_conn *conn = rt_container_of(stream, struct http_conn, stream);
+    conn->request->body_room = HTTP_BODY_RESERVED;
+    http_conn_pump_later(conn);
+}
+
+// Charges an incomplete request to the budget before a login. Returns false if it is trusted.
+static bool request_await_login(struct rt_http_request *request) {
+    const struct rt_http_options *options = &request->conn->shard->server->options;
+    const struct rt_http_parser *p = &request->parser;
+    struct rt_conn *stream = &request->conn->stream;
+    bool is_large = p->has_head && (p->chunked ? p->body.size : p->length) > RT_LOGIN_SMALL_BYTES;
+    bool is_undecided = is_large && request->body_room == HTTP_BODY_SMALL;
+    if (is_undecided && options->trusts_head && options->trusts_head(request))
+        request->body_room = HTTP_BODY_TRUSTED;
+    if (request->body_room == HTTP_BODY_TRUSTED) return false;
+    // A body that no budget can hold is refused as it arrives.
+    if (is_large && p->length > rt_budget_room(conn_budget(request->conn))) return false;
+    rt_conn_await_login(stream);
+    if (!rt_conn_awaits_login(stream)) return false;
+    if (is_undecided) {
+        request->body_room = HTTP_BODY_AWAITS_ROOM;
+        rt_conn_login_reserve(stream, p->chunked ? options->body_size_max : (size_t)p->length,
+                              on_body_room);
+    }
+    size_t body_bytes = request->body_room == HTTP_BODY_RESERVED ? 0 : p->body.capacity;
+    rt_conn_login_charge(stream, sizeof(*request) + p->head.capacity + body_bytes);
+    return true;
+}
+
 static void request_step(struct rt_http_request *request) {
     const struct rt_http_parser *p = &request->parser;
     bool streams = request_choose_streaming(request);
-    if (p->state == RT_HTTP_FAILED) {
-        request_refuse(request, p->status, p->problem);
-    } else if (!request_charge(request)) {
+    bool is_ready = p->state == RT_HTTP_COMPLETE || streams;
+    if (p->state == RT_HTTP_FAILED) return request_refuse(request, p->status, p->problem);
+    if (!is_ready && request_await_login(request)) return request_continue(request);
+    rt_conn_logged_in(&request->conn->stream);
+    if (!request_charge(request)) {
         request_refuse(request, 503, "the server is out of memory for requests; retry later");
-    } else if (p->state == RT_HTTP_COMPLETE || streams) {
+    } else if (is_ready) {
         request_run(request);
     } else {
         request_continue(request);
@@ -300,7 +341,8 @@ static void on_timer(struct rt_timer *timer) {
 static void conn_settle(struct http_conn *conn) {
     size_t waiting = pending_bytes(conn).size;
     if (waiting == 0) pending_clear(conn);
-    bool pause = waiting > HTTP_PENDING_MAX;
+    bool pause = waiting > HTTP_PENDING_MAX ||
+                 (conn->phase == HTTP_READING && conn->request->body_room == HTTP_BODY_AWAITS_ROOM);
     if (pause != conn->paused) {
         conn->paused = pause;
         if (pause) {
@@ -436,6 +478,7 @@ void http_conn_accept(struct http_shard *shard, struct rt_incoming *incoming) {
     rt_task_init(&conn->pump, on_pump, "http pump");
     rt_timer_init(&conn->timer, shard->loop, on_timer, "http timer");
     rt_conn_accept(&conn->stream, shard->loop, incoming, &events, &options);
+    rt_conn_await_login(&conn->stream);
     conn_watch(conn);
 }
 

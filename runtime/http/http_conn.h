@@ -83,8 +83,14 @@ struct rt_http_request {
     struct rt_http_upgrade *upgrade;  // NULL: the connection speaks HTTP
     struct rt_http_body_reader *reader;
     uint64_t reply_left;  // The missing bytes of a reply with a length, or RT_HTTP_SIZE_UNKNOWN.
+    enum {
+        HTTP_BODY_SMALL,
+        HTTP_BODY_TRUSTED,
+        HTTP_BODY_AWAITS_ROOM,
+        HTTP_BODY_RESERVED
+    } body_room;
     bool is_body_paused, has_body_ended, is_gone_reported;
-    size_t charged_bytes;
+    struct rt_charge charge;
     uint64_t since_ns;
     enum http_reply reply;
     bool is_head, continued, waits_for_drain;

@@ -13,6 +13,7 @@
 #include <string.h>
 
 #include "runtime/address.h"
+#include "runtime/login/login_budget.h"
 #include "runtime/stream_private.h"
 #include "runtime/tls/tls_failure.h"
 #include "runtime/tls/tls_private.h"
@@ -38,11 +39,12 @@ struct tls_link {
     rt_err failed;
     bool step_queued, advancing, upgraded, connected, under_closed, closing;
     bool receiving, unreceiving, sending;
-    bool shaken;            // the handshake is complete
-    bool broken;            // OpenSSL has reported a fatal error
-    bool ended;             // the peer has sent close_notify
-    bool cert_wanted;       // the server requested a certificate
-    bool lacks_first_byte;  // the upper connection has consumed RT_TLS_FIRST_BYTE
+    bool has_asked_for_room, has_room;  // for the handshake of a peer without a login
+    bool shaken;                        // the handshake is complete
+    bool broken;                        // OpenSSL has reported a fatal error
+    bool ended;                         // the peer has sent close_notify
+    bool cert_wanted;                   // the server requested a certificate
+    bool lacks_first_byte;              // the upper connection has consumed RT_TLS_FIRST_BYTE
 };
 
 static const struct rt_transport tls;
@@ -170,11 +172,29 @@ static void link_gone(struct tls_link *link) {
 
 // PROGRESS
 
+static void on_handshake_room(struct rt_conn *conn) {
+    struct tls_link *link = conn->transport_state;
+    link->has_room = true;
+    step_later(link);
+}
+
+// The room is asked for when the peer has spoken, so a silent one takes none.
+static bool may_shake_hands(struct tls_link *link) {
+    if (link->has_room || !rt_conn_awaits_login(link->conn)) return true;
+    if (link->in.size && !link->has_asked_for_room) {
+        link->has_asked_for_room = true;
+        rt_conn_login_reserve_handshake(link->conn, on_handshake_room);
+    }
+    return false;
+}
+
 static void shake_hands(struct tls_link *link) {
+    if (!may_shake_hands(link)) return;
     ERR_clear_error();
     int done = SSL_do_handshake(link->ssl);
     if (done == 1) {
         link->shaken = true;
+        rt_conn_login_unreserve(link->conn);
         rt_conn_opened(link->conn);
     } else if (SSL_get_error(link->ssl, done) != SSL_ERROR_WANT_READ) {
         break_off(link);

@@ -9,6 +9,7 @@
 #include "broker/listeners/pulsar/role_share.h"
 #include "broker/service/connection_limits.h"
 #include "proto/protobuf/decode_limit.h"
+#include "runtime/login/login_budget.h"
 
 // The protocol version from which on clients understand broker entry metadata.
 enum { ENTRY_METADATA_VERSION = 18 };
@@ -287,5 +288,6 @@ void broker_conn_accept(struct broker_server *server, struct rt_incoming *incomi
     conn_access_init(conn, on_logged_in);
     broker_conn_keep_alive(conn);
     rt_conn_accept(&conn->stream, server->loop, incoming, &events, &server->streams);
+    if (!server->is_shard) rt_conn_await_login(&conn->stream);
     if (!server->is_shard && !rt_conn_awaits_peer(&conn->stream)) on_peer(&conn->stream);
 }

@@ -4,6 +4,7 @@
 
 #include "broker/service/net/state.h"
 #include "runtime/escape.h"
+#include "runtime/login/login_budget.h"
 
 enum { LOG_LINES_A_SECOND = 5, LOGGED_CLIENT_MAX = 128 };
 
@@ -71,6 +72,7 @@ void broker_net_conn_touch(struct broker_net_conn *conn) {
 void broker_net_conn_logged_in(struct broker_net_conn *conn) {
     if (conn->is_logged_in || conn->is_closed) return;
     conn->is_logged_in = true;
+    rt_conn_logged_in(&conn->stream);
     broker_net_conn_touch(conn);
 }
 
@@ -159,6 +161,7 @@ void broker_net_conn_accept(struct broker_net_conn *conn,
     rt_list_init(&conn->link);
     time_restart(conn);
     rt_conn_accept(&conn->stream, home->loop, incoming->socket, &home->net->events, &options);
+    rt_conn_await_login(&conn->stream);
     if (!rt_conn_awaits_peer(&conn->stream)) on_peer(&conn->stream);
 }
 

@@ -17,6 +17,12 @@ void kafka_conn_unref(struct kafka_conn *conn) {
     if (--conn->refs == 0 && conn->is_closed) kafka_conn_advance_later(conn);
 }
 
+void kafka_conn_logged_in(struct kafka_conn *conn) {
+    if (conn->is_closed) return;
+    broker_net_conn_logged_in(&conn->net);
+    broker_principal_charge_stream(&conn->principal, &conn->net.stream);
+}
+
 void kafka_conn_throttle(struct kafka_conn *conn, uint64_t wait_ns) {
     uint64_t until_ns = rt_loop_now(conn->server->loop) + wait_ns;
     if (!wait_ns || conn->is_closed || until_ns <= conn->throttled_until_ns) return;

@@ -81,21 +81,22 @@ static void conn_log_in_without_sasl(struct kafka_conn *conn) {
     struct rt_why why;
     bool is_certified = rt_conn_certified_name(&conn->net.stream, name, sizeof(name)) > 0;
     const struct broker_login login = {.certificate = is_certified ? name : NULL};
-    if (!broker_principal_login(&conn->principal, &login, &why))
-        return broker_net_conn_logged_in(&conn->net);
+    if (!broker_principal_login(&conn->principal, &login, &why)) return kafka_conn_logged_in(conn);
     broker_listener_count(conn->server->listener, KAFKA_STATISTIC_FAILED_LOGINS, 1);
     kafka_conn_close(conn, why.text);
 }
 
+// Without authentication the first request may be large, since nothing has to precede it.
 static rt_err frame_measure(struct rt_conn *stream, struct rt_bytes have, size_t *size) {
-    const struct kafka_conn *conn = conn_of(stream);
+    struct kafka_conn *conn = conn_of(stream);
     struct rt_reader reader = rt_reader_over(have);
     size_t length = rt_read_be32(&reader);
-    bool is_stranger =
-        !conn->principal.is_known &&
-        (conn->endpoint->has_sasl || broker_service_authenticates(conn->principal.service));
     *size = rt_reader_failed(&reader) ? 0 : LENGTH_BYTES + length;
-    return is_stranger && length > LOGIN_FRAME_BYTES_MAX ? RT_ETOOBIG : RT_OK;
+    if (length <= LOGIN_FRAME_BYTES_MAX || conn->principal.is_known) return RT_OK;
+    if (conn->endpoint->has_sasl || broker_service_authenticates(conn->principal.service))
+        return RT_ETOOBIG;
+    conn_log_in_without_sasl(conn);
+    return RT_OK;
 }
 
 static void on_frame(struct rt_conn *stream, const struct rt_frame *frame) {

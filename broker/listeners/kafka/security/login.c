@@ -112,7 +112,7 @@ static void login_accept(struct login *login, struct rt_bytes message) {
     uint64_t lifetime_ms = login_lifetime_ms(conn);
     conn->login_end_ns =
         lifetime_ms ? rt_loop_now(conn->server->loop) + lifetime_ms * RT_NS_PER_MS : 0;
-    broker_net_conn_logged_in(&conn->net);
+    kafka_conn_logged_in(conn);
     login_reply(login, message, lifetime_ms);
     login_free(login);
 }

@@ -7,6 +7,7 @@
 #include "broker/listeners/mqtt/front/output.h"
 #include "broker/listeners/mqtt/front/requests.h"
 #include "broker/listeners/mqtt/front/websocket.h"
+#include "runtime/login/login_budget.h"
 
 enum {
     TYPE_SHIFT = 4,
@@ -135,9 +136,18 @@ static void lost_conn_leave(struct mqtt_conn *conn) {
     mqtt_conn_leave(conn, &(struct mqtt_disconnect){.code = PROTO_MQTT_UNSPECIFIED_ERROR});
 }
 
+// The check of a login has a copy of the credentials in CONNECT.
+static size_t bytes_before_login(const struct mqtt_conn *conn) {
+    return conn->input.capacity + 2 * conn->connect.capacity +
+           mqtt_websocket_handshake_bytes(conn->websocket);
+}
+
 // A connection that goes on as before does not move its timer.
 static void input_settle(struct mqtt_conn *conn) {
-    hoard_note(conn);
+    if (rt_conn_awaits_login(&conn->net.stream))
+        rt_conn_login_charge(&conn->net.stream, bytes_before_login(conn));
+    else
+        hoard_note(conn);
     if (conn->has_left && !conn->has_backlog) lost_conn_leave(conn);
     if (!mqtt_conn_takes_packets(conn)) mqtt_conn_steer(conn);
 }

@@ -36,6 +36,11 @@ void mqtt_websocket_free(struct mqtt_websocket *websocket) {
     rt_free(websocket);
 }
 
+size_t mqtt_websocket_handshake_bytes(const struct mqtt_websocket *websocket) {
+    if (!websocket || !websocket->request) return 0;
+    return sizeof(*websocket->request) + websocket->request->head.capacity;
+}
+
 // HANDSHAKE. Every path is served, since clients differ in their defaults.
 
 static const char *subprotocol_of(const struct rt_http_parser *request) {

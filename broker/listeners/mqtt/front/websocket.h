@@ -7,6 +7,8 @@
 
 struct mqtt_websocket *mqtt_websocket_new(void);
 void mqtt_websocket_free(struct mqtt_websocket *websocket);  // also NULL
+// The memory of an incomplete handshake. NULL is allowed.
+size_t mqtt_websocket_handshake_bytes(const struct mqtt_websocket *websocket);
 
 // Appends to the connection's `input`, and sets `has_left` at a close frame or a fault. Returns the
 // fault as a static text, or NULL.

@@ -2,6 +2,7 @@
 
 #include "broker/listeners/pulsar/forwarded_client.h"
 #include "broker/service/connection_limits.h"
+#include "runtime/login/login_budget.h"
 #include "runtime/stream_life.h"
 
 enum {
@@ -242,6 +243,7 @@ static void on_link_frame(struct rt_conn *stream, const struct rt_frame *frame) 
     frame_forward(&client->stream, frame);
     if (type == PROTO_PULSAR_CONNECTED) {
         client->is_authenticated = true;
+        rt_conn_logged_in(&client->stream);
         front_client_pause_update(client);
     }
     if (type != PROTO_PULSAR_PING) return;
@@ -389,5 +391,6 @@ void front_client_accept(struct front_worker *worker, struct rt_incoming *incomi
     rt_list_push_back(&worker->clients, &client->link);
     rt_timer_init(&client->reading, worker->loop, reading_check, "broker.front_reading");
     rt_conn_accept(&client->stream, worker->loop, incoming, &client_events, &options);
+    rt_conn_await_login(&client->stream);
     if (!rt_conn_awaits_peer(&client->stream)) on_peer(&client->stream);
 }
