@@ -100,8 +100,13 @@ bool rt_nng_deliver(struct rt_nng_socket *socket, uint32_t sender, const struct 
                     struct rt_bytes body) {
     socket->sender = sender;
     socket->is_holding = false;
+    socket->sender_account = NULL;
     socket->events->on_message(socket, route, body);
     return !socket->is_holding;
+}
+
+void rt_nng_sender_logged_in(struct rt_nng_socket *socket, struct rt_account *account) {
+    socket->sender_account = account;
 }
 
 uint32_t rt_nng_hold(struct rt_nng_socket *socket) {

@@ -6,10 +6,12 @@
 //
 // Sending never waits and promises nothing. A reply is dropped if its peer has gone or has 64
 // unread replies, and a subscriber that reads too slowly misses messages.
+//
+// A message is charged at its announced size until it has been delivered, and has 30 s to arrive.
 #ifndef GEMINGA_RUNTIME_NNG_SOCKET_H
 #define GEMINGA_RUNTIME_NNG_SOCKET_H
 
-#include "runtime/machine.h"
+#include "runtime/account.h"
 #include "runtime/tls.h"
 
 enum { RT_NNG_URLS_MAX = 4, RT_NNG_URL_SIZE = 128, RT_NNG_ROUTE_MAX = 40 };
@@ -44,6 +46,10 @@ struct rt_nng_options {
     size_t message_size_max;   // a peer that announces a larger message is disconnected
     unsigned peers_max;        // further peers are disconnected
     const struct rt_tls *tls;  // for tls+tcp; borrowed until on_closed
+    // Until rt_nng_sender_logged_in a peer has one message in flight, awaits a login
+    // (login/login_budget.h), and gives up its place among `peers_max` to a newer one.
+    bool needs_login;
+    struct rt_account *account;  // of the peers otherwise; borrowed until on_closed; may be NULL
 };
 
 struct rt_nng_socket {
@@ -53,9 +59,10 @@ struct rt_nng_socket {
     char urls[RT_NNG_URLS_MAX][RT_NNG_URL_SIZE];  // with the ports that were chosen
     unsigned url_count;
     bool is_paused, is_closing;
-    uint32_t sender;  // of the message that is being delivered
-    bool is_holding;  // that message was held
-    void *state;      // of the backend
+    uint32_t sender;                    // of the message that is being delivered
+    bool is_holding;                    // that message was held
+    struct rt_account *sender_account;  // NULL: that message has not logged its peer in
+    void *state;                        // of the backend
 };
 
 // Checks the form of a list of URLs, without opening anything.
@@ -73,6 +80,10 @@ void rt_nng_close(struct rt_nng_socket *socket);  // no on_message follows; idem
 // No on_message follows until the socket is resumed. All peers notice through flow control.
 void rt_nng_pause(struct rt_nng_socket *socket);
 void rt_nng_resume(struct rt_nng_socket *socket);
+
+// For on_message: the message has valid credentials. From now on the messages of its connection and
+// their replies are charged to `account`, which is borrowed until the turn ends.
+void rt_nng_sender_logged_in(struct rt_nng_socket *socket, struct rt_account *account);
 
 // For on_message of RT_NNG_PULL: puts the message back and stops reading its connection. The other
 // connections go on. Returns the number with which to release it: then the message comes again,

@@ -8,6 +8,7 @@
 #include "broker/listeners/nng/key_waits.h"
 #include "broker/listeners/nng/verbs.h"
 #include "broker/service/identity.h"
+#include "broker/service/identity/role_account.h"
 #include "broker/service/reach/reach.h"
 #include "runtime/address.h"
 
@@ -22,6 +23,7 @@ enum {
 
 struct listener {
     struct broker_nng_server server;
+    struct rt_account *anonymous;  // held; of the connections that need no token
     struct rt_timer sweep_timer;
     unsigned sweep_count;
     int64_t connections_counted;
@@ -49,6 +51,9 @@ static void call_run(struct broker_nng_server *server, struct broker_nng_call *c
         return broker_nng_call_refuse(call, "bad-request", "a PUSH socket can only publish");
     const struct broker_nng_login *login = broker_nng_call_log_in(server, call, body, call_run);
     if (!login) return;
+    rt_nng_sender_logged_in(
+        &server->sockets[broker_nng_call_is_push(call) ? RT_NNG_PULL : RT_NNG_REP],
+        login->account->memory);
     switch (request->verb) {
     case BROKER_NNG_PUBLISH: return broker_nng_publish(server, call, login, body);
     case BROKER_NNG_RECEIVE: return broker_nng_receive(server, call, login);
@@ -151,12 +156,14 @@ static rt_err socket_open(struct listener *self, enum rt_nng_protocol protocol,
     struct rt_nng_socket *socket = &server->sockets[protocol];
     char *urls = broker_nng_urls_of(server->service->config, server->settings, protocol);
     size_t size_max = 2 * broker_service_message_size_max(server->service) + BROKER_NNG_LINE_MAX;
-    const struct rt_nng_options options = {.protocol = protocol,
-                                           .urls = urls,
-                                           .message_size_max =
-                                               protocol == RT_NNG_PUB ? 1 : size_max,
-                                           .peers_max = (unsigned)server->settings->connections_max,
-                                           .tls = server->listener->tls};
+    const struct rt_nng_options options = {
+        .protocol = protocol,
+        .urls = urls,
+        .message_size_max = protocol == RT_NNG_PUB ? 1 : size_max,
+        .peers_max = (unsigned)server->settings->connections_max,
+        .tls = server->listener->tls,
+        .needs_login = protocol != RT_NNG_PUB && broker_service_authenticates(server->service),
+        .account = self->anonymous};
     rt_err err = urls[0] ? rt_nng_open(socket, server->loop, &options, &events, why) : RT_OK;
     server->is_open[protocol] = urls[0] && !err;
     rt_free(urls);
@@ -185,6 +192,7 @@ static rt_err listener_open(struct broker_listener *listener, struct rt_why *why
     server->service = listener->service;
     server->loop = listener->service->loop;
     server->push_log_limit.burst = server->feed_log_limit.burst = LOG_LINES_A_SECOND;
+    self->anonymous = broker_role_account_get(server->loop, NULL);
     rt_list_init(&server->answered_calls);
     rt_timer_init(&self->sweep_timer, server->loop, sweep_fire, "nng sweep");
     listener->state = self;
@@ -248,6 +256,7 @@ static void listener_destroy(struct broker_listener *listener) {
     assert(!server->calls && !server->accounts && !server->leases && !server->pending_bytes);
     broker_nng_request_fini(&server->request);
     rt_buf_fini(&server->text);
+    rt_account_drop(self->anonymous);
     rt_free(self);
 }
 

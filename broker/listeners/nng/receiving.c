@@ -24,7 +24,8 @@ struct consumer {
     struct broker_subscriber *subscriber;
     struct broker_subscriber_owner owner;
     struct rt_buf lease_prefix;
-    struct rt_list waiters;  // oldest first
+    struct rt_list waiters;       // oldest first
+    struct rt_account_wait room;  // for the replies
     struct rt_list leases;
     struct holder *holders;  // uthash by route, without the id of the request
     size_t ack_count;        // under way
@@ -188,13 +189,24 @@ static void waiter_serve(struct waiter *waiter, const struct broker_message *mes
     if (acks_at_once) broker_subscriber_ack(consumer->subscriber, &id, NULL);
 }
 
+static void waiters_serve(struct consumer *consumer);
+
+static void on_room(struct rt_account_wait *room) {
+    waiters_serve(CONSUMER_OF(room, room));
+}
+
+// A reply is a copy, which stays until its peer has read it.
 static void waiters_serve(struct consumer *consumer) {
+    struct rt_loop *loop = consumer->handle.server->loop;
+    struct rt_account *memory = consumer->handle.account->memory;
     rt_list_each_safe (node, &consumer->waiters) {
         struct waiter *waiter = rt_container_of(node, struct waiter, link);
         if (!broker_nng_call_has_peer(waiter->call)) {
             broker_nng_call_abandon(waiter_remove(waiter));
             continue;
         }
+        if (rt_budget_is_tight(rt_flight_budget(loop, memory)))
+            return rt_account_await_memory(memory, loop, &consumer->room, on_room);
         const struct broker_message *message = broker_subscriber_pop(consumer->subscriber);
         while (message && message->is_damaged)
             message = broker_subscriber_pop(consumer->subscriber);
@@ -240,6 +252,7 @@ static void consumer_close(struct broker_nng_handle *handle,
         broker_nng_call_fail(waiter_remove(rt_container_of(node, struct waiter, link)), result);
     rt_list_each_safe (node, &consumer->leases)
         lease_end(rt_container_of(node, struct broker_nng_lease, link));
+    rt_account_wait_cancel(&consumer->room);
     rt_buf_fini(&consumer->lease_prefix);
     broker_subscriber_close(consumer->subscriber, &handle->closed);
     assert(consumer->ack_count == 0);

@@ -3,6 +3,7 @@
 #include <assert.h>
 
 #include "broker/service/identity.h"
+#include "broker/service/identity/role_account.h"
 #include "broker/service/identity/sasl.h"
 
 // ACCOUNTS
@@ -17,6 +18,7 @@ void broker_nng_account_unref(struct broker_nng_server *server,
     if (--account->refs) return;
     assert(!account->handles && !account->pending_bytes && !account->receives);
     HASH_DEL(server->accounts, account);
+    rt_account_drop(account->memory);
     rt_free(account->role);
     rt_free(account);
 }
@@ -33,6 +35,7 @@ static struct broker_nng_account *account_of(struct broker_nng_server *server,
     if (!account) {
         account = RT_NEW(struct broker_nng_account);
         account->role = rt_strdup(role);
+        account->memory = broker_role_account_get(server->loop, role);
         HASH_ADD_KEYPTR(hh, server->accounts, account->role, strlen(role), account);
     }
     account->is_superuser = broker_principal_is_superuser(principal);

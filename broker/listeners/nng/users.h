@@ -10,7 +10,8 @@
 // What all programs of one role hold together. It lives as long as it has references.
 struct broker_nng_account {
     UT_hash_handle hh;
-    char *role;  // "" without authentication
+    char *role;                 // "" without authentication
+    struct rt_account *memory;  // held; has the input and the unread replies of its connections
     bool is_superuser;
     unsigned refs;
     size_t handles, pending_bytes;

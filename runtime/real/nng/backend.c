@@ -14,8 +14,8 @@
 
 enum { NEWCOMERS_MIN = 256 };
 
-static const struct real_nng_outbox_limits REPLY_LIMITS = {64, SIZE_MAX};
-static const struct real_nng_outbox_limits BROADCAST_LIMITS = {8192, 32 << 20};
+static const struct real_nng_outbox_limits REPLY_LIMITS = {64, SIZE_MAX, false};
+static const struct real_nng_outbox_limits BROADCAST_LIMITS = {8192, 32 << 20, true};
 
 struct real_nng {
     struct rt_nng_socket *owner;  // NULL after a failed open
@@ -26,13 +26,12 @@ struct real_nng {
     unsigned listener_count;          // open ones
     struct real_nng_library library;  // of REP and PUB
     struct real_nng_inbox inbox;      // of REP
-    // Relays do not use the machine's budget, or waiting ones would take it from other ports.
-    struct rt_budget budget;
-    struct rt_list newcomers;  // peers in PEER_NEW, oldest first
+    struct rt_list newcomers;         // peers in PEER_NEW, oldest first
     unsigned newcomer_count;
-    struct peer *peers;   // the admitted peers; uthash by id
-    struct peer *joined;  // the peers in PEER_JOINED; uthash by listener
-    unsigned live_count;  // all that are not freed yet
+    struct rt_list anonymous;  // the admitted peers that need a login and have none, oldest first
+    struct peer *peers;        // the admitted peers; uthash by id
+    struct peer *joined;       // the peers in PEER_JOINED; uthash by listener
+    unsigned live_count;       // all that are not freed yet
     uint32_t last_id;
     struct rt_log_limit log_limit;
     struct rt_work work;
@@ -104,6 +103,7 @@ static void on_requests_delivered(struct real_nng_inbox *inbox) {
 static void peer_free(struct peer *peer) {
     struct real_nng *self = peer->socket;
     real_nng_inbox_fini(&peer->inbox);
+    real_nng_relay_fini(&peer->relay);
     rt_free(peer);
     self->live_count--;
     socket_advance(self);
@@ -140,10 +140,41 @@ static void on_ended(struct real_nng_relay *relay) {
     struct peer *peer = PEER_OF(relay, relay);
     if (peer->state == PEER_NEW) newcomer_become(peer, PEER_REFUSED);
     if (peer->state == PEER_REFUSED) return peer_free(peer);
+    rt_list_remove(&peer->link);
     if (peer->state == PEER_JOINING) return;
     HASH_DELETE(joined_hh, peer->socket->joined, peer);
     peer->state = PEER_LEAVING;
     rt_work_submit(&peer->work, peer->socket->owner->loop, leave_run, leave_done, "nng leave");
+}
+
+// MESSAGES
+
+// A route begins with the library's id of the connection. Returns NULL if its peer has left.
+static struct peer *peer_of_pipe(struct real_nng *self, uint32_t id) {
+    const nng_listener listener = nng_pipe_listener((nng_pipe){id});
+    struct peer *peer = NULL;
+    if (nng_listener_id(listener) > 0)
+        HASH_FIND(joined_hh, self->joined, &listener, sizeof(listener), peer);
+    return peer && real_nng_relay_has_peer(&peer->relay) ? peer : NULL;
+}
+
+static void peer_message_end(struct peer *peer, size_t size, bool is_held) {
+    struct rt_account *account = peer->socket->owner->sender_account;
+    if (account) {
+        rt_list_remove(&peer->link);
+        real_nng_relay_log_in(&peer->relay, account);
+    }
+    if (!is_held) real_nng_relay_delivered(&peer->relay, size);
+}
+
+static void on_request(struct real_nng_inbox *inbox, uint32_t pipe, size_t size) {
+    struct peer *peer = peer_of_pipe(rt_container_of(inbox, struct real_nng, inbox), pipe);
+    if (peer) peer_message_end(peer, size, false);
+}
+
+static void on_push(struct real_nng_inbox *inbox, uint32_t pipe, size_t size) {
+    (void)pipe;
+    peer_message_end(PEER_OF(inbox, inbox), size, inbox->is_held);
 }
 
 // NEW PEERS
@@ -178,9 +209,16 @@ static void join_done(struct rt_work *work) {
 static void on_greeting(struct real_nng_relay *relay) {
     struct peer *peer = PEER_OF(relay, relay);
     struct real_nng *self = peer->socket;
-    if (HASH_COUNT(self->peers) >= self->owner->options.peers_max)
-        return newcomer_become(peer, PEER_REFUSED);
+    const struct rt_nng_options *options = &self->owner->options;
+    if (HASH_COUNT(self->peers) >= options->peers_max) {
+        if (rt_list_is_empty(&self->anonymous)) return newcomer_become(peer, PEER_REFUSED);
+        real_nng_relay_abort(&PEER_OF(rt_list_pop_front(&self->anonymous), link)->relay);
+    }
     newcomer_become(peer, PEER_JOINING);
+    if (options->needs_login)
+        rt_list_push_back(&self->anonymous, &peer->link);
+    else
+        real_nng_relay_log_in(relay, options->account);
     HASH_ADD(hh, self->peers, id, sizeof(peer->id), peer);
     rt_work_submit(&peer->work, self->owner->loop, join_run, join_done, "nng join");
 }
@@ -204,7 +242,8 @@ static void on_incoming(struct rt_listener *listener, struct rt_loop *loop,
     self->newcomer_count++;
     rt_list_push_back(&self->newcomers, &peer->link);
     real_nng_inbox_init(&peer->inbox, self->owner, peer->id, peer_free_if_done);
-    real_nng_relay_accept(&peer->relay, incoming, &self->budget, &events);
+    peer->inbox.on_message = on_push;
+    real_nng_relay_accept(&peer->relay, incoming, &self->owner->options, &events);
 }
 
 // THE BACKEND
@@ -223,15 +262,6 @@ static void socket_release(struct rt_nng_socket *socket, uint32_t sender) {
     if (!peer) return;
     peer->inbox.is_held = false;
     real_nng_inbox_wake(&peer->inbox);
-}
-
-// A route begins with the library's id of the connection. Returns NULL if its peer has gone.
-static struct peer *peer_of_pipe(struct real_nng *self, uint32_t id) {
-    const nng_listener listener = nng_pipe_listener((nng_pipe){id});
-    struct peer *peer = NULL;
-    if (nng_listener_id(listener) > 0)
-        HASH_FIND(joined_hh, self->joined, &listener, sizeof(listener), peer);
-    return peer && real_nng_relay_has_peer(&peer->relay) ? peer : NULL;
 }
 
 static void reply_send(struct real_nng *self, struct rt_bytes route, struct rt_bytes head,
@@ -310,9 +340,9 @@ static rt_err socket_open(struct rt_nng_socket *socket, struct rt_why *why) {
     self->owner = socket;
     self->log_limit.burst = 1;
     rt_list_init(&self->newcomers);
-    rt_budget_init(&self->budget, "nng",
-                   (size_t)newcomers_max(&socket->options) * 2 * REAL_NNG_RELAY_BYTES);
+    rt_list_init(&self->anonymous);
     real_nng_inbox_init(&self->inbox, socket, 0, on_requests_delivered);
+    self->inbox.on_message = on_request;
     rt_err err = listeners_open(self, why);
     if (!err) err = library_open(self, why);
     if (!err) return RT_OK;

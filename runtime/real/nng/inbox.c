@@ -87,14 +87,22 @@ static void first_drop(struct real_nng_inbox *inbox) {
 // REP is opened in raw mode, in which the library leaves a request's route with the message.
 static void message_deliver(struct real_nng_inbox *inbox, nng_msg *message) {
     struct rt_nng_route route = {.size = 0};
-    if (inbox->owner->options.protocol == RT_NNG_REP) {
-        size_t size = nng_msg_header_len(message);
-        if (size < 2 * sizeof(uint32_t) || size > RT_NNG_ROUTE_MAX) return;
+    struct rt_bytes body = RT_BYTES(nng_msg_body(message), nng_msg_len(message));
+    if (inbox->owner->options.protocol != RT_NNG_REP) {
+        inbox->is_held = !rt_nng_deliver(inbox->owner, inbox->sender, &route, body);
+        return inbox->on_message(inbox, 0, body.size);
+    }
+    struct rt_reader header =
+        rt_reader_over(RT_BYTES(nng_msg_header(message), nng_msg_header_len(message)));
+    size_t size = rt_reader_left(&header);
+    uint32_t pipe = rt_read_be32(&header);
+    inbox->owner->sender_account = NULL;
+    if (size >= 2 * sizeof(uint32_t) && size <= RT_NNG_ROUTE_MAX) {
         route.size = (uint8_t)size;
         memcpy(route.bytes, nng_msg_header(message), size);
+        (void)rt_nng_deliver(inbox->owner, inbox->sender, &route, body);  // only PULL holds
     }
-    inbox->is_held = !rt_nng_deliver(inbox->owner, inbox->sender, &route,
-                                     RT_BYTES(nng_msg_body(message), nng_msg_len(message)));
+    inbox->on_message(inbox, pipe, rt_reader_left(&header) + body.size);
 }
 
 static void deliver_run(struct rt_task *task) {

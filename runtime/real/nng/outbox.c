@@ -57,10 +57,15 @@ void real_nng_outbox_add(struct real_nng_outbox *outbox, struct real_nng_message
     place->message = message;
     message->references++;
     rt_list_push_back(&outbox->waiting, &place->link);
+    outbox->is_shared = limits.is_shared;
     outbox->count++;
     outbox->bytes += message->size;
     while (outbox->count > 1 && (outbox->count > limits.messages || outbox->bytes > limits.bytes))
         real_nng_message_drop(oldest_take(outbox));
+}
+
+size_t real_nng_outbox_own_bytes(const struct real_nng_outbox *outbox) {
+    return outbox->is_shared ? 0 : outbox->bytes + (outbox->current ? outbox->current->size : 0);
 }
 
 // WRITING

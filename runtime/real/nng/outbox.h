@@ -17,6 +17,7 @@ void real_nng_message_drop(struct real_nng_message *message);
 
 struct real_nng_outbox_limits {
     size_t messages, bytes;
+    bool is_shared;  // other outboxes have the same messages
 };
 
 struct real_nng_outbox {
@@ -25,6 +26,7 @@ struct real_nng_outbox {
     // The message whose header was written; NULL between messages.
     struct real_nng_message *current;
     size_t written;
+    bool is_shared;
 };
 
 void real_nng_outbox_init(struct real_nng_outbox *outbox);
@@ -34,6 +36,9 @@ void real_nng_outbox_clear(struct real_nng_outbox *outbox);
 // one, nor one that is partly written.
 void real_nng_outbox_add(struct real_nng_outbox *outbox, struct real_nng_message *message,
                          struct real_nng_outbox_limits limits);
+
+// What the messages of this outbox take; 0 if they are shared.
+size_t real_nng_outbox_own_bytes(const struct real_nng_outbox *outbox);
 
 // Writes until `conn` is full. A message's header is `prefix` and its length in 64 bits.
 void real_nng_outbox_write(struct real_nng_outbox *outbox, struct rt_conn *conn,

@@ -6,8 +6,10 @@
 // greeting.
 #include "runtime/real/nng/relay.h"
 
+#include <assert.h>
 #include <sys/socket.h>
 
+#include "runtime/login/login_budget.h"
 #include "runtime/real/stream_tcp.h"
 
 enum {
@@ -15,12 +17,111 @@ enum {
     IPC_HEADER_SIZE = 1 + LENGTH_SIZE,
     PIECE_BYTES = 64 << 10,  // the largest frame, and the output at which a side is full
     GREETING_TIMEOUT_MS = 10000,
-    END_POLL_MS = 20
+    MESSAGE_TIMEOUT_MS = 30000,
+    END_POLL_MS = 20,
+    MESSAGE_OVERHEAD = 256,
+    CHARGE_STEP = 4 << 10  // Small messages are not charged one by one.
 };
 
 #define SIDE_OF(pointer) rt_container_of(pointer, struct real_nng_side, conn)
 
 #define IPC_PREFIX RT_BYTES_LITERAL("\1")
+
+// MEMORY
+
+static struct rt_budget *budget_of(const struct real_nng_relay *relay) {
+    return rt_flight_budget(relay->peer.conn.loop, relay->account);
+}
+
+// Before a login, the one undelivered message is small or has a reservation.
+static void charge_update(struct real_nng_relay *relay) {
+    size_t bytes = real_nng_outbox_own_bytes(&relay->outbox);
+    if (rt_conn_awaits_login(&relay->peer.conn)) {
+        if (relay->undelivered_bytes <= RT_LOGIN_SMALL_BYTES) bytes += relay->undelivered_bytes;
+        return rt_conn_login_charge(&relay->peer.conn, bytes + sizeof(*relay));
+    }
+    bytes = (bytes + relay->undelivered_bytes) / CHARGE_STEP * CHARGE_STEP;
+    if (bytes != relay->charge.bytes) rt_charge_set(&relay->charge, budget_of(relay), bytes);
+}
+
+// The time of a message does not count while the peer is not read.
+static void peer_resume(struct real_nng_relay *relay) {
+    if (relay->keeps_header || rt_conn_is_full(&relay->library.conn)) return;
+    relay->message_since_ns = rt_loop_now(relay->peer.conn.loop);
+    rt_conn_resume(&relay->peer.conn);
+}
+
+static void message_time_check(struct rt_timer *timer) {
+    struct real_nng_relay *relay = rt_container_of(timer, struct real_nng_relay, message_timer);
+    uint64_t now_ns = rt_loop_now(relay->peer.conn.loop);
+    if (!relay->peer.body_rest || relay->keeps_header) return;
+    if (rt_conn_is_full(&relay->library.conn)) relay->message_since_ns = now_ns;
+    uint64_t deadline_ns = relay->message_since_ns + MESSAGE_TIMEOUT_MS * RT_NS_PER_MS;
+    if (now_ns < deadline_ns) return rt_timer_at(timer, deadline_ns);
+    rt_conn_close(&relay->peer.conn, RT_ETIMEDOUT);
+}
+
+static void header_pass(struct real_nng_relay *relay) {
+    struct rt_writer header =
+        rt_writer_over(rt_conn_reserve(&relay->library.conn, IPC_HEADER_SIZE), IPC_HEADER_SIZE);
+    rt_write_bytes(&header, IPC_PREFIX);
+    rt_write_be64(&header, relay->peer.body_rest);
+    relay->keeps_header = false;
+    relay->undelivered_bytes += (size_t)relay->peer.body_rest + MESSAGE_OVERHEAD;
+    rt_account_wait_cancel(&relay->room);
+    charge_update(relay);
+    if (!rt_timer_is_armed(&relay->message_timer))
+        rt_timer_after(&relay->message_timer, MESSAGE_TIMEOUT_MS * RT_NS_PER_MS);
+    peer_resume(relay);
+}
+
+static void on_reserved(struct rt_conn *conn) {
+    struct real_nng_relay *relay = SIDE_OF(conn)->relay;
+    if (relay->library.is_alive) header_pass(relay);
+}
+
+static void on_room(struct rt_account_wait *wait);
+
+// Small messages pass while memory is short, too, since acknowledgements are among them.
+static void header_offer(struct real_nng_relay *relay) {
+    if (!relay->keeps_header || !rt_conn_is_open(&relay->peer.conn) || !relay->library.is_alive)
+        return;
+    size_t bytes = (size_t)relay->peer.body_rest + MESSAGE_OVERHEAD;
+    bool is_small = relay->undelivered_bytes + bytes <= RT_LOGIN_SMALL_BYTES;
+    if (relay->is_logged_in ? is_small || !rt_budget_is_tight(budget_of(relay))
+                            : is_small && !relay->undelivered_bytes)
+        return header_pass(relay);
+    rt_conn_pause(&relay->peer.conn);
+    if (relay->is_logged_in)
+        rt_account_await_memory(relay->account, relay->peer.conn.loop, &relay->room, on_room);
+    else if (!relay->undelivered_bytes)
+        rt_conn_login_reserve(&relay->peer.conn, bytes, on_reserved);
+}
+
+static void on_room(struct rt_account_wait *wait) {
+    header_offer(rt_container_of(wait, struct real_nng_relay, room));
+}
+
+void real_nng_relay_delivered(struct real_nng_relay *relay, size_t size) {
+    assert(relay->undelivered_bytes >= size + MESSAGE_OVERHEAD);
+    relay->undelivered_bytes -= size + MESSAGE_OVERHEAD;
+    rt_conn_login_unreserve(&relay->peer.conn);
+    charge_update(relay);
+    header_offer(relay);
+}
+
+void real_nng_relay_log_in(struct real_nng_relay *relay, struct rt_account *account) {
+    if (relay->is_logged_in && account == relay->account) return;
+    struct rt_account *before = relay->account;
+    relay->is_logged_in = true;
+    relay->account = rt_account_hold(account);
+    rt_conn_set_account(&relay->peer.conn, account);
+    if (relay->library.is_alive) rt_conn_set_account(&relay->library.conn, account);
+    rt_charge_end(&relay->charge);
+    charge_update(relay);
+    rt_account_drop(before);
+    header_offer(relay);
+}
 
 // PASSING BYTES
 
@@ -43,11 +144,15 @@ static void greeting_take(struct real_nng_relay *relay, struct rt_bytes greeting
     relay->events->on_greeting(relay);
 }
 
-static void header_pass(struct real_nng_relay *relay, struct rt_bytes header) {
+static void header_take(struct real_nng_relay *relay, struct rt_bytes header) {
     struct rt_reader reader = rt_reader_over(rt_bytes_skip(header, header.size - LENGTH_SIZE));
-    relay->peer.body_rest = rt_read_be64(&reader);
-    if (header.size < IPC_HEADER_SIZE) rt_conn_send(&relay->library.conn, IPC_PREFIX);
-    rt_conn_send(&relay->library.conn, header);
+    uint64_t size = rt_read_be64(&reader);
+    if (header.size == IPC_HEADER_SIZE && !rt_bytes_starts_with(header, IPC_PREFIX))
+        return rt_conn_close(&relay->peer.conn, RT_EPROTO);
+    if (size > relay->message_size_max) return rt_conn_close(&relay->peer.conn, RT_ETOOBIG);
+    relay->peer.body_rest = size;
+    relay->keeps_header = true;
+    header_offer(relay);
 }
 
 static void peer_frame_pass(struct real_nng_relay *relay, struct rt_bytes bytes) {
@@ -57,7 +162,7 @@ static void peer_frame_pass(struct real_nng_relay *relay, struct rt_bytes bytes)
         relay->peer.body_rest -= bytes.size;
         rt_conn_send(&relay->library.conn, bytes);
     } else {
-        header_pass(relay, bytes);
+        header_take(relay, bytes);
     }
     if (rt_conn_is_full(&relay->library.conn)) rt_conn_pause(&relay->peer.conn);
 }
@@ -67,6 +172,7 @@ static void outbox_write(struct real_nng_relay *relay) {
     if (!relay->library.has_greeted) return;
     real_nng_outbox_write(&relay->outbox, &relay->peer.conn,
                           is_ipc ? IPC_PREFIX : RT_BYTES(NULL, 0));
+    charge_update(relay);
 }
 
 static void on_frame(struct rt_conn *conn, const struct rt_frame *frame) {
@@ -83,7 +189,7 @@ static void on_drained(struct rt_conn *conn) {
     if (conn == &relay->peer.conn)
         outbox_write(relay);
     else
-        rt_conn_resume(&relay->peer.conn);
+        peer_resume(relay);
 }
 
 bool real_nng_relay_has_peer(const struct real_nng_relay *relay) {
@@ -112,7 +218,12 @@ static void on_closed(struct rt_conn *conn, rt_err why) {
     struct real_nng_relay *relay = SIDE_OF(conn)->relay;
     (void)why;
     SIDE_OF(conn)->is_alive = false;
-    if (!relay->peer.is_alive) real_nng_outbox_clear(&relay->outbox);
+    if (!relay->peer.is_alive) {
+        real_nng_outbox_clear(&relay->outbox);
+        rt_timer_cancel(&relay->message_timer);
+        rt_account_wait_cancel(&relay->room);
+        charge_update(relay);
+    }
     if (relay->library.is_alive) return rt_timer_after(&relay->end_timer, 0);
     rt_timer_cancel(&relay->end_timer);
     if (relay->peer.is_alive) return rt_conn_close(&relay->peer.conn, RT_OK);
@@ -129,11 +240,17 @@ bool real_nng_relay_has_ended(const struct real_nng_relay *relay) {
     return !relay->peer.is_alive && !relay->library.is_alive;
 }
 
+void real_nng_relay_fini(struct real_nng_relay *relay) {
+    rt_charge_end(&relay->charge);
+    rt_account_drop(relay->account);
+}
+
 // OPENING
 
-// A side that is not read is in order: a subscriber may be slow, and a held message may wait.
+// The library need not read, since a held message may wait. Nor need a subscriber, whose messages
+// are shared and limited. The budget stops no side within a message, whose room is charged already.
 static void side_open(struct real_nng_relay *relay, struct real_nng_side *side,
-                      struct rt_incoming *incoming) {
+                      struct rt_incoming *incoming, bool may_stall) {
     static const struct rt_conn_events events = {
         .name = "nng", .on_frame = on_frame, .on_closed = on_closed, .on_drained = on_drained};
     const struct rt_stream_options options = {.framing = RT_FRAMES_MEASURED,
@@ -142,8 +259,8 @@ static void side_open(struct real_nng_relay *relay, struct real_nng_side *side,
                                               .out_high_bytes = PIECE_BYTES,
                                               .open_timeout_ms = GREETING_TIMEOUT_MS,
                                               .frame_timeout_ms = RT_NO_TIMEOUT,
-                                              .stall_timeout_ms = RT_NO_TIMEOUT,
-                                              .budget = relay->budget};
+                                              .stall_timeout_ms = may_stall ? RT_NO_TIMEOUT : 0,
+                                              .is_mostly_idle = true};
     side->relay = relay;
     side->header_size = incoming->transport == &real_ipc ? IPC_HEADER_SIZE : LENGTH_SIZE;
     side->is_alive = true;
@@ -151,16 +268,21 @@ static void side_open(struct real_nng_relay *relay, struct real_nng_side *side,
 }
 
 void real_nng_relay_accept(struct real_nng_relay *relay, struct rt_incoming *incoming,
-                           struct rt_budget *budget, const struct real_nng_relay_events *events) {
-    *relay = (struct real_nng_relay){.events = events, .budget = budget};
+                           const struct rt_nng_options *options,
+                           const struct real_nng_relay_events *events) {
+    *relay =
+        (struct real_nng_relay){.events = events, .message_size_max = options->message_size_max};
     real_nng_outbox_init(&relay->outbox);
     rt_timer_init(&relay->end_timer, incoming->loop, end_fire, "nng relay");
-    side_open(relay, &relay->peer, incoming);
+    rt_timer_init(&relay->message_timer, incoming->loop, message_time_check, "nng message");
+    side_open(relay, &relay->peer, incoming, options->protocol == RT_NNG_PUB);
+    rt_conn_await_login(&relay->peer.conn);
 }
 
 void real_nng_relay_join(struct real_nng_relay *relay, int fd) {
     relay->library_fd = fd;
-    side_open(relay, &relay->library, real_ipc_incoming(relay->peer.conn.loop, fd));
+    side_open(relay, &relay->library, real_ipc_incoming(relay->peer.conn.loop, fd), true);
+    if (relay->is_logged_in) rt_conn_set_account(&relay->library.conn, relay->account);
     if (relay->peer.is_alive)
         rt_conn_resume(&relay->peer.conn);
     else

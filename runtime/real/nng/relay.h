@@ -8,17 +8,18 @@
 // That holds for an abort, too: closing a connection between two reads of a message blocks the
 // library in the same way as between two writes (outbox.h).
 //
+// The library allocates a message as soon as it has the header. So the relay charges the announced
+// size first, and keeps the header back while there is no room.
+//
 // Its life: real_nng_relay_accept -> on_greeting -> real_nng_relay_join -> on_ended. on_ended may
 // come at any earlier point.
 #ifndef GEMINGA_RUNTIME_REAL_NNG_RELAY_H
 #define GEMINGA_RUNTIME_REAL_NNG_RELAY_H
 
+#include "runtime/nng_socket.h"
 #include "runtime/real/nng/outbox.h"
 
-enum {
-    REAL_NNG_GREETING_SIZE = 8,
-    REAL_NNG_RELAY_BYTES = 4 << 20  // more than the buffers of one relay can take
-};
+enum { REAL_NNG_GREETING_SIZE = 8 };
 
 struct real_nng_relay;
 
@@ -33,7 +34,15 @@ struct real_nng_relay {
 
     // The fields below are private.
     const struct real_nng_relay_events *events;
-    struct rt_budget *budget;
+    size_t message_size_max;
+    bool is_logged_in;
+    struct rt_account *account;  // held
+    size_t undelivered_bytes;    // of the messages whose headers were passed on
+    struct rt_charge charge;     // for them and for the outbox, unless the peer awaits a login
+    bool keeps_header;           // of the present message; the peer is not read
+    struct rt_account_wait room;
+    uint64_t message_since_ns;
+    struct rt_timer message_timer;
     struct real_nng_side {
         struct rt_conn conn;
         struct real_nng_relay *relay;
@@ -47,9 +56,14 @@ struct real_nng_relay {
     struct rt_timer end_timer;
 };
 
-// `budget` is borrowed until on_ended.
+// The peer awaits a login.
 void real_nng_relay_accept(struct real_nng_relay *relay, struct rt_incoming *incoming,
-                           struct rt_budget *budget, const struct real_nng_relay_events *events);
+                           const struct rt_nng_options *options,
+                           const struct real_nng_relay_events *events);
+void real_nng_relay_log_in(struct real_nng_relay *relay, struct rt_account *account);
+// A message that the peer has announced with this size has left the library.
+void real_nng_relay_delivered(struct real_nng_relay *relay, size_t size);
+void real_nng_relay_fini(struct real_nng_relay *relay);  // after its last on_ended
 // Takes `fd`, a socket that is connected to the library and over which the greeting was sent.
 // After on_ended this begins another life, which ends when the library has hung up.
 void real_nng_relay_join(struct real_nng_relay *relay, int fd);
