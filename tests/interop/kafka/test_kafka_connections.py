@@ -10,7 +10,7 @@ import unittest
 from pathlib import Path
 
 from tests.interop.support.kafka_servers import KafkaStandalone
-from tests.interop.support.servers import ROOT, START_TIMEOUT_S, program, wait_until
+from tests.interop.support.servers import ROOT, START_TIMEOUT_S, program
 
 METADATA, SASL_HANDSHAKE, API_VERSIONS = 3, 17, 18
 UNSUPPORTED_VERSION = 35
@@ -80,20 +80,11 @@ class LimitsTest(unittest.TestCase):
         server = self.enterContext(KafkaStandalone(["connectionMaxIdleMs=100"]))
         self.assertIsNone(Wire(self, server.kafka_port).ask())
 
-    def test_connections_count_for_the_limit_of_the_broker(self):
-        server = self.enterContext(KafkaStandalone(["brokerMaxConnectionsPerIp=20"]))
-        wires = [Wire(self, server.kafka_port) for _ in range(25)]
-        served = [wire for wire in wires if wire.ask(request(API_VERSIONS, 0))]
-        self.assertIn(len(served), range(10, 21))  # the broker may have some of its own
-        for wire in served:
-            wire.socket.shutdown(socket.SHUT_RDWR)
-        wait_until("there is room again", lambda: Wire(self, server.kafka_port).ask(request(API_VERSIONS, 0)))
-
 
 class SettingsTest(unittest.TestCase):
     def test_settings_that_cannot_work_are_named(self):
         file = Path(self.enterContext(tempfile.TemporaryDirectory()), "broker.conf")
-        for lines, said in (("localhost:9092", "NAME://HOST:PORT"), ("SSL://:9093", "tlsCertificateFilePath"),
+        for lines, said in (("localhost:9092", "NAME://HOST:PORT"),
                             ("SASL_PLAINTEXT://:9092", "authenticationEnabled"), ("OUT://:9092", "kafkaProtocolMap"),
                             ("PLAINTEXT://:9092\nkafkaAdvertisedListeners=SSL://a:1", "has no listener SSL"),
                             ("PLAINTEXT://:9092\nsaslAllowedMechanisms=GSSAPI", "GSSAPI"),

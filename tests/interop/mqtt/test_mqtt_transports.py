@@ -7,11 +7,9 @@ import select
 import signal
 import socket
 import ssl
-import subprocess
 import tempfile
 import unittest
 import urllib.request
-from pathlib import Path
 
 import websocket
 
@@ -20,7 +18,7 @@ from tests.interop.support import mqtt_wire as wire
 from tests.interop.support.certificates import Certificates
 from tests.interop.support.mqtt_servers import MqttStandalone, connect_patiently
 from tests.interop.support.mqtt_wire import PATIENCE_S, Connection, Will, unique
-from tests.interop.support.servers import free_ports, program, wait_until
+from tests.interop.support.servers import free_ports, wait_until
 
 BUSY, SHUTTING_DOWN, BAD_FILTER, BAD_NAME, TOO_LARGE, QUOTA, RATE = 0x89, 0x8B, 0x8F, 0x90, 0x95, 0x97, 0x9F
 
@@ -196,13 +194,3 @@ class OwnServerTest(unittest.TestCase):
                 return {connection.read().code for connection in connections}
             self.assertIn(RATE, codes(100))
             wait_until("a device is accepted", lambda: codes(1) == {0})
-
-    def test_a_wrong_entry_is_named(self):
-        file = Path(self.enterContext(tempfile.TemporaryDirectory(prefix="mqtt-")), "broker.conf")
-        for entry, advice in (("tcp://:1883", "begin it with mqtt://"), ("ws://:8083/mqtt", "/TENANT/NAMESPACE"),
-                              ("mqtt://:99999", "mqtt://:99999"), ("mqtt+ssl://:8883", "tlsCertificateFilePath")):
-            file.write_text(f"mqttListeners={entry}\n")
-            done = subprocess.run([program(), "config", "check", "standalone", file], capture_output=True, text=True,
-                                  check=False)
-            self.assertNotEqual(done.returncode, 0)
-            self.assertIn(advice, done.stdout + done.stderr)

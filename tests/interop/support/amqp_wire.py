@@ -166,10 +166,13 @@ class Channel:
 
 
 class Connection:
-    """A socket on which nothing was sent yet. `tls` is an ssl.SSLContext, and `control` is channel 0."""
+    """A socket on which nothing was sent yet. `tls` is an ssl.SSLContext, and `control` is channel 0.
+    `port` may also be an open socket."""
 
     def __init__(self, port, tls=None):
-        self.sock = socket.create_connection(("127.0.0.1", port) if isinstance(port, int) else port, timeout=PATIENCE_S)
+        self.sock = port
+        if not isinstance(port, socket.socket):
+            self.sock = socket.create_connection(("127.0.0.1", port) if isinstance(port, int) else port, PATIENCE_S)
         self.sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         if tls:
             self.sock = tls.wrap_socket(self.sock, server_hostname="localhost")
