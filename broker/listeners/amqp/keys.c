@@ -70,10 +70,12 @@ static const struct rt_option keys[] = {
     {MILLISECONDS("geminga.amqpTtlAllowanceMs", ttl_allowance_ms, "2000", 1,
                   "Storing and reading an AMQP message may take this long without making it expire "
                   "for a consumer that was waiting for it.")},
-    {BYTES("geminga.amqpMaxMemoryQueueBytes", memory_queue_bytes_max, "128M", 1024, INT64_MAX,
-           "Size of an exclusive or temporary AMQP queue at which its publishers have to wait.")},
+    {BYTES("geminga.amqpMaxMemoryQueueBytes", memory_queue_bytes_max, "16G", 1024, INT64_MAX,
+           "Size of an exclusive or temporary AMQP queue, in memory and in storage, at which its "
+           "publishers have to wait.")},
     {BYTES("geminga.amqpMemoryQueuesBytes", memory_queues_bytes, "256M", 1024, INT64_MAX,
-           "Memory for the messages of all exclusive and temporary AMQP queues of a broker.")},
+           "Memory for the messages of all exclusive and temporary AMQP queues of a broker. What "
+           "does not fit goes to storage.")},
 
     // MANAGEMENT
     {NUMBER("amqpAdminPort", management_port, "-1", -1, UINT16_MAX,

@@ -140,6 +140,7 @@ void broker_backlog_need_bytes(struct broker_backlog *backlog, bool needs_bytes)
 // Returns the oldest ready message of the highest priority, valid until the next call. NULL:
 // `changed` follows when there may be one.
 const struct broker_backlog_message *broker_backlog_peek(struct broker_backlog *backlog);
+void broker_backlog_release(struct broker_backlog *backlog);  // gives back what was read ahead
 // Precedes each take of a backlog with `keeps_horizon`. False: `changed` follows.
 bool broker_backlog_may_take(struct broker_backlog *backlog, struct broker_backlog_id id);
 void broker_backlog_take(struct broker_backlog *backlog);  // what the last peek has returned

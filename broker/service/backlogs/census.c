@@ -202,7 +202,7 @@ void backlog_census_advance(struct broker_backlog *self) {
     if (!is_blank && backlog_acks(self)->done >= census->counted) backlog_census_restart(self);
     census->counted = broker_acks_next_open(backlog_acks(self), census->counted + 1) - 1;
     if (census->counted >= last || census->is_reading || self->purges ||
-        rt_timer_is_armed(&census->pause))
+        rt_timer_is_armed(&census->pause) || !backlog_may_read(self))
         return;
     census->is_reading = true;
     backlog_read(self, census->counted + 1, last, on_read, self);

@@ -9,6 +9,8 @@
 #include "broker/topic/entry_properties.h"
 
 enum { WINDOW_MIN = 32, WINDOW_MAX = 4096, BYTES_MAX = 6 << 20 };
+// Small messages pass while the tenant has no memory, and the charge changes in steps of this size.
+enum { SMALL_BYTES = 16 << 10 };
 // The short time applies while other consumers could use the entries, or a message is overdue.
 enum { REVIEW_MS = 1000, SHORT_REVIEW_MS = 20 };
 
@@ -19,9 +21,9 @@ struct read_entry {
     struct rt_slice payload;
     struct proto_pulsar_entry parts;
     struct rt_buf chunks;  // the earlier ones of its message
-    size_t size;
+    size_t size, uncharged_bytes;
     unsigned priority;
-    bool is_plain, was_delayed, was_delivered;
+    bool is_plain, may_expand, was_delayed, was_delivered;
 };
 
 static struct read_entry *entry_of(struct rt_list *node) {
@@ -32,10 +34,29 @@ static struct read_entry *first_entry(const struct broker_backlog *self) {
     return self->intake.count ? entry_of(self->intake.entries.next) : NULL;
 }
 
+static void charge_update(struct broker_backlog *self) {
+    struct backlog_intake *intake = &self->intake;
+    const size_t bytes = intake->uncharged_bytes + intake->unpacked_bytes;
+    const size_t rounded = bytes - bytes % SMALL_BYTES;
+    if (rounded != intake->charge.bytes)
+        rt_charge_set(&intake->charge, backlog_budget(self), rounded);
+}
+
+static size_t uncharged_size(struct rt_slice slice) {
+    return slice.slab && !slice.slab->budget ? slice.size : 0;
+}
+
+static void unpacking_close(struct backlog_intake *intake) {
+    if (intake->unpacking.decoder) backlog_unpacking_close(&intake->unpacking);
+    intake->unpacked_bytes = 0;
+}
+
 static void first_entry_drop(struct broker_backlog *self) {
     struct backlog_intake *intake = &self->intake;
     struct read_entry *entry = entry_of(rt_list_pop_front(&intake->entries));
-    if (intake->unpacking.decoder) backlog_unpacking_close(&intake->unpacking);
+    unpacking_close(intake);
+    intake->uncharged_bytes -= entry->uncharged_bytes;
+    charge_update(self);
     intake->count--;
     intake->bytes -= entry->size;
     backlog_chunks_drop(&entry->chunks);
@@ -54,6 +75,10 @@ void backlog_intake_release(struct broker_backlog *self) {
     backlog_urgent_release(self);
     self->consumer.permits = 0;
     broker_consumer_prefer(&self->consumer);
+}
+
+void broker_backlog_release(struct broker_backlog *backlog) {
+    if (backlog->topic) backlog_intake_release(backlog);
 }
 
 static bool has_rivals(const struct broker_backlog *self) {
@@ -79,7 +104,10 @@ static void on_review(struct rt_timer *timer) {
     intake->is_awaited = false;
     if (!intake->count) return backlog_urgent_release(self);
     if (was_used) return review_arm(self);
-    if (has_rivals(self) || !first_entry(self)->was_delayed) backlog_intake_release(self);
+    if (has_rivals(self) || !first_entry(self)->was_delayed ||
+        rt_budget_is_tight(backlog_budget(self)))
+        return backlog_intake_release(self);
+    if (intake->bytes > SMALL_BYTES) review_arm(self);
 }
 
 void backlog_intake_init(struct broker_backlog *self) {
@@ -99,8 +127,14 @@ void backlog_intake_end(struct broker_backlog *self) {
 
 // DELIVERIES
 
+static bool lacks_memory(const struct broker_backlog *self) {
+    return self->intake.bytes + self->census.mean_size > SMALL_BYTES && self->topic &&
+           rt_budget_is_tight(backlog_budget(self));
+}
+
 bool backlog_intake_is_full(const struct broker_backlog *self) {
-    return self->intake.bytes >= BYTES_MAX && !broker_consumer_awaits_chunks(&self->consumer);
+    return (self->intake.bytes >= BYTES_MAX || lacks_memory(self)) &&
+           !broker_consumer_awaits_chunks(&self->consumer);
 }
 
 // Returns true if the entry completes a message, whose chunks come in a row. A message that has
@@ -139,10 +173,12 @@ static void entry_insert(struct broker_backlog *self, struct read_entry *entry) 
         (void)broker_priority_of(self->topic, entry->ordinal, &entry->priority);
     while (before != &intake->entries && entry_of(before)->priority < entry->priority)
         before = before->prev;
-    if (before == &intake->entries) backlog_unpacking_close(&intake->unpacking);
+    if (before == &intake->entries) unpacking_close(intake);
     rt_list_insert_before(before->next, &entry->link);
     intake->count++;
     intake->bytes += entry->size;
+    intake->uncharged_bytes += entry->uncharged_bytes;
+    charge_update(self);
 }
 
 static bool may_be_repeated(const struct broker_backlog *self,
@@ -166,7 +202,9 @@ void backlog_intake_add(struct broker_backlog *self, const struct broker_deliver
                                  .payload = rt_slice_hold(stored->payload),
                                  .parts = facts->parts,
                                  .size = stored->payload.size,
+                                 .uncharged_bytes = uncharged_size(stored->payload),
                                  .is_plain = backlog_entry_is_plain(facts),
+                                 .may_expand = facts->is_batch || facts->needs_conversion,
                                  .was_delayed = facts->deliver_at_ms > 0,
                                  .was_delivered = may_be_repeated(self, delivery)};
     if (facts->is_chunk) chunks_attach(self, entry);
@@ -185,14 +223,30 @@ static struct backlog_key key_at(const struct broker_backlog *self,
                                 batch_size};
 }
 
+// The payloads of an expanded batch are parts of one slab.
+static void entry_unpack(struct broker_backlog *self, const struct read_entry *entry) {
+    struct backlog_intake *intake = &self->intake;
+    backlog_unpacking_open(&intake->unpacking, rt_loop_slabs(self->loop), &entry->chunks,
+                           entry->payload);
+    const struct rt_slab *slab = intake->unpacking.message->payload.slab;
+    if (slab && slab != entry->payload.slab && !slab->budget)
+        intake->unpacked_bytes = slab->capacity;
+    charge_update(self);
+}
+
+// Without memory the entries go back, since they may be what takes it.
+static bool may_unpack(struct broker_backlog *self, const struct read_entry *entry) {
+    if (!entry->may_expand || self->intake.unpacking.decoder || backlog_may_read(self)) return true;
+    backlog_intake_release(self);
+    return false;
+}
+
 // Goes to the next ready message of the first entry. Returns false if it has none.
 static bool ready_message_find(struct broker_backlog *self, const struct read_entry *entry) {
     struct backlog_unpacking *unpacking = &self->intake.unpacking;
     uint32_t batch_size = entry->id.batch_size;
     if (!batch_size && !backlog_is_ready(self, key_at(self, entry))) return false;
-    if (!entry->is_plain && !unpacking->decoder)
-        backlog_unpacking_open(unpacking, rt_loop_slabs(self->loop), &entry->chunks,
-                               entry->payload);
+    if (!entry->is_plain && !unpacking->decoder) entry_unpack(self, entry);
     if (!batch_size) return true;
     for (; unpacking->message && unpacking->index < batch_size; backlog_unpacking_next(unpacking)) {
         if (backlog_is_ready(self, key_at(self, entry))) return true;
@@ -211,7 +265,10 @@ static void window_fill(struct broker_backlog *self) {
     const struct backlog_intake *intake = &self->intake;
     bool has_few = (int64_t)intake->count + self->consumer.permits <= (int64_t)intake->window / 2;
     bool is_stalled = !self->consumer.taker_place;  // it has been full
-    if (intake->count < intake->window && intake->bytes <= BYTES_MAX / 2 && (has_few || is_stalled))
+    if (intake->count >= intake->window || intake->bytes > BYTES_MAX / 2 ||
+        !(has_few || is_stalled))
+        return;
+    if (!lacks_memory(self) || backlog_may_read(self))
         permits_raise(self, intake->window - intake->count);
 }
 
@@ -230,8 +287,10 @@ const struct broker_backlog_message *broker_backlog_peek(struct broker_backlog *
     struct backlog_intake *intake = &backlog->intake;
     const struct read_entry *entry;
     if (!backlog->topic || backlog->purges) return NULL;
-    while ((entry = first_entry(backlog)) && !ready_message_find(backlog, entry))
-        first_entry_drop(backlog);
+    for (; (entry = first_entry(backlog)); first_entry_drop(backlog)) {
+        if (!may_unpack(backlog, entry)) return NULL;
+        if (ready_message_find(backlog, entry)) break;
+    }
     intake->was_used |= !has_rivals(backlog);
     window_fill(backlog);
     if (!entry || yields(backlog, entry)) {

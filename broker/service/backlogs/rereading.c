@@ -23,6 +23,7 @@ struct backlog_section {
     struct rt_buf messages;  // struct broker_message, which hold their payloads
     struct rt_arena arena;   // their other parts
     size_t bytes;
+    struct rt_charge charge;
 };
 
 struct fetch {
@@ -46,6 +47,7 @@ static void section_free(struct backlog_section *section) {
     HASH_DEL(section->backlog->sections, section);
     rt_list_remove(&section->link);
     cache->bytes -= section->bytes;
+    rt_charge_end(&section->charge);
     if (rt_list_is_empty(&cache->idle)) rt_timer_cancel(&cache->expiry);
     for (size_t i = 0; (message = section_message(section, i)); i++)
         rt_slice_drop(&message->payload);
@@ -62,7 +64,8 @@ static void sections_trim(struct rt_timer *timer) {
     rt_list_each_safe (node, &cache->idle) {
         struct backlog_section *section = rt_container_of(node, struct backlog_section, link);
         uint64_t end_ns = section->used_ns + IDLE_MS * RT_NS_PER_MS;
-        bool fits = cache->bytes <= SECTIONS_BYTES_MAX || node == cache->idle.prev;
+        bool fits = node == cache->idle.prev || (cache->bytes <= SECTIONS_BYTES_MAX &&
+                                                 !rt_budget_is_scarce(section->charge.budget));
         if (fits && rt_loop_now(timer->loop) < end_ns) return rt_timer_at(timer, end_ns);
         section_free(section);
     }
@@ -124,6 +127,7 @@ static rt_err section_fill(struct backlog_section *section, struct rt_slice entr
     }
     backlog_unpacking_close(&unpacking);
     section->backlog->cache->bytes += section->bytes;
+    rt_charge_set(&section->charge, backlog_budget(section->backlog), section->bytes);
     return RT_OK;
 }
 

@@ -54,6 +54,16 @@ bool backlog_is_ready(const struct broker_backlog *self, struct backlog_key key)
 
 // READING
 
+static void on_memory(struct rt_account_wait *wait) {
+    backlog_change(rt_container_of(wait, struct broker_backlog, memory_wait));
+}
+
+bool backlog_may_read(struct broker_backlog *self) {
+    if (!rt_budget_is_tight(backlog_budget(self))) return true;
+    rt_account_await_memory(self->topic->account, self->loop, &self->memory_wait, on_memory);
+    return false;
+}
+
 static void on_read(struct managed_read *read, rt_err err) {
     struct reading *reading = rt_container_of(read, struct reading, read);
     reading->done(reading->context, read, reading->backlog->topic ? err : RT_ECLOSED);

@@ -38,8 +38,10 @@ struct backlog_intake {
     struct rt_buf chunks;                // of the message that is being delivered
     struct backlog_unpacking unpacking;  // of the first entry
     struct broker_backlog_message head;
-    bool is_awaited;  // the last peek had no result
-    bool was_used;    // since `review` was armed
+    bool is_awaited;                         // the last peek had no result
+    bool was_used;                           // since `review` was armed
+    size_t uncharged_bytes, unpacked_bytes;  // in slabs that no budget counts
+    struct rt_charge charge;                 // for these bytes
     struct rt_timer review;
 };
 
@@ -114,6 +116,7 @@ struct broker_backlog {
     struct backlog_horizon horizon;
 
     struct rt_flush advance;
+    struct rt_account_wait memory_wait;
     struct rt_timer patience;  // limits the time for which opening waits for the census
     struct broker_backlog_op opening_flush;
     unsigned operations, purges;  // under way
@@ -121,7 +124,10 @@ struct broker_backlog {
     bool may_open, is_open, has_changed, has_reported_loss, is_closing;
 };
 
-// These three need the subscription.
+// These four need the subscription.
+static inline struct rt_budget *backlog_budget(const struct broker_backlog *self) {
+    return rt_flight_budget(self->loop, self->topic->account);
+}
 static inline const struct broker_ledger_list *backlog_spans(const struct broker_backlog *self) {
     return managed_ledger_spans(self->topic->log);
 }
@@ -141,6 +147,8 @@ void backlog_operation_end(struct broker_backlog *self);
 struct backlog_key backlog_key_of(const struct broker_backlog *self, struct broker_backlog_id id);
 bool backlog_is_acked(const struct broker_backlog *self, struct backlog_key key);
 bool backlog_is_ready(const struct broker_backlog *self, struct backlog_key key);
+// Returns whether the tenant has memory for a read. Otherwise the backlog changes when it has.
+bool backlog_may_read(struct broker_backlog *self);
 // Reads entries up to `last`. RT_ECLOSED: the backlog has left its topic meanwhile.
 typedef void backlog_read_fn(void *context, const struct managed_read *read, rt_err err);
 void backlog_read(struct broker_backlog *self, uint64_t first, uint64_t last, backlog_read_fn *done,

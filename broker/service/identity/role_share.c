@@ -123,6 +123,15 @@ bool broker_principal_admits(struct broker_principal *principal, size_t bytes, c
     return false;
 }
 
+void broker_principal_count_flight(struct broker_principal *principal, ptrdiff_t more) {
+    if (share_of(principal)) principal->share->allowance.used_bytes += (size_t)more;
+}
+
+bool broker_principal_role_is_full(struct broker_principal *principal) {
+    const struct broker_allowance *allowance = broker_principal_allowance(principal);
+    return allowance && allowance->used_bytes > allowance->max_bytes;
+}
+
 void broker_principal_charge(struct broker_principal *principal, size_t bytes) {
     rt_charge_set(&principal->state, state_of(principal), principal->state.bytes + bytes);
     if (share_of(principal)) principal->share->allowance.used_bytes += bytes;

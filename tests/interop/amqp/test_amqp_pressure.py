@@ -10,6 +10,23 @@ from tests.interop.support.servers import wait_until
 KIB = 1024
 
 
+class MemoryTest(AmqpCase):
+    config = ("geminga.amqpMemoryQueuesBytes=1M",)
+
+    def test_a_queue_in_memory_goes_to_storage_and_keeps_priorities_and_order(self):
+        channel = self.channel(confirms=True)
+        channel.declare(self.queue, {"x-max-priority": 1}, exclusive=True)
+        bodies = [number.to_bytes(2, "big") * (100 * KIB if number % 50 == 7 else KIB) for number in range(1500)]
+        for number, body in enumerate(bodies):
+            channel.publish("", self.queue, body, priority=number % 2)
+        self.assertEqual((channel.wait_confirms(), channel.count(self.queue)), ([], len(bodies)))
+        channel.consume(self.queue)
+        expected = bodies[1::2] + bodies[::2]
+        self.assertTrue([channel.receive().body for _ in bodies] == expected)
+        channel.call("basic.recover", requeue=True)
+        self.assertTrue([channel.receive().body for _ in bodies] == expected)
+
+
 class PressureTest(AmqpCase):
     config = ("geminga.amqpMaxMemoryQueueBytes=4096", "geminga.amqpMaxPendingPublishBytes=4096",
               "geminga.amqpMaxTransactionBytes=4096", "geminga.amqpDeadlockTimeoutMs=0")

@@ -6,8 +6,9 @@
 #include "broker/listeners/amqp/queue/queues.h"
 #include "broker/listeners/amqp/topology/change.h"
 #include "broker/listeners/amqp/topology/route.h"
+#include "broker/service/backlogs/spill.h"
 
-enum { LATENCY_NS_MAX = 100000 };
+enum { LATENCY_NS_MAX = 100000, PAGES_MAX = 2 * RIG_MESSAGES };
 
 struct rig rig;
 
@@ -196,6 +197,64 @@ void amqp_receiver_close(struct amqp_receiver *receiver, struct amqp_completion 
     completion.done(completion.context, 0, &(struct amqp_queue_event){0});
 }
 
+// THE STORAGE OF PAGES. The first entry of a page is its index.
+
+static struct broker_spill {
+    struct broker_spill_options options;
+    struct rt_buf pages[PAGES_MAX];
+    size_t count;
+    bool is_open;
+} storage;
+
+static rt_err storage_result(void) {
+    bool fails = rt_random_below(rt_sim_random(rig.sim), 100) < rig.fault_percent;
+    return fails || !rig.has_storage ? RT_EUNREACHABLE : RT_OK;
+}
+
+struct broker_spill *broker_spill_open(struct broker_service *service,
+                                       const struct broker_spill_options *options) {
+    (void)service;
+    storage = (struct broker_spill){.options = *options, .is_open = true};
+    return &storage;
+}
+
+void broker_spill_close(struct broker_spill *spill) {
+    for (size_t i = 0; i < spill->count; i++) rt_buf_fini(&spill->pages[i]);
+    spill->is_open = false;
+}
+
+static void write_complete(const struct later *later) {
+    const struct rt_buf *bytes = later->subject;
+    if (!storage.is_open) return;
+    const struct broker_spill_page page = {.size = bytes->size,
+                                           .first_entry = bytes - storage.pages};
+    storage.options.events->written(storage.options.context, page, storage_result());
+}
+
+void broker_spill_write(struct broker_spill *spill, struct rt_slice head, struct rt_slice tail) {
+    assert(spill->count < PAGES_MAX);
+    struct rt_buf *bytes = &spill->pages[spill->count++];
+    rt_buf_append(bytes, rt_slice_bytes(head));
+    rt_buf_append(bytes, rt_slice_bytes(tail));
+    later_new(write_complete, bytes);
+}
+
+static void read_complete(const struct later *later) {
+    if (!storage.is_open) return;
+    const struct rt_bytes bytes = rt_buf_bytes(later->subject);
+    assert(bytes.size);
+    rig.pages_read++;
+    storage.options.events->read(storage.options.context, rt_slice_static(bytes), storage_result());
+}
+
+void broker_spill_read(struct broker_spill *spill, const struct broker_spill_page *page) {
+    later_new(read_complete, &spill->pages[page->first_entry]);
+}
+
+void broker_spill_free_page(struct broker_spill *spill, const struct broker_spill_page *page) {
+    rt_buf_clear(&spill->pages[page->first_entry]);
+}
+
 // THE TOPIC
 
 static void fetch_complete(const struct later *later) {
@@ -208,8 +267,10 @@ static void fetch_complete(const struct later *later) {
 static const struct amqp_backlog_item *topic_fetch(struct amqp_backlog *backlog,
                                                    struct amqp_message_id id,
                                                    struct amqp_backlog_op *op) {
+    const struct amqp_backlog_item *item = stage.memory->fetch(backlog, id, op);
+    if (!item) return NULL;
     struct later *later = later_new(fetch_complete, op);
-    later->item = *stage.memory->fetch(backlog, id, op);
+    later->item = *item;
     amqp_message_hold(later->item.message);
     if (rig.fetch_ms) rt_timer_after(&later->timer, rig.fetch_ms * RT_NS_PER_MS);
     stage.fetches++;
@@ -375,8 +436,11 @@ struct amqp_queue_figures rig_figures(void) {
 
 static void boot(struct rt_sim_program *program, struct rt_machine *machine) {
     (void)program;
-    rig.server = (struct amqp_server){
-        .loop = rt_machine_loop(machine, 0), .settings = &rig.settings, .all = &rig.server};
+    static struct broker_service service = {.count = 1};
+    rig.server = (struct amqp_server){.loop = rt_machine_loop(machine, 0),
+                                      .service = &service,
+                                      .settings = &rig.settings,
+                                      .all = &rig.server};
     amqp_queues_open(&rig.server);
 }
 
@@ -422,7 +486,8 @@ void rig_close(void) {
     for (unsigned end = 0; end < RIG_ENDS; end++) rig_detach(end, end % 2);
     rig_wait_ms(10);
     assert(stage.is_closed);
-    assert(!rt_budget_used(&rig.server.memory_queues));
+    assert(!rt_budget_used(&rig.server.memory_queues) && !rig.server.tenants);
+    assert(!rt_budget_used(rt_state_budget(rig.server.loop, NULL)));
     assert(!rt_slab_pool_stats(rt_loop_slabs(rig.server.loop)).in_use_bytes);
     assert(!rt_loop_stats(rig.server.loop).timers_armed);
     rt_sim_free(rig.sim);

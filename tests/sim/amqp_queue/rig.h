@@ -7,6 +7,7 @@
 #include "broker/listeners/amqp/backlog/backlog.h"
 #include "broker/listeners/amqp/core/arguments.h"
 #include "broker/listeners/amqp/core/server.h"
+#include "runtime/account.h"
 #include "runtime/sim/sim.h"
 
 enum { RIG_MESSAGES = 2000, RIG_ENDS = 4, RIG_TARGETS = 2, RIG_GRACE_MS = 3000 };
@@ -29,14 +30,16 @@ struct rig {
     size_t target_count;
     enum amqp_queue_result target_results[RIG_TARGETS];
     uint64_t step_ns;
-    uint64_t fetch_ms;  // 0: a fetch takes some microseconds
+    uint64_t fetch_ms;       // 0: a fetch takes some microseconds
+    bool has_storage;        // for the pages of a backlog in memory
+    unsigned fault_percent;  // of their writes and reads
     void (*on_delivery)(const struct amqp_queue_event *event);
 
     struct rt_sim *sim;
     struct rt_sim_node *node;
     struct amqp_server server;
     struct rig_end ends[RIG_ENDS];
-    unsigned published;
+    unsigned published, pages_read;
     unsigned copies[RIG_TARGETS][RIG_MESSAGES + 1];
     bool is_acked[RIG_MESSAGES + 1];  // in the backlog
 };

@@ -305,6 +305,37 @@ Test(amqp_queue, a_full_memory_queue_delays_publishes_and_later_refuses_them) {
     }
 }
 
+Test(amqp_queue, a_memory_queue_that_grows_keeps_little_in_memory) {
+    rig_open(1);
+    rig.has_storage = true;
+    rig.server.memory_queues.limit_bytes = 128 << 10;
+    join(0);
+    rig_publish(RIG_MESSAGES);
+    cr_assert_eq(rig_figures().ready, RIG_MESSAGES);
+    cr_assert_lt(rt_budget_used(&rig.server.memory_queues), 64 << 10);
+    rig_send(0, REQUEST(PURGE, .consumer = 0));
+    rig_wait_ms(10);
+    cr_assert_eq(rig.ends[0].answer.messages, RIG_MESSAGES);
+    cr_assert_eq(rt_budget_used(&rig.server.memory_queues), 0);
+    rig_close();
+}
+
+Test(amqp_queue, a_tenant_without_memory_gets_no_more_unacknowledged_messages) {
+    rig_open(1);
+    join(0);
+    rig_publish(100);
+    struct rt_budget *state = rt_state_budget(rig.server.loop, NULL);
+    const size_t limit_bytes = state->limit_bytes;
+    state->limit_bytes = 1;
+    consume(0, TERMS(.prefetch = 0));
+    rig_wait_ms(1000);
+    cr_assert(rig.ends[0].deliveries > 0 && rig.ends[0].deliveries < 100);
+    state->limit_bytes = limit_bytes;
+    rig_wait_ms(1000);
+    cr_assert_eq(rig.ends[0].deliveries, 100);
+    rig_close();
+}
+
 // RANDOM ACTS
 
 #define CHECK(claim) cr_assert(claim, "seed %llu: %s", model.seed, #claim)
@@ -316,6 +347,8 @@ static struct model {
     unsigned holder[RIG_MESSAGES + 1];  // an end, or NOBODY
     bool was_seen[RIG_MESSAGES + 1], is_done[RIG_MESSAGES + 1];
     unsigned held[RIG_ENDS];
+    unsigned newest;  // that was delivered
+    bool was_delivered[RIG_MESSAGES + 1];
 } model;
 
 static unsigned below(unsigned bound) {
@@ -325,6 +358,11 @@ static unsigned below(unsigned bound) {
 static void delivery_check(const struct amqp_queue_event *event) {
     int64_t number = event->delivery.id.low;
     CHECK(model.holder[number] == NOBODY && !model.is_done[number] && !rig.copies[0][number]);
+    unsigned body;
+    memcpy(&body, event->delivery.message->body.data, sizeof(body));
+    CHECK(body == number && (model.was_delivered[number] || body > model.newest));
+    if (!model.was_delivered[number]) model.newest = body;
+    model.was_delivered[number] = true;
     CHECK(event->delivery.is_redelivered == model.was_seen[number]);
     CHECK(event->delivery.delivery_count <= terms->delivery_limit);
     model.holder[number] = (unsigned)event->consumer;
@@ -385,8 +423,9 @@ static void all_expire_and_check(void) {
     for (unsigned end = 1; end < RIG_ENDS; end++) end_replace(end);
     rig.target_results[0] = rig.target_results[1] = AMQP_QUEUE_OK;
     terms->message_ttl_ms = 0;
+    rig.fault_percent = 0;
     rig_change_terms();
-    rig_wait_ms(3000);
+    rig_wait_ms(5000);
     for (unsigned number = 1; number <= rig.published; number++) {
         unsigned copies = !model.is_done[number];
         CHECK(rig.is_acked[number]);
@@ -402,6 +441,9 @@ Test(amqp_queue, each_message_is_consumed_or_copied_once_to_each_target,
     for (uint64_t seed; test_seeds_next(&seeds, &seed);) {
         model = (struct model){.seed = seed};
         rig_open(seed);
+        rig.has_storage = seed % 2;
+        if (rig.has_storage) rig.server.memory_queues.limit_bytes = (size_t)4096 << below(6);
+        rig.fault_percent = below(4) ? 0 : 3;
         terms->is_quorum = below(2);
         terms->has_single_active_consumer = !below(4);
         for (unsigned end = 0; end < RIG_ENDS; end++) join(end);

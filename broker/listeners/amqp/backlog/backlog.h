@@ -83,7 +83,8 @@ struct amqp_backlog_kind {
     // the callback. NULL: there is none, or it has to be read first. A backlog reads ahead only
     // after a peek, and little while nothing is taken.
     const struct amqp_backlog_item *(*peek)(struct amqp_backlog *backlog);
-    void (*take)(struct amqp_backlog *backlog);  // the message that `peek` has just returned
+    void (*release)(struct amqp_backlog *backlog);  // gives back what was read ahead
+    void (*take)(struct amqp_backlog *backlog);     // the message that `peek` has just returned
     // Takes a ready message by its id, read or not. False: there is no such ready message.
     bool (*claim)(struct amqp_backlog *backlog, struct amqp_message_id id);
 

@@ -1,6 +1,8 @@
 // A message is acknowledged in the other topic after the queue has stored it. Until that
 // acknowledgement is stored, too, the feed remembers the message and recognises a second delivery.
 #include "broker/listeners/amqp/backlog/pulsar_topic.h"
+
+#include "broker/listeners/amqp/core/tenants.h"
 #include "broker/service/handles/subscriber.h"
 #include "runtime/hash.h"
 
@@ -23,6 +25,7 @@ struct transfer {
 
 struct amqp_feed {
     const struct amqp_store *store;
+    struct amqp_tenant *tenant;
     const struct amqp_feed_events *events;
     void *context;
     char name[AMQP_FEED_NAME_SIZE];
@@ -68,6 +71,7 @@ static void on_appended(struct amqp_append_tag *tag, rt_err err) {
     struct transfer *transfer = rt_container_of(tag, struct transfer, tag);
     struct amqp_feed *self = transfer->feed;
     self->bytes -= transfer->size;
+    amqp_tenant_release(self->tenant, AMQP_POOL_FLIGHT, transfer->size);
     if (!err && self->is_subscribed)
         return broker_subscriber_ack(self->subscriber, &transfer->id, &transfer->ack);
     if (err == RT_EREFUSED && self->is_subscribed)
@@ -92,6 +96,7 @@ static void transfer_start(struct amqp_feed *self, const struct broker_message *
     HASH_ADD(hh, self->transfers, key, sizeof(key), transfer);
     self->count++;
     self->bytes += transfer->size;
+    amqp_tenant_charge(self->tenant, AMQP_POOL_FLIGHT, transfer->size);
     const struct amqp_append append = {
         .origin = {.publisher = (uint64_t)key.ledger * golden_ratio + (uint64_t)key.entry,
                    .attempt = self->may_repeat ? BROKER_BACKLOG_UNSURE : BROKER_BACKLOG_FIRST},
@@ -185,7 +190,14 @@ static void feed_free(struct amqp_feed *self) {
     rt_flush_forget(loop, &self->advance);
     rt_timer_cancel(&self->pause);
     rt_timer_cancel(&self->doubt);
+    amqp_tenant_drop(self->tenant);
     rt_free(self);
+}
+
+// What the subscriber has read ahead leaves the memory only by a transfer, so one may always begin.
+static bool has_room(const struct amqp_feed *self) {
+    return self->count < TRANSFERS_MAX && self->bytes < TRANSFER_BYTES_MAX &&
+           (!self->bytes || !amqp_tenant_is_tight(self->tenant, AMQP_POOL_FLIGHT));
 }
 
 static void advance_run(struct rt_flush *flush) {
@@ -194,7 +206,7 @@ static void advance_run(struct rt_flush *flush) {
     if (self->closed && !(self->count && is_paused)) return feed_free(self);
     if (self->is_stopped || is_paused) return;
     if (!self->subscriber) subscriber_open(self);
-    while (self->is_subscribed && self->count < TRANSFERS_MAX && self->bytes < TRANSFER_BYTES_MAX) {
+    while (self->is_subscribed && has_room(self)) {
         const struct broker_message *message = broker_subscriber_pop(self->subscriber);
         if (!message) break;
         message_move(self, message);
@@ -224,6 +236,7 @@ struct amqp_feed *amqp_feed_open(const struct amqp_store *store, bool has_doubts
     struct rt_loop *loop = store->server->loop;
     *self =
         (struct amqp_feed){.store = store,
+                           .tenant = amqp_tenant_get(store->server, store->address.space),
                            .events = events,
                            .context = context,
                            .owner = {.opened = on_opened, .arrived = on_arrived, .ended = on_ended},

@@ -139,6 +139,11 @@ static const struct amqp_backlog_item *topic_peek(struct amqp_backlog *backlog) 
     return &self->head;
 }
 
+static void topic_release(struct amqp_backlog *backlog) {
+    head_drop(self_of(backlog));
+    broker_backlog_release(inner_of(backlog));
+}
+
 static bool topic_may_take(struct amqp_backlog *backlog, struct amqp_message_id id) {
     return broker_backlog_may_take(inner_of(backlog), id_unpack(id));
 }
@@ -362,6 +367,7 @@ static const struct broker_backlog_events inner_events = {.opened = on_opened,
 static const struct amqp_backlog_kind topic_kind = {.append = topic_append,
                                                     .counts = topic_counts,
                                                     .peek = topic_peek,
+                                                    .release = topic_release,
                                                     .may_take = topic_may_take,
                                                     .take = topic_take,
                                                     .claim = topic_claim,

@@ -33,6 +33,7 @@ struct amqp_publish_origin {
     uint64_t identity;   // of a dead letter, the same at all owners of its queue; 0: none
     bool is_repeat;      // it was sent before and may be stored
     bool is_copy;        // another publisher may have stored it, so it is marked as redelivered
+    bool is_relayed;     // set by a stream: it comes from another broker
     bool is_probe;       // set by a full queue: the repeat is refused unless it is stored already
 };
 

@@ -19,6 +19,7 @@ struct amqp_server {
     bool is_stopping;         // The drain is over, and the topics are closed.
 
     // The state of each folder.
+    struct amqp_tenant *tenants;  // uthash by name
     struct amqp_topology *topology;
     struct amqp_links *links;
     struct amqp_backlogs *backlogs;

@@ -1,4 +1,5 @@
 // Keeps requests until their answer comes. Publishes have odd serials, and questions even ones.
+#include "broker/listeners/amqp/core/tenants.h"
 #include "broker/listeners/amqp/link/link.h"
 
 struct publish {
@@ -18,6 +19,10 @@ static uint64_t now_ns(const struct amqp_link *link) {
 
 static struct publish *publish_of(struct rt_list *node) {
     return rt_container_of(node, struct publish, node);
+}
+
+static bool is_large(const struct publish *publish) {
+    return publish->message->body.size > AMQP_LARGE_BYTES;
 }
 
 static void publish_send(const struct amqp_link *link, const struct publish *publish,
@@ -73,16 +78,27 @@ static void publish_answer(struct amqp_link *link, const struct amqp_queue_event
     }
     rt_list_each (node, &link->sent) {
         if (publish_of(node)->sequence > sequence) return;
-        if (publish_of(node)->sequence == sequence)
-            return publish_complete(publish_of(node), answer);
+        if (publish_of(node)->sequence < sequence) continue;
+        if (is_large(publish_of(node)) && answer->result == AMQP_QUEUE_OK) {
+            link->links->large_asked_ns = publish_of(node)->asked_ns;
+            link->links->large_stored_ns = now_ns(link);
+        }
+        return publish_complete(publish_of(node), answer);
     }
+}
+
+// The queues of a large message take turns. Its time begins anew with each copy that is stored.
+static uint64_t waits_since_ns(const struct amqp_link *link, const struct publish *publish) {
+    bool has_progress = link->state == AMQP_LINK_ATTACHED && is_large(publish) &&
+                        publish->asked_ns == link->links->large_asked_ns;
+    return has_progress ? link->links->large_stored_ns : publish->asked_ns;
 }
 
 static void publishes_give_up(struct amqp_link *link, struct rt_list *list, uint64_t age_ns,
                               const struct amqp_queue_event *answer) {
     rt_list_each_safe (node, list) {
         struct publish *publish = publish_of(node);
-        if (now_ns(link) - publish->asked_ns < age_ns) return;
+        if (now_ns(link) - waits_since_ns(link, publish) < age_ns) return;
         if (list == &link->sent) link->overdue_sequence = publish->sequence;
         publish_complete(publish, answer);
     }

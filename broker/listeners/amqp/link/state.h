@@ -16,6 +16,7 @@ struct amqp_links {
     struct rt_random random;  // for ids that have to be unique in the cluster
     uint64_t hash_secret;
     struct rt_log_limit log_limit;
+    uint64_t large_asked_ns, large_stored_ns;  // of the last large publish that was stored
     bool is_stopped;
     size_t link_count;  // includes the links that have ended
     struct rt_task *closed;

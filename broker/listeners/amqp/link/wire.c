@@ -98,6 +98,7 @@ static void origin_read(struct rt_reader *r, struct amqp_publish_origin *origin)
     uint32_t flags = bounded_read(r, ORIGIN_REPEAT | ORIGIN_COPY);
     origin->is_repeat = flags & ORIGIN_REPEAT;
     origin->is_copy = flags & ORIGIN_COPY;
+    origin->is_relayed = true;
 }
 
 static void consume_write(struct rt_writer *w, const struct amqp_consume *consume) {

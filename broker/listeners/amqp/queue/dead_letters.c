@@ -143,6 +143,7 @@ static struct letter *letter_new(struct amqp_dead_letters *letters, size_t size)
     letter->size = size;
     letters->count++;
     letters->bytes += size;
+    amqp_tenant_charge(letters->queue->tenant, AMQP_POOL_FLIGHT, size);
     rt_list_push_back(&letters->unrouted, &letter->link);
     return letter;
 }
@@ -181,6 +182,7 @@ static void letter_end(struct letter *letter) {
     }
     letters->count--;
     letters->bytes -= letter->size;
+    amqp_tenant_release(letters->queue->tenant, AMQP_POOL_FLIGHT, letter->size);
     amqp_message_drop(letter->refused);
     rt_free(letter);
     amqp_queue_wake(letters->queue);
@@ -293,7 +295,9 @@ void amqp_dead_letters_send(struct amqp_queue *queue) {
     while (letters_may_begin(queue) && window_has_room(letters) &&
            !rt_list_is_empty(&queue->taken.unsent)) {
         struct amqp_taken *taken =
-            rt_container_of(rt_list_pop_front(&queue->taken.unsent), struct amqp_taken, link);
+            rt_container_of(queue->taken.unsent.next, struct amqp_taken, link);
+        if (!taken->message && !amqp_queue_may_read(queue)) break;
+        rt_list_remove(&taken->link);
         struct letter *letter = letter_new(letters, taken->traits.size);
         letter->taken = taken;
         letter->is_retry = taken->copies != NULL;
@@ -317,7 +321,9 @@ bool amqp_dead_letters_have_room(const struct amqp_queue *queue) {
 
 bool amqp_dead_letters_add_refused(struct amqp_queue *queue, const struct amqp_message *message) {
     struct amqp_dead_letters *letters = letters_of(queue);
-    if (letters->bytes >= REFUSED_BYTES_MAX) return false;
+    if (letters->bytes >= REFUSED_BYTES_MAX ||
+        !rt_budget_admits(queue->tenant->budgets[AMQP_POOL_FLIGHT], message->body.size))
+        return false;
     letter_new(letters, amqp_message_footprint(message))->refused =
         amqp_message_compact(rt_loop_slabs(queue->server->loop), message);
     queue->totals.overflowed++;

@@ -6,7 +6,9 @@
 #include "broker/listeners/amqp/queue/inquiries.h"
 
 enum {
-    STEPS_MAX = 1024,   // in one turn
+    STEPS_MAX = 1024,  // in one turn
+    STEPS_UNTIMED = 64,
+    REST_MS = 10000,
     DEAD_MAX = 100000,  // With so many dead letters waiting, no more messages die at the head.
     FRAMING_BYTES = 64  // of a delivery, roughly
 };
@@ -134,11 +136,42 @@ static void get_serve(struct amqp_queue *queue, struct amqp_inquiry *get,
     amqp_inquiry_answer(get, (struct amqp_queue_event){.result = AMQP_QUEUE_EMPTY});
 }
 
+static bool may_keep_head(const struct amqp_queue *queue, const struct amqp_head *head) {
+    const struct rt_budget *flight = queue->tenant->budgets[AMQP_POOL_FLIGHT];
+    if (queue->consumers.count) return !rt_budget_is_tight(flight);
+    bool is_polled =
+        queue->totals.gotten && amqp_queue_now_ns(queue) - queue->used_ns < RT_NS_PER_S;
+    return !rt_budget_is_scarce(flight) && (is_polled || head->traits.size <= AMQP_LARGE_BYTES);
+}
+
+// A head that no client wants is read only for its expiry. If it takes too much memory it is given
+// back, and is not read again for a while.
+static enum step head_leave(struct amqp_queue *queue, const struct amqp_head *head,
+                            uint64_t now_ms) {
+    const uint64_t expiry_ms = expiry_ms_of(queue, &head->traits);
+    if (expiry_ms != AMQP_NEVER) amqp_queue_wake_after(queue, expiry_ms - now_ms);
+    if (queue_seems_too_long(queue) && amqp_queue_counts(queue).unsure) return STEP_READING;
+    if (may_keep_head(queue, head)) return STEP_CALM;
+    const uint64_t rest_ms = expiry_ms - now_ms < REST_MS ? expiry_ms - now_ms : REST_MS;
+    queue->rest_end_ns = amqp_queue_now_ns(queue) + rest_ms * RT_NS_PER_MS;
+    queue->backlog->kind->release(queue->backlog);
+    return STEP_CALM;
+}
+
+static bool queue_rests(struct amqp_queue *queue) {
+    const struct amqp_backlog_counts counts = amqp_queue_counts(queue);
+    return counts.ready <= queue->terms->length_max &&
+           counts.ready_bytes <= queue->terms->bytes_max &&
+           !amqp_queue_await(queue, queue->rest_end_ns);
+}
+
 static enum step dispatch_step(struct amqp_queue *queue, uint64_t now_ms) {
     struct amqp_inquiry *get = rt_list_is_empty(&queue->gets)
                                    ? NULL
                                    : rt_container_of(queue->gets.next, struct amqp_inquiry, link);
     bool is_wanted = get || queue->consumers.with_room;
+    if (queue->rest_end_ns && !is_wanted && queue_rests(queue)) return STEP_CALM;
+    queue->rest_end_ns = 0;
     struct amqp_head head;
     enum amqp_head_state state = amqp_head_find(queue, is_wanted, &head);
     if (state == AMQP_HEAD_UNREAD) return STEP_READING;
@@ -152,12 +185,7 @@ static enum step dispatch_step(struct amqp_queue *queue, uint64_t now_ms) {
         return head_kill(queue, &head, AMQP_DEATH_DELIVERY_LIMIT);
     if (head_has_expired(queue, &head, now_ms)) return head_kill(queue, &head, AMQP_DEATH_EXPIRED);
     if (head_overflows(queue, &head)) return head_kill(queue, &head, AMQP_DEATH_MAXLEN);
-    if (!is_wanted) {
-        uint64_t expiry_ms = expiry_ms_of(queue, &head.traits);
-        if (expiry_ms != AMQP_NEVER) amqp_queue_wake_after(queue, expiry_ms - now_ms);
-        bool is_counting = queue_seems_too_long(queue) && amqp_queue_counts(queue).unsure;
-        return is_counting ? STEP_READING : STEP_CALM;
-    }
+    if (!is_wanted) return head_leave(queue, &head, now_ms);
 
     if (!head.message || !amqp_head_may_take(queue, &head)) return STEP_READING;
     if (get && (!queue->consumers.with_room || get->patience_end_ns <= amqp_queue_now_ns(queue)))
@@ -177,6 +205,9 @@ bool amqp_queue_dispatch(struct amqp_queue *queue) {
         enum step step = dispatch_step(queue, now_ms);
         if (step == STEP_READING) queue->drops_after_read = queue_seems_too_long(queue);
         if (step != STEP_DONE) return step == STEP_CALM;
+        if ((i + 1) % STEPS_UNTIMED == 0 &&
+            rt_account_should_yield(queue->tenant->account, queue->server->loop))
+            break;
     }
     amqp_queue_wake(queue);
     return false;

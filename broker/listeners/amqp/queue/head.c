@@ -2,17 +2,20 @@
 
 enum { PREFETCHED_MAX = 64, PREFETCHED_BYTES_MAX = 1 << 20 };
 
-static void returned_prefetch(struct amqp_queue *queue, struct amqp_taken *taken) {
+static bool returned_prefetch(struct amqp_queue *queue, struct amqp_taken *taken) {
+    if (!amqp_queue_may_read(queue)) return false;
     amqp_taken_move(queue, taken, AMQP_PLACE_PREFETCHED);
     amqp_taken_fetch(queue, taken);
+    return true;
 }
 
 // Waits until half of the bodies are used, so that the backlog gets its reads in batches.
 static void prefetched_refill(struct amqp_queue *queue) {
     if (queue->taken.prefetched.count > PREFETCHED_MAX / 2) return;
     while (queue->taken.returned.count && queue->taken.prefetched.count < PREFETCHED_MAX &&
-           queue->taken.prefetched_bytes < PREFETCHED_BYTES_MAX)
-        returned_prefetch(queue, amqp_taken_first(&queue->taken.returned));
+           queue->taken.prefetched_bytes < PREFETCHED_BYTES_MAX) {
+        if (!returned_prefetch(queue, amqp_taken_first(&queue->taken.returned))) return;
+    }
 }
 
 static struct amqp_taken *returned_first(struct amqp_queue *queue, bool wants_bodies) {
@@ -24,11 +27,10 @@ static struct amqp_taken *returned_first(struct amqp_queue *queue, bool wants_bo
             !returned->count ||
             (prefetched->count && returned->precedes(prefetched->first, returned->first));
         struct amqp_taken *first = amqp_taken_first(is_prefetched ? prefetched : returned);
+        bool needs_body = !is_prefetched && (wants_bodies || first->is_unread);
         if (first->is_missing)
             amqp_taken_ack(queue, first);
-        else if (!is_prefetched && (wants_bodies || first->is_unread))
-            returned_prefetch(queue, first);
-        else
+        else if (!needs_body || !returned_prefetch(queue, first))
             return first;
     }
     return NULL;
@@ -59,8 +61,9 @@ enum amqp_head_state amqp_head_find(struct amqp_queue *queue, bool wants_bodies,
 
 bool amqp_head_may_take(struct amqp_queue *queue, const struct amqp_head *head) {
     struct amqp_backlog *backlog = queue->backlog;
-    return head->returned || !backlog->kind->may_take ||
-           backlog->kind->may_take(backlog, head->traits.id);
+    if (head->returned) return true;
+    return amqp_taken_have_room(queue) &&
+           (!backlog->kind->may_take || backlog->kind->may_take(backlog, head->traits.id));
 }
 
 struct amqp_taken *amqp_head_take(struct amqp_queue *queue, const struct amqp_head *head) {

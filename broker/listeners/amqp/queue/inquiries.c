@@ -84,6 +84,7 @@ static void purge_serve(struct amqp_queue *queue, struct amqp_inquiry *inquiry) 
     if (amqp_queue_is_paused(queue)) return;
     rt_list_remove(&inquiry->link);
     queue->is_purging = true;
+    queue->rest_end_ns = 0;
     inquiry->purged = amqp_taken_purge(queue);
     inquiry->op.done = on_stored;
     queue->backlog->kind->purge(queue->backlog, &inquiry->op);

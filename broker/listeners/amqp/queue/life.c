@@ -54,6 +54,9 @@ static void queue_finish(struct amqp_queue *queue) {
 static void queue_free(struct amqp_queue *queue) {
     struct amqp_server *server = queue->server;
     rt_timer_cancel(&queue->alarm);
+    rt_account_wait_cancel(&queue->turn_wait);
+    rt_account_wait_cancel(&queue->memory_wait);
+    amqp_tenant_drop(queue->tenant);
     rt_flush_forget(server->loop, &queue->work);
     rt_free(queue->definition);
     rt_free(queue);
@@ -84,12 +87,10 @@ static void newcomers_welcome(struct amqp_queue *queue) {
     rt_list_splice(&queue->attachments, &queue->newcomers);
 }
 
-static void on_work(struct rt_flush *flush) {
-    struct amqp_queue *queue = rt_container_of(flush, struct amqp_queue, work);
-    if (queue->state == AMQP_STATE_OPENING) return;
-    if (queue->state != AMQP_STATE_OPEN) return queue_wind_up(queue);
+static void queue_work(struct amqp_queue *queue) {
     if (queue->has_new_terms && queue->backlog->kind->set_terms)
         queue->backlog->kind->set_terms(queue->backlog, queue->terms);
+    if (queue->has_new_terms) queue->rest_end_ns = 0;
     queue->has_new_terms = false;
     amqp_taken_restore_dead(queue);
     newcomers_welcome(queue);
@@ -102,6 +103,24 @@ static void on_work(struct rt_flush *flush) {
     amqp_queue_publishes_decide(queue);
     amqp_grace_note(queue);
     amqp_deletion_check(queue, is_calm);
+    amqp_taken_review(queue);
+}
+
+static void on_turn(struct rt_account_wait *wait) {
+    struct amqp_queue *queue = rt_container_of(wait, struct amqp_queue, turn_wait);
+    if (queue->state == AMQP_STATE_OPEN) queue_work(queue);
+}
+
+static void on_work(struct rt_flush *flush) {
+    struct amqp_queue *queue = rt_container_of(flush, struct amqp_queue, work);
+    struct rt_account *account = queue->tenant->account;
+    struct rt_loop *loop = queue->server->loop;
+    if (queue->state == AMQP_STATE_OPENING) return;
+    if (queue->state != AMQP_STATE_OPEN) return queue_wind_up(queue);
+    if (!rt_account_work_begin(account, loop))
+        return rt_account_await_turn(account, loop, &queue->turn_wait, on_turn);
+    queue_work(queue);
+    rt_account_work_end(account, loop);
 }
 
 static void on_alarm(struct rt_timer *timer) {
@@ -213,6 +232,8 @@ struct amqp_queue *amqp_queue_start(struct amqp_server *server,
     struct amqp_queue *queue = RT_NEW(struct amqp_queue);
     queue->id = address->id;
     queue->server = server;
+    queue->tenant = amqp_tenant_get(server, address->space);
+    queue->publishes.copy_wait.wake = &queue->work;
     queue->hold.opened = on_vhost_opened;
     queue->sync.done = on_synced;
     queue->watch.told = on_news;

@@ -3,6 +3,7 @@
 #include <assert.h>
 
 #include "broker/listeners/amqp/queue/dead_letters.h"
+#include "broker/listeners/amqp/queue/relayed.h"
 
 struct publish {
     struct rt_list link;
@@ -10,6 +11,10 @@ struct publish {
     const struct amqp_message *message;  // held while the publish is undecided, or a probe
     struct amqp_publish_origin origin;
     size_t size;
+    size_t copy_size;  // of its entry; 0: the backlog makes none
+    // A publish of another broker is charged here: its body if that is shared, and the rest.
+    struct amqp_relayed *relayed;
+    size_t relayed_bytes;
     bool is_appending;
     enum amqp_queue_result result;  // AMQP_QUEUE_FAILED gets no answer, so the link repeats it
 };
@@ -54,6 +59,12 @@ static enum verdict verdict_of(const struct amqp_queue *queue, size_t size) {
     return may_shrink ? VERDICT_WAIT : VERDICT_REFUSE;
 }
 
+static void publish_free(struct amqp_queue *queue, struct publish *publish) {
+    amqp_relayed_drop(queue->tenant, publish->relayed);
+    amqp_tenant_recharge(queue->tenant, AMQP_POOL_FLIGHT, &publish->relayed_bytes, 0);
+    rt_free(publish);
+}
+
 static void answers_send(struct amqp_queue *queue) {
     rt_list_each_safe (node, &queue->publishes.unanswered) {
         struct publish *publish = rt_container_of(node, struct publish, link);
@@ -65,7 +76,7 @@ static void answers_send(struct amqp_queue *queue) {
         if (queue->publishes.has_gap) publish->asker.serial = 0;
         amqp_asker_answer(publish->asker, publish->result);
         rt_list_remove(node);
-        rt_free(publish);
+        publish_free(queue, publish);
     }
 }
 
@@ -91,6 +102,16 @@ static bool needs_probe(const struct amqp_queue *queue, const struct publish *pu
            (queue->definition->topic.size || publish->origin.identity);
 }
 
+// An entry has the properties twice, once of them in Base64.
+static bool copy_begin(struct amqp_queue *queue, struct publish *publish) {
+    if (!queue->definition->topic.size) return true;
+    const size_t size =
+        3 * (amqp_message_footprint(publish->message) - publish->size) + publish->size;
+    if (!amqp_copy_begin(queue->tenant, &queue->publishes.copy_wait, size)) return false;
+    publish->copy_size = size;
+    return true;
+}
+
 // Returns false if the publish has to wait.
 static bool publish_decide(struct amqp_queue *queue, struct publish *publish) {
     enum verdict verdict = verdict_of(queue, publish->size);
@@ -98,9 +119,12 @@ static bool publish_decide(struct amqp_queue *queue, struct publish *publish) {
     if (verdict == VERDICT_REFUSE && needs_probe(queue, publish)) {
         // Repeats under way may count twice. Probes show that the queue is full without them.
         if (queue->publishes.appending && !is_probing(queue)) return false;
+        if (!copy_begin(queue, publish)) return false;
         publish->origin.is_probe = true;
         amqp_message_hold(publish->message);
         verdict = VERDICT_APPEND;
+    } else if (verdict == VERDICT_APPEND && !copy_begin(queue, publish)) {
+        return false;
     }
     rt_list_remove(&publish->link);
     rt_list_push_back(&queue->publishes.unanswered, &publish->link);
@@ -116,6 +140,20 @@ static bool publish_decide(struct amqp_queue *queue, struct publish *publish) {
     return true;
 }
 
+// Returns the message that takes the place of the publish's own, or NULL.
+static const struct amqp_message *relayed_adopt(struct amqp_queue *queue, struct publish *publish) {
+    struct amqp_message draft = *publish->message;
+    const bool is_shared = draft.body.size >= AMQP_SHARED_BYTES;
+    const size_t size = AMQP_TARGET_BYTES + amqp_message_footprint(&draft);
+    amqp_tenant_recharge(queue->tenant, AMQP_POOL_FLIGHT, &publish->relayed_bytes,
+                         size - (is_shared ? draft.body.size : 0));
+    if (!is_shared) return NULL;
+    publish->relayed = amqp_relayed_get(queue->tenant, draft.body);
+    draft.body = amqp_relayed_body(publish->relayed);
+    if (draft.body.data == publish->message->body.data) return NULL;
+    return publish->message = amqp_message_new(rt_loop_slabs(queue->server->loop), &draft);
+}
+
 void amqp_queue_publish(struct amqp_attachment *attachment,
                         const struct amqp_queue_request *request) {
     struct amqp_queue *queue = attachment->queue;
@@ -124,9 +162,12 @@ void amqp_queue_publish(struct amqp_attachment *attachment,
                                 .message = request->publish.message,
                                 .origin = request->publish.origin,
                                 .size = request->publish.message->body.size};
+    const struct amqp_message *adopted =
+        publish->origin.is_relayed ? relayed_adopt(queue, publish) : NULL;
     bool is_first = rt_list_is_empty(&queue->publishes.undecided);
     rt_list_push_back(&queue->publishes.undecided, &publish->link);
     if (!is_first || !publish_decide(queue, publish)) amqp_message_hold(publish->message);
+    amqp_message_drop(adopted);
 }
 
 void amqp_queue_publishes_decide(struct amqp_queue *queue) {
@@ -145,6 +186,7 @@ void amqp_queue_on_appended(void *context, rt_err err) {
     struct publish *publish =
         rt_container_of(queue->publishes.unanswered.next, struct publish, link);
     publish->is_appending = false;
+    if (publish->copy_size) amqp_copy_end(queue->tenant, publish->copy_size);
     queue->publishes.appending--;
     queue->publishes.appending_bytes -= publish->size;
     if (err) publish->result = err == RT_EREFUSED ? AMQP_QUEUE_NOT_STORED : AMQP_QUEUE_FAILED;
@@ -160,11 +202,12 @@ void amqp_queue_on_appended(void *context, rt_err err) {
 
 void amqp_queue_publishes_fini(struct amqp_queue *queue) {
     assert(!queue->publishes.appending);
+    amqp_copy_wait_cancel(&queue->publishes.copy_wait);
     answers_send(queue);
     rt_list_each_safe (node, &queue->publishes.undecided) {
         struct publish *publish = rt_container_of(node, struct publish, link);
         amqp_attachment_drop(publish->asker.attachment);
         amqp_message_drop(publish->message);
-        rt_free(publish);
+        publish_free(queue, publish);
     }
 }

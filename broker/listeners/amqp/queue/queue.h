@@ -9,6 +9,7 @@
 #define GEMINGA_BROKER_LISTENERS_AMQP_QUEUE_QUEUE_H
 
 #include "broker/listeners/amqp/backlog/backlog.h"
+#include "broker/listeners/amqp/core/tenants.h"
 #include "broker/listeners/amqp/topology/vhost.h"
 #include "runtime/hash.h"
 #include "runtime/heap.h"
@@ -57,6 +58,7 @@ struct amqp_queue {
     uint64_t number;  // A later queue of the loop has a larger one.
     UT_hash_handle hh, number_hh;
     struct amqp_server *server;
+    struct amqp_tenant *tenant;
     struct amqp_queue_definition *definition;  // a copy; at first it has only the address
     const struct amqp_queue_terms *terms;      // of `definition`
     struct amqp_backlog *backlog;
@@ -72,6 +74,9 @@ struct amqp_queue {
     struct rt_list newcomers, attachments;  // before and after ATTACHED
     uint64_t last_number;                   // orders attachments, turns of consumers and requeues
     struct amqp_queue_figures totals;
+    struct rt_account_wait turn_wait, memory_wait;
+    size_t charged_bytes[AMQP_POOLS];  // for its taken messages
+    uint64_t rest_end_ns;  // Until then the head is not read again, unless a client wants it.
 
     struct {  // taken.h
         struct amqp_taken *by_id;
@@ -82,6 +87,7 @@ struct amqp_queue {
         struct rt_list unsent;  // dead messages for dead_letters.c to begin with
         uint64_t unsent_total;  // ever added there
         uint64_t ended_total;   // how many of these attempts have ended
+        uint64_t prefetch_ns;   // when `prefetched` last changed
         bool has_restored;
     } taken;
 
@@ -104,6 +110,7 @@ struct amqp_queue {
     struct {  // publishes.h
         struct rt_list undecided, unanswered;
         uint64_t appending, appending_bytes;
+        struct amqp_copy_wait copy_wait;
         bool has_gap;  // A publish got no answer, so no later one gets any.
     } publishes;
 
@@ -140,6 +147,8 @@ uint64_t amqp_queue_wall_ms(const struct amqp_queue *queue);
 void amqp_queue_wake_after(struct amqp_queue *queue, uint64_t delay_ms);
 // Returns whether the loop's time has reached the deadline, and sets the alarm if it has not.
 bool amqp_queue_await(struct amqp_queue *queue, uint64_t deadline_ns);
+// Returns whether the tenant has memory to read a body. Otherwise the queue is woken when it has.
+bool amqp_queue_may_read(struct amqp_queue *queue);
 // Begins the end. The first result counts, except that AMQP_QUEUE_DELETED replaces any other.
 void amqp_queue_end(struct amqp_queue *queue, enum amqp_queue_result result);
 // The counts of the backlog together with the requeued messages.

@@ -4,6 +4,15 @@
 
 // With so many returned messages in memory, no more are put behind the backlog.
 enum { RETURNED_MAX = 100000 };
+enum {
+    TAKEN_BYTES = sizeof(struct amqp_taken) + 64,  // with its bucket, and its state in the backlog
+    // A queue may always take so many messages; while its tenant's memory is only tight, the
+    // second.
+    TAKEN_MIN = 32,
+    TAKEN_USUAL = 2000,
+    ROOM_CHECK_MS = 100,
+    PREFETCH_IDLE_MS = 1000
+};
 // In the rank of a returned message: it follows the messages that went to the front.
 #define ORDER_AT_END (UINT64_C(1) << 63)
 
@@ -50,6 +59,8 @@ void amqp_taken_init(struct amqp_queue *queue) {
 void amqp_taken_fini(struct amqp_queue *queue) {
     struct amqp_taken *taken = queue->taken.by_id;
     HASH_CLEAR(hh, queue->taken.by_id);
+    for (enum amqp_pool pool = 0; pool < AMQP_POOLS; pool++)
+        amqp_tenant_recharge(queue->tenant, pool, &queue->charged_bytes[pool], 0);
     for (struct amqp_taken *next; taken; taken = next) {
         next = taken->hh.next;
         if (taken->place == AMQP_PLACE_DEAD) rt_free(taken->copies);
@@ -134,6 +145,10 @@ void amqp_taken_move(struct amqp_queue *queue, struct amqp_taken *taken, enum am
     taken->place = (uint8_t)place;
     place_count(queue, taken, 1);
     if (to) rt_pqueue_add(to, &taken->node);
+    if (from != &queue->taken.prefetched && to != &queue->taken.prefetched) return;
+    queue->taken.prefetch_ns = amqp_queue_now_ns(queue);
+    amqp_tenant_recharge(queue->tenant, AMQP_POOL_FLIGHT, &queue->charged_bytes[AMQP_POOL_FLIGHT],
+                         queue->taken.prefetched_bytes);
 }
 
 // BODIES
@@ -185,6 +200,35 @@ void amqp_taken_fetch(struct amqp_queue *queue, struct amqp_taken *taken) {
 void amqp_taken_drop_body(struct amqp_taken *taken) {
     amqp_message_drop(taken->message);
     taken->message = NULL;
+}
+
+// MEMORY
+
+bool amqp_taken_have_room(struct amqp_queue *queue) {
+    const struct rt_budget *state = queue->tenant->budgets[AMQP_POOL_STATE];
+    const size_t count = HASH_COUNT(queue->taken.by_id);
+    if (count < TAKEN_MIN || !rt_budget_is_tight(state)) return true;
+    if (count < TAKEN_USUAL && rt_budget_admits(state, TAKEN_BYTES)) return true;
+    amqp_queue_wake_after(queue, ROOM_CHECK_MS);
+    return false;
+}
+
+// A body that is being fetched stays, and so do all behind it.
+static void prefetched_give_back(struct amqp_queue *queue) {
+    for (struct amqp_taken *taken;
+         (taken = amqp_taken_first(&queue->taken.prefetched)) && taken->message;) {
+        amqp_taken_drop_body(taken);
+        amqp_taken_move(queue, taken, AMQP_PLACE_RETURNED);
+    }
+}
+
+void amqp_taken_review(struct amqp_queue *queue) {
+    const uint64_t idle_ns = queue->taken.prefetch_ns + PREFETCH_IDLE_MS * RT_NS_PER_MS;
+    amqp_tenant_recharge(queue->tenant, AMQP_POOL_STATE, &queue->charged_bytes[AMQP_POOL_STATE],
+                         HASH_COUNT(queue->taken.by_id) * (size_t)TAKEN_BYTES);
+    if (!queue->taken.prefetched.count) return;
+    if (amqp_tenant_is_tight(queue->tenant, AMQP_POOL_FLIGHT) || amqp_queue_await(queue, idle_ns))
+        prefetched_give_back(queue);
 }
 
 // OUTCOMES

@@ -72,6 +72,10 @@ void amqp_taken_move(struct amqp_queue *queue, struct amqp_taken *taken, enum am
 // Sets `message`: at once, or later, when the queue is woken.
 void amqp_taken_fetch(struct amqp_queue *queue, struct amqp_taken *taken);
 void amqp_taken_drop_body(struct amqp_taken *taken);
+// Returns whether the tenant has memory for one more taken message. Otherwise the alarm is set.
+bool amqp_taken_have_room(struct amqp_queue *queue);
+// Ends the work of a turn: charges the tenant, and gives back bodies that no client takes.
+void amqp_taken_review(struct amqp_queue *queue);
 // A message of a quorum queue, taken or not, has come back at least so often.
 void amqp_taken_raise_failures(struct amqp_queue *queue, struct amqp_message_id id, uint32_t count);
 

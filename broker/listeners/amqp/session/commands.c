@@ -4,12 +4,16 @@
 #include "broker/listeners/amqp/session/pressure.h"
 #include "broker/listeners/amqp/session/subscribers.h"
 
-enum { COMMANDS_A_TURN = 1024 };
+enum {
+    COMMANDS_A_TURN = 1024,
+    COMMANDS_UNTIMED = 16,
+    CHANNEL_BYTES = sizeof(struct amqp_channel) + 2048  // with its buffers
+};
 
 // THE CLASS CHANNEL
 
 static void do_open(struct amqp_channel *channel, const struct proto_amqp_method *method) {
-    const struct amqp_conn *conn = channel->conn;
+    struct amqp_conn *conn = channel->conn;
     if (channel->state == AMQP_CHANNEL_OPEN)
         return amqp_channel_fail(channel, PROTO_AMQP_CHANNEL_ERROR, "second 'channel.open' seen");
     if (conn->open_channels >= conn->channel_max)
@@ -17,6 +21,9 @@ static void do_open(struct amqp_channel *channel, const struct proto_amqp_method
             channel, PROTO_AMQP_NOT_ALLOWED,
             "number of channels opened (%zu) has reached the negotiated channel_max (%u)",
             conn->open_channels, conn->channel_max);
+    if (conn->open_channels && !amqp_pressure_admits_state(conn, 0))
+        return amqp_channel_fail(channel, PROTO_AMQP_RESOURCE_ERROR, "%s",
+                                 broker_role_memory_used_up);
     channel->use = (struct amqp_channel_use){0};
     amqp_channel_become(channel, AMQP_CHANNEL_OPEN);
     amqp_channel_reply(channel, method, AMQP_METHOD(PROTO_AMQP_CHANNEL_OPEN_OK));
@@ -161,25 +168,30 @@ static void bytes_move(struct rt_writer *w, struct rt_bytes *bytes) {
 void amqp_commands_submit(struct amqp_channel *channel, struct amqp_command command) {
     command.number = ++channel->command_count;
     if (rt_list_is_empty(&channel->commands) && command_step(channel, &command)) return;
-    size_t size = command_size(&command);
+    const size_t size = command_size(&command) - (command.body.slab ? command.body.size : 0);
+    struct rt_bytes body = rt_slice_bytes(command.body);
+    amqp_pressure_charge(channel->conn, AMQP_MEMORY_WAITING, command_size(&command));
     struct amqp_command *kept = rt_alloc(size);
     struct rt_writer w = rt_writer_over(kept + 1, size - sizeof(*kept));
     *kept = command;
     bytes_move(&w, &kept->payload);
     bytes_move(&w, &kept->properties);
-    bytes_move(&w, &kept->body);
+    if (!command.body.slab) bytes_move(&w, &body);
+    kept->body = rt_slice_hold((struct rt_slice){command.body.slab, body.data, body.size});
     rt_list_push_back(&channel->commands, &kept->link);
-    amqp_pressure_charge(channel->conn, AMQP_MEMORY_WAITING, size);
 }
 
 static void commands_run(struct amqp_channel *channel) {
     unsigned count = 0;
     rt_list_each_safe (node, &channel->commands) {
         struct amqp_command *command = rt_container_of(node, struct amqp_command, link);
-        if (count++ == COMMANDS_A_TURN) return amqp_channel_wake(channel);
+        if (++count > COMMANDS_A_TURN ||
+            (count % COMMANDS_UNTIMED == 0 && amqp_conn_should_yield(channel->conn)))
+            return amqp_channel_wake(channel);
         if (channel->awaited || !command_step(channel, command)) return;
         amqp_pressure_release(channel->conn, AMQP_MEMORY_WAITING, command_size(command));
         rt_list_remove(node);
+        rt_slice_drop(&command->body);
         rt_free(command);
     }
 }
@@ -192,6 +204,7 @@ struct amqp_channel *amqp_commands_channel(struct amqp_conn *conn, uint16_t numb
     unsigned hash = amqp_conn_hash(conn, RT_BYTES(&number, sizeof(number)));
     HASH_FIND_BYHASHVALUE(hh, conn->channels, &number, sizeof(number), hash, channel);
     if (channel) return conn->recent_channel = channel;
+    broker_principal_charge(&conn->principal, CHANNEL_BYTES);
     channel = rt_alloc(sizeof(*channel));
     *channel = (struct amqp_channel){.conn = conn, .number = number, .timeout_ns = AMQP_NEVER};
     rt_list_init(&channel->wake_link);
@@ -207,7 +220,8 @@ struct amqp_channel *amqp_commands_channel(struct amqp_conn *conn, uint16_t numb
 static void channel_free(struct amqp_channel *channel) {
     struct amqp_conn *conn = channel->conn;
     if (channel->state == AMQP_CHANNEL_OPEN) amqp_channel_become(channel, AMQP_CHANNEL_CLOSED);
-    amqp_pressure_release(conn, AMQP_MEMORY_INCOMPLETE, channel->incoming.bytes.size);
+    amqp_pressure_clear_incoming(channel);
+    broker_principal_release(&conn->principal, CHANNEL_BYTES);
     rt_buf_fini(&channel->incoming.bytes);
     rt_list_remove(&channel->wake_link);
     HASH_DEL(conn->channels, channel);

@@ -4,7 +4,7 @@
 
 #include "broker/listeners/amqp/session/pressure.h"
 
-enum { TARGET_BYTES = 192, MEMORY_QUEUE_WAIT_MS = 1000 };
+enum { MEMORY_QUEUE_WAIT_MS = 1000, WIDE_TARGETS = 8 };
 
 // The lower half of a completion's cookie is the hash of the queue's name. The upper half has two
 // flags, and above them the low bits of the queue's id.
@@ -162,21 +162,28 @@ bool amqp_confirms_is_reply(const struct amqp_message *message) {
     return !message->exchange.size && amqp_reply_is_address(message->routing_key);
 }
 
+// Another broker may get a small message once for each of its queues (queue/relayed.h).
+static size_t publish_size(const struct amqp_message *message, size_t targets) {
+    const size_t footprint = amqp_message_footprint(message);
+    const bool is_copied = targets > WIDE_TARGETS && message->body.size < AMQP_SHARED_BYTES;
+    return sizeof(struct publish) + footprint +
+           targets * (AMQP_TARGET_BYTES + (is_copied ? footprint : 0));
+}
+
 void amqp_confirms_send(struct amqp_channel *channel, const struct amqp_message *message,
                         const struct amqp_route_target *targets, size_t count) {
     struct amqp_conn *conn = channel->conn;
     struct publish *publish = rt_alloc(sizeof(*publish));
     bool is_reply = amqp_confirms_is_reply(message);
-    *publish = (struct publish){
-        .conn = conn,
-        .channel = channel,
-        .message = amqp_message_hold(message),
-        .number = channel->use.confirms ? ++channel->use.publish_number : 0,
-        .began_ns = amqp_conn_now(conn),
-        .awaited = count + is_reply,
-        .charged_bytes = sizeof(*publish) + amqp_message_footprint(message) + count * TARGET_BYTES,
-        .is_committed = channel->use.is_transactional,
-        .sync.done = on_synced};
+    *publish = (struct publish){.conn = conn,
+                                .channel = channel,
+                                .message = amqp_message_hold(message),
+                                .number = channel->use.confirms ? ++channel->use.publish_number : 0,
+                                .began_ns = amqp_conn_now(conn),
+                                .awaited = count + is_reply,
+                                .charged_bytes = publish_size(message, count),
+                                .is_committed = channel->use.is_transactional,
+                                .sync.done = on_synced};
     amqp_pressure_charge(conn, AMQP_MEMORY_UNSTORED, publish->charged_bytes);
     rt_list_push_back(&channel->publishes, &publish->link);
     channel->publish_count++;

@@ -44,6 +44,10 @@ void amqp_conn_become(struct amqp_conn *conn, enum amqp_conn_state state, uint64
     amqp_rights_abandon(&conn->opening);
 }
 
+bool amqp_conn_should_yield(const struct amqp_conn *conn) {
+    return rt_account_should_yield(conn->tenant->account, conn->server->loop);
+}
+
 unsigned amqp_conn_hash(const struct amqp_conn *conn, struct rt_bytes key) {
     return (unsigned)rt_siphash(conn->sessions->hash_secret, 0, key);
 }

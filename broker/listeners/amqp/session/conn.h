@@ -12,6 +12,8 @@ void amqp_channel_wake(struct amqp_channel *channel);
 void amqp_conn_check_by(struct amqp_conn *conn, uint64_t deadline_ns);
 // `limit_ms` is the time that the state may last, or AMQP_NEVER.
 void amqp_conn_become(struct amqp_conn *conn, enum amqp_conn_state state, uint64_t limit_ms);
+// Whether the tenant has had its time in this turn.
+bool amqp_conn_should_yield(const struct amqp_conn *conn);
 // The value of a client's key for uthash.
 unsigned amqp_conn_hash(const struct amqp_conn *conn, struct rt_bytes key);
 

@@ -3,6 +3,7 @@
 
 #include "broker/listeners/amqp/session/methods.h"
 #include "broker/listeners/amqp/session/permits.h"
+#include "broker/listeners/amqp/session/pressure.h"
 #include "broker/listeners/amqp/session/subscribers.h"
 
 enum {
@@ -129,8 +130,7 @@ void amqp_do_consume(struct amqp_channel *channel, const struct proto_amqp_metho
         amqp_channel_fail(channel, PROTO_AMQP_NOT_ALLOWED,
                           "reached maximum (%zu) of consumers per connection",
                           channel->conn->consumers);
-    else if (!broker_principal_admits(&channel->conn->principal, ROLE_SPARE_BYTES,
-                                      rt_conn_peer(&channel->conn->net.stream)))
+    else if (!amqp_pressure_admits_state(channel->conn, ROLE_SPARE_BYTES))
         amqp_channel_fail(channel, PROTO_AMQP_PRECONDITION_FAILED, "%s",
                           broker_role_memory_used_up);
     else if (method->arguments.size > ARGUMENT_BYTES_MAX)
@@ -178,7 +178,11 @@ void amqp_do_cancel(struct amqp_channel *channel, const struct proto_amqp_method
 // GET
 
 static void on_gotten(void *context, uint64_t cookie, const struct amqp_queue_event *answer) {
+    struct amqp_subscriber *subscriber = context;
     (void)cookie;
+    if (subscriber->awaits_memory && subscriber->channel->next)
+        subscriber->channel->next = amqp_do_get;
+    subscriber->awaits_memory = false;
     (answer->result == AMQP_QUEUE_DELETED ? amqp_subscriber_retire : amqp_subscriber_tidy)(context);
     answer_take(context, answer);
 }
@@ -191,13 +195,17 @@ static void get_answered(struct amqp_channel *channel, const struct proto_amqp_m
 
 void amqp_do_get(struct amqp_channel *channel, const struct proto_amqp_method *method) {
     if (channel->conn->net.is_closed || !amqp_confirms_have_arrived(channel, amqp_do_get)) return;
-    if (amqp_output_overflows(channel->conn)) {
+    if (amqp_output_overflows(channel->conn) ||
+        rt_account_is_waiting(&channel->conn->memory_wait)) {
         channel->next = amqp_do_get;
         return;
     }
     const struct amqp_queue_definition *queue =
         amqp_permits_readable_queue(channel, method, amqp_do_get);
     if (!queue) return;
+    if (HASH_COUNT(channel->getters) > 1 && !amqp_pressure_admits_state(channel->conn, 0))
+        return amqp_channel_fail(channel, PROTO_AMQP_PRECONDITION_FAILED, "%s",
+                                 broker_role_memory_used_up);
     struct amqp_subscriber *subscriber = amqp_subscriber_for_get(channel, queue);
     subscriber->no_ack = method->no_ack;
     amqp_receiver_get(subscriber->receiver, answer_await(subscriber, on_gotten, get_answered));

@@ -225,6 +225,9 @@ static void on_vhost_gone(struct amqp_vhost_hold *hold) {
 static void on_rights(struct amqp_rights_check *check, rt_err err, unsigned rights) {
     struct amqp_conn *conn = rt_container_of(check, struct amqp_conn, opening);
     if (!rights) return open_refuse(conn, err ? err : RT_EACCESS);
+    conn->tenant = amqp_tenant_get(conn->server, rt_buf_bytes(&conn->space));
+    broker_principal_use_tenant(&conn->principal,
+                                rt_bytes_of(rt_account_name(conn->tenant->account)));
     amqp_permits_add_rights(conn, rights);
     conn->hold = (struct amqp_vhost_hold){.opened = on_vhost, .gone = on_vhost_gone};
     amqp_vhost_open(&conn->hold, conn->server, rt_buf_bytes(&conn->space));
@@ -241,6 +244,7 @@ static void do_open(struct amqp_conn *conn, const struct proto_amqp_method *meth
     if (!amqp_vhost_namespace(conn->server->settings, method->vhost, &conn->space))
         return open_refuse(conn, RT_ENOTFOUND);
     broker_net_conn_logged_in(&conn->net);
+    broker_principal_charge_stream(&conn->principal, &conn->net.stream);
     amqp_conn_become(conn, AMQP_CONN_OPENS_VHOST, AMQP_LINK_PATIENCE_MS);
     amqp_rights_check(&conn->opening, &conn->principal, rt_buf_bytes(&conn->space), on_rights);
 }

@@ -3,32 +3,42 @@
 #include "broker/listeners/amqp/session/commands.h"
 #include "broker/listeners/amqp/session/handshake.h"
 #include "broker/listeners/amqp/session/pressure.h"
+#include "runtime/exact_slab.h"
 
 enum {
-    KEPT_BUFFER_MAX = 2048,
-    INCOMPLETE_MESSAGES_MAX = 16,  // A connection may hold the bytes of so many largest messages.
-    SPARE_CHANNELS = 2048          // beyond the limit, for channels that are closing
+    // While its tenant has no memory, the incomplete messages of a connection may take this part.
+    CROWDING_DIVISOR = 64,
+    SPARE_CHANNELS = 2048  // beyond the limit, for channels that are closing
 };
 
 // CONTENT
 
-static void incoming_clear(struct amqp_channel *channel) {
-    struct rt_buf bytes = channel->incoming.bytes;
-    amqp_pressure_release(channel->conn, AMQP_MEMORY_INCOMPLETE, bytes.size);
-    (bytes.capacity > KEPT_BUFFER_MAX ? rt_buf_fini : rt_buf_clear)(&bytes);
-    channel->incoming = (struct amqp_incoming){.bytes = bytes};
+static void crowding_refuse(struct amqp_conn *conn) {
+    amqp_conn_fail(conn, PROTO_AMQP_BASIC_PUBLISH, PROTO_AMQP_RESOURCE_ERROR,
+                   "too many channels are sending large messages at once");
 }
 
 static void incoming_keep(struct amqp_channel *channel, struct rt_bytes bytes) {
     struct amqp_conn *conn = channel->conn;
+    const struct rt_budget *flight = conn->tenant->budgets[AMQP_POOL_FLIGHT];
+    amqp_pressure_charge_incoming(channel, bytes.size);
     rt_buf_append(&channel->incoming.bytes, bytes);
-    amqp_pressure_charge(conn, AMQP_MEMORY_INCOMPLETE, bytes.size);
-    size_t of_others = conn->held_bytes[AMQP_MEMORY_INCOMPLETE] - channel->incoming.bytes.size;
-    if (!of_others) return;
-    size_t count_max = amqp_pressure_is_exhausted(conn) ? 1 : INCOMPLETE_MESSAGES_MAX;
-    if (of_others > count_max * broker_service_message_size_max(conn->server->service))
-        amqp_conn_fail(conn, PROTO_AMQP_BASIC_PUBLISH, PROTO_AMQP_RESOURCE_ERROR,
-                       "too many channels are sending large messages at once");
+    size_t of_others = conn->held_bytes[AMQP_MEMORY_INCOMPLETE] - channel->incoming.charged_bytes;
+    if (of_others > AMQP_LARGE_BYTES && rt_budget_used(flight) > rt_budget_room(flight) &&
+        of_others > rt_budget_room(flight) / CROWDING_DIVISOR)
+        crowding_refuse(conn);
+}
+
+// A large body is charged already, and its message takes over the slab.
+static void body_keep(struct amqp_channel *channel, struct rt_bytes piece) {
+    struct amqp_incoming *incoming = &channel->incoming;
+    if (incoming->body_size <= AMQP_LARGE_BYTES) return incoming_keep(channel, piece);
+    if (!incoming->large_body)
+        incoming->large_body =
+            rt_slab_get_exact(rt_loop_slabs(channel->conn->server->loop), incoming->body_size);
+    if (piece.size)
+        memcpy(incoming->large_body->data + incoming->body_size - incoming->missing, piece.data,
+               piece.size);
 }
 
 // `body` is the whole body if it has come in one frame, and empty otherwise.
@@ -38,7 +48,10 @@ static void incoming_submit(struct amqp_channel *channel, struct rt_bytes body) 
     struct amqp_command command = {.body_size = incoming->body_size};
     command.payload = rt_read_bytes(&r, incoming->method_size);
     command.properties = rt_read_bytes(&r, incoming->properties_size);
-    command.body = body.size ? body : rt_read_rest(&r);
+    if (!body.size) body = rt_read_rest(&r);
+    struct rt_slab *slab = incoming->large_body;
+    command.body = slab ? (struct rt_slice){slab, slab->data, incoming->body_size}
+                        : (struct rt_slice){NULL, body.data, body.size};
     amqp_commands_submit(channel, command);
 }
 
@@ -69,8 +82,11 @@ static void header_take(struct amqp_channel *channel, struct rt_bytes payload) {
     incoming->is_skipped =
         header.body_size > broker_service_message_size_max(channel->conn->server->service);
     incoming_keep(channel, header.properties);
+    if (!incoming->is_skipped && header.body_size > AMQP_LARGE_BYTES &&
+        !amqp_pressure_note_body(channel))
+        return crowding_refuse(channel->conn);
     if (incoming->is_skipped || !incoming->missing) incoming_submit(channel, RT_BYTES(NULL, 0));
-    if (!incoming->missing) incoming_clear(channel);
+    if (!incoming->missing) amqp_pressure_clear_incoming(channel);
 }
 
 static void body_take(struct amqp_channel *channel, struct rt_bytes payload) {
@@ -79,11 +95,11 @@ static void body_take(struct amqp_channel *channel, struct rt_bytes payload) {
     if (payload.size > incoming->missing)
         return amqp_conn_fail(channel->conn, PROTO_AMQP_BASIC_PUBLISH, PROTO_AMQP_FRAME_ERROR,
                               "the body is larger than its content header says");
+    if (!incoming->is_skipped && !is_whole) body_keep(channel, payload);
     incoming->missing -= payload.size;
-    if (!incoming->is_skipped && !is_whole) incoming_keep(channel, payload);
     if (incoming->missing) return;
     if (!incoming->is_skipped) incoming_submit(channel, is_whole ? payload : RT_BYTES(NULL, 0));
-    incoming_clear(channel);
+    amqp_pressure_clear_incoming(channel);
 }
 
 static void channel_frame_take(struct amqp_conn *conn, const struct proto_amqp_frame *frame) {
@@ -110,7 +126,7 @@ static void channel_frame_take(struct amqp_conn *conn, const struct proto_amqp_f
         return amqp_conn_fail(conn, expected->cause, PROTO_AMQP_UNEXPECTED_FRAME,
                               "expected %s frame instead", expected->fault);
     // A client that is told of the close may give up its message in the middle.
-    incoming_clear(channel);
+    amqp_pressure_clear_incoming(channel);
     if (frame->type == PROTO_AMQP_FRAME_METHOD) method_take(channel, frame->payload);
 }
 

@@ -67,5 +67,7 @@ void amqp_output_heartbeat(struct amqp_conn *conn) {
 }
 
 bool amqp_output_overflows(const struct amqp_conn *conn) {
-    return rt_conn_queued_bytes(&conn->net.stream) > OVERFLOW_BYTES;
+    if (!rt_conn_is_full(&conn->net.stream)) return false;
+    return rt_conn_queued_bytes(&conn->net.stream) > OVERFLOW_BYTES ||
+           amqp_tenant_is_tight(conn->tenant, AMQP_POOL_FLIGHT);
 }

@@ -2,42 +2,79 @@
 
 #include <assert.h>
 
+#include "broker/service/identity/role_share.h"
+
 enum {
-    SCARCE_SHARE_BYTES = 64 << 10,  // for a connection, while half of the loop's memory is used
+    SCARCE_SHARE_BYTES = 64 << 10,  // for a connection, while half of the tenant's memory is used
+    TENANT_BYTES_MIN = 256 << 10,   // on each loop, whatever others hold
     SPARE_COMMAND_BYTES = 1 << 20,
     UNREAD_BYTES_MAX = 8 << 20,
+    KEPT_BUFFER_MAX = 2048,
     BLOCKED_AFTER_MS = 1000,
-    CHECK_MS = 250
+    CHECK_MS = 50
 };
 
 void amqp_pressure_charge(struct amqp_conn *conn, enum amqp_memory kind, size_t size) {
     conn->held_bytes[kind] += size;
     conn->sessions->held_bytes += size;
-    broker_principal_charge(&conn->principal, size);
+    conn->tenant->publishing_bytes += size;
+    amqp_tenant_charge(conn->tenant, AMQP_POOL_FLIGHT, size);
+    broker_principal_count_flight(&conn->principal, (ptrdiff_t)size);
 }
 
 void amqp_pressure_release(struct amqp_conn *conn, enum amqp_memory kind, size_t size) {
     assert(conn->held_bytes[kind] >= size);
     conn->held_bytes[kind] -= size;
     conn->sessions->held_bytes -= size;
-    broker_principal_release(&conn->principal, size);
+    conn->tenant->publishing_bytes -= size;
+    amqp_tenant_release(conn->tenant, AMQP_POOL_FLIGHT, size);
+    broker_principal_count_flight(&conn->principal, -(ptrdiff_t)size);
 }
 
-bool amqp_pressure_is_exhausted(struct amqp_conn *conn) {
-    return conn->sessions->held_bytes > conn->sessions->held_bytes_max ||
-           !broker_principal_admits(&conn->principal, 0, rt_conn_peer(&conn->net.stream));
+bool amqp_pressure_admits_state(struct amqp_conn *conn, size_t size) {
+    struct rt_budget *state = conn->tenant->budgets[AMQP_POOL_STATE];
+    if (!broker_principal_admits(&conn->principal, size, rt_conn_peer(&conn->net.stream)))
+        return false;
+    if (rt_budget_admits(state, size)) return true;
+    rt_budget_count_refusal(state);
+    return false;
+}
+
+// ROOM FOR PUBLISHES. They take at most half of the tenant's memory in flight, since their copies
+// and the deliveries need the rest.
+
+enum level { LEVEL_PLENTY, LEVEL_SCARCE, LEVEL_EXHAUSTED };
+
+static enum level level_of(const struct amqp_conn *conn) {
+    const struct rt_budget *flight = conn->tenant->budgets[AMQP_POOL_FLIGHT];
+    const size_t own = conn->tenant->publishing_bytes, used = conn->sessions->held_bytes;
+    const size_t limit = conn->sessions->held_bytes_max;
+    if (own < TENANT_BYTES_MIN) return LEVEL_PLENTY;
+    const size_t on_all_loops = own * conn->server->service->count, room = rt_budget_room(flight);
+    if (on_all_loops > room / 2 || rt_budget_is_tight(flight)) return LEVEL_EXHAUSTED;
+    if (on_all_loops <= room / 4 && rt_share_admits(limit / 2, used, own, 0)) return LEVEL_PLENTY;
+    return rt_share_admits(limit, used, own, 0) ? LEVEL_SCARCE : LEVEL_EXHAUSTED;
+}
+
+// The body needs room for its first copy, too. Paused connections keep their buffers, so a body
+// does not wait while the tenant publishes nothing else.
+static bool body_has_room(const struct amqp_conn *conn) {
+    const struct rt_budget *flight = conn->tenant->budgets[AMQP_POOL_FLIGHT];
+    return rt_budget_admits(flight, 2 * conn->announcer->incoming.body_size) ||
+           conn->tenant->publishing_bytes < TENANT_BYTES_MIN;
 }
 
 static bool conn_has_room(struct amqp_conn *conn) {
     const size_t *held = conn->held_bytes;
-    size_t moving = held[AMQP_MEMORY_WAITING] + held[AMQP_MEMORY_UNSTORED];
-    bool is_scarce = conn->sessions->held_bytes > conn->sessions->held_bytes_max / 2;
+    const size_t moving = held[AMQP_MEMORY_WAITING] + held[AMQP_MEMORY_UNSTORED];
+    const enum level level = level_of(conn);
     if (moving >= (size_t)conn->server->settings->publish_bytes_max) return false;
-    if (is_scarce && moving >= SCARCE_SHARE_BYTES) return false;
+    if (level != LEVEL_PLENTY && moving >= SCARCE_SHARE_BYTES) return false;
+    if (conn->announcer && !body_has_room(conn)) return false;
     // Only further input can free this memory, so waiting for it would never end.
-    bool needs_input =
-        held[AMQP_MEMORY_UNCOMMITTED] || held[AMQP_MEMORY_INCOMPLETE] > SCARCE_SHARE_BYTES;
-    return (needs_input && !moving) || !amqp_pressure_is_exhausted(conn);
+    if (!moving && held[AMQP_MEMORY_INCOMPLETE] > SCARCE_SHARE_BYTES) return true;
+    return level != LEVEL_EXHAUSTED && ((conn->uncommitted_bytes && !moving) ||
+                                        !broker_principal_role_is_full(&conn->principal));
 }
 
 void amqp_pressure_note_publish(struct amqp_conn *conn) {
@@ -46,6 +83,44 @@ void amqp_pressure_note_publish(struct amqp_conn *conn) {
     conn->room_wait_ns = amqp_conn_now(conn);
     amqp_conn_check_by(conn, conn->room_wait_ns + CHECK_MS * RT_NS_PER_MS);
 }
+
+// MESSAGES WHOSE FRAMES ARE ARRIVING
+
+void amqp_pressure_charge_incoming(struct amqp_channel *channel, size_t size) {
+    channel->incoming.charged_bytes += size;
+    amqp_pressure_charge(channel->conn, AMQP_MEMORY_INCOMPLETE, size);
+}
+
+static void body_admit(struct amqp_conn *conn) {
+    if (!conn->announcer) return;
+    amqp_pressure_charge_incoming(conn->announcer, conn->announcer->incoming.body_size);
+    conn->announcer = NULL;
+}
+
+bool amqp_pressure_note_body(struct amqp_channel *channel) {
+    struct amqp_conn *conn = channel->conn;
+    const struct rt_budget *flight = conn->tenant->budgets[AMQP_POOL_FLIGHT];
+    const size_t of_others =
+        conn->held_bytes[AMQP_MEMORY_INCOMPLETE] - channel->incoming.charged_bytes;
+    const bool may_wait = of_others <= SCARCE_SHARE_BYTES && !conn->sheds;
+    if (!may_wait && rt_budget_used(flight) + channel->incoming.body_size > rt_budget_room(flight))
+        return false;
+    conn->announcer = channel;
+    if (may_wait) amqp_pressure_note_publish(conn);
+    if (!may_wait || !conn->awaits_room) body_admit(conn);
+    return true;
+}
+
+void amqp_pressure_clear_incoming(struct amqp_channel *channel) {
+    struct rt_buf bytes = channel->incoming.bytes;
+    if (channel->conn->announcer == channel) channel->conn->announcer = NULL;
+    amqp_pressure_release(channel->conn, AMQP_MEMORY_INCOMPLETE, channel->incoming.charged_bytes);
+    if (channel->incoming.large_body) rt_slab_drop(channel->incoming.large_body);
+    (bytes.capacity > KEPT_BUFFER_MAX ? rt_buf_fini : rt_buf_clear)(&bytes);
+    channel->incoming = (struct amqp_incoming){.bytes = bytes};
+}
+
+// READING
 
 static void blocked_set(struct amqp_conn *conn, bool is_blocked) {
     if (conn->is_blocked == is_blocked) return;
@@ -72,6 +147,7 @@ void amqp_pressure_steer(struct amqp_conn *conn) {
         conn->awaits_room = conn->sheds = false;
         blocked_set(conn, false);
     }
+    if (conn->announcer && (!conn->awaits_room || conn->sheds)) body_admit(conn);
     if (conn->net.is_paused == conn_must_pause(conn)) return;
     conn->heard_ns = amqp_conn_now(conn);
     broker_net_conn_set_reading(&conn->net, conn->net.is_paused);

@@ -9,11 +9,17 @@
 
 void amqp_pressure_charge(struct amqp_conn *conn, enum amqp_memory kind, size_t size);
 void amqp_pressure_release(struct amqp_conn *conn, enum amqp_memory kind, size_t size);
-// Whether the loop or the client's role has no memory left.
-bool amqp_pressure_is_exhausted(struct amqp_conn *conn);
+// Whether the role and the tenant may hold so much more for long. broker_principal_charge follows.
+bool amqp_pressure_admits_state(struct amqp_conn *conn, size_t size);
 
 // The method frame of a publish has arrived.
 void amqp_pressure_note_publish(struct amqp_conn *conn);
+// The header of a large body has arrived. No frame is read until the whole body is charged. Returns
+// false if there is no room, and the connection cannot wait since other bodies are incomplete.
+bool amqp_pressure_note_body(struct amqp_channel *channel);
+void amqp_pressure_charge_incoming(struct amqp_channel *channel, size_t size);
+void amqp_pressure_clear_incoming(struct amqp_channel *channel);  // the channel expects a method
+
 // Pauses or resumes the reading, and sends connection.unblocked.
 void amqp_pressure_steer(struct amqp_conn *conn);
 // For the connection's timer: sends connection.blocked, and begins to shed publishes.

@@ -35,17 +35,16 @@ static enum proto_amqp_code properties_prepare(const struct amqp_channel *channe
     return PROTO_AMQP_OK;
 }
 
-// The body is copied, so a message that waits keeps no buffer of the socket.
+// A body without a slab is copied, so a message that waits keeps no buffer of the socket.
 static const struct amqp_message *message_make(const struct amqp_channel *channel,
                                                const struct proto_amqp_method *method,
                                                struct proto_amqp_error *error) {
-    const struct rt_bytes body = channel->command->body;
     struct proto_amqp_properties properties;
     if (properties_prepare(channel, &properties, error)) return NULL;
     const struct amqp_publication publication = {.exchange = method->exchange,
                                                  .routing_key = method->routing_key,
                                                  .properties = &properties,
-                                                 .body = {.data = body.data, .size = body.size},
+                                                 .body = channel->command->body,
                                                  .now_ms = amqp_conn_wall_ms(channel->conn)};
     return amqp_message_publish(rt_loop_slabs(channel->conn->server->loop), &publication, error);
 }

@@ -43,8 +43,9 @@ static void heartbeat_send(struct amqp_conn *conn) {
 }
 
 static void silence_check(struct amqp_conn *conn) {
-    const struct rt_budget *budget = conn->net.home->budget;
-    bool is_unread = conn->net.is_paused || rt_budget_used(budget) >= budget->limit_bytes;
+    const struct rt_budget *budget =
+        conn->tenant ? conn->tenant->budgets[AMQP_POOL_FLIGHT] : conn->net.home->budget;
+    bool is_unread = conn->net.is_paused || rt_budget_is_tight(budget);
     if (is_unread || conn->heard_bytes != conn->net.stream.stats.in_bytes)
         conn->heard_ns = amqp_conn_now(conn);
     conn->heard_bytes = conn->net.stream.stats.in_bytes;
@@ -101,6 +102,9 @@ static void conn_free(struct amqp_conn *conn) {
     assert(!conn->consumers && !conn->open_channels);
     amqp_permits_end(conn);
     amqp_vhost_close(&conn->hold);
+    rt_account_wait_cancel(&conn->memory_wait);
+    rt_account_wait_cancel(&conn->turn_wait);
+    amqp_tenant_drop(conn->tenant);
     broker_principal_fini(&conn->principal);
     rt_buf_fini(&conn->client_properties);
     rt_buf_fini(&conn->login_name);
@@ -112,12 +116,30 @@ static void conn_free(struct amqp_conn *conn) {
     rt_free(conn);
 }
 
-void amqp_serving_continue(struct amqp_conn *conn) {
+static void channels_continue(struct amqp_conn *conn) {
     struct rt_list woken;
     rt_list_init(&woken);
     rt_list_splice(&woken, &conn->woken_channels);
     for (struct rt_list *node; (node = rt_list_pop_front(&woken));)
         amqp_commands_continue(rt_container_of(node, struct amqp_channel, wake_link));
+}
+
+static void on_tenant_turn(struct rt_account_wait *wait) {
+    struct amqp_conn *conn = rt_container_of(wait, struct amqp_conn, turn_wait);
+    channels_continue(conn);
+    amqp_conn_wake(conn);
+}
+
+static void channels_serve(struct amqp_conn *conn) {
+    struct rt_account *account = conn->tenant->account;
+    if (!rt_account_work_begin(account, conn->server->loop))
+        return rt_account_await_turn(account, conn->server->loop, &conn->turn_wait, on_tenant_turn);
+    channels_continue(conn);
+    rt_account_work_end(account, conn->server->loop);
+}
+
+void amqp_serving_continue(struct amqp_conn *conn) {
+    if (!rt_list_is_empty(&conn->woken_channels)) channels_serve(conn);
     amqp_pressure_steer(conn);
     if (conn->state == AMQP_CONN_CLOSING || (conn->state == AMQP_CONN_FINISHING && !conn->channels))
         amqp_exclusives_delete(conn);

@@ -4,6 +4,7 @@
 
 #include "broker/listeners/amqp/core/message.h"
 #include "broker/listeners/amqp/core/names.h"
+#include "broker/listeners/amqp/core/tenants.h"
 #include "broker/listeners/amqp/link/receiver.h"
 #include "broker/listeners/amqp/link/replies.h"
 #include "broker/listeners/amqp/session/access.h"
@@ -24,7 +25,7 @@ struct amqp_sessions {
     struct rt_list woken;  // connections that `turn` looks at
     struct rt_task turn;
     bool has_turn, is_draining;
-    size_t held_bytes, held_bytes_max;  // the sum over all connections
+    size_t held_bytes, held_bytes_max;  // in flight, of all connections
     uint64_t hash_secret;
     struct rt_buf scratch;
     int64_t received, sent;  // messages that `tally` has not counted yet
@@ -46,12 +47,11 @@ enum amqp_conn_state {
     AMQP_CONN_CLOSING     // The last method was sent, and the channels only clean up.
 };
 
-// What a connection holds memory for.
+// What a connection holds memory in flight for.
 enum amqp_memory {
-    AMQP_MEMORY_INCOMPLETE,   // messages whose frames are arriving
-    AMQP_MEMORY_WAITING,      // commands behind another one of their channel
-    AMQP_MEMORY_UNCOMMITTED,  // publishes of transactions
-    AMQP_MEMORY_UNSTORED,     // publishes that queues have not answered
+    AMQP_MEMORY_INCOMPLETE,  // messages whose frames are arriving
+    AMQP_MEMORY_WAITING,     // commands behind another one of their channel
+    AMQP_MEMORY_UNSTORED,    // publishes that queues have not answered
     AMQP_MEMORY_KINDS
 };
 
@@ -77,6 +77,7 @@ struct amqp_conn {
     uint16_t channel_max, heartbeat_s;
     struct rt_buf vhost_name, space;
     struct amqp_vhost_hold hold;
+    struct amqp_tenant *tenant;  // NULL until the rights in the vhost are known
 
     // Access.
     struct broker_principal principal;
@@ -94,6 +95,10 @@ struct amqp_conn {
 
     // Back pressure.
     size_t held_bytes[AMQP_MEMORY_KINDS];
+    size_t uncommitted_bytes;
+    struct amqp_channel *announcer;      // Its large body has no memory yet. NULL: none.
+    struct rt_account_wait memory_wait;  // for large deliveries
+    struct rt_account_wait turn_wait;
     size_t appends;       // unanswered publishes to stored queues
     size_t orphans;       // unanswered publishes without confirms whose channel has closed
     size_t unread_bytes;  // answers that were added to a full socket
@@ -114,9 +119,10 @@ struct amqp_conn {
 
 // A method with its content. Its memory is borrowed unless it is in the channel's `commands`.
 struct amqp_command {
-    struct rt_bytes payload, properties, body;
-    uint64_t body_size;  // as announced; a body above the limit is not kept
-    uint64_t number;     // rises with each command of the channel
+    struct rt_bytes payload, properties;
+    struct rt_slice body;  // Only a large one has a slab.
+    uint64_t body_size;    // as announced; a body above the limit is not kept
+    uint64_t number;       // rises with each command of the channel
     struct rt_list link;
 };
 
@@ -136,7 +142,8 @@ struct amqp_subscriber {
     uint64_t timeout_ms;
     uint16_t prefetch;
     bool is_getter, is_listed, no_ack, is_exclusive;
-    bool is_recalling;  // Deliveries on their way are released, to keep the order.
+    bool awaits_memory;  // A large delivery has gone back, since the tenant had no memory for it.
+    bool is_recalling;   // Deliveries on their way are released, to keep the order.
     struct rt_bytes tag, arguments;
     uint8_t memory[];
 };
@@ -167,7 +174,9 @@ struct amqp_channel {
 
     struct amqp_incoming {
         enum { AMQP_EXPECTS_METHOD, AMQP_EXPECTS_HEADER, AMQP_EXPECTS_BODY } expects;
-        struct rt_buf bytes;  // the method, the properties and the body so far
+        struct rt_buf bytes;  // the method, the properties and a small body so far
+        struct rt_slab *large_body;
+        size_t charged_bytes;
         size_t method_size, properties_size;
         uint64_t body_size, missing;
         bool is_skipped;

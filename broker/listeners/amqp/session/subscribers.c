@@ -5,6 +5,7 @@
 enum {
     WINDOW_BYTES = 512 << 10,  // on their way to one consumer
     SUBSCRIBER_BYTES = 1024,   // with its receiver and its state at the queue
+    UNSETTLED_BYTES = 128,     // for the tag and the link's record of a delivery
     IDLE_GETTERS_MAX = 16
 };
 #define UNLIMITED_CREDIT (INT64_C(1) << 60)
@@ -46,6 +47,8 @@ static void subscriber_close(struct amqp_subscriber *subscriber) {
     subscriber_unlist(subscriber);
     rt_list_remove(&subscriber->link);
     channel->closing_subscribers++;
+    amqp_tenant_release(channel->conn->tenant, AMQP_POOL_STATE,
+                        subscriber->unsettled * UNSETTLED_BYTES);
     if (!subscriber->queue) {
         amqp_reply_box_close(channel->reply_box);
         channel->reply_box = NULL;
@@ -101,7 +104,9 @@ static bool channel_takes_messages(const struct amqp_channel *channel) {
 static int64_t consumer_room(const struct amqp_subscriber *subscriber) {
     const struct amqp_channel *channel = subscriber->channel;
     size_t limit = channel->use.global_prefetch;
-    if (subscriber->is_recalling || channel->conn->state != AMQP_CONN_OPEN) return 0;
+    if (subscriber->is_recalling || subscriber->awaits_memory ||
+        channel->conn->state != AMQP_CONN_OPEN)
+        return 0;
     if (!channel_takes_messages(channel) || amqp_output_overflows(channel->conn)) return 0;
     if (!limit || subscriber->no_ack) return UNLIMITED_CREDIT;
     return limit > channel->prefetched ? (int64_t)(limit - channel->prefetched) : 0;
@@ -161,6 +166,27 @@ static void recall_begin(struct amqp_subscriber *subscriber) {
 
 // DELIVERIES
 
+static void on_memory(struct rt_account_wait *wait) {
+    const struct amqp_conn *conn = rt_container_of(wait, struct amqp_conn, memory_wait);
+    for (struct amqp_channel *channel = conn->channels; channel; channel = channel->hh.next) {
+        for (struct amqp_subscriber *at = channel->consumers; at; at = at->hh.next)
+            at->awaits_memory = false;
+        channel->needs_credit = true;
+        amqp_channel_wake(channel);
+    }
+}
+
+// The output is a copy of the message, which many connections may get at once.
+static bool output_has_memory(struct amqp_subscriber *subscriber, size_t size) {
+    struct amqp_conn *conn = subscriber->channel->conn;
+    if (size <= AMQP_LARGE_BYTES || !amqp_tenant_is_tight(conn->tenant, AMQP_POOL_FLIGHT))
+        return true;
+    subscriber->awaits_memory = true;
+    rt_account_await_memory(conn->tenant->account, conn->server->loop, &conn->memory_wait,
+                            on_memory);
+    return false;
+}
+
 static void delivery_write(struct amqp_subscriber *subscriber, const struct amqp_delivery *delivery,
                            uint32_t remaining) {
     struct amqp_channel *channel = subscriber->channel;
@@ -185,6 +211,7 @@ static void delivery_keep(struct amqp_subscriber *subscriber, struct amqp_held *
     amqp_tags_add(&channel->tags,
                   (struct amqp_unacked){channel->use.delivery_tag, deadline_ns, held, subscriber});
     subscriber->unsettled++;
+    amqp_tenant_charge(channel->conn->tenant, AMQP_POOL_STATE, UNSETTLED_BYTES);
     if (deadline_ns < channel->timeout_ns) {
         channel->timeout_ns = deadline_ns;
         amqp_conn_check_by(channel->conn, deadline_ns);
@@ -203,7 +230,7 @@ static void on_delivered(void *context, struct amqp_held *held,
                                            : consumer_room(subscriber) > 0;
     subscriber->credit.messages--;
     subscriber->credit.bytes -= event->delivery.cost;
-    if (!is_wanted) {
+    if (!is_wanted || !output_has_memory(subscriber, event->delivery.cost)) {
         if (!subscriber->is_getter && !subscriber->is_recalling) recall_begin(subscriber);
         return amqp_receiver_settle(subscriber->receiver, held, AMQP_OUTCOME_RELEASE);
     }
@@ -226,6 +253,7 @@ void amqp_subscriber_settle(const struct amqp_settlement *settlement) {
     assert(subscriber->unsettled > 0);
     amqp_receiver_settle(subscriber->receiver, settlement->delivery.held, settlement->outcome);
     subscriber->unsettled--;
+    amqp_tenant_release(subscriber->channel->conn->tenant, AMQP_POOL_STATE, UNSETTLED_BYTES);
     if (subscriber->is_getter) return;
     subscriber->channel->prefetched--;
     prefetched_note(subscriber->channel);

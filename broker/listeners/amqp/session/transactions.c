@@ -7,6 +7,8 @@
 #include "broker/listeners/amqp/session/pressure.h"
 #include "broker/listeners/amqp/session/subscribers.h"
 
+enum { PUBLISHES_UNTIMED = 16 };
+
 struct uncommitted {
     struct rt_list link;
     const struct amqp_message *message;
@@ -36,33 +38,34 @@ void amqp_transaction_add(struct amqp_channel *channel, const struct amqp_messag
     publish->is_returned = is_returned;
     publish->charged_bytes =
         sizeof(*publish) + amqp_message_footprint(message) + publish->targets.capacity;
+    const bool has_room = amqp_pressure_admits_state(conn, publish->charged_bytes);
     rt_list_push_back(&channel->uncommitted, &publish->link);
     channel->uncommitted_count++;
-    amqp_pressure_charge(conn, AMQP_MEMORY_UNCOMMITTED, publish->charged_bytes);
-    if (conn->held_bytes[AMQP_MEMORY_UNCOMMITTED] >
-        (size_t)conn->server->settings->transaction_bytes_max)
+    conn->uncommitted_bytes += publish->charged_bytes;
+    broker_principal_charge(&conn->principal, publish->charged_bytes);
+    if (conn->uncommitted_bytes > (size_t)conn->server->settings->transaction_bytes_max)
         amqp_channel_fail(
             channel, PROTO_AMQP_PRECONDITION_FAILED,
             "the transactions of this connection exceed geminga.amqpMaxTransactionBytes");
-    else if (channel->uncommitted_count > 1 && amqp_pressure_is_exhausted(conn))
+    else if (!has_room)
         amqp_channel_fail(channel, PROTO_AMQP_PRECONDITION_FAILED,
                           "the broker has no memory for this transaction now");
 }
 
-static void publishes_clear(struct amqp_channel *channel) {
-    rt_list_each_safe (node, &channel->uncommitted) {
-        struct uncommitted *publish = rt_container_of(node, struct uncommitted, link);
-        amqp_pressure_release(channel->conn, AMQP_MEMORY_UNCOMMITTED, publish->charged_bytes);
-        amqp_message_drop(publish->message);
-        rt_buf_fini(&publish->targets);
-        rt_free(publish);
-    }
-    rt_list_init(&channel->uncommitted);
-    channel->uncommitted_count = 0;
+static void publish_free(struct amqp_channel *channel, struct uncommitted *publish) {
+    struct amqp_conn *conn = channel->conn;
+    channel->uncommitted_count--;
+    rt_list_remove(&publish->link);
+    conn->uncommitted_bytes -= publish->charged_bytes;
+    broker_principal_release(&conn->principal, publish->charged_bytes);
+    amqp_message_drop(publish->message);
+    rt_buf_fini(&publish->targets);
+    rt_free(publish);
 }
 
 void amqp_transaction_clear(struct amqp_channel *channel) {
-    publishes_clear(channel);
+    rt_list_each_safe (node, &channel->uncommitted)
+        publish_free(channel, rt_container_of(node, struct uncommitted, link));
     rt_buf_fini(&channel->uncommitted_acks);
 }
 
@@ -191,6 +194,27 @@ static void publish_send(struct amqp_channel *channel, const struct uncommitted 
     rt_buf_fini(&targets);
 }
 
+// A large commit goes on as its earlier publishes are stored. It does not wait here for a full
+// queue in memory, which may need its settlements.
+static void commit_publish(struct amqp_channel *channel, const struct proto_amqp_method *method) {
+    struct amqp_conn *conn = channel->conn;
+    unsigned count = 0;
+    rt_list_each_safe (node, &channel->uncommitted) {
+        struct uncommitted *publish = rt_container_of(node, struct uncommitted, link);
+        const bool waits =
+            channel->appends && conn->held_bytes[AMQP_MEMORY_UNSTORED] >=
+                                    (size_t)conn->server->settings->publish_bytes_max;
+        if (waits || (++count % PUBLISHES_UNTIMED == 0 && amqp_conn_should_yield(conn))) {
+            if (!waits) amqp_channel_wake(channel);
+            channel->next = commit_publish;
+            return;
+        }
+        publish_send(channel, publish);
+        publish_free(channel, publish);
+    }
+    commit_make_room(channel, method);
+}
+
 void amqp_do_tx_commit(struct amqp_channel *channel, const struct proto_amqp_method *method) {
     if (!channel_has_transaction(channel)) return;
     rt_list_each (node, &channel->uncommitted) {
@@ -201,9 +225,6 @@ void amqp_do_tx_commit(struct amqp_channel *channel, const struct proto_amqp_met
                                 amqp_do_tx_commit))
             return;
     }
-    rt_list_each (node, &channel->uncommitted)
-        publish_send(channel, rt_container_of(node, struct uncommitted, link));
     settlements_mark(channel);
-    publishes_clear(channel);
-    commit_make_room(channel, method);
+    commit_publish(channel, method);
 }

@@ -1,8 +1,9 @@
 #include "tests/sim/system/amqp/probes.h"
 
 #include "broker/listeners/amqp/core/deaths.h"
+#include "broker/service/backlogs/spill.h"
 #include "proto/amqp/methods.h"
-#include "tests/sim/system/system.h"
+#include "tests/sim/system/amqp/rules.h"
 
 WRAPPED(amqp_message_publish);
 WRAPPED(amqp_message_new);
@@ -11,7 +12,13 @@ WRAPPED(amqp_message_read);
 WRAPPED(amqp_message_hold);
 WRAPPED(amqp_message_drop);
 WRAPPED(amqp_message_would_cycle);
+WRAPPED(broker_spill_read);
 WRAPPED(proto_amqp_method_decode);
+
+void wrap_broker_spill_read(struct broker_spill *spill, const struct broker_spill_page *page) {
+    amqp_reach(AMQP_REACHED_PAGE);
+    real_broker_spill_read(spill, page);
+}
 
 // REFERENCES
 

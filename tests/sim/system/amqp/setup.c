@@ -4,7 +4,7 @@
 
 #define RECORDS "/admin/listener-records/" SPACE "/amqp"
 
-enum { REPLICATION_ONE_IN = 13, ONE_BROKER_ONE_IN = 3, PLAN_STEPS_MAX = 28 };
+enum { REPLICATION_ONE_IN = 13, ONE_BROKER_ONE_IN = 3, SMALL_MEMORY_OF = 5, PLAN_STEPS_MAX = 28 };
 
 static unsigned lasting_records;
 
@@ -42,6 +42,9 @@ int amqp_flags_add(unsigned region, const char **flags) {
     int count = 0;
     if (!uses(AMQP) || region != EAST) return 0;
     flags[count++] = "--amqpListeners=amqp://0.0.0.0:5672";
+    // A queue in memory goes to storage at an eighth of this.
+    if (run.plan->seed % SMALL_MEMORY_OF < SMALL_MEMORY_OF - 1)
+        flags[count++] = "--geminga.amqpMemoryQueuesBytes=24K";
     return count;
 }
 

@@ -28,7 +28,8 @@ Test(sim_system, amqp_keeps_its_rules_where_features_meet, .timeout = 100000,
         [AMQP_REACHED_DELAY] = "delayed deliveries",
         [AMQP_REACHED_MEMORY] = "deliveries from queues in memory",
         [AMQP_REACHED_PURGE] = "purges that removed messages",
-        [AMQP_REACHED_TAP] = "deliveries from temporary queues"};
+        [AMQP_REACHED_TAP] = "deliveries from temporary queues",
+        [AMQP_REACHED_PAGE] = "reads of messages that a queue in memory had put into storage"};
     unsigned long long reached[AMQP_REACHED_KINDS] = {0}, failures = 0;
     static const uint64_t known[] = {
         664,     // a queue moves while the messages that its limit has dropped are under way

@@ -1,0 +1,140 @@
+#include "broker/listeners/amqp/core/tenants.h"
+
+#include <assert.h>
+
+enum {
+    DRIFT_BYTES_MAX = 64 << 10,
+    LANE_BYTES_MIN = 1 << 20,
+    LANE_DIVISOR = 4,  // The lanes of one kind on all loops take this part of the tenant's room.
+    RECHECK_MS = 10    // Other tenants and loops do not report that they have freed memory.
+};
+
+// CHARGES
+
+static void pool_settle(struct amqp_tenant *tenant, enum amqp_pool pool) {
+    rt_charge_set(&tenant->charges[pool], tenant->budgets[pool], tenant->bytes[pool]);
+}
+
+static void pool_note(struct amqp_tenant *tenant, enum amqp_pool pool) {
+    const size_t bytes = tenant->bytes[pool], charged = tenant->charges[pool].bytes;
+    if (bytes > charged + DRIFT_BYTES_MAX || charged > bytes + DRIFT_BYTES_MAX)
+        pool_settle(tenant, pool);
+    if (!tenant->settle.queued) rt_flush_later(tenant->server->loop, &tenant->settle);
+}
+
+void amqp_tenant_charge(struct amqp_tenant *tenant, enum amqp_pool pool, size_t size) {
+    tenant->bytes[pool] += size;
+    pool_note(tenant, pool);
+}
+
+void amqp_tenant_release(struct amqp_tenant *tenant, enum amqp_pool pool, size_t size) {
+    assert(tenant->bytes[pool] >= size);
+    tenant->bytes[pool] -= size;
+    pool_note(tenant, pool);
+}
+
+void amqp_tenant_recharge(struct amqp_tenant *tenant, enum amqp_pool pool, size_t *charged,
+                          size_t size) {
+    if (*charged == size) return;
+    tenant->bytes[pool] += size;
+    amqp_tenant_release(tenant, pool, *charged);
+    *charged = size;
+}
+
+// COPIES
+
+static bool lane_has_room(const struct amqp_tenant *tenant, size_t bytes) {
+    if (bytes < LANE_BYTES_MIN) return true;
+    const struct rt_budget *flight = tenant->budgets[AMQP_POOL_FLIGHT];
+    return bytes < rt_budget_room(flight) / LANE_DIVISOR / tenant->server->service->count &&
+           !rt_budget_is_tight(flight);
+}
+
+// A woken caller may not use its turn, so the timer runs while any other one waits.
+static void lane_wake(struct amqp_tenant *tenant, struct amqp_copy_lane *lane) {
+    for (size_t bytes = lane->bytes; !rt_list_is_empty(&lane->waits);) {
+        if (!lane_has_room(tenant, bytes))
+            return rt_timer_after(&tenant->recheck, RECHECK_MS * RT_NS_PER_MS);
+        struct amqp_copy_wait *wait =
+            rt_container_of(rt_list_pop_front(&lane->waits), struct amqp_copy_wait, link);
+        bytes += wait->size;
+        wait->size = 0;
+        rt_flush_later(tenant->server->loop, wait->wake);
+    }
+}
+
+void amqp_copy_wait_cancel(struct amqp_copy_wait *wait) {
+    if (wait->size) rt_list_remove(&wait->link);
+    wait->size = 0;
+}
+
+bool amqp_copy_begin(struct amqp_tenant *tenant, struct amqp_copy_wait *wait, size_t size) {
+    struct amqp_copy_lane *lane = &tenant->lanes[size > AMQP_LARGE_BYTES];
+    assert(size);
+    if (wait->size) return false;
+    if (!lane_has_room(tenant, lane->bytes)) {
+        wait->size = size;
+        rt_list_push_back(&lane->waits, &wait->link);
+        rt_flush_later(tenant->server->loop, &tenant->settle);
+        return false;
+    }
+    lane->bytes += size;
+    amqp_tenant_charge(tenant, AMQP_POOL_FLIGHT, size);
+    return true;
+}
+
+void amqp_copy_end(struct amqp_tenant *tenant, size_t size) {
+    tenant->lanes[size > AMQP_LARGE_BYTES].bytes -= size;
+    amqp_tenant_release(tenant, AMQP_POOL_FLIGHT, size);
+}
+
+// THE TENANTS OF A LOOP
+
+static void settle_run(struct rt_flush *flush) {
+    struct amqp_tenant *tenant = rt_container_of(flush, struct amqp_tenant, settle);
+    pool_settle(tenant, AMQP_POOL_FLIGHT);
+    pool_settle(tenant, AMQP_POOL_STATE);
+    lane_wake(tenant, &tenant->lanes[0]);
+    lane_wake(tenant, &tenant->lanes[1]);
+}
+
+static void on_recheck(struct rt_timer *timer) {
+    settle_run(&rt_container_of(timer, struct amqp_tenant, recheck)->settle);
+}
+
+static struct amqp_tenant *tenant_new(struct amqp_server *server, struct rt_bytes name) {
+    struct amqp_tenant *tenant = RT_NEW(struct amqp_tenant);
+    tenant->server = server;
+    tenant->account = rt_account_get(rt_loop_machine(server->loop), name);
+    tenant->budgets[AMQP_POOL_FLIGHT] = rt_flight_budget(server->loop, tenant->account);
+    tenant->budgets[AMQP_POOL_STATE] = rt_state_budget(server->loop, tenant->account);
+    rt_list_init(&tenant->lanes[0].waits);
+    rt_list_init(&tenant->lanes[1].waits);
+    rt_flush_init(&tenant->settle, settle_run, "amqp.tenant");
+    rt_timer_init(&tenant->recheck, server->loop, on_recheck, "amqp.tenant");
+    HASH_ADD_KEYPTR(hh, server->tenants, rt_account_name(tenant->account), name.size, tenant);
+    return tenant;
+}
+
+struct amqp_tenant *amqp_tenant_get(struct amqp_server *server, struct rt_bytes space) {
+    const uint8_t *slash = memchr(space.data, '/', space.size);
+    const struct rt_bytes name = slash ? RT_BYTES(space.data, (size_t)(slash - space.data)) : space;
+    struct amqp_tenant *tenant;
+    HASH_FIND(hh, server->tenants, name.data, name.size, tenant);
+    if (!tenant) tenant = tenant_new(server, name);
+    tenant->refs++;
+    return tenant;
+}
+
+void amqp_tenant_drop(struct amqp_tenant *tenant) {
+    if (!tenant || --tenant->refs) return;
+    for (unsigned pool = 0; pool < AMQP_POOLS; pool++) {
+        assert(!tenant->bytes[pool]);
+        rt_charge_end(&tenant->charges[pool]);
+    }
+    HASH_DEL(tenant->server->tenants, tenant);
+    rt_flush_forget(tenant->server->loop, &tenant->settle);
+    rt_timer_cancel(&tenant->recheck);
+    rt_account_drop(tenant->account);
+    rt_free(tenant);
+}

@@ -1,0 +1,17 @@
+// The bodies that other brokers have sent, until their queues have answered. A message arrives once
+// for each queue whose link was not open yet, or was opened again. Equal bodies are kept and
+// charged only once.
+#ifndef GEMINGA_BROKER_LISTENERS_AMQP_QUEUE_RELAYED_H
+#define GEMINGA_BROKER_LISTENERS_AMQP_QUEUE_RELAYED_H
+
+#include "broker/listeners/amqp/core/message.h"
+#include "broker/listeners/amqp/core/tenants.h"
+
+struct amqp_relayed;
+
+// The result's `body` equals this one, and lasts until the drop.
+struct amqp_relayed *amqp_relayed_get(struct amqp_tenant *tenant, struct rt_slice body);
+struct rt_slice amqp_relayed_body(const struct amqp_relayed *relayed);
+void amqp_relayed_drop(struct amqp_tenant *tenant, struct amqp_relayed *relayed);  // or NULL
+
+#endif
