@@ -95,13 +95,6 @@ void mqtt_host_close(struct mqtt_host *host, struct rt_task *closed) {
 
 // STARTING
 
-static bool is_first_of_namespace(const struct mqtt_endpoints *endpoints, size_t index) {
-    for (size_t i = 0; i < index; i++) {
-        if (strcmp(endpoints->items[i].space, endpoints->items[index].space) == 0) return false;
-    }
-    return true;
-}
-
 static void loop_start(struct rt_task *task) {
     struct host_loop *loop = rt_container_of(task, struct host_loop, start);
     const struct mqtt_endpoints *endpoints = loop->server->endpoints;
@@ -109,7 +102,7 @@ static void loop_start(struct rt_task *task) {
     loop->server->logins = broker_logins_open(loop->server->loop, loop->server->auth);
     mqtt_front_open(loop->server, &loop->brokers.caller);
     for (size_t i = 0; i < endpoints->count; i++) {
-        if (!is_first_of_namespace(endpoints, i)) continue;
+        if (mqtt_endpoints_first_of_space(endpoints, i) < i) continue;
         mqtt_rules_mirror_start(&loop->mirrors[loop->mirror_count++], loop->server,
                                 &loop->brokers.caller, endpoints->items[i].space);
     }

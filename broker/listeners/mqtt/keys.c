@@ -29,9 +29,10 @@ static const struct rt_option keys[] = {
             "Topic aliases that an MQTT client may define.")},
     {NUMBER("geminga.mqttReceiveMaximum", receive_max, "100", 1, UINT16_MAX,
             "Unacknowledged publishes that an MQTT client may have.")},
-    {BYTES("geminga.mqttBufferBytes", buffer_bytes, "256M", 1 << 20, INT64_MAX,
-           "Memory for the unread output of all MQTT clients, and again for their incomplete "
-           "packets. The slowest clients are disconnected when it runs short.")},
+    {BYTES(
+        "geminga.mqttBufferBytes", buffer_bytes, "256M", 1 << 20, INT64_MAX,
+        "Memory for the incomplete packets of all MQTT clients. The oldest are disconnected beyond "
+        "it. A tenant with more data in flight gets no messages of QoS 0 for its slow clients.")},
     {BYTES("geminga.mqttMaxOutputBytes", output_bytes_max, "1M", 1024, 1 << 30,
            "While an MQTT client has not read this much output, its messages of QoS 0 are dropped "
            "and the others wait in its session.")},
@@ -77,14 +78,15 @@ static const struct rt_option keys[] = {
             "An MQTT session with more waiting messages drops the oldest.")},
     {BYTES("geminga.mqttMaxInboxBytes", inbox_bytes_max, "1G", 1024, INT64_MAX,
            "An MQTT session with more waiting bytes drops the oldest message.")},
-    {BYTES(
-        "geminga.mqttMaxShardSessionBytes", shard_bytes_max, "256M", 1024, INT64_MAX,
-        "A shard whose MQTT sessions, filters and wills take this much memory refuses new ones.")},
+    {BYTES("geminga.mqttMaxShardSessionBytes", shard_bytes_max, "256M", 1024, INT64_MAX,
+           "A shard whose MQTT sessions, filters and wills of one namespace take this much memory "
+           "refuses new ones.")},
     {BYTES("geminga.mqttMaxShardRetainedBytes", retained_bytes_max, "64M", 1024, INT64_MAX,
            "A shard whose retained MQTT messages of one namespace take this much memory refuses "
            "those for new topics. Payloads do not count.")},
     {NUMBER("geminga.mqttMaxShardMessages", shard_messages_max, "2000000", 1, INT64_MAX,
-            "When the MQTT sessions of a shard have more waiting messages, each session with more "
+            "When the MQTT sessions of one namespace in a shard have more waiting messages, each "
+            "session with more "
             "than an equal share drops its oldest.")},
     {NUMBER("geminga.mqttMaxTakeoversPerSecond", takeovers_per_s, "20", 0, 1000000,
             "How often connections with one client id may replace each other, on average over 10 "
@@ -96,8 +98,9 @@ static const struct rt_option keys[] = {
     // SHARED SUBSCRIPTIONS
     {NUMBER("geminga.mqttMaxSharedGroups", groups_max, "1000", 0, INT32_MAX,
             "Most groups of MQTT's shared subscriptions.")},
-    {BYTES("geminga.mqttSharedGroupBytes", group_bytes, "256M", 1 << 20, INT64_MAX,
-           "Memory for messages that members of MQTT's shared groups read ahead.")},
+    {BYTES(
+        "geminga.mqttSharedGroupBytes", group_bytes, "256M", 1 << 20, INT64_MAX,
+        "Memory for messages that members of one namespace's shared groups of MQTT read ahead.")},
 };
 
 static bool settings_are_enabled(const void *values) {

@@ -101,8 +101,10 @@ static void front_feed(struct rt_loop *loop, struct rt_bytes input) {
     const struct mqtt_caller caller = {.loop = loop, .abandon = call_abandon};
     struct mqtt_front_end *end = mqtt_front_end_open(&caller, &events);
     struct mqtt_channel *channels[CHANNELS];
+    struct mqtt_channel_memory memory = {0};
     for (size_t i = 0; i < CHANNELS; i++) {
-        channels[i] = mqtt_channel_open(end, &(struct mqtt_connect){0}, (void *)&channels[i]);
+        channels[i] =
+            mqtt_channel_open(end, &(struct mqtt_connect){0}, &memory, (void *)&channels[i]);
         mqtt_channel_request(channels[i], &(struct mqtt_request){.type = MQTT_REQUEST_RELEASE});
     }
     end->trunks[0]->uplink.state = MQTT_UPLINK_OPEN;

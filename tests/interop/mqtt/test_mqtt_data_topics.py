@@ -8,6 +8,7 @@ import time
 import unittest
 import urllib.error
 import urllib.parse
+import zlib
 
 import confluent_kafka
 import pulsar
@@ -61,6 +62,20 @@ class OtherProducers(MqttCase):
                 producer.send_async(b"%d" % number, lambda *_: None, partition_key=key)
             producer.flush()
             self.assertEqual(device.payloads(10), [b"%d" % number for number in range(0, 30, 3)])
+
+    def test_a_batch_that_exceeds_a_page_arrives_once_and_in_order(self):
+        device, count = self.subscriber(self.topic), 100_000
+
+        def message(key, payload):
+            metadata = pulsar_wire.fields(f2=key, f3=len(payload))
+            return len(metadata).to_bytes(4, "big") + metadata + payload
+
+        other = message(b"x", b"")
+        batch = zlib.compress(b"".join(message(self.topic.encode(), b"%d" % number) + other * 999
+                                       for number in range(count // 1000)))
+        self.send_raw(batch, f8=2, f9=len(zlib.decompress(batch)), f11=count)
+        self.send_raw(b"last")
+        self.assertEqual(device.payloads(101), [*(b"%d" % number for number in range(100)), b"last"])
 
     def test_automatic_creation_gives_the_default_topic_a_partition(self):
         self.server.ask("PUT", "namespaces/public/early")

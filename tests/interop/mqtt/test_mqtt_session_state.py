@@ -7,9 +7,9 @@ import urllib.request
 
 from tests.interop.support import mqtt_wire as wire
 from tests.interop.support.mqtt_admin import Operator
-from tests.interop.support.mqtt_servers import MqttCase
+from tests.interop.support.mqtt_servers import MqttCase, MqttStandalone, connect_patiently
 from tests.interop.support.mqtt_wire import NO_LOCAL, RETAIN_AS_PUBLISHED, Refused, Will, unique
-from tests.interop.support.servers import wait_until
+from tests.interop.support.servers import free_ports, wait_until
 
 SHARDS = "persistent/pulsar/system/__mqtt_sessions"
 
@@ -216,6 +216,20 @@ class Traffic(MqttCase):
         self.assertEqual(self.resume(device.client_id).publish("site/b", qos=2, packet_id=7, dup=True), 0x90)
 
 
+class Neighbours(unittest.TestCase):
+    def test_the_filters_of_one_tenant_keep_no_device_of_another_out(self):
+        own, other = free_ports(2)
+        config = ["geminga.mqttShards=1", "geminga.mqttMaxShardSessionBytes=1M",
+                  f"mqttListeners=mqtt://127.0.0.1:{own},mqtt://127.0.0.1:{other}/other/n"]
+        with MqttStandalone(config, listens=False) as server, connect_patiently(own) as greedy:
+            server.ask("PUT", "tenants/other", {"allowedClusters": ["standalone"]})
+            server.ask("PUT", "namespaces/other/n")
+            codes = greedy.subscribe_all([(f"{number}" + "/" * 127, 1) for number in range(200)])
+            self.assertEqual((codes[0], codes[-1]), (1, 0x97))
+            with connect_patiently(other) as device:
+                self.assertEqual(device.subscribe("t", 1), 1)
+
+
 class Limits(MqttCase):
     config = ("geminga.mqttShards=1", "geminga.mqttMaxInboxMessages=20", "geminga.mqttMaxInboxBytes=100K",
               "geminga.mqttMaxShardMessages=50", "geminga.mqttMaxSubscriptions=3",
@@ -276,6 +290,11 @@ class Limits(MqttCase):
         self.assertEqual(device.subscribe("$share/g/d"), 0x97)
         device.unsubscribe("b")
         self.assertEqual(device.subscribe("d", 2), 2)
+
+    def test_a_packet_with_very_many_filters_ends_the_connection(self):
+        device = self.connect()
+        device.send(wire.unsubscribe_packet(5, ["a"] * 10_001))
+        self.assertEqual(device.wait_closed(), 0x97)
 
     def test_a_full_shard_refuses_only_new_sessions_and_filters(self):
         small, large = self.connect(), self.connect(will=Will(self.topic, bytes(60_000)))

@@ -48,6 +48,7 @@ static struct world {
     void (*step)(void);
     struct test_calls calls;
     struct mqtt_front_end *front;
+    struct mqtt_channel_memory memory;
     struct device devices[DEVICES];
     struct session sessions[DEVICES];
     bool ignores_connects;
@@ -272,7 +273,7 @@ static void boot(struct rt_sim_program *program, struct rt_machine *machine) {
     test_calls_init(&world.calls, world.loop);
     world.front = mqtt_front_end_open(&world.calls.caller, &events);
     for (struct device *device = world.devices; device < world.devices + DEVICES; device++)
-        device->channel = mqtt_channel_open(world.front, &connect, device);
+        device->channel = mqtt_channel_open(world.front, &connect, &world.memory, device);
     rt_timer_init(&world.timer, world.loop, tick, "test.step");
     rt_timer_after(&world.timer, 0);
 }

@@ -66,7 +66,9 @@ static void connect_answer(struct rt_timer *timer) {
 }
 
 struct mqtt_channel *mqtt_channel_open(struct mqtt_front_end *end,
-                                       const struct mqtt_connect *connect, void *owner) {
+                                       const struct mqtt_connect *connect,
+                                       struct mqtt_channel_memory *memory, void *owner) {
+    echo_session.memory = memory;
     struct mqtt_channel *channel = RT_NEW(struct mqtt_channel);
     assert(connect->device.client.size && connect->device.receive_max);
     assert(!connect->has_will || proto_mqtt_name_is_valid(connect->will.topic));

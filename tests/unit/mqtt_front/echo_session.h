@@ -10,6 +10,7 @@ struct echo_session {
     unsigned room;      // the channel is full with this many unanswered requests
     unsigned opened, closed, published;
     struct mqtt_disconnect disconnect;
+    struct mqtt_channel_memory *memory;  // of the last channel
 };
 extern struct echo_session echo_session;
 

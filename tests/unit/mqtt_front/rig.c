@@ -29,6 +29,7 @@ static struct {
     struct mqtt_endpoints endpoints;
     struct mqtt_server server;
     struct rt_conn device;
+    struct rt_budget device_budget;
     struct rt_buf received;
 
     struct rt_task act;  // with its arguments
@@ -131,8 +132,10 @@ static void boot(struct rt_sim_program *program, struct rt_machine *machine) {
     err = broker_net_listen(rig.server.net, rig.endpoints.items, rig.endpoints.count, "a",
                             &(struct broker_address){0}, NULL);
     assert(!err);
-    rt_conn_dial(&rig.device, loop, "tcp://a:1883", &events,
-                 &(struct rt_stream_options){.framing = RT_FRAMES_RAW});
+    rt_budget_init(&rig.device_budget, "device", SIZE_MAX);
+    rt_conn_dial(
+        &rig.device, loop, "tcp://a:1883", &events,
+        &(struct rt_stream_options){.framing = RT_FRAMES_RAW, .budget = &rig.device_budget});
 }
 
 void rig_open(bool has_websocket) {
@@ -167,7 +170,7 @@ void rig_set_rules(bool has_namespace) {
 }
 
 size_t rig_peak_bytes(void) {
-    return atomic_load(&rig.server.front->home->budget->peak_bytes);
+    return atomic_load(&rt_loop_machine(rig.server.loop)->budget.peak_bytes);
 }
 
 static void stop_run(struct rt_task *task) {
@@ -181,7 +184,7 @@ void rig_stop(bool is_gradual) {
 }
 
 static void close_run(struct rt_task *task) {
-    assert(!rig.server.front->hoarded_bytes && !rt_budget_used(rig.server.front->home->budget));
+    assert(!rig.server.front->reserved_bytes);
     rt_task_init(task, act_end, "rig");
     mqtt_front_close(&rig.server);
     broker_logins_close(rig.server.logins, task);

@@ -68,6 +68,27 @@ Test(mqtt_front, packets_wait_for_the_connack_even_if_the_device_has_gone) {
     rig_close();
 }
 
+Test(mqtt_front, a_publish_waits_for_the_memory_of_its_tenant_beyond_the_keep_alive) {
+    device_connect();
+    mqtt_usage_add(&echo_session.memory->requests, 100 << 20);
+    SEND(PINGREQ PUBLISH("\1") PINGREQ);
+    expect_within(40000, "PINGRESP");
+    mqtt_usage_set(&echo_session.memory->requests, 0);
+    expect_within(100, "PINGRESP PUBACK PUBLISH");
+    rig_close();
+}
+
+Test(mqtt_front, a_wait_for_memory_that_stays_tight_ends_the_connection) {
+    device_connect();
+    mqtt_usage_add(&echo_session.memory->requests, 200 << 20);
+    SEND(PUBLISH("\1"));
+    expect_within(29000, "");
+    expect_within(3000, "DISCONNECT:89");
+    cr_expect_eq(echo_session.published, 0);
+    mqtt_usage_set(&echo_session.memory->requests, 0);
+    rig_close();
+}
+
 Test(mqtt_front, silence_of_one_and_a_half_intervals_ends_the_connection) {
     device_connect();
     expect_within(14900, "");

@@ -4,6 +4,7 @@
 
 #include <assert.h>
 
+#include "broker/listeners/mqtt/core/memory.h"
 #include "proto/mqtt/names.h"
 #include "runtime/digest/siphash.h"
 #include "runtime/mem.h"
@@ -124,7 +125,7 @@ static struct mqtt_filter_node *add_node(struct mqtt_filters *filters,
                                          struct mqtt_filter_node *parent, struct rt_bytes level) {
     assert(level.size <= UINT16_MAX);
     struct mqtt_filter_node *node = rt_alloc_zero(1, node_size(level.size));
-    filters->memory_bytes += node_size(level.size);
+    filters->memory_bytes += mqtt_resident_size(node_size(level.size));
     node->parent = parent;
     node->filters[MULTI_LEVEL].ending = MULTI_LEVEL;
     node->size = (uint16_t)level.size;
@@ -149,7 +150,7 @@ static void prune(struct mqtt_filters *filters, struct mqtt_filter_node *node) {
             parent->plus = NULL;
         else
             unlink_literal(filters, node);
-        filters->memory_bytes -= node_size(node->size);
+        filters->memory_bytes -= mqtt_resident_size(node_size(node->size));
         rt_free(node);
         node = parent;
     }
@@ -186,6 +187,11 @@ static enum ending ending_of(struct rt_bytes text) {
 
 static bool next_node_level(struct proto_mqtt_levels *levels, struct rt_bytes *level) {
     return proto_mqtt_next_level(levels, level) && !proto_mqtt_level_is(*level, '#');
+}
+
+size_t mqtt_filter_bytes_max(struct rt_bytes text) {
+    size_t level_bytes = mqtt_resident_size(node_size(1)) + 2 * sizeof(void *);
+    return proto_mqtt_level_count(text) * level_bytes + mqtt_resident_size(text.size);
 }
 
 void mqtt_filters_add(struct mqtt_filters *filters, struct rt_bytes text,
@@ -298,14 +304,17 @@ static bool return_to_pending_plus(struct walk *walk) {
     }
 }
 
-void mqtt_filters_match(const struct mqtt_filters *filters, struct rt_bytes name,
-                        mqtt_filter_match_fn *on_match, void *context) {
-    if (!filters->root || !name.size) return;
+size_t mqtt_filters_match(const struct mqtt_filters *filters, struct rt_bytes name,
+                          mqtt_filter_match_fn *on_match, void *context) {
+    if (!filters->root || !name.size) return 0;
+    size_t visits = 0;
     struct walk walk = {.filters = filters, .node = filters->root, .name = name};
     do {
+        visits++;
         struct mqtt_filter_member *const *members = walk.node->members;
         if (members[MULTI_LEVEL] && wildcards_apply(&walk, walk.node))
             on_match(members[MULTI_LEVEL], context);
         if (members[EXACT] && walk.at > name.size) on_match(members[EXACT], context);
     } while (descend(&walk) || return_to_pending_plus(&walk));
+    return visits;
 }

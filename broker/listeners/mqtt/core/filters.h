@@ -31,6 +31,8 @@ void mqtt_filters_init(struct mqtt_filters *filters, uint64_t seed);
 // Does not touch the remaining members, which may have been freed.
 void mqtt_filters_fini(struct mqtt_filters *filters);
 
+// About what a filter adds to `memory_bytes` if it shares no level.
+size_t mqtt_filter_bytes_max(struct rt_bytes text);
 // Copies the text, which is a valid filter.
 void mqtt_filters_add(struct mqtt_filters *filters, struct rt_bytes text,
                       struct mqtt_filter_member *member);
@@ -45,8 +47,9 @@ void mqtt_filter_append_text(const struct mqtt_filter *filter, struct rt_buf *te
 // Gets the first member of a filter, and must not change the trie.
 typedef void mqtt_filter_match_fn(struct mqtt_filter_member *first, void *context);
 
-// Calls `on_match` once for each filter that matches the valid name.
-void mqtt_filters_match(const struct mqtt_filters *filters, struct rt_bytes name,
-                        mqtt_filter_match_fn *on_match, void *context);
+// Calls `on_match` once for each filter that matches the valid name. Returns the number of levels
+// that it has visited.
+size_t mqtt_filters_match(const struct mqtt_filters *filters, struct rt_bytes name,
+                          mqtt_filter_match_fn *on_match, void *context);
 
 #endif

@@ -2,6 +2,7 @@
 #ifndef GEMINGA_BROKER_LISTENERS_MQTT_FEED_ACCESS_H
 #define GEMINGA_BROKER_LISTENERS_MQTT_FEED_ACCESS_H
 
+#include "broker/listeners/mqtt/core/memory.h"
 #include "broker/listeners/mqtt/core/server.h"
 #include "broker/listeners/mqtt/log/shard.h"
 #include "broker/service/handles/handle.h"

@@ -45,6 +45,7 @@ struct mqtt_offer {
     bool is_catching_up;
     // The receiver's own pointer for this namespace, which saves it a lookup. NULL at first.
     void **cache;
+    size_t *work;  // the receiver adds its effort, in units of about one level of a filter
 };
 
 // Receivers are called in this order. The first gets only messages with RETAIN.
@@ -53,10 +54,11 @@ typedef void mqtt_offer_fn(struct mqtt_shard *shard, const struct mqtt_offer *of
 // Called in the `start` of a part.
 void mqtt_feed_set_receiver(struct mqtt_shard *shard, enum mqtt_feed_receiver receiver,
                             mqtt_offer_fn *offer);
-// No further message is offered until mqtt_feed_resume. Also within an offer. Other shards go on.
-// The feed pauses by itself while the shard's log is full.
+// A pausable feed offers no further message until mqtt_feed_resume. Also within an offer. Other
+// shards go on. The feed pauses by itself while the shard's log is full.
 void mqtt_feed_pause(struct mqtt_shard *shard);
 void mqtt_feed_resume(struct mqtt_shard *shard);
+void mqtt_feed_set_pausable(struct mqtt_feed *feed, bool is_pausable);  // false at first
 
 // WAITING. A wait has no time limit and does not fail: a partition that does not answer is asked
 // again.

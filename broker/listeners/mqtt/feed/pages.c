@@ -9,7 +9,10 @@
 enum {
     FETCH_BYTES = 2 << 20,
     FETCH_WAIT_MS = 20000,
-    PAGE_BYTES_MAX = 4 << 20,    // a page ends with the entry that expands it beyond this
+    // A page ends with the entry that expands it beyond this. At twice the size it ends within a
+    // batch, since a small entry may have millions of messages.
+    PAGE_BYTES_MAX = 4 << 20,
+    TIGHT_PAGE_BYTES_MAX = 64 << 10,
     CACHED_BYTES_MAX = 8 << 20,  // of the pages of a partition that wait for slower readers
     ITEMS_FIRST = 4
 };
@@ -21,8 +24,8 @@ struct mqtt_source {
     struct rt_buf key;          // the namespace, a blank, the partition
     struct rt_bytes partition;  // in `key`
     struct rt_list readers;
-    struct rt_list pages;  // oldest first
-    size_t page_bytes;
+    struct rt_list pages;      // oldest first
+    struct mqtt_usage memory;  // of the decoded pages
     uint64_t next_serial;
     struct broker_fetch_place place;
     struct mqtt_conversion conversion;
@@ -56,8 +59,10 @@ static void message_add(struct mqtt_page *page, struct mqtt_position position,
     page->bytes += size;
 }
 
-static void entry_decode(struct mqtt_page *page, struct broker_entry_decoder *decoder,
-                         const struct broker_fetched_entry *entry, const struct mqtt_rules *rules) {
+// Returns false, and sets the end of the page, if the rest of the batch does not fit.
+static bool entry_decode(struct mqtt_page *page, struct broker_entry_decoder *decoder,
+                         const struct broker_fetched_entry *entry, const struct mqtt_rules *rules,
+                         size_t bytes_max) {
     const struct mqtt_position whole = mqtt_position_behind(entry->position);
     const struct broker_message_id id = {
         .ledger = whole.ledger, .entry = whole.entry, .batch_index = -1};
@@ -66,12 +71,17 @@ static void entry_decode(struct mqtt_page *page, struct broker_entry_decoder *de
     if (err == RT_EAGAIN) {
         item_add(page, whole, MQTT_ITEM_CHUNK)->chunk = rt_slice_hold(entry->bytes);
         page->bytes += entry->bytes.size;
-        return;
+        return true;
     }
     while (!err && (stored = broker_entry_next_message(decoder, &err)) != NULL) {
         struct mqtt_position position = whole;
         struct mqtt_message message;
         if (stored->id.batch_index >= 0) position.index = (uint32_t)stored->id.batch_index;
+        if (mqtt_position_compare(position, page->after) <= 0) continue;
+        if (page->bytes >= bytes_max) {
+            page->last = page->items[page->count - 1].position;
+            return false;
+        }
         if (mqtt_message_from_broker(&page->source->conversion, rules, page->source->partition,
                                      stored, &message))
             message_add(page, position, &message);
@@ -79,6 +89,7 @@ static void entry_decode(struct mqtt_page *page, struct broker_entry_decoder *de
             item_add(page, position, MQTT_ITEM_SKIPPED);
     }
     if (err) item_add(page, whole, MQTT_ITEM_SKIPPED);
+    return true;
 }
 
 // The first reader decodes a page, since the rules may have changed while its fetch waited.
@@ -88,17 +99,19 @@ static void page_decode(struct mqtt_page *page, const struct mqtt_rules *rules) 
     if (!page->is_fetched || page->is_decoded) return;
     struct broker_entry_decoder *decoder = broker_entry_decoder_new(
         rt_loop_slabs(shards->service->loop), mqtt_expanded_bytes_max(shards));
-    size_t done = 0;
+    size_t done = 0, bytes_max = rt_budget_is_tight(page->source->memory.budget)
+                                     ? TIGHT_PAGE_BYTES_MAX
+                                     : mqtt_buffer_size(shards->service->loop, PAGE_BYTES_MAX);
+    bool is_whole = true;
     broker_entry_decoder_refuse_chunks(decoder);
-    while (done < fetched->count && page->bytes < PAGE_BYTES_MAX)
-        entry_decode(page, decoder, &fetched->entries[done++], rules);
-    if (done < fetched->count) {
+    while (done < fetched->count && page->bytes < bytes_max)
+        is_whole = entry_decode(page, decoder, &fetched->entries[done++], rules, 2 * bytes_max);
+    if (is_whole && done < fetched->count)
         page->last = mqtt_position_behind(fetched->entries[done - 1].position);
-        page->is_at_end = false;
-    }
+    if (!is_whole || done < fetched->count) page->is_at_end = false;
     page->is_decoded = true;
     page->bytes += sizeof(*page);
-    page->source->page_bytes += page->bytes;
+    mqtt_usage_add(&page->source->memory, page->bytes);
     broker_entry_decoder_free(decoder);
     broker_fetched_fini(fetched);
 }
@@ -107,7 +120,7 @@ static void page_decode(struct mqtt_page *page, const struct mqtt_rules *rules) 
 
 static void page_free(struct mqtt_page *page) {
     assert(!page->readers);
-    page->source->page_bytes -= page->bytes;
+    mqtt_usage_remove(&page->source->memory, page->bytes);
     rt_list_remove(&page->link);
     broker_fetch_abandon(&page->fetch);
     if (!page->is_decoded) broker_fetched_fini(&page->fetch.fetched);
@@ -137,17 +150,19 @@ static void on_fetched(struct broker_fetch *fetch, const struct broker_refusal *
 
 static struct mqtt_page *page_fetch(struct mqtt_source *source, struct mqtt_position after) {
     struct mqtt_page *page = RT_NEW(struct mqtt_page);
+    const struct mqtt_position start = mqtt_position_of_whole_entries(after);
     page->source = source;
     page->after = page->last = after;
     page->serial = source->next_serial++;
-    page->fetch = (struct broker_fetch){.topic = source->partition,
-                                        .range = {.start = BROKER_FETCH_AFTER,
-                                                  .after = {after.ledger, after.entry},
-                                                  .bytes_max = FETCH_BYTES,
-                                                  .wait_ms = FETCH_WAIT_MS},
-                                        .user = mqtt_broker_user(),
-                                        .place = &source->place,
-                                        .done = on_fetched};
+    page->fetch = (struct broker_fetch){
+        .topic = source->partition,
+        .range = {.start = BROKER_FETCH_AFTER,
+                  .after = {start.ledger, start.entry},
+                  .bytes_max = mqtt_buffer_size(source->shards->service->loop, FETCH_BYTES),
+                  .wait_ms = FETCH_WAIT_MS},
+        .user = mqtt_broker_user(),
+        .place = &source->place,
+        .done = on_fetched};
     rt_list_push_back(&source->pages, &page->link);
     broker_fetch_start(source->shards->service, &page->fetch);
     return page;
@@ -191,7 +206,8 @@ static void pages_trim(struct mqtt_source *source) {
     rt_list_each (node, &source->pages) count++;
     rt_list_each_safe (node, &source->pages) {
         struct mqtt_page *page = rt_container_of(node, struct mqtt_page, link);
-        bool fits = count-- <= CACHED_PAGES_MAX && source->page_bytes <= CACHED_BYTES_MAX;
+        bool fits = count-- <= CACHED_PAGES_MAX && source->memory.bytes <= CACHED_BYTES_MAX &&
+                    !rt_budget_is_scarce(source->memory.budget);
         bool is_wanted = page->count && mqtt_position_compare(slowest, page->last) < 0;
         if (!page->readers && !(fits && is_wanted)) page_free(page);
     }
@@ -227,6 +243,7 @@ void mqtt_page_reader_open(struct mqtt_page_reader *reader, struct mqtt_shards *
         source = RT_NEW(struct mqtt_source);
         source->shards = shards;
         source->key = key;
+        mqtt_usage_open_flight(&source->memory, shards->service->loop, space);
         source->partition = rt_bytes_skip(rt_buf_bytes(&key), space.size + 1);
         rt_list_init(&source->readers);
         rt_list_init(&source->pages);
@@ -251,6 +268,7 @@ void mqtt_page_reader_close(struct mqtt_page_reader *reader) {
     source->shards->shared[MQTT_PART_FEED] = table;
     mqtt_conversion_fini(&source->conversion);
     broker_fetch_place_fini(&source->place);
+    mqtt_usage_close(&source->memory);
     rt_buf_fini(&source->key);
     rt_free(source);
 }

@@ -27,7 +27,7 @@ struct mqtt_item {
 };
 
 struct mqtt_page {
-    struct mqtt_position after, last;  // it covers the entries between, and `last`
+    struct mqtt_position after, last;  // it covers the messages between, and `last`
     struct mqtt_item *items;
     size_t count;
     bool is_at_end;        // nothing behind `last` was readable
@@ -45,7 +45,7 @@ struct mqtt_page {
 };
 
 struct mqtt_page_reader {
-    struct mqtt_position after;  // the next page covers the entry behind this one
+    struct mqtt_position after;  // the next page covers what follows this position
     struct rt_flush *wake;       // is requested when the page that it waits for has come
 
     struct mqtt_source *source;  // private from here; NULL: it is closed
@@ -71,6 +71,12 @@ uint64_t mqtt_page_next_serial(const struct mqtt_page_reader *reader);
 
 static inline struct mqtt_position mqtt_position_behind(struct proto_ml_position entry) {
     return (struct mqtt_position){entry.ledger, entry.entry, UINT32_MAX};
+}
+
+// The end of the last entry that lies wholly before the position.
+static inline struct mqtt_position mqtt_position_of_whole_entries(struct mqtt_position position) {
+    if (position.index == UINT32_MAX) return position;
+    return (struct mqtt_position){position.ledger, position.entry - 1, UINT32_MAX};
 }
 
 #endif

@@ -97,6 +97,10 @@ void mqtt_feed_resume(struct mqtt_shard *shard) {
     mqtt_feeds_wake_stalled(feeds_of(shard));
 }
 
+void mqtt_feed_set_pausable(struct mqtt_feed *feed, bool is_pausable) {
+    feed->is_pausable = is_pausable;
+}
+
 static void feeds_stored(void *state) {
     mqtt_feeds_wake_stalled(state);
 }

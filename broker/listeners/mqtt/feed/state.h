@@ -32,7 +32,9 @@ struct mqtt_feed {
     struct rt_buf hold_name;
     struct rt_bytes space;  // the end of `hold_name`
     struct mqtt_rules_watch watch;
-    bool is_started;
+    struct rt_account *account;  // of the namespace's tenant
+    size_t work;                 // of offers, since the last look at the clock
+    bool is_started, is_pausable;
     struct mqtt_feed_topic *topics;  // by name
     struct mqtt_tap *by_source;
     unsigned behind_count;  // of taps
@@ -112,7 +114,9 @@ struct mqtt_tap {
     struct mqtt_tap_report report;
 
     struct rt_flush step;
+    struct rt_account_wait turn;
     struct rt_timer pause;
+    unsigned memory_waits;  // of the next item
     struct mqtt_page_reader reader;
     size_t next_item;                     // of the reader's page
     struct broker_entry_decoder *chunks;  // NULL: no message is incomplete

@@ -5,6 +5,13 @@
 
 enum {
     ITEMS_PER_STEP = 4096,
+    UNTIMED_WORK = 256,
+    BYTES_PER_WORK = 64,
+    // Each shard may copy a message. A large one waits for memory, but not for ever, since the page
+    // that has it may be what takes the memory.
+    LARGE_BYTES = 64 << 10,
+    MEMORY_WAIT_MS = 10,
+    MEMORY_WAITS_MAX = 100,
     BEHIND_MS = 1000,
     MISSES_MAX = 6,          // a former owner of the partition also finds a position behind its end
     CHUNKS_PATIENCE_S = 300  // for the rest of a message whose producer may have died
@@ -32,7 +39,9 @@ static void message_offer(struct mqtt_tap *tap, const struct mqtt_message *messa
                                .space = feed->space,
                                .source = tap->source,
                                .position = tap->position,
+                               .work = &feed->work,
                                .is_catching_up = !is_after(tap->position, tap->inherited)};
+    feed->work += message->payload.size / BYTES_PER_WORK;
     size_t first = message->retain ? MQTT_FEED_RETAINED : MQTT_FEED_SESSIONS;
     for (size_t i = first; i < MQTT_FEED_RECEIVERS; i++) {
         offer.cache = &feed->caches[i];
@@ -72,28 +81,65 @@ static void item_take(struct mqtt_tap *tap, const struct mqtt_item *item) {
         chunk_join(tap, item, is_new);
 }
 
-static bool is_stalled(const struct mqtt_feeds *feeds) {
-    return feeds->is_paused || mqtt_shard_is_pressed(feeds->shard);
+static bool is_stalled(const struct mqtt_feed *feed) {
+    return (feed->feeds->is_paused && feed->is_pausable) || mqtt_shard_is_pressed(feed->shard);
 }
 
 void mqtt_feeds_wake_stalled(struct mqtt_feeds *feeds) {
-    if (is_stalled(feeds)) return;
-    for (struct rt_list *node; (node = rt_list_pop_front(&feeds->stalled));)
-        mqtt_tap_step_later(rt_container_of(node, struct mqtt_tap, stalled_link));
+    rt_list_each_safe (node, &feeds->stalled) {
+        struct mqtt_tap *tap = rt_container_of(node, struct mqtt_tap, stalled_link);
+        if (is_stalled(tap->feed)) continue;
+        rt_list_remove(node);
+        mqtt_tap_step_later(tap);
+    }
+}
+
+// A tap that got no item is the next to go on, so that a busy one cannot starve it.
+static void stall(struct mqtt_tap *tap, bool has_taken) {
+    struct rt_list *stalled = &tap->feed->feeds->stalled;
+    rt_list_remove(&tap->stalled_link);
+    (has_taken ? rt_list_push_back : rt_list_push_front)(stalled, &tap->stalled_link);
+}
+
+static bool item_awaits_memory(struct mqtt_tap *tap, const struct mqtt_item *item) {
+    const struct mqtt_feed *feed = tap->feed;
+    if (item->kind != MQTT_ITEM_MESSAGE || item->message.payload.size < LARGE_BYTES) return false;
+    if (!rt_budget_is_tight(rt_flight_budget(feed->shard->loop, feed->account)) ||
+        ++tap->memory_waits > MEMORY_WAITS_MAX) {
+        tap->memory_waits = 0;
+        return false;
+    }
+    rt_timer_after(&tap->pause, MEMORY_WAIT_MS * RT_NS_PER_MS);
+    return true;
+}
+
+static bool must_yield(struct mqtt_feed *feed) {
+    if (++feed->work < UNTIMED_WORK) return false;
+    feed->work = 0;
+    return rt_account_should_yield(feed->account, feed->shard->loop);
+}
+
+static void on_turn(struct rt_account_wait *turn);
+
+static void turn_await(struct mqtt_tap *tap) {
+    rt_account_await_turn(tap->feed->account, tap->feed->shard->loop, &tap->turn, on_turn);
 }
 
 // Returns whether the page is finished. Otherwise the tap goes on later.
 static bool items_take(struct mqtt_tap *tap, const struct mqtt_page *page) {
-    struct mqtt_feeds *feeds = tap->feed->feeds;
-    size_t end = tap->next_item + ITEMS_PER_STEP;
-    if (end > page->count) end = page->count;
-    while (tap->next_item < end && !is_stalled(feeds))
+    for (size_t taken = 0; tap->next_item < page->count; taken++) {
+        if (is_stalled(tap->feed)) {
+            stall(tap, taken > 0);
+            return false;
+        }
+        if (taken && (taken == ITEMS_PER_STEP || must_yield(tap->feed))) {
+            turn_await(tap);
+            return false;
+        }
+        if (item_awaits_memory(tap, &page->items[tap->next_item])) return false;
         item_take(tap, &page->items[tap->next_item++]);
-    if (tap->next_item == page->count) return true;
-    if (!rt_list_is_linked(&tap->stalled_link))
-        rt_list_push_back(&feeds->stalled, &tap->stalled_link);
-    mqtt_feeds_wake_stalled(feeds);
-    return false;
+    }
+    return true;
 }
 
 // THE END OF A PAGE
@@ -107,7 +153,7 @@ static void chunks_drop(struct mqtt_tap *tap) {
 static void floor_raise(struct mqtt_tap *tap, bool is_at_end) {
     struct broker_message_id first;
     if (!tap->chunks || !broker_entry_decoder_oldest_chunk(tap->chunks, &first)) {
-        tap->floor = tap->reader.after;
+        tap->floor = mqtt_position_of_whole_entries(tap->reader.after);
         return chunks_drop(tap);
     }
     const struct mqtt_position floor = {first.ledger, first.entry - 1, UINT32_MAX};
@@ -260,9 +306,15 @@ static void tap_step(struct rt_flush *flush) {
                               rt_buf_bytes(&tap->name));
     }
     goal_find(tap);
+    if (rt_account_is_waiting(&tap->turn)) return;
+    if (!rt_account_work_begin(feed->account, feed->shard->loop)) return turn_await(tap);
     const struct mqtt_page *page = page_of(tap);
-    if (page && page->failure) return page_fail(tap, page);
-    if (page) page_take(tap, page);
+    if (page) (page->failure ? page_fail : page_take)(tap, page);
+    rt_account_work_end(feed->account, feed->shard->loop);
+}
+
+static void on_turn(struct rt_account_wait *turn) {
+    tap_step(&rt_container_of(turn, struct mqtt_tap, turn)->step);
 }
 
 static void on_pause_end(struct rt_timer *timer) {
@@ -298,6 +350,7 @@ void mqtt_tap_free(struct mqtt_tap *tap) {
     mqtt_tap_report_fini(tap);
     rt_flush_forget(tap->feed->shard->loop, &tap->step);
     rt_timer_cancel(&tap->pause);
+    rt_account_wait_cancel(&tap->turn);
     rt_list_remove(&tap->moved_link);
     rt_list_remove(&tap->stalled_link);
     HASH_DELETE(hh, tap->topic->taps, tap);

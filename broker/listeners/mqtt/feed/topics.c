@@ -158,6 +158,7 @@ struct mqtt_feed *mqtt_feed_of(struct mqtt_shard *shard, struct rt_bytes space) 
     feed = RT_NEW(struct mqtt_feed);
     feed->feeds = feeds;
     feed->shard = shard;
+    feed->account = mqtt_account_get(shard->loop, space);
     feed->dependents_version = 1;
     rt_buf_append(&feed->hold_name, RT_BYTES_LITERAL(MQTT_PRODUCER_PREFIX));
     rt_buf_append(&feed->hold_name, space);
@@ -174,6 +175,7 @@ void mqtt_feed_free(struct mqtt_feed *feed) {
     while (feed->topics) mqtt_feed_topic_free(feed->topics);
     mqtt_rules_watch_end(&feed->watch);
     HASH_DEL(feed->feeds->by_space, feed);
+    rt_account_drop(feed->account);
     rt_buf_fini(&feed->hold_name);
     rt_free(feed);
 }

@@ -17,7 +17,8 @@ enum {
 // READING AND TIME
 
 static bool waits_for_server(const struct mqtt_conn *conn) {
-    return conn->is_throttled || conn->login || broker_connection_is_pending(&conn->net.admission);
+    return conn->is_throttled || conn->login || rt_list_is_linked(&conn->waiting) ||
+           broker_connection_is_pending(&conn->net.admission);
 }
 
 // A full socket alone does not stop the reading, since a slow device still pings and publishes.
@@ -58,9 +59,17 @@ static bool reads_stream(const struct mqtt_conn *conn) {
     return conn->state == MQTT_CONN_AWAITS_LOGIN || mqtt_conn_takes_packets(conn);
 }
 
+static uint64_t output_check_ns(const struct mqtt_conn *conn) {
+    const uint64_t gap_ns = MQTT_OUTPUT_CHECK_MS * RT_NS_PER_MS,
+                   now_ns = rt_loop_now(conn->front->loop);
+    return now_ns + gap_ns - (now_ns - conn->output_ns) % gap_ns;
+}
+
 void mqtt_conn_steer(struct mqtt_conn *conn) {
     uint64_t deadline_ns =
         conn->has_backlog && mqtt_conn_takes_packets(conn) ? 0 : deadline_of(conn);
+    if (conn->watches_output && output_check_ns(conn) < deadline_ns)
+        deadline_ns = output_check_ns(conn);
     broker_net_conn_set_reading(&conn->net, reads_stream(conn));
     if (deadline_ns == UINT64_MAX) return rt_timer_cancel(&conn->timer);
     rt_timer_at(&conn->timer, deadline_ns);
@@ -68,6 +77,7 @@ void mqtt_conn_steer(struct mqtt_conn *conn) {
 
 void mqtt_conn_become(struct mqtt_conn *conn, enum mqtt_conn_state state) {
     assert(state >= conn->state);
+    if (state > MQTT_CONN_OPEN) rt_list_remove(&conn->waiting);
     conn->state = (uint8_t)state;
     conn->since_ns = rt_loop_now(conn->front->loop);
     mqtt_conn_steer(conn);

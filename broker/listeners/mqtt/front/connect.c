@@ -8,6 +8,7 @@
 #include "broker/listeners/mqtt/front/conn.h"
 #include "broker/listeners/mqtt/front/output.h"
 #include "broker/listeners/mqtt/front/requests.h"
+#include "broker/listeners/mqtt/front/room.h"
 #include "broker/service/documents/snapshot.h"
 
 enum { ASSIGNED_ID_SIZE = 24, CERTIFIED_NAME_SIZE = 256, PROPERTIES_SIZE_MAX = 128 };
@@ -99,8 +100,11 @@ static void session_open(struct mqtt_conn *conn, const struct broker_identity *i
     uint8_t refusal =
         request.has_will ? mqtt_publish_refusal(conn, &request.device, &request.will) : 0;
     if (refusal) return mqtt_conn_end(conn, refusal, "the will could not be published");
+    refusal = mqtt_room_enter(conn);
+    if (refusal) return mqtt_conn_end(conn, refusal, "the tenant's memory is used up");
     broker_net_conn_logged_in(&conn->net);
-    conn->channel = mqtt_channel_open(conn->front->links, &request, conn);
+    conn->channel = mqtt_channel_open(conn->front->links, &request,
+                                      &conn->front->rooms[conn->net.endpoint]->channels, conn);
     rt_buf_fini(&conn->connect);
     mqtt_conn_become(conn, MQTT_CONN_AWAITS_SESSION);
 }

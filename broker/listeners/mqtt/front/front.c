@@ -4,6 +4,8 @@
 
 #include "broker/config/config.h"
 #include "broker/listeners/mqtt/front/connect.h"
+#include "broker/listeners/mqtt/front/input.h"
+#include "broker/listeners/mqtt/front/room.h"
 #include "broker/listeners/mqtt/front/serving.h"
 
 enum { READ_BYTES_MAX = 64 << 10, STALL_MS = 10 * 60 * 1000, LAST_WORDS_MS = 2500 };
@@ -40,7 +42,6 @@ struct broker_net *mqtt_front_net_new(struct mqtt_server *servers) {
                                      .loop = servers->loop,
                                      .loop_count = servers->count,
                                      .stream = stream,
-                                     .buffer_bytes = (size_t)settings->buffer_bytes,
                                      .login_ms = (uint64_t)settings->connect_timeout_ms,
                                      .resumes_tls_sessions = true,
                                      .drain_spread_ms = (uint64_t)settings->stop_ms,
@@ -69,7 +70,7 @@ void mqtt_front_open(struct mqtt_server *server, const struct mqtt_caller *calle
     front->links = mqtt_front_end_open(caller, &mqtt_serving_events);
     front->home = broker_net_loop(server->net, server->index);
     front->home->owner = front;
-    rt_list_init(&front->hoarders);
+    mqtt_rooms_open(front, mqtt_input_resume);
     rt_flush_init(&front->turn_end, on_turn_end, "mqtt.turn_end");
 }
 
@@ -94,6 +95,7 @@ void mqtt_front_close(struct mqtt_server *server) {
     struct mqtt_front *front = server->front;
     assert(!front->home->conn_count && !front->payload_count);
     mqtt_front_end_close(front->links);
+    mqtt_rooms_close(front);
     for (size_t i = 0; i < server->endpoints->count; i++) mqtt_rules_drop(front->rules[i]);
     rt_flush_forget(front->loop, &front->turn_end);
     rt_buf_fini(&front->scratch);

@@ -6,6 +6,7 @@
 #include "broker/listeners/mqtt/front/connect.h"
 #include "broker/listeners/mqtt/front/output.h"
 #include "broker/listeners/mqtt/front/requests.h"
+#include "broker/listeners/mqtt/front/room.h"
 #include "broker/listeners/mqtt/front/websocket.h"
 #include "runtime/login/login_budget.h"
 
@@ -13,7 +14,8 @@ enum {
     TYPE_SHIFT = 4,
     VERSION_END_MAX = 14,  // a CONNECT has its version within this many bytes
     PROGRESS_MIN = 512,    // such a part of a large packet is a sign of life
-    HOARD_MIN = 4 << 10
+    RESERVED_MIN = 4 << 10,
+    UNTIMED_PACKETS = 32  // between two looks at the clock
 };
 
 // PACKETS
@@ -65,7 +67,7 @@ static void large_packet_reject(struct mqtt_conn *conn, struct rt_bytes head) {
     mqtt_conn_reject(conn, PROTO_MQTT_PACKET_TOO_LARGE, "a packet exceeds mqttMessageMaxLength");
 }
 
-// Returns 0 if the first packet is incomplete, or if its header has ended the connection.
+// Returns 0 if the header of the first packet is incomplete, or has ended the connection.
 static size_t packet_measure(struct mqtt_conn *conn, struct rt_bytes bytes) {
     size_t size = 0;
     if (conn->state == MQTT_CONN_NEW && bytes.data[0] != PROTO_MQTT_CONNECT << TYPE_SHIFT)
@@ -75,50 +77,36 @@ static size_t packet_measure(struct mqtt_conn *conn, struct rt_bytes bytes) {
         mqtt_conn_reject(conn, PROTO_MQTT_MALFORMED_PACKET, "the length of a packet is invalid");
     else if (size > (size_t)conn->front->settings->packet_bytes_max)
         large_packet_reject(conn, bytes);
-    else if (size <= bytes.size)
+    else
         return size;
     return 0;
 }
 
+// Acknowledgements and pings give memory back or need none.
+static bool packet_may_begin(struct mqtt_conn *conn, uint8_t type, size_t handled) {
+    bool has_filters = type == PROTO_MQTT_SUBSCRIBE || type == PROTO_MQTT_UNSUBSCRIBE;
+    if (conn->state != MQTT_CONN_OPEN) return true;
+    if (handled && (has_filters || handled % UNTIMED_PACKETS == 0) && !mqtt_room_has_time(conn))
+        return false;
+    return (type != PROTO_MQTT_PUBLISH && !has_filters) || mqtt_room_admits_request(conn);
+}
+
 // Returns the bytes that have to be kept.
 static struct rt_bytes packets_handle(struct mqtt_conn *conn, struct rt_bytes bytes) {
-    while (bytes.size && mqtt_conn_takes_packets(conn)) {
+    for (size_t handled = 0; bytes.size && mqtt_conn_takes_packets(conn); handled++) {
         size_t size = packet_measure(conn, bytes);
-        if (!size) break;
+        if (size > bytes.size && size >= RESERVED_MIN && conn->state == MQTT_CONN_OPEN)
+            (void)mqtt_room_reserve(conn, size);
+        if (!size || size > bytes.size ||
+            !packet_may_begin(conn, bytes.data[0] >> TYPE_SHIFT, handled))
+            break;
+        mqtt_room_end_reservation(conn);
         packet_handle(conn, RT_BYTES(bytes.data, size));
         bytes = rt_bytes_skip(bytes, size);
     }
     if (conn->state > MQTT_CONN_OPEN) bytes.size = 0;
     conn->has_backlog = bytes.size && !mqtt_conn_takes_packets(conn);
     return bytes;
-}
-
-// INCOMPLETE PACKETS. When they exceed the budget, the device that has been sending its packet for
-// the longest time is disconnected. Waiting for memory would let silent devices block the others.
-
-static void hoard_forget(struct mqtt_conn *conn) {
-    conn->front->hoarded_bytes -= conn->hoarded_bytes;
-    conn->hoarded_bytes = 0;
-    rt_list_remove(&conn->hoarder);
-}
-
-static void input_drop(struct mqtt_conn *conn) {
-    hoard_forget(conn);
-    rt_buf_fini(&conn->input);
-}
-
-static void hoard_note(struct mqtt_conn *conn) {
-    struct mqtt_front *front = conn->front;
-    if (conn->has_backlog || conn->input.size < HOARD_MIN) return;
-    if (!conn->hoarded_bytes) rt_list_push_back(&front->hoarders, &conn->hoarder);
-    front->hoarded_bytes += conn->input.size - conn->hoarded_bytes;
-    conn->hoarded_bytes = (uint32_t)conn->input.size;
-    while (front->hoarded_bytes - conn->hoarded_bytes > front->home->budget->limit_bytes) {
-        struct mqtt_conn *oldest = rt_container_of(front->hoarders.next, struct mqtt_conn, hoarder);
-        input_drop(oldest);
-        mqtt_conn_end(oldest, PROTO_MQTT_SERVER_BUSY,
-                      "incomplete packets exceed geminga.mqttBufferBytes");
-    }
 }
 
 // INPUT
@@ -128,7 +116,7 @@ static void kept_packets_handle(struct mqtt_conn *conn) {
     struct rt_buf kept = {0};
     if (rest.size == conn->input.size) return;
     if (rest.size) rt_buf_append(&kept, rest);
-    input_drop(conn);
+    rt_buf_fini(&conn->input);
     conn->input = kept;
 }
 
@@ -147,7 +135,7 @@ static void input_settle(struct mqtt_conn *conn) {
     if (rt_conn_awaits_login(&conn->net.stream))
         rt_conn_login_charge(&conn->net.stream, bytes_before_login(conn));
     else
-        hoard_note(conn);
+        mqtt_room_charge_input(conn);
     if (conn->has_left && !conn->has_backlog) lost_conn_leave(conn);
     if (!mqtt_conn_takes_packets(conn)) mqtt_conn_steer(conn);
 }
@@ -155,6 +143,12 @@ static void input_settle(struct mqtt_conn *conn) {
 void mqtt_input_continue(struct mqtt_conn *conn) {
     kept_packets_handle(conn);
     input_settle(conn);
+}
+
+void mqtt_input_resume(struct mqtt_conn *conn) {
+    conn->since_ns = rt_loop_now(conn->front->loop);
+    mqtt_input_continue(conn);
+    mqtt_conn_steer(conn);
 }
 
 static void websocket_feed(struct mqtt_conn *conn, struct rt_bytes bytes) {
@@ -172,16 +166,17 @@ void mqtt_input_feed(struct mqtt_conn *conn, struct rt_bytes bytes) {
         conn->since_ns = rt_loop_now(conn->front->loop);
     if (conn->websocket) return websocket_feed(conn, bytes);
     if (conn->input.size) {
-        rt_buf_append(&conn->input, bytes);
+        mqtt_conn_keep(conn, bytes);
         return mqtt_input_continue(conn);
     }
     struct rt_bytes rest = packets_handle(conn, bytes);
-    if (rest.size) rt_buf_append(&conn->input, rest);
+    if (rest.size) mqtt_conn_keep(conn, rest);
     input_settle(conn);
 }
 
 void mqtt_input_end(struct mqtt_conn *conn) {
+    rt_list_remove(&conn->waiting);
     if (conn->state == MQTT_CONN_OPEN) kept_packets_handle(conn);
     lost_conn_leave(conn);
-    input_drop(conn);
+    mqtt_room_leave(conn);
 }

@@ -4,12 +4,16 @@
 
 #include "broker/listeners/mqtt/front/websocket.h"
 
-enum { IN_PLACE_MAX = 4 << 10 };  // larger packets refer to their payload
 enum { ALIASES_MAX = 32, ALIASED_NAME_MAX = 256 };
 enum { ALIAS_GROWTH_MAX = 5 };  // the property, and one more byte in each of two lengths
 
+static void output_begin(struct mqtt_conn *conn) {
+    if (!rt_conn_queued_bytes(&conn->net.stream)) conn->output_ns = rt_loop_now(conn->front->loop);
+}
+
 static void answer_send(struct mqtt_conn *conn, struct rt_bytes packet) {
     if (!packet.size) return;
+    output_begin(conn);
     if (rt_conn_is_full(&conn->net.stream)) conn->unread_bytes += (uint32_t)packet.size;
     if (conn->websocket) mqtt_websocket_begin_frame(conn, packet.size);
     rt_conn_send(&conn->net.stream, packet);
@@ -37,13 +41,14 @@ void mqtt_output_ack(struct mqtt_conn *conn, enum proto_mqtt_type type, uint16_t
 }
 
 // A large message for many devices, such as a firmware, must not be copied for each of them.
-static struct rt_slice payload_share(struct mqtt_front *front, struct rt_bytes payload) {
+static struct rt_slice payload_share(const struct mqtt_conn *conn, struct rt_bytes payload) {
+    struct mqtt_front *front = conn->front;
     for (size_t i = 0; i < MQTT_FRONT_PAYLOADS; i++) {
         if (rt_bytes_equal(rt_slice_bytes(front->payloads[i]), payload)) return front->payloads[i];
     }
     struct rt_slice *oldest = &front->payloads[front->payload_count++ % MQTT_FRONT_PAYLOADS];
     rt_slice_drop(oldest);
-    *oldest = rt_slice_copy(rt_loop_slabs(front->loop), front->home->budget, payload);
+    *oldest = rt_slice_copy(rt_loop_slabs(front->loop), mqtt_conn_budget(conn), payload);
     return *oldest;
 }
 
@@ -52,14 +57,14 @@ static void large_publish_send(struct mqtt_conn *conn, const struct proto_mqtt_d
     struct rt_writer w = rt_writer_into(&head);
     proto_mqtt_encode_delivery_head(&w, publish, conn->version);
     rt_conn_send(&conn->net.stream, rt_buf_bytes(&head));
-    rt_conn_send_slice(&conn->net.stream, payload_share(conn->front, publish->payload));
+    rt_conn_send_slice(&conn->net.stream, payload_share(conn, publish->payload));
     rt_buf_fini(&head);
 }
 
 static void publish_send(struct mqtt_conn *conn, const struct proto_mqtt_delivery *publish,
                          size_t size) {
     if (conn->websocket) mqtt_websocket_begin_frame(conn, size);
-    if (size > IN_PLACE_MAX) return large_publish_send(conn, publish);
+    if (size > MQTT_COPIED_PAYLOAD_MAX) return large_publish_send(conn, publish);
     struct rt_writer w = rt_writer_over(rt_conn_reserve(&conn->net.stream, size), size);
     proto_mqtt_encode_delivery_head(&w, publish, conn->version);
     rt_write_bytes(&w, publish->payload);
@@ -80,8 +85,15 @@ static void alias_use(struct mqtt_conn *conn, struct proto_mqtt_delivery *publis
 
 // The shard stops sending to a full socket by itself. This is for very many of them at once.
 static bool must_shed(const struct mqtt_conn *conn) {
-    const struct rt_budget *budget = conn->net.home->budget;
-    return rt_conn_is_full(&conn->net.stream) && rt_budget_used(budget) > budget->limit_bytes;
+    const struct rt_budget *budget = mqtt_conn_budget(conn);
+    if (!rt_conn_is_full(&conn->net.stream)) return false;
+    return rt_budget_is_tight(budget) ||
+           rt_budget_used(budget) > (size_t)conn->front->settings->buffer_bytes;
+}
+
+bool mqtt_output_is_older(const struct mqtt_conn *conn, uint64_t age_ms) {
+    return rt_loop_now(conn->front->loop) - conn->output_ns >= age_ms * RT_NS_PER_MS &&
+           rt_conn_queued_bytes(&conn->net.stream);
 }
 
 bool mqtt_output_delivery(struct mqtt_conn *conn, const struct mqtt_delivery *delivery) {
@@ -105,6 +117,7 @@ bool mqtt_output_delivery(struct mqtt_conn *conn, const struct mqtt_delivery *de
         alias_use(conn, &publish);
         size = proto_mqtt_delivery_size(&publish, conn->version);
     }
+    output_begin(conn);
     publish_send(conn, &publish, size);
     mqtt_front_count(front, &front->sent);
     return true;

@@ -4,10 +4,16 @@
 
 #include "broker/listeners/mqtt/front/conn.h"
 #include "broker/listeners/mqtt/front/output.h"
+#include "broker/listeners/mqtt/front/room.h"
 #include "broker/listeners/mqtt/rules/conversion.h"
 #include "proto/mqtt/names.h"
 
-enum { ALIAS_BYTES_MAX = 128 << 10, IDS_STEP = 16 };
+enum {
+    ALIAS_BYTES_MAX = 128 << 10,
+    ASSURED_ALIAS_BYTES = 2 << 10,
+    IDS_STEP = 16,
+    PACKET_FILTERS_MAX = 10000
+};
 
 static void request_send(struct mqtt_conn *conn, const struct mqtt_request *request,
                          bool needs_answer) {
@@ -31,9 +37,12 @@ static uint8_t permission_refusal(const struct mqtt_conn *conn, bool is_permitte
 static void alias_apply(struct mqtt_conn *conn, uint16_t alias, struct rt_bytes *name) {
     if (alias > conn->front->settings->aliases_max)
         return mqtt_conn_reject(conn, PROTO_MQTT_ALIAS_INVALID, "the alias is above the maximum");
-    if (name->size && mqtt_aliases_define(&conn->aliases_in, alias, *name) > ALIAS_BYTES_MAX)
+    size_t bytes = name->size ? mqtt_aliases_define(&conn->aliases_in, alias, *name) : 0;
+    if (bytes > ALIAS_BYTES_MAX)
         return mqtt_conn_reject(conn, PROTO_MQTT_QUOTA_EXCEEDED,
                                 "the names of aliases exceed 128 KiB");
+    if (bytes && !mqtt_room_set_alias_bytes(conn, bytes) && bytes > ASSURED_ALIAS_BYTES)
+        return mqtt_conn_finish(conn, PROTO_MQTT_QUOTA_EXCEEDED, "the tenant's memory is used up");
     *name = mqtt_aliases_name(conn->aliases_in, alias);
     if (!name->size) mqtt_conn_reject(conn, PROTO_MQTT_PROTOCOL_ERROR, "the alias is unknown");
 }
@@ -135,6 +144,15 @@ void mqtt_requests_acknowledge(struct mqtt_conn *conn, const struct proto_mqtt_p
 
 // SUBSCRIBING
 
+// A filter of three bytes on the wire takes a hundred in memory.
+static bool filter_count_fits(struct mqtt_conn *conn, const struct proto_mqtt_packet *packet) {
+    if (packet->count <= PACKET_FILTERS_MAX ||
+        packet->count <= (size_t)conn->front->settings->filters_max)
+        return true;
+    mqtt_conn_reject(conn, PROTO_MQTT_QUOTA_EXCEEDED, "a packet has too many filters");
+    return false;
+}
+
 // The limit of the index bounds the time that one packet takes.
 static uint8_t filter_refusal(const struct mqtt_conn *conn, struct rt_bytes filter, size_t index) {
     const struct mqtt_actor actor = mqtt_actor_of_device(mqtt_channel_device(conn->channel));
@@ -157,6 +175,7 @@ static void filters_send(struct mqtt_conn *conn, enum mqtt_request_type type,
 }
 
 void mqtt_requests_subscribe(struct mqtt_conn *conn, const struct proto_mqtt_packet *packet) {
+    if (!filter_count_fits(conn, packet)) return;
     struct mqtt_filter_request *filters = rt_alloc_zero(packet->count, sizeof(*filters));
     struct rt_reader r = rt_reader_over(packet->list);
     for (size_t i = 0; i < packet->count; i++) {
@@ -168,6 +187,7 @@ void mqtt_requests_subscribe(struct mqtt_conn *conn, const struct proto_mqtt_pac
 }
 
 void mqtt_requests_unsubscribe(struct mqtt_conn *conn, const struct proto_mqtt_packet *packet) {
+    if (!filter_count_fits(conn, packet)) return;
     struct mqtt_filter_request *filters = rt_alloc_zero(packet->count, sizeof(*filters));
     struct rt_reader r = rt_reader_over(packet->list);
     for (size_t i = 0; i < packet->count; i++) proto_mqtt_next_filter(&r, &filters[i].filter);

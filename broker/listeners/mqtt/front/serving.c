@@ -5,12 +5,41 @@
 #include "broker/listeners/mqtt/front/input.h"
 #include "broker/listeners/mqtt/front/output.h"
 #include "broker/listeners/mqtt/front/requests.h"
+#include "broker/listeners/mqtt/front/room.h"
 #include "broker/listeners/mqtt/front/websocket.h"
+
+// A device that has had unread output for this time loses its next delivery, or its connection, if
+// its tenant's memory is used up. After MQTT_OUTPUT_CHECK_MS it is enough that the memory is tight.
+enum { FULL_PATIENCE_MS = 250, WATCHED_BYTES = 2 << 10 };
+
+static void output_watch(struct mqtt_conn *conn) {
+    if (conn->watches_output || rt_conn_queued_bytes(&conn->net.stream) < WATCHED_BYTES) return;
+    conn->watches_output = true;
+    mqtt_conn_steer(conn);
+}
+
+static void slow_conn_close(struct mqtt_conn *conn) {
+    mqtt_conn_end(conn, PROTO_MQTT_SERVER_BUSY,
+                  "the client reads slowly, and its tenant's memory is used up");
+    rt_conn_close(&conn->net.stream, RT_EBUSY);
+}
 
 // THE CHANNEL
 
+// A shard in another process does not see this one's memory.
 static bool on_deliver(void *owner, const struct mqtt_delivery *delivery) {
-    return mqtt_output_delivery(owner, delivery);
+    struct mqtt_conn *conn = owner;
+    if (!mqtt_output_is_older(conn, FULL_PATIENCE_MS) ||
+        rt_budget_admits(mqtt_conn_budget(conn), MQTT_USAGE_STEP)) {
+        bool is_sent = mqtt_output_delivery(conn, delivery);
+        output_watch(conn);
+        return is_sent;
+    }
+    if (delivery->qos || delivery->retain)
+        slow_conn_close(conn);
+    else
+        mqtt_front_count(conn->front, &conn->front->dropped);
+    return false;
 }
 
 static void on_release(void *owner, uint16_t packet_id, uint8_t code) {
@@ -50,11 +79,13 @@ static void on_frame(struct rt_conn *stream, const struct rt_frame *frame) {
 static void on_full(struct rt_conn *stream) {
     struct mqtt_conn *conn = conn_of(stream);
     if (conn->channel) mqtt_channel_set_blocked(conn->channel, true);
+    output_watch(conn);
 }
 
 static void on_drained(struct rt_conn *stream) {
     struct mqtt_conn *conn = conn_of(stream);
     conn->unread_bytes = 0;
+    conn->output_ns = rt_loop_now(conn->front->loop);
     if (conn->channel) mqtt_channel_set_blocked(conn->channel, false);
     mqtt_conn_steer(conn);
 }
@@ -86,7 +117,11 @@ static bool has_sent_connect(const struct broker_net_conn *net) {
 
 static void on_timer(struct rt_timer *timer) {
     struct mqtt_conn *conn = rt_container_of(timer, struct mqtt_conn, timer);
-    if (conn->has_backlog) mqtt_input_continue(conn);
+    if (!rt_conn_queued_bytes(&conn->net.stream)) conn->watches_output = false;
+    if (conn->watches_output && mqtt_output_is_older(conn, MQTT_OUTPUT_CHECK_MS) &&
+        rt_budget_is_tight(mqtt_conn_budget(conn)))
+        return slow_conn_close(conn);
+    if (conn->has_backlog && mqtt_conn_takes_packets(conn)) mqtt_room_await_turn(conn);
     mqtt_conn_check_time(conn);
 }
 
@@ -97,7 +132,8 @@ static void on_incoming(const struct broker_net_incoming *incoming) {
     conn->packet_size_max = PROTO_MQTT_PACKET_SIZE_MAX;
     if (front->server->endpoints->items[incoming->endpoint].has_websocket)
         conn->websocket = mqtt_websocket_new();
-    rt_list_init(&conn->hoarder);
+    rt_list_init(&conn->reserving);
+    rt_list_init(&conn->waiting);
     broker_expiry_init(&conn->expiry, front->loop, front->server->auth, mqtt_connect_expired);
     rt_timer_init(&conn->timer, front->loop, on_timer, "mqtt.connection");
     broker_net_conn_accept(&conn->net, incoming);

@@ -12,7 +12,30 @@
 #include "broker/service/net/net.h"
 #include "proto/mqtt/packets.h"
 
-enum { MQTT_FRONT_PAYLOADS = 16 };
+enum { MQTT_FRONT_PAYLOADS = 16, MQTT_OUTPUT_CHECK_MS = 5000 };
+
+enum mqtt_wait {
+    MQTT_WAITS_FOR_TURN,
+    MQTT_WAITS_TO_REQUEST,
+    MQTT_WAITS_TO_RESERVE,
+    MQTT_WAIT_REASONS
+};
+
+// What the connections of one namespace take on this loop (room.h).
+struct mqtt_room {
+    struct mqtt_front *front;
+    struct mqtt_channel_memory channels;  // its state also has the connections
+    struct mqtt_usage input;              // in flight: kept input, and reservations
+    size_t reserved_bytes;
+    size_t assured_bytes;      // of requests, and of reservations, whatever else the tenant holds
+    struct rt_list reserving;  // connections with a large incomplete packet, the oldest first
+    struct rt_list waiting[MQTT_WAIT_REASONS];
+    struct mqtt_conn *resumed;  // while it handles its packets
+    enum mqtt_wait last_reason;
+    struct rt_account_wait turn;
+    struct rt_timer check;  // while connections wait for memory
+    uint64_t sweep_ns;
+};
 
 struct mqtt_front {
     struct mqtt_server *server;
@@ -23,8 +46,9 @@ struct mqtt_front {
     struct mqtt_rules *rules[BROKER_ENDPOINTS_MAX];  // by endpoint; NULL: not known yet
     uint64_t rate_ns;  // when the accepted CONNECT packets would have ended at the permitted rate
 
-    struct rt_list hoarders;  // connections with a large incomplete packet, the oldest first
-    size_t hoarded_bytes;
+    struct mqtt_room *rooms[BROKER_ENDPOINTS_MAX];  // by endpoint; those of a namespace share one
+    size_t reserved_bytes;                          // of all rooms
+    void (*resume)(struct mqtt_conn *conn);
 
     struct rt_flush turn_end;  // publishes the next three, and drops `payloads`
     int64_t received, sent, dropped;
@@ -51,9 +75,9 @@ enum mqtt_conn_state {
 struct mqtt_conn {
     struct broker_net_conn net;
     struct mqtt_front *front;
-    struct rt_list hoarder;
-    struct mqtt_channel *channel;      // from AWAITS_SESSION to FINISHING
-    struct broker_login_check *login;  // NULL: none is under way
+    struct rt_list reserving, waiting;  // in the lists of its room
+    struct mqtt_channel *channel;       // from AWAITS_SESSION to FINISHING
+    struct broker_login_check *login;   // NULL: none is under way
     struct mqtt_websocket *websocket;
     struct rt_buf input;    // received, and not handled yet
     struct rt_buf connect;  // the CONNECT, until the channel has it
@@ -64,8 +88,10 @@ struct mqtt_conn {
     struct rt_timer timer;
     uint64_t since_ns;       // of the state; while OPEN, of the last packet
     const char *end_reason;  // static; with `end_code` while FINISHING
-    uint32_t hoarded_bytes;
-    uint32_t unanswered;        // requests
+    uint64_t output_ns;      // since when it has had output queued without a break
+    uint32_t reserved_bytes, input_bytes, alias_bytes;  // that are charged, like the next
+    uint32_t state_bytes;                               // 0: it has not entered its room
+    uint32_t unanswered;                                // requests
     uint32_t unread_bytes;      // of answers that were queued since the stream became full
     uint32_t packet_size_max;   // that the device accepts
     uint32_t session_expiry_s;  // as the device has asked for it
@@ -73,9 +99,10 @@ struct mqtt_conn {
     uint8_t state, version, end_code;
     uint8_t auth_method;  // an index into the table of connect.c; 0: none
     bool has_assigned_id : 1, has_server_keep_alive : 1;
-    bool is_throttled : 1;  // the channel is full
-    bool has_backlog : 1;   // `input` may have whole packets
-    bool has_left : 1;      // nothing follows `input`
+    bool is_throttled : 1;    // the channel is full
+    bool has_backlog : 1;     // `input` may have whole packets
+    bool watches_output : 1;  // its timer checks whether it reads
+    bool has_left : 1;        // nothing follows `input`
 };
 
 static inline struct mqtt_conn *mqtt_conn_of(struct broker_net_conn *net) {
@@ -84,6 +111,22 @@ static inline struct mqtt_conn *mqtt_conn_of(struct broker_net_conn *net) {
 
 static inline const struct mqtt_rules *mqtt_conn_rules(const struct mqtt_conn *conn) {
     return conn->front->rules[conn->net.endpoint];
+}
+
+// Appends to `input`. A packet with a reservation gets no more memory than it needs.
+static inline void mqtt_conn_keep(struct mqtt_conn *conn, struct rt_bytes bytes) {
+    struct rt_buf *input = &conn->input;
+    size_t size = input->size + bytes.size;
+    if (conn->reserved_bytes && size > input->capacity) {
+        input->capacity = size > conn->reserved_bytes ? size : conn->reserved_bytes;
+        input->data = rt_realloc(input->data, input->capacity);
+    }
+    rt_buf_append(input, bytes);
+}
+
+// The memory in flight of its namespace's tenant.
+static inline struct rt_budget *mqtt_conn_budget(const struct mqtt_conn *conn) {
+    return conn->front->rooms[conn->net.endpoint]->input.budget;
 }
 
 static inline struct mqtt_actor mqtt_actor_of_device(const struct mqtt_device_facts *device) {

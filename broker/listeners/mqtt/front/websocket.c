@@ -148,7 +148,7 @@ static const char *frames_feed(struct mqtt_conn *conn, struct rt_bytes *bytes) {
     *bytes = rt_bytes_skip(*bytes, websocket_parser_feed(&websocket->frames, *bytes, &event));
     switch (event.type) {
     case WEBSOCKET_NOTHING: break;
-    case WEBSOCKET_MESSAGE: rt_buf_append(&conn->input, event.data); break;
+    case WEBSOCKET_MESSAGE: mqtt_conn_keep(conn, event.data); break;
     case WEBSOCKET_CONTROL: control_take(conn, &event); break;
     case WEBSOCKET_FAILED: websocket->status = event.status; break;
     }

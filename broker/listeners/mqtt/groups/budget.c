@@ -7,17 +7,34 @@
 enum {
     BYTES_PER_CONSUMER = 8 << 10,
     SHARE_BYTES_MAX = 256 << 10,
+    ROOM_DIVISOR = 4,  // the part of the tenant's memory in flight that its groups may read ahead
     CHECK_GAP_MS = 10,
     SHED_AFTER_MS = 200
 };
 
+static size_t configured_bytes(const struct mqtt_budget *budget) {
+    const struct mqtt_server *server = budget->shards->server;
+    return (size_t)server->settings->group_bytes / server->count;
+}
+
+size_t mqtt_budget_limit(const struct mqtt_budget *budget) {
+    const struct mqtt_server *server = budget->shards->server;
+    size_t room = rt_budget_room(rt_flight_budget(server->loop, budget->consumers.account)) /
+                  ROOM_DIVISOR / server->count;
+    return room < configured_bytes(budget) ? room : configured_bytes(budget);
+}
+
 // CONSUMERS
 
 bool mqtt_budget_admits_consumer(const struct mqtt_budget *budget) {
-    if (budget->user_count * BYTES_PER_CONSUMER < budget->bytes_max) return true;
+    bool is_within_key = budget->consumers.bytes < configured_bytes(budget);
+    if (is_within_key &&
+        mqtt_usage_admits(&budget->consumers, BYTES_PER_CONSUMER, budget->shards->server->count))
+        return true;
     if (rt_log_allows(&budget->shards->service->log_limit, "mqtt"))
-        rt_log_warn("mqtt", "geminga.mqttSharedGroupBytes allows no more consumers count=%zu",
-                    budget->user_count);
+        rt_log_warn("mqtt", "%s allows no more consumers count=%zu namespace=%.*s",
+                    is_within_key ? "the tenant's memory" : "geminga.mqttSharedGroupBytes",
+                    budget->user_count, (int)budget->hh.keylen, (const char *)budget->space);
     return false;
 }
 
@@ -26,25 +43,27 @@ void mqtt_budget_join(struct mqtt_budget *budget, struct mqtt_budget_user *user,
     *user = (struct mqtt_budget_user){.budget = budget, .shed = shed};
     rt_list_push_back(&budget->users, &user->link);
     budget->user_count++;
+    mqtt_usage_add(&budget->consumers, BYTES_PER_CONSUMER);
 }
 
 void mqtt_budget_leave(struct mqtt_budget_user *user) {
     rt_list_remove(&user->link);
     user->budget->user_count--;
+    mqtt_usage_remove(&user->budget->consumers, BYTES_PER_CONSUMER);
 }
 
 // Half of the budget is left for the entries that are begun.
 size_t mqtt_budget_share(const struct mqtt_budget *budget) {
     assert(budget->user_count);
-    size_t share = budget->bytes_max / 2 / budget->user_count;
+    size_t share = mqtt_budget_limit(budget) / 2 / budget->user_count;
     return share < SHARE_BYTES_MAX ? share : SHARE_BYTES_MAX;
 }
 
 // WAITING
 
 static void users_shed(struct mqtt_budget *budget) {
-    for (size_t left = budget->user_count; left && budget->held_bytes > budget->bytes_max / 2;
-         left--) {
+    for (size_t left = budget->user_count;
+         left && budget->held_bytes > mqtt_budget_limit(budget) / 2; left--) {
         struct mqtt_budget_user *user =
             rt_container_of(rt_list_pop_front(&budget->users), struct mqtt_budget_user, link);
         rt_list_push_back(&budget->users, &user->link);
@@ -56,7 +75,7 @@ static void room_check(struct rt_timer *timer) {
     struct mqtt_budget *budget = rt_container_of(timer, struct mqtt_budget, timer);
     struct rt_list due;
     if (rt_list_is_empty(&budget->waits)) return;
-    if (budget->held_bytes > budget->bytes_max) {
+    if (budget->held_bytes > mqtt_budget_limit(budget)) {
         if (rt_loop_now(timer->loop) < budget->shed_at_ns)
             return rt_timer_after(timer, CHECK_GAP_MS * RT_NS_PER_MS);
         users_shed(budget);
@@ -78,12 +97,16 @@ void mqtt_budget_await(struct mqtt_budget *budget, struct mqtt_budget_wait *wait
 
 // LIFE
 
-struct mqtt_budget *mqtt_budget_hold(struct mqtt_shards *shards) {
-    struct mqtt_budget *budget = shards->shared[MQTT_PART_GROUPS];
+struct mqtt_budget *mqtt_budget_hold(struct mqtt_shards *shards, struct rt_bytes space) {
+    struct mqtt_budget *table = shards->shared[MQTT_PART_GROUPS], *budget = NULL;
+    HASH_FIND(hh, table, space.data, space.size, budget);
     if (!budget) {
-        budget = shards->shared[MQTT_PART_GROUPS] = RT_NEW(struct mqtt_budget);
+        budget = rt_alloc_zero(1, sizeof(*budget) + space.size);
+        memcpy(budget->space, space.data, space.size);
+        HASH_ADD_KEYPTR(hh, table, budget->space, space.size, budget);
+        shards->shared[MQTT_PART_GROUPS] = table;
         budget->shards = shards;
-        budget->bytes_max = (size_t)shards->server->settings->group_bytes / shards->server->count;
+        mqtt_usage_open_state(&budget->consumers, shards->service->loop, space);
         rt_list_init(&budget->users);
         rt_list_init(&budget->waits);
         rt_timer_init(&budget->timer, shards->service->loop, room_check, "mqtt.group_budget");
@@ -95,7 +118,10 @@ struct mqtt_budget *mqtt_budget_hold(struct mqtt_shards *shards) {
 void mqtt_budget_drop(struct mqtt_budget *budget) {
     if (--budget->holds) return;
     assert(!budget->user_count && !budget->held_bytes && rt_list_is_empty(&budget->waits));
-    budget->shards->shared[MQTT_PART_GROUPS] = NULL;
+    struct mqtt_budget *table = budget->shards->shared[MQTT_PART_GROUPS];
+    HASH_DEL(table, budget);
+    budget->shards->shared[MQTT_PART_GROUPS] = table;
+    mqtt_usage_close(&budget->consumers);
     rt_timer_cancel(&budget->timer);
     rt_free(budget);
 }

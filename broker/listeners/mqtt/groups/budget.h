@@ -1,12 +1,13 @@
-// The memory of the consumers that the members of all groups have on one loop.
+// The memory of the consumers that the members of one namespace's groups have on one loop.
 #ifndef GEMINGA_BROKER_LISTENERS_MQTT_GROUPS_BUDGET_H
 #define GEMINGA_BROKER_LISTENERS_MQTT_GROUPS_BUDGET_H
 
+#include "broker/listeners/mqtt/core/memory.h"
 #include "broker/listeners/mqtt/log/shard.h"
+#include "runtime/hash.h"
 
 struct mqtt_budget {
     size_t held_bytes;  // of messages; the consumers keep it up to date
-    size_t bytes_max;
 
     struct mqtt_shards *shards;  // private from here
     unsigned holds;
@@ -14,9 +15,14 @@ struct mqtt_budget {
     size_t user_count;
     struct rt_timer timer;
     uint64_t shed_at_ns;
+    struct mqtt_usage consumers;  // state; they charge their messages themselves
+    UT_hash_handle hh;
+    uint8_t space[];
 };
-struct mqtt_budget *mqtt_budget_hold(struct mqtt_shards *shards);
+struct mqtt_budget *mqtt_budget_hold(struct mqtt_shards *shards, struct rt_bytes space);
 void mqtt_budget_drop(struct mqtt_budget *budget);
+// Of `held_bytes`. It follows the tenant's room.
+size_t mqtt_budget_limit(const struct mqtt_budget *budget);
 
 // CONSUMERS
 

@@ -55,7 +55,7 @@ static struct mqtt_shard *shard_of(const struct mqtt_member *member) {
 }
 
 static struct mqtt_budget *budget_of(const struct mqtt_member *member) {
-    return member->group->roster->groups->budget;
+    return member->group->roster->budget;
 }
 
 // THE END OF AN INLET. Closing its consumer returns all that was not acknowledged.
@@ -152,7 +152,7 @@ static bool budget_check(struct mqtt_member *member) {
                                     ? NULL
                                     : rt_container_of(member->filled.next, struct inlet, link);
     size_t limit =
-        budget->bytes_max + (first ? broker_subscriber_held_bytes(first->subscriber) : 0);
+        mqtt_budget_limit(budget) + (first ? broker_subscriber_held_bytes(first->subscriber) : 0);
     if (budget->held_bytes <= limit) return true;
     room_await(member, first);
     if (first && budget->held_bytes > limit) broker_subscriber_set_paused(first->subscriber, true);

@@ -4,7 +4,6 @@
 static void *groups_open(struct mqtt_shard *shard) {
     struct mqtt_groups *groups = RT_NEW(struct mqtt_groups);
     groups->shard = shard;
-    groups->budget = mqtt_budget_hold(shard->shards);
     rt_machine_entropy(rt_loop_machine(shard->loop), &groups->secret, sizeof(groups->secret));
     return groups;
 }
@@ -48,7 +47,6 @@ static void groups_close(void *state) {
     struct mqtt_groups *groups = state;
     while (groups->rosters) mqtt_roster_free(groups->rosters);
     mqtt_registries_free(groups);
-    mqtt_budget_drop(groups->budget);
     rt_free(groups);
 }
 

@@ -31,7 +31,7 @@ static void waits_decide(struct mqtt_group *group) {
 void mqtt_group_await(struct mqtt_group *group, struct mqtt_group_wait *wait,
                       mqtt_group_ready_fn *done) {
     wait->done = done;
-    if (!mqtt_budget_admits_consumer(group->roster->groups->budget)) {
+    if (!mqtt_budget_admits_consumer(group->roster->budget)) {
         rt_list_push_back(&group->roster->refused, &wait->link);
         return rt_flush_later(group->roster->groups->shard->loop, &group->roster->completion);
     }
@@ -168,6 +168,7 @@ struct mqtt_roster *mqtt_roster_of(struct mqtt_groups *groups, struct rt_bytes s
     roster = RT_NEW(struct mqtt_roster);
     roster->groups = groups;
     roster->feed = mqtt_feed_of(groups->shard, space);
+    roster->budget = mqtt_budget_hold(groups->shard->shards, space);
     rt_buf_append(&roster->space, space);
     rt_list_init(&roster->members);
     rt_list_init(&roster->granted);
@@ -189,6 +190,7 @@ void mqtt_roster_free(struct mqtt_roster *roster) {
     mqtt_waiter_cancel(&roster->waiter);
     broker_remote_call_abandon(&roster->call);
     HASH_DEL(roster->groups->rosters, roster);
+    mqtt_budget_drop(roster->budget);
     rt_buf_fini(&roster->list);
     rt_buf_fini(&roster->space);
     rt_free(roster);

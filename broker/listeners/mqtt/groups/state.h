@@ -23,7 +23,6 @@ enum {
 
 struct mqtt_groups {
     struct mqtt_shard *shard;
-    struct mqtt_budget *budget;
     struct mqtt_roster *rosters;       // by namespace
     struct mqtt_registry *registries;  // by namespace
     uint64_t secret;
@@ -36,6 +35,7 @@ struct mqtt_roster {
     struct mqtt_groups *groups;
     struct mqtt_feed *feed;
     struct rt_buf space;
+    struct mqtt_budget *budget;
     struct mqtt_group *by_filter;
     struct rt_list members;
     struct rt_list granted, refused;  // waits that complete in `completion`

@@ -22,6 +22,7 @@ struct mqtt_front_end {
     struct mqtt_trunk *trunks[MQTT_LINK_SHARDS_MAX];  // NULL: not used yet
     uint64_t last_number;
     size_t channel_count;
+    size_t trunk_bytes_max;
     struct rt_list connects;  // without an answer, oldest first
     struct rt_timer connect_timer, drain_timer;
     struct rt_task *drained;
@@ -34,6 +35,7 @@ struct mqtt_channel {
     struct mqtt_trunk *trunk;
     void *owner;                        // NULL: the connection has ended
     struct mqtt_kept_connect *connect;  // NULL: it was answered or given up
+    struct mqtt_channel_memory *memory;
     struct mqtt_stamp stamp;
     // The present link takes requests, because it has carried the answer to CONNECT or a claim.
     bool is_attached;

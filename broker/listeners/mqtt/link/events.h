@@ -42,6 +42,9 @@ struct mqtt_connect {
     bool is_repeated;  // set by the link: this shard or its predecessor may have accepted it
 };
 
+// What a filter takes beside its text while a shard works on its request.
+enum { MQTT_FILTER_REQUEST_BYTES = 64 };
+
 struct mqtt_filter_request {
     struct rt_bytes filter;  // as the device wrote it, with "$share/NAME/"
     uint8_t options;         // the byte of MQTT 5
@@ -101,6 +104,9 @@ struct mqtt_answer {
     uint8_t qos;            // of a PUBLISH
     struct rt_bytes codes;  // one, or one for each filter
 };
+
+// A front copies a payload of up to this size for each device. Its devices share a larger one.
+enum { MQTT_COPIED_PAYLOAD_MAX = 4 << 10 };
 
 struct mqtt_delivery {
     // Its `qos` and `retain` do not count, and `client` and `role` do not reach the front.

@@ -3,7 +3,7 @@
 #include "broker/listeners/mqtt/link/channel.h"
 #include "proto/mqtt/codes.h"
 
-enum { BUCKETS_MIN = 4 };
+enum { BUCKETS_MIN = 4, FLIGHT_BYTES = 48 };  // with its buckets
 
 enum flight_step { AWAITS_PUBACK, AWAITS_PUBREC, AWAITS_PUBREL, AWAITS_PUBCOMP, FINISHED };
 
@@ -52,6 +52,7 @@ void mqtt_flights_clear(struct mqtt_channel *channel) {
             rt_free(flight);
         }
     }
+    mqtt_usage_remove(&channel->memory->state, (size_t)channel->flight_count * FLIGHT_BYTES);
     rt_free(channel->flights);
     channel->flights = NULL;
     channel->bucket_count = channel->flight_count = channel->unfinished = 0;
@@ -61,6 +62,7 @@ static void flight_free(struct mqtt_channel *channel, struct mqtt_channel_flight
     if (flight->step != FINISHED) channel->unfinished--;
     *place_of(channel, flight->packet_id) = flight->next;
     rt_free(flight);
+    mqtt_usage_remove(&channel->memory->state, FLIGHT_BYTES);
     if (!--channel->flight_count && channel->bucket_count > BUCKETS_MIN)
         mqtt_flights_clear(channel);
 }
@@ -76,6 +78,7 @@ static void flight_begin(struct mqtt_channel *channel, uint16_t packet_id, uint6
     struct mqtt_channel_flight *flight = rt_alloc(sizeof(*flight));
     *flight = (struct mqtt_channel_flight){.tag = tag, .step = step, .packet_id = packet_id};
     *place_of(channel, packet_id) = flight;
+    mqtt_usage_add(&channel->memory->state, FLIGHT_BYTES);
     channel->flight_count++;
     channel->unfinished++;
 }

@@ -11,6 +11,7 @@
 enum {
     CONNECT_PATIENCE_MS = 10000,
     DRAIN_MS = 2000,
+    TRUNK_BYTES_MAX = 8 << 20,
     LOG_BURST = 32,
     // These are asked in turn for the number of shards, so that one broken shard stops no front.
     SHARDS_ASKED = 4,
@@ -28,11 +29,17 @@ static uint64_t now_ns(const struct mqtt_front_end *end) {
     return rt_loop_now(end->uplinks.caller.loop);
 }
 
+static size_t channel_size(const struct mqtt_device_facts *device) {
+    return sizeof(struct mqtt_channel) + device->space.size + device->client.size +
+           device->role.size + device->role_list.size + device->address.size;
+}
+
 // THE END OF A CHANNEL
 
 static void connect_forget(struct mqtt_channel *channel) {
     if (!channel->connect) return;
     rt_list_remove(&channel->connect->link);
+    mqtt_usage_remove(&channel->memory->requests, channel->connect->bytes.capacity);
     rt_buf_fini(&channel->connect->bytes);
     rt_free(channel->connect);
     channel->connect = NULL;
@@ -45,6 +52,7 @@ static void channel_free(struct mqtt_channel *channel) {
     mqtt_requests_clear(channel);
     mqtt_flights_clear(channel);
     HASH_DEL(channel->trunk->channels, channel);
+    mqtt_usage_remove(&channel->memory->state, mqtt_resident_size(channel_size(&channel->device)));
     rt_free(channel);
     if (!--end->channel_count && end->drained) rt_timer_after(&end->drain_timer, 0);
 }
@@ -299,10 +307,9 @@ static struct rt_bytes text_copy(struct rt_writer *w, struct rt_bytes text) {
 }
 
 static struct mqtt_channel *channel_new(const struct mqtt_device_facts *device) {
-    size_t size = device->space.size + device->client.size + device->role.size +
-                  device->role_list.size + device->address.size;
-    struct mqtt_channel *channel = rt_alloc_zero(1, sizeof(*channel) + size);
-    struct rt_writer w = rt_writer_over(channel->texts, size);
+    size_t size = channel_size(device);
+    struct mqtt_channel *channel = rt_alloc_zero(1, size);
+    struct rt_writer w = rt_writer_over(channel->texts, size - sizeof(*channel));
     channel->device = *device;
     channel->device.space = text_copy(&w, device->space);
     channel->device.client = text_copy(&w, device->client);
@@ -321,6 +328,7 @@ static void connect_keep(struct mqtt_channel *channel, const struct mqtt_connect
     rt_write_be32(&w, 0);  // the place of the age
     mqtt_link_connect_write(&w, connect);
     rt_write_u8(&w, 0);  // the place of `is_repeated`
+    mqtt_usage_add(&channel->memory->requests, kept->bytes.capacity);
     kept->channel = channel;
     kept->asked_ns = now_ns(end);
     rt_list_push_back(&end->connects, &kept->link);
@@ -329,12 +337,15 @@ static void connect_keep(struct mqtt_channel *channel, const struct mqtt_connect
 }
 
 struct mqtt_channel *mqtt_channel_open(struct mqtt_front_end *end,
-                                       const struct mqtt_connect *connect, void *owner) {
+                                       const struct mqtt_connect *connect,
+                                       struct mqtt_channel_memory *memory, void *owner) {
     assert(owner);
     struct mqtt_channel *channel = channel_new(&connect->device);
     channel->number = ++end->last_number;
     channel->end = end;
     channel->owner = owner;
+    channel->memory = memory;
+    mqtt_usage_add(&memory->state, mqtt_resident_size(channel_size(&channel->device)));
     end->channel_count++;
     connect_keep(channel, connect);
     channel_place(channel);
@@ -371,6 +382,7 @@ struct mqtt_front_end *mqtt_front_end_open(const struct mqtt_caller *caller,
                                          .failed = on_failed,
                                          .log_limit.burst = LOG_BURST};
     end->events = events;
+    end->trunk_bytes_max = mqtt_buffer_size(caller->loop, TRUNK_BYTES_MAX);
     rt_list_init(&end->connects);
     rt_timer_init(&end->connect_timer, caller->loop, connect_timer_fire, "mqtt.link_connects");
     rt_timer_init(&end->drain_timer, caller->loop, drain_finish, "mqtt.link_drain");

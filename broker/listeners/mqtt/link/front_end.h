@@ -5,6 +5,7 @@
 #ifndef GEMINGA_BROKER_LISTENERS_MQTT_LINK_FRONT_END_H
 #define GEMINGA_BROKER_LISTENERS_MQTT_LINK_FRONT_END_H
 
+#include "broker/listeners/mqtt/core/memory.h"
 #include "broker/listeners/mqtt/link/caller.h"
 #include "broker/listeners/mqtt/link/events.h"
 
@@ -34,9 +35,16 @@ void mqtt_front_end_drain(struct mqtt_front_end *end, struct rt_task *drained);
 // Frees it at once. All channels have been closed. Not to be called from a callback of a channel.
 void mqtt_front_end_close(struct mqtt_front_end *end);
 
-// Arguments are copied.
+// Where the channels of one namespace count their memory.
+struct mqtt_channel_memory {
+    struct mqtt_usage requests;  // in flight, until the shard has confirmed them
+    struct mqtt_usage state;
+};
+
+// `connect` is copied. `memory` is borrowed until the end is closed.
 struct mqtt_channel *mqtt_channel_open(struct mqtt_front_end *end,
-                                       const struct mqtt_connect *connect, void *owner);
+                                       const struct mqtt_connect *connect,
+                                       struct mqtt_channel_memory *memory, void *owner);
 // Valid as long as the channel, so the front needs no copy.
 const struct mqtt_device_facts *mqtt_channel_device(const struct mqtt_channel *channel);
 // Any request but DISCARD and DISCONNECT, also before `connected` and while the channel is full.

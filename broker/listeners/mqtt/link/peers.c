@@ -2,6 +2,7 @@
 
 #include <assert.h>
 
+#include "broker/listeners/mqtt/core/memory.h"
 #include "broker/listeners/mqtt/core/placement.h"
 #include "broker/listeners/mqtt/link/wire.h"
 #include "broker/service/rpc/remote_wire.h"
@@ -77,6 +78,7 @@ static size_t message_share(struct mqtt_peers *peers, uint64_t key,
     struct rt_writer w = event_begin(peers, MQTT_EVENT_MESSAGE, 0);
     *shared = (struct mqtt_shared_message){key, peers->batch, broker_frames_open_size(&peers->out)};
     mqtt_message_write(&w, &anonymous);
+    peers->message_size = message->payload.size;
     return shared->offset;
 }
 
@@ -110,8 +112,12 @@ void mqtt_peers_seal(struct mqtt_peers *peers) {
 
 // CREDIT
 
+// The latest message does not count, so that further peers can share a large one.
 static bool output_has_room(const struct mqtt_peers *peers) {
-    return broker_frames_queued(&peers->out) < OUTPUT_BYTES_MAX;
+    size_t queued = broker_frames_queued(&peers->out);
+    return queued < OUTPUT_BYTES_MAX / MQTT_BUFFER_SHRINK_MAX ||
+           queued <
+               mqtt_buffer_size(peers->stream.timer.loop, OUTPUT_BYTES_MAX) + peers->message_size;
 }
 
 bool mqtt_peer_can_take(struct mqtt_peer *peer) {

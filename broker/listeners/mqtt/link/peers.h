@@ -25,7 +25,8 @@ struct mqtt_peers {
         uint64_t key, batch;
         size_t offset;
     } messages[1 << MQTT_SHARED_MESSAGE_BITS];
-    uint64_t batch;  // counts the sealed ones
+    uint64_t batch;       // counts the sealed ones
+    size_t message_size;  // of the latest
 };
 
 bool mqtt_peers_receive(void *context, struct rt_bytes batch);  // a broker_frame_fn for the peers

@@ -7,7 +7,6 @@
 enum {
     CHANNEL_REQUESTS_MAX = 1024,
     CHANNEL_BYTES_MAX = 1 << 20,
-    TRUNK_BYTES_MAX = 8 << 20,
     FIELDS_SIZE_MAX = 32,  // of an encoded request without its message and filters
     FILTER_FIELDS_SIZE_MAX = 5,
 };
@@ -32,8 +31,9 @@ static struct kept_request *kept_first(const struct mqtt_channel *channel) {
     return rt_container_of(channel->kept.next, struct kept_request, link);
 }
 
+// Short filters take many times their size in the shard.
 static size_t kept_cost(const struct kept_request *kept) {
-    return sizeof(*kept) + kept->size;
+    return sizeof(*kept) + kept->size + (size_t)kept->filter_count * MQTT_FILTER_REQUEST_BYTES;
 }
 
 static void kept_unlink(struct mqtt_channel *channel, struct kept_request *kept) {
@@ -41,6 +41,7 @@ static void kept_unlink(struct mqtt_channel *channel, struct kept_request *kept)
     channel->kept_count -= kept->is_counted;
     channel->kept_bytes -= kept_cost(kept);
     channel->trunk->kept_bytes -= kept_cost(kept);
+    mqtt_usage_remove(&channel->memory->requests, kept_cost(kept));
 }
 
 static bool is_acknowledgement(enum mqtt_request_type type) {
@@ -48,11 +49,14 @@ static bool is_acknowledgement(enum mqtt_request_type type) {
            type == MQTT_REQUEST_COMPLETE || type == MQTT_REQUEST_DISCARD;
 }
 
-// A channel without requests always has room, so busy devices cannot shut out a quiet one.
+// A channel without requests always has room, so busy devices cannot shut out a quiet one. A full
+// trunk also spares a namespace that has little.
 static bool lacks_room(const struct mqtt_channel *channel) {
+    const size_t most = channel->end->trunk_bytes_max;
     return channel->kept_count >= CHANNEL_REQUESTS_MAX ||
            channel->kept_bytes >= CHANNEL_BYTES_MAX ||
-           (channel->kept_count && channel->trunk->kept_bytes >= TRUNK_BYTES_MAX);
+           (channel->kept_count && channel->trunk->kept_bytes >= most &&
+            channel->memory->requests.bytes >= most / 4);
 }
 
 bool mqtt_channel_is_full(const struct mqtt_channel *channel) {
@@ -192,6 +196,7 @@ void mqtt_requests_add(struct mqtt_channel *channel, const struct mqtt_request *
     channel->kept_count += kept->is_counted;
     channel->kept_bytes += kept_cost(kept);
     channel->trunk->kept_bytes += kept_cost(kept);
+    mqtt_usage_add(&channel->memory->requests, kept_cost(kept));
     if (channel->is_attached) kept_send(channel, kept);
     if (kept->is_local && !channel->connect) local_requests_finish(channel);
     if (lacks_room(channel)) channel->is_full = true;

@@ -96,7 +96,8 @@ bool mqtt_shard_step_is_full(const struct mqtt_shard *shard) {
 
 bool mqtt_shard_is_pressed(const struct mqtt_shard *shard) {
     const struct mqtt_batches *self = &mqtt_log_of(shard)->batches;
-    return self->pending_bytes + self->messages.size + self->records.size >= PRESSURE_BYTES;
+    return self->pending_bytes + self->messages.size + self->records.size >=
+           self->pending_bytes_max;
 }
 
 // WAITING
@@ -233,6 +234,7 @@ void mqtt_batches_stored(struct mqtt_log *log, uint64_t entry) {
 void mqtt_batches_init(struct mqtt_log *log) {
     struct mqtt_batches *self = &log->batches;
     self->next_entry = broker_own_log_last(log->machine) + 1;
+    self->pending_bytes_max = mqtt_buffer_size(log->shard.loop, PRESSURE_BYTES);
     rt_list_init(&self->waiters);
     rt_flush_init(&self->flush, batches_flush, "mqtt.log");
 }

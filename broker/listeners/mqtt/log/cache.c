@@ -3,10 +3,8 @@
 
 #include "broker/listeners/mqtt/log/internal.h"
 
-enum { ALLOCATION_BYTES = 16 };
-
 static size_t cost_of(const struct mqtt_payload *payload) {
-    return ALLOCATION_BYTES + sizeof(struct mqtt_cached) + payload->size;
+    return mqtt_resident_size(sizeof(struct mqtt_cached) + payload->size);
 }
 
 uint8_t *mqtt_cache_add(struct mqtt_payload_cache *cache, struct mqtt_payload *payload) {

@@ -3,6 +3,7 @@
 #ifndef GEMINGA_BROKER_LISTENERS_MQTT_LOG_INTERNAL_H
 #define GEMINGA_BROKER_LISTENERS_MQTT_LOG_INTERNAL_H
 
+#include "broker/listeners/mqtt/core/memory.h"
 #include "broker/listeners/mqtt/core/statistics.h"
 #include "broker/listeners/mqtt/log/entries.h"
 #include "broker/listeners/mqtt/log/payloads.h"
@@ -27,7 +28,7 @@ struct mqtt_batches {
     struct {
         uint64_t last_entry, bytes;
     } pending[MQTT_BATCHES_MAX];  // by mark
-    uint64_t pending_bytes;
+    uint64_t pending_bytes, pending_bytes_max;
     uint64_t grown_bytes;  // what a replay would read beside the images that it applies
     uint64_t image_bytes;  // of the running pass
     uint64_t step_end;     // the `image_bytes` that fill the running step

@@ -169,9 +169,9 @@ static int want_compare(const void *left, const void *right) {
 }
 
 // Returns the number of their payloads.
-static size_t loadings_admit(struct mqtt_loads *self) {
+static size_t loadings_admit(struct mqtt_loads *self, size_t bytes_max) {
     size_t count = 0, bytes = 0;
-    while (bytes < ROUND_BYTES && !rt_list_is_empty(&self->waiting)) {
+    while (bytes < bytes_max && !rt_list_is_empty(&self->waiting)) {
         struct mqtt_loading *loading = loading_at(rt_list_pop_front(&self->waiting));
         loading->is_in_round = true;
         rt_list_push_back(&self->round->loadings, &loading->link);
@@ -198,7 +198,8 @@ static void round_begin(struct rt_flush *flush) {
     if (self->round || rt_list_is_empty(&self->waiting)) return;
     struct mqtt_round *round = self->round = RT_NEW(struct mqtt_round);
     rt_list_init(&round->loadings);
-    round->wants = rt_alloc_zero(loadings_admit(self) + 1, sizeof(*round->wants));
+    size_t count = loadings_admit(self, mqtt_buffer_size(log->shard.loop, ROUND_BYTES));
+    round->wants = rt_alloc_zero(count + 1, sizeof(*round->wants));
     rt_list_each (node, &round->loadings) wants_add(round, loading_at(node));
     qsort(round->wants, round->count, sizeof(*round->wants), want_compare);
     for (size_t i = 0; i < READS_MAX; i++) run_start(log, &round->runs[i]);

@@ -16,14 +16,17 @@
 struct mqtt_payload {
     uint64_t number;  // lasting; from 1 on, in the order in which the shard has added them
     uint32_t size;    // of the stored message, with its topic and properties
+    uint32_t items;   // of inboxes that have it; the sessions count them
 
-    uint32_t holds;  // private from here
-    uint64_t entry;
-    uint32_t offset;
+    uint64_t entry;  // private from here
+    uint32_t holds, offset;
     struct rt_list link;
     struct mqtt_payload *next_in_bucket;
     struct mqtt_cached *cached;
 };
+
+// The memory of a payload that is not cached, with its part of the table.
+enum { MQTT_PAYLOAD_BYTES = sizeof(struct mqtt_payload) + 2 * sizeof(void *) };
 
 // Copies the message to the log and to the cache. The caller has one hold.
 struct mqtt_payload *mqtt_payload_add(struct mqtt_shard *shard, const struct mqtt_message *message);

@@ -245,6 +245,7 @@ struct mqtt_line *mqtt_line_of(struct mqtt_outlet *outlet, int32_t partition) {
     HASH_FIND(hh, outlet->lines, &partition, sizeof(partition), line);
     if (line) return line;
     line = RT_NEW(struct mqtt_line);
+    mqtt_usage_add(&outlet->publisher->writers, MQTT_LINE_BYTES);
     line->outlet = outlet;
     line->publishing = outlet->publisher->publishing;
     line->partition = partition;
@@ -269,5 +270,6 @@ void mqtt_line_free(struct mqtt_line *line) {
     rt_timer_cancel(&line->pause);
     HASH_DEL(line->outlet->lines, line);
     rt_buf_fini(&line->hindrance);
+    mqtt_usage_remove(&line->outlet->publisher->writers, MQTT_LINE_BYTES);
     rt_free(line);
 }

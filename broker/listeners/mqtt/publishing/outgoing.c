@@ -4,9 +4,7 @@
 #include "broker/listeners/mqtt/publishing/state.h"
 #include "runtime/digest/siphash.h"
 
-// A publisher is full above the first size, until it is below the second.
-enum { FULL_BYTES = 4 << 20, ROOM_BYTES = 3 << 20 };
-enum { OVERFULL_BYTES = 32 << 20 };
+enum { OVERFULL_FACTOR = 8 };
 
 // The open intents of one client, oldest first.
 struct mqtt_sender {
@@ -109,7 +107,7 @@ struct mqtt_outgoing *mqtt_outgoing_new(struct mqtt_publisher *publisher, size_t
     struct mqtt_outgoing *outgoing = rt_alloc(sizeof(*outgoing) + size);
     *outgoing = (struct mqtt_outgoing){.publisher = publisher, .size = size};
     rt_list_init(&outgoing->link);
-    publisher->bytes += sizeof(*outgoing) + size;
+    mqtt_usage_add(&publisher->messages, sizeof(*outgoing) + size);
     outgoing->taken_ns = rt_loop_now(publisher->shard->loop);
     return outgoing;
 }
@@ -129,7 +127,7 @@ void mqtt_outgoing_use_topic(struct mqtt_outgoing *outgoing, struct rt_bytes top
 
 // Leaves the feed alone, which may have closed.
 void mqtt_outgoing_free(struct mqtt_outgoing *outgoing) {
-    outgoing->publisher->bytes -= sizeof(*outgoing) + outgoing->size;
+    mqtt_usage_remove(&outgoing->publisher->messages, sizeof(*outgoing) + outgoing->size);
     if (outgoing->intent) intent_free(outgoing->intent);
     rt_list_remove(&outgoing->link);
     rt_free(outgoing);
@@ -155,7 +153,8 @@ void mqtt_outgoing_finish(struct mqtt_outgoing *outgoing, uint8_t code) {
         intent_end(outgoing->intent, code, &due);
     else
         mqtt_outgoing_free(outgoing);
-    if (publisher->awaits_results || (publisher->was_full && publisher->bytes < ROOM_BYTES))
+    bool has_room = publisher->messages.bytes < publisher->bytes_max / 4 * 3;
+    if (publisher->awaits_results || (publisher->was_full && has_room))
         rt_flush_later(publisher->shard->loop, &publisher->step);
     if (publish) {
         publish->outgoing = NULL;
@@ -177,11 +176,12 @@ void mqtt_outgoings_finish(struct rt_list *list, uint8_t code) {
 }
 
 bool mqtt_publisher_is_full(struct mqtt_publisher *publisher) {
-    bool is_full = publisher->bytes > FULL_BYTES || mqtt_feed_is_behind(publisher->feed);
+    bool is_full =
+        publisher->messages.bytes > publisher->bytes_max || mqtt_feed_is_behind(publisher->feed);
     publisher->was_full |= is_full;
     return is_full;
 }
 
 bool mqtt_publisher_is_overfull(const struct mqtt_publisher *publisher) {
-    return publisher->bytes > OVERFULL_BYTES;
+    return publisher->messages.bytes > OVERFULL_FACTOR * publisher->bytes_max;
 }

@@ -8,6 +8,7 @@ enum {
     // Devices choose the topic if a rule puts a level into its name. Each outlet is a data topic
     // that exists or is being looked for.
     OUTLETS_MAX = 10000,
+    FULL_BYTES = 4 << 20,
     SWEEP_MS = 30000  // an outlet without a message between two sweeps closes its writers
 };
 
@@ -20,6 +21,7 @@ static void outlet_free(struct mqtt_outlet *outlet) {
     rt_flush_forget(outlet->publisher->shard->loop, &outlet->step);
     mqtt_mapping_fini(&outlet->mapping);
     mqtt_partitions_fini(&outlet->partitions);
+    mqtt_usage_remove(&outlet->publisher->writers, MQTT_OUTLET_BYTES);
     rt_free(outlet);
 }
 
@@ -83,6 +85,7 @@ struct mqtt_outlet *mqtt_outlet_of(struct mqtt_publisher *publisher, struct rt_b
         return NULL;
     }
     outlet->publisher = publisher;
+    mqtt_usage_add(&publisher->writers, MQTT_OUTLET_BYTES);
     mqtt_mapping_init(&outlet->mapping, publisher, topic);
     rt_list_init(&outlet->waiting);
     rt_flush_init(&outlet->step, outlet_step, "mqtt.outlet");
@@ -122,8 +125,9 @@ static uint8_t destination_find(struct mqtt_publisher *publisher, struct rt_byte
     if (err == RT_EACCESS) return PROTO_MQTT_NOT_AUTHORIZED;
     found->outlet = err ? NULL : mqtt_outlet_of(publisher, route->topic);
     if (!found->outlet) return PROTO_MQTT_TOPIC_NAME_INVALID;
-    if (!route->listed && former_count >= OUTLETS_MAX &&
-        HASH_COUNT(publisher->outlets) > former_count) {
+    if (!route->listed && HASH_COUNT(publisher->outlets) > former_count &&
+        (former_count >= OUTLETS_MAX ||
+         !mqtt_usage_admits(&publisher->writers, MQTT_LINE_BYTES, publisher->shard->count))) {
         outlet_free(found->outlet);
         return PROTO_MQTT_QUOTA_EXCEEDED;
     }
@@ -261,6 +265,9 @@ struct mqtt_publisher *mqtt_publisher_of(struct mqtt_shard *shard, struct rt_byt
     publisher->publishing = publishing;
     publisher->shard = shard;
     publisher->feed = mqtt_feed_of(shard, space);
+    publisher->bytes_max = mqtt_buffer_size(shard->loop, FULL_BYTES);
+    mqtt_usage_open_flight(&publisher->messages, shard->loop, space);
+    mqtt_usage_open_state(&publisher->writers, shard->loop, space);
     rt_buf_append(&publisher->space, space);
     rt_buf_print(&publisher->producer_name, MQTT_PRODUCER_PREFIX "%.*s/%s/%u%c", (int)space.size,
                  (const char *)space.data, broker_service_cluster(shard->shards->service),
@@ -278,7 +285,9 @@ void mqtt_publisher_free(struct mqtt_publisher *publisher) {
     while (publisher->outlets) outlet_free(publisher->outlets);
     mqtt_outgoings_free(&publisher->unrouted);
     mqtt_mapping_fini(&publisher->mapping);
-    assert(!publisher->bytes && !publisher->senders);
+    assert(!publisher->messages.bytes && !publisher->senders);
+    mqtt_usage_close(&publisher->messages);
+    mqtt_usage_close(&publisher->writers);
     rt_flush_forget(publisher->shard->loop, &publisher->step);
     rt_timer_cancel(&publisher->sweep);
     HASH_DEL(publisher->publishing->by_space, publisher);

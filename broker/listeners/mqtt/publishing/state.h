@@ -23,6 +23,9 @@ enum mqtt_publishing_record {
 
 enum { MQTT_EPOCH_SHIFT = 40 };  // a sequence id is the epoch and a counter of this many bits
 
+// About the memory of an outlet, and that of a line with its writer.
+enum { MQTT_OUTLET_BYTES = 1 << 10, MQTT_LINE_BYTES = 3 << 10 };
+
 #define MQTT_MAPPING_BIT (UINT64_C(1) << 63)  // in the record of an epoch: it is a mapping
 
 struct mqtt_publishing {
@@ -66,7 +69,9 @@ struct mqtt_publisher {
     struct mqtt_sender *senders;  // by client id
     struct rt_flush step;
     struct rt_timer sweep;
-    size_t bytes;  // of its messages without a result
+    struct mqtt_usage messages;  // without a result
+    struct mqtt_usage writers;   // state
+    size_t bytes_max;            // of `messages`
     bool was_full;
     void (*has_room)(void *context);
     void *context;

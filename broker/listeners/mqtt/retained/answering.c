@@ -7,7 +7,7 @@
 #include "broker/listeners/mqtt/retained/questions.h"
 #include "broker/service/rpc/remote_wire.h"
 
-enum { ANSWER_BYTES = 1 << 20, TAG_EPOCH_SHIFT = 44 };
+enum { ANSWER_BYTES = 1 << 20, ANSWER_COPIES = 2, MEMORY_WAIT_MS = 5, TAG_EPOCH_SHIFT = 44 };
 
 struct item {
     struct mqtt_retained_question question;
@@ -21,10 +21,12 @@ struct answering {
     struct broker_remote_request *request;
     struct mqtt_feed_wait wait;
     struct mqtt_payload_load load;
-    struct rt_timer deadline;
+    struct rt_account_wait turn;
+    struct rt_timer deadline, retry;
     struct rt_buf payloads;  // pointers to the selected ones, which the load holds
     struct rt_arena arena;
     size_t bytes;  // of the answer
+    size_t charged_bytes;
     size_t count, awaited, selected;
     struct item items[];
 };
@@ -33,6 +35,10 @@ static void answering_free(struct answering *self) {
     rt_list_remove(&self->link);
     mqtt_feed_wait_abandon(&self->wait);
     mqtt_payload_load_cancel(&self->load);
+    rt_account_wait_cancel(&self->turn);
+    rt_timer_cancel(&self->retry);
+    if (self->charged_bytes) self->space->answer_count--;
+    mqtt_usage_remove(&self->space->pages, self->charged_bytes);
     rt_timer_cancel(&self->deadline);
     rt_buf_fini(&self->payloads);
     rt_arena_fini(&self->arena);
@@ -128,20 +134,33 @@ static void item_select(struct answering *self, struct item *item,
     self->bytes += item->reply.next.size;
 }
 
-static void items_select(struct answering *self) {
+// Runs as work of the tenant. It waits for memory only behind other answers, which give it back.
+static void items_select(struct rt_account_wait *turn) {
+    struct answering *self = rt_container_of(turn, struct answering, turn);
+    struct mqtt_usage *pages = &self->space->pages;
     struct mqtt_retained *retained = self->space->retained;
     struct mqtt_retained_search search = {.index = &self->space->index,
                                           .visits_left = MQTT_RETAINED_VISITS_MAX,
                                           .scratch = &retained->scratch};
     uint64_t now_ms = mqtt_retained_now_ms(retained);
+    if (self->space->answer_count && rt_budget_is_tight(pages->budget))
+        return rt_timer_after(&self->retry, MEMORY_WAIT_MS * RT_NS_PER_MS);
     while (self->selected < self->count && search.visits_left && self->bytes < ANSWER_BYTES)
         item_select(self, &self->items[self->selected++], &search, now_ms);
     if (!self->payloads.size) return answer_send(&self->load);
+    self->space->answer_count++;
+    self->charged_bytes = ANSWER_COPIES * self->bytes;
+    mqtt_usage_add(pages, self->charged_bytes);
     mqtt_payloads_load(retained->shard, &self->load, payloads_of(self),
                        self->payloads.size / sizeof(struct mqtt_payload *), answer_send);
 }
 
 // WAITING
+
+static void turn_await(struct rt_timer *timer) {
+    struct answering *self = rt_container_of(timer, struct answering, retry);
+    rt_account_await_turn(self->space->pages.account, timer->loop, &self->turn, items_select);
+}
 
 static void positions_await(struct mqtt_feed_wait *wait) {
     struct answering *self = rt_container_of(wait, struct answering, wait);
@@ -154,7 +173,7 @@ static void positions_await(struct mqtt_feed_wait *wait) {
         if (!mqtt_feed_has_reached(feed, positions))
             return mqtt_feed_await_positions(feed, positions, wait, positions_await);
     }
-    items_select(self);
+    turn_await(&self->retry);
 }
 
 // The caller has given up by now.
@@ -192,6 +211,7 @@ void mqtt_retained_serve(void *state, struct broker_remote_request *request) {
     if (!self) return broker_remote_answer(request, &invalid, RT_BYTES(NULL, 0));
     self->request = request;
     rt_list_push_back(&retained->answerings, &self->link);
+    rt_timer_init(&self->retry, retained->shard->loop, turn_await, "mqtt.retained_memory");
     rt_timer_init(&self->deadline, retained->shard->loop, deadline_fire, "mqtt.retained_deadline");
     rt_timer_after(&self->deadline, MQTT_QUESTIONS_PATIENCE_MS * RT_NS_PER_MS);
     positions_await(&self->wait);

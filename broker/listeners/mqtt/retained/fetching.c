@@ -19,7 +19,7 @@ struct mqtt_fetching {
     bool is_asked;
     struct rt_buf filter, subscribed, awaited, from;
     struct rt_buf messages;  // `count` whole ones, and then the beginning of a cut one
-    size_t count;
+    size_t count, charged_bytes;
     struct mqtt_retained_cut cut;
 };
 
@@ -80,6 +80,7 @@ static struct mqtt_fetching *fetching_pop(struct rt_list *list) {
 static void fetching_free(struct mqtt_fetching *self) {
     rt_list_remove(&self->link);
     rt_list_remove(&self->channel_link);
+    mqtt_usage_remove(&self->space->pages, self->charged_bytes);
     arrivals_prune(self->space);
     rt_buf_fini(&self->filter);
     rt_buf_fini(&self->subscribed);
@@ -87,6 +88,13 @@ static void fetching_free(struct mqtt_fetching *self) {
     rt_buf_fini(&self->from);
     rt_buf_fini(&self->messages);
     rt_free(self);
+}
+
+static void fetching_charge(struct mqtt_fetching *self) {
+    size_t bytes = sizeof(*self) + self->filter.capacity + self->subscribed.capacity +
+                   self->awaited.capacity + self->from.capacity + self->messages.capacity;
+    mqtt_usage_set(&self->space->pages, self->space->pages.bytes - self->charged_bytes + bytes);
+    self->charged_bytes = bytes;
 }
 
 // The answering shards will know each value that this one has passed so far.
@@ -154,6 +162,7 @@ static bool reply_take(struct mqtt_fetching *self, struct rt_reader *answer) {
 }
 
 static bool is_page_complete(const struct mqtt_fetching *self) {
+    if (self->count && rt_budget_is_scarce(self->space->pages.budget)) return true;
     return self->shard == self->shard_end || self->count >= self->fetch->count_max ||
            self->messages.size - self->cut.size >= MQTT_RETAINED_PAGE_BYTES;
 }
@@ -176,6 +185,7 @@ static void fetching_enqueue(struct mqtt_fetching *self) {
         rt_timer_after(&channel->timer, 0);
         HASH_ADD(hh, space->channels, shard, sizeof(channel->shard), channel);
     }
+    fetching_charge(self);
     rt_list_push_back(&channel->waiting, &self->channel_link);
 }
 
@@ -223,7 +233,12 @@ static void on_answer(struct broker_remote_call *call, const struct broker_refus
     while (rt_reader_left(&r) && !rt_list_is_empty(&self->asked)) {
         if (!reply_take(rt_container_of(self->asked.next, struct mqtt_fetching, channel_link), &r))
             return channel_fail(self);
-        struct mqtt_fetching *fetching = fetching_pop(&self->asked);
+        struct mqtt_fetching *fetching =
+            rt_container_of(self->asked.next, struct mqtt_fetching, channel_link);
+        fetching_charge(fetching);
+        // A cut message ends the answer. It goes on first, so that cut ones do not pile up.
+        if (fetching->cut.size && fetching->fetch && !is_page_complete(fetching)) break;
+        rt_list_remove(&fetching->channel_link);
         fetching->is_asked = false;
         if (!fetching->fetch)
             fetching_free(fetching);

@@ -2,6 +2,7 @@
 #ifndef GEMINGA_BROKER_LISTENERS_MQTT_RETAINED_INTERNAL_H
 #define GEMINGA_BROKER_LISTENERS_MQTT_RETAINED_INTERNAL_H
 
+#include "broker/listeners/mqtt/core/memory.h"
 #include "broker/listeners/mqtt/core/server.h"
 #include "broker/listeners/mqtt/log/payloads.h"
 #include "broker/listeners/mqtt/retained/index.h"
@@ -20,7 +21,11 @@ struct mqtt_retained_space {
     struct mqtt_retained_index index;
     uint64_t count;                          // without deletions
     uint64_t message_bytes, deletion_bytes;  // of memory
-    uint64_t *allowances;  // by shard, in bytes; NULL: no device has published a retained message
+    uint64_t *allowances;    // by shard, in bytes; NULL: no device has published a retained message
+    uint64_t ceiling_bytes;  // of `message_bytes`, while the tenant has no memory left; 0: not set
+    struct mqtt_usage topics;  // state
+    struct mqtt_usage pages;   // in flight: those that are being answered or fetched
+    size_t answer_count;       // that have selected their messages, and are not sent yet
     struct mqtt_rules_watch watch;
 
     // The fetches of this shard's sessions.

@@ -4,6 +4,9 @@
 // shard has an allowance of bytes for each shard that keeps topics. When the allowance is used up,
 // it asks whether the topic has room, and gets a share of the free memory as its new allowance.
 //
+// New topics are also refused while the tenant has no memory left. Messages that are stored already
+// then get some slack, which is larger than all allowances together.
+//
 // A call has MQTT_QUESTION_OF_ROOM, the namespace and the topic. The answer has one byte that says
 // whether there is room, and the allowance as a varint.
 #include "broker/listeners/mqtt/retained/internal.h"
@@ -16,6 +19,7 @@ enum {
     ALLOWANCES_DIVISOR = 4,  // all allowances together are this part of the free memory
     DELETIONS_DIVISOR = 4,   // deletions may take this part of the limit, in addition to it
     STORED_FACTOR = 2,       // messages that are stored already may take this multiple of the limit
+    SLACK_RESERVES = 2,
     RETRY_MS = 200,
     ANSWER_BYTES_MAX = 16
 };
@@ -24,8 +28,18 @@ static uint64_t limit_of(const struct mqtt_retained_space *space) {
     return (uint64_t)space->retained->shard->shards->server->settings->retained_bytes_max;
 }
 
-static uint64_t allowance_from(const struct mqtt_shard *shard, uint64_t free_bytes) {
-    return free_bytes / ALLOWANCES_DIVISOR / shard->count;
+static uint64_t reserve_of(const struct mqtt_retained_space *space) {
+    return mqtt_reserve_bytes(&space->topics, space->retained->shard->count);
+}
+
+static bool tenant_has_room(const struct mqtt_retained_space *space) {
+    return space->topics.bytes < reserve_of(space) ||
+           rt_budget_admits(space->topics.budget, MQTT_USAGE_STEP);
+}
+
+static uint64_t allowance_from(const struct mqtt_retained_space *space, uint64_t free_bytes) {
+    uint64_t all = free_bytes / ALLOWANCES_DIVISOR;
+    return (all < reserve_of(space) ? all : reserve_of(space)) / space->retained->shard->count;
 }
 
 static bool topic_fits(const struct mqtt_retained_space *space, struct rt_bytes name,
@@ -39,21 +53,30 @@ static void lack_report(const struct mqtt_retained_space *space, enum mqtt_stati
                         const char *event) {
     mqtt_count(space->retained->shard->shards->server, statistic, 1);
     if (rt_log_allows(&space->retained->log_limit, MQTT_LISTENER))
-        rt_log_warn(MQTT_LISTENER,
-                    "%s: geminga.mqttMaxShardRetainedBytes is used up namespace=%.*s", event,
+        rt_log_warn(MQTT_LISTENER, "%s: %s is used up namespace=%.*s", event,
+                    tenant_has_room(space) ? "geminga.mqttMaxShardRetainedBytes"
+                                           : "the tenant's memory",
                     (int)space->name.size, (const char *)space->name.data);
 }
 
 // THE SHARD OF THE TOPIC
 
+static void ceiling_raise(struct mqtt_retained_space *space) {
+    space->ceiling_bytes = space->message_bytes + SLACK_RESERVES * reserve_of(space);
+}
+
 bool mqtt_retained_admit(struct mqtt_retained_space *space, struct rt_bytes topic) {
-    if (topic_fits(space, topic, STORED_FACTOR * limit_of(space))) return true;
+    uint64_t limit = STORED_FACTOR * limit_of(space);
+    if (!space->ceiling_bytes || tenant_has_room(space)) ceiling_raise(space);
+    if (topic_fits(space, topic, limit < space->ceiling_bytes ? limit : space->ceiling_bytes))
+        return true;
     lack_report(space, MQTT_STATISTIC_RETAINED_DROPPED, "stored message was not retained");
     return false;
 }
 
 bool mqtt_retained_has_room_for_deletion(const struct mqtt_retained_space *space) {
-    return space->deletion_bytes < limit_of(space) / DELETIONS_DIVISOR;
+    return space->deletion_bytes < limit_of(space) / DELETIONS_DIVISOR &&
+           (space->deletion_bytes < reserve_of(space) || !rt_budget_is_tight(space->topics.budget));
 }
 
 struct room_answer {
@@ -74,12 +97,16 @@ static void answer_free(struct room_answer *self) {
 
 static void answer_send(struct mqtt_feed_wait *wait) {
     struct room_answer *self = rt_container_of(wait, struct room_answer, barrier);
-    const struct mqtt_retained_space *space = self->space;
-    uint64_t limit = limit_of(space), used = space->message_bytes + mqtt_retained_cost(self->topic);
+    struct mqtt_retained_space *space = self->space;
+    uint64_t limit = tenant_has_room(space) ? limit_of(space) : 0;
+    uint64_t used = space->message_bytes + mqtt_retained_cost(self->topic);
     uint8_t bytes[ANSWER_BYTES_MAX];
     struct rt_writer w = rt_writer_over(bytes, sizeof(bytes));
-    rt_write_u8(&w, topic_fits(space, self->topic, limit));
-    rt_write_varint(&w, allowance_from(space->retained->shard, used < limit ? limit - used : 0));
+    bool fits = topic_fits(space, self->topic, limit);
+    if (limit) ceiling_raise(space);
+    if (!limit && !fits) rt_budget_count_refusal(space->topics.budget);
+    rt_write_u8(&w, fits);
+    rt_write_varint(&w, allowance_from(space, used < limit ? limit - used : 0));
     broker_remote_answer(self->request, NULL, RT_BYTES(bytes, w.written));
     answer_free(self);
 }
@@ -136,7 +163,7 @@ static uint64_t *allowance_for(struct mqtt_retained_space *space, uint32_t place
     if (!space->allowances) {
         space->allowances = rt_alloc_zero(shard->count, sizeof(*space->allowances));
         for (uint32_t i = 0; i < shard->count; i++)
-            space->allowances[i] = allowance_from(shard, limit_of(space));
+            space->allowances[i] = allowance_from(space, limit_of(space));
     }
     return &space->allowances[index];
 }
@@ -168,7 +195,7 @@ static void question_answered(struct broker_remote_call *call, const struct brok
     uint64_t allowance = rt_read_varint(&r);
     if (refusal && refusal->reason == BROKER_REASON_NOT_ALLOWED) {
         has_room = true;  // an older broker has no limit, and does not know the question
-        allowance = allowance_from(self->space->retained->shard, limit_of(self->space));
+        allowance = allowance_from(self->space, limit_of(self->space));
     } else if (refusal || rt_reader_failed(&r)) {
         return rt_timer_after(&self->retry, RETRY_MS * RT_NS_PER_MS);
     }

@@ -26,17 +26,23 @@ static void value_replace(struct mqtt_retained_space *space, struct mqtt_retaine
     mqtt_count(shard->shards->server, MQTT_STATISTIC_RETAINED_BYTES, more_bytes);
 }
 
+static size_t topic_bytes(struct rt_bytes name) {
+    return mqtt_resident_size(sizeof(struct mqtt_retained_topic) + name.size) + MQTT_PAYLOAD_BYTES;
+}
+
 // A topic without a value counts as a deletion.
 static struct mqtt_retained_topic *topic_add(struct mqtt_retained_space *space,
                                              struct rt_bytes name) {
     uint64_t priority = rt_random_u64(rt_loop_random(space->retained->shard->loop));
     space->deletion_bytes += mqtt_retained_cost(name);
+    mqtt_usage_add(&space->topics, topic_bytes(name));
     return mqtt_retained_insert(&space->index, name, (uint32_t)priority);
 }
 
 static void topic_remove(struct mqtt_retained_space *space, struct mqtt_retained_topic *topic) {
     value_replace(space, topic, &(struct mqtt_retained_value){0});
     space->deletion_bytes -= mqtt_retained_cost(mqtt_retained_name(topic));
+    mqtt_usage_remove(&space->topics, topic_bytes(mqtt_retained_name(topic)));
     mqtt_retained_remove(&space->index, topic);
 }
 
@@ -129,6 +135,8 @@ struct mqtt_retained_space *mqtt_retained_space_get(struct mqtt_retained *retain
     memcpy(space->name_bytes, name.data, name.size);
     space->name = RT_BYTES(space->name_bytes, name.size);
     space->retained = retained;
+    mqtt_usage_open_state(&space->topics, retained->shard->loop, name);
+    mqtt_usage_open_flight(&space->pages, retained->shard->loop, name);
     rt_list_init(&space->fetchings);
     HASH_ADD_KEYPTR(hh, retained->spaces, space->name_bytes, name.size, space);
     if (retained->has_started) space_watch(space);
@@ -233,6 +241,8 @@ void mqtt_retained_state_fini(struct mqtt_retained *retained) {
         mqtt_rules_watch_end(&space->watch);
         space_clear(space);
         HASH_DEL(retained->spaces, space);
+        mqtt_usage_close(&space->topics);
+        mqtt_usage_close(&space->pages);
         rt_free(space->allowances);
         rt_free(space);
     }

@@ -2,7 +2,9 @@
 
 #include <assert.h>
 
-enum { SHRINK_CAPACITY_MIN = 64 };
+#include "broker/listeners/mqtt/core/memory.h"
+
+enum { SHRINK_CAPACITY_MIN = 64, LIST_UNIT_BYTES = 16 };
 static_assert(sizeof(struct mqtt_inbox_item) <= 24,
               "the manual states the size of a waiting message");
 
@@ -26,6 +28,17 @@ static uint64_t item_bytes(const struct mqtt_inbox_item *item) {
     return item->payload->size + mqtt_inbox_identifiers(item).count * sizeof(uint32_t);
 }
 
+static uint32_t list_units(const struct mqtt_inbox_item *item) {
+    if (!item->has_many_identifiers) return 0;
+    size_t size = (1 + (size_t)item->identifiers.many[0]) * sizeof(uint32_t);
+    return (uint32_t)(mqtt_resident_size(size) / LIST_UNIT_BYTES);
+}
+
+size_t mqtt_inbox_memory_bytes(const struct mqtt_inbox *inbox) {
+    return mqtt_resident_size(inbox->capacity * sizeof(*inbox->items)) +
+           (size_t)inbox->list_units * LIST_UNIT_BYTES;
+}
+
 struct mqtt_inbox_item *mqtt_inbox_push(struct mqtt_inbox *inbox, struct mqtt_payload *payload,
                                         struct mqtt_identifiers identifiers) {
     if (inbox->count == inbox->capacity) ring_resize(inbox, inbox->count ? 2 * inbox->count : 1);
@@ -41,6 +54,7 @@ struct mqtt_inbox_item *mqtt_inbox_push(struct mqtt_inbox *inbox, struct mqtt_pa
         item->identifiers.one = identifiers.values[0];
     }
     inbox->bytes += item_bytes(item);
+    inbox->list_units += list_units(item);
     return item;
 }
 
@@ -48,6 +62,7 @@ struct mqtt_payload *mqtt_inbox_remove(struct mqtt_inbox *inbox, uint32_t index)
     assert(index < inbox->count);
     struct mqtt_inbox_item item = *mqtt_inbox_at(inbox, index);
     inbox->bytes -= item_bytes(&item);
+    inbox->list_units -= list_units(&item);
     if (item.has_many_identifiers) rt_free(item.identifiers.many);
     // Items leave within the window or right behind it, so few are moved.
     for (uint32_t i = index; i; i--) *mqtt_inbox_at(inbox, i) = *mqtt_inbox_at(inbox, i - 1);

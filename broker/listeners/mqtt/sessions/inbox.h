@@ -37,6 +37,7 @@ struct mqtt_inbox {
     uint32_t head, count, capacity;  // the capacity is a power of two
     uint32_t begun;
     uint64_t bytes;
+    uint32_t list_units;  // the memory of the lists of identifiers, in units of 16 bytes
     uint16_t last_id;
     uint16_t free_ids;  // so many ids after `last_id` are known to be unused
 };
@@ -45,6 +46,9 @@ static inline struct mqtt_inbox_item *mqtt_inbox_at(const struct mqtt_inbox *inb
                                                     uint32_t index) {
     return &inbox->items[(inbox->head + index) & (inbox->capacity - 1)];
 }
+
+// Without its payloads, which inboxes share.
+size_t mqtt_inbox_memory_bytes(const struct mqtt_inbox *inbox);
 
 // The caller holds the payload for the item. The result is valid until the next change.
 struct mqtt_inbox_item *mqtt_inbox_push(struct mqtt_inbox *inbox, struct mqtt_payload *payload,

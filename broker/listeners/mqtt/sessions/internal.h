@@ -3,6 +3,7 @@
 #ifndef GEMINGA_BROKER_LISTENERS_MQTT_SESSIONS_INTERNAL_H
 #define GEMINGA_BROKER_LISTENERS_MQTT_SESSIONS_INTERNAL_H
 
+#include "broker/listeners/mqtt/core/memory.h"
 #include "broker/listeners/mqtt/sessions/records.h"
 
 enum mqtt_session_record {

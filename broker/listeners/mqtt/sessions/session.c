@@ -5,6 +5,33 @@
 
 enum { RECEIVED_CAPACITY_MIN = 8 };
 
+// MEMORY
+
+size_t mqtt_session_bytes(size_t client_size) {
+    enum { TABLE_BYTES = 4 * sizeof(void *), DROPPED_BYTES = 32 };  // tables may be half empty
+    return mqtt_resident_size(sizeof(struct mqtt_session) + client_size) + TABLE_BYTES +
+           DROPPED_BYTES;
+}
+
+static size_t roles_bytes(const struct mqtt_session_roles *roles) {
+    return roles ? mqtt_resident_size(sizeof(*roles) + roles->role_size + roles->list_size) : 0;
+}
+
+static size_t will_bytes(const struct mqtt_will *will) {
+    return will ? mqtt_resident_size(sizeof(*will) + will->size) : 0;
+}
+
+static size_t scan_bytes(const struct mqtt_scan *scan) {
+    return scan ? mqtt_resident_size(sizeof(*scan) + scan->cursor_size) : 0;
+}
+
+static size_t received_bytes(const struct mqtt_received_ids *received) {
+    if (!received) return 0;
+    return mqtt_resident_size(sizeof(*received) + received->capacity * sizeof(uint16_t));
+}
+
+// THE CONNECTION
+
 void mqtt_session_set_connected(struct mqtt_session *session, bool is_connected) {
     session->space->counts.connected -= session->is_connected;
     session->space->counts.connected += is_connected;
@@ -13,6 +40,7 @@ void mqtt_session_set_connected(struct mqtt_session *session, bool is_connected)
 
 void mqtt_session_set_roles(struct mqtt_session *session, struct rt_bytes role,
                             struct rt_bytes list) {
+    session->space->memory_bytes -= roles_bytes(session->roles);
     rt_free(session->roles);
     session->roles = NULL;
     if (!role.size && !list.size) return;
@@ -22,6 +50,7 @@ void mqtt_session_set_roles(struct mqtt_session *session, struct rt_bytes role,
     struct rt_writer w = rt_writer_over(session->roles->text, role.size + list.size);
     rt_write_bytes(&w, role);
     rt_write_bytes(&w, list);
+    session->space->memory_bytes += roles_bytes(session->roles);
 }
 
 struct mqtt_actor mqtt_session_actor(const struct mqtt_session *session) {
@@ -35,8 +64,7 @@ struct mqtt_actor mqtt_session_actor(const struct mqtt_session *session) {
 
 void mqtt_session_set_will(struct mqtt_session *session, struct rt_bytes message,
                            uint32_t delay_s) {
-    if (session->will) session->space->memory_bytes -= session->will->size;
-    session->space->memory_bytes += message.size;
+    session->space->memory_bytes -= will_bytes(session->will);
     rt_free(session->will);
     session->will = NULL;
     if (!message.size) return;
@@ -44,6 +72,7 @@ void mqtt_session_set_will(struct mqtt_session *session, struct rt_bytes message
     session->will->delay_s = delay_s;
     session->will->size = (uint32_t)message.size;
     memcpy(session->will->message, message.data, message.size);
+    session->space->memory_bytes += will_bytes(session->will);
 }
 
 struct mqtt_message mqtt_will_message(const struct mqtt_will *will) {
@@ -99,7 +128,7 @@ struct mqtt_subscription *mqtt_subscription_add(struct mqtt_sessions *sessions,
     session->subscription_count++;
     session->filter_bytes += subscription->filter_size;
     session->space->counts.subscriptions++;
-    session->space->memory_bytes += sizeof(*subscription);
+    session->space->memory_bytes += mqtt_resident_size(sizeof(*subscription));
     return subscription;
 }
 
@@ -113,7 +142,7 @@ void mqtt_subscription_remove(struct mqtt_sessions *sessions,
     session->subscription_count--;
     session->filter_bytes -= subscription->filter_size;
     session->space->counts.subscriptions--;
-    session->space->memory_bytes -= sizeof(*subscription);
+    session->space->memory_bytes -= mqtt_resident_size(sizeof(*subscription));
     mqtt_filters_remove(trie_of(session, subscription->group), &subscription->member);
     if (subscription->group) sessions->host->drop_group(subscription->group);
     rt_free(subscription);
@@ -124,6 +153,7 @@ void mqtt_subscription_set_scan(struct mqtt_subscription *subscription, struct r
     while (*link && (*link)->subscription != subscription) link = &(*link)->next;
     struct mqtt_scan *former = *link;
     if (former) *link = former->next;
+    subscription->session->space->memory_bytes -= scan_bytes(former);
     rt_free(former);
     subscription->has_scan = cursor.size != 0;
     if (!cursor.size) return;
@@ -133,6 +163,7 @@ void mqtt_subscription_set_scan(struct mqtt_subscription *subscription, struct r
     scan->cursor_size = cursor.size;
     memcpy(scan->cursor, cursor.data, cursor.size);
     *link = scan;
+    subscription->session->space->memory_bytes += scan_bytes(scan);
 }
 
 // THE INBOX
@@ -141,18 +172,31 @@ struct mqtt_inbox_item *mqtt_session_push_item(struct mqtt_sessions *sessions,
                                                struct mqtt_session *session,
                                                struct mqtt_payload *payload,
                                                struct mqtt_identifiers identifiers) {
-    if (!session->inbox.count) sessions->filled_inboxes++;
+    struct mqtt_space *space = session->space;
+    size_t bytes_before = mqtt_inbox_memory_bytes(&session->inbox);
+    sessions->filled_inboxes += !session->inbox.count;
+    space->filled_inboxes += !session->inbox.count;
+    space->counts.items++;
     sessions->item_count++;
-    session->space->counts.items++;
-    return mqtt_inbox_push(&session->inbox, mqtt_payload_hold(payload), identifiers);
+    struct mqtt_inbox_item *item =
+        mqtt_inbox_push(&session->inbox, mqtt_payload_hold(payload), identifiers);
+    space->inbox_bytes += mqtt_inbox_memory_bytes(&session->inbox) - bytes_before;
+    if (!payload->items++) space->inbox_bytes += MQTT_PAYLOAD_BYTES;
+    return item;
 }
 
 void mqtt_session_remove_item(struct mqtt_sessions *sessions, struct mqtt_session *session,
                               uint32_t index) {
-    sessions->host->drop_payload(sessions->shard, mqtt_inbox_remove(&session->inbox, index));
-    if (!session->inbox.count) sessions->filled_inboxes--;
+    struct mqtt_space *space = session->space;
+    size_t bytes_before = mqtt_inbox_memory_bytes(&session->inbox);
+    struct mqtt_payload *payload = mqtt_inbox_remove(&session->inbox, index);
+    space->inbox_bytes -= bytes_before - mqtt_inbox_memory_bytes(&session->inbox);
+    if (!--payload->items) space->inbox_bytes -= MQTT_PAYLOAD_BYTES;
+    sessions->host->drop_payload(sessions->shard, payload);
+    sessions->filled_inboxes -= !session->inbox.count;
+    space->filled_inboxes -= !session->inbox.count;
+    space->counts.items--;
     sessions->item_count--;
-    session->space->counts.items--;
 }
 
 // RECEIVED IDS
@@ -181,10 +225,12 @@ void mqtt_session_add_id(struct mqtt_session *session, uint16_t packet_id) {
     uint32_t count = received ? received->count : 0;
     if (!received || count == received->capacity) {
         uint32_t capacity = count ? 2 * count : RECEIVED_CAPACITY_MIN;
+        session->space->memory_bytes -= received_bytes(received);
         received = rt_realloc(received, sizeof(*received) + capacity * sizeof(packet_id));
         received->count = count;
         received->capacity = capacity;
         session->received = received;
+        session->space->memory_bytes += received_bytes(received);
     }
     uint32_t index = id_index(received, packet_id);
     memmove(received->ids + index + 1, received->ids + index, (count - index) * sizeof(packet_id));
@@ -198,6 +244,7 @@ void mqtt_session_remove_id(struct mqtt_session *session, uint16_t packet_id) {
     uint32_t index = id_index(received, packet_id), count = --received->count;
     memmove(received->ids + index, received->ids + index + 1, (count - index) * sizeof(packet_id));
     if (count) return;
+    session->space->memory_bytes -= received_bytes(received);
     rt_free(received);
     session->received = NULL;
 }
@@ -210,7 +257,8 @@ void mqtt_session_free(struct mqtt_sessions *sessions, struct mqtt_session *sess
     while (session->subscriptions) mqtt_subscription_remove(sessions, session->subscriptions);
     while (session->inbox.count) mqtt_session_remove_item(sessions, session, 0);
     mqtt_session_set_will(session, RT_BYTES(NULL, 0), 0);
-    session->space->memory_bytes -= sizeof(*session) + session->client_size;
+    session->space->memory_bytes -= mqtt_session_bytes(session->client_size) +
+                                    roles_bytes(session->roles) + received_bytes(session->received);
     rt_free(session->received);
     rt_free(session->roles);
     rt_free(session->dropped);

@@ -94,7 +94,7 @@ struct mqtt_session *mqtt_sessions_add(struct mqtt_sessions *sessions, uint32_t 
     bucket_insert(sessions, session);
     sessions->count++;
     space->counts.sessions++;
-    space->memory_bytes += sizeof(*session) + client.size;
+    space->memory_bytes += mqtt_session_bytes(client.size);
     return session;
 }
 
@@ -106,13 +106,6 @@ void mqtt_sessions_remove(struct mqtt_sessions *sessions, struct mqtt_session *s
     sessions->count--;
     session->space->counts.sessions--;
     mqtt_session_free(sessions, session);
-}
-
-size_t mqtt_sessions_memory_bytes(const struct mqtt_sessions *sessions) {
-    size_t bytes = 0;
-    for (const struct mqtt_space *space = sessions->spaces; space; space = space->hh.next)
-        bytes += space->memory_bytes + space->filters.memory_bytes + space->shared.memory_bytes;
-    return bytes;
 }
 
 void mqtt_sessions_fini(struct mqtt_sessions *sessions) {

@@ -22,7 +22,9 @@ struct mqtt_space {
     struct mqtt_filters filters;
     struct mqtt_filters shared;  // with "$share/NAME/"; only looked up, never matched
     struct mqtt_session_counts counts;
-    size_t memory_bytes;  // of its sessions with their wills and subscriptions, without the tries
+    uint32_t filled_inboxes;
+    size_t memory_bytes;               // of its sessions, without the tries and inboxes
+    size_t inbox_bytes;                // the memory of the inboxes and their payloads
     struct mqtt_served_space *served;  // not stored
     UT_hash_handle hh;
 };
@@ -141,8 +143,14 @@ struct mqtt_sessions {
 
 // No timer of a session may be armed.
 void mqtt_sessions_fini(struct mqtt_sessions *sessions);
+
 // Without the inboxes, which have limits of their own.
-size_t mqtt_sessions_memory_bytes(const struct mqtt_sessions *sessions);
+static inline size_t mqtt_space_memory_bytes(const struct mqtt_space *space) {
+    return space->memory_bytes + space->filters.memory_bytes + space->shared.memory_bytes;
+}
+
+// What a session adds to that, without its roles, will and subscriptions.
+size_t mqtt_session_bytes(size_t client_size);
 
 struct mqtt_space *mqtt_sessions_find_space(const struct mqtt_sessions *sessions,
                                             struct rt_bytes name);

@@ -18,6 +18,7 @@ struct mqtt_admission {
     struct mqtt_attachment *conn;
     struct mqtt_session_connect connect;
     struct rt_bytes client;
+    size_t size;  // of the allocation
     bool clean_start, is_repeated;
     struct rt_timer check;
     uint8_t memory[];  // of the texts and the will
@@ -42,6 +43,8 @@ void mqtt_admission_open(struct mqtt_attachment *conn, struct mqtt_connection_id
     size_t size = device->client.size + device->role.size + device->role_list.size + will_size;
     struct mqtt_admission *admission = conn->admission = rt_alloc(sizeof(*admission) + size);
     admission->conn = conn;
+    admission->size = sizeof(*admission) + size;
+    mqtt_usage_add(&conn->served->requests, admission->size);
     admission->clean_start = connect->clean_start;
     admission->is_repeated = connect->is_repeated;
     admission->connect = (struct mqtt_session_connect){
@@ -62,6 +65,7 @@ void mqtt_admission_open(struct mqtt_attachment *conn, struct mqtt_connection_id
 void mqtt_admission_close(struct mqtt_attachment *conn) {
     if (!conn->admission) return;
     rt_timer_cancel(&conn->admission->check);
+    mqtt_usage_remove(&conn->served->requests, conn->admission->size);
     rt_free(conn->admission);
     conn->admission = NULL;
 }
@@ -160,15 +164,26 @@ static bool takeover_is_too_soon(struct mqtt_attachment *conn, const struct mqtt
     return conn->takeover_debt_ns > now_ns + TAKEOVER_BURST_S * RT_NS_PER_S;
 }
 
+// A returning device is let in without memory, since only it can empty its inbox.
+static bool has_memory(const struct mqtt_attachment *conn, const struct mqtt_session *session) {
+    const struct mqtt_admission *admission = conn->admission;
+    const struct mqtt_sessions *sessions = &conn->engine->sessions;
+    if (session && admission->connect.will.size <= SMALL_WILL_BYTES) return true;
+    size_t more = mqtt_resident_size(admission->connect.will.size);
+    if (!session) more += mqtt_session_bytes(admission->client.size);
+    return sessions->count < sessions->slots_max && mqtt_space_admits(conn->served, more);
+}
+
 static uint8_t refusal_of(struct mqtt_attachment *conn, const struct mqtt_session *session) {
-    bool needs_memory = !session || conn->admission->connect.will.size > SMALL_WILL_BYTES;
     if (!mqtt_rules_space_exists(conn->served->watch.rules)) return PROTO_MQTT_SERVER_UNAVAILABLE;
-    if (needs_memory && mqtt_engine_is_full(conn->engine)) {
+    if (!has_memory(conn, session)) {
+        const struct rt_bytes space = conn->served->space->name;
         if (rt_log_allows(&conn->engine->log_limit, MQTT_LISTENER))
-            rt_log_warn(MQTT_LISTENER,
-                        "device was refused: sessions have used up "
-                        "geminga.mqttMaxShardSessionBytes shard=%u",
-                        conn->engine->shard->index);
+            rt_log_warn(
+                MQTT_LISTENER,
+                "device was refused: sessions have used up geminga.mqttMaxShardSessionBytes "
+                "or the tenant's memory namespace=%.*s shard=%u",
+                (int)space.size, (const char *)space.data, conn->engine->shard->index);
         return PROTO_MQTT_QUOTA_EXCEEDED;
     }
     if (conn->admission->connect.will.size && mqtt_publisher_is_overfull(conn->served->publisher))

@@ -3,9 +3,15 @@
 
 enum {
     TURN_ATTACHMENTS_MAX = 512,
+    UNTIMED_ATTACHMENTS = 8,  // between two looks at the clock
+    PEER_BYTES = 128,
     // The held requests of a closed connection delay its end and its will no longer than this.
     LAST_REQUESTS_PATIENCE_S = 10
 };
+
+static size_t attachment_bytes(const struct mqtt_attachment *conn) {
+    return mqtt_resident_size(sizeof(*conn) + conn->address_size) + PEER_BYTES;
+}
 
 static struct mqtt_attachment *attachment_new(struct mqtt_engine *engine, struct mqtt_peer *peer,
                                               const struct mqtt_device_facts *device) {
@@ -17,6 +23,7 @@ static struct mqtt_attachment *attachment_new(struct mqtt_engine *engine, struct
     conn->version = device->version;
     conn->address_size = (uint8_t)address_size;
     if (address_size) memcpy(conn->address, device->address.data, address_size);
+    conn->served->attachment_bytes += attachment_bytes(conn);
     rt_list_init(&conn->transients);
     rt_list_init(&conn->started);
     rt_list_init(&conn->held);
@@ -35,6 +42,7 @@ static void attachment_free(struct mqtt_attachment *conn) {
     rt_list_remove(&conn->link);
     rt_list_remove(&conn->queue_link);
     rt_list_remove(&conn->space_link);
+    conn->served->attachment_bytes -= attachment_bytes(conn);
     rt_free(conn);
 }
 
@@ -81,16 +89,57 @@ static void advance(struct mqtt_attachment *conn) {
     if (conn->phase == MQTT_PHASE_CLOSING) advance_closing(conn);
 }
 
-static void advance_ready(struct rt_flush *flush) {
-    struct mqtt_engine *engine = rt_container_of(flush, struct mqtt_engine, run);
-    for (unsigned i = 0; i < TURN_ATTACHMENTS_MAX; i++) {
-        struct rt_list *node = rt_list_pop_front(&engine->ready);
-        if (!node) return;
-        struct mqtt_attachment *conn = rt_container_of(node, struct mqtt_attachment, queue_link);
+// Runs as work of the tenant.
+static void ready_advance(struct rt_account_wait *turn) {
+    struct mqtt_served_space *served = rt_container_of(turn, struct mqtt_served_space, turn);
+    struct rt_account *account = served->sessions.account;
+    struct rt_loop *loop = served->engine->shard->loop;
+    for (unsigned done = 1; !rt_list_is_empty(&served->ready); done++) {
+        struct mqtt_attachment *conn =
+            rt_container_of(rt_list_pop_front(&served->ready), struct mqtt_attachment, queue_link);
         conn->is_woken = false;
         advance(conn);
+        if (done == TURN_ATTACHMENTS_MAX) break;
+        if (done % UNTIMED_ATTACHMENTS == 0 && rt_account_should_yield(account, loop)) break;
     }
-    rt_flush_later(engine->shard->loop, flush);
+    mqtt_space_charge(served);
+    if (!rt_list_is_empty(&served->ready))
+        rt_account_await_turn(account, loop, turn, ready_advance);
+}
+
+static void ready_flush(struct rt_flush *flush) {
+    struct mqtt_served_space *served = rt_container_of(flush, struct mqtt_served_space, run);
+    struct rt_account *account = served->sessions.account;
+    struct rt_loop *loop = served->engine->shard->loop;
+    if (rt_list_is_empty(&served->ready) || rt_account_is_waiting(&served->turn)) return;
+    if (!rt_account_work_begin(account, loop))
+        return rt_account_await_turn(account, loop, &served->turn, ready_advance);
+    ready_advance(&served->turn);
+    rt_account_work_end(account, loop);
+}
+
+// NAMESPACES
+
+struct mqtt_served_space *mqtt_space_serve(struct mqtt_engine *engine, struct mqtt_space *space) {
+    if (space->served) return space->served;
+    struct mqtt_served_space *served = space->served = RT_NEW(struct mqtt_served_space);
+    served->engine = engine;
+    served->space = space;
+    rt_list_init(&served->waiting);
+    rt_list_init(&served->ready);
+    rt_flush_init(&served->run, ready_flush, "mqtt.advance");
+    mqtt_space_memory_open(served);
+    mqtt_space_follow(served);
+    return served;
+}
+
+void mqtt_space_unserve(struct mqtt_served_space *served) {
+    mqtt_rules_watch_end(&served->watch);
+    rt_flush_forget(served->engine->shard->loop, &served->run);
+    rt_account_wait_cancel(&served->turn);
+    mqtt_space_memory_close(served);
+    served->space->served = NULL;
+    rt_free(served);
 }
 
 // EVENTS OF THE LINKS
@@ -134,7 +183,6 @@ static const struct mqtt_peer_events peer_events = {.connect = peer_connects,
                                                     .lost = peer_lost};
 
 void mqtt_attachments_start(struct mqtt_engine *engine) {
-    rt_flush_init(&engine->run, advance_ready, "mqtt.advance");
     engine->links =
         mqtt_shard_end_open(engine->shard->loop, engine->shard->count, &peer_events, engine);
 }
@@ -144,5 +192,4 @@ void mqtt_attachments_close(struct mqtt_engine *engine) {
     rt_list_each_safe (node, &engine->attachments) {
         attachment_free(rt_container_of(node, struct mqtt_attachment, link));
     }
-    rt_flush_forget(engine->shard->loop, &engine->run);
 }

@@ -69,24 +69,27 @@ static uint32_t count_possibly_sent(const struct mqtt_inbox *inbox) {
 
 // LIMITS
 
-// When the shard's budget is used up, an inbox that has more than an equal share stops growing.
-static bool exceeds_share(const struct mqtt_engine *engine, uint32_t waiting) {
+// When the namespace has too many messages in the shard, an inbox that has more than an equal share
+// stops growing.
+static bool exceeds_share(const struct mqtt_engine *engine, const struct mqtt_session *session,
+                          uint32_t waiting) {
+    const struct mqtt_space *space = session->space;
     uint64_t budget = (uint64_t)engine->settings->shard_messages_max;
-    return engine->sessions.item_count > budget &&
-           waiting > budget / engine->sessions.filled_inboxes;
+    return (space->counts.items > budget && waiting > budget / space->filled_inboxes) ||
+           mqtt_session_lacks_memory(session);
 }
 
 void mqtt_delivering_trim(struct mqtt_engine *engine, struct mqtt_session *session) {
     const struct mqtt_settings *settings = engine->settings;
     const struct mqtt_inbox *inbox = &session->inbox;
-    uint32_t window = session->attachment ? session->attachment->window : 0;
+    uint32_t window = session->attachment ? mqtt_attachment_window(session->attachment) : 0;
     if (inbox->count <= window + 1) return;
     uint32_t oldest = (uint32_t)mqtt_greater(window, count_possibly_sent(inbox));
     for (unsigned drops = 0; drops < DROPS_MAX && inbox->count > oldest + 1; drops++) {
         uint32_t waiting = inbox->count - oldest;
         bool is_full = waiting > settings->inbox_messages_max ||
                        inbox->bytes > (uint64_t)settings->inbox_bytes_max;
-        if (!is_full && (drops || !exceeds_share(engine, waiting))) return;
+        if (!is_full && (drops || !exceeds_share(engine, session, waiting))) return;
         item_remove(engine, session, oldest);
         mqtt_session_count_drop(session, MQTT_DROP_FULL);
     }
@@ -98,9 +101,10 @@ void mqtt_delivering_trim(struct mqtt_engine *engine, struct mqtt_session *sessi
 // free place in the window does not wait for storage. After a crash these items count as sent,
 // which is why a quiet connection gets none.
 static uint64_t ids_wanted(const struct mqtt_attachment *conn) {
-    if (conn->finished < AHEAD_MIN) return conn->window;
+    uint32_t window = mqtt_attachment_window(conn);
+    if (conn->finished < AHEAD_MIN || window < conn->window) return window;
     uint64_t ahead = mqtt_greater(conn->finished, 2 * (uint64_t)conn->acknowledgements);
-    return mqtt_lesser(conn->window + ahead, MQTT_INBOX_BEGUN_MAX);
+    return mqtt_lesser(window + ahead, MQTT_INBOX_BEGUN_MAX);
 }
 
 void mqtt_delivering_begin(struct mqtt_attachment *conn) {
@@ -160,7 +164,7 @@ static void item_publish(struct mqtt_attachment *conn, struct mqtt_inbox_item *i
                                      .tag = item->payload->number,
                                      .identifiers = identifiers.values,
                                      .identifier_count = identifiers.count};
-    mqtt_peer_deliver(conn->peer, item->payload->number, &delivery);
+    mqtt_attachment_deliver(conn, item->payload->number, &delivery);
     item->is_unsent = false;
 }
 
@@ -190,7 +194,7 @@ static bool item_send_next(struct mqtt_attachment *conn) {
     if (item->is_released) {
         mqtt_peer_release(conn->peer, item->packet_id, item->payload->number, PROTO_MQTT_SUCCESS);
     } else {
-        if (!mqtt_peer_can_take(conn->peer)) return false;
+        if (!mqtt_attachment_can_take(conn)) return false;
         if (!mqtt_payload_peek(conn->engine->shard, item->payload, &message)) {
             payloads_load(conn);
             return false;

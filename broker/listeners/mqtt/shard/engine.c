@@ -13,12 +13,6 @@ uint64_t mqtt_engine_wall_ms(struct mqtt_engine *engine) {
     return engine->wall_ms;
 }
 
-bool mqtt_engine_is_full(const struct mqtt_engine *engine) {
-    const struct mqtt_sessions *sessions = &engine->sessions;
-    return sessions->count == sessions->slots_max ||
-           mqtt_sessions_memory_bytes(sessions) >= (size_t)engine->settings->shard_bytes_max;
-}
-
 void mqtt_attachment_stamp(const struct mqtt_attachment *conn) {
     const struct mqtt_engine *engine = conn->engine;
     mqtt_peer_stamp(conn->peer, (struct mqtt_stamp){.life_ms = engine->loaded.life_ms,
@@ -29,12 +23,13 @@ void mqtt_attachment_stamp(const struct mqtt_attachment *conn) {
 // enters the code that has caused it.
 
 void mqtt_attachment_wake(struct mqtt_attachment *conn) {
-    struct mqtt_engine *engine = conn->engine;
+    struct mqtt_served_space *served = conn->served;
     if (conn->is_woken) return;
     conn->is_woken = true;
     rt_list_remove(&conn->queue_link);
-    rt_list_push_back(&engine->ready, &conn->queue_link);
-    rt_flush_later(engine->shard->loop, &engine->run);
+    rt_list_push_back(&served->ready, &conn->queue_link);
+    if (!rt_account_is_waiting(&served->turn))
+        rt_flush_later(conn->engine->shard->loop, &served->run);
 }
 
 static bool await_log_if(struct mqtt_attachment *conn, bool must_wait) {
@@ -95,18 +90,14 @@ static void intent_refused(void *context, struct rt_bytes client, uint16_t packe
         mqtt_record_remove_id(sessions, session, packet_id);
 }
 
-struct mqtt_served_space *mqtt_space_serve(struct mqtt_engine *engine, struct mqtt_space *space) {
-    if (space->served) return space->served;
-    struct mqtt_served_space *served = space->served = RT_NEW(struct mqtt_served_space);
-    served->engine = engine;
-    served->space = space;
+void mqtt_space_follow(struct mqtt_served_space *served) {
+    const struct mqtt_engine *engine = served->engine;
+    const struct mqtt_space *space = served->space;
     served->feed = mqtt_feed_of(engine->shard, space->name);
     served->publisher = mqtt_publisher_of(engine->shard, space->name);
-    rt_list_init(&served->waiting);
     mqtt_publisher_on_room(served->publisher, publisher_has_room, served);
     mqtt_publisher_on_refusal(served->publisher, intent_refused, served);
     mqtt_rules_watch_start(&served->watch, engine->server->service, space->name, rules_changed);
-    return served;
 }
 
 bool mqtt_session_may_receive(const struct mqtt_session *session, struct rt_bytes topic) {

@@ -2,6 +2,7 @@
 #ifndef GEMINGA_BROKER_LISTENERS_MQTT_SHARD_INTERNAL_H
 #define GEMINGA_BROKER_LISTENERS_MQTT_SHARD_INTERNAL_H
 
+#include "broker/listeners/mqtt/core/memory.h"
 #include "broker/listeners/mqtt/core/server.h"
 #include "broker/listeners/mqtt/feed/feed.h"
 #include "broker/listeners/mqtt/link/shard_end.h"
@@ -20,13 +21,10 @@ struct mqtt_engine {
     struct mqtt_stamp loaded;  // the end of the log before this life of the shard
 
     struct rt_list attachments;
-    struct rt_list ready;    // attachments that `run` advances at the end of the turn
     struct rt_list storing;  // attachments that wait for the log
-    struct rt_flush run;
 
-    uint64_t last_key;       // of a message that is not in the log
-    uint64_t loan_count;     // makes the tags of shared subscriptions
-    size_t transient_bytes;  // of all queued messages of QoS 0
+    uint64_t last_key;    // of a message that is not in the log
+    uint64_t loan_count;  // makes the tags of shared subscriptions
 
     uint64_t wall_turn_ns, wall_ms;
     uint64_t timer_turn_ns, postponed_until_ns;
@@ -44,9 +42,23 @@ struct mqtt_served_space {
     struct mqtt_feed *feed;
     struct mqtt_rules_watch watch;
     bool allows_all;
-    // Attachments that wait for the first rules, for room in the publisher, or for the end of a
-    // broadcast.
+    // Attachments that wait for the first rules, for room in the publisher, for memory, or for the
+    // end of a broadcast.
     struct rt_list waiting;
+    struct rt_list ready;  // attachments that `run` advances, or `turn` if the tenant has to wait
+    struct rt_flush run;
+    struct rt_account_wait turn;
+
+    struct mqtt_usage sessions, inboxes;  // state
+    size_t attachment_bytes;              // a part of `sessions`
+    bool lacks_state;                     // at the last charge
+    // In flight: held requests, queued messages of QoS 0, and deliveries on their way to a front.
+    struct mqtt_usage requests, transients, sent;
+    size_t sent_bytes;  // also those that are not charged yet
+    uint64_t sent_key, step_ns;
+    struct rt_timer sent_timer, memory_timer;
+    bool holds_deliveries;
+    size_t fetch_count, page_bytes;  // of retained messages: running fetches, and the last page
 };
 
 // ADMITTING --> ACCEPTING --> OPEN --> CLOSING. A claim begins in OPEN, and each phase may lead to
@@ -92,7 +104,7 @@ struct mqtt_attachment {
     uint64_t mark;
     uint64_t takeover_debt_ns;  // a time, which each take-over of this client id moves ahead
     struct rt_list link, queue_link, space_link;
-    bool is_woken;  // `queue_link` is in `ready`
+    bool is_woken;  // `queue_link` is in its namespace's `ready`
     uint8_t close_code, version, address_size;
     uint8_t address[];
 };
@@ -110,9 +122,8 @@ static inline uint64_t mqtt_greater(uint64_t a, uint64_t b) {
 }
 
 // engine.c
-uint64_t mqtt_engine_wall_ms(struct mqtt_engine *engine);    // the same throughout a turn
-bool mqtt_engine_is_full(const struct mqtt_engine *engine);  // of sessions and subscriptions
-struct mqtt_served_space *mqtt_space_serve(struct mqtt_engine *engine, struct mqtt_space *space);
+uint64_t mqtt_engine_wall_ms(struct mqtt_engine *engine);  // the same throughout a turn
+void mqtt_space_follow(struct mqtt_served_space *served);  // its feed, publisher and rules
 void mqtt_space_wake(struct mqtt_served_space *served);
 // True also while the rules are not known. Nothing is sent then.
 bool mqtt_session_may_receive(const struct mqtt_session *session, struct rt_bytes topic);
@@ -124,6 +135,21 @@ void mqtt_attachment_await_space(struct mqtt_attachment *conn);
 // If one of these returns true, the attachment is woken when the log has stored more.
 bool mqtt_attachment_awaits_mark(struct mqtt_attachment *conn, uint64_t mark);
 bool mqtt_attachment_awaits_room(struct mqtt_attachment *conn);
+
+// memory.c
+void mqtt_space_memory_open(struct mqtt_served_space *served);
+void mqtt_space_memory_close(struct mqtt_served_space *served);
+void mqtt_space_charge(struct mqtt_served_space *served);  // what the stored sessions have now
+// Whether sessions, wills and subscriptions may take `more` bytes.
+bool mqtt_space_admits(struct mqtt_served_space *served, size_t more);
+bool mqtt_session_lacks_memory(const struct mqtt_session *session);  // its inbox must not grow
+// The window for the inbox, which is smaller while the tenant has no memory left.
+uint32_t mqtt_attachment_window(const struct mqtt_attachment *conn);
+void mqtt_attachment_await_memory(struct mqtt_attachment *conn);  // wakes it after a few ms
+// As mqtt_peer_can_take() and mqtt_peer_deliver(), within the tenant's memory in flight.
+bool mqtt_attachment_can_take(struct mqtt_attachment *conn);
+void mqtt_attachment_deliver(struct mqtt_attachment *conn, uint64_t key,
+                             const struct mqtt_delivery *delivery);
 
 // transients.c: messages of QoS 0
 // One message on its way to its recipients. It is copied once, if one of them cannot take it.
@@ -137,6 +163,8 @@ uint64_t mqtt_engine_next_key(struct mqtt_engine *engine);
 void mqtt_transient_offer(struct mqtt_fanout *fanout, const struct mqtt_recipient *recipient);
 // Sends what is due before the next item of the inbox. Returns false if the peer is full.
 bool mqtt_transients_send(struct mqtt_attachment *conn);
+// The queues of the namespace have used up their memory.
+bool mqtt_transients_lack_memory(const struct mqtt_served_space *served);
 void mqtt_transients_clear(struct mqtt_attachment *conn);
 
 static inline bool mqtt_attachment_may_send(const struct mqtt_attachment *conn) {
@@ -171,6 +199,8 @@ void mqtt_scanning_cancel(struct mqtt_attachment *conn);
 
 // routing.c
 void mqtt_routing_start(struct mqtt_engine *engine);
+// Called when the subscriptions of the namespace may have become more.
+void mqtt_routing_update(const struct mqtt_served_space *served);
 void mqtt_routing_close(struct mqtt_engine *engine);
 
 // subscribing.c: one SUBSCRIBE or UNSUBSCRIBE
@@ -214,6 +244,8 @@ void mqtt_admission_claim(struct mqtt_attachment *conn, struct mqtt_connection_i
                           struct rt_bytes client, struct mqtt_stamp stamp);
 
 // attachments.c
+struct mqtt_served_space *mqtt_space_serve(struct mqtt_engine *engine, struct mqtt_space *space);
+void mqtt_space_unserve(struct mqtt_served_space *served);  // it has no attachment
 void mqtt_attachments_start(struct mqtt_engine *engine);
 void mqtt_attachments_close(struct mqtt_engine *engine);
 

@@ -30,8 +30,12 @@ static void gauges_update(struct mqtt_engine *engine) {
     const struct mqtt_sessions *sessions = &engine->sessions;
     struct mqtt_session_counts counts = {.sessions = sessions->count,
                                          .items = sessions->item_count};
-    for (const struct mqtt_space *space = sessions->spaces; space; space = space->hh.next)
+    for (const struct mqtt_space *space = sessions->spaces; space; space = space->hh.next) {
         counts.subscriptions += space->counts.subscriptions;
+        if (!space->served) continue;
+        mqtt_space_charge(space->served);
+        mqtt_routing_update(space->served);
+    }
     gauges_set(engine, counts);
 }
 
@@ -47,7 +51,6 @@ static void *part_open(struct mqtt_shard *shard) {
     rt_machine_entropy(rt_loop_machine(shard->loop), &engine->sessions.seed,
                        sizeof(engine->sessions.seed));
     rt_list_init(&engine->attachments);
-    rt_list_init(&engine->ready);
     rt_list_init(&engine->storing);
     return engine;
 }
@@ -105,8 +108,7 @@ static void engine_stop(struct mqtt_engine *engine) {
         if (sessions->slots[slot]) rt_timer_cancel(&sessions->slots[slot]->timer);
     }
     for (struct mqtt_space *space = sessions->spaces; space; space = space->hh.next) {
-        if (space->served) mqtt_rules_watch_end(&space->served->watch);
-        rt_free(space->served);
+        if (space->served) mqtt_space_unserve(space->served);
     }
 }
 

@@ -29,6 +29,7 @@ static struct request *request_new(struct mqtt_attachment *conn, const struct mq
                                 .type = event->type,
                                 .packet_id = event->packet_id,
                                 .message_size = (uint32_t)message_size};
+    mqtt_usage_add(&conn->served->requests, sizeof(*request) + message_size);
     return request;
 }
 
@@ -38,6 +39,7 @@ static void request_free(struct request *request) {
     if (request->question) mqtt_room_question_cancel(request->question);
     if (request->subscribing) mqtt_subscribing_free(request->subscribing);
     rt_list_remove(&request->link);
+    mqtt_usage_remove(&request->conn->served->requests, sizeof(*request) + request->message_size);
     rt_free(request);
 }
 

@@ -1,8 +1,10 @@
 // Finds the sessions that a message of the feed matches, and gives each of them one copy.
 //
 // A message with very many subscribers becomes a broadcast: it is stored with the feed's position,
-// the feed pauses, and each turn routes it to the sessions of some slots. The next slot is stored
-// with their deliveries, so the next owner of the shard goes on exactly there.
+// the feeds that could need another one pause, and each turn routes it to the sessions of some
+// slots. The next slot is stored with their deliveries, so the next owner of the shard goes on
+// exactly there.
+#include <assert.h>
 #include <stdlib.h>
 
 #include "broker/listeners/mqtt/shard/internal.h"
@@ -12,7 +14,7 @@ enum {
     STEP_SUBSCRIPTIONS = 4096,  // that one callback looks at
     // A broadcast looks at all sessions, so at least one in so many has to match.
     BROADCAST_DENSITY = 16,
-    TURN_MATCHES_MAX = 1 << 15,       // then the feed pauses for a turn
+    MATCH_WORK = 4,                   // in the units of mqtt_offer
     TINY_STEPS_PER_MILLION = 300000,  // of the simulator's shards, where devices are few
     RECIPIENTS_MIN = 16
 };
@@ -24,16 +26,15 @@ struct identified {  // a matching subscription that has an identifier
 struct mqtt_routing {
     struct mqtt_engine *engine;
     const struct mqtt_message *message;
-    bool skips_qos0;
+    bool skips_qos0, broadcast_skips_qos0;
     size_t matches, matches_max, step_size;
     struct mqtt_recipient *recipients;
     uint32_t count, capacity;
     struct rt_buf identified, identifiers;
     struct rt_buf filters;  // of a broadcast: the addresses of the matching ones, ascending
 
-    uint64_t turn_ns;
-    size_t turn_matches;
     struct rt_timer step;  // while the feed is paused
+    struct rt_account_wait turn;
     struct mqtt_waiter room;
     struct mqtt_payload_load load;
 };
@@ -131,6 +132,7 @@ static void recipients_serve(struct mqtt_routing *routing, struct mqtt_payload *
         payload ? mqtt_payload_hold(payload) : mqtt_payload_add(engine->shard, routing->message);
     mqtt_record_deliver(&engine->sessions, payload, routing->recipients, routing->count);
     mqtt_payload_drop(engine->shard, payload);
+    mqtt_space_charge(routing->recipients->session->space->served);
     for (uint32_t i = 0; i < routing->count; i++) {
         struct mqtt_session *session = routing->recipients[i].session;
         mqtt_delivering_trim(engine, session);
@@ -190,6 +192,7 @@ static void broadcast_step(struct mqtt_routing *routing) {
         return;
     }
     recipients_clear(routing, &message);
+    routing->skips_qos0 = routing->broadcast_skips_qos0;
     broadcast.next_slot = broadcast_match(routing);
     recipients_serve(routing, broadcast.payload);
     routing->message = NULL;
@@ -205,15 +208,29 @@ static void log_has_room(struct mqtt_waiter *waiter) {
     rt_timer_after(&rt_container_of(waiter, struct mqtt_routing, room)->step, 0);
 }
 
+static void turn_came(struct rt_account_wait *turn) {
+    broadcast_step(rt_container_of(turn, struct mqtt_routing, turn));
+}
+
 static void step_fire(struct rt_timer *timer) {
     struct mqtt_routing *routing = rt_container_of(timer, struct mqtt_routing, step);
     struct mqtt_shard *shard = routing->engine->shard;
-    if (!routing->engine->sessions.broadcast.payload)
+    const struct mqtt_broadcast *broadcast = &routing->engine->sessions.broadcast;
+    if (!broadcast->payload)
         mqtt_feed_resume(shard);
     else if (mqtt_shard_is_pressed(shard))
         mqtt_shard_wait(shard, &routing->room, log_has_room);
     else
-        broadcast_step(routing);
+        rt_account_await_turn(broadcast->space->served->sessions.account, shard->loop,
+                              &routing->turn, turn_came);
+}
+
+// A shard stores one broadcast at a time. Namespaces that are too small for one go on meanwhile.
+void mqtt_routing_update(const struct mqtt_served_space *served) {
+    const struct mqtt_engine *engine = served->engine;
+    mqtt_feed_set_pausable(served->feed,
+                           served->space->filters.member_count > engine->routing->step_size ||
+                               engine->sessions.broadcast.space == served->space);
 }
 
 static void feed_pause(struct mqtt_routing *routing) {
@@ -223,10 +240,12 @@ static void feed_pause(struct mqtt_routing *routing) {
 
 static void broadcast_begin(struct mqtt_routing *routing, struct mqtt_space *space) {
     struct mqtt_engine *engine = routing->engine;
+    assert(!engine->sessions.broadcast.payload);
     struct mqtt_payload *payload = mqtt_payload_add(engine->shard, routing->message);
     mqtt_record_broadcast(&engine->sessions,
                           (struct mqtt_broadcast){.payload = payload, .space = space});
     mqtt_payload_drop(engine->shard, payload);
+    routing->broadcast_skips_qos0 = routing->skips_qos0;
     feed_pause(routing);
 }
 
@@ -236,14 +255,6 @@ static void filter_matched(struct mqtt_filter_member *member, void *context) {
     struct mqtt_routing *routing = context;
     for (; member && ++routing->matches <= routing->matches_max; member = member->next)
         recipients_add(routing, rt_container_of(member, struct mqtt_subscription, member));
-}
-
-static void pause_after_long_turn(struct mqtt_routing *routing) {
-    uint64_t now_ns = rt_loop_now(routing->engine->shard->loop);
-    if (routing->turn_ns != now_ns) routing->turn_matches = 0;
-    routing->turn_ns = now_ns;
-    routing->turn_matches += routing->matches;
-    if (routing->turn_matches >= TURN_MATCHES_MAX) feed_pause(routing);
 }
 
 static void message_offered(struct mqtt_shard *shard, const struct mqtt_offer *offer) {
@@ -257,13 +268,13 @@ static void message_offered(struct mqtt_shard *shard, const struct mqtt_offer *o
     routing->skips_qos0 = offer->is_catching_up;
     routing->matches_max =
         mqtt_greater(routing->step_size, engine->sessions.count / BROADCAST_DENSITY);
-    mqtt_filters_match(&space->filters, offer->message->topic, filter_matched, routing);
-    if (routing->matches > routing->matches_max) {
+    *offer->work +=
+        mqtt_filters_match(&space->filters, offer->message->topic, filter_matched, routing);
+    *offer->work += MATCH_WORK * routing->matches;
+    if (routing->matches > routing->matches_max)
         broadcast_begin(routing, space);
-    } else if (routing->count) {
+    else if (routing->count)
         recipients_serve(routing, NULL);
-        pause_after_long_turn(routing);
-    }
 }
 
 void mqtt_routing_start(struct mqtt_engine *engine) {
@@ -272,7 +283,7 @@ void mqtt_routing_start(struct mqtt_engine *engine) {
                                             TINY_STEPS_PER_MILLION);
     routing->engine = engine;
     routing->step_size = has_tiny_steps ? 1 : STEP_SUBSCRIPTIONS;
-    routing->skips_qos0 = true;  // the former owner may have got further in a broadcast
+    routing->broadcast_skips_qos0 = true;  // the former owner may have got further in a broadcast
     rt_timer_init(&routing->step, engine->shard->loop, step_fire, "mqtt.route");
     mqtt_feed_set_receiver(engine->shard, MQTT_FEED_SESSIONS, message_offered);
     if (engine->sessions.broadcast.payload) feed_pause(routing);
@@ -281,6 +292,7 @@ void mqtt_routing_start(struct mqtt_engine *engine) {
 void mqtt_routing_close(struct mqtt_engine *engine) {
     struct mqtt_routing *routing = engine->routing;
     rt_timer_cancel(&routing->step);
+    rt_account_wait_cancel(&routing->turn);
     rt_buf_fini(&routing->identified);
     rt_buf_fini(&routing->identifiers);
     rt_buf_fini(&routing->filters);

@@ -37,10 +37,27 @@ static void message_queue(struct mqtt_attachment *conn,
     }
 }
 
+// `wanted_bytes` are the pages that are expected before this one. If the result is false, the
+// attachment is woken later.
+static bool has_memory(struct mqtt_attachment *conn, size_t wanted_bytes) {
+    const struct mqtt_served_space *served = conn->served;
+    if (mqtt_attachment_awaits_room(conn)) return false;
+    if (!mqtt_transients_lack_memory(served) &&
+        wanted_bytes <= mqtt_reserve_bytes(&served->transients, conn->engine->shard->count))
+        return true;
+    mqtt_attachment_await_memory(conn);
+    return false;
+}
+
+// A page that finds no memory is fetched again.
 static void page_fetched(struct mqtt_retained_fetch *fetch, const struct mqtt_retained_page *page) {
     struct mqtt_attachment *conn = rt_container_of(fetch, struct mqtt_scanning, fetch)->conn;
     struct mqtt_engine *engine = conn->engine;
     const struct mqtt_subscription *subscription = conn->session->scans->subscription;
+    conn->served->page_bytes = 0;
+    for (size_t i = 0; i < page->count; i++)
+        conn->served->page_bytes += mqtt_message_size(&page->messages[i]);
+    if (page->count && !has_memory(conn, 0)) return mqtt_scanning_cancel(conn);
     for (size_t i = 0; i < page->count; i++) message_queue(conn, subscription, &page->messages[i]);
     mqtt_record_scan(&engine->sessions, conn->session,
                      mqtt_subscription_filter(subscription, &engine->text), page->cursor);
@@ -65,7 +82,9 @@ static bool has_room(const struct mqtt_attachment *conn) {
 void mqtt_scanning_advance(struct mqtt_attachment *conn) {
     struct mqtt_engine *engine = conn->engine;
     const struct mqtt_scan *scan = conn->session->scans;
-    if (!scan || conn->scanning || !has_room(conn) || mqtt_attachment_awaits_room(conn)) return;
+    if (!scan || conn->scanning || !has_room(conn)) return;
+    if (!has_memory(conn, conn->served->fetch_count * conn->served->page_bytes)) return;
+    conn->served->fetch_count++;
     conn->scanning = RT_NEW(struct mqtt_scanning);
     conn->scanning->conn = conn;
     conn->scanning->fetch = (struct mqtt_retained_fetch){
@@ -80,6 +99,7 @@ void mqtt_scanning_advance(struct mqtt_attachment *conn) {
 void mqtt_scanning_cancel(struct mqtt_attachment *conn) {
     if (!conn->scanning) return;
     mqtt_retained_fetch_cancel(&conn->scanning->fetch);
+    conn->served->fetch_count--;
     rt_free(conn->scanning);
     conn->scanning = NULL;
 }

@@ -7,6 +7,8 @@
 enum {
     FIRST_ID = MQTT_INBOX_ID_MAX + 1,  // the highest bit
     EPOCH_SHIFT = 40,                  // in a tag
+    MEMBERSHIP_BYTES = 512,            // with its member
+    LOAN_BYTES = 128,                  // with its places among the flights
     TAKES_MAX = 1024                   // in one call
 };
 
@@ -49,6 +51,7 @@ void mqtt_sharing_join(struct mqtt_attachment *conn, const struct mqtt_subscript
         conn->sharing->last_id = (uint16_t)rt_random_u64(rt_loop_random(conn->engine->shard->loop));
     }
     struct membership *membership = RT_NEW(struct membership);
+    conn->served->attachment_bytes += MEMBERSHIP_BYTES;
     membership->conn = conn;
     membership->subscription = subscription;
     membership->member =
@@ -58,6 +61,7 @@ void mqtt_sharing_join(struct mqtt_attachment *conn, const struct mqtt_subscript
 }
 
 static void membership_free(struct membership *membership) {
+    membership->conn->served->attachment_bytes -= MEMBERSHIP_BYTES;
     mqtt_member_close(membership->member);
     rt_list_remove(&membership->link);
     rt_list_remove(&membership->ready_link);
@@ -84,6 +88,7 @@ void mqtt_sharing_close(struct mqtt_attachment *conn) {
     rt_free(sharing->flights);
     rt_free(sharing);
     conn->sharing = NULL;
+    conn->served->attachment_bytes -= (size_t)conn->loans * LOAN_BYTES;
     conn->loans = 0;
 }
 
@@ -107,6 +112,7 @@ static void flights_grow(struct mqtt_sharing *sharing) {
 static void flight_add(struct mqtt_attachment *conn, struct mqtt_loan *loan,
                        struct mqtt_delivery *delivery) {
     struct mqtt_sharing *sharing = conn->sharing;
+    conn->served->attachment_bytes += LOAN_BYTES;
     if (++conn->loans > sharing->capacity / 2) flights_grow(sharing);
     do {
         delivery->packet_id = ++sharing->last_id | FIRST_ID;
@@ -126,14 +132,14 @@ static void loan_send(const struct membership *membership, struct mqtt_loan *loa
         .identifiers = &subscription->identifier,
         .identifier_count = subscription->identifier != 0};
     if (delivery.qos) flight_add(membership->conn, loan, &delivery);
-    mqtt_peer_deliver(membership->conn->peer, 0, &delivery);
+    mqtt_attachment_deliver(membership->conn, 0, &delivery);
     if (!delivery.qos) mqtt_loan_settle(loan);
 }
 
 // Places of the window are left to the inbox, whose items cannot go to another device.
-static bool has_room(const struct mqtt_attachment *conn) {
-    return conn->session->inbox.count + conn->loans < conn->window &&
-           mqtt_peer_can_take(conn->peer);
+static bool has_room(struct mqtt_attachment *conn) {
+    return conn->session->inbox.count + conn->loans < mqtt_attachment_window(conn) &&
+           mqtt_attachment_can_take(conn);
 }
 
 void mqtt_sharing_send(struct mqtt_attachment *conn) {
@@ -164,4 +170,5 @@ void mqtt_sharing_acknowledge(struct mqtt_attachment *conn, const struct mqtt_re
     mqtt_loan_settle(flight->loan);
     flight->loan = NULL;
     conn->loans--;
+    conn->served->attachment_bytes -= LOAN_BYTES;
 }

@@ -10,6 +10,7 @@ enum {
     // Many programs expect retained messages right behind SUBACK, so it waits for the first ones.
     // It waits no longer than this for other shards.
     RETAINED_PATIENCE_MS = 1000,
+    UNTIMED_CHANGES = 8,  // between two looks at the clock
     KEPT_OPTIONS = PROTO_MQTT_OPTION_NO_LOCAL | PROTO_MQTT_OPTION_RETAIN_AS_PUBLISHED
 };
 
@@ -26,10 +27,11 @@ struct mqtt_subscribing {
     struct rt_arena arena;
     struct change *changes;
     uint8_t *codes;  // before STEP_STORE, 0 unless the filter is refused
-    size_t count, next_group, group_count;
+    size_t count, next_group, group_count, next_change;
+    size_t bytes;  // that are charged
     uint32_t identifier;
     enum step step;
-    bool subscribes;
+    bool subscribes, holds_deliveries;
     bool is_waiting;  // for the barrier or a group
     struct mqtt_feed_wait barrier;
     struct mqtt_group_wait group_wait;
@@ -41,7 +43,8 @@ static bool has_room_for(const struct mqtt_attachment *conn, struct rt_bytes fil
     const struct mqtt_session *session = conn->session;
     return session->subscription_count + promised < (size_t)conn->engine->settings->filters_max &&
            session->filter_bytes + filter.size <= FILTER_BYTES_MAX &&
-           !mqtt_engine_is_full(conn->engine);
+           mqtt_space_admits(conn->served,
+                             sizeof(struct mqtt_subscription) + mqtt_filter_bytes_max(filter));
 }
 
 // STEPS. Each returns false if it has to be called again.
@@ -135,15 +138,23 @@ static bool store_changes(struct mqtt_subscribing *op) {
         return false;
     }
     mqtt_scanning_cancel(conn);  // its scan may begin again or end
-    if (op->subscribes) {
-        conn->subacks++;
-        rt_timer_after(&op->patience, RETAINED_PATIENCE_MS * RT_NS_PER_MS);
+    if (op->subscribes && !op->holds_deliveries) conn->subacks++;
+    op->holds_deliveries = op->subscribes;
+    while (op->next_change < op->count) {
+        size_t i = op->next_change++;
+        if (!op->codes[i])
+            op->codes[i] = op->subscribes ? subscribe(op, &op->changes[i])
+                                          : unsubscribe(conn, op->changes[i].filter);
+        if (op->next_change % UNTIMED_CHANGES == 0 &&
+            rt_account_should_yield(conn->served->sessions.account, conn->engine->shard->loop))
+            break;
     }
-    for (size_t i = 0; i < op->count; i++) {
-        if (op->codes[i]) continue;
-        op->codes[i] = op->subscribes ? subscribe(op, &op->changes[i])
-                                      : unsubscribe(conn, op->changes[i].filter);
+    mqtt_routing_update(conn->served);
+    if (op->next_change < op->count) {
+        mqtt_attachment_wake(conn);
+        return false;
     }
+    if (op->subscribes) rt_timer_after(&op->patience, RETAINED_PATIENCE_MS * RT_NS_PER_MS);
     return true;
 }
 
@@ -171,7 +182,9 @@ struct mqtt_subscribing *mqtt_subscribing_new(struct mqtt_attachment *conn,
         op->changes[i].filter = rt_arena_copy(&op->arena, request->filters[i].filter);
         op->changes[i].options = request->filters[i].options;
         op->codes[i] = request->filters[i].refusal;
+        op->bytes += MQTT_FILTER_REQUEST_BYTES + request->filters[i].filter.size;
     }
+    mqtt_usage_add(&conn->served->requests, op->bytes);
     rt_timer_init(&op->patience, conn->engine->shard->loop, patience_ended, "mqtt.subscribe");
     return op;
 }
@@ -193,7 +206,8 @@ struct rt_bytes mqtt_subscribing_codes(const struct mqtt_subscribing *op) {
 }
 
 void mqtt_subscribing_free(struct mqtt_subscribing *op) {
-    if (op->subscribes && op->step > STEP_STORE) op->conn->subacks--;
+    if (op->holds_deliveries) op->conn->subacks--;
+    mqtt_usage_remove(&op->conn->served->requests, op->bytes);
     rt_timer_cancel(&op->patience);
     mqtt_feed_wait_abandon(&op->barrier);
     mqtt_group_wait_abandon(&op->group_wait);

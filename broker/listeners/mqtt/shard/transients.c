@@ -3,8 +3,9 @@
 #include "broker/listeners/mqtt/shard/internal.h"
 
 enum {
-    SHARD_BYTES_MAX = 32 << 20,
-    // A device may queue this much also when slow devices have used up the shard's budget.
+    SPACE_BYTES_MAX = 32 << 20,  // in one shard
+    // A device may queue this much also when slow devices have used up that, or half of the memory
+    // in flight.
     RESERVED_BYTES = 16 << 10
 };
 
@@ -28,7 +29,7 @@ uint64_t mqtt_engine_next_key(struct mqtt_engine *engine) {
     return --engine->last_key;  // from the top, since the key of a payload is its number
 }
 
-static struct mqtt_message_copy *copy_new(struct mqtt_engine *engine,
+static struct mqtt_message_copy *copy_new(struct mqtt_served_space *served,
                                           const struct mqtt_fanout *fanout) {
     size_t size = mqtt_message_size(fanout->message);
     struct mqtt_message_copy *copy = rt_alloc(sizeof(*copy) + size);
@@ -39,7 +40,7 @@ static struct mqtt_message_copy *copy_new(struct mqtt_engine *engine,
     copy->key = fanout->key;
     copy->holds = 0;
     copy->size = size;
-    engine->transient_bytes += sizeof(*copy) + size;
+    mqtt_usage_add(&served->transients, mqtt_resident_size(sizeof(*copy) + size));
     return copy;
 }
 
@@ -59,7 +60,7 @@ static void transient_queue(struct mqtt_attachment *conn, struct mqtt_message_co
         transient->identifiers[i] = recipient->identifiers.values[i];
     copy->holds++;
     conn->transient_bytes += size + copy->size;
-    conn->engine->transient_bytes += size;
+    mqtt_usage_add(&conn->served->transients, mqtt_resident_size(size));
     rt_list_push_back(&conn->transients, &transient->link);
 }
 
@@ -67,33 +68,43 @@ static void transient_free(struct mqtt_attachment *conn, struct transient *trans
     struct mqtt_message_copy *copy = transient->copy;
     size_t size = transient_size(transient->identifier_count);
     conn->transient_bytes -= size + copy->size;
-    conn->engine->transient_bytes -= size;
+    mqtt_usage_remove(&conn->served->transients, mqtt_resident_size(size));
     rt_list_remove(&transient->link);
     rt_free(transient);
     if (--copy->holds) return;
-    conn->engine->transient_bytes -= sizeof(*copy) + copy->size;
+    mqtt_usage_remove(&conn->served->transients, mqtt_resident_size(sizeof(*copy) + copy->size));
     rt_free(copy);
 }
 
-static bool queue_is_full(const struct mqtt_attachment *conn) {
-    const struct mqtt_engine *engine = conn->engine;
-    if (conn->transient_bytes >= (size_t)engine->settings->output_bytes_max) return true;
-    return engine->transient_bytes >= SHARD_BYTES_MAX && conn->transient_bytes >= RESERVED_BYTES;
+bool mqtt_transients_lack_memory(const struct mqtt_served_space *served) {
+    const struct mqtt_usage *usage = &served->transients;
+    if (usage->bytes <= mqtt_reserve_bytes(usage, served->engine->shard->count)) return false;
+    return usage->bytes >= SPACE_BYTES_MAX || rt_budget_is_scarce(usage->budget);
+}
+
+// A device that acknowledges nothing keeps its queue. So the reserves end well before the memory is
+// tight, which would stop the feed.
+static bool queue_is_full(const struct mqtt_attachment *conn, const struct mqtt_message *message) {
+    const struct rt_budget *budget = conn->served->transients.budget;
+    if (conn->transient_bytes >= (size_t)conn->engine->settings->output_bytes_max) return true;
+    if (!mqtt_transients_lack_memory(conn->served)) return false;
+    return conn->transient_bytes >= RESERVED_BYTES ||
+           rt_budget_used(budget) + mqtt_message_size(message) > rt_budget_room(budget) / 8 * 5;
 }
 
 void mqtt_transient_offer(struct mqtt_fanout *fanout, const struct mqtt_recipient *recipient) {
     struct mqtt_attachment *conn = recipient->session->attachment;
     bool is_next = !conn->transient_bytes && conn->sent == conn->session->inbox.count;
-    if (is_next && mqtt_attachment_may_send(conn) && mqtt_peer_can_take(conn->peer)) {
+    if (is_next && mqtt_attachment_may_send(conn) && mqtt_attachment_can_take(conn)) {
         struct mqtt_delivery delivery = {.message = fanout->message,
                                          .retain = recipient->retain,
                                          .identifiers = recipient->identifiers.values,
                                          .identifier_count = recipient->identifiers.count};
-        mqtt_peer_deliver(conn->peer, fanout->key, &delivery);
-    } else if (!fanout->is_paced && queue_is_full(conn)) {
+        mqtt_attachment_deliver(conn, fanout->key, &delivery);
+    } else if (!fanout->is_paced && queue_is_full(conn, fanout->message)) {
         mqtt_session_count_drop(conn->session, MQTT_DROP_SLOW);
     } else {
-        if (!fanout->copy) fanout->copy = copy_new(conn->engine, fanout);
+        if (!fanout->copy) fanout->copy = copy_new(conn->served, fanout);
         transient_queue(conn, fanout->copy, recipient);
     }
 }
@@ -109,14 +120,14 @@ static void transient_send(struct mqtt_attachment *conn, const struct transient 
     else if (!mqtt_session_may_receive(conn->session, message->topic))
         mqtt_session_count_drop(conn->session, MQTT_DROP_DENIED);
     else
-        mqtt_peer_deliver(conn->peer, transient->copy->key, &delivery);
+        mqtt_attachment_deliver(conn, transient->copy->key, &delivery);
 }
 
 bool mqtt_transients_send(struct mqtt_attachment *conn) {
     rt_list_each_safe (node, &conn->transients) {
         struct transient *transient = rt_container_of(node, struct transient, link);
         if ((int32_t)(transient->turn - conn->passed) > 0) break;
-        if (!mqtt_peer_can_take(conn->peer)) return false;
+        if (!mqtt_attachment_can_take(conn)) return false;
         transient_send(conn, transient);
         transient_free(conn, transient);
     }

@@ -1,0 +1,43 @@
+#include "broker/listeners/mqtt/core/memory.h"
+
+enum { STANDARD_BUDGET_BYTES = 256 << 20 };
+
+struct rt_account *mqtt_account_get(const struct rt_loop *loop, struct rt_bytes space) {
+    const uint8_t *slash = space.size ? memchr(space.data, '/', space.size) : NULL;
+    if (slash) space.size = (size_t)(slash - space.data);
+    return rt_account_get(rt_loop_machine(loop), space);
+}
+
+size_t mqtt_buffer_size(const struct rt_loop *loop, size_t standard) {
+    uint64_t budget = rt_flight_budget(loop, NULL)->limit_bytes;
+    if (budget >= STANDARD_BUDGET_BYTES) return standard;
+    if (budget < STANDARD_BUDGET_BYTES / MQTT_BUFFER_SHRINK_MAX)
+        return standard / MQTT_BUFFER_SHRINK_MAX;
+    return (size_t)(standard * budget / STANDARD_BUDGET_BYTES);
+}
+
+void mqtt_usage_open_flight(struct mqtt_usage *usage, const struct rt_loop *loop,
+                            struct rt_bytes space) {
+    struct rt_account *account = mqtt_account_get(loop, space);
+    *usage = (struct mqtt_usage){.account = account, .budget = rt_flight_budget(loop, account)};
+}
+
+void mqtt_usage_open_state(struct mqtt_usage *usage, const struct rt_loop *loop,
+                           struct rt_bytes space) {
+    struct rt_account *account = mqtt_account_get(loop, space);
+    *usage = (struct mqtt_usage){.account = account, .budget = rt_state_budget(loop, account)};
+}
+
+void mqtt_usage_close(struct mqtt_usage *usage) {
+    rt_charge_end(&usage->charge);
+    rt_account_drop(usage->account);
+    *usage = (struct mqtt_usage){0};
+}
+
+bool mqtt_usage_admits(const struct mqtt_usage *usage, size_t more, size_t parts) {
+    if (usage->bytes + more <= mqtt_reserve_bytes(usage, parts) ||
+        rt_budget_admits(usage->budget, more))
+        return true;
+    rt_budget_count_refusal(usage->budget);
+    return false;
+}

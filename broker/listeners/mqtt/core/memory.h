@@ -1,0 +1,65 @@
+// What MQTT charges to the account of a namespace's tenant (runtime/account.h).
+#ifndef GEMINGA_BROKER_LISTENERS_MQTT_CORE_MEMORY_H
+#define GEMINGA_BROKER_LISTENERS_MQTT_CORE_MEMORY_H
+
+#include "runtime/account.h"
+
+// `space` is "tenant/namespace". The caller drops the result.
+struct rt_account *mqtt_account_get(const struct rt_loop *loop, struct rt_bytes space);
+
+// The memory of an allocation. The allocator has four size classes for each power of two.
+static inline size_t mqtt_resident_size(size_t size) {
+    size_t step = size <= 128 ? 16 : (size_t)1 << (61 - __builtin_clzll(size - 1));
+    return (size + step - 1) & ~(step - 1);
+}
+
+// The size of a buffer that each shard or link has. It shrinks with the memory in flight.
+enum { MQTT_BUFFER_SHRINK_MAX = 16 };
+size_t mqtt_buffer_size(const struct rt_loop *loop, size_t standard);
+
+// USAGES. A usage counts the bytes of many small objects on one loop. It charges them in steps, so
+// that few changes need an atomic operation. A zeroed one only counts.
+
+enum { MQTT_USAGE_STEP = 4 << 10 };
+
+struct mqtt_usage {
+    size_t bytes;  // read-only, as are all
+    struct rt_budget *budget;
+    struct rt_account *account;
+    struct rt_charge charge;
+};
+
+void mqtt_usage_open_flight(struct mqtt_usage *usage, const struct rt_loop *loop,
+                            struct rt_bytes space);
+void mqtt_usage_open_state(struct mqtt_usage *usage, const struct rt_loop *loop,
+                           struct rt_bytes space);
+void mqtt_usage_close(struct mqtt_usage *usage);
+
+// These never refuse.
+static inline void mqtt_usage_set(struct mqtt_usage *usage, size_t bytes) {
+    size_t charged = (bytes + MQTT_USAGE_STEP - 1) / MQTT_USAGE_STEP * MQTT_USAGE_STEP;
+    usage->bytes = bytes;
+    if (charged != usage->charge.bytes && usage->budget)
+        rt_charge_set(&usage->charge, usage->budget, charged);
+}
+
+static inline void mqtt_usage_add(struct mqtt_usage *usage, size_t bytes) {
+    mqtt_usage_set(usage, usage->bytes + bytes);
+}
+
+static inline void mqtt_usage_remove(struct mqtt_usage *usage, size_t bytes) {
+    mqtt_usage_set(usage, usage->bytes - bytes);
+}
+
+// RESERVES. One kind of use, such as sessions, always has room for a sixteenth of the budget, so
+// that it goes on when its tenant has filled the share with something else. `parts` is the number
+// of shards or loops that divide this reserve.
+
+static inline size_t mqtt_reserve_bytes(const struct mqtt_usage *usage, size_t parts) {
+    return usage->budget->whole->limit_bytes / 16 / parts;
+}
+
+// Whether the usage may grow by `more`. A refusal is counted.
+bool mqtt_usage_admits(const struct mqtt_usage *usage, size_t more, size_t parts);
+
+#endif

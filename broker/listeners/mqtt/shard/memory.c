@@ -1,0 +1,136 @@
+// The memory of a namespace in a shard, and what happens when its tenant has none left. Only the
+// shard's live decisions ask these functions, so a replay loads everything.
+#include "broker/listeners/mqtt/shard/internal.h"
+
+enum {
+    ITEM_BYTES = MQTT_PAYLOAD_BYTES + sizeof(struct mqtt_inbox_item),
+    INBOX_RESERVES = 4,  // dropping a message is the last resort, so inboxes have a larger reserve
+    WINDOW_MIN = 4,
+    SENT_STEP_BYTES = 64 << 10,
+    SENT_HOLD_MS = 20,  // until a front in this process has charged the output itself
+    CHECK_GAP_MS = 5,
+    // One step is still sent at these intervals while the memory in flight is tight, or used up.
+    TIGHT_GAP_MS = 50,
+    FULL_GAP_MS = 2000,
+    PAGE_DECAY = 16,  // so that fetches which wait for another shard do not hold up new ones
+    DELIVERY_BYTES = 64
+};
+
+// STATE
+
+void mqtt_space_charge(struct mqtt_served_space *served) {
+    const struct mqtt_space *space = served->space;
+    mqtt_usage_set(&served->sessions, mqtt_space_memory_bytes(space) + served->attachment_bytes);
+    mqtt_usage_set(&served->inboxes, space->inbox_bytes);
+    served->lacks_state = !rt_budget_admits(served->inboxes.budget, MQTT_USAGE_STEP);
+}
+
+bool mqtt_space_admits(struct mqtt_served_space *served, size_t more) {
+    const struct mqtt_engine *engine = served->engine;
+    mqtt_space_charge(served);
+    return mqtt_space_memory_bytes(served->space) < (size_t)engine->settings->shard_bytes_max &&
+           mqtt_usage_admits(&served->sessions, more, engine->shard->count);
+}
+
+// What each inbox of the shard may take when its tenant has no memory left.
+static size_t inbox_reserve(const struct mqtt_served_space *served) {
+    const struct mqtt_engine *engine = served->engine;
+    return INBOX_RESERVES * mqtt_reserve_bytes(&served->inboxes, engine->shard->count) /
+           mqtt_greater(1, engine->sessions.filled_inboxes);
+}
+
+bool mqtt_session_lacks_memory(const struct mqtt_session *session) {
+    const struct mqtt_served_space *served = session->space->served;
+    const struct mqtt_inbox *inbox = &session->inbox;
+    if (!served->lacks_state) return false;
+    return mqtt_inbox_memory_bytes(inbox) + (size_t)inbox->count * MQTT_PAYLOAD_BYTES >
+           inbox_reserve(served);
+}
+
+uint32_t mqtt_attachment_window(const struct mqtt_attachment *conn) {
+    if (!conn->served->lacks_state) return conn->window;
+    uint64_t items = mqtt_greater(WINDOW_MIN, inbox_reserve(conn->served) / ITEM_BYTES);
+    return (uint32_t)mqtt_lesser(conn->window, items);
+}
+
+// DELIVERIES. A few bytes on a link may become a whole packet for each device, so the shard charges
+// these packets before a front writes them.
+
+static void sent_release(struct rt_timer *timer) {
+    struct mqtt_served_space *served = rt_container_of(timer, struct mqtt_served_space, sent_timer);
+    served->sent_bytes = 0;
+    mqtt_usage_set(&served->sent, 0);
+}
+
+static void memory_check(struct rt_timer *timer) {
+    struct mqtt_served_space *served =
+        rt_container_of(timer, struct mqtt_served_space, memory_timer);
+    const struct rt_budget *budget = served->sent.budget;
+    uint64_t gap_ms = rt_budget_admits(budget, SENT_STEP_BYTES) ? TIGHT_GAP_MS : FULL_GAP_MS;
+    served->page_bytes -= served->page_bytes / PAGE_DECAY;
+    if (rt_budget_is_tight(budget) &&
+        rt_loop_now(timer->loop) < served->step_ns + gap_ms * RT_NS_PER_MS)
+        return rt_timer_after(timer, CHECK_GAP_MS * RT_NS_PER_MS);
+    served->holds_deliveries = false;
+    struct rt_list *first = rt_list_pop_front(&served->waiting);
+    if (first) rt_list_push_back(&served->waiting, first);  // the devices take turns
+    mqtt_space_wake(served);
+}
+
+static void sent_charge(struct mqtt_served_space *served) {
+    mqtt_usage_set(&served->sent, served->sent_bytes);
+    if (!rt_timer_is_armed(&served->sent_timer))
+        rt_timer_after(&served->sent_timer, SENT_HOLD_MS * RT_NS_PER_MS);
+    served->holds_deliveries = rt_budget_is_tight(served->sent.budget);
+    served->step_ns = rt_loop_now(served->sent_timer.loop);
+}
+
+void mqtt_attachment_await_memory(struct mqtt_attachment *conn) {
+    struct rt_timer *timer = &conn->served->memory_timer;
+    mqtt_attachment_await_space(conn);
+    if (!rt_timer_is_armed(timer)) rt_timer_after(timer, CHECK_GAP_MS * RT_NS_PER_MS);
+}
+
+bool mqtt_attachment_can_take(struct mqtt_attachment *conn) {
+    if (!conn->served->holds_deliveries) return mqtt_peer_can_take(conn->peer);
+    mqtt_attachment_await_memory(conn);
+    return false;
+}
+
+void mqtt_attachment_deliver(struct mqtt_attachment *conn, uint64_t key,
+                             const struct mqtt_delivery *delivery) {
+    struct mqtt_served_space *served = conn->served;
+    const struct mqtt_message *message = delivery->message;
+    bool is_shared =
+        key && key == served->sent_key && message->payload.size > MQTT_COPIED_PAYLOAD_MAX;
+    mqtt_peer_deliver(conn->peer, key, delivery);
+    served->sent_key = key;
+    served->sent_bytes += DELIVERY_BYTES + message->topic.size + message->properties.size +
+                          delivery->identifier_count * sizeof(uint32_t) +
+                          (is_shared ? 0 : message->payload.size);
+    if (served->sent_bytes >= served->sent.bytes + SENT_STEP_BYTES) sent_charge(served);
+}
+
+// OPENING AND CLOSING
+
+void mqtt_space_memory_open(struct mqtt_served_space *served) {
+    struct rt_loop *loop = served->engine->shard->loop;
+    const struct rt_bytes name = served->space->name;
+    mqtt_usage_open_state(&served->sessions, loop, name);
+    mqtt_usage_open_state(&served->inboxes, loop, name);
+    mqtt_usage_open_flight(&served->requests, loop, name);
+    mqtt_usage_open_flight(&served->transients, loop, name);
+    mqtt_usage_open_flight(&served->sent, loop, name);
+    rt_timer_init(&served->sent_timer, loop, sent_release, "mqtt.sent");
+    rt_timer_init(&served->memory_timer, loop, memory_check, "mqtt.memory");
+}
+
+void mqtt_space_memory_close(struct mqtt_served_space *served) {
+    rt_timer_cancel(&served->sent_timer);
+    rt_timer_cancel(&served->memory_timer);
+    mqtt_usage_close(&served->sessions);
+    mqtt_usage_close(&served->inboxes);
+    mqtt_usage_close(&served->requests);
+    mqtt_usage_close(&served->transients);
+    mqtt_usage_close(&served->sent);
+}
