@@ -3,6 +3,7 @@
 #include <assert.h>
 #include <string.h>
 
+#include "broker/expansion_limit.h"
 #include "broker/forms/offset_stamp.h"
 #include "broker/forms/to_kafka.h"
 #include "broker/parts/offsets/offsets.h"
@@ -104,6 +105,11 @@ static struct lease_entry *entry_make(const struct broker_delivery *delivery, bo
     return entry;
 }
 
+static struct broker_form_scratch scratch_for(const struct lease_intake *self) {
+    return (struct broker_form_scratch){.pulsar_plain_max =
+                                            broker_expansion_max(self->subscription->topic->loop)};
+}
+
 // A message that lacks chunks has no record. It is acknowledged, as Pulsar's clients do.
 void lease_intake_add(struct lease_intake *intake, const struct broker_delivery *delivery) {
     assert(!intake->search);
@@ -111,7 +117,7 @@ void lease_intake_add(struct lease_intake *intake, const struct broker_delivery 
     struct broker_chunk chunk;
     bool is_chunk = delivery->facts->is_chunk && broker_chunk_read(delivery->facts, &chunk);
     if (is_chunk && chunk_collect(intake, delivery, &chunk)) return;
-    struct broker_form_scratch scratch = {0};
+    struct broker_form_scratch scratch = scratch_for(intake);
     struct rt_buf batch = {0};
     if (!is_chunk)
         rt_buf_append(&batch, broker_form_to_kafka(&scratch, parts, 0, &batch));
@@ -128,7 +134,7 @@ void lease_intake_add(struct lease_intake *intake, const struct broker_delivery 
 void lease_intake_add_compacted(struct lease_intake *intake,
                                 const struct broker_polled_entry *polled) {
     struct proto_pulsar_entry parts;
-    struct broker_form_scratch scratch = {0};
+    struct broker_form_scratch scratch = scratch_for(intake);
     struct rt_buf batch = {0};
     rt_err err = proto_pulsar_entry_decode(rt_slice_bytes(polled->bytes), &parts);
     assert(!err);  // the reader has decoded it

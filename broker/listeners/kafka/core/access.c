@@ -151,8 +151,15 @@ static void check_continue(struct access_check *check) {
     check_end(check->request);
 }
 
+// A superuser's grants are not watched, which is how other principals get their tenant's account.
+static void superuser_use_tenant(struct kafka_conn *conn, const struct broker_access *access) {
+    if (access->topic && broker_principal_is_superuser(&conn->principal))
+        broker_principal_use_tenant(&conn->principal, access->topic->tenant);
+}
+
 void kafka_request_check_access(struct kafka_request *request, const struct broker_access *accesses,
                                 size_t count, kafka_verdicts_fn *done) {
+    if (count) superuser_use_tenant(request->conn, accesses);
     enum kafka_verdict *verdicts = rt_arena_zero(&request->arena, count + 1, sizeof(*verdicts));
     if (broker_principal_is_superuser(&request->conn->principal)) return done(request, verdicts);
     struct access_check *check = request->check = rt_arena_alloc(&request->arena, sizeof(*check));
