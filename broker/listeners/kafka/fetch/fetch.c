@@ -50,6 +50,9 @@ static void round_start(struct kafka_request *request) {
         .bytes_max = size_within_limit(body->max_bytes),
         .wait_ms = may_wait(request, session) ? (uint64_t)body->max_wait_ms : 0,
         .done = on_polled};
+    // What the response leaves out would be read again.
+    size_t converted_max = session->converts ? kafka_fetch_converted_max(request->conn) : SIZE_MAX;
+    if (round->bytes_max > converted_max) round->bytes_max = converted_max;
     // With 1, a gap is also worth a response, though it has no bytes.
     if (round->bytes_min <= 1 ||
         !broker_principal_admits(principal, round->bytes_min, request->conn->software))

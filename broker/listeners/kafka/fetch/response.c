@@ -12,8 +12,7 @@
 enum {
     STORAGE_ERROR_SINCE = 6,
     KAFKAJS_VERSION = 11,
-    // A response ends after so many converted bytes if other accounts need the loop or the memory.
-    BUSY_COPIED_BYTES_MAX = 512 << 10,
+    BUSY_CONVERTED_BYTES_MAX = 512 << 10,
     SHARED_BYTES_MIN = 512,  // smaller records are cheaper to copy than to refer to
     THROTTLE_MAX_MS = 1000   // the client pauses for all partitions, also for those without a rate
 };
@@ -24,7 +23,7 @@ struct filling {
     struct broker_form_scratch *scratch;
     struct rt_buf copied;  // not appended to the partition's records yet
     size_t bytes;          // of all records so far
-    size_t copied_left;
+    size_t converted, converted_max;
     uint64_t throttle_ns;  // the shortest pause of a partition; 0: none has one
     bool has_unthrottled;  // a partition has records and no pause
 };
@@ -70,14 +69,14 @@ static size_t records_fill(struct filling *self, const struct kafka_session_part
     size_t limit = self->bytes + partition->bytes_max, used = 0;
     int64_t reached = polled->begin;
     if (limit > self->session->round.bytes_max) limit = self->session->round.bytes_max;
-    for (; used < polled->count && self->copied_left && (!self->bytes || self->bytes < limit);
+    for (; used < polled->count && self->converted < self->converted_max &&
+           (!self->bytes || self->bytes < limit);
          used++) {
         const struct broker_polled_entry *entry = &polled->entries[used];
         size_t before = self->copied.size;
         struct rt_bytes rest = batch_make(self, entry);
         size_t size = self->copied.size - before + rest.size;
-        size_t converted = size - rest.size;
-        self->copied_left -= converted < self->copied_left ? converted : self->copied_left;
+        self->converted += size - rest.size;
         if (self->bytes && self->bytes + size > limit) {
             self->copied.size = before;
             break;
@@ -203,26 +202,29 @@ static void topics_fill(struct filling *self, const struct candidate *candidates
     }
 }
 
+size_t kafka_fetch_converted_max(struct kafka_conn *conn) {
+    struct rt_account *account = broker_principal_account(&conn->principal);
+    bool is_busy = rt_account_contends(account, conn->server->loop, RT_RESOURCE_LOOPS) ||
+                   kafka_conn_lacks_memory(conn);
+    return is_busy ? BUSY_CONVERTED_BYTES_MAX : SIZE_MAX;
+}
+
 void kafka_fetch_response_fill(struct kafka_request *request, struct kafka_session *session,
                                bool is_full) {
     struct proto_kafka_fetch_response *response = request->response;
     struct kafka_fetches *fetches = request->server->states[KAFKA_FETCH];
-    struct rt_loop *loop = request->server->loop;
-    struct rt_account *account = broker_principal_account(&request->conn->principal);
-    bool is_busy = rt_account_contends(account, loop, RT_RESOURCE_LOOPS) ||
-                   kafka_conn_lacks_memory(request->conn);
     struct filling filling = {.request = request,
                               .session = session,
                               .scratch = &fetches->scratch,
-                              .copied_left =
-                                  is_busy ? BUSY_COPIED_BYTES_MAX : 2 * BROKER_POLL_BYTES_MAX};
-    fetches->scratch.pulsar_plain_max = broker_expansion_max(loop);
+                              .converted_max = kafka_fetch_converted_max(request->conn)};
+    fetches->scratch.pulsar_plain_max = broker_expansion_max(request->server->loop);
     struct rt_buf candidates = {0};
     failed_unbind(session);
     candidates_list(session, is_full, &candidates);
     topics_fill(&filling, (const void *)candidates.data, candidates.size / sizeof(struct candidate),
                 is_full);
     assert(rt_list_is_empty(&session->round.news));
+    if (filling.bytes) session->converts = filling.converted > filling.bytes / 2;
     uint64_t throttle_ms = (filling.throttle_ns + RT_NS_PER_MS - 1) / RT_NS_PER_MS;
     if (!filling.has_unthrottled)
         response->throttle_time_ms =

@@ -8,5 +8,8 @@
 // `is_full`: it names all partitions of the request, not only those with news.
 void kafka_fetch_response_fill(struct kafka_request *request, struct kafka_session *session,
                                bool is_full);
+// A response ends after so many converted bytes. They are few if other accounts need the loop, or
+// if memory is short.
+size_t kafka_fetch_converted_max(struct kafka_conn *conn);
 
 #endif

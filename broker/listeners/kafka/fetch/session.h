@@ -56,6 +56,7 @@ struct kafka_session {
     int32_t id, next_epoch;               // id 0: the client has no session
     struct kafka_session_holder *holder;  // NULL without an id
     bool reads_uncommitted, has_revoked;
+    bool converts;  // the latest records were mostly converted from Pulsar's form
     struct kafka_session_topic *topics;          // uthash
     struct kafka_session_partition *partitions;  // uthash
     // Clients leave a partition out while they have records of it, so it rests for a while before

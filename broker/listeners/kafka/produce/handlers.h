@@ -4,7 +4,6 @@
 
 #include "broker/listeners/kafka/core/request.h"
 
-// A request that names more closes its connection.
 void kafka_produce_handle(struct kafka_request *request);
 void kafka_describe_producers_handle(struct kafka_request *request);
 

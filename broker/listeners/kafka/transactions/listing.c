@@ -7,7 +7,6 @@
 #include "broker/listeners/kafka/transactions/handlers.h"
 #include "broker/listeners/kafka/transactions/ids.h"
 
-// A request may name one id many times. Beyond this size of the response, ids are refused.
 // Kafka's states. The first ones are those of enum kafka_txn_status, and the last two never occur.
 enum { PREPARE_COMMIT = KAFKA_STATUS_ABORTED + 1, STATES = PREPARE_COMMIT + 3 };
 static const char *const state_names[STATES] = {
