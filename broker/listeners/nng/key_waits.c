@@ -3,6 +3,7 @@
 #include "broker/service/identity.h"
 
 enum { PENDING_BYTES_PARTS = 4 };  // Waiting requests may have this part of nngMaxPendingBytes.
+enum { CHECK_BYTES = 2048 };
 
 struct broker_nng_key_wait {
     UT_hash_handle hh;
@@ -21,6 +22,16 @@ struct waiting_request {
     uint8_t body[];
 };
 
+static bool has_room(const struct broker_nng_server *server) {
+    return server->key_wait_bytes <=
+           (size_t)server->settings->pending_bytes_max / PENDING_BYTES_PARTS;
+}
+
+// Its check has a copy of the token.
+static size_t wait_size(const struct broker_nng_key_wait *wait) {
+    return CHECK_BYTES + sizeof(*wait) + 2 * (size_t)wait->hh.keylen;
+}
+
 static void call_add(struct broker_nng_key_wait *wait, struct broker_nng_call *call,
                      struct rt_bytes body) {
     struct broker_nng_server *server = wait->server;
@@ -29,7 +40,7 @@ static void call_add(struct broker_nng_key_wait *wait, struct broker_nng_call *c
         rt_buf_append(&wait->held, RT_BYTES(&sender, sizeof(sender)));
         return broker_nng_call_abandon(call);
     }
-    if (server->key_wait_bytes > (size_t)server->settings->pending_bytes_max / PENDING_BYTES_PARTS)
+    if (!has_room(server))
         return broker_nng_call_refuse(call, "busy",
                                       "too many requests wait for the keys of an issuer");
     struct waiting_request *request = rt_alloc(sizeof(*request) + body.size);
@@ -84,6 +95,7 @@ static struct broker_nng_key_wait *wait_begin(struct broker_nng_server *server,
     memcpy(wait->token, token.data, token.size);
     wait->check = broker_login_check_start(logins, &login, wait, on_checked);
     HASH_ADD_KEYPTR(hh, server->key_waits, wait->token, token.size, wait);
+    server->key_wait_bytes += wait_size(wait);
     return wait;
 }
 
@@ -98,12 +110,16 @@ const struct broker_nng_login *broker_nng_call_log_in(struct broker_nng_server *
     if (token.size) HASH_FIND(hh, server->key_waits, token.data, token.size, wait);
     rt_err err = wait && wait->check ? RT_EAGAIN : broker_nng_log_in(server, token, &login, &why);
     if (!err) return login;
-    if (!wait && token.size && !server->is_stopping) wait = wait_begin(server, token, retry);
+    // A pushed message cannot be refused, and holds its connection instead.
+    bool may_wait = has_room(server) || broker_nng_call_is_push(call);
+    if (!wait && token.size && may_wait && !server->is_stopping)
+        wait = wait_begin(server, token, retry);
     if (wait && (wait->check || (err == RT_EUNREACHABLE && broker_nng_call_is_push(call))))
         call_add(wait, call, body);
     else
-        broker_nng_call_refuse(call, err == RT_EUNREACHABLE ? "unavailable" : "unauthenticated",
-                               "%s", why.text);
+        broker_nng_call_refuse(
+            call, err == RT_EUNREACHABLE || !may_wait ? "unavailable" : "unauthenticated", "%s",
+            why.text);
     return NULL;
 }
 
@@ -111,6 +127,7 @@ void broker_nng_key_waits_sweep(struct broker_nng_server *server) {
     struct broker_nng_key_wait *wait, *next;
     HASH_ITER (hh, server->key_waits, wait, next) {
         if (wait->check && !server->is_stopping) continue;
+        server->key_wait_bytes -= wait_size(wait);
         HASH_DEL(server->key_waits, wait);
         if (wait->check) broker_login_check_abandon(wait->check);
         calls_resume(wait);

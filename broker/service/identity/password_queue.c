@@ -5,7 +5,7 @@
 #include "broker/auth/auth.h"
 #include "runtime/work.h"
 
-enum { SLOTS = 1024, RANKS = 3, WAIT_MAX_S = 5, SUSPICION_S = 60 };
+enum { SLOTS = 1024, RANKS = 3, WAIT_MAX_S = 5, SUSPICION_S = 60, LAST_RANK_MAX = 128 };
 
 // A result replaces the one in its slot. Wrong passwords have their own table, so that they cannot
 // displace right ones.
@@ -97,6 +97,17 @@ static void rank_settle(struct password_queue *queue, unsigned rank) {
     }
 }
 
+// Each waiting check holds a connection, also if its client has gone. The newest ones stay.
+static void last_rank_shed(struct password_queue *queue) {
+    struct rt_list *waiting = &queue->waiting[RANKS - 1];
+    size_t count = 0;
+    rt_list_each (node, waiting) count++;
+    for (struct rt_list *node; count-- > LAST_RANK_MAX && (node = rt_list_pop_front(waiting));) {
+        struct password_check *check = rt_container_of(node, struct password_check, link);
+        check->done(check, RT_EBUSY);
+    }
+}
+
 // HASHING
 
 static void hash_run(struct rt_work *work) {
@@ -134,6 +145,7 @@ static void on_hashed(struct rt_work *work) {
     result_keep(queue, &queue->hashed, queue->result);
     if (check) check->done(check, queue->result);
     for (unsigned rank = 0; rank < RANKS; rank++) rank_settle(queue, rank);
+    last_rank_shed(queue);
     queue->is_hashing = false;
     if (queue->closed) return queue_free(queue);
     for (unsigned rank = 0; rank < RANKS; rank++) {

@@ -16,7 +16,8 @@ struct password_queue;
 
 struct password_check {           // zeroed at first
     struct rt_bytes credentials;  // "user:password"; borrowed until `done`
-    // RT_EACCESS: the password is wrong. RT_EBUSY: it has waited 5 s. May free the check.
+    // RT_EACCESS: the password is wrong. RT_EBUSY: it has waited 5 s, or among too many suspects.
+    // May free the check.
     void (*done)(struct password_check *check, rt_err err);
 
     struct rt_list link;  // private from here
