@@ -1,7 +1,7 @@
 # The ports, the buffers and the real machine behind them; runtime/sim is the simulated one.
 gem_library(gem_runtime
     SOURCES
-        accounts/accounts.c accounts/turns.c address.c arena.c budget.c bytes.c cgroup.c codec.c dir.c err.c escape.c fetch.c file.c frame.c hash.c heap.c kv.c
+        accounts/accounts.c accounts/quota.c accounts/turns.c address.c arena.c budget.c bytes.c cgroup.c codec.c dir.c err.c escape.c fetch.c file.c frame.c hash.c heap.c kv.c
         log.c log_format.c log_repeats.c loop.c machine.c mem.c nng_socket.c random.c slab.c slice_queue.c stream.c stream_budget.c
         stream_inproc.c stream_input.c stream_limits.c stream_listen.c stream_output.c timer.c utf8.c work.c
         ip.c proxy_header.c stream_proxy.c http/http_peer.c

@@ -65,8 +65,9 @@ struct broker_node {
 // ownership.c
 struct broker_topics **node_shards(struct broker_node *node);  // to be freed by the caller
 void node_owners_open(struct broker_node *node);
-void node_owners_start(struct broker_node *node);  // the broker's addresses are known
-void node_reach_start(struct broker_node *node);   // the broker serves
+void node_owners_start(struct broker_node *node);            // the broker's addresses are known
+const char *node_broker_id(const struct broker_node *node);  // once the ports are open
+void node_reach_start(struct broker_node *node);             // the broker serves
 void node_balance_open(struct broker_node *node);
 
 #endif

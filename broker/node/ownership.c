@@ -149,12 +149,18 @@ static int64_t wall_ms(const struct broker_node *node) {
     return (int64_t)(rt_machine_wall_ns(rt_loop_machine(node->loop)) / RT_NS_PER_MS);
 }
 
+const char *node_broker_id(const struct broker_node *node) {
+    const struct broker_address *pulsar = node->listeners.addresses;
+    if (node->options.admin) return admin_broker_id(node->options.admin);
+    return strstr(pulsar->url ? pulsar->url : pulsar->url_tls, "://") + 3;
+}
+
 void node_owners_start(struct broker_node *node) {
     const struct broker_address *pulsar = node->listeners.addresses;
     const struct broker_admin *admin = node->options.admin;
     const char *service = pulsar->url, *secure = pulsar->url_tls;
     const struct broker_registration site = {
-        .id = admin ? admin_broker_id(admin) : strstr(service ? service : secure, "://") + 3,
+        .id = node_broker_id(node),
         .urls = {service ? service : "", secure ? secure : "", admin ? admin_web_url(admin) : "",
                  admin ? admin_web_tls_url(admin) : ""},
         .listeners = broker_config_listeners(node->config),

@@ -47,6 +47,13 @@ gem_library(gem_broker_service
         resolve/sizes_query.c
         resolve/snapshot.c
         resolve/standing_query.c
+        tenants/connections.c
+        tenants/limits.c
+        tenants/loaded_topics.c
+        tenants/meter.c
+        tenants/reports.c
+        tenants/stored_topics.c
+        tenants/tenant_list.c
     DEPENDS gem_broker_transactions gem_broker_parts gem_broker_schemas gem_broker_auth gem_broker_owners gem_broker_topic gem_client gem_proto gem_runtime)
 gem_planted_bugs(gem_broker_service attach/publishing.c)
 gem_folders(net manage documents handles reader fetch offsets leases machines rpc backlogs holds mirrors reach transactions)

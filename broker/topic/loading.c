@@ -2,6 +2,7 @@
 #include <assert.h>
 #include <string.h>
 
+#include "broker/catalog/policies/topic_claims.h"
 #include "broker/half_names.h"
 #include "broker/partitions.h"
 #include "broker/topic/deleted_partitions.h"
@@ -149,6 +150,33 @@ static void log_open(struct broker_topic *topic) {
     rt_buf_fini(&name);
 }
 
+// THE TENANT'S LIMIT OF TOPICS. A partition was counted when its partitioned topic was created.
+
+static void on_claimed(void *owner, rt_err err, const char *why) {
+    struct broker_topic *topic = owner;
+    if (!err) return log_open(topic);
+    broker_topic_fail(topic, err, why);
+    loaded(topic);
+}
+
+static void on_own_record(struct meta_record_op *op, rt_err err) {
+    struct broker_topic *topic = rt_container_of(op, struct broker_topic_loading, record)->topic;
+    if (err != RT_ENOTFOUND) return on_claimed(topic, err, "its record could not be read");
+    broker_tenant_claim_topics(topic->loop, topic->name.tenant, 1, &topic->topics->is_closing,
+                               topic, on_claimed);
+}
+
+static void log_open_or_claim(struct broker_topic *topic) {
+    struct rt_buf path = {0};
+    if (!topic->creates || topic->has_whole ||
+        !broker_tenant_limits_topics(topic->loop, &topic->name))
+        return log_open(topic);
+    path_of(topic, &path);
+    meta_record_stat(topic->topics->storage->context.records, &topic->loading->record,
+                     rt_buf_bytes(&path), on_own_record);
+    rt_buf_fini(&path);
+}
+
 // MAXIMUM NUMBER OF TOPICS in the namespace
 
 // Whether a topic counts towards the limit. `encoded` is its local name. `neighbour` is any topic
@@ -180,7 +208,7 @@ static void on_neighbours(struct meta_record_op *op, rt_err err) {
         count += is_counted(&topic->name, op->names[i]);
     }
     rt_buf_fini(&local);
-    if (is_there || count < topic->loading->topics_max) return log_open(topic);
+    if (is_there || count < topic->loading->topics_max) return log_open_or_claim(topic);
     broker_topic_fail(topic, RT_EACCESS, "Exceed maximum number of topics in namespace.");
     loaded(topic);
 }
@@ -188,7 +216,7 @@ static void on_neighbours(struct meta_record_op *op, rt_err err) {
 static void log_open_or_count(struct broker_topic *topic) {
     const struct broker_name *name = &topic->name;
     struct rt_buf path = {0};
-    if (!topic->creates || !topic->loading->topics_max) return log_open(topic);
+    if (!topic->creates || !topic->loading->topics_max) return log_open_or_claim(topic);
     rt_buf_print(&path, "/managed-ledgers/%.*s/%.*s/persistent", (int)name->tenant.size,
                  (const char *)name->tenant.data, (int)name->space.size,
                  (const char *)name->space.data);

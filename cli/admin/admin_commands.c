@@ -136,6 +136,13 @@ static const struct admin_verb verbs[] = {
      "Create a tenant. Without --allowed-clusters it may use all clusters."},
     {"tenants", "update", "POST", "tenants/{tenant}", TENANT,
      "tenant --admin-roles/-r --allowed-clusters/-c", "Change the given settings of a tenant."},
+    {"tenants", "set-limits", "POST", "tenants/{tenant}/limits",
+     "{\"topics\":{topics|number?},\"connections\":{connections|number?},"
+     "\"storedBytes\":{stored-bytes|bytes?}}",
+     "tenant --topics --connections --stored-bytes",
+     "Change the given limits of a tenant. -1 is no limit."},
+    {"tenants", "get-limits", "GET", "tenants/{tenant}/limits", 0, "tenant",
+     "Show the limits of a tenant, and what it uses."},
     {"tenants", "delete", "DELETE", "tenants/{tenant}?force={force}", 0, "tenant " FORCE,
      "Delete a tenant. --force also deletes its namespaces."},
 

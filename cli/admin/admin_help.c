@@ -23,7 +23,7 @@ static const struct {
     {"mqtt", "Sessions of devices, retained messages, mapping rules and permissions."},
     {"amqp", "Queues, exchanges, bindings, policies and connections of RabbitMQ's clients."},
     {"namespaces", "Namespaces, their permissions, and the policies of all their topics."},
-    {"tenants", "Tenants, their administrators and their clusters."},
+    {"tenants", "Tenants, their administrators, clusters and limits."},
     {"schemas", "Schemas of topics."},
     {"transactions", "Transactions and their coordinators."},
     {"clusters", "Addresses of clusters, for replication and migration."},

@@ -17,6 +17,8 @@ static struct rt_account *account_new(struct rt_machine *machine, struct rt_byte
     account->machine = machine;
     account->name = rt_alloc_zero(1, name.size + 1);
     if (name.size) memcpy(account->name, name.data, name.size);
+    for (size_t i = 0; i < RT_QUOTA_KINDS; i++)
+        atomic_init(&account->quotas[i].limit, RT_QUOTA_NONE);
     share_init(&account->flight, &machine->budget, account);
     share_init(&account->state, &machine->state_budget, account);
     for (unsigned i = 0; i < machine->loop_count; i++)

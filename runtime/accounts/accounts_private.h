@@ -3,6 +3,7 @@
 #define GEMINGA_RUNTIME_ACCOUNTS_ACCOUNTS_PRIVATE_H
 
 #include "runtime/account.h"
+#include "runtime/accounts/quota.h"
 #include "runtime/hash.h"
 
 // An account on one loop. Only that loop writes it; statistics read the atomic members.
@@ -30,6 +31,11 @@ struct rt_account {
     // A share with charged bytes has one reference. It falls to 0 only under the table's lock.
     atomic_size_t refs;
     struct rt_budget flight, state;
+    struct rt_account_quota {
+        atomic_int_fast64_t limit, measured, held;
+        atomic_uint_fast64_t measured_ns;
+    } quotas[RT_QUOTA_KINDS];
+    struct rt_quota_key *keys;  // uthash, under the table's lock
     struct rt_account_loop loops[];
 };
 

@@ -48,6 +48,7 @@ struct broker_admin_site {
     const char *service_tls_url;               // "": none
     // One site for each loop that has topics; they differ in `topics` and `config`. The attached
     // site is the first.
+    struct broker_tenant_meter *tenant_meter;  // only the first loop uses it
     const struct broker_admin_site *shards;
     unsigned shard_count;
 };

@@ -231,8 +231,8 @@ void admin_call_ended(struct broker_admin *admin);
 // The tables of routes, one for each file.
 const struct admin_table *const *admin_tables(size_t *count);
 extern const struct admin_table admin_plain, admin_lookup, admin_clusters, admin_tenants,
-    admin_namespaces, admin_bundle_routes, admin_local, admin_policies, admin_permissions,
-    admin_brokers, admin_bookies, admin_resource_groups;
+    admin_tenant_limits, admin_namespaces, admin_bundle_routes, admin_local, admin_policies,
+    admin_permissions, admin_brokers, admin_bookies, admin_resource_groups;
 extern const struct admin_table admin_topics, admin_partitions, admin_inspecting,
     admin_subscriptions, admin_positions, admin_messages, admin_metrics, admin_topic_policies,
     admin_schemas, admin_topic_properties, admin_spaces, admin_heartbeat, admin_broker_stats,

@@ -5,6 +5,7 @@
 
 #include "broker/listeners/pulsar/conn.h"
 #include "broker/listeners/pulsar/forwarded_client.h"
+#include "broker/service/resolve.h"
 
 enum { NAME_SIZE = 256 };
 
@@ -61,6 +62,28 @@ void conn_access_authenticate(struct broker_conn *conn,
     rt_err err = broker_principal_login(&conn->principal, &login, &why);
     if (err == RT_EAGAIN) return broker_conn_pause_update(conn);
     on_login(&conn->principal, err, why.text);
+}
+
+// Without authorization only their names tell the connections of brokers from those of clients.
+bool conn_access_use_tenant(struct broker_conn *conn, struct rt_bytes topic, uint64_t request) {
+    const struct broker_service *service = conn->server->service;
+    const struct broker_tenant_client client = {.role = conn->principal.role,
+                                                .role_list = conn->principal.lists.client,
+                                                .key = rt_conn_peer(&conn->stream)};
+    struct rt_buf full = {0};
+    struct broker_name name;
+    const char *why = NULL;
+    if (conn->state == CONN_OVER ||
+        (!broker_service_authorizes(service) && strcmp(conn->client, BROKER_LINK_CLIENT) == 0))
+        return true;
+    bool is_admitted = broker_resolve_name(topic, &full, &name, &why) ||
+                       broker_name_is_system(&name) ||
+                       broker_tenant_use(&conn->tenants, service, name.tenant, &client);
+    rt_buf_fini(&full);
+    if (!is_admitted)
+        broker_conn_error(conn, request, PROTO_PULSAR_ERR_NOT_ALLOWED_ERROR,
+                          broker_tenant_has_no_connections);
+    return is_admitted;
 }
 
 // BEHIND A FRONT. The first server that gets the client authenticates it and refreshes its

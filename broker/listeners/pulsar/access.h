@@ -20,6 +20,9 @@ typedef void conn_permitted_fn(struct broker_conn *conn, struct proto_pulsar_com
 void conn_access_init(struct broker_conn *conn, void (*logged_in)(struct broker_conn *conn));
 // Calls `logged_in`, perhaps before it returns, or sends an error and ends the connection.
 void conn_access_authenticate(struct broker_conn *conn, const struct proto_pulsar_connect *connect);
+// Called once the client's permission on the topic is known. Returns false after refusing the
+// request, because the topic's tenant has reached its limit of connections.
+bool conn_access_use_tenant(struct broker_conn *conn, struct rt_bytes topic, uint64_t request);
 // conn_forwarded_client_take accepts the identity of a client that a front forwards, or
 // its new roles.
 // conn_forwarded_client_give sends the identity of a client that was authenticated here to the

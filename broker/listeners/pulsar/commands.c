@@ -42,6 +42,7 @@ static void on_closed(struct rt_conn *stream, rt_err why) {
     rt_list_remove(&conn->link);
     broker_conn_keep_alive_end(conn);
     broker_principal_stop(&conn->principal);
+    broker_tenant_uses_end(&conn->tenants);
     rt_timer_cancel(&conn->throttle);
     while (!rt_list_is_empty(&conn->requests)) {
         struct conn_request *request =

@@ -12,6 +12,7 @@
 #include "broker/listeners/pulsar/server.h"
 #include "broker/pulsar_codes.h"
 #include "broker/service/attach/attach.h"
+#include "broker/service/tenants/connections.h"
 #include "runtime/hash.h"
 #include "runtime/stream.h"
 
@@ -89,6 +90,7 @@ struct broker_conn {
     bool is_paused;          // it is not read
     struct rt_arena arena;   // of the current command
     struct broker_principal principal;
+    struct broker_tenant_uses tenants;
     void (*logged_in)(struct broker_conn *conn);
     // The common name of the client's certificate if a front has forwarded it, otherwise NULL.
     char *certificate;

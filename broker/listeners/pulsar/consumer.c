@@ -2,6 +2,7 @@
 // 11.
 #include "broker/listeners/pulsar/consumer.h"
 
+#include "broker/listeners/pulsar/access.h"
 #include "broker/listeners/pulsar/commands.h"
 #include "broker/listeners/pulsar/migrated.h"
 
@@ -244,6 +245,7 @@ static void consumer_create(struct broker_conn *conn,
 // it received, and its permits.
 rt_err on_subscribe(struct broker_conn *conn, struct proto_pulsar_command *command) {
     const struct proto_pulsar_subscribe *request = &command->subscribe;
+    if (!conn_access_use_tenant(conn, request->topic, request->request_id)) return RT_OK;
     struct conn_consumer *old = consumer_find_any(conn, request->consumer_id);
     if (!old) {
         if (!conn_fetch_start(conn, request)) consumer_create(conn, request);

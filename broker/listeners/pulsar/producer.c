@@ -5,6 +5,7 @@
 // all unacknowledged messages again, in order.
 #include "broker/service/attach/producer.h"
 
+#include "broker/listeners/pulsar/access.h"
 #include "broker/listeners/pulsar/commands.h"
 #include "broker/listeners/pulsar/migrated.h"
 
@@ -323,6 +324,7 @@ static void producer_create(struct broker_conn *conn, const struct proto_pulsar_
 
 rt_err on_producer(struct broker_conn *conn, struct proto_pulsar_command *command) {
     const struct proto_pulsar_producer *request = &command->producer;
+    if (!conn_access_use_tenant(conn, request->topic, request->request_id)) return RT_OK;
     struct conn_producer *old = producer_find(conn, request->producer_id);
     if (old && is_ready(old)) {
         old->request = request->request_id;

@@ -9,6 +9,7 @@
 #include "broker/json.h"
 #include "broker/listeners/websocket/websocket.h"
 #include "broker/service/handles/handle.h"
+#include "broker/service/tenants/connections.h"
 #include "runtime/hash.h"
 
 // Error codes of Pulsar's WebSocket API: docs/protocols/pulsar-admin.md, 19.
@@ -47,6 +48,7 @@ struct websocket_session {
     struct broker_websockets *sockets;
     struct websocket_role *role;
     struct rt_account *account;  // held; it is charged once the topic has accepted the user
+    struct broker_tenant_uses tenant;
     const struct websocket_session_kind *kind;
     struct rt_http_request *request;  // while OPENING
     struct websocket_connection conn;

@@ -61,6 +61,7 @@ static void session_free(struct rt_task *task) {
     struct broker_websockets *sockets = session->sockets;
     rt_list_remove(&session->link);
     role_leave(sockets, session->role);
+    broker_tenant_uses_end(&session->tenant);
     rt_account_drop(session->account);
     session->kind->release(session);
     maybe_closed(sockets);
@@ -166,6 +167,17 @@ static struct rt_account *account_get(struct rt_loop *loop, const char *topic, c
     return rt_account_get(rt_loop_machine(loop), name.tenant);
 }
 
+// The HTTP server has checked the permission on the topic of the path.
+static bool tenant_admits(const struct broker_websockets *sockets,
+                          const struct broker_websocket_target *target,
+                          struct broker_tenant_uses *uses) {
+    const struct broker_tenant_client client = {.role = target->user.role,
+                                                .role_list = target->user.lists.client};
+    struct broker_name name;
+    return !target->topic || broker_name_parse(rt_bytes_of(target->topic), &name) ||
+           broker_tenant_use(uses, sockets->service, name.tenant, &client);
+}
+
 static void session_open(struct broker_websockets *sockets, struct rt_http_request *request,
                          const struct broker_websocket_target *target,
                          const struct broker_principal *principal) {
@@ -175,6 +187,11 @@ static void session_open(struct broker_websockets *sockets, struct rt_http_reque
         return rt_http_reply_reason(request, 503,
                                     "The broker or this role has the maximum number of WebSockets "
                                     "(geminga.maxWebSockets)");
+    struct broker_tenant_uses tenant = {0};
+    if (!tenant_admits(sockets, target, &tenant)) {
+        rt_http_reply_reason(request, 429, broker_tenant_has_no_connections);
+        return role_leave(sockets, role);
+    }
     const struct websocket_opening opening = {sockets->service, &target->user, role, request,
                                               target};
     struct websocket_session *session = target->kind == BROKER_WEBSOCKET_PRODUCER
@@ -182,10 +199,12 @@ static void session_open(struct broker_websockets *sockets, struct rt_http_reque
                                             : websocket_consumer_new(&opening, &why);
     if (!session) {
         refuse(request, 400, "Invalid query params: ", why.text);
+        broker_tenant_uses_end(&tenant);
         return role_leave(sockets, role);
     }
     rt_http_upgrade_expect(request);
     session->role = role;
+    session->tenant = tenant;
     session->account = account_get(sockets->service->loop, target->topic, principal->role);
     session->sockets = sockets;
     session->request = request;

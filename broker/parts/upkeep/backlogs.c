@@ -1,6 +1,7 @@
 // Time to live and backlog quotas of a topic.
 #include <assert.h>
 
+#include "broker/parts/upkeep/tenant_storage.h"
 #include "broker/parts/upkeep/upkeep.h"
 #include "broker/storage/log/managed_stats.h"
 #include "broker/topic/mirror.h"
@@ -102,6 +103,7 @@ static bool backlog_refuses(const struct broker_topic *topic,
                             const struct broker_producer *producer,
                             struct broker_refusal *refusal) {
     enum broker_quota_policy policy = BROKER_QUOTA_HOLD;
+    if (broker_tenant_refuses_producer(topic, producer, refusal)) return true;
     if (!topic->log || !is_over_quota(topic, producer->is_replicator, &policy)) return false;
     refusal->reason =
         policy == BROKER_QUOTA_HOLD ? BROKER_REASON_BACKLOG_HOLD : BROKER_REASON_BACKLOG_FULL;

@@ -10,6 +10,7 @@
 #include "broker/service/backlogs/state.h"
 #include "broker/storage/log/managed_stats.h"
 #include "broker/topic/entry_properties.h"
+#include "runtime/accounts/quota.h"
 
 enum { SUBMITTED_BYTES_MAX = 16 << 20, RECALL_ENTRIES_MAX = 1 << 17 };
 
@@ -210,6 +211,9 @@ static void append_submit(struct broker_backlog *self, struct append *append) {
     enum backlog_verdict verdict = repeat_judge(appends, &head->origin, facts.sequence);
     if (verdict == BACKLOG_STORED) return append_end(self, append, RT_OK);
     if (head->origin.attempt == BROKER_BACKLOG_PROBE) return append_end(self, append, RT_EREFUSED);
+    if (head->origin.attempt == BROKER_BACKLOG_FIRST && !head->origin.is_moved &&
+        rt_quota_is_reached(self->topic->account, RT_QUOTA_STORED_BYTES))
+        return append_end(self, append, RT_EREFUSED);
     if (verdict == BACKLOG_UNKNOWN || head->origin.attempt == BROKER_BACKLOG_COPY)
         copy_mark(self, &head->entry, &facts);
     facts.is_intact = true;

@@ -117,6 +117,7 @@ struct broker_backlog_origin {
     // with this identity is known to be stored.
     uint64_t identity;
     enum broker_backlog_attempt attempt;
+    bool is_moved;  // It leaves another topic of the tenant, so a full tenant may store it.
 };
 
 // Takes over the entry: one uncompressed, unnumbered message. `appended` gets the tag.

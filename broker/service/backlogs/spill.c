@@ -5,6 +5,7 @@
 #include "broker/service/documents/folder.h"
 #include "broker/storage/log/origin.h"
 #include "broker/topic/topic.h"
+#include "runtime/accounts/quota.h"
 #include "runtime/exact_slab.h"
 
 enum {
@@ -37,7 +38,8 @@ struct broker_spill {
     const struct broker_spill_events *events;
     void *context;
     struct rt_arena arena;
-    struct broker_name name;  // has only the namespace
+    struct broker_name name;     // has only the namespace
+    struct rt_account *account;  // its tenant's, whose quota holds `bytes`
     const char *record_path;
     uint64_t bytes, bytes_max;
     uint64_t limit_bytes;  // `bytes_max` or the quota
@@ -106,6 +108,7 @@ static void on_ledger_deleted(struct ledger_op *op, rt_err err) {
 static void ledger_discard(struct broker_spill *self, struct spill_ledger *ledger) {
     const int64_t id = ledger_id(ledger->handle);
     self->bytes -= ledger->bytes;
+    rt_quota_hold(self->account, RT_QUOTA_STORED_BYTES, -(int64_t)ledger->bytes);
     ledger->is_busy = true;
     ledger_free(ledger->handle);
     ledger_delete(client_of(self), &ledger->op, id, on_ledger_deleted);
@@ -121,6 +124,7 @@ static void tidy_run(struct rt_flush *flush) {
         if (!is_needed && !ledger->is_busy) ledger_discard(self, ledger);
     }
     if (!self->is_closed || !rt_list_is_empty(&self->ledgers)) return;
+    rt_account_drop(self->account);
     rt_arena_fini(&self->arena);
     rt_free(self);
     broker_service_unref(service);
@@ -171,6 +175,7 @@ static rt_err entry_add(struct broker_spill *self, struct rt_slice *part) {
     if (!page->entry_count++) page->first_entry = add->add.entry;
     page->ledger->bytes += size;
     self->bytes += size;
+    rt_quota_hold(self->account, RT_QUOTA_STORED_BYTES, (int64_t)size);
     self->write.adds++;
     part->data += size;
     part->size -= size;
@@ -240,7 +245,9 @@ static void on_policies(struct broker_namespace_wait *wait, const struct broker_
     struct broker_spill *self = rt_container_of(wait, struct broker_spill, write.policies);
     if (err || self->is_closed) return write_end(self, err);
     self->limit_bytes = limit_of(self, &space->settings);
-    if (self->bytes >= self->limit_bytes) return write_end(self, RT_EREFUSED);
+    if (self->bytes >= self->limit_bytes ||
+        rt_quota_is_reached(self->account, RT_QUOTA_STORED_BYTES))
+        return write_end(self, RT_EREFUSED);
     if (!self->current) return ledger_begin(self, &space->settings);
     self->write.page.ledger = self->current;
     entries_add(self);
@@ -314,6 +321,7 @@ struct broker_spill *broker_spill_open(struct broker_service *service,
     self->name.tenant = RT_BYTES(space, strcspn(space, "/"));
     self->name.space = rt_bytes_skip(rt_bytes_of(space), self->name.tenant.size + 1);
     self->service = service;
+    self->account = rt_account_get(rt_loop_machine(service->loop), self->name.tenant);
     self->events = options->events;
     self->context = options->context;
     self->bytes_max = options->bytes_max;

@@ -134,7 +134,8 @@ const char *broker_handle_status_text(enum broker_handle_status status) {
     case BROKER_HANDLE_FENCED: return "another producer has exclusive access";
     case BROKER_HANDLE_SCHEMA: return "the schema is not compatible";
     case BROKER_HANDLE_OVERLOADED: return "the broker has too many requests";
-    case BROKER_HANDLE_QUOTA: return "the backlog quota is exceeded";
+    case BROKER_HANDLE_QUOTA:
+        return "the backlog quota, or the tenant's limit of stored bytes, is exceeded";
     case BROKER_HANDLE_TERMINATED: return "the topic is terminated";
     case BROKER_HANDLE_NOT_ALLOWED: return "a policy forbids it";
     case BROKER_HANDLE_UNAVAILABLE: break;

@@ -9,6 +9,7 @@
 #include "broker/parts/replication/cluster_data.h"
 #include "broker/service/handles/local_broker.h"
 #include "broker/service/service.h"
+#include "broker/service/tenants/connections.h"
 #include "runtime/hash.h"
 #include "runtime/machine.h"
 
@@ -142,6 +143,7 @@ static rt_err link_client_open(struct broker_link *link, const struct broker_han
     if (err) return err;
     struct client_options options = replication_own_client_options(&link->access);
     options.service_url = url;
+    options.version = BROKER_LINK_CLIENT;
     options.token = user->auth_data;
     options.auth_method = user->auth_method;
     options.backoff_max_ms = user->is_broker ? OWN_BACKOFF_MAX_MS : BACKOFF_MAX_MS;

@@ -19,7 +19,7 @@ enum broker_manage_error {
     BROKER_MANAGE_NOT_FOUND,
     BROKER_MANAGE_EXISTS,
     BROKER_MANAGE_WRONG_KIND,  // the topic is partitioned, or is not, against the request
-    BROKER_MANAGE_LIMIT,       // the namespace may have no more topics
+    BROKER_MANAGE_LIMIT,       // the namespace or tenant may have no more topics
     BROKER_MANAGE_IN_USE,      // the topic has producers or consumers
     BROKER_MANAGE_REPLICATED,  // other clusters or shadow topics depend on the topic
     BROKER_MANAGE_ELSEWHERE,   // another broker owns the topic, and the caller wants to redirect

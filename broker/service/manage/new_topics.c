@@ -1,5 +1,6 @@
 #include "broker/service/manage/new_topics.h"
 
+#include "broker/catalog/policies/topic_claims.h"
 #include "broker/half_names.h"
 #include "broker/parts/replication/shadow_record.h"
 
@@ -26,6 +27,37 @@ uint32_t new_topics_partitions_max(const struct manage_job *job) {
     return broker_partitions_max(job->service->config->partitions_max);
 }
 
+// THE LIMIT of topics of a tenant. A topic that exists, or is a partition of one, needs no room.
+
+static void on_claimed(void *owner, rt_err err, const char *why) {
+    struct manage_job *job = owner;
+    if (!err) return job->then(job);
+    manage_refuse(job, err == RT_EACCESS ? BROKER_MANAGE_LIMIT : BROKER_MANAGE_UNAVAILABLE, "%s",
+                  why);
+}
+
+static void room_claim(struct manage_job *job) {
+    broker_tenant_claim_topics(job->service->loop, job->name.tenant, new_topics_of(job)->added,
+                               job->steps.is_stopping, job, on_claimed);
+}
+
+static void on_existing(struct broker_steps *steps, rt_err err) {
+    struct manage_job *job = manage_job_of(steps);
+    if (err == RT_ENOTFOUND) return room_claim(job);
+    if (err) return broker_steps_refuse_err(steps, err, NULL);
+    job->then(job);
+}
+
+static void tenant_limit_check(struct manage_job *job) {
+    const enum broker_manage_action action = job->request->action;
+    if (!broker_tenant_limits_topics(job->service->loop, &job->name)) return job->then(job);
+    if (action != BROKER_MANAGE_CREATE && action != BROKER_MANAGE_CREATE_PARTITIONED)
+        return room_claim(job);
+    bool is_plain = action == BROKER_MANAGE_CREATE && job->name.partition < 0;
+    if (is_plain ? manage_log_path(job, -1) : manage_whole_path(job))
+        broker_steps_read(&job->steps, on_existing);
+}
+
 // THE LIMIT of topics in a namespace. System topics do not count.
 
 static bool is_system(const struct manage_job *job, struct rt_bytes encoded) {
@@ -42,7 +74,7 @@ static void on_topics(struct broker_steps *steps, rt_err err) {
     if (err && err != RT_ENOTFOUND) return broker_steps_refuse_err(steps, err, NULL);
     for (size_t i = 0; !err && i < steps->record.name_count; i++)
         count += !is_system(job, steps->record.names[i]);
-    if (count <= new_topics_of(job)->topics_max) return job->then(job);
+    if (count <= new_topics_of(job)->topics_max) return tenant_limit_check(job);
     manage_refuse(job, BROKER_MANAGE_LIMIT, "Exceed maximum number of topics in namespace.");
 }
 
@@ -59,7 +91,7 @@ static void on_namespace(struct broker_steps *steps, rt_err err) {
     json_decref(record);
     if (is_deleted)
         return manage_refuse(job, BROKER_MANAGE_NOT_FOUND, "The namespace is being deleted");
-    if (most <= 0 || most > UINT32_MAX || !job->name.is_persistent) return job->then(job);
+    if (most <= 0 || most > UINT32_MAX || !job->name.is_persistent) return tenant_limit_check(job);
     new_topics_of(job)->topics_max = (uint32_t)most;
     if (broker_steps_path(steps, "/managed-ledgers/%s/%s/persistent", job->tenant, job->space))
         broker_steps_list(steps, on_topics);

@@ -24,8 +24,8 @@ bool new_topics_name_fits(struct manage_job *job);
 // would leave new partitions behind, and clients could publish to them.
 bool new_topics_may_add_to(struct manage_job *job, struct broker_partitions whole);
 uint32_t new_topics_partitions_max(const struct manage_job *job);
-// Continues with `next` if the namespace exists and may have `added` more topics, else refuses the
-// job. Each partition counts.
+// Continues with `next` if the namespace exists, and it and its tenant may have `added` more
+// topics, else refuses the job. Each partition counts.
 void new_topics_check_limit(struct manage_job *job, uint32_t added, manage_fn *next);
 // Notes the source of a shadow topic from the properties of its partitioned topic.
 void new_topics_note_source(struct manage_job *job, const json_t *properties);

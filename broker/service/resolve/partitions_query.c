@@ -2,6 +2,7 @@
 // provided that the query permits it and the namespace's policies make new topics partitioned.
 #include <assert.h>
 
+#include "broker/catalog/policies/topic_claims.h"
 #include "broker/config/config.h"
 #include "broker/half_names.h"
 #include "broker/partitions.h"
@@ -106,6 +107,13 @@ static void record_create(struct broker_partitions_search *search) {
     rt_buf_fini(&record);
 }
 
+static void on_claimed(void *owner, rt_err err, const char *why) {
+    struct broker_partitions_search *search = owner;
+    if (err == RT_EACCESS) return search_finish(search, RT_ETOOBIG, why, 0);
+    if (err || !search->query) return fail(search, RT_ETIMEDOUT);
+    record_create(search);
+}
+
 static void missing_topic_decide(struct broker_partitions_search *search) {
     if (!search->creates) return search_finish(search, RT_ENOTFOUND, "Topic not found", 0);
     // The policy may be older than the limit, or another broker has stored it.
@@ -114,6 +122,10 @@ static void missing_topic_decide(struct broker_partitions_search *search) {
                              "The topic is not created: the namespace's number of partitions for "
                              "new topics is above the broker's limit",
                              0);
+    if (search->partitions && broker_tenant_limits_topics(search->service->loop, &search->name))
+        return broker_tenant_claim_topics(search->service->loop, search->name.tenant,
+                                          search->partitions, &search->service->topics->is_closing,
+                                          search, on_claimed);
     if (search->partitions) return record_create(search);
     succeed(search, 0);  // a producer or consumer creates it
 }

@@ -99,7 +99,8 @@ static void transfer_start(struct amqp_feed *self, const struct broker_message *
     amqp_tenant_charge(self->tenant, AMQP_POOL_FLIGHT, transfer->size);
     const struct amqp_append append = {
         .origin = {.publisher = (uint64_t)key.ledger * golden_ratio + (uint64_t)key.entry,
-                   .attempt = self->may_repeat ? BROKER_BACKLOG_UNSURE : BROKER_BACKLOG_FIRST},
+                   .attempt = self->may_repeat ? BROKER_BACKLOG_UNSURE : BROKER_BACKLOG_FIRST,
+                   .is_moved = true},
         .sequence = (uint64_t)(key.index + 1),
         .tag = &transfer->tag};
     const struct amqp_message *message =

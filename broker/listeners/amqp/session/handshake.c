@@ -225,6 +225,13 @@ static void on_vhost_gone(struct amqp_vhost_hold *hold) {
 static void on_rights(struct amqp_rights_check *check, rt_err err, unsigned rights) {
     struct amqp_conn *conn = rt_container_of(check, struct amqp_conn, opening);
     if (!rights) return open_refuse(conn, err ? err : RT_EACCESS);
+    const struct broker_tenant_client client = {.role = conn->principal.role,
+                                                .role_list = conn->principal.lists.client};
+    if (!broker_tenant_use(&conn->tenant_uses, conn->server->service, rt_buf_bytes(&conn->space),
+                           &client))
+        return amqp_conn_fail(conn, PROTO_AMQP_CONNECTION_OPEN, PROTO_AMQP_NOT_ALLOWED,
+                              "access to vhost '%.*s' refused: %s", AMQP_TEXT(conn->vhost_name),
+                              broker_tenant_has_no_connections);
     conn->tenant = amqp_tenant_get(conn->server, rt_buf_bytes(&conn->space));
     broker_principal_use_tenant(&conn->principal,
                                 rt_bytes_of(rt_account_name(conn->tenant->account)));

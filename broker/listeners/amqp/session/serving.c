@@ -113,6 +113,7 @@ static void conn_free(struct amqp_conn *conn) {
     rt_timer_cancel(&conn->timer);
     rt_list_remove(&conn->wake_link);
     HASH_DEL(conn->sessions->conns, conn);
+    broker_tenant_uses_end(&conn->tenant_uses);
     rt_free(conn);
 }
 

@@ -11,6 +11,7 @@
 #include "broker/listeners/amqp/session/tags.h"
 #include "broker/listeners/amqp/topology/change.h"
 #include "broker/service/net/net.h"
+#include "broker/service/tenants/connections.h"
 #include "proto/amqp/frames.h"
 #include "proto/amqp/methods.h"
 #include "proto/amqp/tables.h"
@@ -80,6 +81,7 @@ struct amqp_conn {
     struct amqp_tenant *tenant;  // NULL until the rights in the vhost are known
 
     // Access.
+    struct broker_tenant_uses tenant_uses;
     struct broker_principal principal;
     struct amqp_rights_check opening;
     unsigned rights;  // enum amqp_right

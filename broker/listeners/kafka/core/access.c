@@ -1,6 +1,7 @@
 #include "broker/listeners/kafka/core/access.h"
 
 #include "broker/listeners/kafka/core/memory.h"
+#include "broker/service/tenants/connections.h"
 #include "runtime/hash.h"
 
 enum {
@@ -15,6 +16,7 @@ struct known_accesses {
     struct known_access *items;  // uthash, the oldest first
     struct rt_charge charge;
     struct rt_buf key;
+    struct broker_tenant_uses tenants;
 };
 
 struct known_access {
@@ -84,10 +86,22 @@ static void conn_forget(struct kafka_conn *conn) {
     if (!all) return;
     while (all->items) access_forget(all, all->items);
     rt_buf_fini(&all->key);
+    broker_tenant_uses_end(&all->tenants);
     rt_free(all);
 }
 
 const struct kafka_module kafka_access_module = {.forget_conn = conn_forget};
+
+// Returns false after closing the connection, as Kafka does at its limits of connections.
+static bool tenant_admits(struct kafka_conn *conn, const struct broker_access *access) {
+    const struct broker_tenant_client client = {.role = conn->principal.role,
+                                                .role_list = conn->principal.lists.client};
+    if (broker_tenant_use(&known_accesses_of(conn)->tenants, conn->server->service,
+                          broker_access_space(access), &client))
+        return true;
+    kafka_conn_close(conn, broker_tenant_has_no_connections);
+    return false;
+}
 
 // CHECKING. Neighbours in the same namespace share a read of its records.
 
@@ -119,10 +133,12 @@ static void neighbours_decide(struct access_check *check) {
          left--, check->at++) {
         const struct broker_access *access = &check->accesses[check->at];
         if (!rt_bytes_equal(broker_access_space(access), space)) return;
-        if (broker_permission_also_allows(&check->permission, &conn->principal, access))
+        if (!broker_permission_also_allows(&check->permission, &conn->principal, access))
+            check->verdicts[check->at] = KAFKA_DENIED;
+        else if (tenant_admits(conn, access))
             access_remember(conn, access);
         else
-            check->verdicts[check->at] = KAFKA_DENIED;
+            check->verdicts[check->at] = KAFKA_UNDECIDED;
     }
 }
 
@@ -161,7 +177,11 @@ void kafka_request_check_access(struct kafka_request *request, const struct brok
                                 size_t count, kafka_verdicts_fn *done) {
     if (count) superuser_use_tenant(request->conn, accesses);
     enum kafka_verdict *verdicts = rt_arena_zero(&request->arena, count + 1, sizeof(*verdicts));
-    if (broker_principal_is_superuser(&request->conn->principal)) return done(request, verdicts);
+    if (broker_principal_is_superuser(&request->conn->principal)) {
+        bool is_admitted = !count || tenant_admits(request->conn, accesses);
+        for (size_t i = 0; !is_admitted && i < count; i++) verdicts[i] = KAFKA_UNDECIDED;
+        return done(request, verdicts);
+    }
     struct access_check *check = request->check = rt_arena_alloc(&request->arena, sizeof(*check));
     *check = (struct access_check){
         .request = request,

@@ -14,7 +14,8 @@ static const struct kafka_outcome by_reason[BROKER_REASONS] = {
     [BROKER_REASON_BACKLOG_HOLD] =
         {PROTO_KAFKA_NOT_ENOUGH_REPLICAS, "The backlog quota is exceeded"},
     [BROKER_REASON_BACKLOG_FULL] =
-        {PROTO_KAFKA_POLICY_VIOLATION, "The backlog quota is exceeded"},
+        {PROTO_KAFKA_POLICY_VIOLATION,
+         "The backlog quota, or the tenant's limit of stored bytes, is exceeded"},
     [BROKER_REASON_NOT_AUTHORIZED] =
         {PROTO_KAFKA_TOPIC_AUTHORIZATION_FAILED, NULL},
     [BROKER_REASON_NOT_ALLOWED] =

@@ -75,7 +75,7 @@ static void on_resolved(struct broker_partitions_query *query, rt_err err) {
     self->lacks_room = err && self->has_met_limit;
     self->has_met_limit = false;
     if (self->lacks_room)
-        return creation_fail(self, "Exceed maximum number of topics in namespace.");
+        return creation_fail(self, "The namespace or tenant has reached its limit of topics");
     if (err && self->creates) return topic_create(self);
     self->creates = false;
     self->state = err ? MQTT_TOPIC_MISSING : MQTT_TOPIC_FOUND;

@@ -15,7 +15,7 @@ struct mqtt_partitions {  // zeroed at first
     uint32_t count;    // of a topic that was found; 0: it is not partitioned
     bool creates;      // set by the owner: a missing topic is created; cleared when it is found
     bool was_missing;  // at any time
-    bool lacks_room;   // It is missing because the namespace is at its limit of topics.
+    bool lacks_room;   // It is missing because the namespace or tenant is at its limit of topics.
     struct rt_why failure;  // of the last attempt; "": none
     // An attempt has a result, which may be the same as before.
     void (*changed)(struct mqtt_partitions *partitions);

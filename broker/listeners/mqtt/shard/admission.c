@@ -75,9 +75,17 @@ static bool awaits_connection(const struct mqtt_session *session, struct mqtt_co
            session->connection.front == id.front && session->connection.number == id.number;
 }
 
+// Returns false if the tenant has no room for the device. Superusers count too.
+static bool tenant_admits(struct mqtt_attachment *conn, bool is_established) {
+    return broker_tenant_use(&conn->tenant, conn->engine->server->service,
+                             conn->served->space->name,
+                             &(struct broker_tenant_client){.is_established = is_established});
+}
+
 static void attach(struct mqtt_attachment *conn, struct mqtt_session *session,
                    enum mqtt_phase phase) {
     assert(session->is_connected && !session->attachment);
+    (void)tenant_admits(conn, true);
     rt_timer_cancel(&session->timer);
     session->attachment = conn;
     conn->session = session;
@@ -251,6 +259,8 @@ void mqtt_admission_decide(struct mqtt_attachment *conn) {
         return;
     }
     conn->answer.code = refusal_of(conn, session);
+    if (!conn->answer.code && !tenant_admits(conn, session && session->is_connected))
+        conn->answer.code = PROTO_MQTT_QUOTA_EXCEEDED;
     if (conn->answer.code)
         mqtt_attachment_close(conn, conn->answer.code);
     else if (predecessor_may_act(conn->engine, session))

@@ -43,6 +43,7 @@ static void attachment_free(struct mqtt_attachment *conn) {
     rt_list_remove(&conn->queue_link);
     rt_list_remove(&conn->space_link);
     conn->served->attachment_bytes -= attachment_bytes(conn);
+    broker_tenant_uses_end(&conn->tenant);
     rt_free(conn);
 }
 

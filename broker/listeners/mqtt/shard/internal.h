@@ -9,6 +9,7 @@
 #include "broker/listeners/mqtt/publishing/publishing.h"
 #include "broker/listeners/mqtt/rules/watch.h"
 #include "broker/listeners/mqtt/sessions/records.h"
+#include "broker/service/tenants/connections.h"
 
 // The state of the part MQTT_PART_SESSIONS: the stored sessions, and everything that serves them.
 struct mqtt_engine {
@@ -99,6 +100,7 @@ struct mqtt_attachment {
     struct mqtt_disconnect disconnect;
 
     struct mqtt_served_space *served;
+    struct broker_tenant_uses tenant;
     struct mqtt_admission *admission;  // the CONNECT, until it is answered
     struct mqtt_connected answer;
     uint64_t mark;

@@ -81,7 +81,10 @@ static void publish_exactly_once(struct request *request, const struct mqtt_mess
 
 static void publish_start(struct request *request, const struct mqtt_message *message) {
     struct mqtt_attachment *conn = request->conn;
-    if (message->qos == 2) {
+    if (broker_tenant_uses_full_storage(&conn->tenant) &&
+        !(message->qos == 2 && mqtt_session_has_received(conn->session, request->packet_id))) {
+        request->code = PROTO_MQTT_QUOTA_EXCEEDED;
+    } else if (message->qos == 2) {
         publish_exactly_once(request, message);
     } else {
         request->code =

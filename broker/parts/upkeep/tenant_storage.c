@@ -1,0 +1,64 @@
+#include "broker/parts/upkeep/tenant_storage.h"
+
+#include "broker/storage/log/managed_rollover.h"
+#include "broker/storage/log/managed_stats.h"
+#include "broker/topic/queue_topic.h"
+#include "runtime/accounts/quota.h"
+
+enum { TRIMMINGS_MAX = 1000 };
+
+static bool is_full(const struct broker_topic *topic) {
+    return rt_quota_is_reached(topic->account, RT_QUOTA_STORED_BYTES) &&
+           topic->name.is_persistent && topic->log && !broker_topic_is_system(topic) &&
+           !managed_ledger_is_shadow(topic->log);
+}
+
+// These producers free entries elsewhere, so they go on up to twice the limit. Otherwise two full
+// clusters would each keep what the other refuses, and a queue could not consume the topic that
+// feeds it. A queue refuses new messages itself (broker/service/backlogs/appending.c).
+static bool moves_entries(const struct broker_topic *topic,
+                          const struct broker_producer *producer) {
+    return producer->is_replicator ||
+           (broker_topic_is_queue(topic) && !producer->party.address[0] &&
+            strcmp(producer->party.client, "geminga") == 0);
+}
+
+static bool is_refused(const struct broker_topic *topic, const struct broker_producer *producer) {
+    if (!is_full(topic)) return false;
+    const struct rt_quota quota = rt_quota_get(topic->account, RT_QUOTA_STORED_BYTES);
+    return !moves_entries(topic, producer) || (quota.measured + quota.held) / 2 >= quota.limit;
+}
+
+bool broker_tenant_refuses_producer(const struct broker_topic *topic,
+                                    const struct broker_producer *producer,
+                                    struct broker_refusal *refusal) {
+    if (!is_refused(topic, producer)) return false;
+    *refusal = (struct broker_refusal){BROKER_REASON_BACKLOG_FULL,
+                                       "The tenant has reached its limit of stored bytes"};
+    return true;
+}
+
+static bool has_refused_producer(const struct broker_topic *topic) {
+    rt_list_each (node, &topic->producers) {
+        if (is_refused(topic, rt_container_of(node, struct broker_producer, link))) return true;
+    }
+    return false;
+}
+
+// Only closed ledgers are deleted, and without producers the open one would not fill up.
+static void consumed_delete(struct broker_topic *topic) {
+    const struct broker_ledger_list *spans = managed_ledger_spans(topic->log);
+    const uint64_t consumed = broker_topic_trimmable(topic);
+    struct managed_stats stats;
+    if (consumed <= broker_ledger_list_first(spans)) return;
+    managed_ledger_stats(topic->log, &stats);
+    if (stats.open_entries && consumed >= broker_ledger_list_last(spans))
+        managed_ledger_roll(topic->log);
+    if (topic->topics->upkeep_count < TRIMMINGS_MAX) broker_topic_trim(topic);
+}
+
+void broker_tenant_storage_enforce(struct broker_topic *topic) {
+    if (!is_full(topic)) return;
+    consumed_delete(topic);
+    if (has_refused_producer(topic)) broker_admission_close(topic);
+}

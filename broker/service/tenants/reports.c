@@ -1,0 +1,116 @@
+// Each broker has an ephemeral record /loadbalance/geminga-tenants/BROKER. Its numbers are varints,
+// unless a size is given:
+//
+//   u8 version (1)
+//   for each tenant with limits: size of the name, name, connections, bytes outside of topics
+//   0
+//   for each loaded topic of a tenant with a limit of bytes: be64 hash of the full name, bytes
+//
+// A report of another version, or an invalid one, counts as far as it can be read.
+#include "broker/service/tenants/state.h"
+
+#define ROOT "/loadbalance/geminga-tenants"
+
+// Topics beyond the size count as their records say, without their open ledgers.
+enum { VERSION = 1, EMPTY_REPORT_SIZE = 2, REPORT_BYTES_MAX = 900 << 10, HELD_BITS_MAX = 56 };
+
+static void report_write(const struct broker_tenant_meter *meter, struct rt_buf *report) {
+    struct rt_writer w = rt_writer_into(report);
+    rt_write_u8(&w, VERSION);
+    for (const struct meter_tenant *at = meter->tenants; at; at = at->hh.next) {
+        if (!at->account) continue;
+        rt_write_varint(&w, strlen(at->name));
+        rt_write_bytes(&w, rt_bytes_of(at->name));
+        rt_write_varint(&w, (uint64_t)rt_quota_get(at->account, RT_QUOTA_CONNECTIONS).held);
+        rt_write_varint(&w, (uint64_t)rt_quota_get(at->account, RT_QUOTA_STORED_BYTES).held);
+    }
+    rt_write_varint(&w, 0);
+    for (const struct meter_figure *at = meter->sizes; at && report->size < REPORT_BYTES_MAX;
+         at = at->hh.next) {
+        rt_write_be64(&w, at->key);
+        rt_write_varint(&w, at->value);
+    }
+}
+
+static void report_read(struct broker_tenant_meter *meter, struct rt_bytes report) {
+    struct rt_reader r = rt_reader_over(report);
+    if (rt_read_u8(&r) != VERSION) return;
+    for (uint64_t size; (size = rt_read_varint(&r));) {
+        struct meter_tenant *tenant = meter_tenant_find(meter, rt_read_bytes(&r, size));
+        uint64_t connections = rt_read_varint(&r), bytes = rt_read_varint(&r);
+        if (rt_reader_failed(&r) || (connections | bytes) >> HELD_BITS_MAX) return;
+        if (!tenant) continue;
+        tenant->used.of[RT_QUOTA_CONNECTIONS] += (int64_t)connections;
+        tenant->used.of[RT_QUOTA_STORED_BYTES] += (int64_t)bytes;
+    }
+    while (rt_reader_left(&r)) {
+        uint64_t key = rt_read_be64(&r), bytes = rt_read_varint(&r);
+        if (rt_reader_failed(&r) || bytes >> HELD_BITS_MAX) return;
+        meter_figure_add(&meter->sizes, &meter->arena, key, bytes);
+    }
+}
+
+static struct rt_bytes path_of(struct broker_tenant_meter *meter, struct rt_bytes name) {
+    rt_arena_clear(&meter->scratch);
+    return rt_bytes_of(
+        rt_arena_print(&meter->scratch, ROOT "/%.*s", (int)name.size, (const char *)name.data));
+}
+
+// READING THE OTHERS
+
+static void next_read(struct broker_tenant_meter *meter);
+
+static void on_report(struct meta_record_op *op, rt_err err) {
+    struct broker_tenant_meter *meter = meter_of_op(op);
+    if (err && err != RT_ENOTFOUND) return meter->then(meter, err);
+    if (!err) report_read(meter, op->data);
+    next_read(meter);
+}
+
+static void next_read(struct broker_tenant_meter *meter) {
+    struct meter_reading *reading = &meter->reading;
+    if (meter->service->is_closing) return meter->then(meter, RT_ECANCELED);
+    if (!reading->count) return meter->then(meter, RT_OK);
+    const struct rt_bytes name = reading->names[--reading->count];
+    if (rt_bytes_equal(name, rt_bytes_of(meter->broker_id))) return next_read(meter);
+    meta_record_read(broker_service_records(meter->service), &meter->op, path_of(meter, name),
+                     &meter->scratch, NULL, on_report);
+}
+
+// WRITING ITS OWN. The record of an earlier session is overwritten, and made anew once it is gone.
+
+static void on_stored(struct meta_record_op *op, rt_err err) {
+    struct broker_tenant_meter *meter = meter_of_op(op);
+    meter->has_figures_stored = err || meter->report.size > EMPTY_REPORT_SIZE;
+    if (err) rt_buf_clear(&meter->report);
+    next_read(meter);
+}
+
+static void on_listed(struct meta_record_op *op, rt_err err) {
+    struct broker_tenant_meter *meter = meter_of_op(op);
+    struct meta_records *records = broker_service_records(meter->service);
+    const struct rt_bytes own = rt_bytes_of(meter->broker_id);
+    struct rt_buf report = {0};
+    bool has_own = false;
+    if (meter->service->is_closing) err = RT_ECANCELED;
+    if (err && err != RT_ENOTFOUND) return meter->then(meter, err);
+    meter->reading = (struct meter_reading){op->names, err ? 0 : op->name_count};
+    for (size_t i = 0; i < meter->reading.count; i++) has_own |= rt_bytes_equal(op->names[i], own);
+    report_write(meter, &report);
+    bool is_same = rt_bytes_equal(rt_buf_bytes(&report), rt_buf_bytes(&meter->report));
+    rt_buf_fini(&meter->report);
+    meter->report = report;
+    if (has_own && is_same) return next_read(meter);
+    if (has_own)
+        meta_record_write(records, op, path_of(meter, own), rt_buf_bytes(&report), -1, on_stored);
+    else
+        meta_record_create_ephemeral(records, op, path_of(meter, own), rt_buf_bytes(&report),
+                                     on_stored);
+}
+
+void meter_reports_exchange(struct broker_tenant_meter *meter, meter_step_fn *then) {
+    if (!meter->broker_id) return then(meter, RT_OK);
+    meter->then = then;
+    meta_record_list(broker_service_records(meter->service), &meter->op, RT_BYTES_LITERAL(ROOT),
+                     &meter->arena, NULL, on_listed);
+}

@@ -1,0 +1,175 @@
+"""A tenant's limits of topics, connections and stored bytes hold for the clients of all protocols."""
+
+import concurrent.futures
+import contextlib
+import json
+import os
+import subprocess
+import unittest
+
+import confluent_kafka.admin
+import pika
+import pulsar
+
+from tests.interop.listeners.test_pulsar_access import token
+from tests.interop.support import teams
+from tests.interop.support.all_listeners import AllListeners
+from tests.interop.support.protocol_clients import CLIENTS, PATIENCE_S, Message, Refused
+from tests.interop.support.secured_brokers import SecuredBrokers
+from tests.interop.support.servers import program, wait_until
+
+ROOT, OWNER = token({"sub": "root"}), token({"sub": "owner"})
+TENANTS = ("many", "busy", "full", "brief")
+NONE = {"topics": -1, "connections": -1, "storedBytes": -1}
+PROTOCOLS = ("pulsar", "kafka", "mqtt", "amqp")
+
+
+class OneBroker(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls):
+        spaces = [f"{tenant}/space" for tenant in TENANTS[:3]]
+        config = [*teams.TOKENS, "numIOThreads=2"]
+        cls.server = cls.enterClassContext(AllListeners(config, token=ROOT, namespaces=spaces))
+        for tenant in TENANTS:
+            cls.put_tenant("PUT", tenant)
+        for space in spaces:
+            cls.server.ask("PUT", f"namespaces/{space}")
+            cls.server.open_topic(f"{space}/a")
+
+    @classmethod
+    def put_tenant(cls, method, tenant):
+        cls.server.ask(method, f"tenants/{tenant}", {"adminRoles": ["owner"], "allowedClusters": ["standalone"]})
+
+    def command(self, *words):
+        return subprocess.check_output([program(), "admin", "--admin-url", self.server.http, "--token", ROOT, "tenants",
+                                        *words], timeout=PATIENCE_S)
+
+    def view(self, tenant):
+        return self.server.ask("GET", f"tenants/{tenant}/limits")
+
+    def status(self, method, path, body=None, role="owner"):
+        return teams.request(self.server.http_port, method, f"/admin/v2/{path}", body, role)[0]
+
+    def client(self, protocol, topic):
+        return self.enterContext(CLIENTS[protocol](self.server, topic, OWNER))
+
+    def test_only_a_superuser_changes_limits_and_they_last_as_long_as_the_tenant(self):
+        self.command("set-limits", "brief", "--topics", "7", "--stored-bytes", "1K")
+        self.command("set-limits", "brief", "--topics", "-1", "--connections", "3")
+        self.assertEqual([self.status(method, "tenants/brief/limits", {"topics": 9}) for method in ("GET", "POST")],
+                         [200, 401])
+        for body in ({"topics": -2}, {"topics": "1"}, {"bytes": 1}, []):
+            self.assertEqual(self.status("POST", "tenants/brief/limits", body, "root"), 400)
+        self.put_tenant("POST", "brief")
+        self.assertEqual(json.loads(self.command("get-limits", "brief"))["limits"],
+                         {"topics": -1, "connections": 3, "storedBytes": 1024})
+        self.server.ask("DELETE", "tenants/brief")
+        self.assertEqual(self.status("GET", "tenants/brief/limits", role="root"), 404)
+        self.put_tenant("PUT", "brief")
+        self.assertEqual(self.view("brief")["limits"], NONE)
+
+    # A refusal waits for a new count, which each request for the use brings about.
+    def refusal(self, action, *arguments):
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            result = pool.submit(action, *arguments)
+            wait_until("the client has its answer", lambda: self.view("many") and result.done())
+            return repr(result.exception())
+
+    def test_topics(self):
+        self.server.ask("DELETE", "persistent/many/space/mqtt/partitions?force=true")  # The next publish needs it.
+        count = self.view("many")["used"]["topics"]
+        self.server.ask("POST", "tenants/many/limits", {"topics": count + 3})
+        self.assertEqual(self.status("PUT", "persistent/many/space/three/partitions", 3), 204)
+        kafka = confluent_kafka.admin.AdminClient(self.client("kafka", "many/space/a")._settings())
+        new_topic = confluent_kafka.admin.NewTopic("b", 1)
+        amqp = self.client("amqp", "many/space/a")
+        for action, word in ((lambda: self.server.ask("PUT", "persistent/many/space/b"), "412"),
+                             (lambda: self.server.ask("POST", "persistent/many/space/three/partitions", 4), "412"),
+                             (lambda: self.client("pulsar", "many/space/b").send(Message(b"")), "NotAllowed"),
+                             (kafka.create_topics([new_topic])["b"].result, "tenant's limit"),
+                             (lambda: self.client("mqtt", "many/space/b").send(Message(b"")), "Quota exceeded"),
+                             (lambda: amqp.channel.queue_declare("b", durable=True), "tenant's limit")):
+            self.assertIn(word, self.refusal(action))
+        self.assertEqual(self.status("PUT", "persistent/many/space/a"), 409)
+        for protocol in PROTOCOLS:
+            self.client(protocol, "many/space/a").send(Message(b"", b"a/"))
+        self.assertEqual(self.view("many")["used"]["topics"], count + 3)
+        self.assertEqual(self.status("DELETE", "persistent/many/space/three/partitions"), 204)
+        self.assertEqual(self.refusal(self.client("pulsar", "many/space/b").send, Message(b"")), "None")
+
+    def test_connections(self):
+        with CLIENTS["pulsar"](self.server, "busy/space/a", OWNER) as first:
+            for number in range(4):  # on both loops
+                first.client.create_producer(f"busy/space/{number}")
+            self.server.ask("POST", "tenants/busy/limits", {"connections": 1})
+            self.assertEqual(self.view("busy")["used"]["connections"], 1)
+            for protocol, word in (("pulsar", "NotAllowed"), ("mqtt", "Quota exceeded"),
+                                   ("amqp", "limit of connections"), ("websocket", "429")):
+                with self.assertRaisesRegex(Refused, word):
+                    self.client(protocol, "busy/space/a").send(Message(b""))
+            kafka = self.client("kafka", "busy/space/a")
+            kafka.producer.produce("a", b"")
+            wait_until("Kafka's client is refused", lambda: "limit of connections" in self.server.whole_log())
+            self.assertEqual(kafka.producer.flush(0), 1)
+            kafka.close()
+            first.send(Message(b""))
+            with CLIENTS["amqp"](self.server, "busy/space/a", ROOT) as operator:
+                operator.send(Message(b""))
+        for protocol in ("mqtt", "amqp", "websocket", "pulsar"):
+            wait_until("no client is left", lambda: not self.view("busy")["used"]["connections"])
+            with CLIENTS[protocol](self.server, "busy/space/a", OWNER) as client:
+                client.send(Message(b""))
+
+    def test_stored_bytes(self):
+        senders = [self.client(protocol, "full/space/a") for protocol in PROTOCOLS]
+        for sender in senders:
+            sender.send(Message(b"small", b"a/"))
+        senders[3].channel.queue_declare("own", durable=True)
+        self.server.ask("POST", "tenants/full/limits", {"storedBytes": 50000})
+        bulk = self.client("pulsar", "full/space/bulk")
+        bulk.subscribe()
+        bulk.send(Message(os.urandom(60000)))
+        stats = "persistent/full/space/a/stats"
+        wait_until("the producers are sent away",
+                   lambda: self.view("full") and not self.server.ask("GET", stats)["publishers"])
+        for sender, word in zip(senders, ("Quota", "POLICY_VIOLATION", "Quota exceeded", "Nack"), strict=True):
+            with self.assertRaisesRegex(Refused, word):
+                sender.send(Message(b"refused", b"a/"))
+        with self.assertRaises(pika.exceptions.NackError):
+            senders[3].channel.basic_publish("", "own", b"refused")
+        for protocol in ("pulsar", "kafka", "amqp"):
+            reader = self.client(protocol, "full/space/a")
+            reader.subscribe()
+            self.assertEqual(reader.receive().payload, b"small")
+        fed = self.client("amqp", "full/space/bulk")
+        fed.subscribe("fed")
+        self.assertEqual(len(fed.receive().payload), 60000)
+        fed.channel.queue_delete("bulk-fed")
+        self.assertEqual(len(bulk.receive().payload), 60000)
+        wait_until("the consumed message is deleted", lambda: self.view("full")["used"]["storedBytes"] < 50000)
+        for protocol in PROTOCOLS:
+            self.client(protocol, "full/space/a").send(Message(b"again", b"a/"))
+
+
+class TwoBrokers(unittest.TestCase):
+    def test_the_use_of_both_brokers_and_of_unloaded_topics_counts(self):
+        cluster = SecuredBrokers(self)
+        first, second = cluster.add(), cluster.add()
+        cluster.ask(first, "PUT", "tenants/shop",
+                    {"adminRoles": ["owner"], "allowedClusters": cluster.ask(first, "GET", "clusters")})
+        cluster.ask(first, "PUT", "namespaces/shop/space", {"bundles": {"numBundles": 1}})
+        cluster.ask(first, "POST", "tenants/shop/limits", {"connections": 1, "storedBytes": 1000})
+
+        def used(name):
+            return [cluster.ask(broker, "GET", "tenants/shop/limits")["used"][name] for broker in (first, second)]
+
+        with contextlib.closing(pulsar.Client(first.url, pulsar.AuthenticationToken(OWNER), PATIENCE_S,
+                                              tls_trust_certs_file_path=cluster.authority,
+                                              logger=pulsar.ConsoleLogger(pulsar.LoggerLevel.Error))) as client:
+            client.subscribe("shop/space/a", "s")
+            client.create_producer("shop/space/a").send(os.urandom(5000))
+            wait_until("both know", lambda: used("connections") == [1, 1] and min(used("storedBytes")) > 5000)
+            self.assertRaises(pulsar.ProducerBlockedQuotaExceededException, client.create_producer, "shop/space/b")
+        cluster.ask(first, "PUT", "namespaces/shop/space/unload")
+        wait_until("the client has left", lambda: used("connections") == [0, 0])
+        self.assertEqual([count // 1000 for count in used("storedBytes")], [5, 5])
