@@ -93,6 +93,7 @@ static bool challenge_send(struct proxy_client *client) {
     if (client->is_challenged) return true;
     client->is_challenged = true;
     proxy_command_send(&client->conn, &command);
+    broker_expiry_stop(&client->expiry);           // The client gets a whole interval.
     broker_expiry_set(&client->expiry, 1, false);  // The next check expects the answer.
     return true;
 }

@@ -32,7 +32,7 @@ void broker_expiry_set(struct broker_expiry *expiry, uint64_t expires_s, bool is
     expiry->is_prompt = is_prompt;
     if (!expires_s) return broker_expiry_stop(expiry);
     if (is_prompt) expiry->expires_s += broker_auth_leeway_s(expiry->auth);
-    expiry_arm(expiry);
+    if (is_prompt || !rt_timer_is_armed(&expiry->timer)) expiry_arm(expiry);
 }
 
 void broker_expiry_stop(struct broker_expiry *expiry) {

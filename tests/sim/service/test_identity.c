@@ -148,7 +148,7 @@ Test(service_identity, only_credentials_give_a_role) {
 enum { STORM = 200 };
 static struct {
     struct broker_principal principals[STORM + 1];
-    size_t ended, place;  // `place` of the last login among those that have ended
+    size_t ended, hashed, place;  // `place`: wrong passwords that were hashed before the last login
     bool is_over;
 } storm;
 
@@ -156,7 +156,8 @@ static void on_storm_login(struct broker_principal *principal, rt_err err, const
     bool is_last = principal == &storm.principals[STORM];
     cr_expect(is_last ? !err : err == RT_EACCESS || err == RT_EBUSY, "%s", why);
     if (is_last) cr_expect_str_eq(principal->role, "admin");
-    if (is_last) storm.place = storm.ended;
+    if (is_last) storm.place = storm.hashed;
+    storm.hashed += err == RT_EACCESS;
     broker_principal_fini(principal);
     storm.is_over = ++storm.ended == STORM;
 }
