@@ -17,6 +17,12 @@ static inline bool broker_name_may_get_queue(const struct broker_service *servic
            broker_service_address(service, "amqp") != NULL;
 }
 
+// As broker_resolve_partitions (resolve.h) without `creates`, for the topic of a new queue. If it
+// does not exist, the tenant must have room for it: RT_ETOOBIG, with `why`, says that it has none.
+struct broker_partitions_query;
+void broker_resolve_new_queue(struct broker_service *service, const struct broker_name *name,
+                              struct broker_partitions_query *query);
+
 // Returns why a topic with these properties must not be deleted, or NULL.
 static inline const char *broker_queue_deletion_refusal(const json_t *properties) {
     const json_t *id = json_object_get(properties, BROKER_QUEUE_ID_PROPERTY);

@@ -40,7 +40,7 @@ struct broker_partitions_search {
     struct broker_namespace_wait space;
     struct broker_deadline deadline;
     struct rt_arena arena;
-    bool creates;
+    bool creates, needs_room;
     uint32_t partitions;  // of a new topic; 0: not partitioned
     struct rt_buf full;   // `name` borrows from it
     struct broker_name name;
@@ -111,10 +111,21 @@ static void on_claimed(void *owner, rt_err err, const char *why) {
     struct broker_partitions_search *search = owner;
     if (err == RT_EACCESS) return search_finish(search, RT_ETOOBIG, why, 0);
     if (err || !search->query) return fail(search, RT_ETIMEDOUT);
+    if (search->needs_room) return search_finish(search, RT_ENOTFOUND, "Topic not found", 0);
     record_create(search);
 }
 
+// Returns false if the tenant has no limit of topics.
+static bool room_claim(struct broker_partitions_search *search, uint32_t count) {
+    const struct broker_service *service = search->service;
+    if (!broker_tenant_limits_topics(service->loop, &search->name)) return false;
+    broker_tenant_claim_topics(service->loop, search->name.tenant, count,
+                               &service->topics->is_closing, search, on_claimed);
+    return true;
+}
+
 static void missing_topic_decide(struct broker_partitions_search *search) {
+    if (search->needs_room && room_claim(search, 1)) return;
     if (!search->creates) return search_finish(search, RT_ENOTFOUND, "Topic not found", 0);
     // The policy may be older than the limit, or another broker has stored it.
     if (search->partitions > broker_partitions_max(search->service->config->partitions_max))
@@ -122,10 +133,7 @@ static void missing_topic_decide(struct broker_partitions_search *search) {
                              "The topic is not created: the namespace's number of partitions for "
                              "new topics is above the broker's limit",
                              0);
-    if (search->partitions && broker_tenant_limits_topics(search->service->loop, &search->name))
-        return broker_tenant_claim_topics(search->service->loop, search->name.tenant,
-                                          search->partitions, &search->service->topics->is_closing,
-                                          search, on_claimed);
+    if (search->partitions && room_claim(search, search->partitions)) return;
     if (search->partitions) return record_create(search);
     succeed(search, 0);  // a producer or consumer creates it
 }
@@ -237,6 +245,13 @@ void broker_resolve_partitions(struct broker_service *service, const struct brok
     broker_service_ref(service);
     broker_deadline_start(&search->deadline, service, 0, on_deadline);
     record_read(search);
+}
+
+void broker_resolve_new_queue(struct broker_service *service, const struct broker_name *name,
+                              struct broker_partitions_query *query) {
+    assert(!query->creates);
+    broker_resolve_partitions(service, name, query);
+    query->search->needs_room = true;
 }
 
 void broker_resolve_partitions_abandon(struct broker_partitions_query *query) {

@@ -8,6 +8,7 @@
 #include <assert.h>
 
 #include "broker/listeners/amqp/topology/keeper.h"
+#include "broker/service/queue_names.h"
 
 enum { WRITES_MAX = 256, PLANS_PER_TURN = 256, JOB_WRITES_MAX = 32, PATIENCE_MS = 60000 };
 // A repeated declare or bind is answered from the model if its sync takes longer.
@@ -218,6 +219,11 @@ static void on_name_checked(struct broker_partitions_query *query, rt_err err) {
     struct amqp_keeper *keeper = job->progress.keeper;
     const struct rt_bytes name = amqp_intent_name(&job->intent);
     keeper->write_count--;
+    if (err == RT_ETOOBIG) {
+        proto_amqp_error_set(&job->error, PROTO_AMQP_PRECONDITION_FAILED,
+                             "cannot declare queue '%.*s': %s", AMQP_TEXT(name), query->why);
+        return job_finish(job, RT_OK);
+    }
     if (err && err != RT_ENOTFOUND) return job_fail(job, RT_EUNREACHABLE);
     job->progress.is_name_free = err || !query->partitions;
     if (job->progress.is_name_free) return job_move(job, &keeper->runnable);
@@ -242,7 +248,7 @@ static void job_check_name(struct amqp_job *job) {
         keeper->write_count++;
         job_move(job, &keeper->writing);
         job->progress.name_check.done = on_name_checked;
-        broker_resolve_partitions(keeper->server->service, &topic, &job->progress.name_check);
+        broker_resolve_new_queue(keeper->server->service, &topic, &job->progress.name_check);
     }
     rt_buf_fini(&full);
 }
