@@ -2,7 +2,7 @@
 
 #include <assert.h>
 
-enum { LIMIT_MIN = 256 << 10, LIMIT_MAX = 64 << 20 };
+enum { LIMIT_MIN = 256 << 10, LIMIT_MAX = 64 << 20, WAITS_PER_MILLION = 30000 };
 // A request that just misses a sync waits for two, so twice the shortest round trip is no queue.
 static const uint64_t queue_ns = 2 * RT_NS_PER_MS;
 // The shortest round trip can only be measured with a small window, and disks and networks change.
@@ -80,12 +80,18 @@ static void users_resume(struct rt_timer *timer) {
     timer_update(window);
 }
 
+// Few simulations have two busy tenants.
+static bool waits_by_chance(const struct managed_window *window) {
+    return window->bytes && rt_machine_chance(rt_loop_machine(window->timer.loop), "managed.window",
+                                              WAITS_PER_MILLION);
+}
+
 bool managed_window_admits(struct managed_window_user *user) {
     struct managed_window *window = user->window;
     if (!window) return true;
     if (user->is_waiting) return false;
     bool is_next = window->turn == user || rt_list_is_empty(&window->waiting);
-    if (is_next && has_room(window)) return true;
+    if (is_next && has_room(window) && !waits_by_chance(window)) return true;
     user->is_waiting = true;
     rt_list_push_back(&window->waiting, &user->link);
     rt_account_count_waiting(window->account, window->timer.loop, RT_WAITS_STORAGE, 1);

@@ -229,3 +229,21 @@ Test(cli_status, numbers_are_short) {
     cr_expect(rt_bytes_equal(version, RT_BYTES_LITERAL("0.1.0")));
     rt_buf_fini(&out);
 }
+
+Test(cli_status, a_tenant_that_waits_for_memory_is_named_and_is_no_problem) {
+    struct status_facts facts = healthy();
+    struct rt_buf out = {0};
+    facts.views = json_of(
+        "{\"b1:8080\":{\"memory\":{\"flightBytes\":41943040,\"flightLimitBytes\":52428800,"
+        "\"tenants\":[{\"tenant\":\"shop\",\"flightBytes\":41943040,\"waitingForMemory\":7},"
+        "{\"tenant\":\"idle\",\"flightBytes\":100}]}},\"older:8080\":{}}");
+    status_memory_print(&facts, &out);
+    screen_end_print(&facts, &out);
+    rt_buf_append(&out, RT_BYTES("", 1));
+    const char *text = (const char *)out.data;
+    cr_expect(strstr(text, "in flight 40 MiB of 50 MiB") && !strstr(text, "idle"), "%s", text);
+    cr_expect(strstr(text, "7 connections or jobs of tenant shop wait for memory"), "%s", text);
+    cr_expect(strstr(text, "no problems"), "%s", text);
+    rt_buf_fini(&out);
+    status_facts_fini(&facts);
+}
