@@ -72,7 +72,10 @@ static void queue_staged(struct rt_conn *conn, size_t size) {
 }
 
 bool rt_output_is_burden(const struct rt_conn *conn) {
-    return conn->out.queue.bytes > HIGH_SCARCE && rt_budget_is_scarce(conn->options.budget);
+    const struct rt_budget *budget = conn->options.budget;
+    if (conn->out.queue.bytes <= HIGH_SCARCE || !rt_budget_is_scarce(budget)) return false;
+    // A standalone's bookie serves all tenants over one stream, which its broker always reads.
+    return budget->whole || !conn->transport || !conn->transport->by_reference;
 }
 
 static void output_queued(struct rt_conn *conn) {

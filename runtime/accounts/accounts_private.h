@@ -12,11 +12,12 @@ struct rt_account_loop {
     struct rt_timer timer;  // armed while a queue has waits
     uint64_t timer_ns;
     struct rt_list queues[RT_WAITS_TURN + 1];
-    uint64_t turn_ns, spent_ns;  // the turn in which it last worked, and for how long
-    uint64_t began_ns;           // of the work under way
-    unsigned depth;              // of nested work
-    uint64_t paid_ns;            // its long pieces of work are paid for at this time
-    uint64_t report_ns;          // when a wait for memory is logged next
+    uint64_t turn_ns, spent_ns;          // the turn in which it last worked, and for how long
+    uint64_t began_ns;                   // of the work under way
+    uint64_t period_ns, period_busy_ns;  // a recent time, and `busy_ns` then
+    unsigned depth;                      // of nested work
+    uint64_t paid_ns;                    // its long pieces of work are paid for at this time
+    uint64_t report_ns;                  // when a wait for memory is logged next
     struct {
         uint64_t next_check_ns;
         bool is_contended;

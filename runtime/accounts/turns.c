@@ -6,6 +6,7 @@
 #include "runtime/accounts/turns.h"
 
 #include <assert.h>
+#include <string.h>
 
 #include "runtime/accounts/accounts_private.h"
 #include "runtime/log.h"
@@ -34,6 +35,19 @@ static void count(atomic_uint_fast64_t *counter, uint64_t more) {
     atomic_store_explicit(counter, value + more, memory_order_relaxed);
 }
 
+// A name with a slash is that of a role, which each connection has for its first commands and a
+// monitor for its polls. So little work must not shorten the slices of a tenant that is alone.
+static bool is_negligible(struct rt_account_loop *place, uint64_t now_ns) {
+    if (!strchr(place->account->name, '/')) return false;
+    uint64_t busy_ns = atomic_load_explicit(&place->busy_ns, memory_order_relaxed);
+    bool is_little = busy_ns - place->period_busy_ns < long_work_ns;
+    if (now_ns - place->period_ns >= use_lasts_ns) {
+        place->period_ns = now_ns;
+        place->period_busy_ns = busy_ns;
+    }
+    return is_little;
+}
+
 bool rt_account_contends(struct rt_account *account, struct rt_loop *loop,
                          enum rt_resource resource) {
     if (!account) return false;
@@ -42,11 +56,12 @@ bool rt_account_contends(struct rt_account *account, struct rt_loop *loop,
     if (now_ns < place->uses[resource].next_check_ns) return place->uses[resource].is_contended;
     struct rt_accounts *accounts = &account->machine->accounts;
     struct rt_accounts_use *use = &accounts->uses[resource];
+    bool counts = !is_negligible(place, now_ns);
     pthread_mutex_lock(&accounts->lock);
-    if (use->last && use->last != account) use->other_until_ns = use->last_until_ns;
-    use->last = account;
-    use->last_until_ns = now_ns + use_lasts_ns;
-    bool is_contended = now_ns < use->other_until_ns;
+    uint64_t until_ns =
+        use->last && use->last != account ? use->last_until_ns : use->other_until_ns;
+    if (counts) *use = (struct rt_accounts_use){account, now_ns + use_lasts_ns, until_ns};
+    bool is_contended = now_ns < until_ns;
     pthread_mutex_unlock(&accounts->lock);
     place->uses[resource].next_check_ns = now_ns + use_check_ns;
     return place->uses[resource].is_contended = is_contended;

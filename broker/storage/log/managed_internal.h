@@ -62,6 +62,11 @@ struct managed_cache_share {
     struct rt_budget *budget;  // its memory in flight
 };
 
+// When other tenants leave little memory, the caches must not make the tenant's reads small.
+static inline bool managed_cache_share_fits(const struct managed_cache_share *share, size_t more) {
+    return share->bytes + more <= rt_budget_room(share->budget) / 4;
+}
+
 struct managed_tenant {
     UT_hash_handle hh;
     struct rt_account *account;  // borrowed from its ledgers

@@ -35,7 +35,8 @@ void managed_tail_count(struct managed_tail *tail, ptrdiff_t more) {
 bool managed_tail_may_cache(const struct managed_tail *tail, size_t more) {
     const struct managed_tails *all = tail->all;
     if (!tail->share) return !all || all->bytes + more <= all->bytes_max;
-    return rt_share_admits(all->bytes_max, all->bytes, tail->share->bytes, more);
+    return rt_share_admits(all->bytes_max, all->bytes, tail->share->bytes, more) &&
+           managed_cache_share_fits(tail->share, more);
 }
 
 static size_t counted_if_put(const struct managed_tail *tail, struct rt_slice payload) {

@@ -6,7 +6,9 @@ enum { CACHE_CHECK_MS = 200 };
 
 static void caches_check(struct rt_timer *timer) {
     struct managed_tenant *tenant = rt_container_of(timer, struct managed_tenant, cache_check);
-    if (rt_budget_is_tight(tenant->share.budget)) {
+    const struct managed_cache_share *share = &tenant->share;
+    if (rt_budget_is_tight(share->budget) ||
+        (rt_budget_is_scarce(share->budget) && !managed_cache_share_fits(share, 0))) {
         for (struct rt_list *node; (node = rt_list_pop_front(&tenant->caching));) {
             struct managed_ledger *ledger = rt_container_of(node, struct managed_ledger, caching);
             ledger->is_caching = false;

@@ -387,7 +387,9 @@ static void shares_try(struct broker_service *service) {
     broker_principal_charge(&client.principal, max - 1);
     cr_expect(broker_principal_admits(&same, 1, "peer"));
     cr_expect_not(broker_principal_admits(&same, 2, "peer"));
-    cr_expect(broker_principal_admits(&other, max, "peer"));
+    cr_expect(broker_principal_admits(&other, max / 2, "peer"));
+    // The machine's memory for state is twice `max`, and an account leaves an eighth to others.
+    cr_expect_not(broker_principal_admits(&other, max, "peer"));
     cr_expect(broker_principal_admits(&admin, max + 1, "peer"));
     broker_principal_release(&client.principal, max - 1);
     uint64_t now_ns = rt_loop_now(service->loop);

@@ -101,7 +101,6 @@ enum { JOBS = 40 };
 
 static struct job {
     struct rt_account_wait wait;
-    struct rt_task task;
     struct rt_account *account;
     uint64_t cost_ns;
     unsigned steps, steps_left;
@@ -143,6 +142,31 @@ Test(runtime_account, an_account_that_is_alone_is_not_held_up) {
     for (unsigned i = 0; i < JOBS; i++) job_start(&jobs[i], heavy, 100, 1);
     cr_expect_eq(turn(), JOBS * 100 * RT_NS_PER_US);
     end();
+}
+
+static void crowd_start(struct rt_task *task) {
+    (void)task;
+    for (unsigned i = 0; i < JOBS; i++) job_start(&jobs[i], heavy, 100, 1);
+}
+
+// Returns the length of the first turn of a tenant's jobs, after a role has worked four times.
+static uint64_t turn_after_role(uint64_t cost_us) {
+    struct rt_task task;
+    begin();
+    struct rt_account *role = account_of("role/monitor");
+    job_start(&jobs[JOBS], role, cost_us, 4);
+    while (jobs[JOBS].steps_left) hand.now_ns += 30 * RT_NS_PER_MS + turn();
+    hand_in_turn(&hand, crowd_start, &task);
+    uint64_t first_ns = turn();
+    while (jobs[JOBS - 1].steps_left) (void)turn();
+    rt_account_drop(role);
+    end();
+    return first_ns;
+}
+
+Test(runtime_account, a_role_shortens_the_slices_of_a_tenant_only_if_it_works_much) {
+    cr_expect_eq(turn_after_role(50), JOBS * 100 * RT_NS_PER_US);
+    cr_expect_leq(turn_after_role(3000), 400 * RT_NS_PER_US);
 }
 
 Test(runtime_account, work_that_cannot_yield_gets_half_of_the_loop_beside_another_account) {
