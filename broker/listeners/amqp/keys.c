@@ -44,9 +44,10 @@ static const struct rt_option keys[] = {
         "geminga.amqpDeadlockTimeoutMs", deadlock_ms, "10000", 0,
         "If an AMQP connection holds messages of a queue in memory and is blocked for this time, "
         "its publishes are refused so that its acknowledgements can be read.")},
-    {BYTES("geminga.amqpBufferBytes", buffer_bytes, "256M", 1 << 20, INT64_MAX,
-           "Memory for the messages that all AMQP clients are publishing, and again for their "
-           "sockets. Publishers are slowed when it runs short.")},
+    {BYTES(
+        "geminga.amqpBufferBytes", buffer_bytes, "256M", 1 << 20, INT64_MAX,
+        "Memory for the messages that all AMQP clients are publishing. Publishers are slowed when "
+        "it runs short.")},
     {BYTES("geminga.amqpMaxPendingPublishBytes", publish_bytes_max, "8M", 1024, 1 << 30,
            "Publishes of an AMQP connection wait while this much is not stored yet.")},
     {BYTES("geminga.amqpMaxTransactionBytes", transaction_bytes_max, "64M", 1024, INT64_MAX,

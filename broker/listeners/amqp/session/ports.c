@@ -44,8 +44,6 @@ rt_err amqp_ports_listen(struct amqp_server *server, struct broker_address *addr
                                                           .open_timeout_ms = RT_NO_TIMEOUT,
                                                           .frame_timeout_ms = STALL_MS,
                                                           .stall_timeout_ms = STALL_MS},
-                                               .buffer_bytes =
-                                                   (size_t)server->settings->buffer_bytes,
                                                .login_ms = (uint64_t)server->settings->handshake_ms,
                                                .drain_ms = DRAIN_MS};
     struct amqp_ports *ports = server->ports = RT_NEW(struct amqp_ports);

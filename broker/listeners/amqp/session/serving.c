@@ -43,9 +43,8 @@ static void heartbeat_send(struct amqp_conn *conn) {
 }
 
 static void silence_check(struct amqp_conn *conn) {
-    const struct rt_budget *budget =
-        conn->tenant ? conn->tenant->budgets[AMQP_POOL_FLIGHT] : conn->net.home->budget;
-    bool is_unread = conn->net.is_paused || rt_budget_is_tight(budget);
+    bool is_unread = conn->net.is_paused || rt_account_is_waiting(&conn->net.stream.wait) ||
+                     (conn->tenant && amqp_tenant_is_tight(conn->tenant, AMQP_POOL_FLIGHT));
     if (is_unread || conn->heard_bytes != conn->net.stream.stats.in_bytes)
         conn->heard_ns = amqp_conn_now(conn);
     conn->heard_bytes = conn->net.stream.stats.in_bytes;
