@@ -152,16 +152,33 @@ static void log_open(struct broker_topic *topic) {
 
 // THE TENANT'S LIMIT OF TOPICS. A partition was counted when its partitioned topic was created.
 
-static void on_claimed(void *owner, rt_err err, const char *why) {
-    struct broker_topic *topic = owner;
-    if (!err) return log_open(topic);
+static void claim_fail(struct broker_topic *topic, rt_err err, const char *why) {
     broker_topic_fail(topic, err, why);
     loaded(topic);
 }
 
+static void on_record_synced(struct meta_record_op *op, rt_err err) {
+    struct broker_topic *topic = rt_container_of(op, struct broker_topic_loading, record)->topic;
+    if (err == RT_ENOTFOUND) return claim_fail(topic, RT_EACCESS, broker_tenant_has_no_topics);
+    if (err) return claim_fail(topic, err, "its record could not be read");
+    log_open(topic);
+}
+
+// The count may include this very topic, if a server that lags has denied its record.
+static void on_claimed(void *owner, rt_err err, const char *why) {
+    struct broker_topic *topic = owner;
+    struct rt_buf path = {0};
+    if (!err) return log_open(topic);
+    if (err != RT_EACCESS) return claim_fail(topic, err, why);
+    path_of(topic, &path);
+    meta_record_follow(topic->topics->storage->context.records, &topic->loading->record,
+                       rt_buf_bytes(&path), &topic->loading->arena, NULL, on_record_synced);
+    rt_buf_fini(&path);
+}
+
 static void on_own_record(struct meta_record_op *op, rt_err err) {
     struct broker_topic *topic = rt_container_of(op, struct broker_topic_loading, record)->topic;
-    if (err != RT_ENOTFOUND) return on_claimed(topic, err, "its record could not be read");
+    if (err != RT_ENOTFOUND) return on_record_synced(op, err);
     broker_tenant_claim_topics(topic->loop, topic->name.tenant, 1, &topic->topics->is_closing,
                                topic, on_claimed);
 }

@@ -4,6 +4,8 @@
 
 enum { CLAIM_POLL_MS = 50, CLAIM_PATIENCE_MS = 6000 };
 
+const char broker_tenant_has_no_topics[] = "The tenant's limit of topics would be exceeded";
+
 struct claim {
     struct rt_timer timer;
     struct rt_account *account;
@@ -38,7 +40,7 @@ static void claim_decide(struct rt_timer *timer) {
         rt_quota_try_hold(claim->account, RT_QUOTA_TOPICS, claim->count))
         return claim_end(claim, RT_OK, NULL);
     if (quota.measured_ns > claim->began_ns && quota.measured + claim->count > quota.limit)
-        return claim_end(claim, RT_EACCESS, "The tenant's limit of topics would be exceeded");
+        return claim_end(claim, RT_EACCESS, broker_tenant_has_no_topics);
     if (rt_loop_now(timer->loop) - claim->began_ns > CLAIM_PATIENCE_MS * RT_NS_PER_MS)
         return claim_end(claim, RT_EAGAIN, "The tenant's topics have not been counted yet");
     rt_timer_after(timer, CLAIM_POLL_MS * RT_NS_PER_MS);

@@ -107,9 +107,29 @@ static void record_create(struct broker_partitions_search *search) {
     rt_buf_fini(&record);
 }
 
+static void on_record_synced(struct meta_record_op *op, rt_err err) {
+    struct broker_partitions_search *search =
+        rt_container_of(op, struct broker_partitions_search, op);
+    uint32_t count = err ? 0 : broker_partitions_read(op->data).count;
+    if (err == RT_ENOTFOUND)
+        return search_finish(search, RT_ETOOBIG, broker_tenant_has_no_topics, 0);
+    if (!count) return fail(search, err ? err : RT_ECORRUPT);
+    succeed(search, count);
+}
+
+// The count may include this very topic, if another query has created it meanwhile.
+static void record_sync(struct broker_partitions_search *search) {
+    struct rt_buf path = {0};
+    broker_partitions_path(&search->name, &path);
+    meta_record_follow(broker_service_records(search->service), &search->op, rt_buf_bytes(&path),
+                       &search->arena, NULL, on_record_synced);
+    rt_buf_fini(&path);
+}
+
 static void on_claimed(void *owner, rt_err err, const char *why) {
     struct broker_partitions_search *search = owner;
-    if (err == RT_EACCESS) return search_finish(search, RT_ETOOBIG, why, 0);
+    (void)why;
+    if (err == RT_EACCESS && search->query) return record_sync(search);
     if (err || !search->query) return fail(search, RT_ETIMEDOUT);
     if (search->needs_room) return search_finish(search, RT_ENOTFOUND, "Topic not found", 0);
     record_create(search);
