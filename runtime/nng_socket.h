@@ -36,6 +36,9 @@ struct rt_nng_events {
     void (*on_message)(struct rt_nng_socket *socket, const struct rt_nng_route *route,
                        struct rt_bytes body);
     void (*on_closed)(struct rt_nng_socket *socket);  // the last callback
+    // With `needs_login`: gets the first kilobytes of a large message whose peer has not logged in.
+    // Returns the account of its credentials, or NULL if it has no valid ones. May be NULL.
+    struct rt_account *(*on_head)(struct rt_nng_socket *socket, struct rt_bytes head);
 };
 
 struct rt_nng_options {

@@ -70,6 +70,16 @@ static void on_message(struct rt_nng_socket *socket, const struct rt_nng_route *
     if (call) call_run(server, call, body);
 }
 
+static struct rt_account *on_head(struct rt_nng_socket *socket, struct rt_bytes head) {
+    struct broker_nng_server *server = server_of(socket);
+    const struct broker_nng_login *login = NULL;
+    struct rt_why why;
+    if (broker_nng_request_parse(&server->request, head, &why) ||
+        broker_nng_log_in(server, server->request.token, &login, &why))
+        return NULL;
+    return login->account->memory;
+}
+
 static void connections_count(struct listener *self) {
     struct broker_nng_server *server = &self->server;
     int64_t count = 0;
@@ -151,7 +161,7 @@ static void url_announce(struct listener *self, enum rt_nng_protocol protocol, c
 // for ever. So the limit leaves room for an answer to a message that is merely too large.
 static rt_err socket_open(struct listener *self, enum rt_nng_protocol protocol,
                           struct broker_address *advertised, struct rt_why *why) {
-    static const struct rt_nng_events events = {on_message, on_socket_closed};
+    static const struct rt_nng_events events = {on_message, on_socket_closed, on_head};
     struct broker_nng_server *server = &self->server;
     struct rt_nng_socket *socket = &server->sockets[protocol];
     char *urls = broker_nng_urls_of(server->service->config, server->settings, protocol);

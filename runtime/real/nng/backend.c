@@ -158,12 +158,27 @@ static struct peer *peer_of_pipe(struct real_nng *self, uint32_t id) {
     return peer && real_nng_relay_has_peer(&peer->relay) ? peer : NULL;
 }
 
-static void peer_message_end(struct peer *peer, size_t size, bool is_held) {
-    struct rt_account *account = peer->socket->owner->sender_account;
-    if (account) {
-        rt_list_remove(&peer->link);
-        real_nng_relay_log_in(&peer->relay, account);
+// `account` is NULL if a message has no valid credentials.
+static void peer_log_in(struct peer *peer, struct rt_account *account) {
+    if (!account) return;
+    rt_list_remove(&peer->link);
+    real_nng_relay_log_in(&peer->relay, account);
+}
+
+// A request begins with ids of 32 bits, the last of which has its highest bit set.
+static void on_head(struct real_nng_relay *relay, struct rt_bytes head) {
+    struct peer *peer = PEER_OF(relay, relay);
+    struct rt_nng_socket *socket = peer->socket->owner;
+    struct rt_reader reader = rt_reader_over(head);
+    if (!socket->events->on_head || socket->is_closing) return;
+    while (socket->options.protocol == RT_NNG_REP && rt_read_be32(&reader) <= INT32_MAX) {
+        if (rt_reader_failed(&reader)) return;
     }
+    peer_log_in(peer, socket->events->on_head(socket, rt_read_rest(&reader)));
+}
+
+static void peer_message_end(struct peer *peer, size_t size, bool is_held) {
+    peer_log_in(peer, peer->socket->owner->sender_account);
     if (!is_held) real_nng_relay_delivered(&peer->relay, size);
 }
 
@@ -230,7 +245,7 @@ static unsigned newcomers_max(const struct rt_nng_options *options) {
 // The oldest newcomer makes room, so that silent connections keep no client out.
 static void on_incoming(struct rt_listener *listener, struct rt_loop *loop,
                         struct rt_incoming *incoming) {
-    static const struct real_nng_relay_events events = {on_greeting, on_ended};
+    static const struct real_nng_relay_events events = {on_greeting, on_head, on_ended};
     struct real_nng *self = rt_container_of(listener, struct real_nng_listener, listener)->socket;
     struct peer *peer = RT_NEW(struct peer);
     (void)loop;

@@ -20,6 +20,7 @@ enum {
     MESSAGE_TIMEOUT_MS = 30000,
     END_POLL_MS = 20,
     MESSAGE_OVERHEAD = 256,
+    HEAD_BYTES = RT_LOGIN_SMALL_BYTES - MESSAGE_OVERHEAD,
     CHARGE_STEP = 4 << 10  // Small messages are not charged one by one.
 };
 
@@ -38,7 +39,8 @@ static void charge_update(struct real_nng_relay *relay) {
     size_t bytes = real_nng_outbox_own_bytes(&relay->outbox);
     if (rt_conn_awaits_login(&relay->peer.conn)) {
         if (relay->undelivered_bytes <= RT_LOGIN_SMALL_BYTES) bytes += relay->undelivered_bytes;
-        return rt_conn_login_charge(&relay->peer.conn, bytes + sizeof(*relay));
+        return rt_conn_login_charge(&relay->peer.conn,
+                                    bytes + sizeof(*relay) + relay->head.capacity);
     }
     bytes = (bytes + relay->undelivered_bytes) / CHARGE_STEP * CHARGE_STEP;
     if (bytes != relay->charge.bytes) rt_charge_set(&relay->charge, budget_of(relay), bytes);
@@ -54,7 +56,7 @@ static void peer_resume(struct real_nng_relay *relay) {
 static void message_time_check(struct rt_timer *timer) {
     struct real_nng_relay *relay = rt_container_of(timer, struct real_nng_relay, message_timer);
     uint64_t now_ns = rt_loop_now(relay->peer.conn.loop);
-    if (!relay->peer.body_rest || relay->keeps_header) return;
+    if (!relay->peer.body_rest || relay->keeps_header || relay->awaits_head) return;
     if (rt_conn_is_full(&relay->library.conn)) relay->message_since_ns = now_ns;
     uint64_t deadline_ns = relay->message_since_ns + MESSAGE_TIMEOUT_MS * RT_NS_PER_MS;
     if (now_ns < deadline_ns) return rt_timer_at(timer, deadline_ns);
@@ -66,8 +68,11 @@ static void header_pass(struct real_nng_relay *relay) {
         rt_writer_over(rt_conn_reserve(&relay->library.conn, IPC_HEADER_SIZE), IPC_HEADER_SIZE);
     rt_write_bytes(&header, IPC_PREFIX);
     rt_write_be64(&header, relay->peer.body_rest);
+    rt_conn_send(&relay->library.conn, rt_buf_bytes(&relay->head));
     relay->keeps_header = false;
     relay->undelivered_bytes += (size_t)relay->peer.body_rest + MESSAGE_OVERHEAD;
+    relay->peer.body_rest -= relay->head.size;
+    rt_buf_fini(&relay->head);
     rt_account_wait_cancel(&relay->room);
     charge_update(relay);
     if (!rt_timer_is_armed(&relay->message_timer))
@@ -128,7 +133,9 @@ void real_nng_relay_log_in(struct real_nng_relay *relay, struct rt_account *acco
 static rt_err frame_measure(struct rt_conn *conn, struct rt_bytes have, size_t *size) {
     const struct real_nng_side *side = SIDE_OF(conn);
     size_t piece = have.size < PIECE_BYTES ? have.size : PIECE_BYTES;
-    if (side->body_rest)
+    if (side == &side->relay->peer && side->relay->awaits_head)
+        *size = HEAD_BYTES;
+    else if (side->body_rest)
         *size = side->body_rest < piece ? (size_t)side->body_rest : piece;
     else
         *size = side->has_greeted ? side->header_size : REAL_NNG_GREETING_SIZE;
@@ -151,14 +158,27 @@ static void header_take(struct real_nng_relay *relay, struct rt_bytes header) {
         return rt_conn_close(&relay->peer.conn, RT_EPROTO);
     if (size > relay->message_size_max) return rt_conn_close(&relay->peer.conn, RT_ETOOBIG);
     relay->peer.body_rest = size;
+    relay->awaits_head = !relay->is_logged_in && size > HEAD_BYTES;
+    relay->keeps_header = !relay->awaits_head;
+    header_offer(relay);
+}
+
+// A peer with valid credentials then does not wait for room among those that have none.
+static void head_take(struct real_nng_relay *relay, struct rt_bytes head) {
+    rt_buf_append(&relay->head, head);
+    relay->awaits_head = false;
+    if (!relay->is_logged_in) relay->events->on_head(relay, head);
     relay->keeps_header = true;
+    charge_update(relay);
     header_offer(relay);
 }
 
 static void peer_frame_pass(struct real_nng_relay *relay, struct rt_bytes bytes) {
     if (!relay->peer.has_greeted) return greeting_take(relay, bytes);
     if (!relay->library.is_alive) return;
-    if (relay->peer.body_rest) {
+    if (relay->awaits_head) {
+        head_take(relay, bytes);
+    } else if (relay->peer.body_rest) {
         relay->peer.body_rest -= bytes.size;
         rt_conn_send(&relay->library.conn, bytes);
     } else {
@@ -241,6 +261,7 @@ bool real_nng_relay_has_ended(const struct real_nng_relay *relay) {
 }
 
 void real_nng_relay_fini(struct real_nng_relay *relay) {
+    rt_buf_fini(&relay->head);
     rt_charge_end(&relay->charge);
     rt_account_drop(relay->account);
 }

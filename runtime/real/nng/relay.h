@@ -26,6 +26,8 @@ struct real_nng_relay;
 struct real_nng_relay_events {
     // The peer has finished the handshake of TLS, if any, and has sent `greeting`.
     void (*on_greeting)(struct real_nng_relay *relay);
+    // The beginning of a large message of a peer that has not logged in, which it may do here.
+    void (*on_head)(struct real_nng_relay *relay, struct rt_bytes head);
     void (*on_ended)(struct real_nng_relay *relay);  // the last callback
 };
 
@@ -40,6 +42,8 @@ struct real_nng_relay {
     size_t undelivered_bytes;    // of the messages whose headers were passed on
     struct rt_charge charge;     // for them and for the outbox, unless the peer awaits a login
     bool keeps_header;           // of the present message; the peer is not read
+    bool awaits_head;            // for on_head, before the header is offered
+    struct rt_buf head;          // the part of the body that is kept with the header
     struct rt_account_wait room;
     uint64_t message_since_ns;
     struct rt_timer message_timer;

@@ -66,7 +66,7 @@ def amqp_log_in(sock, secret):
 
 
 def nng_log_in(sock, secret):
-    """The message is large, so it needs room before its token has been seen."""
+    """The message is large, so its token is checked before it is complete."""
     peer = proxies.Peer(sock)
     request = b"\x80\0\0\1" + f"publish {SPACE}/nng token={secret}\n".encode() + bytes(100_000)
     sock.sendall(NNG_GREETING + struct.pack(">Q", len(request)) + request)
@@ -132,7 +132,7 @@ PROTOCOLS = {
     "kafka": Protocol(kafka_log_in, PULSAR_BEGINNING, kafka_subscribe, "kafkaListeners"),
     "mqtt": MQTT._replace(subscribe=lambda client, name: client.subscribe(f"{name}/#", 1), key="mqttListeners"),
     "amqp": Protocol(amqp_log_in, b"AMQP\0\0\x09\x01\x01\0\0" + PULSAR_BEGINNING, amqp_subscribe, "amqpListeners"),
-    "nng": Protocol(nng_log_in, NNG_GREETING + struct.pack(">Q", 400_000) + bytes(2000)),
+    "nng": Protocol(nng_log_in, NNG_GREETING + struct.pack(">Q", 400_000) + bytes(20_000)),
     "rest": Protocol(rest_log_in, HTTP_BEGINNING),
     "websocket": Protocol(websocket_log_in, b"GET /ws/v2/a HTTP/1.1\r\nA: " + b"a" * 31_000),
     "management": Protocol(management_log_in, HTTP_BEGINNING),

@@ -90,7 +90,7 @@ static void on_peer_closed(struct rt_conn *conn, rt_err why) {
 }
 
 static void case_start(struct harness *harness, struct rt_loop *loop) {
-    static const struct rt_nng_events events = {on_message, on_socket_closed};
+    static const struct rt_nng_events events = {on_message, on_socket_closed, NULL};
     static const struct rt_conn_events peer_events = {
         .name = "peer", .on_frame = on_frame, .on_closed = on_peer_closed};
     const struct rt_nng_options options = {.protocol = run.script->protocol,
@@ -228,7 +228,7 @@ static void on_message_to_hold(struct rt_nng_socket *socket, const struct rt_nng
 }
 
 static void holding_start(struct harness *harness, struct rt_loop *loop) {
-    static const struct rt_nng_events events = {on_message_to_hold, on_holding_socket_closed};
+    static const struct rt_nng_events events = {on_message_to_hold, on_holding_socket_closed, NULL};
     const struct rt_nng_options options = {
         .protocol = RT_NNG_PULL, .urls = harness->listen, .message_size_max = 100, .peers_max = 4};
     struct rt_why why = {{0}};
