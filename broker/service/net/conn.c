@@ -155,7 +155,6 @@ void broker_net_conn_accept(struct broker_net_conn *conn,
     struct broker_net_loop *home = conn->home = incoming->home;
     struct rt_stream_options options = home->net->options.stream;
     conn->endpoint = (uint8_t)incoming->endpoint;
-    options.budget = home->budget;
     options.tls = broker_net_conn_endpoint(conn)->has_tls ? &home->net->tls : NULL;
     home->conn_count++;
     rt_list_init(&conn->link);
@@ -178,10 +177,7 @@ void broker_net_conns_init(struct broker_net *net) {
         struct broker_net_loop *home = &net->loops[i];
         home->loop = rt_machine_loop(machine, i);
         home->net = net;
-        home->budget = options->buffer_bytes ? &home->own_budget : &machine->budget;
         home->log_limit.burst = LOG_LINES_A_SECOND;
-        rt_budget_init(&home->own_budget, net->events.name,
-                       options->buffer_bytes / options->loop_count);
         rt_list_init(&home->anonymous);
         rt_list_init(&home->logged_in);
         rt_list_init(&home->ending);

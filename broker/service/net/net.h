@@ -18,14 +18,12 @@ struct broker_net_loop {
 
     struct rt_loop *loop;  // read-only from here
     struct broker_net *net;
-    struct rt_budget *budget;  // for the input of its connections
-    size_t conn_count;         // accepted, and not closed yet
-    bool is_stopping;          // a drain or close has arrived; new connections are refused
+    size_t conn_count;  // accepted, and not closed yet
+    bool is_stopping;   // a drain or close has arrived; new connections are refused
 
     struct rt_list anonymous, logged_in;  // private from here; both are in the order of `since_ns`
     struct rt_list ending;                // have met a deadline, or have had their on_stop
     struct rt_timer deadline;             // of the first connection of either list
-    struct rt_budget own_budget;
     struct rt_log_limit log_limit;
     struct broker_net_stop {
         struct rt_task task;
@@ -103,9 +101,8 @@ struct broker_net_options {  // pointers are borrowed
     unsigned loop_count;   // connections are spread over so many loops of the machine
 
     struct rt_stream_options stream;  // without `budget` and `tls`
-    size_t buffer_bytes;  // for the input of all loops together; 0: the machine's budget is used
-    uint64_t login_ms;    // from the accept to broker_net_conn_logged_in()
-    uint64_t idle_ms;     // after the login, between calls of broker_net_conn_touch(); 0: no limit
+    uint64_t login_ms;                // from the accept to broker_net_conn_logged_in()
+    uint64_t idle_ms;  // after the login, between calls of broker_net_conn_touch(); 0: no limit
     bool resumes_tls_sessions;
 
     // A drain spreads its calls of on_stop over this time, so that the clients do not all arrive at
@@ -136,7 +133,9 @@ void broker_net_free(struct broker_net *net);  // NULL is allowed
 
 void broker_net_conn_accept(struct broker_net_conn *conn,
                             const struct broker_net_incoming *incoming);
-// Ends the deadline of the login. Also called for a client that needs no credentials. Idempotent.
+// Ends the deadline of the login, and the use of the budget before a login. Also called for a
+// client that needs no credentials. Idempotent. The protocol then gives the stream its tenant's
+// account.
 void broker_net_conn_logged_in(struct broker_net_conn *conn);
 // The idle time begins anew. Only for protocols with `idle_ms`.
 void broker_net_conn_touch(struct broker_net_conn *conn);
