@@ -103,7 +103,9 @@ static rt_err be32_size(struct rt_conn *conn, struct rt_bytes head, size_t *size
     struct rt_reader r = rt_reader_over(head);
     uint32_t length = rt_read_be32(&r);
     if (rt_reader_failed(&r)) return RT_OK;
-    if (length > conn->options.frame_size_max) return RT_ETOOBIG;
+    if (length > conn->options.frame_size_max)
+        return conn->options.measure_oversized ? conn->options.measure_oversized(conn, head, size)
+                                               : RT_ETOOBIG;
     *size = (size_t)BE32_SIZE + length;
     return RT_OK;
 }

@@ -29,7 +29,7 @@ static void set_default(uint64_t *value, uint64_t standard) {
 
 static void options_complete(struct bookies_options *options) {
     if (options->channels == 0) options->channels = 1;
-    if (options->frame_size_max == 0) options->frame_size_max = PROTO_BK_FRAME_MAX;
+    if (options->frame_size_max == 0) options->frame_size_max = PROTO_BK_FRAME_LIMIT;
     if (options->pending_bytes_max == 0) options->pending_bytes_max = PENDING_BYTES_MAX;
     if (options->pending_bytes_low == 0)
         options->pending_bytes_low = options->pending_bytes_max / 2;

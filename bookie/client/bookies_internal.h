@@ -32,9 +32,9 @@ enum channel_list {
     CHANNEL_LISTS
 };
 
-// Channels of a peer, after the options.channels ones that serve ledgers: v3 for a v2 client, and
-// the first batch read.
-enum { PLACE_V3, PLACE_PROBE, PLACES_EXTRA };
+// Channels of a peer, after the options.channels ones that serve ledgers: v3 for a v2 client, the
+// first batch read, and bulk requests in both versions.
+enum { PLACE_V3, PLACE_PROBE, PLACE_BULK, PLACE_BULK_V3, PLACES_EXTRA };
 
 struct bookies_key {
     // `first` is the ledger and `running` the entry. If the call has a request id, they are 0 and
@@ -49,6 +49,8 @@ struct bookies_call {
     struct bookies_channel *channel;
     struct bookies_op *op;  // NULL: timed out or cancelled
     bool may_lack_body;
+    bool is_bulk;
+    bool is_large;  // an add of at least BOOKIES_BULK_BYTES
     size_t bytes;
     uint64_t started_ns, deadline_ns;
 };
@@ -83,7 +85,8 @@ struct bookies_peer {
     uint64_t batch_refused_ns;
     struct rt_list waiting;  // operations of bookies_await_room
     size_t pending_bytes;
-    unsigned errors;  // counted since errors_ns
+    size_t large_bytes;  // the part of pending_bytes that large adds have
+    unsigned errors;     // counted since errors_ns
     uint64_t errors_ns, quarantined_until_ns;
     uint64_t timed_out_at, quarantined_at;  // `answers` + 1 when that happened last
     struct bookies_latency {                // of adds (slow.c)
@@ -126,6 +129,8 @@ struct bookies_peer *bookies_peer_get(struct bookies *bookies, struct rt_bytes i
 void bookies_peer_free(struct bookies_peer *peer);
 void bookies_peer_charge(struct bookies_peer *peer, size_t bytes);
 void bookies_peer_release(struct bookies_peer *peer, size_t bytes);
+// The unanswered bytes that count for the limit of an add of this size.
+size_t bookies_peer_pending(const struct bookies_peer *peer, size_t size);
 // Counts failures, for the quarantine
 void bookies_peer_ended(struct bookies_peer *peer, enum bookies_result result);
 

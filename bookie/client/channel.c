@@ -17,6 +17,7 @@ enum {
     LOST_MAX = 1000,  // v2 requests that were never answered; above this the connection is closed
     // After this time a bookie that refused a batch read is tried again.
     BATCH_AGAIN_S = 600,
+    BULK_EXTRA_MS = 16000,  // of the timeout: the largest entry at 4 MiB/s
     LOCAL_SIZE = sizeof(PROTO_BK_LOCAL_ADDRESS) + BOOKIE_ADDRESS_SIZE
 };
 
@@ -29,12 +30,19 @@ static struct bookies_call *call_new(struct bookies *bookies) {
     return rt_container_of(node, struct bookies_call, link);
 }
 
+static void call_release(struct bookies_call *call) {
+    struct bookies_peer *peer = call->channel->peer;
+    if (call->is_large) peer->large_bytes -= call->bytes;
+    bookies_peer_release(peer, call->bytes);
+    call->bytes = 0;
+}
+
 static void call_free(struct bookies_call *call) {
     struct bookies_channel *channel = call->channel;
     struct bookies *bookies = channel->peer->bookies;
     bookies_calls_remove(&channel->calls, call);
     rt_list_remove(&call->link);
-    bookies_peer_release(channel->peer, call->bytes);
+    call_release(call);
     bookies->stats.pending_ops--;
     if (bookies->free_call_count == FREE_CALLS_MAX) {
         rt_free(call);
@@ -62,6 +70,7 @@ static void timer_arm(struct bookies_channel *channel, uint64_t deadline_ns) {
 static void call_enqueue(struct bookies_call *call, enum channel_list list, uint64_t timeout_ms) {
     struct bookies_channel *channel = call->channel;
     struct rt_list *at = &channel->lists[list];
+    if (call->is_bulk) timeout_ms += BULK_EXTRA_MS;
     call->deadline_ns = rt_loop_now(channel->peer->bookies->loop) + timeout_ms * RT_NS_PER_MS;
     // Calls with the same timeout go to the end. Long polls have different ones and are sorted in.
     while (at->prev != &channel->lists[list] &&
@@ -103,8 +112,7 @@ static bool call_lose(struct bookies_channel *channel, struct bookies_call *call
         return true;
     }
     // The packet has been sent, because later requests were answered.
-    bookies_peer_release(channel->peer, call->bytes);
-    call->bytes = 0;
+    call_release(call);
     rt_list_remove(&call->link);
     rt_list_push_back(&channel->lists[CHANNEL_LOST], &call->link);
     return ++channel->lost_count <= LOST_MAX;
@@ -144,7 +152,7 @@ static void call_answer(struct bookies_call *call, const struct proto_bk_respons
     enum bookies_result result = bookies_result_of(response->code);
     if (response->kind == PROTO_BK_BATCH_READ) peer->batch = BATCH_SERVED;
     if (result == BOOKIES_OK && lacks_body && !call->may_lack_body) result = BOOKIES_FAILED;
-    if (result == BOOKIES_OK && response->kind == PROTO_BK_ADD)
+    if (result == BOOKIES_OK && response->kind == PROTO_BK_ADD && !call->is_bulk)
         bookies_peer_added(peer, call->started_ns);
     call_free(call);
     if (!op) return;
@@ -317,16 +325,27 @@ static bool refuses_batches(const struct bookies_peer *peer) {
     return peer->batch == BATCH_REFUSED && since_ns < BATCH_AGAIN_S * RT_NS_PER_S;
 }
 
+static bool is_bulk(const struct bookies_request *request) {
+    size_t size = 0;
+    for (size_t i = 0; i < request->part_count; i++) size += request->parts[i].size;
+    return request->is_bulk || size >= BOOKIES_BULK_BYTES;
+}
+
 static unsigned place_of(const struct bookies_peer *peer, const struct bookies_request *request,
                          enum proto_bk_form *form) {
     const struct bookies_options *options = &peer->bookies->options;
     unsigned index = (unsigned)((uint64_t)request->ledger % options->channels);
+    unsigned of_v3 = options->v3_only ? index : options->channels + PLACE_V3;
+    if (is_bulk(request)) {
+        index = options->channels + PLACE_BULK;
+        of_v3 = options->channels + PLACE_BULK_V3;
+    }
     *form = PROTO_BK_V3;
-    if (options->v3_only) return index;
     struct bookies_key key = key_of(PROTO_BK_V2, request->kind, 0, request->ledger, request->entry);
     const struct bookies_channel *channel = peer->channels[index];
-    if (!fits_v2(request) || (channel && bookies_calls_find(&channel->calls, &key)))
-        return options->channels + PLACE_V3;
+    if (options->v3_only || !fits_v2(request) ||
+        (channel && bookies_calls_find(&channel->calls, &key)))
+        return of_v3;
     *form = PROTO_BK_V2;
     bool probes = request->kind == PROTO_BK_BATCH_READ && peer->batch != BATCH_SERVED;
     return probes ? options->channels + PLACE_PROBE : index;
@@ -342,11 +361,14 @@ static void call_start(struct bookies_channel *channel, struct bookies_op *op,
         .channel = channel,
         .op = op,
         .may_lack_body = request->flags & (PROTO_BK_HAS_PREVIOUS_LAC | PROTO_BK_PIGGYBACK),
+        .is_bulk = is_bulk(request),
+        .is_large = size >= BOOKIES_BULK_BYTES,
         .bytes = size + CALL_COST,
         .started_ns = rt_loop_now(bookies->loop)};
     op->call = call;
     bookies_calls_add(&channel->calls, call);
     bookies_peer_charge(channel->peer, call->bytes);
+    if (call->is_large) channel->peer->large_bytes += call->bytes;
     bookies->stats.pending_ops++;
     if (request->timeout_ms > 0) {
         call_enqueue(call, CHANNEL_POLLS, options->read_timeout_ms + (uint64_t)request->timeout_ms);
@@ -358,11 +380,14 @@ static void call_start(struct bookies_channel *channel, struct bookies_op *op,
     }
 }
 
-// An add that is larger than the limit is allowed if no other request is unanswered.
+// An add that is larger than the limit is allowed if no other request is unanswered. A replica that
+// is one large entry behind the others is not slow yet.
 static bool is_over(const struct bookies_peer *peer, const struct bookies_request *request,
                     size_t size) {
-    return request->kind == PROTO_BK_ADD && peer->pending_bytes > 0 &&
-           peer->pending_bytes + size > peer->bookies->options.pending_bytes_max;
+    size_t pending = bookies_peer_pending(peer, size),
+           max = peer->bookies->options.pending_bytes_max;
+    if (size >= BOOKIES_BULK_BYTES) max += 2 * size;
+    return request->kind == PROTO_BK_ADD && pending > 0 && pending + size > max;
 }
 
 enum bookies_result bookies_peer_send(struct bookies_peer *peer, struct bookies_op *op,

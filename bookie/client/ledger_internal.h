@@ -79,12 +79,14 @@ struct ledger {
     // Slots that were slow or failed in any segment; only a hint for the order of replicas.
     uint64_t avoided;
     bool avoids_batches;  // a batch read has failed; entries are read one by one
+    uint32_t entry_size;  // estimate for reads: the largest recent entry, or the ledger's mean
 
     // WRITING, also by a recovery
     struct ledger_writer *writer;  // NULL: opened for reading
     bool recovers, is_pumping;
     bool pump_is_due;
-    char **ensemble;  // ids of the bookies that the writer sends to
+    int64_t bulk_end;  // one more than the id of the last entry of BOOKIES_BULK_BYTES
+    char **ensemble;   // ids of the bookies that the writer sends to
     struct rt_task pump;
     void (*pumped)(struct ledger *ledger);  // what waits for the writer: a close or a recovery
     struct ledger_changes *changes;         // NULL: the ensemble was never changed
@@ -110,6 +112,12 @@ struct ledger_places ledger_places(const struct ledger *ledger);
 void ledger_follow_places(struct ledger *ledger, const struct proto_ledger_metadata *metadata,
                           int32_t version);
 void ledger_operation_finish(struct rt_loop *loop, struct ledger_op *op, rt_err err);
+
+static inline void ledger_entry_size_note(struct ledger *ledger, size_t size) {
+    enum { FORGET_SHARE = 16 };
+    ledger->entry_size -= ledger->entry_size / FORGET_SHARE;
+    if (size > ledger->entry_size) ledger->entry_size = (uint32_t)size;
+}
 
 rt_err ledger_err_of(enum bookies_result result);
 

@@ -58,6 +58,7 @@ static void take_entry(struct entry_read *read, unsigned index, struct rt_slice 
                        const struct proto_entry *entry) {
     struct ledger_read *range = read->range;
     lac_take(read->ledger, entry->lac);
+    ledger_entry_size_note(read->ledger, entry->payload.size);
     if (!range || range->entries[index].entry >= 0) return;
     size_t offset = (size_t)(entry->payload.data - body.data);
     range->entries[index].entry = entry->entry;
@@ -154,8 +155,10 @@ static void ask_next(struct entry_read *read) {
     request->slot = slot;
     read->asked_ns = rt_loop_now(ledger->client->loop);
     read->unanswered++;
-    struct bookies_request ask = {
-        .kind = PROTO_BK_READ, .ledger = ledger->id, .entry = read->search.entry};
+    struct bookies_request ask = {.kind = PROTO_BK_READ,
+                                  .ledger = ledger->id,
+                                  .entry = read->search.entry,
+                                  .is_bulk = ledger->entry_size >= BOOKIES_BULK_BYTES};
     if (read->is_batch) {
         size_t size_max = read->range ? read->range->size_max : 0;
         ask.kind = PROTO_BK_BATCH_READ;
@@ -282,7 +285,9 @@ static void range_continue(struct ledger_read *range) {
         range_finish(range);
         return;
     }
-    while (range->begun < range->count_max && range->begun < range->count + READ_AHEAD)
+    unsigned ahead = BATCH_BYTES_MAX / (range->ledger->entry_size + 1) + 1;
+    if (ahead > READ_AHEAD) ahead = READ_AHEAD;
+    while (range->begun < range->count_max && range->begun < range->count + ahead)
         read_start(range, range->begun++, false);
 }
 
@@ -314,6 +319,13 @@ static void cut_to_segment(struct ledger_read *range) {
     }
 }
 
+static void mean_size_note(struct ledger *ledger) {
+    const struct proto_ledger_metadata *metadata = ledger->metadata;
+    if (ledger->entry_size || metadata->last_entry < 0 || metadata->length <= 0) return;
+    uint64_t mean = (uint64_t)metadata->length / ((uint64_t)metadata->last_entry + 1);
+    ledger_entry_size_note(ledger, mean < PROTO_BK_FRAME_LIMIT ? mean : PROTO_BK_FRAME_LIMIT);
+}
+
 static void range_begin(struct ledger_read *range) {
     rt_free(range->entries);
     range->entries = NULL;
@@ -335,6 +347,7 @@ static void range_begin(struct ledger_read *range) {
     if (range->count_max > READ_ENTRIES_MAX) range->count_max = READ_ENTRIES_MAX;
     if (last - range->first < range->count_max)
         range->count_max = (unsigned)(last - range->first + 1);
+    mean_size_note(range->ledger);
     bool is_batch = fits_batch(range);
     if (is_batch) cut_to_segment(range);
     // The allocator would zero a large array by giving its pages back to the kernel.

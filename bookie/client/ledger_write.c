@@ -79,7 +79,9 @@ static void send_one(struct ledger *ledger, const struct ledger_send *send) {
                                         .key = ledger->keys.master,
                                         .head = RT_BYTES(outgoing->head, outgoing->head_size),
                                         .parts = &outgoing->payload,
-                                        .part_count = 1};
+                                        .part_count = 1,
+                                        .is_bulk = ledger->writer->confirmed.last_entry + 1 <
+                                                   ledger->bulk_end};
     bookies_send(ledger->client->options.bookies, &request->op,
                  rt_bytes_of(ledger->ensemble[send->slot]), &add, answered);
 }
@@ -184,6 +186,11 @@ static rt_err outgoing_start(struct outgoing *outgoing, rt_err err) {
         rt_slice_drop(&outgoing->payload);
         rt_free(outgoing);
         return err;
+    }
+    // Later entries follow it on the bulk connection, since bookies store ordered ones faster.
+    if (outgoing->payload.size >= BOOKIES_BULK_BYTES) {
+        outgoing->ledger->bulk_end = outgoing->write.entry + 1;
+        ledger_entry_size_note(outgoing->ledger, outgoing->payload.size);
     }
     header_make(outgoing);
     send_all(outgoing->ledger);

@@ -50,13 +50,18 @@ void bookies_peer_release(struct bookies_peer *peer, size_t bytes) {
     }
 }
 
+size_t bookies_peer_pending(const struct bookies_peer *peer, size_t size) {
+    return size >= BOOKIES_BULK_BYTES ? peer->large_bytes : peer->pending_bytes - peer->large_bytes;
+}
+
 bool bookies_is_full(const struct bookies *bookies, struct rt_bytes bookie, size_t size) {
     // Called before every add. Nearly always even the sum over all bookies is below one bookie's
     // limit.
     size_t max = bookies->options.pending_bytes_max, request = size + REQUEST_OVERHEAD;
     if (bookies->stats.pending_bytes + request <= max) return false;
     const struct bookies_peer *peer = bookies_peer_of(bookies, bookie);
-    return peer && peer->pending_bytes && peer->pending_bytes + request > max;
+    size_t pending = peer ? bookies_peer_pending(peer, request) : 0;
+    return pending && pending + request > max;
 }
 
 // QUARANTINE

@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "proto/bookkeeper/bookkeeper.h"
 #include "proto/bookkeeper/features.h"
 #include "proto/bookkeeper/ledger_metadata.h"
 #include "runtime/address.h"
@@ -40,6 +41,8 @@ struct bookie_registry {
     struct entry *entries;  // uthash by id
     struct entry **sorted;  // the published view
     size_t sorted_count;
+    size_t frame_size_least;  // that a writable bookie of the view announces; 0: none does
+    bool has_unannounced;     // a writable bookie of the view announces none
     struct list lists[LISTS];
     unsigned reads;  // unanswered requests of the scan
     bool is_scanning, scans_again, is_broken, is_ready;
@@ -85,6 +88,13 @@ static void entry_free(struct entry *entry) {
     rt_free(entry);
 }
 
+static void frame_size_note(struct bookie_registry *registry, size_t size) {
+    if (!size)
+        registry->has_unannounced = true;
+    else if (!registry->frame_size_least || size < registry->frame_size_least)
+        registry->frame_size_least = size;
+}
+
 // Bookies that are in neither list are freed only here, because the old view refers to them.
 static void publish(struct bookie_registry *registry) {
     size_t count = 0;
@@ -94,8 +104,11 @@ static void publish(struct bookie_registry *registry) {
         if (!entry->is_listed[0] && !entry->is_listed[1]) entry_free(entry);
     }
     registry->sorted = rt_alloc_zero(HASH_COUNT(registry->entries) + 1, sizeof(struct entry *));
+    registry->frame_size_least = 0;
+    registry->has_unannounced = false;
     for (struct entry *entry = registry->entries; entry; entry = entry->hh.next) {
         entry->public.read_only = entry->is_listed[1];
+        if (!entry->public.read_only) frame_size_note(registry, entry->public.frame_size_max);
         registry->sorted[count++] = entry;
     }
     registry->sorted_count = count;
@@ -114,10 +127,12 @@ static void registration_take(struct entry *entry, struct rt_bytes data) {
     struct proto_bookie_info info;
     int length = 0;
     entry->public.lists_entries = false;
+    entry->public.frame_size_max = 0;
     if (data.size == 0) {
         length = rt_address_print_id(address, BOOKIE_ADDRESS_SIZE, rt_bytes_of(entry->id));
     } else if (!proto_bookie_info_decode(data, &arena, &info)) {
         entry->public.lists_entries = proto_bookie_info_has(&info, PROTO_BOOKIE_LISTS_ENTRIES);
+        entry->public.frame_size_max = proto_bookie_info_frame_size(&info);
         for (size_t i = 0; i < info.endpoint_count && length == 0; i++) {
             const struct proto_bookie_endpoint *endpoint = &info.endpoints[i];
             if (!rt_bytes_equal(endpoint->protocol, RT_BYTES_LITERAL("bookie-rpc"))) continue;
@@ -341,6 +356,11 @@ void bookie_registry_unlisten(struct bookie_registry_listener *listener) {
 
 size_t bookie_registry_count(const struct bookie_registry *registry) {
     return registry->sorted_count;
+}
+
+size_t bookie_registry_frame_size_max(const struct bookie_registry *registry, size_t assumed) {
+    size_t least = registry->frame_size_least ? registry->frame_size_least : PROTO_BK_FRAME_LIMIT;
+    return registry->has_unannounced && assumed < least ? assumed : least;
 }
 
 const struct bookie_registration *bookie_registry_at(const struct bookie_registry *registry,

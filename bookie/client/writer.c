@@ -155,9 +155,10 @@ static void send_to_all(struct ledger_writer *writer, struct ledger_write *write
     write->failed |= set & absent;
     for (uint64_t rest = slots; rest; rest &= rest - 1) {
         unsigned slot = ledger_slot_lowest(rest);
-        if (writer->slots[slot].bytes + write->size <= writer->options.slot_bytes_max ||
-            !writer->slots[slot].bytes)
-            continue;
+        // A replica that is one large entry behind the others is not slow yet.
+        size_t max = writer->options.slot_bytes_max;
+        if (write->size > writer->options.bytes_max) max += 2 * write->size;
+        if (writer->slots[slot].bytes + write->size <= max || !writer->slots[slot].bytes) continue;
         slots &= ~ledger_slot_bit(slot);
         slot_failed(writer, write, slot, RT_ETIMEDOUT);
     }

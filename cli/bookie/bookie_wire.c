@@ -95,7 +95,7 @@ static void question_start(struct rt_task *task) {
         .name = "bookie", .on_open = on_open, .on_frame = on_frame, .on_closed = on_closed};
     struct question *question = rt_container_of(task, struct question, start);
     const struct rt_stream_options options = {.framing = RT_FRAMES_BE32,
-                                              .frame_size_max = PROTO_BK_FRAME_MAX};
+                                              .frame_size_max = PROTO_BK_FRAME_LIMIT};
     rt_timer_init(&question->limit, question->loop, limit_fire, "bookie.limit");
     rt_timer_after(&question->limit, question->timeout_ms * RT_NS_PER_MS);
     rt_conn_dial(&question->conn, question->loop, question->address, &events, &options);

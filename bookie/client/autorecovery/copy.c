@@ -26,10 +26,22 @@ static void entry_end(struct entry_copy *one, rt_err err) {
 
 // WRITING
 
+static void target_has_room(struct bookies_op *op, enum bookies_result result,
+                            const struct bookies_answer *answer) {
+    struct entry_copy *one = rt_container_of(op, struct entry_copy, op);
+    (void)answer;
+    if (result || one->copy->err) return entry_end(one, RT_EIO);
+    one->untried |= ledger_slot_bit(one->source);
+    entry_read(one);
+}
+
 static void entry_added(struct bookies_op *op, enum bookies_result result,
                         const struct bookies_answer *answer) {
     struct entry_copy *one = rt_container_of(op, struct entry_copy, op);
     (void)answer;
+    // Many reads were begun for small entries and have brought large ones. These are read again.
+    if (result == BOOKIES_FULL)
+        return bookies_await_room(one->copy->bookies, op, one->copy->target, target_has_room);
     if (result == BOOKIES_OK) {
         one->copy->entries++;
     } else if (!one->copy->err) {  // one line for each copy
@@ -108,8 +120,10 @@ static void entry_read(struct entry_copy *one) {
     one->source = ledger_slot_lowest(preferred ? preferred : one->untried);
     one->untried &= ~ledger_slot_bit(one->source);
     bookies_send(copy->bookies, &one->op, copy->ensemble[one->source],
-                 &(struct bookies_request){
-                     .kind = PROTO_BK_READ, .ledger = copy->ledger, .entry = one->entry},
+                 &(struct bookies_request){.kind = PROTO_BK_READ,
+                                           .ledger = copy->ledger,
+                                           .entry = one->entry,
+                                           .is_bulk = copy->entry_size >= BOOKIES_BULK_BYTES},
                  entry_was_read);
 }
 
@@ -144,6 +158,7 @@ static bool is_too_fast(struct segment_copy *copy) {
 static bool is_enough(const struct segment_copy *copy) {
     const struct copy_pace *pace = copy->pace;
     if (!copy->count) return false;
+    if (!copy->bytes) return true;  // the size of the entries is not known yet
     if (!copy->idle || copy->count * copy->entry_size >= SEGMENT_COPY_BYTES) return true;
     return pace && ((pace->entries_max && copy->count >= pace->entries_max) ||
                     (pace->bytes_max && pace->bytes >= pace->bytes_max));

@@ -3,7 +3,8 @@
 // An add that finds no room in the write cache or the journal is parked before it has changed
 // anything. All later adds are parked behind it, so that adds keep their order. A parked add is
 // checked again from the beginning when it is retried, because the ledger may have been fenced
-// meanwhile.
+// meanwhile. Adds above BOOKIE_LARGE_BYTES are parked in a list of their own, which delays no
+// others.
 //
 // An entry is put into the write cache and then appended to the journal. Under load it is the other
 // way round, so that the write cache can reference the journal's copy (add_shared). Large entries
@@ -13,11 +14,13 @@
 #include "bookie/server/core/core_internal.h"
 #include "proto/bookkeeper/ledger_entry.h"
 
-enum { RECORD_MAX = 16 << 20 };  // size of a journal record
-
 struct bookie_add_entry bookie_add_entry_of(const struct bookie_call *call) {
     return (struct bookie_add_entry){{call->request.body, rt_slice_bytes(call->payload)},
                                      call->request.body.size + call->payload.size};
+}
+
+bool bookie_add_is_large(const struct bookie_call *call) {
+    return bookie_add_entry_of(call).size > BOOKIE_LARGE_BYTES;
 }
 
 // The ids at the start of the body are stored and replayed, so they must equal those of the
@@ -25,7 +28,7 @@ struct bookie_add_entry bookie_add_entry_of(const struct bookie_call *call) {
 enum proto_bk_code bookie_add_check(struct bookie_call *call) {
     const struct proto_bk_request *request = &call->request;
     struct proto_entry_ids ids;
-    if (bookie_add_entry_of(call).size > RECORD_MAX) return PROTO_BK_BAD_REQUEST;
+    if (bookie_add_entry_of(call).size > BOOKIE_BODY_MAX) return PROTO_BK_BAD_REQUEST;
     if (proto_entry_ids_read(request->body, &ids)) return PROTO_BK_BAD_REQUEST;
     if (ids.ledger != request->ledger || ids.entry != request->entry) return PROTO_BK_BAD_REQUEST;
     return PROTO_BK_OK;
@@ -88,7 +91,7 @@ static void entry_was_put(struct bookie_call *call, size_t size) {
 
 // Returns false if the entry was neither appended nor put.
 static bool add_shared(struct bookie_call *call, const struct proto_entry_ids *ids) {
-    if (needs_prefixes(call)) return false;
+    if (needs_prefixes(call) || bookie_add_is_large(call)) return false;
     const struct rt_slice body = bookie_append_shared(call);
     if (!body.data) return false;
     bookie_store_put_shared(call->core->options.store, call->ledger, ids->entry, ids->lac, body);
@@ -146,24 +149,30 @@ static bool add_try(struct bookie_call *call) {
 
 void bookie_add_run(struct bookie_call *call) {
     struct bookie_core *core = call->core;
-    if (rt_list_is_empty(&core->parked) && add_try(call)) return;
+    struct rt_list *parked = bookie_add_is_large(call) ? &core->parked_large : &core->parked;
+    if (rt_list_is_empty(parked) && add_try(call)) return;
     if (!bookie_call_try_keep(call)) {
         bookie_call_finish(call, PROTO_BK_TOO_MANY_REQUESTS);
         return;
     }
     call->state = CALL_PARKED;
-    rt_list_push_back(&core->parked, &call->link);
+    rt_list_push_back(parked, &call->link);
     bookie_core_see_congestion(core);
 }
 
-void bookie_add_pump(struct bookie_core *core) {
-    while (!rt_list_is_empty(&core->parked)) {
+static void parked_retry(struct rt_list *parked) {
+    while (!rt_list_is_empty(parked)) {
         struct bookie_call *call =
-            rt_container_of(rt_list_pop_front(&core->parked), struct bookie_call, link);
+            rt_container_of(rt_list_pop_front(parked), struct bookie_call, link);
         call->state = CALL_RUNNING;
         if (add_try(call)) continue;
         call->state = CALL_PARKED;
-        rt_list_push_front(&core->parked, &call->link);
+        rt_list_push_front(parked, &call->link);
         return;
     }
+}
+
+void bookie_add_pump(struct bookie_core *core) {
+    parked_retry(&core->parked_large);
+    parked_retry(&core->parked);
 }

@@ -189,6 +189,10 @@ static rt_err entry_append(struct bookie_call *call) {
     struct bookie_journal *journal = journal_of(call->core, request->ledger);
     const struct bookie_add_entry entry = bookie_add_entry_of(call);
     bool is_deferred = request->flags & (unsigned)PROTO_BK_DEFERRED_SYNC;
+    if (bookie_add_is_large(call)) {
+        call->journal.done = append_ended;
+        return bookie_store_await_flush(call->core->options.store, &call->journal);
+    }
     if (has_trusted_crc32c(call))
         return bookie_journal_append_summed(journal, &call->journal, entry.parts, 2,
                                             proto_entry_crc32c(request->body, call->payload.size),

@@ -10,6 +10,7 @@ enum { PARKED_CHARGE_MIN = 512 };
 
 static size_t frame_charge(const struct bookie_call *call) {
     size_t size = call->frame.size + call->payload.size;
+    if (size > BOOKIE_LARGE_BYTES) return 0;  // limited by the server, for each connection
     return size > PARKED_CHARGE_MIN ? size : PARKED_CHARGE_MIN;
 }
 
@@ -84,7 +85,8 @@ void bookie_call_finish(struct bookie_call *call, enum proto_bk_code code) {
     call->ledger = NULL;
     call->response.code = code;
     call->state = CALL_IDLE;
-    if (!rt_list_is_empty(&core->parked) && core->options.adds_in_progress_max)
+    if (core->options.adds_in_progress_max &&
+        !(rt_list_is_empty(&core->parked) && rt_list_is_empty(&core->parked_large)))
         bookie_core_run_later(core);
     if (!call->is_starting) call->done(call);
     core->under_way--;  // after `done`, which may close the core

@@ -227,6 +227,7 @@ struct bookie_core *bookie_core_new(struct rt_machine *machine, struct rt_loop *
     core->journals = rt_alloc_zero(options->journal_count, sizeof(*core->journals));
     for (unsigned i = 0; i < options->journal_count; i++) rt_list_init(&core->journals[i].appends);
     rt_list_init(&core->parked);
+    rt_list_init(&core->parked_large);
     rt_list_init(&core->reads);
     rt_list_init(&core->polls);
     rt_list_init(&core->woken);

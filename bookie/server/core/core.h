@@ -23,6 +23,7 @@
 #ifndef GEMINGA_BOOKIE_SERVER_CORE_CORE_H
 #define GEMINGA_BOOKIE_SERVER_CORE_CORE_H
 
+#include "bookie/server/store/extent.h"
 #include "bookie/server/store/store.h"
 #include "proto/bookkeeper/bookkeeper.h"
 #include "runtime/metrics/metrics.h"

@@ -76,7 +76,7 @@ struct bookie_core {
     struct bookie_core_options options;
     struct core_journal *journals;
     struct core_load *loads;
-    struct rt_list parked, reads, polls, woken;
+    struct rt_list parked, parked_large, reads, polls, woken;
     struct rt_task task;
     bool task_queued;
     struct bookie_recently_deleted deleted_fenced;  // ledgers that were fenced and then deleted
@@ -130,6 +130,7 @@ struct bookie_add_entry {
     size_t size;
 };
 struct bookie_add_entry bookie_add_entry_of(const struct bookie_call *call);
+bool bookie_add_is_large(const struct bookie_call *call);  // above BOOKIE_LARGE_BYTES
 enum proto_bk_code bookie_add_check(struct bookie_call *call);
 void bookie_add_run(struct bookie_call *call);
 void bookie_add_pump(struct bookie_core *core);

@@ -154,13 +154,13 @@ static unsigned batch_count_max(const struct bookie_call *call) {
     return asked <= 0 || asked > BATCH_COUNT_MAX ? BATCH_COUNT_MAX : (unsigned)asked;
 }
 
-// The first entry may exceed the client's size limit, but never the frame size.
+// The first entry may exceed all limits, which may have been lowered since it was stored.
 static bool batch_has_room(const struct bookie_call *call, size_t size) {
     const struct bookie_core_options *options = &call->core->options;
     size_t total = BATCH_HEAD + call->body_bytes + BATCH_ENTRY_HEAD + size;
     int64_t max = call->request.size_max;
     if (max > options->batch_read_bytes_max) max = options->batch_read_bytes_max;
-    if (total > options->frame_size_max) return false;
+    if (max > (int64_t)options->frame_size_max) max = (int64_t)options->frame_size_max;
     return call->body_count == 0 || (max > 0 && total <= (uint64_t)max);
 }
 
@@ -179,11 +179,11 @@ static bool batch_take(struct bookie_call *call, rt_err err) {
     }
     if (!batch_has_room(call, body.size)) {
         rt_slice_drop(&body);
-        batch_end(call, PROTO_BK_IO);
+        batch_end(call, PROTO_BK_OK);
         return false;
     }
     body_push(call, body);
-    if (call->body_count < batch_count_max(call)) return true;
+    if (call->body_count < batch_count_max(call) && batch_has_room(call, 0)) return true;
     batch_end(call, PROTO_BK_OK);
     return false;
 }
@@ -252,7 +252,9 @@ static void entries_listed(struct bookie_entries_op *op, rt_err err) {
     if (!err) {
         proto_bk_entry_groups_encode(&op->entries, &call->scratch);
         call->response.entries = rt_buf_bytes(&call->scratch);
-        if (call->scratch.size + LIST_HEAD > options->frame_size_max) code = PROTO_BK_IO;
+        // A frame above the usual limit would make Apache's client close the connection.
+        size_t size = call->scratch.size + LIST_HEAD;
+        if (size > options->frame_size_max || size > PROTO_BK_FRAME_MAX) code = PROTO_BK_IO;
     }
     rt_buf_fini(&op->entries);
     bookie_call_finish(call, code);

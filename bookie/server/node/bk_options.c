@@ -182,8 +182,15 @@ static const struct rt_option options[] = {
     SIZE("geminga.reserve", reserve_bytes, "32M", 0, MIB << 20,
          "Space that is reserved on the disks of the index and the journals, so that the bookie "
          "can start and delete ledgers on full disks."),
-    INT("nettyMaxFrameSizeBytes", frame_size_max, "5253120", 4096, 64 * MIB,
-        "Maximum size of a request or reply, including its length field."),
+    {.name = "nettyMaxFrameSizeBytes",
+     .type = RT_OPTION_INT,
+     OPTION_AT(frame_size_max),
+     .fallback = "68157440",
+     .min = 4096,
+     .max = 65 * MIB,
+     .unit_bytes = 1,
+     .help = "Maximum size of a request with a new entry. Brokers refuse messages that do not fit. "
+             "Stored entries stay readable when it is lowered."},
     INT("maxAddsInProgressLimit", adds_in_progress_max, "0", 0, INT32_MAX,
         "Number of unfinished adds above which further adds wait. 0 is no limit."),
     INT("maxReadsInProgressLimit", reads_in_progress_max, "0", 0, INT32_MAX,

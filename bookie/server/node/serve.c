@@ -106,11 +106,15 @@ static void info_make(const struct bookie_node *node, struct rt_buf *out) {
          .host = rt_bytes_of(node->host),
          .protocol = RT_BYTES_LITERAL("http"),
          .port = node->http ? rt_http_server_port(node->http) : 0}};
+    char frame_size[sizeof("-9223372036854775808")];
+    snprintf(frame_size, sizeof(frame_size), "%lld",
+             (long long)node->options.config->values.frame_size_max);
     const struct proto_ledger_custom properties[] = {
+        {.key = RT_BYTES_LITERAL(PROTO_BOOKIE_FRAME_SIZE), .value = rt_bytes_of(frame_size)},
         {.key = RT_BYTES_LITERAL(PROTO_BOOKIE_LISTS_ENTRIES)},
         {.key = RT_BYTES_LITERAL(PROTO_BOOKIE_IN_DOUBT)}};
     const struct proto_bookie_info info = {.properties = properties,
-                                           .property_count = node->is_in_doubt ? 2 : 1,
+                                           .property_count = node->is_in_doubt ? 3 : 2,
                                            .endpoints = endpoints,
                                            .endpoint_count =
                                                node->options.config->values.http_enabled ? 2 : 1};

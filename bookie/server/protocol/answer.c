@@ -96,12 +96,6 @@ void bookie_conn_answer(struct bookie_conn *conn, struct bookie_call *call) {
     }
     size_t bodies = bodies_size(call);
     size_t size = head_encode(server, response, bodies);
-    if (size > server->options.frame_size_max) {
-        // A frame above the limit would make the client close the connection and fail all its
-        // requests.
-        error_send(conn, response, PROTO_BK_IO);
-        return;
-    }
     server->stats.bytes_out += size;
     rt_conn_send(&conn->stream, rt_buf_bytes(&server->scratch));
     bodies_send(conn, call);

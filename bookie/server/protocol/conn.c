@@ -36,6 +36,7 @@ static void output_drained(struct rt_conn *stream) {
 // Estimates the size of the response to a read.
 static size_t read_size(const struct bookie_conn *conn, const struct proto_bk_request *request) {
     size_t max = conn->server->options.frame_size_max;
+    if (max > PROTO_BK_FRAME_MAX) max = PROTO_BK_FRAME_MAX;
     if (request->kind == PROTO_BK_LIST_ENTRIES) return max;
     if (request->kind != PROTO_BK_BATCH_READ) return conn->entry_size;
     size_t size = max;
@@ -50,6 +51,13 @@ static size_t read_size(const struct bookie_conn *conn, const struct proto_bk_re
 static bool is_read(enum proto_bk_kind kind) {
     return kind == PROTO_BK_READ || kind == PROTO_BK_BATCH_READ || kind == PROTO_BK_READ_LAC ||
            kind == PROTO_BK_LIST_ENTRIES;
+}
+
+// The core parks large adds without a congestion, so their own connection has to wait for them.
+static size_t reserved_size(const struct bookie_conn *conn, const struct bookie_call *call) {
+    size_t size = call->frame.size + call->payload.size;
+    if (is_read(call->request.kind)) return read_size(conn, &call->request);
+    return size > BOOKIE_LARGE_BYTES ? size : 0;
 }
 
 // Runs after each packet and decides whether the next one has to wait.
@@ -118,7 +126,7 @@ static void call_start(struct bookie_conn *conn, struct conn_call *own) {
     own->is_long_poll = is_long_poll(&call->request);
     call->since_ns = rt_loop_now(server->loop);
     conn->call_count++;
-    own->reserved = is_read(call->request.kind) ? read_size(conn, &call->request) : 0;
+    own->reserved = reserved_size(conn, call);
     conn->reading_bytes += own->reserved;
     bool is_answered = bookie_link_call(&link->link, &own->call);
     congestion_check(conn, link);
@@ -128,6 +136,18 @@ static void call_start(struct bookie_conn *conn, struct conn_call *own) {
 }
 
 // PACKETS
+
+rt_err bookie_conn_oversized_measure(struct rt_conn *stream, struct rt_bytes have, size_t *size) {
+    enum { V2_ADD = 0x0201, V2_FLAG_RECOVERY = 2 };  // version and opcode; a bit of the flags
+    const struct bookie_conn *conn = rt_container_of(stream, struct bookie_conn, stream);
+    struct rt_reader r = rt_reader_over(have);
+    size_t whole = sizeof(uint32_t) + (size_t)rt_read_be32(&r);
+    if (whole > PROTO_BK_FRAME_LIMIT || !conn->is_authorized) return RT_ETOOBIG;
+    uint32_t header = rt_read_be32(&r);
+    if (rt_reader_failed(&r)) return RT_OK;
+    *size = whole;
+    return header >> 16 == V2_ADD && header & V2_FLAG_RECOVERY ? RT_OK : RT_ETOOBIG;
+}
 
 static void undecodable(struct bookie_conn *conn, rt_err err) {
     struct bookie_server *server = conn->server;

@@ -82,6 +82,9 @@ void bookie_server_maybe_closed(struct bookie_server *server);
 
 // conn.c
 extern const struct rt_conn_events bookie_conn_events;
+// Permits the add of a recovery above nettyMaxFrameSizeBytes: its entry was stored under a higher
+// limit, and its ledger could otherwise never be closed or replicated.
+rt_err bookie_conn_oversized_measure(struct rt_conn *stream, struct rt_bytes have, size_t *size);
 void bookie_conn_pause(struct bookie_conn *conn, enum conn_pause why);
 void bookie_conn_unpause(struct bookie_conn *conn, enum conn_pause why);
 void bookie_conn_wind_down(struct bookie_conn *conn);  // the server is closing

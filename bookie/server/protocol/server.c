@@ -176,6 +176,7 @@ static struct bookie_server *one_new(struct rt_loop *loop,
     server->streams =
         (struct rt_stream_options){.framing = RT_FRAMES_BE32,
                                    .frame_size_max = server->options.frame_size_max - LENGTH_SIZE,
+                                   .measure_oversized = bookie_conn_oversized_measure,
                                    .out_high_bytes = OUT_HIGH_BYTES,
                                    .out_bytes_max = out_bytes_max};
     server->log_limit.burst = LOG_BURST;

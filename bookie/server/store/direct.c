@@ -110,6 +110,17 @@ static void run_strand(struct bookie_store *store, struct bookie_direct_run *run
     }
 }
 
+rt_err bookie_store_await_flush(struct bookie_store *store, struct bookie_journal_op *op) {
+    if (store->failure) return RT_EFAILED;
+    struct bookie_direct_run *run = RT_NEW(struct bookie_direct_run);
+    run->half = store->active;
+    run->first_op = op;
+    op->next = NULL;
+    store->direct.run_count[run->half]++;
+    run_strand(store, run);
+    return RT_OK;
+}
+
 static void batch_strand(struct bookie_store *store, struct bookie_direct_batch *batch) {
     while (!rt_list_is_empty(&batch->runs))
         run_strand(store, run_at(rt_list_pop_front(&batch->runs)));

@@ -32,6 +32,9 @@
 // ERRORS. After a failed write the file gets no more batches. The entries are left to a flush, and
 // their operations complete with it. They fail only if the flush fails or finds no space.
 //
+// An entry above BOOKIE_LARGE_BYTES that cannot be written directly waits for a flush in the same
+// way.
+//
 // Private to bookie/server/store.
 #ifndef GEMINGA_BOOKIE_SERVER_STORE_DIRECT_H
 #define GEMINGA_BOOKIE_SERVER_STORE_DIRECT_H

@@ -30,10 +30,12 @@
 
 enum {
     BOOKIE_EXTENT_HEADER = 56,
-    BOOKIE_EXTENT_PLAIN_MAX = 64 << 20,
+    BOOKIE_EXTENT_PLAIN_MAX = 66 << 20,
     // Of last - first; limits how far back an index lookup has to search.
     BOOKIE_EXTENT_SPAN_MAX = 16383,
-    BOOKIE_BODY_MAX = 32 << 20
+    BOOKIE_BODY_MAX = 65 << 20,
+    // A larger entry never passes the journal, where all others would wait behind it.
+    BOOKIE_LARGE_BYTES = 6 << 20
 };
 
 struct bookie_extent_head {

@@ -292,6 +292,10 @@ struct bookie_flush_op {
 // Completes when all earlier puts and ledger changes are on disk. Changed ledger records are
 // flushed even if the write cache is empty.
 void bookie_store_flush(struct bookie_store *store, struct bookie_flush_op *op);
+// For an entry that was put and is not journaled: completes like a direct write, once a flush has
+// stored it or has found no space. RT_EFAILED: the store has failed, and `op` does not complete.
+RT_CHECK
+rt_err bookie_store_await_flush(struct bookie_store *store, struct bookie_journal_op *op);
 // Like bookie_store_flush(), but blocks. For the replay at start-up, when bookie_store_put()
 // returned RT_EBUSY and the loop does not run yet.
 RT_CHECK

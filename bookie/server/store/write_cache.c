@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "bookie/server/store/extent.h"
 #include "runtime/mem.h"
 
 enum {
@@ -392,7 +393,8 @@ static bool has_room(const struct bookie_cache_half *half,
     } else if (ledger->run_count == ledger->run_capacity) {
         need += ledger->run_capacity * sizeof(*ledger->runs);
     }
-    return need <= half->limit_bytes && half->used_bytes <= half->limit_bytes - need;
+    return need <= half->limit_bytes &&
+           half->used_bytes - half->large_bytes <= half->limit_bytes - need;
 }
 
 bool bookie_cache_has_room(const struct bookie_cache_half *half, int64_t ledger, size_t size) {
@@ -433,7 +435,10 @@ bool bookie_cache_put(struct bookie_cache_half *half, int64_t ledger_id, int64_t
     for (unsigned i = 0; i < part_count; i++) size += parts[i].size;
     assert(!half->is_frozen && entry >= 0 && size <= UINT32_MAX);
     struct bookie_cached_ledger *ledger = ledger_find(half, ledger_id);
-    if (!bookie_cache_is_empty(half) && !has_room(half, ledger, size, false)) return false;
+    if (size > BOOKIE_LARGE_BYTES && !half->large_bytes)
+        half->large_bytes = rt_slab_charge_size(size);
+    else if (!bookie_cache_is_empty(half) && !has_room(half, ledger, size, false))
+        return false;
     if (!ledger) ledger = ledger_add(half, ledger_id);
     struct bookie_cached_entry added = {.entry = entry, .size = (uint32_t)size};
     body_place(half, &added);

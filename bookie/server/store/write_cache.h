@@ -38,6 +38,9 @@ struct bookie_cache_half {
     struct rt_slab_pool *pool;
     struct rt_budget *budget;  // charged for the segments
     size_t limit_bytes, used_bytes, segment_bytes;
+    // Part of used_bytes: the first entry above BOOKIE_LARGE_BYTES, which takes no room from
+    // others.
+    size_t large_bytes;
     struct rt_slab **segments;
     size_t segment_count, segment_capacity;
     size_t open_segment, open_used;  // segment and offset for the next body that is copied

@@ -118,6 +118,7 @@ static rt_err config_load(struct world_bookie *self) {
     const struct rt_config_source source = {
         .argc = self->world->options.no_journal ? count : OF_ALL, .argv = (const char **)flags};
     rt_err err = bookie_config_load(&source, &self->config, &report);
+    if (self->frame_size) self->config.values.frame_size_max = self->frame_size;
     rt_config_report_fini(&report);
     return err;
 }

@@ -107,12 +107,15 @@ const struct proto_ledger_metadata *tester_metadata(int64_t ledger) {
 static void move_act(struct tester *self) {
     struct proto_ledger_metadata next = *self->store.metadata;
     struct rt_bytes bookies[LEDGER_ENSEMBLE_MAX];
-    struct proto_ledger_segment segment = {0, bookies};
+    struct proto_ledger_segment *segments =
+        rt_arena_zero(&self->arena, next.segment_count, sizeof(*segments));
+    memcpy(segments, next.segments, next.segment_count * sizeof(*segments));
+    segments[0].bookies = bookies;
     for (unsigned i = 0; i < next.ensemble_size; i++) {
         bookies[i] = next.segments[0].bookies[i];
         if (rt_bytes_equal(bookies[i], self->from)) bookies[i] = self->to;
     }
-    next.segments = &segment;
+    next.segments = segments;
     ledger_store_write(self->access.store, &self->store, self->id, &next, self->store.version,
                        on_store);
 }

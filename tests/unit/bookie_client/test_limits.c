@@ -105,6 +105,7 @@ Test(bookie_client, bytes_of_unanswered_adds_are_limited_for_each_bookie) {
 Test(bookie_client, a_single_add_may_be_larger_than_the_limit) {
     struct stage *stage = stage_new(16);
     stage->options.pending_bytes_max = 1000;
+    stage->options.frame_size_max = PROTO_BK_FRAME_MAX;
     stage_open(stage);
     stage->fakes[0].answers = true;
     stage_add(stage, 0, 1, 5, 0, 100 << 10);

@@ -292,3 +292,10 @@ void fake_store_delete(struct bookie_store *store, int64_t id) {
     ledger->key_size = 0;
     ledger->last_entry = ledger->lac = -1;
 }
+
+// Entries above BOOKIE_LARGE_BYTES are tested with the real store (tests/sim/test_ledger_large.c).
+rt_err bookie_store_await_flush(struct bookie_store *store, struct bookie_journal_op *op) {
+    (void)store;
+    (void)op;
+    return RT_EFAILED;
+}

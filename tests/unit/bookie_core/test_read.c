@@ -111,7 +111,7 @@ Test(bookie_core_read, a_batch_read_respects_the_size_limits_of_the_bookie) {
     fixture->options.frame_size_max = 36 + 29;
     fixture_start(fixture);
     fixture_batch(fixture, 6, 1, 0, 10, INT64_MAX);
-    fixture_expect(fixture, "5:EOK=e0 6:EIO ");
+    fixture_expect(fixture, "5:EOK=e0 6:EOK=e0 ");
     fixture_close(fixture);
 }
 

@@ -88,7 +88,7 @@ Test(bookie_protocol_hostile, a_packet_over_the_maximum_size_closes_the_connecti
     fixture_close(fixture);
 }
 
-Test(bookie_protocol_hostile, a_response_over_the_frame_limit_becomes_an_error) {
+Test(bookie_protocol_hostile, a_stored_entry_is_returned_whatever_the_frame_limit_is) {
     struct fixture *fixture = small_frames();
     struct rt_buf body = {0};
     fixture_body(1, 0, FRAME_MAX - LENGTH_SIZE - ADD_HEAD, &body);
@@ -97,12 +97,12 @@ Test(bookie_protocol_hostile, a_response_over_the_frame_limit_becomes_an_error) 
     fixture_expect(fixture, 0, PROTO_BK_V2, PROTO_BK_ADD, PROTO_BK_OK);
     request = fixture_read(PROTO_BK_V3, 1, 0);
     fixture_ask(fixture, 0, &request);
-    fixture_expect(fixture, 0, PROTO_BK_V3, PROTO_BK_READ, PROTO_BK_IO);
+    fixture_expect(fixture, 0, PROTO_BK_V3, PROTO_BK_READ, PROTO_BK_OK);
     request = fixture_read(PROTO_BK_V2, 1, 0);
     request.kind = PROTO_BK_BATCH_READ;
     request.size_max = FRAME_MAX;
     fixture_ask(fixture, 0, &request);
-    fixture_expect(fixture, 0, PROTO_BK_V2, PROTO_BK_BATCH_READ, PROTO_BK_IO);
+    fixture_expect(fixture, 0, PROTO_BK_V2, PROTO_BK_BATCH_READ, PROTO_BK_OK);
     rt_buf_fini(&body);
     fixture_close(fixture);
 }
