@@ -32,6 +32,7 @@ void broker_settings_init(struct broker_settings *settings) {
         .subscription_dispatch = {.period_s = 1},
         .subscribe = {.period_s = 30},
         .message_size_max = PROTO_PULSAR_MESSAGE_SIZE_MAX,
+        .entry_size_max = PROTO_PULSAR_MESSAGE_SIZE_MAX,
         .dedup_snapshot_entries = 1000,
         .dedup_snapshot_s = 120,
         .dedup_producers_max = 10000,

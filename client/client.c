@@ -130,7 +130,7 @@ static void options_complete(struct client *client) {
     options->keep_alive_ms = or_default(options->keep_alive_ms, 30000);
     options->backoff_first_ms = or_default(options->backoff_first_ms, 100);
     options->backoff_max_ms = or_default(options->backoff_max_ms, 60000);
-    options->frame_size_max = or_default(options->frame_size_max, 64 << 20);
+    options->frame_size_max = or_default(options->frame_size_max, PROTO_PULSAR_FRAME_LIMIT);
     client->token = options->token ? rt_strdup(options->token) : NULL;
     client->auth_method = rt_strdup(options->auth_method ? options->auth_method : "token");
     client->listener_name = options->listener_name ? rt_strdup(options->listener_name) : NULL;

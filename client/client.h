@@ -36,7 +36,7 @@ struct client_options {
     uint64_t keep_alive_ms;         // [30000]
     uint64_t backoff_first_ms;      // [100] delay before the second attempt, doubled ..
     uint64_t backoff_max_ms;        // [60000] .. up to this
-    size_t frame_size_max;          // [64 MiB] larger frames close the connection
+    size_t frame_size_max;          // [66 MiB] larger frames close the connection
     // Producers and consumers that were open end when a broker refuses their credentials or
     // permission, demands encryption, or has a full quota with producer_exception [they try again].
     bool ends_when_denied;

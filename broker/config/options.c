@@ -153,8 +153,15 @@ static const struct rt_option options[] = {
     INT("brokerMaxConnectionsPerIp", connections_per_ip_max, "0", 0, INT32_MAX, FIXED,
         "Maximum number of client connections from one IP address. 0 is no limit."),
     {OPTION("maxMessageSize", message_size_max, RT_OPTION_SIZE, "5242880",
-            "Maximum size of a message."),
-     .min = KIB, .max = 5 * KIB * KIB},
+            "Maximum size of a message in Pulsar's protocol. Below 5 MiB it limits all protocols."),
+     .min = KIB, .max = 64 * MIB},
+    {OPTION("geminga.maxEntrySize", entry_size_max, RT_OPTION_SIZE, "64M",
+            "Maximum size of a Kafka batch or an AMQP message, whatever their own settings say. At "
+            "least maxMessageSize applies."),
+     .min = KIB, .max = 64 * MIB},
+    INT("bookkeeper_nettyMaxFrameSizeBytes", bookie_frame_size, "5253120", 4096, INT32_MAX, FIXED,
+        "The nettyMaxFrameSizeBytes of bookies that do not announce theirs: Apache's, and those "
+        "before 0.4."),
 
     BOOL("allowAutoTopicCreation", creates_topics, "true", DYNAMIC,
          "Create a topic when a producer or consumer uses it for the first time."),

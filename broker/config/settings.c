@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "broker/config/config.h"
+#include "proto/pulsar/pulsar.h"
 
 enum { MINUTE_MS = 60000, MIB_SHIFT = 20 };
 
@@ -17,7 +18,10 @@ static void limits_fill(const struct broker_config *config, struct broker_settin
     settings->subscriptions_max = (uint32_t)config->subscriptions_max;
     settings->consumer_unacked_max = (uint64_t)config->consumer_unacked_max;
     settings->subscription_unacked_max = (uint64_t)config->subscription_unacked_max;
-    settings->message_size_max = config->message_size_max;
+    settings->message_size_max = settings->entry_size_max = config->message_size_max;
+    if (config->message_size_max >= PROTO_PULSAR_MESSAGE_SIZE_MAX &&
+        config->entry_size_max > config->message_size_max)
+        settings->entry_size_max = config->entry_size_max;
     settings->publish.messages = config->publish_messages;
     settings->publish.bytes = config->publish_bytes;
     settings->dispatch.messages = config->dispatch_messages;

@@ -6,7 +6,7 @@
 
 // The beginnings of the log lines for a result above `size_max`, and for RT_ECORRUPT.
 #define BROKER_FORM_TOO_LARGE_TEXT \
-    "a converted Kafka batch is too large for Pulsar's clients; lower max.message.bytes"
+    "a converted Kafka batch is too large for Pulsar's clients; raise maxMessageSize"
 #define BROKER_FORM_DAMAGED_TEXT "a Kafka batch is damaged and was not converted"
 
 struct broker_pulsar_wishes {

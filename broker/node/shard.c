@@ -27,6 +27,7 @@ static void topics_configure(struct broker_shard *shard) {
         .topics_max = (uint32_t)config->topics_max};
     broker_rate_shares_begin(shard);
     shard->topics.skips_lost = config->skips_lost;
+    shard->storage.context.assumed_frame_size = (size_t)config->bookie_frame_size;
     shard->storage.context.awaits_absent = !config->skips_lost;
     const struct offload_places places = broker_config_offload_places(config);
     offload_storage_guard(shard->storage.offload, &places);

@@ -57,7 +57,7 @@ void broker_connection_leave(struct broker_connection_limits *limits, const char
 const char *broker_connection_end_reason(rt_err why) {
     switch ((int)why) {
     case RT_ETIMEDOUT: return "the client has stopped reading, or stopped within a command";
-    case RT_EBUSY: return "the client has not read 64 MiB of output";
+    case RT_EBUSY: return "the client has left too much output unread";
     case RT_ETOOBIG: return "the client has sent more than a command may have";
     default: return NULL;
     }

@@ -27,6 +27,7 @@ enum broker_block broker_consumer_block(const struct broker_consumer *consumer) 
     if (!broker_subscription_is_shared(subscription) && consumer != subscription->active)
         return BROKER_BLOCK_INACTIVE;
     if (rt_timer_is_armed(&subscription->takeover)) return BROKER_BLOCK_TAKEOVER;
+    if (consumer->oversized_size) return BROKER_BLOCK_TOO_LARGE;
     if (consumer->is_reserved) return BROKER_BLOCK_RESERVED;
     if (consumer->notes && broker_consumer_awaits_chunks(consumer))
         return consumer->events->is_full(consumer) ? BROKER_BLOCK_FULL : BROKER_BLOCK_READING;
@@ -282,6 +283,12 @@ static void consumer_why_print(const struct broker_blocked_reason *why, struct r
                             " messages, "
                             "which is the limit of a consumer",
                             size, name, count);
+    case BROKER_BLOCK_TOO_LARGE:
+        return rt_buf_print(out,
+                            "The next entry has %" PRIu32
+                            " bytes, more than the client of consumer '%.*s' reads. Raise "
+                            "maxMessageSize, or skip the entry",
+                            why->consumer->oversized_size, size, name);
     case BROKER_BLOCK_FULL:
         return rt_buf_print(out, "The connection of consumer '%.*s' is full", size, name);
     case BROKER_BLOCK_READING:

@@ -7,6 +7,7 @@
 #include "broker/storage/log/thinning.h"
 #include "broker/topic/blocked_reason.h"
 #include "broker/topic/delivery.h"
+#include "broker/topic/oversized.h"
 #include "broker/topic/pulsar_form.h"
 #include "broker/topic/queue_topic.h"
 #include "broker/topic/topic.h"
@@ -83,7 +84,8 @@ static void to_owner(struct broker_subscription *subscription, struct broker_del
     struct broker_member *member = broker_keys_taker(keys, slot, entry->ordinal);
     struct broker_consumer *consumer =
         member ? rt_container_of(member, struct broker_consumer, member) : NULL;
-    if (consumer && has_room(subscription) && takes(consumer))
+    if (consumer && has_room(subscription) && takes(consumer) &&
+        !broker_consumer_stops_at(consumer, delivery))
         broker_consumer_hand_over(consumer, delivery, slot);
     else if (!has_waited)
         broker_keys_wait(keys, slot, entry->ordinal);
@@ -214,11 +216,14 @@ static bool entry_dispatch(struct broker_subscription *subscription,
         .entry = entry, .facts = &facts, .batch = broker_acks_batch(acks, entry->ordinal)};
     if (!sight) sight = consumer_choose(subscription, &delivery, &consumer);
     if (sight == BROKER_SIGHT_WAITS) return false;
+    bool is_unwanted = consumer && !wants_key(consumer, &facts);
+    if (!sight && consumer && !is_unwanted && broker_consumer_stops_at(consumer, &delivery))
+        return false;
     bool is_skipped = sight == BROKER_SIGHT_SKIPPED;
     if (subscription->reads == BROKER_READS_AGAIN)
         (void)broker_ordinal_set_remove(&subscription->again, entry->ordinal);
     if (sight == BROKER_SIGHT_LATER) return dispatched(subscription, entry, true);
-    is_skipped |= consumer && !wants_key(consumer, &facts);
+    is_skipped |= is_unwanted;
     (void)dispatched(subscription, entry, !is_skipped);
     if (is_skipped)
         skip(subscription, entry, err);
@@ -557,6 +562,7 @@ static void dispatch(struct rt_account_wait *turn) {
     if (subscription->notes) broker_subscription_send_chunks(subscription);
     if (subscription->is_reading || subscription->is_fenced) return;
     end_tell(subscription);
+    if (subscription->has_oversized) broker_oversized_review(subscription);
     for (const struct broker_part *part = subscription->topic->parts; part; part = part->next) {
         if (part->kind->waits && part->kind->waits(part, subscription)) return;
     }

@@ -337,6 +337,26 @@ static void enlist(struct broker_topic *topic) {
     }
 }
 
+// Returns NULL if the entry fits.
+static const char *size_refusal(const struct broker_producer *producer,
+                                const struct broker_entry_facts *facts, size_t entry_size) {
+    enum { ALWAYS_FITS = 2048, ADDED_MAX = 512 };  // the least frame has 4 KiB; what the parts add
+    const struct broker_topic *topic = producer->topic;
+    const struct broker_settings *settings = &topic->settings;
+    size_t max =
+        producer->has_own_size_limit ? settings->entry_size_max : settings->message_size_max;
+    if (max && facts->parts.payload.size > max) return "Exceed maximum message size";
+    if (entry_size <= ALWAYS_FITS || !topic->name.is_persistent ||
+        entry_size + ADDED_MAX <= managed_ledger_payload_max(topic->log))
+        return NULL;
+    if (rt_log_allows(&topic->topics->size_log_limit, "broker"))
+        rt_log_warn("broker",
+                    "a message is above nettyMaxFrameSizeBytes of a bookie, or a server before 0.4 "
+                    "is registered topic=%s size=%zu max=%zu",
+                    topic->full, entry_size, managed_ledger_payload_max(topic->log) - ADDED_MAX);
+    return "The message is larger than all bookies and brokers can take (nettyMaxFrameSizeBytes)";
+}
+
 void broker_producer_publish(struct broker_producer *producer, struct broker_publish *publish,
                              const struct broker_entry_facts *facts, struct rt_slice entry,
                              broker_publish_done_fn *done) {
@@ -356,9 +376,8 @@ void broker_producer_publish(struct broker_producer *producer, struct broker_pub
     if (facts->parts.broker_metadata.data)
         return refuse(publish, BROKER_REASON_BROKER_METADATA,
                       "Only brokers write broker entry metadata");
-    size_t max = topic->settings.message_size_max;
-    if (is_message && max && facts->parts.payload.size > max)
-        return refuse(publish, BROKER_REASON_TOO_LARGE, "Exceed maximum message size");
+    const char *too_large = is_message ? size_refusal(producer, facts, entry.size) : NULL;
+    if (too_large) return refuse(publish, BROKER_REASON_TOO_LARGE, too_large);
     if (is_too_late(facts, topic->settings.delay_max_ms))
         return refuse(publish, BROKER_REASON_NOT_ALLOWED, "Exceeds max allowed delivery delay");
     throttle(publish);

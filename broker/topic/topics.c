@@ -45,7 +45,8 @@ void broker_topics_init(struct broker_topics *topics, struct broker_storage *sto
     *topics = (struct broker_topics){.loop = storage->context.loop,
                                      .storage = storage,
                                      .parts = parts,
-                                     .released = broker_topic_released};
+                                     .released = broker_topic_released,
+                                     .size_log_limit.burst = 1};
     managed_options_init(&topics->options);
     broker_namespaces_init(&topics->spaces, topics->loop, &storage->access);
     broker_settings_init(&topics->spaces.settings);

@@ -1,9 +1,12 @@
 #include "cli/servers/sizing.h"
 
+#include <inttypes.h>
+
 #include "bookie/server/node/bk_config.h"
 #include "broker/node/listener_table.h"
 #include "cli/servers/standalone_options.h"
 #include "meta/server/node/zoo_config.h"
+#include "proto/bookkeeper/bookkeeper.h"
 #include "runtime/cgroup.h"
 #include "runtime/config/config_memory.h"
 #include "runtime/host.h"
@@ -14,6 +17,7 @@ static const struct rt_memory_key bookie_keys[] = {
     {"dbStorage_readAheadCacheMaxSizeMb", .times = 1},
     {"journalMaxMemorySizeMb", .times = 1},
     {"geminga.indexCacheMB", .times = 1},
+    {"nettyMaxFrameSizeBytes", .times = 0},
     {0}};
 static const struct rt_memory_key meta_keys[] = {
     {"geminga.cacheBytes", .times = 1}, {"geminga.nodeBytes", .times = 1}, {0}};
@@ -24,6 +28,16 @@ static struct rt_memory_plan plan_begin(void) {
     return (struct rt_memory_plan){.limit_bytes = rt_host_memory_usable(&host)};
 }
 
+// The default size of entries fits into the shares. A larger one is held several times beyond them:
+// as it is received, as an entry, in the caches, and while it is written or converted.
+static void entry_size_add(struct rt_memory_plan *plan, const char *key, uint64_t size) {
+    enum { COPIES = 8 };
+    const uint64_t usual = rt_memory_share(plan->limit_bytes, PROTO_BK_FRAME_LIMIT);
+    if (size <= usual || size <= PROTO_BK_FRAME_MAX) return;
+    plan->bytes += COPIES * (size - usual);
+    rt_buf_print(&plan->given, "%s%s=%" PRIu64, plan->given.size ? ", " : "", key, size);
+}
+
 // Most of the broker's keys limit parts of the machine's two pools (runtime/account.h), and then
 // only the pools count towards the sum.
 static void broker_fit(struct broker_config *config, const struct rt_config_source *source,
@@ -32,6 +46,7 @@ static void broker_fit(struct broker_config *config, const struct rt_config_sour
     const struct rt_memory_key keys[] = {
         {"geminga.compactionKeyBytes", .pool_bytes = state},
         {"geminga.roleMemoryBytes", .pool_bytes = state},
+        {"geminga.maxEntrySize", .times = 0},
         {"geminga.kafkaMaxRequestBytes", .pool_bytes = flight},
         {"geminga.kafkaGroupBytesPerNamespace", .pool_bytes = state},
         {"geminga.mqttBufferBytes", .pool_bytes = flight},
@@ -46,6 +61,10 @@ static void broker_fit(struct broker_config *config, const struct rt_config_sour
     broker_node_keys_open(&table);
     rt_config_fit_memory(&table, config, source, keys, plan);
     broker_node_keys_close(&table);
+    if (config->message_size_max > config->entry_size_max)
+        entry_size_add(plan, "maxMessageSize", config->message_size_max);
+    else
+        entry_size_add(plan, "geminga.maxEntrySize", config->entry_size_max);
     // The least for state, and the input before logins.
     plan->bytes += rt_memory_share(plan->limit_bytes, RT_HOST_BUDGET_BYTES) + flight / 8;
 }
@@ -59,9 +78,18 @@ static void server_size(const struct rt_option_table *table, void *config,
     if (report) rt_memory_plan_finish(&plan, report);
 }
 
+// Unless it was set, a bookie's limit has room for a message of this size.
+static void frame_size_raise(struct bookie_values *values, uint64_t message_size) {
+    const uint64_t usual = rt_memory_share(plan_begin().limit_bytes, PROTO_BK_FRAME_LIMIT);
+    const uint64_t least = message_size + message_size / 64;
+    if ((uint64_t)values->frame_size_max == usual && usual < least)
+        values->frame_size_max = (int64_t)least;
+}
+
 void cli_size_bookie(struct bookie_values *values, const struct rt_config_source *source,
                      struct rt_config_report *report) {
     server_size(&bookie_options, values, source, bookie_keys, report);
+    frame_size_raise(values, PROTO_BK_FRAME_MAX);
 }
 
 void cli_size_broker(struct broker_config *config, const struct rt_config_source *source,
@@ -88,6 +116,7 @@ void cli_size_standalone(struct standalone_config *config, struct broker_config 
         {"dbStorage_readAheadCacheMaxSizeMb", cache_bytes, .times = bookies},
         {"journalMaxMemorySizeMb", .times = bookies},
         {"geminga.indexCacheMB", .times = bookies},
+        {"nettyMaxFrameSizeBytes", .times = 0},
         {0}};
     // Flags belong to the standalone's own table.
     const struct rt_config_source shared = {.file = source->file,
@@ -96,5 +125,8 @@ void cli_size_standalone(struct standalone_config *config, struct broker_config 
     rt_config_fit_memory(&standalone_options, config, source, own, &plan);
     broker_fit(broker, &shared, config->memory_bytes, &plan);
     rt_config_fit_memory(&bookie_options, bookie, &shared, of_bookies, &plan);
+    frame_size_raise(bookie, broker->message_size_max > broker->entry_size_max
+                                 ? broker->message_size_max
+                                 : broker->entry_size_max);
     rt_memory_plan_finish(&plan, report);
 }

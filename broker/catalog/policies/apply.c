@@ -217,6 +217,8 @@ void broker_apply_message_size(const json_t *value, struct broker_settings *sett
     json_int_t size = json_integer_value(value);
     if (size > 0 && (uint64_t)size < settings->message_size_max)
         settings->message_size_max = (size_t)size;
+    if (size > 0 && (uint64_t)size < settings->entry_size_max)
+        settings->entry_size_max = (size_t)size;
 }
 
 void broker_apply_creation(const json_t *record, struct broker_creation *creation) {

@@ -27,6 +27,8 @@ static const struct rt_option keys[] = {
             "Most channels of an AMQP connection.")},
     {BYTES("amqpMaxFrameSize", frame_bytes_max, "128K", 4096, 16 << 20,
            "Largest AMQP frame. A larger message takes several frames.")},
+    {BYTES("geminga.amqpMaxMessageBytes", body_bytes_max, "16M", 1, 64 << 20,
+           "Largest body of an AMQP message. geminga.maxEntrySize limits it, too.")},
     {NUMBER("amqpHeartBeat", heartbeat_s, "60", 0, UINT16_MAX,
             "The heartbeat in seconds that AMQP clients are offered. The client decides.")},
     {TEXT("geminga.amqpProduct", product, "RabbitMQ",

@@ -53,8 +53,9 @@ static const struct rt_option keys[] = {
             "Partitions of a topic that a Kafka client creates without a number.")},
 
     // PRODUCERS
-    {NUMBER("geminga.kafkaMaxMessageBytes", message_bytes_max, "1048588", 1, INT32_MAX,
-            "Largest batch for a topic without max.message.bytes. maxMessageSize limits both."),
+    {NUMBER(
+         "geminga.kafkaMaxMessageBytes", message_bytes_max, "1048588", 1, INT32_MAX,
+         "Largest batch for a topic without max.message.bytes. geminga.maxEntrySize limits both."),
      .unit_bytes = 1},
     {KEY("entryFormat", entry_format, RT_OPTION_CHOICE, "kafka",
          "How batches of Kafka's producers are stored: as they were sent, or converted for "

@@ -200,6 +200,19 @@ static void convert_keys(struct broker_conn *conn, const struct proto_pulsar_key
     options->range_count = keys->hash_ranges_count;
 }
 
+// The clients for Java, which before 3.0 name only their version, and for Go close the connection
+// at a frame above the announced size (docs/protocols/pulsar-wire-behaviour.md). The others read
+// any.
+static uint32_t entry_size_max(const struct broker_conn *conn) {
+    enum { COMMAND_ROOM = 64 };
+    const struct rt_bytes client = rt_bytes_of(conn->client);
+    bool has_limit = rt_bytes_starts_with(client, RT_BYTES_LITERAL("Pulsar-Java")) ||
+                     rt_bytes_starts_with(client, RT_BYTES_LITERAL("Pulsar Go")) ||
+                     (conn->client[0] >= '0' && conn->client[0] <= '9');
+    size_t announced = broker_service_message_size_max(conn->server->service);
+    return has_limit ? (uint32_t)(announced + PROTO_PULSAR_FRAME_PADDING - COMMAND_ROOM) : 0;
+}
+
 static void consumer_create(struct broker_conn *conn,
                             const struct proto_pulsar_subscribe *request) {
     struct conn_consumer *consumer = RT_NEW(struct conn_consumer);
@@ -219,6 +232,7 @@ static void consumer_create(struct broker_conn *conn,
         .start_index = start.batch_index,
         .rollback_s = request->start_message_rollback_duration_sec,
         .priority = request->priority_level,
+        .entry_size_max = entry_size_max(conn),
         .reads_compacted = request->read_compacted,
         .is_replicated = request->replicate_subscription_state};
     options.attachment.topic = request->topic;

@@ -58,6 +58,13 @@ rt_err broker_server_listen(struct broker_server *server, const struct broker_po
     return RT_OK;
 }
 
+// Under a lower limit a message that is too large gets an error, and the connection stays open.
+size_t broker_client_frame_size_max(const struct broker_config *config) {
+    size_t size = (size_t)config->message_size_max;
+    if (size < PROTO_PULSAR_MESSAGE_SIZE_MAX) size = PROTO_PULSAR_MESSAGE_SIZE_MAX;
+    return size + PROTO_PULSAR_FRAME_PADDING;
+}
+
 struct broker_server *broker_server_new(const struct broker_listener *listener,
                                         struct broker_service *service, bool is_shard) {
     struct broker_server *server = RT_NEW(struct broker_server);
@@ -68,10 +75,11 @@ struct broker_server *broker_server_new(const struct broker_listener *listener,
     server->config = config;
     server->keep_alive_ms = config->keep_alive_s ? config->keep_alive_s * 1000 : KEEP_ALIVE_MS;
     server->log_limit.burst = LOG_BURST;
-    server->streams = (struct rt_stream_options){
-        .framing = RT_FRAMES_BE32,
-        .frame_size_max = PROTO_PULSAR_MESSAGE_SIZE_MAX + PROTO_PULSAR_FRAME_PADDING,
-        .out_high_bytes = OUT_HIGH_BYTES};
+    server->streams =
+        (struct rt_stream_options){.framing = RT_FRAMES_BE32,
+                                   .frame_size_max = broker_client_frame_size_max(config),
+                                   .out_bytes_max = BROKER_CLIENT_OUTPUT_MAX,
+                                   .out_high_bytes = OUT_HIGH_BYTES};
     server->is_shard = is_shard;
     server->exposes_entry_metadata = config->exposes_entry_metadata;
     if (server->is_shard)  // the front has timeouts for the clients' own streams

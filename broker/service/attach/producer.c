@@ -266,6 +266,7 @@ static void copy_options(struct service_producer *self,
                                           .is_encrypted = options->is_encrypted,
                                           .is_unnumbered = options->is_unnumbered,
                                           .has_headroom = options->is_kafka,
+                                          .has_own_size_limit = options->is_kafka,
                                           .stops_at_failure = options->is_kafka,
                                           .needs_offsets = options->is_kafka};
     self->is_kafka = options->is_kafka;

@@ -333,6 +333,7 @@ static void copy_options(struct service_consumer *self,
         .priority = options->priority,
         .takes_any_schema =
             common->schema && common->schema->type == PROTO_PULSAR_SCHEMA_AUTO_CONSUME,
+        .entry_size_max = options->entry_size_max,
         .reads_compacted = options->reads_compacted,
         .is_sticky = options->is_sticky,
         .is_loose = options->allows_out_of_order,

@@ -308,7 +308,8 @@ void backlog_appends_init(struct broker_backlog *self) {
                                                  .name = rt_bytes_of(appends->name),
                                                  .party = {.address = "", .client = "geminga"},
                                                  .access = BROKER_ACCESS_SHARED,
-                                                 .is_unnumbered = true};
+                                                 .is_unnumbered = true,
+                                                 .has_own_size_limit = true};
     rt_list_init(&appends->waiting);
     rt_list_init(&appends->submitted);
     rt_timer_init(&appends->pause, self->loop, on_pause_over, "backlog.throttle");

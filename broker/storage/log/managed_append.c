@@ -1,3 +1,4 @@
+#include "bookie/client/registry.h"
 #include "broker/storage/log/fencing.h"
 #include "broker/storage/log/managed_internal.h"
 #include "runtime/log.h"
@@ -54,6 +55,16 @@ const struct proto_ledger_metadata *managed_ledger_current(const struct managed_
     return ledger_metadata(ledger->current->writer);
 }
 
+size_t managed_ledger_payload_max(const struct managed_ledger *ledger) {
+    enum { ADD_OVERHEAD = 256 };  // more than the headers and the digest of an add
+    const struct managed_context *context = ledger->context;
+    if (!context->registry) return SIZE_MAX;
+    size_t assumed = context->assumed_frame_size ? context->assumed_frame_size : PROTO_BK_FRAME_MAX;
+    size_t frame = bookie_registry_frame_size_max(context->registry, assumed);
+    if (context->has_older_brokers && frame > assumed) frame = assumed;
+    return frame > ADD_OVERHEAD ? frame - ADD_OVERHEAD : 0;
+}
+
 // Queues a failed append again for the next ledger, in the original order. A fenced ledger is
 // handled like any other failure, since auto-recovery fences the ledgers of idle topics. Only a
 // changed record proves that another broker owns the topic. FENCED_WAIT_MS gives a broker that is
@@ -65,6 +76,9 @@ static void on_failed(struct managed_ledger *ledger, struct managed_add *add, rt
             "could not append to a ledger, so the topic gets a new one topic=%s ledger=%lld err=%s",
             ledger->name, (long long)ledger->current->id, rt_err_name(err));
     ledger->failure = err;
+    // Later entries must not be stored without this one, so all fail. Their producers send again.
+    if (add->payload.size > managed_ledger_payload_max(ledger))
+        managed_topic_lost(ledger, RT_ETOOBIG);
     ledger->sent_count--;
     rt_list_remove(&add->link);
     rt_list_push_back(&ledger->again, &add->link);

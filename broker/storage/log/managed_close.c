@@ -23,8 +23,10 @@ static void report_lost(struct rt_task *task) {
 void managed_topic_lost(struct managed_ledger *ledger, rt_err err) {
     if (ledger->lost) return;
     ledger->lost = err;
-    rt_log_warn("managed", "another broker owns the topic now topic=%s err=%s", ledger->name,
-                rt_err_name(err));
+    rt_log_warn("managed", "%s topic=%s err=%s",
+                err == RT_ETOOBIG ? "a pending entry is above the limit of a bookie now"
+                                  : "another broker owns the topic now",
+                ledger->name, rt_err_name(err));
     ledger->is_losing = true;
     struct losing *losing = RT_NEW(struct losing);
     losing->ledger = ledger;

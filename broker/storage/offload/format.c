@@ -169,10 +169,12 @@ void offload_writer_fini(struct offload_writer *writer) {
     rt_buf_fini(&writer->blocks);
 }
 
-static void block_begin(struct offload_writer *writer, struct rt_buf *out) {
+static void block_begin(struct offload_writer *writer, uint64_t first_size, struct rt_buf *out) {
     uint64_t size = (uint64_t)(writer->entries - writer->next) * OFFLOAD_ENTRY_HEADER_SIZE +
                     (writer->payload - writer->written) + OFFLOAD_BLOCK_HEADER_SIZE;
     if (size > writer->block_max) size = writer->block_max;
+    if (size < OFFLOAD_BLOCK_HEADER_SIZE + first_size)
+        size = OFFLOAD_BLOCK_HEADER_SIZE + first_size;
     size_t count = writer->blocks.size / sizeof(struct offload_block);
     const struct offload_block block = {writer->next, (uint32_t)count + 1, writer->size};
     static const uint8_t zeroes[OFFLOAD_BLOCK_HEADER_SIZE];
@@ -199,10 +201,9 @@ rt_err offload_writer_add(struct offload_writer *writer, struct rt_bytes entry,
     uint64_t size = OFFLOAD_ENTRY_HEADER_SIZE + (uint64_t)entry.size;
     if (writer->next == writer->entries || writer->written + entry.size > writer->payload)
         return RT_ECORRUPT;
-    if (OFFLOAD_BLOCK_HEADER_SIZE + size > writer->block_max) return RT_ETOOBIG;
     if (writer->size + size > writer->block_end) {
         block_pad(writer, out);
-        block_begin(writer, out);
+        block_begin(writer, size, out);
     }
     struct rt_writer w = rt_writer_into(out);
     rt_write_be32(&w, (uint32_t)entry.size);

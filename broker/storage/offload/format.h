@@ -57,8 +57,8 @@ struct offload_writer {
 };
 void offload_writer_init(struct offload_writer *writer, int64_t entries, uint64_t payload,
                          uint64_t block_max);
-// Appends the next entry to `out`. RT_ETOOBIG: it does not fit into a block. RT_ECORRUPT: the
-// ledger has more than it should.
+// Appends the next entry to `out`. One above block_max gets a larger block to itself. RT_ECORRUPT:
+// the ledger has more than it should.
 RT_CHECK
 rt_err offload_writer_add(struct offload_writer *writer, struct rt_bytes entry, struct rt_buf *out);
 bool offload_writer_is_done(const struct offload_writer *writer);  // it has all entries and bytes

@@ -180,10 +180,10 @@ static rt_err entries_take(struct offload_upload *upload) {
         err = offload_writer_add(&upload->writer, rt_slice_bytes(read->entries[i].payload), out);
     }
     if (err)
-        rt_why_set(&upload->why, err, "ledger %" PRId64 ", entry %" PRId64 ": %s", upload->ledger,
-                   upload->writer.next,
-                   err == RT_ETOOBIG ? "too large for managedLedgerOffloadMaxBlockSizeInBytes"
-                                     : "the ledger is longer than its metadata say");
+        rt_why_set(&upload->why, err,
+                   "ledger %" PRId64 ", entry %" PRId64
+                   ": the ledger is longer than its metadata say",
+                   upload->ledger, upload->writer.next);
     return err;
 }
 

@@ -24,9 +24,8 @@ struct offload_upload {
     const char *instance;      // identity of the cluster; "": none; borrowed
     struct offload_keys keys;
     uint64_t block_max;
-    // Errors that are not the store's: RT_ECORRUPT: the ledger has fewer entries; RT_ETOOBIG: an
-    // entry does not fit into a block; those of reading the ledger. After an error there may be
-    // objects or unfinished uploads under the keys.
+    // Errors that are not the store's: RT_ECORRUPT: the ledger has fewer entries; those of
+    // reading the ledger. After an error there may be objects or unfinished uploads under the keys.
     void (*done)(struct offload_upload *upload, rt_err err);
     // ----
     struct rt_why why;

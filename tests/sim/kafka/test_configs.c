@@ -217,7 +217,7 @@ Test(sim_kafka_configs, each_config_is_read_back_and_takes_effect_or_is_refused)
         cr_assert_eq(create(-1, NULL, row->base), 0);
         behaviour_expect(name, row->without);
     }
-    cr_expect_eq(create(-1, &(struct pair){"max.message.bytes", "20000000"}, NULL),
+    cr_expect_eq(create(-1, &(struct pair){"max.message.bytes", "70000000"}, NULL),
                  PROTO_KAFKA_INVALID_CONFIG);
     end();
 }

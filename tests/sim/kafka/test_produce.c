@@ -131,6 +131,38 @@ Test(sim_kafka_produce, bad_requests_get_their_errors_and_create_nothing) {
     stage_close();
 }
 
+static int64_t sized_produce(size_t size) {
+    struct rt_buf bytes = {0};
+    struct proto_kafka_builder builder = proto_kafka_builder_begin(&bytes, 0);
+    proto_kafka_builder_add(&builder, 1000,
+                            (struct proto_kafka_record){
+                                .value = RT_BYTES(rt_arena_zero(&client.arena, 1, size), size)});
+    proto_kafka_builder_end(&builder);
+    int64_t result =
+        call(VERSION, sim_kafka_produce(&client.arena, partition, rt_buf_bytes(&bytes)));
+    rt_buf_fini(&bytes);
+    return result;
+}
+
+Test(sim_kafka_produce, a_large_batch_is_refused_while_a_bookie_has_a_lower_limit) {
+    enum { LARGE = 7 << 20 };
+    struct world_bookie *bookie = &cluster.world.bookies[0];
+    stage_open(1, "--geminga.kafkaMaxMessageBytes=20000000");
+    cr_assert_eq(produce(0), 0);
+    cr_expect_eq(sized_produce(LARGE), RECORDS);
+    rt_sim_crash(bookie->sim_node, RT_SIM_POWER_LOSS);
+    bookie->frame_size = PROTO_BK_FRAME_MAX;
+    rt_sim_start(bookie->sim_node);
+    cluster_pass_ms(20000);
+    cr_expect_eq(sized_produce(LARGE), -PROTO_KAFKA_MESSAGE_TOO_LARGE);
+    leader_crash();
+    cr_expect_eq(produce(1), RECORDS + 1);
+    const struct proto_kafka_fetch_response *response =
+        SIM_KAFKA_CALL(&client, fetch, VERSION, sim_kafka_fetch(&client.arena, partition, RECORDS));
+    cr_expect_gt(response->responses->partitions->records.bytes.size, LARGE);
+    stage_close();
+}
+
 Test(sim_kafka_produce, a_second_batch_waits_for_a_first_one_that_found_no_topic) {
     stage_open(1, NULL);
     cr_assert_eq(produce(0), 0);

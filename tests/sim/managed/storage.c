@@ -562,6 +562,11 @@ size_t bookie_registry_count(const struct bookie_registry *registry) {
     return the->is_unregistered && !is_back() ? STORAGE_BOOKIES - 1 : STORAGE_BOOKIES;
 }
 
+size_t bookie_registry_frame_size_max(const struct bookie_registry *registry, size_t assumed) {
+    (void)registry;
+    return assumed;
+}
+
 const struct bookie_registration *bookie_registry_find(const struct bookie_registry *registry,
                                                        struct rt_bytes id) {
     (void)registry;

@@ -147,15 +147,18 @@ Test(broker_offload_format, an_index_that_contradicts_itself_is_refused) {
     }
 }
 
-Test(broker_offload_format, an_entry_that_fits_into_no_block_is_refused) {
+Test(broker_offload_format, an_entry_that_fits_into_no_block_gets_a_larger_one) {
     struct offload_writer writer;
     struct rt_buf out = {0};
     offload_writer_init(&writer, 2, 40, 160);
     cr_expect_eq(offload_writer_add(&writer, RT_BYTES("12345678901234567890", 20), &out), RT_OK);
     offload_writer_fini(&writer);
     offload_writer_init(&writer, 2, 40, 159);
-    cr_expect_eq(offload_writer_add(&writer, RT_BYTES("12345678901234567890", 20), &out),
-                 RT_ETOOBIG);
+    for (unsigned i = 0; i < 2; i++)
+        cr_expect_eq(offload_writer_add(&writer, RT_BYTES("12345678901234567890", 20), &out),
+                     RT_OK);
+    cr_expect(offload_writer_is_done(&writer) && writer.size == 320);
+    cr_expect_eq(writer.blocks.size, 2 * sizeof(struct offload_block));
     offload_writer_fini(&writer);
     rt_buf_fini(&out);
 }

@@ -122,9 +122,8 @@ static void message_move(struct amqp_feed *self, const struct broker_message *so
     const struct transfer_key key = {id.ledger, id.entry, id.batch_index};
     struct transfer *known = NULL;
     if (source->is_damaged) return trouble_log(self, "a message is damaged");
-    if (source->is_too_large ||
-        source->payload.size > broker_service_message_size_max(self->store->server->service))
-        return trouble_log(self, "a message above maxMessageSize stays in the subscription");
+    if (source->is_too_large || source->payload.size > amqp_body_size_max(self->store->server))
+        return trouble_log(self, "a message above the limit of bodies stays in the subscription");
     if (rt_bytes_starts_with(source->producer_name, rt_bytes_of(self->name)))
         return broker_subscriber_ack(self->subscriber, &id, NULL);
     HASH_FIND(hh, self->transfers, &key, sizeof(key), known);

@@ -58,8 +58,9 @@ static struct rt_bytes payload_read(struct amqp_call *call, struct amqp_members 
     } else if (!amqp_member_is(call->body, "payload_encoding", "string")) {
         amqp_members_fail(members, "payload_encoding", "must be string or base64");
     }
-    if (payload.size > broker_service_message_size_max(call->server->service))
-        amqp_members_fail(members, "payload", "is larger than maxMessageSize");
+    if (payload.size > amqp_body_size_max(call->server))
+        amqp_members_fail(members, "payload",
+                          "is larger than geminga.amqpMaxMessageBytes or maxMessageSize");
     return payload;
 }
 

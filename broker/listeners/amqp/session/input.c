@@ -79,8 +79,7 @@ static void header_take(struct amqp_channel *channel, struct rt_bytes payload) {
     incoming->expects = AMQP_EXPECTS_BODY;
     incoming->properties_size = header.properties.size;
     incoming->body_size = incoming->missing = header.body_size;
-    incoming->is_skipped =
-        header.body_size > broker_service_message_size_max(channel->conn->server->service);
+    incoming->is_skipped = header.body_size > amqp_body_size_max(channel->conn->server);
     incoming_keep(channel, header.properties);
     if (!incoming->is_skipped && header.body_size > AMQP_LARGE_BYTES &&
         !amqp_pressure_note_body(channel))

@@ -112,8 +112,10 @@ void amqp_do_publish(struct amqp_channel *channel, const struct proto_amqp_metho
     if (command->body_size != command->body.size)
         return amqp_channel_fail(
             channel, PROTO_AMQP_PRECONDITION_FAILED,
-            "message size %" PRIu64 " is larger than configured max size %zu (maxMessageSize)",
-            command->body_size, broker_service_message_size_max(channel->conn->server->service));
+            "message size %" PRIu64
+            " is larger than configured max size %zu (geminga.amqpMaxMessageBytes, "
+            "geminga.maxEntrySize or maxMessageSize)",
+            command->body_size, amqp_body_size_max(channel->conn->server));
     if (!amqp_permits_allow(channel, AMQP_RIGHT_WRITE, "exchange", shown, amqp_do_publish)) return;
     if (channel->conn->sheds) return publish_shed(channel);
     const struct amqp_message *message = message_make(channel, method, &error);

@@ -164,7 +164,7 @@ static void shipments_send(struct production *self) {
 
 static struct broker_batch_rules rules_of(const struct kafka_request *request,
                                           const struct broker_log_configs *configs) {
-    size_t size_max = broker_service_message_size_max(request->server->service);
+    size_t size_max = broker_service_entry_size_max(request->server->service);
     int64_t wanted_max = configs->message_bytes_max >= 0
                              ? configs->message_bytes_max
                              : request->server->settings->message_bytes_max;

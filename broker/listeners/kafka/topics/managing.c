@@ -13,7 +13,7 @@ uint32_t kafka_default_partitions(const struct kafka_server *server,
 
 size_t kafka_default_message_bytes(const struct kafka_server *server) {
     size_t wanted = (size_t)server->settings->message_bytes_max;
-    size_t most = broker_service_message_size_max(server->service);
+    size_t most = broker_service_entry_size_max(server->service);
     return wanted < most ? wanted : most;
 }
 

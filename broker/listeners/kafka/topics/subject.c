@@ -91,7 +91,9 @@ struct kafka_config *kafka_subject_configs(const struct kafka_subject *subject) 
 
 bool kafka_subject_size_check(struct kafka_subject *subject, const json_t *patch,
                               const json_t *present) {
-    size_t most = broker_service_message_size_max(subject->request->server->service);
+    size_t most = broker_service_entry_size_max(subject->request->server->service);
+    size_t request_max = (size_t)subject->request->server->settings->request_bytes_max;
+    if (request_max < most) most = request_max;
     int64_t wanted = broker_log_configs_read(broker_log_json_property, patch).message_bytes_max;
     if (wanted <= (int64_t)most ||
         wanted == broker_log_configs_read(broker_log_json_property, present).message_bytes_max)
@@ -99,7 +101,9 @@ bool kafka_subject_size_check(struct kafka_subject *subject, const json_t *patch
     kafka_subject_end(
         subject, PROTO_KAFKA_INVALID_CONFIG,
         rt_arena_print(&subject->request->arena,
-                       "max.message.bytes can be at most %zu, the broker's maxMessageSize", most));
+                       "max.message.bytes can be at most %zu, by the broker's "
+                       "geminga.maxEntrySize, maxMessageSize and geminga.kafkaMaxRequestBytes",
+                       most));
     return false;
 }
 

@@ -12,10 +12,6 @@ enum {
     NAME_SIZE = 256,
     PING_SIZE_MAX = 32
 };
-enum {
-    CLIENT_FRAME_MAX = PREFIX_SIZE + PROTO_PULSAR_MESSAGE_SIZE_MAX + PROTO_PULSAR_FRAME_PADDING,
-    LINK_FRAME_MAX = 64 << 20  // lists of topics are long
-};
 
 // The shortest interval at which a shard is told that the client lives.
 #define HEARD_NS (RT_NS_PER_S / 4)
@@ -293,7 +289,8 @@ static void introduce(const struct front_client *client, struct front_link *link
 static struct front_link *link_to(struct front_client *client, unsigned shard) {
     static const struct rt_stream_options options = {.framing = RT_FRAMES_MEASURED,
                                                      .measure = measure,
-                                                     .frame_size_max = LINK_FRAME_MAX,
+                                                     .frame_size_max = PROTO_PULSAR_FRAME_LIMIT,
+                                                     .out_bytes_max = BROKER_CLIENT_OUTPUT_MAX,
                                                      .out_high_bytes = OUT_HIGH_BYTES,
                                                      .frame_timeout_ms = RT_NO_TIMEOUT,
                                                      .stall_timeout_ms = RT_NO_TIMEOUT};
@@ -377,10 +374,13 @@ static const struct rt_conn_events client_events = {.name = "pulsar",
 
 void front_client_accept(struct front_worker *worker, struct rt_incoming *incoming,
                          const char *network) {
-    static const struct rt_stream_options options = {.framing = RT_FRAMES_MEASURED,
-                                                     .measure = measure,
-                                                     .frame_size_max = CLIENT_FRAME_MAX,
-                                                     .out_high_bytes = OUT_HIGH_BYTES};
+    const struct rt_stream_options options = {
+        .framing = RT_FRAMES_MEASURED,
+        .measure = measure,
+        .frame_size_max =
+            PREFIX_SIZE + broker_client_frame_size_max(worker->front->listener->service->config),
+        .out_bytes_max = BROKER_CLIENT_OUTPUT_MAX,
+        .out_high_bytes = OUT_HIGH_BYTES};
     unsigned shard_count = worker->front->shard_count;
     struct front_client *client =
         rt_alloc_zero(1, sizeof(*client) + shard_count * sizeof(client->links[0]));
