@@ -61,7 +61,7 @@ Test(runtime_account, heavy_ones_whose_memory_comes_back_end_up_with_equal_parts
         (void)fill(&second, light);
     }
     cr_expect_leq(first.bytes + second.bytes, LIMIT);
-    cr_expect(first.bytes > LIMIT * 0.45 && second.bytes > LIMIT * 0.45);
+    cr_expect(first.bytes > LIMIT / 20 * 9 && second.bytes > LIMIT / 20 * 9);
     rt_charge_end(&first);
     rt_charge_end(&second);
     end();
