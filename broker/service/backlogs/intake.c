@@ -234,9 +234,13 @@ static void entry_unpack(struct broker_backlog *self, const struct read_entry *e
     charge_update(self);
 }
 
-// Without memory the entries go back, since they may be what takes it.
+// Without memory the entries go back. Their own bytes do not count, or they would never fit.
 static bool may_unpack(struct broker_backlog *self, const struct read_entry *entry) {
-    if (!entry->may_expand || self->intake.unpacking.decoder || backlog_may_read(self)) return true;
+    if (!entry->may_expand || self->intake.unpacking.decoder) return true;
+    const struct rt_budget *budget = backlog_budget(self);
+    if (rt_budget_used(budget) <= rt_budget_room(budget) / 4 * 3 + 2 * self->intake.bytes ||
+        backlog_may_read(self))
+        return true;
     backlog_intake_release(self);
     return false;
 }

@@ -478,13 +478,20 @@ static struct memory_page *page_choose(struct memory_backlog *memory) {
     return paging->wants_head && head ? head->page : NULL;
 }
 
+// Publishes that wait for this queue may be what takes the memory, and only a read lets them go on.
+static bool may_read(const struct memory_backlog *memory) {
+    const struct rt_budget *flight = memory->tenant->budgets[AMQP_POOL_FLIGHT];
+    return !rt_budget_is_tight(flight) ||
+           (memory_first(&memory->arriving) && rt_budget_used(flight) < rt_budget_room(flight));
+}
+
 static void on_memory(struct rt_account_wait *wait);
 
 static void read_advance(struct memory_backlog *memory) {
     struct memory_paging *paging = &memory->paging;
     struct memory_page *page = page_choose(memory);
     if (!page || paging->reading || rt_timer_is_armed(&paging->read_pause)) return;
-    if (amqp_tenant_is_tight(memory->tenant, AMQP_POOL_FLIGHT))
+    if (!may_read(memory))
         return rt_account_await_memory(memory->tenant->account, memory->server->loop,
                                        &paging->read_wait, on_memory);
     amqp_tenant_charge(memory->tenant, AMQP_POOL_FLIGHT, page->footprint);

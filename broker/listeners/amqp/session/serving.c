@@ -43,8 +43,8 @@ static void heartbeat_send(struct amqp_conn *conn) {
 }
 
 static void silence_check(struct amqp_conn *conn) {
-    bool is_unread = conn->net.is_paused || rt_account_is_waiting(&conn->net.stream.wait) ||
-                     (conn->tenant && amqp_tenant_is_tight(conn->tenant, AMQP_POOL_FLIGHT));
+    bool is_unread = conn->net.is_paused || conn->net.stream.parked ||
+                     rt_account_is_waiting(&conn->net.stream.wait);
     if (is_unread || conn->heard_bytes != conn->net.stream.stats.in_bytes)
         conn->heard_ns = amqp_conn_now(conn);
     conn->heard_bytes = conn->net.stream.stats.in_bytes;

@@ -176,11 +176,13 @@ static void on_memory(struct rt_account_wait *wait) {
     }
 }
 
-// The output is a copy of the message, which many connections may get at once.
+// The output is a copy of the message, which many connections may get at once. The message
+// itself may be what makes the memory tight, so it does not count.
 static bool output_has_memory(struct amqp_subscriber *subscriber, size_t size) {
     struct amqp_conn *conn = subscriber->channel->conn;
-    if (size <= AMQP_LARGE_BYTES || !amqp_tenant_is_tight(conn->tenant, AMQP_POOL_FLIGHT))
-        return true;
+    const struct rt_budget *flight = conn->tenant->budgets[AMQP_POOL_FLIGHT];
+    if (size <= AMQP_LARGE_BYTES) return true;
+    if (rt_budget_used(flight) <= rt_budget_room(flight) / 4 * 3 + size + size / 4) return true;
     subscriber->awaits_memory = true;
     rt_account_await_memory(conn->tenant->account, conn->server->loop, &conn->memory_wait,
                             on_memory);
