@@ -96,6 +96,10 @@ static void header_offer(struct real_nng_relay *relay) {
     if (relay->is_logged_in ? is_small || !rt_budget_is_tight(budget_of(relay))
                             : is_small && !relay->undelivered_bytes)
         return header_pass(relay);
+    // A reservation is granted whatever its size, and `message_size_max` may exceed the memory.
+    if (!relay->is_logged_in && !relay->undelivered_bytes &&
+        bytes > rt_budget_room(budget_of(relay)) / 4)
+        return rt_conn_close(&relay->peer.conn, RT_ETOOBIG);
     rt_conn_pause(&relay->peer.conn);
     if (relay->is_logged_in)
         rt_account_await_memory(relay->account, relay->peer.conn.loop, &relay->room, on_room);
