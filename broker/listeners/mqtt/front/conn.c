@@ -89,6 +89,7 @@ static void stream_finish(struct mqtt_conn *conn) {
 }
 
 static void open_time_out(struct mqtt_conn *conn) {
+    if (mqtt_conn_is_parked(conn)) return mqtt_conn_become(conn, MQTT_CONN_OPEN);
     mqtt_count(conn->front->server, MQTT_STATISTIC_KEEP_ALIVE_TIMEOUTS, 1);
     mqtt_conn_end(conn, PROTO_MQTT_KEEP_ALIVE_TIMEOUT, NULL);
 }

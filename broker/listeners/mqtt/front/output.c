@@ -7,13 +7,8 @@
 enum { ALIASES_MAX = 32, ALIASED_NAME_MAX = 256 };
 enum { ALIAS_GROWTH_MAX = 5 };  // the property, and one more byte in each of two lengths
 
-static void output_begin(struct mqtt_conn *conn) {
-    if (!rt_conn_queued_bytes(&conn->net.stream)) conn->output_ns = rt_loop_now(conn->front->loop);
-}
-
 static void answer_send(struct mqtt_conn *conn, struct rt_bytes packet) {
     if (!packet.size) return;
-    output_begin(conn);
     if (rt_conn_is_full(&conn->net.stream)) conn->unread_bytes += (uint32_t)packet.size;
     if (conn->websocket) mqtt_websocket_begin_frame(conn, packet.size);
     rt_conn_send(&conn->net.stream, packet);
@@ -91,9 +86,13 @@ static bool must_shed(const struct mqtt_conn *conn) {
            rt_budget_used(budget) > (size_t)conn->front->settings->buffer_bytes;
 }
 
-bool mqtt_output_is_older(const struct mqtt_conn *conn, uint64_t age_ms) {
-    return rt_loop_now(conn->front->loop) - conn->output_ns >= age_ms * RT_NS_PER_MS &&
-           rt_conn_queued_bytes(&conn->net.stream);
+bool mqtt_output_is_older(struct mqtt_conn *conn, uint64_t age_ms) {
+    const struct rt_conn *stream = &conn->net.stream;
+    if (stream->stats.out_bytes >= conn->output_end) {
+        conn->output_ns = rt_loop_now(conn->front->loop);
+        conn->output_end = stream->stats.out_bytes + rt_conn_queued_bytes(stream);
+    }
+    return rt_loop_now(conn->front->loop) - conn->output_ns >= age_ms * RT_NS_PER_MS;
 }
 
 bool mqtt_output_delivery(struct mqtt_conn *conn, const struct mqtt_delivery *delivery) {
@@ -117,7 +116,6 @@ bool mqtt_output_delivery(struct mqtt_conn *conn, const struct mqtt_delivery *de
         alias_use(conn, &publish);
         size = proto_mqtt_delivery_size(&publish, conn->version);
     }
-    output_begin(conn);
     publish_send(conn, &publish, size);
     mqtt_front_count(front, &front->sent);
     return true;

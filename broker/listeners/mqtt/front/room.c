@@ -93,6 +93,7 @@ static void sweep(struct mqtt_room *room) {
     room->sweep_ns = rt_loop_now(room->front->loop) + SWEEP_GAP_MS * RT_NS_PER_MS;
     rt_list_each_safe (node, &room->reserving) {
         struct mqtt_conn *conn = rt_container_of(node, struct mqtt_conn, reserving);
+        if (mqtt_conn_is_parked(conn)) conn->since_ns = rt_loop_now(room->front->loop);
         if (!rt_list_is_linked(&conn->waiting) && is_older(conn, SILENCE_MS))
             conn_evict(conn, "the client has stopped within a packet, and others wait for memory");
     }

@@ -85,7 +85,6 @@ static void on_full(struct rt_conn *stream) {
 static void on_drained(struct rt_conn *stream) {
     struct mqtt_conn *conn = conn_of(stream);
     conn->unread_bytes = 0;
-    conn->output_ns = rt_loop_now(conn->front->loop);
     if (conn->channel) mqtt_channel_set_blocked(conn->channel, false);
     mqtt_conn_steer(conn);
 }

@@ -88,7 +88,8 @@ struct mqtt_conn {
     struct rt_timer timer;
     uint64_t since_ns;       // of the state; while OPEN, of the last packet
     const char *end_reason;  // static; with `end_code` while FINISHING
-    uint64_t output_ns;      // since when it has had output queued without a break
+    // At `output_ns` its queued output ended at `output_end` in the stream.
+    uint64_t output_ns, output_end;
     uint32_t reserved_bytes, input_bytes, alias_bytes;  // that are charged, like the next
     uint32_t state_bytes;                               // 0: it has not entered its room
     uint32_t unanswered;                                // requests
@@ -122,6 +123,11 @@ static inline void mqtt_conn_keep(struct mqtt_conn *conn, struct rt_bytes bytes)
         input->data = rt_realloc(input->data, input->capacity);
     }
     rt_buf_append(input, bytes);
+}
+
+// The stream itself reads nothing, since the tenant lacks memory or time.
+static inline bool mqtt_conn_is_parked(const struct mqtt_conn *conn) {
+    return rt_account_is_waiting(&conn->net.stream.wait);
 }
 
 // The memory in flight of its namespace's tenant.

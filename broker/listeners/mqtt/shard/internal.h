@@ -52,7 +52,7 @@ struct mqtt_served_space {
 
     struct mqtt_usage sessions, inboxes;  // state
     size_t attachment_bytes;              // a part of `sessions`
-    bool lacks_state;                     // at the last charge
+    bool inboxes_are_full;                // beyond their reserve and the tenant's share
     // In flight: held requests, queued messages of QoS 0, and deliveries on their way to a front.
     struct mqtt_usage requests, transients, sent;
     size_t sent_bytes;  // also those that are not charged yet

@@ -18,11 +18,16 @@ enum {
 
 // STATE
 
+static size_t inboxes_reserve(const struct mqtt_served_space *served) {
+    return INBOX_RESERVES * mqtt_reserve_bytes(&served->inboxes, served->engine->shard->count);
+}
+
 void mqtt_space_charge(struct mqtt_served_space *served) {
     const struct mqtt_space *space = served->space;
     mqtt_usage_set(&served->sessions, mqtt_space_memory_bytes(space) + served->attachment_bytes);
     mqtt_usage_set(&served->inboxes, space->inbox_bytes);
-    served->lacks_state = !rt_budget_admits(served->inboxes.budget, MQTT_USAGE_STEP);
+    served->inboxes_are_full = space->inbox_bytes > inboxes_reserve(served) &&
+                               !rt_budget_admits(served->inboxes.budget, MQTT_USAGE_STEP);
 }
 
 bool mqtt_space_admits(struct mqtt_served_space *served, size_t more) {
@@ -34,21 +39,19 @@ bool mqtt_space_admits(struct mqtt_served_space *served, size_t more) {
 
 // What each inbox of the shard may take when its tenant has no memory left.
 static size_t inbox_reserve(const struct mqtt_served_space *served) {
-    const struct mqtt_engine *engine = served->engine;
-    return INBOX_RESERVES * mqtt_reserve_bytes(&served->inboxes, engine->shard->count) /
-           mqtt_greater(1, engine->sessions.filled_inboxes);
+    return inboxes_reserve(served) / mqtt_greater(1, served->engine->sessions.filled_inboxes);
 }
 
 bool mqtt_session_lacks_memory(const struct mqtt_session *session) {
     const struct mqtt_served_space *served = session->space->served;
     const struct mqtt_inbox *inbox = &session->inbox;
-    if (!served->lacks_state) return false;
+    if (!served->inboxes_are_full) return false;
     return mqtt_inbox_memory_bytes(inbox) + (size_t)inbox->count * MQTT_PAYLOAD_BYTES >
            inbox_reserve(served);
 }
 
 uint32_t mqtt_attachment_window(const struct mqtt_attachment *conn) {
-    if (!conn->served->lacks_state) return conn->window;
+    if (!conn->served->inboxes_are_full) return conn->window;
     uint64_t items = mqtt_greater(WINDOW_MIN, inbox_reserve(conn->served) / ITEM_BYTES);
     return (uint32_t)mqtt_lesser(conn->window, items);
 }
