@@ -104,10 +104,13 @@ void mqtt_attachment_deliver(struct mqtt_attachment *conn, uint64_t key,
                              const struct mqtt_delivery *delivery) {
     struct mqtt_served_space *served = conn->served;
     const struct mqtt_message *message = delivery->message;
-    bool is_shared =
-        key && key == served->sent_key && message->payload.size > MQTT_COPIED_PAYLOAD_MAX;
+    uint64_t now_ns = rt_loop_now(served->sent_timer.loop);
+    // Links and fronts share a payload only within a turn.
+    bool is_shared = message->payload.size > MQTT_COPIED_PAYLOAD_MAX && key &&
+                     key == served->sent_key && now_ns == served->sent_turn_ns;
     mqtt_peer_deliver(conn->peer, key, delivery);
     served->sent_key = key;
+    served->sent_turn_ns = now_ns;
     served->sent_bytes += DELIVERY_BYTES + message->topic.size + message->properties.size +
                           delivery->identifier_count * sizeof(uint32_t) +
                           (is_shared ? 0 : message->payload.size);
