@@ -1,12 +1,8 @@
 #include "broker/listeners/mqtt/core/memory.h"
 
-enum { STANDARD_BUDGET_BYTES = 256 << 20 };
+#include "broker/service/identity/space_account.h"
 
-struct rt_account *mqtt_account_get(const struct rt_loop *loop, struct rt_bytes space) {
-    const uint8_t *slash = space.size ? memchr(space.data, '/', space.size) : NULL;
-    if (slash) space.size = (size_t)(slash - space.data);
-    return rt_account_get(rt_loop_machine(loop), space);
-}
+enum { STANDARD_BUDGET_BYTES = 256 << 20 };
 
 size_t mqtt_buffer_size(const struct rt_loop *loop, size_t standard) {
     uint64_t budget = rt_flight_budget(loop, NULL)->limit_bytes;
@@ -16,15 +12,13 @@ size_t mqtt_buffer_size(const struct rt_loop *loop, size_t standard) {
     return (size_t)(standard * budget / STANDARD_BUDGET_BYTES);
 }
 
-void mqtt_usage_open_flight(struct mqtt_usage *usage, const struct rt_loop *loop,
-                            struct rt_bytes space) {
-    struct rt_account *account = mqtt_account_get(loop, space);
+void mqtt_usage_open_flight(struct mqtt_usage *usage, struct rt_loop *loop, struct rt_bytes space) {
+    struct rt_account *account = broker_space_account(loop, space);
     *usage = (struct mqtt_usage){.account = account, .budget = rt_flight_budget(loop, account)};
 }
 
-void mqtt_usage_open_state(struct mqtt_usage *usage, const struct rt_loop *loop,
-                           struct rt_bytes space) {
-    struct rt_account *account = mqtt_account_get(loop, space);
+void mqtt_usage_open_state(struct mqtt_usage *usage, struct rt_loop *loop, struct rt_bytes space) {
+    struct rt_account *account = broker_space_account(loop, space);
     *usage = (struct mqtt_usage){.account = account, .budget = rt_state_budget(loop, account)};
 }
 

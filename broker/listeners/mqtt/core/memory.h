@@ -4,9 +4,6 @@
 
 #include "runtime/account.h"
 
-// `space` is "tenant/namespace". The caller drops the result.
-struct rt_account *mqtt_account_get(const struct rt_loop *loop, struct rt_bytes space);
-
 // The memory of an allocation. The allocator has four size classes for each power of two.
 static inline size_t mqtt_resident_size(size_t size) {
     size_t step = size <= 128 ? 16 : (size_t)1 << (61 - __builtin_clzll(size - 1));
@@ -29,10 +26,9 @@ struct mqtt_usage {
     struct rt_charge charge;
 };
 
-void mqtt_usage_open_flight(struct mqtt_usage *usage, const struct rt_loop *loop,
-                            struct rt_bytes space);
-void mqtt_usage_open_state(struct mqtt_usage *usage, const struct rt_loop *loop,
-                           struct rt_bytes space);
+// `space` is "tenant/namespace".
+void mqtt_usage_open_flight(struct mqtt_usage *usage, struct rt_loop *loop, struct rt_bytes space);
+void mqtt_usage_open_state(struct mqtt_usage *usage, struct rt_loop *loop, struct rt_bytes space);
 void mqtt_usage_close(struct mqtt_usage *usage);
 
 // These never refuse.

@@ -3,6 +3,7 @@
 
 #include "broker/listeners/mqtt/feed/state.h"
 #include "broker/listeners/mqtt/rules/conversion.h"
+#include "broker/service/identity/space_account.h"
 
 // TOPICS
 
@@ -158,7 +159,7 @@ struct mqtt_feed *mqtt_feed_of(struct mqtt_shard *shard, struct rt_bytes space) 
     feed = RT_NEW(struct mqtt_feed);
     feed->feeds = feeds;
     feed->shard = shard;
-    feed->account = mqtt_account_get(shard->loop, space);
+    feed->account = broker_space_account(shard->loop, space);
     feed->dependents_version = 1;
     rt_buf_append(&feed->hold_name, RT_BYTES_LITERAL(MQTT_PRODUCER_PREFIX));
     rt_buf_append(&feed->hold_name, space);
