@@ -36,10 +36,6 @@ void kafka_question_ask(struct kafka_question *question, const struct proto_kafk
     broker_retried_call_start(question->server->service, &question->call);
 }
 
-void kafka_question_abandon(struct kafka_question *question) {
-    broker_retried_call_abandon(&question->call);
-}
-
 const void *kafka_question_read(struct broker_remote_request *request,
                                 const struct proto_kafka_table *table, struct rt_arena *arena) {
     const struct broker_refusal *refusal = NULL;

@@ -24,7 +24,6 @@ struct kafka_question {
 // `table` NULL: the call has no bytes.
 void kafka_question_ask(struct kafka_question *question, const struct proto_kafka_table *table,
                         const void *value);
-void kafka_question_abandon(struct kafka_question *question);  // also if it is zeroed or has ended
 
 struct rt_bytes kafka_question_encode(const struct proto_kafka_table *table, const void *value,
                                       struct rt_arena *arena);
