@@ -140,15 +140,18 @@ static void fill_an_inbox(void) {
     check(scene_subscribe(away, "t/#", 1) == 1);
     scene_leave(away, DEVICE_DISCONNECTS);
     state_take(STATE_BYTES);
-    check(publish_all(publisher, (struct device_message){.qos = 1}, COUNT) == COUNT);
+    unsigned accepted = publish_all(publisher, (struct device_message){.qos = 1}, COUNT);
+    check(accepted > 1000);
     check(scene_subscribe(publisher, "other", 1) == 1);  // answered when all are routed
+    cluster_pass_ms(1000);
+    check(scene_publish(publisher, "t/0", "refused", 1) == PROTO_MQTT_QUOTA_EXCEEDED);
     check(scene_connect(away));
-    unsigned number = number_receive(away);
-    check(number > 0 && number < COUNT - 1000);
-    while (++number < COUNT) check(number_receive(away) == number);
+    for (unsigned number = 0; number < accepted; number++) check(number_receive(away) == number);
+    check(scene_publish(publisher, "t/0", "room again", 1) == 0);
+    scene_expect(away, "room again");
 }
 
-Test(mqtt_memory, an_inbox_keeps_its_newest_messages_within_the_reserve,
+Test(mqtt_memory, full_inboxes_refuse_publishes_and_keep_accepted_ones,
      .description = TEST_SEEDED) {
     tell(1, fill_an_inbox);
 }

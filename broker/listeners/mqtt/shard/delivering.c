@@ -75,14 +75,13 @@ static bool exceeds_share(const struct mqtt_engine *engine, const struct mqtt_se
                           uint32_t waiting) {
     const struct mqtt_space *space = session->space;
     uint64_t budget = (uint64_t)engine->settings->shard_messages_max;
-    return (space->counts.items > budget && waiting > budget / space->filled_inboxes) ||
-           mqtt_session_lacks_memory(session);
+    return space->counts.items > budget && waiting > budget / space->filled_inboxes;
 }
 
 void mqtt_delivering_trim(struct mqtt_engine *engine, struct mqtt_session *session) {
     const struct mqtt_settings *settings = engine->settings;
     const struct mqtt_inbox *inbox = &session->inbox;
-    uint32_t window = session->attachment ? mqtt_attachment_window(session->attachment) : 0;
+    uint32_t window = session->attachment ? session->attachment->window : 0;
     if (inbox->count <= window + 1) return;
     uint32_t oldest = (uint32_t)mqtt_greater(window, count_possibly_sent(inbox));
     for (unsigned drops = 0; drops < DROPS_MAX && inbox->count > oldest + 1; drops++) {

@@ -97,6 +97,7 @@ struct mqtt_attachment {
     struct mqtt_publish intents;   // of the session's earlier connections
     bool awaits_intents;
     bool is_subscribing;
+    uint8_t spared_publishes;  // that were admitted while the inboxes were full
     bool has_disconnect;
     struct mqtt_disconnect disconnect;
 
@@ -145,7 +146,8 @@ void mqtt_space_memory_close(struct mqtt_served_space *served);
 void mqtt_space_charge(struct mqtt_served_space *served);  // what the stored sessions have now
 // Whether sessions, wills and subscriptions may take `more` bytes.
 bool mqtt_space_admits(struct mqtt_served_space *served, size_t more);
-bool mqtt_session_lacks_memory(const struct mqtt_session *session);  // its inbox must not grow
+// Whether the inboxes have room for a new message of QoS 1 or 2. A refusal is counted and logged.
+bool mqtt_attachment_admits_publish(struct mqtt_attachment *conn);
 // The window for the inbox, which is smaller while the tenant has no memory left.
 uint32_t mqtt_attachment_window(const struct mqtt_attachment *conn);
 void mqtt_attachment_await_memory(struct mqtt_attachment *conn);  // wakes it after a few ms

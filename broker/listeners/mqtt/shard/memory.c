@@ -4,7 +4,8 @@
 
 enum {
     ITEM_BYTES = MQTT_PAYLOAD_BYTES + sizeof(struct mqtt_inbox_item),
-    INBOX_RESERVES = 4,  // dropping a message is the last resort, so inboxes have a larger reserve
+    INBOX_RESERVES = 4,  // full inboxes stop all publishers, so they have a larger reserve
+    SPARED_PUBLISHES_MAX = 100,
     WINDOW_MIN = 4,
     SENT_STEP_BYTES = 64 << 10,
     SENT_HOLD_MS = 20,  // until a front in this process has charged the output itself
@@ -42,12 +43,22 @@ static size_t inbox_reserve(const struct mqtt_served_space *served) {
     return inboxes_reserve(served) / mqtt_greater(1, served->engine->sessions.filled_inboxes);
 }
 
-bool mqtt_session_lacks_memory(const struct mqtt_session *session) {
-    const struct mqtt_served_space *served = session->space->served;
-    const struct mqtt_inbox *inbox = &session->inbox;
-    if (!served->inboxes_are_full) return false;
-    return mqtt_inbox_memory_bytes(inbox) + (size_t)inbox->count * MQTT_PAYLOAD_BYTES >
-           inbox_reserve(served);
+bool mqtt_attachment_admits_publish(struct mqtt_attachment *conn) {
+    struct mqtt_served_space *served = conn->served;
+    if (served->inboxes_are_full) mqtt_space_charge(served);  // the tenant may have room again
+    if (!served->inboxes_are_full) return true;
+    // Before MQTT 5 a refusal ends the connection. A device that repeats its publishes after each
+    // CONNECT would then never empty its inbox.
+    if (conn->version < PROTO_MQTT_V5 && conn->session->inbox.count &&
+        conn->spared_publishes < SPARED_PUBLISHES_MAX) {
+        conn->spared_publishes++;
+        return true;
+    }
+    rt_budget_count_refusal(served->inboxes.budget);
+    mqtt_session_warn(conn->session,
+                      "publish refused: the tenant's memory is used up, and sessions have too many "
+                      "waiting messages");
+    return false;
 }
 
 uint32_t mqtt_attachment_window(const struct mqtt_attachment *conn) {

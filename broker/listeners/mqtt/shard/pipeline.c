@@ -79,10 +79,17 @@ static void publish_exactly_once(struct request *request, const struct mqtt_mess
     request->mark = mqtt_shard_mark(conn->engine->shard);
 }
 
+static bool exceeds_quota(const struct request *request, const struct mqtt_message *message) {
+    struct mqtt_attachment *conn = request->conn;
+    if (message->qos == 2 && mqtt_session_has_received(conn->session, request->packet_id))
+        return false;
+    return broker_tenant_uses_full_storage(&conn->tenant) ||
+           (message->qos && !mqtt_attachment_admits_publish(conn));
+}
+
 static void publish_start(struct request *request, const struct mqtt_message *message) {
     struct mqtt_attachment *conn = request->conn;
-    if (broker_tenant_uses_full_storage(&conn->tenant) &&
-        !(message->qos == 2 && mqtt_session_has_received(conn->session, request->packet_id))) {
+    if (exceeds_quota(request, message)) {
         request->code = PROTO_MQTT_QUOTA_EXCEEDED;
     } else if (message->qos == 2) {
         publish_exactly_once(request, message);
