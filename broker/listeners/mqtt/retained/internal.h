@@ -21,8 +21,7 @@ struct mqtt_retained_space {
     struct mqtt_retained_index index;
     uint64_t count;                          // without deletions
     uint64_t message_bytes, deletion_bytes;  // of memory
-    uint64_t *allowances;    // by shard, in bytes; NULL: no device has published a retained message
-    uint64_t ceiling_bytes;  // of `message_bytes`, while the tenant has no memory left; 0: not set
+    uint64_t *allowances;  // by shard, in bytes; NULL: no device has published a retained message
     struct mqtt_usage topics;  // state
     struct mqtt_usage pages;   // in flight: those that are being answered or fetched
     size_t answer_count;       // that have selected their messages, and are not sent yet

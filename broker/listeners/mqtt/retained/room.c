@@ -5,7 +5,7 @@
 // it asks whether the topic has room, and gets a share of the free memory as its new allowance.
 //
 // New topics are also refused while the tenant has no memory left. Messages that are stored already
-// then get some slack, which is larger than all allowances together.
+// have been acknowledged, so they are retained nevertheless.
 //
 // A call has MQTT_QUESTION_OF_ROOM, the namespace and the topic. The answer has one byte that says
 // whether there is room, and the allowance as a varint.
@@ -19,7 +19,6 @@ enum {
     ALLOWANCES_DIVISOR = 4,  // all allowances together are this part of the free memory
     DELETIONS_DIVISOR = 4,   // deletions may take this part of the limit, in addition to it
     STORED_FACTOR = 2,       // messages that are stored already may take this multiple of the limit
-    SLACK_RESERVES = 2,
     RETRY_MS = 200,
     ANSWER_BYTES_MAX = 16
 };
@@ -61,15 +60,8 @@ static void lack_report(const struct mqtt_retained_space *space, enum mqtt_stati
 
 // THE SHARD OF THE TOPIC
 
-static void ceiling_raise(struct mqtt_retained_space *space) {
-    space->ceiling_bytes = space->message_bytes + SLACK_RESERVES * reserve_of(space);
-}
-
 bool mqtt_retained_admit(struct mqtt_retained_space *space, struct rt_bytes topic) {
-    uint64_t limit = STORED_FACTOR * limit_of(space);
-    if (!space->ceiling_bytes || tenant_has_room(space)) ceiling_raise(space);
-    if (topic_fits(space, topic, limit < space->ceiling_bytes ? limit : space->ceiling_bytes))
-        return true;
+    if (topic_fits(space, topic, STORED_FACTOR * limit_of(space))) return true;
     lack_report(space, MQTT_STATISTIC_RETAINED_DROPPED, "stored message was not retained");
     return false;
 }
@@ -103,7 +95,6 @@ static void answer_send(struct mqtt_feed_wait *wait) {
     uint8_t bytes[ANSWER_BYTES_MAX];
     struct rt_writer w = rt_writer_over(bytes, sizeof(bytes));
     bool fits = topic_fits(space, self->topic, limit);
-    if (limit) ceiling_raise(space);
     if (!limit && !fits) rt_budget_count_refusal(space->topics.budget);
     rt_write_u8(&w, fits);
     rt_write_varint(&w, allowance_from(space, used < limit ? limit - used : 0));
