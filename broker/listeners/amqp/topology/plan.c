@@ -10,6 +10,9 @@ enum { BINDINGS_WITH_QUEUE_MAX = 16, ARENA_CHUNK_SIZE = 512 };
 
 // Room that a new record needs in the budget. Few records take more.
 enum { RECORD_BYTES = 4096 };
+// So much of each record does not count for AMQP_VHOST_BYTES_MAX, which would otherwise end
+// ordinary records long before AMQP_VHOST_RECORDS_MAX.
+enum { USUAL_RECORD_BYTES = 1024 };
 
 struct planner {
     struct amqp_plan *plan;
@@ -62,14 +65,15 @@ static enum proto_amqp_code record_create(const struct planner *self,
     const struct amqp_model *model = self->model;
     enum broker_folder_verb verb =
         is_ephemeral ? BROKER_FOLDER_CREATE_EPHEMERAL : BROKER_FOLDER_CREATE;
-    if (HASH_COUNT(model->items) >= AMQP_VHOST_RECORDS_MAX ||
-        model->resident_size >= AMQP_VHOST_BYTES_MAX ||
+    const size_t count = HASH_COUNT(model->items);
+    if (count >= AMQP_VHOST_RECORDS_MAX ||
+        model->resident_size >= AMQP_VHOST_BYTES_MAX + count * USUAL_RECORD_BYTES ||
         (record->kind == AMQP_RECORD_POLICY && model->policy_count >= AMQP_VHOST_POLICIES_MAX))
-        return proto_amqp_error_set(
-            self->subject.error, PROTO_AMQP_PRECONDITION_FAILED,
-            "a limit in vhost '%s' is reached: %d definitions, %d MiB of memory, or %d policies",
-            model->name, AMQP_VHOST_RECORDS_MAX, AMQP_VHOST_BYTES_MAX >> 20,
-            AMQP_VHOST_POLICIES_MAX);
+        return proto_amqp_error_set(self->subject.error, PROTO_AMQP_PRECONDITION_FAILED,
+                                    "a limit in vhost '%s' is reached: %d definitions, %d MiB of "
+                                    "large ones, or %d policies",
+                                    model->name, AMQP_VHOST_RECORDS_MAX, AMQP_VHOST_BYTES_MAX >> 20,
+                                    AMQP_VHOST_POLICIES_MAX);
     if (model->budget && !rt_budget_admits(model->budget, (size_t)model->copies * RECORD_BYTES)) {
         rt_budget_count_refusal(model->budget);
         return proto_amqp_error_set(
