@@ -10,6 +10,7 @@
 #include "runtime/cgroup.h"
 #include "runtime/config/config_memory.h"
 #include "runtime/host.h"
+#include "runtime/machine.h"
 
 // The write cache doubles for a moment when the load changes between small and large entries.
 static const struct rt_memory_key bookie_keys[] = {
@@ -28,6 +29,15 @@ static struct rt_memory_plan plan_begin(void) {
     return (struct rt_memory_plan){.limit_bytes = rt_host_memory_usable(&host)};
 }
 
+// A server without the caches of a bookie and a metadata server has more memory for state.
+static uint64_t spare_bytes(uint64_t limit_bytes) {
+    return rt_memory_share(limit_bytes, 128 << 20);
+}
+
+void cli_size_state_without_storage(struct rt_machine *machine) {
+    machine->state_budget.limit_bytes += spare_bytes(plan_begin().limit_bytes);
+}
+
 // The default size of entries fits into the shares. A larger one is held several times beyond them:
 // as it is received, as an entry, in the caches, and while it is written or converted.
 static void entry_size_add(struct rt_memory_plan *plan, const char *key, uint64_t size) {
@@ -41,8 +51,8 @@ static void entry_size_add(struct rt_memory_plan *plan, const char *key, uint64_
 // Most of the broker's keys limit parts of the machine's two pools (runtime/account.h), and then
 // only the pools count towards the sum.
 static void broker_fit(struct broker_config *config, const struct rt_config_source *source,
-                       uint64_t flight, struct rt_memory_plan *plan) {
-    const uint64_t state = rt_memory_for_state(plan->limit_bytes);
+                       uint64_t flight, uint64_t spare, struct rt_memory_plan *plan) {
+    const uint64_t state = rt_memory_for_state(plan->limit_bytes) + spare;
     const struct rt_memory_key keys[] = {
         {"geminga.compactionKeyBytes", .pool_bytes = state},
         {"geminga.roleMemoryBytes", .pool_bytes = state},
@@ -96,7 +106,7 @@ void cli_size_broker(struct broker_config *config, const struct rt_config_source
                      struct rt_config_report *report) {
     struct rt_memory_plan plan = plan_begin();
     plan.bytes = rt_memory_share(plan.limit_bytes, RT_HOST_BUDGET_BYTES);
-    broker_fit(config, source, plan.bytes, &plan);
+    broker_fit(config, source, plan.bytes, spare_bytes(plan.limit_bytes), &plan);
     rt_memory_plan_finish(&plan, report);
 }
 
@@ -123,7 +133,7 @@ void cli_size_standalone(struct standalone_config *config, struct broker_config 
                                             .environment = source->environment};
     struct rt_memory_plan plan = plan_begin();
     rt_config_fit_memory(&standalone_options, config, source, own, &plan);
-    broker_fit(broker, &shared, config->memory_bytes, &plan);
+    broker_fit(broker, &shared, config->memory_bytes, 0, &plan);
     rt_config_fit_memory(&bookie_options, bookie, &shared, of_bookies, &plan);
     frame_size_raise(bookie, broker->message_size_max > broker->entry_size_max
                                  ? broker->message_size_max

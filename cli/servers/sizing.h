@@ -8,6 +8,7 @@
 struct bookie_values;
 struct broker_config;
 struct meta_zoo_values;
+struct rt_machine;
 struct standalone_config;
 
 void cli_size_bookie(struct bookie_values *values, const struct rt_config_source *source,
@@ -20,5 +21,8 @@ void cli_size_meta(struct meta_zoo_values *values, const struct rt_config_source
 void cli_size_standalone(struct standalone_config *config, struct broker_config *broker,
                          struct bookie_values *bookie, const struct rt_config_source *source,
                          struct rt_config_report *report);
+
+// Enlarges the budget of state of a broker, proxy or gateway. The machine has no account yet.
+void cli_size_state_without_storage(struct rt_machine *machine);
 
 #endif

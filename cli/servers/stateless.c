@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "broker/config/config.h"
+#include "cli/servers/sizing.h"
 #include "runtime/address.h"
 #include "runtime/host.h"
 #include "runtime/latch.h"
@@ -118,6 +119,7 @@ static rt_err run(struct process *p, const struct rt_config_source *source) {
                                             .log = p->log};
     err = rt_real_open(&machine, &p->machine, &p->why);
     if (err) return err;
+    cli_size_state_without_storage(p->machine);
     if (cli_is_rehearsal(source))
         cli_print_report(p->server->name, &p->report);
     else
