@@ -26,3 +26,4 @@ gem_bench(broker SOURCES bench_broker.c bench_client.c DEPENDS gem_proto gem_run
 add_dependencies(bench_pulsar bench_broker)
 gem_bench(instructions SOURCES bench_client.c bench_instructions.c DEPENDS gem_runtime)
 gem_bench(filters SOURCES bench_client.c bench_filters.c DEPENDS gem_runtime)
+gem_bench(neighbours SOURCES bench_client.c bench_neighbours.c DEPENDS gem_runtime)

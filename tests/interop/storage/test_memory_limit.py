@@ -16,19 +16,12 @@ from kazoo.client import KazooClient
 
 from tests.interop.support.bookies import Cluster
 from tests.interop.support.brokers import Address, Broker
+from tests.interop.support.memory_groups import MemoryGroup
 from tests.interop.support.servers import Ensemble, program, wait_until
 
 LIMIT_MIB = 256
 BACKLOG_MIB = int(os.environ.get("GEMINGA_BACKLOG_MIB", "400"))
 TOPICS, PATIENCE_S = 16, 900
-
-
-def own_group():
-    """The directory of this process's group, and the names of its files: limit, statistics of anonymous memory."""
-    lines = dict(line.split(":", 2)[1:] for line in Path("/proc/self/cgroup").read_text().splitlines())
-    if "memory" in lines:
-        return Path(f"/sys/fs/cgroup/memory{lines['memory']}"), "memory.limit_in_bytes", "total_rss"
-    return Path(f"/sys/fs/cgroup{lines.get('', '')}"), "memory.max", "anon"
 
 
 def is_sanitized():
@@ -39,7 +32,6 @@ class MemoryLimitTest(unittest.TestCase):
     def setUp(self):
         if is_sanitized():
             self.skipTest("sanitizers need much more memory")
-        self.parent, self.limit_file, self.anonymous = own_group()
         self.groups, self.peaks = {}, {}
         own = tempfile.TemporaryDirectory(prefix="limit-")
         self.addCleanup(own.cleanup)
@@ -47,16 +39,14 @@ class MemoryLimitTest(unittest.TestCase):
 
     def confined(self, name):
         """A program that is Geminga in a new control group with the limit."""
-        group = self.parent / f"geminga-{os.getpid()}-{name}"
         try:
-            group.mkdir()
-            self.addCleanup(group.rmdir)
-            (group / self.limit_file).write_text(str(LIMIT_MIB << 20))
+            group = MemoryGroup(name, LIMIT_MIB)
+            self.addCleanup(group.remove)
         except OSError as error:
             self.skipTest(f"no control group can be made: {error}")
         self.groups[name] = group
         script = self.folder / name
-        script.write_text(f"#!/bin/sh\necho $$ >'{group}/cgroup.procs' && exec '{program()}' \"$@\"\n")
+        script.write_text(f"#!/bin/sh\n{group.entering} && exec '{program()}' \"$@\"\n")
         script.chmod(0o755)
         return str(script)
 
@@ -68,8 +58,7 @@ class MemoryLimitTest(unittest.TestCase):
         def watch():
             while not ended.wait(0.05):
                 for name, group in self.groups.items():
-                    figures = dict(line.split() for line in (group / "memory.stat").read_text().splitlines())
-                    self.peaks[name] = max(self.peaks.get(name, 0), int(figures[self.anonymous]) >> 20)
+                    self.peaks[name] = max(self.peaks.get(name, 0), group.anonymous_mib())
 
         ended = threading.Event()
         watcher = threading.Thread(target=watch)
