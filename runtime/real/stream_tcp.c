@@ -67,11 +67,16 @@ rt_err real_tcp_err(int code) {
     return code == EPIPE ? RT_ERESET : rt_err_from_errno(code);
 }
 
+// The kernel would queue up to 4 MiB for a peer that does not read. That counts for the server's
+// control group, and no budget sees it. Bytes in flight are not limited by this.
+enum { UNSENT_BYTES_MAX = 256 << 10 };
+
 int real_tcp_socket(int family, bool keepalive) {
-    int on = 1, alive = keepalive;
+    int on = 1, alive = keepalive, unsent_max = UNSENT_BYTES_MAX;
     int fd = socket(family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, IPPROTO_TCP);
     if (fd < 0) return -1;
     setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof(on));
+    setsockopt(fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &unsent_max, sizeof(unsent_max));
     if (alive) setsockopt(fd, SOL_SOCKET, SO_KEEPALIVE, &alive, sizeof(alive));
     return fd;
 }
