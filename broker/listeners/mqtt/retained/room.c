@@ -67,8 +67,7 @@ bool mqtt_retained_admit(struct mqtt_retained_space *space, struct rt_bytes topi
 }
 
 bool mqtt_retained_has_room_for_deletion(const struct mqtt_retained_space *space) {
-    return space->deletion_bytes < limit_of(space) / DELETIONS_DIVISOR &&
-           (space->deletion_bytes < reserve_of(space) || !rt_budget_is_tight(space->topics.budget));
+    return space->deletion_bytes < limit_of(space) / DELETIONS_DIVISOR;
 }
 
 struct room_answer {
