@@ -165,6 +165,7 @@ struct broker_config {
     uint64_t websocket_idle_ms;     // webSocketSessionIdleTimeoutMillis
     int64_t websockets_max;         // geminga.maxWebSockets
     int64_t expanded_max;           // geminga.maxExpandedMessageSize
+    int64_t state_bytes;            // geminga.stateBytes; 0: it follows the machine
     int64_t role_memory_bytes;      // geminga.roleMemoryBytes; 0: no limit
     int64_t consumer_metadata_max;  // maxConsumerMetadataSize
     bool exposes_entry_metadata;    // exposingBrokerEntryMetadataToClientEnabled

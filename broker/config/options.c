@@ -388,6 +388,9 @@ static const struct rt_option options[] = {
     SIZE_IN(1, "geminga.roleMemoryBytes", role_memory_bytes, "128M", 0, INT64_MAX, FIXED,
             "Memory for the producers, consumers, unacknowledged messages and lists of topics of "
             "one role on each loop. Superusers have no limit. 0 is no limit."),
+    SIZE_IN(1, "geminga.stateBytes", state_bytes, "0", 0, INT64_MAX / 4, FIXED,
+            "Memory for the topics, sessions and other state of all clients, beyond which new ones "
+            "are refused. 0 follows the memory of the machine or pod."),
     INT("maxConsumerMetadataSize", consumer_metadata_max, "1024", 0, INT32_MAX, FIXED,
         "Maximum size of the properties of a consumer, in bytes. One with more is refused."),
 

@@ -287,7 +287,7 @@ static rt_err run(struct process *p, const struct rt_config_source *source) {
     machine.log = p->log;
     if (!err) err = rt_real_open(&machine, &p->machine, why);
     if (err) return err;
-    cli_size_state_without_storage(p->machine);
+    cli_size_state(p->machine, &p->config, false);
     if (cli_is_rehearsal(source)) {
         struct broker_auth *auth = NULL;
         cli_print_report(command_name, &p->report);

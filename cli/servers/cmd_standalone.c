@@ -330,6 +330,7 @@ static rt_err machine_run(struct process *p, struct rt_why *why) {
                                       .log = p->log};
     rt_err err = rt_real_open(&options, &p->machine, why);
     if (err) return rt_why_prefix(why, err, "machine");
+    cli_size_state(p->machine, &p->broker, true);
     p->machine_metrics = rt_machine_metrics_new(p->machine);
     p->process_metrics = rt_process_metrics_new(p->machine->metrics, cli_version());
     err = node_open(p, why);

@@ -34,8 +34,12 @@ static uint64_t spare_bytes(uint64_t limit_bytes) {
     return rt_memory_share(limit_bytes, 128 << 20);
 }
 
-void cli_size_state_without_storage(struct rt_machine *machine) {
-    machine->state_budget.limit_bytes += spare_bytes(plan_begin().limit_bytes);
+void cli_size_state(struct rt_machine *machine, const struct broker_config *config,
+                    bool has_storage) {
+    if (config->state_bytes)
+        machine->state_budget.limit_bytes = (size_t)config->state_bytes;
+    else if (!has_storage)
+        machine->state_budget.limit_bytes += spare_bytes(plan_begin().limit_bytes);
 }
 
 // The default size of entries fits into the shares. A larger one is held several times beyond them:
@@ -52,8 +56,10 @@ static void entry_size_add(struct rt_memory_plan *plan, const char *key, uint64_
 // only the pools count towards the sum.
 static void broker_fit(struct broker_config *config, const struct rt_config_source *source,
                        uint64_t flight, uint64_t spare, struct rt_memory_plan *plan) {
-    const uint64_t state = rt_memory_for_state(plan->limit_bytes) + spare;
+    const uint64_t state = config->state_bytes ? (uint64_t)config->state_bytes
+                                               : rt_memory_for_state(plan->limit_bytes) + spare;
     const struct rt_memory_key keys[] = {
+        {"geminga.stateBytes", .times = 1},
         {"geminga.compactionKeyBytes", .pool_bytes = state},
         {"geminga.roleMemoryBytes", .pool_bytes = state},
         {"geminga.maxEntrySize", .times = 0},
@@ -76,7 +82,9 @@ static void broker_fit(struct broker_config *config, const struct rt_config_sour
     else
         entry_size_add(plan, "geminga.maxEntrySize", config->entry_size_max);
     // The least for state, and the input before logins.
-    plan->bytes += rt_memory_share(plan->limit_bytes, RT_HOST_BUDGET_BYTES) + flight / 8;
+    if (!config->state_bytes)
+        plan->bytes += rt_memory_share(plan->limit_bytes, RT_HOST_BUDGET_BYTES);
+    plan->bytes += flight / 8;
 }
 
 static void server_size(const struct rt_option_table *table, void *config,

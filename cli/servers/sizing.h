@@ -22,7 +22,9 @@ void cli_size_standalone(struct standalone_config *config, struct broker_config 
                          struct bookie_values *bookie, const struct rt_config_source *source,
                          struct rt_config_report *report);
 
-// Enlarges the budget of state of a broker, proxy or gateway. The machine has no account yet.
-void cli_size_state_without_storage(struct rt_machine *machine);
+// Sets the machine's budget of state, before it has an account. `has_storage`: the process runs a
+// bookie and a metadata server, too.
+void cli_size_state(struct rt_machine *machine, const struct broker_config *config,
+                    bool has_storage);
 
 #endif

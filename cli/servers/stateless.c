@@ -119,7 +119,7 @@ static rt_err run(struct process *p, const struct rt_config_source *source) {
                                             .log = p->log};
     err = rt_real_open(&machine, &p->machine, &p->why);
     if (err) return err;
-    cli_size_state_without_storage(p->machine);
+    cli_size_state(p->machine, p->config, false);
     if (cli_is_rehearsal(source))
         cli_print_report(p->server->name, &p->report);
     else

@@ -196,5 +196,16 @@ class Limits(unittest.TestCase):
         self.assertEqual(idle[0].recv(1), b"")
 
 
+class StateLimit(unittest.TestCase):
+    def test_a_tenant_that_has_filled_the_configured_state_leaves_room_for_another(self):
+        with Teams(("geminga.stateBytes=1M",)) as server, contextlib.closing(Peer(server.port, "red")) as red:
+            name = fields(f6=b"n" * 4000)
+            while red.ask(red.subscribing("persistent://red/space/t", "s", SHARED, name))[0] == SUCCESS:
+                self.assertLess(red.number, 300)
+            self.assertGreater(red.number, 100)
+            with contextlib.closing(Peer(server.port, "blue")) as blue:
+                blue.subscribe("persistent://blue/space/t", "s")
+
+
 if __name__ == "__main__":
     unittest.main()
