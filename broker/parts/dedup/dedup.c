@@ -4,6 +4,7 @@
 
 #include "broker/parts/replication/replication.h"
 #include "broker/topic/topic.h"
+#include "runtime/accounts/quota.h"
 #include "runtime/log.h"
 
 enum { READ_COUNT = 100, READ_BYTES = 1 << 20, AGAIN_MS = 1000 };
@@ -194,9 +195,13 @@ static void dedup_look_after(struct broker_part *part) {
 }
 
 static bool dedup_trims(struct broker_part *part, uint64_t *consumed) {
-    const struct broker_dedup *self = dedup_of(part);
+    struct broker_dedup *self = dedup_of(part);
     // A snapshot that could not be read yet may need the entries.
     if (self->state == BROKER_DEDUP_FAILED || self->state == BROKER_DEDUP_OPENING) return false;
+    // A tenant at its limit cannot wait minutes for the next snapshot.
+    if (self->state == BROKER_DEDUP_ON && self->saved < *consumed &&
+        rt_quota_is_reached(part->topic->account, RT_QUOTA_STORED_BYTES))
+        snapshot(self);
     if (self->cursor && self->kept < *consumed) *consumed = self->kept;
     return true;
 }

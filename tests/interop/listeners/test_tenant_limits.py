@@ -121,6 +121,7 @@ class OneBroker(unittest.TestCase):
                 client.send(Message(b""))
 
     def test_stored_bytes(self):
+        self.server.ask("POST", "namespaces/full/space/deduplication", True)  # which keeps entries until a snapshot
         senders = [self.client(protocol, "full/space/a") for protocol in PROTOCOLS]
         for sender in senders:
             sender.send(Message(b"small", b"a/"))
