@@ -10,7 +10,7 @@ from tests.interop.support.servers import wait_until
 
 REPLY_TO = "amq.rabbitmq.reply-to"
 PUBLISH = method_frame(1, "basic.publish")
-MESSAGE_MAX = 5 << 20
+MESSAGE_MAX = 16 << 20
 
 
 class ChannelsTest(AmqpCase):

@@ -9,7 +9,7 @@ from tests.interop.support.amqp_wire import unique
 
 QUEUE_BYTES = 4096
 CONFIG = (f"geminga.amqpMaxMemoryQueueBytes={QUEUE_BYTES}",)
-BODY_MAX = 5 << 20
+BODY_MAX = 16 << 20
 
 
 class UnstoredTest(AmqpCase):
@@ -99,6 +99,6 @@ class UnstoredTest(AmqpCase):
             channel.declare(self.queue)
             channel.publish("", self.queue, body, headers={"name": "x" * 200})
             self.assertTrue([message.body for message in channel.drain(self.queue)] == [body])
-            with self.refused(406, "maxMessageSize"):
+            with self.refused(406, "geminga.amqpMaxMessageBytes"):
                 channel.publish("", self.queue, body + b"x")
                 channel.sync()
