@@ -173,6 +173,9 @@ static const struct admin_parameter_text texts[] = {
     // CLUSTERS AND TENANTS
     {"--admin-roles", 0, "ROLES", "alice,bob",
      "Roles that administer the tenant, separated by commas."},
+    {"--topics", "set-limits", "N", "500", "Most persistent topics, partitions and stored queues."},
+    {"--connections", "set-limits", "N", "2000", "Most connections of clients, on all brokers."},
+    {"--stored-bytes", "set-limits", "SIZE", "100G", "Most bytes of entries, without replicas."},
     {"--all", "clusters delete", 0, 0, "Also delete all tenants, namespaces and topics."},
     {"--allowed-clusters", 0, "CLUSTERS", 0,
      "Clusters that the tenant may use, separated by commas."},

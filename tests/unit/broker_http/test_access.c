@@ -97,10 +97,12 @@ static const char *const superuser_routes[] = {
     "GET /admin/v2/tenants/:tenant",
     "POST /admin/v2/tenants/:tenant",
     "PUT /admin/v2/tenants/:tenant",
+    "POST /admin/v2/tenants/:tenant/limits",
     "* /api/v1/bookie/*",
     NULL};
 
 static const char *const manage_routes[] = {
+    "GET /admin/v2/tenants/:tenant/limits",
     "GET /admin/v3/amqp/:tenant/:namespace/definitions",
     "POST /admin/v3/amqp/:tenant/:namespace/definitions",
     "GET /admin/v3/amqp/:tenant/:namespace/overview",
