@@ -12,7 +12,7 @@ static bool is_limit(const json_t *value) {
 }
 
 struct broker_tenant_amounts broker_tenant_limits_read(const json_t *record) {
-    struct broker_tenant_amounts limits;
+    struct broker_tenant_amounts limits = {{0}};
     for (size_t kind = 0; kind < RT_QUOTA_KINDS; kind++) {
         const json_t *value = json_object_get(json_object_get(record, member), names[kind]);
         limits.of[kind] = is_limit(value) ? json_integer_value(value) : RT_QUOTA_NONE;

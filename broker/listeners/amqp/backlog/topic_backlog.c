@@ -110,10 +110,12 @@ static enum broker_backlog_attempt attempt_of(const struct amqp_publish_origin *
 static void topic_append(struct amqp_backlog *backlog, const struct amqp_message *message,
                          const struct amqp_publish_origin *origin) {
     const struct topic_backlog *self = self_of(backlog);
-    const struct amqp_append append = {
-        .origin = {origin->publisher, origin->identity, attempt_of(origin)},
-        .sequence = origin->sequence,
-        .tag = self->outlet ? amqp_outlet_add(self->outlet, message) : NULL};
+    const struct amqp_append append = {.origin = {.publisher = origin->publisher,
+                                                  .identity = origin->identity,
+                                                  .attempt = attempt_of(origin)},
+                                       .sequence = origin->sequence,
+                                       .tag = self->outlet ? amqp_outlet_add(self->outlet, message)
+                                                           : NULL};
     amqp_store_append(&self->store, message, &append);
 }
 
