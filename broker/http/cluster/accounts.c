@@ -10,8 +10,8 @@
 
 enum { JSON_ACCOUNTS_MAX = 5 };
 
-// There may be a role for each device, and its name is no business of those who read metrics. So
-// all roles are one row, with the empty name.
+// There may be a role for each device, and metrics must not reveal its name.
+// So all roles are one row, with the empty name.
 struct accounts {
     struct rt_arena arena;
     struct rt_buf rows;  // struct rt_account_stats

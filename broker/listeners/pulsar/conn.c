@@ -9,7 +9,7 @@
 
 // Limits of the messages that are being appended for one connection. Above them the connection is
 // not read. Once the total of a tenant's connections exceeds the ALL_ limits, each of them gets
-// only a small share, so that clients that send little do not wait for those that send as much as
+// only a small share, so that clients that send little do not wait for clients that send as much as
 // they can.
 enum {
     PENDING_HIGH = 1000,  // maxPendingPublishRequestsPerConnection

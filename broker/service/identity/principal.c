@@ -59,7 +59,7 @@ static void on_expired(struct broker_expiry *expiry) {
     principal->lost(principal, BROKER_ACCESS_EXPIRED, NULL);
 }
 
-// LOGGING IN. The client's credentials are checked, and then those that a proxy has passed on.
+// LOGGING IN. The client's credentials are checked, then the credentials that a proxy passes on.
 
 struct broker_login_attempt {
     struct broker_principal *principal;

@@ -18,7 +18,7 @@ static struct broker_tenant_query *query_of(struct rt_list *link) {
     return rt_container_of(link, struct broker_tenant_query, link);
 }
 
-// Claims of topics are not part of the use: the measurement has found those that were created.
+// Claims of topics are not part of the use: the measurement has found the created topics.
 static void queries_answer(struct meter_tenant *tenant, rt_err err) {
     rt_list_each_safe (node, &tenant->meter->answering) {
         struct broker_tenant_query *query = query_of(node);

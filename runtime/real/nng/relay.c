@@ -167,7 +167,7 @@ static void header_take(struct real_nng_relay *relay, struct rt_bytes header) {
     header_offer(relay);
 }
 
-// A peer with valid credentials then does not wait for room among those that have none.
+// A peer with valid credentials then does not wait for room among peers that have none.
 static void head_take(struct real_nng_relay *relay, struct rt_bytes head) {
     rt_buf_append(&relay->head, head);
     relay->awaits_head = false;

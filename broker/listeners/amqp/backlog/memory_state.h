@@ -105,7 +105,7 @@ void amqp_paging_stop(struct memory_backlog *memory);
 bool amqp_paging_has_room(const struct memory_backlog *memory, size_t footprint);
 void amqp_paging_add(struct memory_backlog *memory, struct kept_message *kept);  // charges it
 void amqp_paging_free_message(struct memory_backlog *memory, struct kept_message *kept);
-// Called after appends, also those that wait. It may begin to write.
+// Called after appends, also after appends that wait. It may begin to write a page.
 void amqp_paging_check(struct memory_backlog *memory);
 // Returns whether the head has its message. Otherwise a step follows when it has.
 bool amqp_paging_load_head(struct memory_backlog *memory, const struct kept_message *head);

@@ -205,7 +205,7 @@ static bool is_worth_writing(const struct amqp_tenant *tenant, size_t bytes) {
     return bytes >= WORTH_WRITING_BYTES || bytes > unwritten_max(tenant);
 }
 
-// Queues that get no more messages make room, too: those that have at least the mean size.
+// Queues that get no more messages make room, too, if they have at least the mean size.
 static void on_review(struct rt_timer *timer) {
     struct amqp_tenant *tenant = rt_container_of(timer, struct amqp_tenant, queues.review);
     if (!is_worth_writing(tenant, tenant->queues.unwritten_bytes)) return;

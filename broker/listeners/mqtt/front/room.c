@@ -141,7 +141,7 @@ static void on_check(struct rt_timer *timer) {
     rt_timer_after(timer, CHECK_GAP_MS * RT_NS_PER_MS);
 }
 
-// A connection goes behind those that wait already. The last packets of a closed one never wait.
+// Waiting connections come first. The last packets of a closed connection never wait.
 static bool may_go_on(struct mqtt_conn *conn, enum mqtt_wait reason) {
     struct mqtt_room *room = room_of(conn);
     bool is_next = conn == room->resumed || rt_list_is_empty(&room->waiting[reason]);

@@ -23,7 +23,7 @@ struct mqtt_retained_space {
     uint64_t message_bytes, deletion_bytes;  // of memory
     uint64_t *allowances;  // by shard, in bytes; NULL: no device has published a retained message
     struct mqtt_usage topics;  // state
-    struct mqtt_usage pages;   // in flight: those that are being answered or fetched
+    struct mqtt_usage pages;   // in flight: pages that are being answered or fetched
     size_t answer_count;       // that have selected their messages, and are not sent yet
     struct mqtt_rules_watch watch;
 

@@ -55,7 +55,7 @@ struct mqtt_served_space {
     bool inboxes_are_full;                // beyond their reserve and the tenant's share
     // In flight: held requests, queued messages of QoS 0, and deliveries on their way to a front.
     struct mqtt_usage requests, transients, sent;
-    size_t sent_bytes;                // also those that are not charged yet
+    size_t sent_bytes;                // with the bytes that are not charged yet
     uint64_t sent_key, sent_turn_ns;  // of the last delivery
     uint64_t step_ns;                 // of the last charge
     struct rt_timer sent_timer, memory_timer;
