@@ -26,6 +26,8 @@ struct client_options {
     // With TLS every connection goes to this proxy, pulsar+ssl://host:port, which finds the broker
     // by the server name in the handshake; NULL: none.
     const char *sni_proxy_url;
+    // Every connection goes to this stream address, whatever the URLs say; borrowed; NULL: none.
+    const char *only_address;
     const char *token;              // NULL: no authentication
     const char *auth_method;        // ["token"] "basic": `token` is "user:password"
     const char *listener_name;      // advertised listener of the brokers; NULL: the default

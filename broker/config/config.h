@@ -94,6 +94,14 @@ struct broker_config {
         char *ledger_servers;  // NULL: those of `metadata`, with their chroot
         char *ledgers_root;    // NULL: /ledgers
     } locations;
+    // No options: what the command that runs the broker has prepared. Borrowed; each may be NULL.
+    struct broker_config_process {
+        const char *secrets;      // of broker/auth/own_login.h, with commas
+        bool shares_secrets;      // they are those of geminga.brokerSecretFile
+        const char *own_address;  // in-process address at which a standalone connects to itself
+        // Names the ports that are open without a login. It belongs to the first loop.
+        const struct rt_buf *open_ports;
+    } process;
     char *listeners, *internal_listener;
     char *binds, *trusted_proxies;  // bindAddresses, geminga.trustedProxyNetworks
     bool reads_proxy_header, web_reads_proxy_header, web_reads_forwarded_for;
@@ -205,6 +213,7 @@ struct broker_config {
         struct managed_batching coordinator_log, ack_log;
     } transactions;
     char *client_auth_plugin, *client_auth_params;
+    char *broker_secret_file, *first_users_file;
     bool client_tls, client_tls_verifies_host;
     char *client_tls_ca, *client_tls_cert, *client_tls_key;
     char *client_tls_versions, *client_tls_ciphers;

@@ -9,7 +9,7 @@
 #include "broker/config/config.h"
 #include "runtime/address.h"
 
-enum { BROKER_BINDS_MAX = 16, BROKER_PORTS_MAX = BROKER_BINDS_MAX + 2 };
+enum { BROKER_BINDS_MAX = 16, BROKER_PORTS_MAX = BROKER_BINDS_MAX + 3 };
 
 struct broker_port_plan {
     const char *address;  // "tcp://0.0.0.0:6650"

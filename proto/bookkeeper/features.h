@@ -10,7 +10,9 @@
 // The bookie may have lost entries, and has not yet copied them from other replicas. It removes the
 // property when it has.
 #define PROTO_BOOKIE_IN_DOUBT "geminga.inDoubt"
-// The only one with a value: the bookie's nettyMaxFrameSizeBytes, in decimal.
+// Names the bookie's ports that need no login, as text for people. Missing: there are none.
+#define PROTO_BOOKIE_OPEN_PORTS "geminga.openPorts"
+// The bookie's nettyMaxFrameSizeBytes, in decimal.
 #define PROTO_BOOKIE_FRAME_SIZE "geminga.maxFrameSize"
 
 static inline bool proto_bookie_info_has(const struct proto_bookie_info *info, const char *key) {

@@ -16,6 +16,9 @@ struct replication_cluster_data {
     const char *listener;       // advertised listener; NULL: the default
     const char *sni_proxy_url;  // proxyServiceUrl if proxyProtocol is SNI; otherwise NULL
     const char *auth_plugin, *auth_params;  // as in client/credentials.h; NULL: none
+    // For the broker's own cluster: broker_own_secret, and the address of a standalone, which is
+    // borrowed from the configuration. NULL: none.
+    const char *secret, *only_address;
     // The credentials of an open client of this cluster, which its owner may set; borrowed.
     struct client_credentials *credentials;
     struct rt_tls tls;
@@ -35,6 +38,10 @@ RT_CHECK
 rt_err replication_cluster_data_own(const char *url, const char *url_tls,
                                     const struct broker_config *config, struct rt_arena *arena,
                                     struct replication_cluster_data *data, struct rt_why *why);
+
+// Lets `data`, which describes the broker's own cluster, use the broker's own login.
+void replication_cluster_data_log_in(struct replication_cluster_data *data,
+                                     const struct broker_config *config, struct rt_arena *arena);
 
 // Every client that connects within its cluster starts from these options, which borrow from
 // `data`. It may shorten the keep-alive interval down to 3 s: a broker that does not read a

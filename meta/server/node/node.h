@@ -16,7 +16,9 @@ struct meta_node;
 struct meta_node_options {
     const struct meta_zoo_config *config;  // borrowed until the node is freed
     const char *version;
-    bool no_admin;  // set by standalone, which has its own HTTP server
+    bool no_admin;           // set by standalone, which has its own HTTP server
+    const char *listen;      // in place of clientPort: an in-process address; NULL: none
+    const char *open_ports;  // as in struct meta_server_options
     // For tests; 0: the default.
     unsigned planted_bugs;
     size_t log_segment_bytes;

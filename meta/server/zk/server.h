@@ -49,6 +49,8 @@ struct meta_server_options {
     const char *version;      // of geminga
     uint64_t server_id;
     struct rt_damage_log *damage;  // for `hlth`; may be NULL
+    const char
+        *open_ports;  // for `hlth`: names the ports that need no login; borrowed; may be NULL
 };
 
 // The ZooKeeper version reported by srvr, stat and envi, which kazoo and other clients parse.
