@@ -16,6 +16,7 @@
 #include "meta/client/records.h"
 
 struct broker_auth;
+struct broker_tables;
 
 // Reads key files, which blocks; without keys `machine` may be NULL. `config` is borrowed.
 // RT_EINVAL, RT_EUNSUPPORTED: `why` names the
@@ -28,6 +29,8 @@ rt_err broker_auth_open(struct rt_machine *machine, const struct broker_config *
 void broker_auth_start(struct broker_auth *auth);
 void broker_auth_stop(struct broker_auth *auth, struct rt_task *stopped);
 void broker_auth_close(struct broker_auth *auth);
+// The server starts them (tables/tables.h), and broker_auth_stop stops them.
+struct broker_tables *broker_auth_tables(const struct broker_auth *auth);
 
 // What a client presents to prove its role.
 struct broker_credentials {

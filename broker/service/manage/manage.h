@@ -78,6 +78,11 @@ enum broker_manage_action {
     BROKER_MANAGE_READ_USERS,
     BROKER_MANAGE_CHANGE_USER,  // `key` (its name), `value` (such an object; null deletes)
 
+    // `value` (an array of edits), `is_dry_run` -> `value`: their results. See table_edits.h.
+    BROKER_MANAGE_EDIT_USERS,
+    BROKER_MANAGE_EDIT_RULES,   // the same in `tenant`, `space`
+    BROKER_MANAGE_EDIT_QUOTAS,  // the same
+
     // -> `value`: an array of all "tenant/namespace". It needs a superuser or `is_permitted`.
     BROKER_MANAGE_LIST_NAMESPACES,
     BROKER_MANAGE_CREATE_NAMESPACE,  // `tenant`, `space`
@@ -123,6 +128,7 @@ struct broker_manage_request {
     bool is_forced;   // deletes the topic although it has clients or is replicated
     bool is_global;   // the policy is that for all clusters
     bool is_applied;  // without a policy of the topic, gets that of the namespace or the broker
+    bool is_dry_run;  // gives the results, and changes nothing
     void (*done)(struct broker_manage_request *request);  // called once, in a later turn
 
     // For the admin API over HTTP.
