@@ -8,18 +8,35 @@
 #define GEMINGA_BROKER_ROLES_H
 
 #include "runtime/arena.h"
+#include "runtime/ip.h"
 
 enum { BROKER_ROLE_LIST_SIZE_MAX = 8 << 10 };  // A list has to fit into a header of HTTP.
 
+// Returns the address of "host:port" or of a bare address. For NULL and other texts it is zeroed.
+static inline struct rt_ip broker_host_of(const char *peer) {
+    struct rt_endpoint endpoint;
+    if (!peer) return (struct rt_ip){0};
+    bool is_valid = rt_endpoint_parse(rt_bytes_of(peer), &endpoint) ||
+                    rt_ip_parse(rt_bytes_of(peer), &endpoint.ip);
+    return is_valid ? endpoint.ip : (struct rt_ip){0};
+}
+
+static inline bool broker_host_is_known(const struct rt_ip *host) {
+    return memcmp(host, &(struct rt_ip){0}, sizeof(*host)) != 0;
+}
+
+// What decides a client's rights beside its role, and goes wherever the role goes.
 struct broker_role_lists {
     const char *client;
     const char *proxy;  // This list is that of a proxy which acts for the client.
+    // The client's address. Zeroed: unknown, so an ACL with a host matches only if it denies.
+    struct rt_ip host;
 };
 
 static inline struct broker_role_lists broker_role_lists_copy(struct rt_arena *arena,
                                                               struct broker_role_lists lists) {
     return (struct broker_role_lists){rt_arena_optional_text(arena, lists.client),
-                                      rt_arena_optional_text(arena, lists.proxy)};
+                                      rt_arena_optional_text(arena, lists.proxy), lists.host};
 }
 
 // Moves `*list` behind its first role. Returns false if it has none, or is NULL.

@@ -2,6 +2,7 @@
 #ifndef GEMINGA_BROKER_AUTH_GRANTS_H
 #define GEMINGA_BROKER_AUTH_GRANTS_H
 
+#include "broker/auth/rules/question.h"
 #include "broker/json.h"
 #include "broker/names.h"
 
@@ -28,6 +29,9 @@ struct broker_access_request {
     bool changes_all;
     // Without `topic`: the permission on any one topic of the namespace is enough.
     bool accepts_any_topic;
+    // What rules are asked. The members above say what a grant has to give.
+    struct broker_question question;
+    bool asks_only_denials;  // it is permitted unless a rule denies it
 };
 
 // Cursors of the broker. To move or delete one drops messages for other roles or clusters.
@@ -37,6 +41,12 @@ bool broker_cursor_is_internal(struct rt_bytes subscription);
 void broker_grants_index(json_t *record);
 // `tenant`, `space`: the records of /admin/policies; NULL: the record does not exist.
 bool broker_grants_allow(const json_t *tenant, const json_t *space, const char *role,
+                         const struct broker_access_request *request);
+
+bool broker_grants_name_administrator(const json_t *tenant, const char *role);
+// Whether the limits that hold for every permission let the role through: those of subscriptions,
+// and that a permission on a namespace does not reach its system topics.
+bool broker_grants_admit(const json_t *space, const char *role,
                          const struct broker_access_request *request);
 
 #endif

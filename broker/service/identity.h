@@ -11,7 +11,7 @@
 #ifndef GEMINGA_BROKER_SERVICE_IDENTITY_H
 #define GEMINGA_BROKER_SERVICE_IDENTITY_H
 
-#include "broker/auth/grants.h"
+#include "broker/auth/rules/ruling.h"
 #include "broker/roles.h"
 #include "broker/service/identity/expiry.h"
 #include "broker/service/identity/logins.h"
@@ -111,8 +111,11 @@ void broker_principal_stop(struct broker_principal *principal);
 // Its grants have ended, and what was charged to it is released. Checks may still be under way.
 void broker_principal_fini(struct broker_principal *principal);
 
-// Whether the principal needs no permissions, so that none can be revoked.
+// Whether the principal needs no permissions now. A user of the store may cease to be a superuser,
+// so for an action that lasts it holds a grant like any other role.
 bool broker_principal_is_superuser(const struct broker_principal *principal);
+// Whether it is a superuser by the configuration, so that no permission can be revoked.
+bool broker_principal_needs_no_grants(const struct broker_principal *principal);
 // Whether it may publish messages of other clusters (geminga.replicatorRoles).
 bool broker_principal_may_replicate(const struct broker_principal *principal);
 bool broker_service_authenticates(const struct broker_service *service);
@@ -129,6 +132,11 @@ struct broker_access {
     // wants created; "": none.
     struct rt_bytes subscription;
     bool accepts_any_topic;  // the permission on any one topic of `space` is enough
+    // What rules are asked (broker/auth/rules/question.h). The members above say what a grant has
+    // to give if no rule decides.
+    struct broker_question question;
+    bool asks_only_denials;  // it is permitted unless a rule denies it, as for a copy of messages
+    bool is_quiet;           // a refusal is no denial for the audit log, as when a list is filtered
 };
 // Returns `space`, or the same of `topic`.
 static inline struct rt_bytes broker_access_space(const struct broker_access *access) {
@@ -159,8 +167,27 @@ bool broker_permission_also_allows(const struct broker_permission *permission,
 // `done` is not called, and the struct may be freed at once. Harmless if no check is under way.
 void broker_permission_abandon(struct broker_permission *permission);
 
+// What the rules alone say, at once and without records. The ruling is valid in this turn, and its
+// verdict until broker_rules_generation changes. A superuser gets BROKER_RULES_ALLOW.
+struct broker_ruling broker_principal_ruling(const struct broker_principal *principal,
+                                             const struct broker_access *access);
+// The rules of a namespace for one role, for broker_rules_ask. They are valid as long as the
+// generation. After an error nothing is known.
+RT_CHECK
+rt_err broker_rules_subject(const struct broker_service *service, struct rt_bytes space,
+                            struct rt_bytes role, struct broker_subject *subject);
+// By the configuration or as a user of the cluster. `list` is as in broker/roles.h, or NULL.
+bool broker_role_is_superuser(const struct broker_service *service, const char *role,
+                              const char *list);
+uint64_t broker_rules_generation(const struct broker_service *service);
+// Writes a denial to the audit log, for a listener that has refused by a ruling. Checks and revoked
+// grants do so themselves.
+void broker_denial_audit(const struct broker_principal *principal,
+                         const struct broker_access *access);
+
 // GRANTS. After a change of the tenant's or the namespace's record, all grants in the namespace are
-// checked again; nothing is checked per message. While the records cannot be read, grants last.
+// checked again, and after a change of rules or superusers those that it can affect. Nothing is
+// checked per message. While the records cannot be read, grants last.
 
 struct broker_grant {  // zeroed at first
     // Called instead of the principal's `lost` if it is set. The grant has ended, and may be freed.
@@ -169,7 +196,7 @@ struct broker_grant {  // zeroed at first
 };
 // Called when the permitted action has begun; `access` names a topic or a namespace. A permission
 // that was taken away since its check is noticed, too. Never calls back before it returns. Replaces
-// what the grant watched before, and does nothing else for a superuser.
+// what the grant watched before, and does nothing else if the principal needs no grants.
 void broker_grant_watch(struct broker_grant *grant, struct broker_principal *principal,
                         const struct broker_access *access);
 void broker_grant_end(struct broker_grant *grant);  // harmless if it watches nothing

@@ -36,10 +36,11 @@ static void role_lists_free(struct broker_role_lists lists) {
 void broker_principal_set_role_lists(struct broker_principal *principal,
                                      struct broker_role_lists lists) {
     const struct broker_role_lists former = principal->lists;
+    principal->lists.host = lists.host;
     if (is_same_text(former.client, lists.client) && is_same_text(former.proxy, lists.proxy))
         return;
-    principal->lists =
-        (struct broker_role_lists){optional_copy(lists.client), optional_copy(lists.proxy)};
+    principal->lists = (struct broker_role_lists){optional_copy(lists.client),
+                                                  optional_copy(lists.proxy), lists.host};
     role_lists_free(former);
     if (principal->has_grants) grant_watch_recheck(principal);
 }
@@ -88,8 +89,9 @@ static rt_err renewal_accept(const struct broker_login_attempt *attempt,
     if (broker_principal_is_superuser(principal) &&
         !broker_auth_is_superuser(principal->service->auth, principal->role, identity->role_list))
         return rt_why_set(why, RT_ERESET, "the new token has no role of a superuser");
-    broker_principal_set_role_lists(
-        principal, (struct broker_role_lists){identity->role_list, principal->lists.proxy});
+    broker_principal_set_role_lists(principal, (struct broker_role_lists){identity->role_list,
+                                                                          principal->lists.proxy,
+                                                                          principal->lists.host});
     identity_accept(attempt, identity);
     return RT_OK;
 }
@@ -114,8 +116,9 @@ static rt_err login_accept(const struct broker_login_attempt *attempt,
                      : RT_OK;
     if (err) return err;
     broker_principal_assume(principal, identity->role, attempt->proxy);
+    const struct rt_ip host = broker_host_of(attempt->proxy ? NULL : attempt->login.peer);
     broker_principal_set_role_lists(
-        principal, (struct broker_role_lists){identity->role_list, attempt->proxy_list});
+        principal, (struct broker_role_lists){identity->role_list, attempt->proxy_list, host});
     // A proxy that keeps its client's credentials to itself cannot pass on new ones.
     principal->can_renew =
         attempt->login.can_renew && (!attempt->proxy || broker_auth_checks_original(auth));

@@ -1,0 +1,16 @@
+// The lines of Mosquitto's ACL file. Pure.
+#ifndef GEMINGA_BROKER_AUTH_RULES_MOSQUITTO_H
+#define GEMINGA_BROKER_AUTH_RULES_MOSQUITTO_H
+
+#include "broker/auth/rules/ruling.h"
+
+// `is_pattern`: the line belongs to "User:*". RT_EINVAL: `why` is for the client.
+RT_CHECK
+rt_err broker_mosquitto_check(const struct broker_mosquitto_line *line, bool is_pattern,
+                              struct rt_why *why);
+
+// For questions with BROKER_ON_MQTT.
+struct broker_ruling broker_mosquitto_ask(const struct broker_subject *subject,
+                                          const struct broker_question *question);
+
+#endif

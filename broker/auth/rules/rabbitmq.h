@@ -1,0 +1,17 @@
+// RabbitMQ's permissions and topic permissions. Pure.
+#ifndef GEMINGA_BROKER_AUTH_RULES_RABBITMQ_H
+#define GEMINGA_BROKER_AUTH_RULES_RABBITMQ_H
+
+#include "broker/auth/rules/ruling.h"
+
+// Checks the expressions, whose texts end with a NUL, and sets `compiled`. All loops match with it
+// at the same time. RT_EINVAL: `why` is for the client, and nothing has to be freed.
+RT_CHECK
+rt_err broker_rabbitmq_compile(struct broker_rabbitmq_permission *permission, struct rt_why *why);
+void broker_rabbitmq_free(struct broker_rabbitmq_permission *permission);  // also if not compiled
+
+// For questions on a vhost, a queue, an exchange or a routing key.
+struct broker_ruling broker_rabbitmq_ask(const struct broker_subject *subject,
+                                         const struct broker_question *question);
+
+#endif
