@@ -40,13 +40,14 @@ struct rt_pattern {
     struct range *ranges;
     size_t step_count, range_count;
     struct matching *matching;
+    bool is_pcre;
 };
 
 // CHARACTERS. Bytes that are not valid UTF-8 are treated as single characters.
 
-static uint32_t char_read(struct rt_bytes *text) {
+static uint32_t char_read(const struct rt_pattern *pattern, struct rt_bytes *text) {
     uint32_t found = text->data[0];
-    size_t size = rt_utf8_decode(*text, &found);
+    size_t size = pattern->is_pcre ? 1 : rt_utf8_decode(*text, &found);
     *text = rt_bytes_skip(*text, size ? size : 1);
     return found;
 }
@@ -140,7 +141,7 @@ static bool escape_take(struct parser *p, uint32_t *found) {
         fail(p, RT_EINVAL);
         return false;
     }
-    *found = char_read(&p->rest);
+    *found = char_read(p->pattern, &p->rest);
     const char *known = *found < 128 && *found ? strchr(plain, (int)*found) : NULL;
     bool is_name = (*found >= 'a' && *found <= 'z') || (*found >= 'A' && *found <= 'Z') ||
                    (*found >= '0' && *found <= '9');
@@ -158,12 +159,12 @@ static void set_take(struct parser *p) {
         if (!p->rest.size) return fail(p, RT_EINVAL);
         // Nested sets are not supported.
         if (next_is(p, '[') || take(p, "&&")) return fail(p, RT_EUNSUPPORTED);
-        uint32_t first = char_read(&p->rest), last;
+        uint32_t first = char_read(p->pattern, &p->rest), last;
         if (first == '\\' && escape_take(p, &first)) continue;
         last = first;
         if (next_is(p, '-') && p->rest.size > 1 && p->rest.data[1] != ']') {
             (void)take(p, "-");
-            last = char_read(&p->rest);
+            last = char_read(p->pattern, &p->rest);
             if (last == '\\' && escape_take(p, &last)) fail(p, RT_EINVAL);
         }
         range_add(p, first, last);
@@ -189,12 +190,13 @@ static void group_take(struct parser *p) {
 static void atom_take(struct parser *p) {
     size_t begin = p->pattern->range_count, end = p->pattern->step_count;
     if (!p->is_quoted && take(p, "\\Q")) p->is_quoted = true;
+    if (p->pattern->is_pcre && (p->is_quoted || next_is(p, '{'))) return fail(p, RT_EUNSUPPORTED);
     if (p->is_quoted && take(p, "\\E")) {
         p->is_quoted = false;
         return;
     }
     if (!p->rest.size) return;  // \Q at the end of the pattern
-    uint32_t found = char_read(&p->rest);
+    uint32_t found = char_read(p->pattern, &p->rest);
     bool is_meant = !p->is_quoted;
     if (is_meant && found == '(') return group_take(p);
     if (is_meant && found == '[') return set_take(p);
@@ -270,7 +272,7 @@ static void piece_take(struct parser *p) {
     if (!times_take(p, &times)) return;
     unsigned low = times.low, high = times.high;
     // Lazy and possessive quantifiers make no difference when the whole text must match.
-    if (!take(p, "?")) (void)take(p, "+");
+    if (!take(p, "?") && take(p, "+") && p->pattern->is_pcre) fail(p, RT_EUNSUPPORTED);
     for (unsigned i = 1; i < low && !p->err; i++) atom_again(p, text, atom_size);
     if (high && high == low) return;
     if (low) begin = p->pattern->step_count;
@@ -322,14 +324,21 @@ struct matching {
     bool at_begin, at_end;
 };
 
-static struct matching *matching_new(const struct rt_pattern *pattern) {
+// For each step, `seen` has one item and `lists` has four.
+static void matching_init(struct matching *m, const struct rt_pattern *pattern, uint64_t *seen,
+                          uint16_t *lists) {
     size_t count = pattern->step_count;
-    struct matching *m = rt_alloc_zero(1, sizeof(*m) + count * (sizeof(uint64_t) + 8));
-    m->steps = pattern->steps;
-    m->seen = (uint64_t *)(m + 1);
-    m->places[0].steps = (uint16_t *)(m->seen + count);
-    m->places[1].steps = m->places[0].steps + count;
-    m->stack = m->places[1].steps + count;  // has room for twice as many
+    memset(seen, 0, count * sizeof(*seen));
+    *m = (struct matching){.steps = pattern->steps, .seen = seen};
+    m->places[0].steps = lists;
+    m->places[1].steps = lists + count;
+    m->stack = lists + 2 * count;  // has room for twice as many
+}
+
+static struct matching *matching_new(const struct rt_pattern *pattern) {
+    struct matching *m = rt_alloc(sizeof(*m) + pattern->step_count * (sizeof(uint64_t) + 8));
+    uint64_t *seen = (uint64_t *)(m + 1);
+    matching_init(m, pattern, seen, (uint16_t *)(seen + pattern->step_count));
     return m;
 }
 
@@ -371,18 +380,22 @@ static bool step_takes(const struct rt_pattern *pattern, const struct step *step
     return step->kind == STEP_OTHERS;
 }
 
-void rt_pattern_begin(const struct rt_pattern *pattern, struct rt_bytes name) {
-    struct matching *m = pattern->matching;
+static bool is_end(const struct rt_pattern *pattern, struct rt_bytes rest) {
+    return !rest.size || (pattern->is_pcre && rest.size == 1 && rest.data[0] == '\n');
+}
+
+static void matching_begin(struct matching *m, const struct rt_pattern *pattern,
+                           struct rt_bytes name) {
     m->rest = name;
-    round_begin(m, &m->places[m->now], true, !name.size);
+    round_begin(m, &m->places[m->now], true, is_end(pattern, name));
     place_add(m, &m->places[m->now], 0);
 }
 
 static void character_match(const struct rt_pattern *pattern, struct matching *m) {
     const struct places *now = &m->places[m->now];
     struct places *next = &m->places[m->now ^= 1];
-    uint32_t character = char_read(&m->rest);
-    round_begin(m, next, false, !m->rest.size);
+    uint32_t character = char_read(pattern, &m->rest);
+    round_begin(m, next, false, is_end(pattern, m->rest));
     for (size_t i = 0; i < now->count; i++) {
         size_t at = now->steps[i];
         m->work += 1 + (uint64_t)pattern->steps[at].y;
@@ -390,8 +403,8 @@ static void character_match(const struct rt_pattern *pattern, struct matching *m
     }
 }
 
-enum rt_pattern_result rt_pattern_continue(const struct rt_pattern *pattern, int64_t *work) {
-    struct matching *m = pattern->matching;
+static enum rt_pattern_result matching_continue(struct matching *m,
+                                                const struct rt_pattern *pattern, int64_t *work) {
     while (m->rest.size && m->places[m->now].count && (int64_t)m->work < *work)
         character_match(pattern, m);
     const struct places *now = &m->places[m->now];
@@ -404,10 +417,22 @@ enum rt_pattern_result rt_pattern_continue(const struct rt_pattern *pattern, int
     return RT_PATTERN_DIFFERS;
 }
 
+void rt_pattern_begin(const struct rt_pattern *pattern, struct rt_bytes name) {
+    matching_begin(pattern->matching, pattern, name);
+}
+
+enum rt_pattern_result rt_pattern_continue(const struct rt_pattern *pattern, int64_t *work) {
+    return matching_continue(pattern->matching, pattern, work);
+}
+
 bool rt_pattern_matches(const struct rt_pattern *pattern, struct rt_bytes name) {
+    uint64_t seen[STEPS_MAX + 1];
+    uint16_t lists[4 * (STEPS_MAX + 1)];
     int64_t work = INT64_MAX;
-    rt_pattern_begin(pattern, name);
-    return rt_pattern_continue(pattern, &work) == RT_PATTERN_MATCHES;
+    struct matching m;
+    matching_init(&m, pattern, seen, lists);
+    matching_begin(&m, pattern, name);
+    return matching_continue(&m, pattern, &work) == RT_PATTERN_MATCHES;
 }
 
 // LIFE
@@ -417,8 +442,10 @@ static const char *fault_of(rt_err err) {
     return err == RT_EUNSUPPORTED ? "it has an unsupported construct" : "it is none";
 }
 
-rt_err rt_pattern_open(const char *text, struct rt_pattern **opened, struct rt_why *why) {
+static rt_err pattern_open(const char *text, bool is_pcre, struct rt_pattern **opened,
+                           struct rt_why *why) {
     struct rt_pattern *pattern = RT_NEW(struct rt_pattern);
+    pattern->is_pcre = is_pcre;
     struct parser p = {.pattern = pattern, .rest = rt_bytes_of(text)};
     pattern->steps = rt_alloc_zero(STEPS_MAX + 1, sizeof(struct step));
     pattern->ranges = rt_alloc_zero(RANGES_MAX, sizeof(struct range));
@@ -435,6 +462,14 @@ rt_err rt_pattern_open(const char *text, struct rt_pattern **opened, struct rt_w
     pattern->matching = matching_new(pattern);
     *opened = pattern;
     return RT_OK;
+}
+
+rt_err rt_pattern_open(const char *text, struct rt_pattern **pattern, struct rt_why *why) {
+    return pattern_open(text, false, pattern, why);
+}
+
+rt_err rt_pattern_open_pcre(const char *text, struct rt_pattern **pattern, struct rt_why *why) {
+    return pattern_open(text, true, pattern, why);
 }
 
 size_t rt_pattern_size(const struct rt_pattern *pattern) {

@@ -1,9 +1,9 @@
 // Names, records, policies and their patterns.
 #include <criterion/criterion.h>
 
-#include "broker/listeners/amqp/routing/name_pattern.h"
 #include "broker/listeners/amqp/topology/plan.h"
 #include "proto/amqp/tables.h"
+#include "runtime/text/search.h"
 
 #define B RT_BYTES_LITERAL
 #define COUNT(array) (sizeof(array) / sizeof((array)[0]))
@@ -203,13 +203,12 @@ Test(amqp_topology, patterns_match_parts_of_names) {
     static const char *const refused[] = {"(",         "a)(b",   "[a",      "a\\", "a(?!b)",
                                           "^(?!a)b|c", "(a)\\1", "^(?!a)*", "*"};
     for (size_t i = 0; i < COUNT(rows); i++) {
-        struct amqp_name_pattern *pattern = amqp_name_pattern_new(rt_bytes_of(rows[i][0]), NULL);
-        cr_assert(pattern && amqp_name_pattern_matches(pattern, rt_bytes_of(rows[i][1])), "%s",
+        struct rt_search *pattern = rt_search_new(rt_bytes_of(rows[i][0]), NULL);
+        cr_assert(pattern && rt_search_matches(pattern, rt_bytes_of(rows[i][1])), "%s", rows[i][0]);
+        cr_assert(!rows[i][2] || !rt_search_matches(pattern, rt_bytes_of(rows[i][2])), "%s",
                   rows[i][0]);
-        cr_assert(!rows[i][2] || !amqp_name_pattern_matches(pattern, rt_bytes_of(rows[i][2])), "%s",
-                  rows[i][0]);
-        amqp_name_pattern_free(pattern);
+        rt_search_free(pattern);
     }
     for (size_t i = 0; i < COUNT(refused); i++)
-        cr_expect_null(amqp_name_pattern_new(rt_bytes_of(refused[i]), NULL), "%s", refused[i]);
+        cr_expect_null(rt_search_new(rt_bytes_of(refused[i]), NULL), "%s", refused[i]);
 }

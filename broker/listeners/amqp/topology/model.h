@@ -38,7 +38,7 @@ struct amqp_end {
 struct amqp_policy_item {
     struct amqp_item item;
     struct amqp_policy policy;
-    struct amqp_name_pattern *pattern;
+    struct rt_search *pattern;
 };
 
 struct amqp_exchange_item {

@@ -1,8 +1,8 @@
 // Which policy applies to a queue or an exchange: of the matching ones that with the highest
 // priority, and then that with the first name. Operator policies are chosen separately.
-#include "broker/listeners/amqp/routing/name_pattern.h"
 #include "broker/listeners/amqp/topology/model.h"
 #include "proto/amqp/tables.h"
+#include "runtime/text/search.h"
 
 struct subject {
     struct rt_bytes name;
@@ -25,7 +25,7 @@ static bool applies(const struct amqp_policy_item *item, struct subject subject)
     return (rt_bytes_equal(to, RT_BYTES_LITERAL("all")) ||
             rt_bytes_equal(to, rt_bytes_of(subject.group)) ||
             rt_bytes_equal(to, rt_bytes_of(subject.type))) &&
-           amqp_name_pattern_matches(item->pattern, subject.name);
+           rt_search_matches(item->pattern, subject.name);
 }
 
 static bool outranks(const struct amqp_policy_item *a, const struct amqp_policy_item *b) {

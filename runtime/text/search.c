@@ -1,15 +1,19 @@
 // A lookaround at an end of the name says something about the whole name. So a pattern is a list
 // of conditions, each of which is an ordinary pattern that has to match or to differ.
-#include "broker/listeners/amqp/routing/name_pattern.h"
+#include "runtime/text/search.h"
 
-#include "broker/listeners/amqp/core/names.h"
+#include <string.h>
+
 #include "runtime/mem.h"
 #include "runtime/text/pattern.h"
 
+#define ANY "[\\s\\S]*"
+
 enum { LOOKAROUNDS_MAX = 8 };
 
-struct amqp_name_pattern {
+struct rt_search {
     size_t count;
+    bool is_pcre, looks_behind;
     struct {
         struct rt_pattern *whole;
         bool must_match;
@@ -51,30 +55,33 @@ static bool is_ending(struct rt_bytes rest) {
     return rt_bytes_equal(rest, RT_BYTES_LITERAL("$"));
 }
 
-static rt_err condition_add(struct amqp_name_pattern *pattern, const char *before,
-                            struct rt_bytes part, const char *after, struct rt_why *why) {
+static rt_err condition_add(struct rt_search *pattern, const char *before, struct rt_bytes part,
+                            const char *after, struct rt_why *why) {
     struct rt_buf text = {0};
     if (pattern->count > LOOKAROUNDS_MAX) return rt_why_set(why, RT_EINVAL, "too many lookarounds");
-    rt_buf_print(&text, "%s(?:%.*s)%s%c", before, AMQP_TEXT(part), after, 0);
-    rt_err err =
-        rt_pattern_open((const char *)text.data, &pattern->conditions[pattern->count].whole, why);
+    rt_buf_print(&text, "%s(?:%.*s)%s%c", before, (int)part.size,
+                 part.size ? (const char *)part.data : "", after, 0);
+    rt_err err = (pattern->is_pcre ? rt_pattern_open_pcre : rt_pattern_open)(
+        (const char *)text.data, &pattern->conditions[pattern->count].whole, NULL);
     if (!err) pattern->conditions[pattern->count++].must_match = true;
+    if (err)
+        err = rt_why_set(why, err, "it is invalid, too large, or has an unsupported construct");
     rt_buf_fini(&text);
     return err;
 }
 
-static rt_err lookaround_add(struct amqp_name_pattern *pattern, struct rt_bytes item,
-                             struct rt_why *why) {
+static rt_err lookaround_add(struct rt_search *pattern, struct rt_bytes item, struct rt_why *why) {
     bool is_ahead = is_lookahead(item);
     size_t opening = strlen(is_ahead ? "(?=" : "(?<=");
     struct rt_bytes inner = RT_BYTES(item.data + opening, item.size - opening - 1);
-    rt_err err = condition_add(pattern, is_ahead ? "" : ".*", inner, is_ahead ? ".*" : "", why);
+    rt_err err = condition_add(pattern, is_ahead ? "" : ANY, inner, is_ahead ? ANY : "", why);
+    pattern->looks_behind |= !is_ahead;
     if (!err) pattern->conditions[pattern->count - 1].must_match = item.data[opening - 1] == '=';
     return err;
 }
 
 // Adds the lookarounds as conditions, and appends all other items to `plain`.
-static rt_err lookarounds_extract(struct amqp_name_pattern *pattern, struct rt_bytes rest,
+static rt_err lookarounds_extract(struct rt_search *pattern, struct rt_bytes rest,
                                   struct rt_buf *plain, struct rt_why *why) {
     bool has_alternatives = false;
     while (rest.size) {
@@ -97,22 +104,32 @@ static rt_err lookarounds_extract(struct amqp_name_pattern *pattern, struct rt_b
     return RT_OK;
 }
 
-struct amqp_name_pattern *amqp_name_pattern_new(struct rt_bytes text, struct rt_why *why) {
-    struct amqp_name_pattern *pattern = RT_NEW(struct amqp_name_pattern);
+static struct rt_search *search_new(struct rt_bytes text, bool is_pcre, struct rt_why *why) {
+    struct rt_search *pattern = RT_NEW(struct rt_search);
     struct rt_buf plain = {0};
     rt_err err = RT_OK;
-    if (text.size > AMQP_PATTERN_SIZE_MAX || (text.size && memchr(text.data, 0, text.size)))
-        err =
-            rt_why_set(why, RT_EINVAL, "it has a NUL or more than %d bytes", AMQP_PATTERN_SIZE_MAX);
+    pattern->is_pcre = is_pcre;
+    if (text.size > RT_SEARCH_SIZE_MAX || (text.size && memchr(text.data, 0, text.size)))
+        err = rt_why_set(why, RT_EINVAL, "it has a NUL or more than %d bytes", RT_SEARCH_SIZE_MAX);
     if (!err) err = lookarounds_extract(pattern, text, &plain, why);
-    if (!err) err = condition_add(pattern, ".*", rt_buf_bytes(&plain), ".*", why);
+    if (!err) err = condition_add(pattern, ANY, rt_buf_bytes(&plain), ANY, why);
     rt_buf_fini(&plain);
     if (!err) return pattern;
-    amqp_name_pattern_free(pattern);
+    rt_search_free(pattern);
     return NULL;
 }
 
-bool amqp_name_pattern_matches(const struct amqp_name_pattern *pattern, struct rt_bytes name) {
+struct rt_search *rt_search_new(struct rt_bytes text, struct rt_why *why) {
+    return search_new(text, false, why);
+}
+
+struct rt_search *rt_search_new_pcre(struct rt_bytes text, struct rt_why *why) {
+    return search_new(text, true, why);
+}
+
+bool rt_search_matches(const struct rt_search *pattern, struct rt_bytes name) {
+    // Before a final LF, $ has two places, and a lookbehind is a condition for only one.
+    if (pattern->looks_behind && name.size && name.data[name.size - 1] == '\n') return false;
     for (size_t i = 0; i < pattern->count; i++) {
         if (rt_pattern_matches(pattern->conditions[i].whole, name) !=
             pattern->conditions[i].must_match)
@@ -121,14 +138,14 @@ bool amqp_name_pattern_matches(const struct amqp_name_pattern *pattern, struct r
     return true;
 }
 
-size_t amqp_name_pattern_size(const struct amqp_name_pattern *pattern) {
+size_t rt_search_size(const struct rt_search *pattern) {
     size_t size = sizeof(*pattern);
     for (size_t i = 0; i < pattern->count; i++)
         size += rt_pattern_size(pattern->conditions[i].whole);
     return size;
 }
 
-void amqp_name_pattern_free(struct amqp_name_pattern *pattern) {
+void rt_search_free(struct rt_search *pattern) {
     for (size_t i = 0; pattern && i < pattern->count; i++)
         rt_pattern_free(pattern->conditions[i].whole);
     rt_free(pattern);
