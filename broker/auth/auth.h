@@ -47,9 +47,9 @@ RT_CHECK
 rt_err broker_auth_identify(const struct broker_auth *auth,
                             const struct broker_credentials *credentials, struct rt_arena *arena,
                             struct broker_identity *identity, struct rt_why *why);
-// The method "basic" hashes a password, which blocks. Returns false if these credentials, whose
-// form is "user:password", are refused without a hash.
-bool broker_auth_may_know_password(const struct broker_auth *auth, struct rt_bytes credentials);
+// The users that have passwords (known_users.h). The method "basic" is checked against them, and
+// not by broker_auth_identify.
+struct broker_known_users *broker_auth_known_users(const struct broker_auth *auth);
 
 // `done` is called once on the caller's loop, in a later turn and after 8 s at the latest.
 void broker_auth_await_keys(const struct broker_auth *auth, struct broker_key_wait *wait,

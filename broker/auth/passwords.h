@@ -32,5 +32,7 @@ RT_CHECK
 rt_err broker_password_check(const struct broker_passwords *passwords, struct rt_bytes credentials,
                              struct rt_arena *arena, struct broker_identity *identity,
                              struct rt_why *why);
+struct broker_auth;
+bool broker_auth_may_know_password(const struct broker_auth *auth, struct rt_bytes credentials);
 
 #endif

@@ -29,8 +29,10 @@ enum broker_access_loss {
     // The credentials have expired, and the login has `can_renew`. The listener asks the client for
     // new ones. Without them BROKER_ACCESS_EXPIRED follows at the next check.
     BROKER_ACCESS_NEEDS_RENEWAL,
-    BROKER_ACCESS_EXPIRED,  // the listener closes the connection; every later check is refused
-    BROKER_ACCESS_REVOKED   // `grant` has ended, and the listener ends what needed it
+    // The credentials have expired, or their user has changed (broker_expiry_reason). The listener
+    // closes the connection; every later check is refused.
+    BROKER_ACCESS_EXPIRED,
+    BROKER_ACCESS_REVOKED  // `grant` has ended, and the listener ends what needed it
 };
 // `grant` is NULL unless the loss is BROKER_ACCESS_REVOKED. The function may end the principal.
 typedef void broker_access_lost_fn(struct broker_principal *principal, enum broker_access_loss loss,
@@ -85,11 +87,6 @@ rt_err broker_principal_renew(struct broker_principal *principal, const struct b
 static inline bool broker_principal_is_logging_in(const struct broker_principal *principal) {
     return principal->attempt != NULL;
 }
-// Logs in, or in again, with a role whose password the listener has checked itself. RT_EACCESS: the
-// principal has another role or has used a token. RT_EREFUSED: the role is that of a proxy.
-RT_CHECK
-rt_err broker_principal_login_proven(struct broker_principal *principal, const char *role,
-                                     struct rt_why *why);
 // Takes over roles that were proven elsewhere: on another loop, or by an HTTP request. The texts
 // are copied and may be NULL. Such a principal does not expire; the original one does.
 void broker_principal_assume(struct broker_principal *principal, const char *role,

@@ -2,8 +2,9 @@
 // client that has logged in, and needs no service. A connection with a principal uses it through
 // broker_principal_login.
 //
-// A password is a token, with or without "token:" in front, or else the password of a line of
-// basicAuthConf. Passwords are hashed on another thread (password_queue.h).
+// A password is a token, with or without "token:" in front, or else the password of a user
+// (broker/auth/known_users.h). Passwords are hashed on another thread (password_queue.h). A wrong
+// one is refused after a delay. Each refusal goes to the audit log.
 //
 // Loop: that of the open.
 #ifndef GEMINGA_BROKER_SERVICE_IDENTITY_LOGINS_H
@@ -26,8 +27,12 @@ struct broker_login {
     struct rt_bytes wanted_role;     // the credentials have to prove this role
     const char *certificate;         // the common name of a verified certificate; NULL or "": none
     const char *peer;                // "host:port"; wrong passwords count against the host
-    bool allows_proxy;               // the role may be one of proxyRoles; the caller judges it
-    bool uses_known_keys;            // the check does not wait for the keys of a token's issuer
+    const char *protocol;            // static; for the audit log
+    // The listener has run SCRAM for `user`, which makes this the static name of the mechanism.
+    const char *scram;
+    uint64_t proven_password_id;  // of the password that the client proved there; 0: it failed
+    bool allows_proxy;            // the role may be one of proxyRoles; the caller judges it
+    bool uses_known_keys;         // the check does not wait for the keys of a token's issuer
 
     // The other members are for broker_principal_login and broker_principal_renew only.
     bool can_renew;         // the protocol can ask this client for new credentials
@@ -50,8 +55,9 @@ struct broker_logins *broker_logins_open(struct rt_loop *loop, const struct brok
 void broker_logins_close(struct broker_logins *logins, struct rt_task *closed);
 
 // RT_EACCESS: the credentials prove no role. After the other errors the client should try again:
-// RT_EUNREACHABLE: the keys of the token's issuer cannot be had. RT_EBUSY: the password has waited
-// 5 s for its turn. `why` is for the client. The arguments are borrowed, and the check has ended.
+// RT_EUNREACHABLE: the keys of the token's issuer, or the users, cannot be had. RT_EBUSY: the
+// password has waited too long for its turn. `why` is for the client. The arguments are borrowed,
+// and the check has ended.
 typedef void broker_login_checked_fn(void *owner, rt_err err,
                                      const struct broker_identity *identity, const char *why);
 // `checked` is called once in a later turn. A turn runs only a few checks.
@@ -64,7 +70,8 @@ struct broker_identity broker_identity_copy(const struct broker_identity *identi
                                             struct rt_arena *arena);
 
 // Gives the result of such a check at once; `identity` borrows from `login` and `arena`.
-// RT_EAGAIN: a password has to be hashed or keys have to be fetched, so the caller starts a check.
+// RT_EAGAIN: a password has to wait or keys have to be fetched, so the caller starts a check.
+// Without `why` this is only a trial, whose refusal is not written to the audit log.
 RT_CHECK
 rt_err broker_login_try(struct broker_logins *logins, const struct broker_login *login,
                         struct rt_arena *arena, struct broker_identity *identity,

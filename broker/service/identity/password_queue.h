@@ -8,6 +8,7 @@
 #ifndef GEMINGA_BROKER_SERVICE_IDENTITY_PASSWORD_QUEUE_H
 #define GEMINGA_BROKER_SERVICE_IDENTITY_PASSWORD_QUEUE_H
 
+#include "broker/auth/passwords.h"
 #include "runtime/digest/sha256.h"
 #include "runtime/loop.h"
 

@@ -6,6 +6,7 @@
 #include "broker/service/identity.h"
 #include "broker/service/identity/grant_watch.h"
 #include "broker/service/identity/role_share.h"
+#include "broker/service/identity/scram.h"
 
 enum { ARENA_BYTES = 256 };
 

@@ -43,4 +43,9 @@ struct rt_bytes broker_scram_challenge(struct broker_scram *scram, const json_t 
 // Returns the server's last message. Empty: the client has not proven the password.
 struct rt_bytes broker_scram_verify(struct broker_scram *scram, struct rt_bytes message);
 
+struct broker_principal;
+RT_CHECK
+rt_err broker_principal_login_proven(struct broker_principal *principal, const char *role,
+                                     struct rt_why *why);
+
 #endif
