@@ -41,7 +41,7 @@ ORDER = {
     "broker/storage": ("objects", "log", "offload", "."),
     "broker/cluster": ("placement", "unit_table", "owners"),
     "broker/catalog": ("avro", "policies", "schemas", "topic_policies"),
-    "broker/listeners/kafka": ("core", "topics", "security", "fetch", "groups", "assigned", "shares",
+    "broker/listeners/kafka": ("core", "topics", "security", "quotas", "fetch", "groups", "assigned", "shares",
                                "transactions", "produce", "operating", "."),
     "broker/listeners/amqp": ("core", "routing", "topology", "link", "backlog", "queue", "session", "management", "."),
     "broker/listeners/mqtt": ("core", "rules", "link", "front", "log", "feed", "publishing", "retained", "groups",

@@ -56,6 +56,7 @@ const struct proto_kafka_api *const proto_kafka_apis[] = {
     &proto_kafka_list_partition_reassignments_api,
     &proto_kafka_offset_delete_api,
     &proto_kafka_describe_client_quotas_api,
+    &proto_kafka_alter_client_quotas_api,
     &proto_kafka_describe_user_scram_credentials_api,
     &proto_kafka_alter_user_scram_credentials_api,
     &proto_kafka_describe_cluster_api,

@@ -144,6 +144,27 @@ PROTO_KAFKA_STRUCT(describe_client_quotas_response,
     (string, error_message, .nullable = true),
     (array(describe_client_quotas_response_entry), entries, .nullable = true));
 PROTO_KAFKA_API(describe_client_quotas, "DescribeClientQuotas", 48, 0, 1, 1);
+
+// ALTER CLIENT QUOTAS
+
+PROTO_KAFKA_STRUCT(alter_client_quotas_request_op,
+    (string, key),
+    (float64, value),
+    (boolean, remove));
+PROTO_KAFKA_STRUCT(alter_client_quotas_request_entry,
+    (array(describe_client_quotas_response_entity), entity),
+    (array(alter_client_quotas_request_op), ops));
+PROTO_KAFKA_STRUCT(alter_client_quotas_request,
+    (array(alter_client_quotas_request_entry), entries),
+    (boolean, validate_only));
+PROTO_KAFKA_STRUCT(alter_client_quotas_response_entry,
+    (int16, error_code),
+    (string, error_message, .nullable = true),
+    (array(describe_client_quotas_response_entity), entity));
+PROTO_KAFKA_STRUCT(alter_client_quotas_response,
+    (int32, throttle_time_ms),
+    (array(alter_client_quotas_response_entry), entries));
+PROTO_KAFKA_API(alter_client_quotas, "AlterClientQuotas", 49, 0, 1, 1);
 // clang-format on
 
 #endif

@@ -9,6 +9,7 @@
 #include "broker/listeners/kafka/groups/module.h"
 #include "broker/listeners/kafka/operating/module.h"
 #include "broker/listeners/kafka/produce/module.h"
+#include "broker/listeners/kafka/quotas/module.h"
 #include "broker/listeners/kafka/security/module.h"
 #include "broker/listeners/kafka/shares/module.h"
 #include "broker/listeners/kafka/topics/module.h"
@@ -21,6 +22,7 @@ static const struct kafka_module *const modules[KAFKA_MODULES] = {
     [KAFKA_TOPICS] = &kafka_topics_module,
     [KAFKA_FETCH] = &kafka_fetch_module,
     [KAFKA_SECURITY] = &kafka_security_module,
+    [KAFKA_QUOTAS] = &kafka_quotas_module,
     [KAFKA_GROUPS] = &kafka_groups_module,
     [KAFKA_ASSIGNED] = &kafka_assigned_module,
     [KAFKA_SHARES] = &kafka_shares_module,

@@ -18,6 +18,7 @@ enum kafka_module_id {
     KAFKA_ACCESS,
     KAFKA_VERSIONS,
     KAFKA_SECURITY,
+    KAFKA_QUOTAS,
     KAFKA_TOPICS,
     KAFKA_FETCH,
     KAFKA_GROUPS,
