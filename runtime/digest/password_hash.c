@@ -2,6 +2,8 @@
 
 #include <crypt.h>
 #include <openssl/crypto.h>
+#include <openssl/err.h>
+#include <openssl/evp.h>
 #include <string.h>
 
 #include "runtime/mem.h"
@@ -25,4 +27,20 @@ bool rt_password_hash_matches(struct rt_bytes hash, struct rt_bytes password) {
     OPENSSL_cleanse(phrase, sizeof(phrase));
     rt_free(data);
     return matches;
+}
+
+size_t rt_pbkdf2_of(const char *algorithm, struct rt_bytes password, struct rt_bytes salt,
+                    uint32_t iterations, uint8_t key[RT_DIGEST_SIZE_MAX]) {
+    EVP_MD *digest = EVP_MD_fetch(NULL, algorithm, NULL);
+    int size = digest ? EVP_MD_get_size(digest) : 0;
+    if (size <= 0 || !PKCS5_PBKDF2_HMAC((const char *)password.data, (int)password.size, salt.data,
+                                        (int)salt.size, (int)iterations, digest, size, key))
+        size = 0;
+    EVP_MD_free(digest);
+    ERR_clear_error();
+    return (size_t)size;
+}
+
+bool rt_secret_equal(struct rt_bytes a, struct rt_bytes b) {
+    return a.size == b.size && (!a.size || CRYPTO_memcmp(a.data, b.data, a.size) == 0);
 }
