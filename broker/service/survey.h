@@ -50,6 +50,7 @@ void broker_survey_wholes_abandon(struct broker_wholes_query *query);
 struct broker_defaults_query {
     void (*done)(struct broker_defaults_query *query, rt_err err);  // RT_ENOTFOUND: no namespace
     bool creates_topics;  // results: whether topics are created on first use
+    bool is_deleted;      // the deletion of the namespace has begun
     uint32_t partitions;  // of such topics; 0: they are not partitioned
     uint32_t partitions_max;
     struct broker_retention retention;

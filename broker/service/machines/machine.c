@@ -133,7 +133,10 @@ static bool operation_end(struct broker_machine *self) {
 
 bool broker_machine_apply(struct broker_machine *machine, struct rt_bytes entry) {
     struct broker_entry_messages messages = {0};
-    bool is_applied = !broker_entry_messages_read(&messages, entry);
+    struct broker_entry_facts facts;
+    bool is_applied =
+        !broker_entry_messages_read(&messages, entry) && !broker_entry_facts(entry, &facts);
+    machine->record_ms = is_applied ? facts.publish_ms : 0;
     for (uint32_t i = 0; is_applied && i < messages.count; i++) {
         const struct broker_entry_message *message = &messages.items[i];
         struct broker_record record = {.key = message->key};
@@ -150,6 +153,10 @@ bool broker_machine_apply(struct broker_machine *machine, struct rt_bytes entry)
     machine->has_entries = true;
     if (!is_applied) broker_machine_fail(machine, "A record of the log is not understood");
     return is_applied;
+}
+
+uint64_t broker_machine_record_ms(const struct broker_machine *machine) {
+    return machine->record_ms;
 }
 
 bool broker_machine_is_marked_used(const struct broker_machine *machine) {

@@ -131,6 +131,10 @@ struct broker_manage_request {
     bool is_dry_run;  // gives the results, and changes nothing
     void (*done)(struct broker_manage_request *request);  // called once, in a later turn
 
+    // The caller has checked a right of its protocol that the admin API does not ask for. No
+    // permission is checked, and other brokers get this broker's rights instead of the caller's.
+    bool is_vouched;
+
     // For the admin API over HTTP.
     bool is_permitted;      // the caller has checked the action's permission, and limits requests
     bool redirects;         // ends with BROKER_MANAGE_ELSEWHERE instead of asking the owner

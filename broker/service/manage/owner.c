@@ -96,7 +96,7 @@ void manage_owner_ask(struct manage_job *job, const struct manage_peer_call *cal
         .request_body = body_print(job, call->body),
         .client_authorization = job->request->authorization,
         .client_principal = job->request->original_principal};
-    if (call->is_for_caller && !job->is_superuser)
+    if (call->is_for_caller && !job->is_superuser && !job->request->is_vouched)
         broker_peer_request_narrow(&job->peer, job->service->auth, job->role, job->proxy,
                                    job->lists);
     job->answered = answered;

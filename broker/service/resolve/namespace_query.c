@@ -141,6 +141,7 @@ static void on_space(struct broker_namespace_wait *wait, const struct broker_nam
     struct broker_service *service = search->service;
     if (query && !err) {
         query->creates_topics = space->creation.is_allowed && !space->is_elsewhere;
+        query->is_deleted = space->is_deleted;
         query->partitions = space->creation.partitions;
         query->partitions_max = broker_partitions_max(service->config->partitions_max);
         query->retention = (struct broker_retention){space->settings.retention_ms,
