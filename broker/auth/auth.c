@@ -381,7 +381,7 @@ rt_err broker_auth_record(struct rt_bytes data, json_t **record) {
 static void permit_decide(struct broker_permit *permit) {
     const struct decision by = {permit->auth, permit->tenant_record, permit->space_record,
                                 &permit->wish};
-    bool may = decide(&by, permit->roles, permit->lists, &permit->permitted_role);
+    bool may = decide(&by, permit->roles, permit->lists, &permit->decision.role);
     permit_end(permit, may ? RT_OK : RT_EACCESS);
 }
 

@@ -8,7 +8,7 @@
 #ifndef GEMINGA_BROKER_AUTH_AUTH_H
 #define GEMINGA_BROKER_AUTH_AUTH_H
 
-#include "broker/auth/grants.h"
+#include "broker/auth/decision.h"
 #include "broker/auth/key_wait.h"
 #include "broker/auth/tokens.h"
 #include "broker/config/config.h"
@@ -58,6 +58,8 @@ void broker_auth_await_keys(const struct broker_auth *auth, struct broker_key_wa
 // `list` has further roles of the client (broker/roles.h), or is NULL. True for all roles if
 // authorization is off.
 bool broker_auth_is_superuser(const struct broker_auth *auth, const char *role, const char *list);
+// Valid for the calling loop.
+struct broker_authority broker_auth_authority(const struct broker_auth *auth);
 // Whether the role may publish messages of other clusters (geminga.replicatorRoles).
 bool broker_auth_may_replicate(const struct broker_auth *auth, const char *role, const char *list);
 bool broker_auth_is_proxy(const struct broker_auth *auth, const char *role);
@@ -94,14 +96,20 @@ struct broker_permit {
     struct broker_role_lists lists;  // of each list that is given, one role needs it instead
     struct rt_bytes tenant, space;   // space "": only the tenant's record is read
     struct broker_access_request wish;
-    // The result after RT_OK: the client's role that has the permission. It is borrowed as well.
-    struct rt_bytes permitted_role;
+    bool is_audited;                  // a refusal goes to the audit log
+    const char *protocol;             // for that log; may be NULL
+    struct rt_buf *reason;            // gets the ground of the decision for people; may be NULL
+    struct broker_decision decision;  // valid until `done` returns
+    // The client may be denied topics, so the permit has looked whether `wish.topic` is a shadow.
+    bool has_sought_source;
     json_t *tenant_record, *space_record;  // as far as they were read; valid until `done` returns
     broker_permit_done_fn *done;           // private from here
     struct meta_records *records;
     struct meta_record_op record;
     struct rt_arena arena;
-    const char *path;  // of the record that is being read
+    const char *path;           // of the record that is being read
+    struct broker_name source;  // the topic whose record is being read, or its source
+    unsigned source_count;
     bool has_tenant, is_canceled;
 };
 // Errors: RT_EACCESS: the records were read and do not grant the permission. RT_ENOTFOUND: the
@@ -116,6 +124,9 @@ void broker_permit_cancel(struct broker_permit *permit);
 bool broker_auth_allows(const struct broker_auth *auth, const char *const roles[2],
                         struct broker_role_lists lists, const json_t *tenant, const json_t *space,
                         const struct broker_access_request *request);
+// Writes a refusal to the audit log. `protocol` may be NULL.
+void broker_auth_audit_denial(const struct broker_auth *auth, const struct broker_asking *asking,
+                              const struct broker_decision *decision, const char *protocol);
 // Parses a record of /admin/policies. RT_ECORRUPT: it is invalid, so nothing is known.
 RT_CHECK
 rt_err broker_auth_record(struct rt_bytes data, json_t **record);

@@ -19,6 +19,7 @@ const char *broker_action_name(enum broker_action action);  // "produce"
 struct broker_access_request {
     enum broker_action action;
     const struct broker_name *topic;  // NULL: the namespace as a whole
+    struct rt_bytes space;            // without `topic`: "tenant/namespace", whose rules count
     // BROKER_CONSUME: the subscription; "": any. BROKER_PRODUCE: the subscription that the producer
     // wants created, for which the role also needs the permission to consume; "": none.
     struct rt_bytes subscription;
@@ -44,8 +45,8 @@ bool broker_grants_allow(const json_t *tenant, const json_t *space, const char *
                          const struct broker_access_request *request);
 
 bool broker_grants_name_administrator(const json_t *tenant, const char *role);
-// Whether the limits that hold for every permission let the role through: those of subscriptions,
-// and that a permission on a namespace does not reach its system topics.
+// Whether a rule may permit the request. No rule reaches into a system topic or the broker's
+// cursors, and the roles of a subscription hold unless the question names its resource.
 bool broker_grants_admit(const json_t *space, const char *role,
                          const struct broker_access_request *request);
 

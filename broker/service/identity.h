@@ -43,6 +43,7 @@ struct broker_principal {
     const char *role;   // NULL: none
     const char *proxy;  // the role of the proxy that acts on behalf of `role`; NULL: none
     struct broker_role_lists lists;  // the roles in the tokens of the two; a renewal replaces them
+    const char *protocol;            // static, for the audit log; that of the login
     uint64_t expires_s;              // when the credentials expire, in seconds since 1970; 0: never
     // The newest credentials of `role`, by which it reaches a topic of another broker. Empty: it
     // has none that can be passed on, as with a certificate.
@@ -150,6 +151,7 @@ typedef void broker_permission_fn(struct broker_permission *permission, rt_err e
 struct broker_permission {  // private; zeroed or used before
     struct broker_permission_check *check;
     const json_t *tenant, *space;
+    bool is_single, is_refused;
 };
 // `done` is called once in a later turn, also for a superuser. A caller that wants to go on in the
 // same turn asks broker_principal_is_superuser first.
@@ -161,6 +163,11 @@ void broker_permission_check(struct broker_permission *permission,
 bool broker_permission_also_allows(const struct broker_permission *permission,
                                    const struct broker_principal *principal,
                                    const struct broker_access *access);
+// Whether broker_permission_also_allows may be asked only for the access that was checked. That is
+// so if a role with a Deny reads a topic, since each topic may be a shadow of the denied one.
+static inline bool broker_permission_is_single(const struct broker_permission *permission) {
+    return permission->is_single;
+}
 // `done` is not called, and the struct may be freed at once. Harmless if no check is under way.
 void broker_permission_abandon(struct broker_permission *permission);
 

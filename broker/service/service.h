@@ -43,6 +43,7 @@ struct broker_service {
     struct broker_topics *topics;  // private to broker/service from here
     const struct broker_auth *auth;
     struct broker_grant_watch *grant_watches;  // uthash by namespace
+    struct broker_rule_changes *rule_changes;  // exists while there are grant watches
     struct broker_role_share *role_shares;     // uthash by role
     struct broker_topic_list *topic_lists;     // uthash by namespace
     struct broker_list_round *list_rounds;     // uthash by kinds and namespace

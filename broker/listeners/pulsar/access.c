@@ -102,7 +102,8 @@ static void role_lists_accept(struct broker_conn *conn,
                               const struct broker_forwarded_client *from) {
     const struct broker_role_lists lists = {
         optional_text(conn, from->has_role_list, from->role_list),
-        optional_text(conn, from->has_proxy_list, from->proxy_list)};
+        optional_text(conn, from->has_proxy_list, from->proxy_list),
+        broker_host_of(optional_text(conn, !from->has_proxy, from->peer))};
     broker_principal_set_role_lists(&conn->principal, lists);
     rt_arena_clear(&conn->arena);
 }

@@ -15,6 +15,7 @@
 // that role; Apache's brokers ignore the header.
 #define BROKER_CLIENT_ROLE_HEADER "X-Geminga-Client-Role"
 #define BROKER_CLIENT_ROLE_LIST_HEADER "X-Geminga-Client-Role-List"  // as in broker/roles.h
+#define BROKER_CLIENT_HOST_HEADER "X-Geminga-Client-Host"            // absent: the host is unknown
 
 // What all such requests of a broker share.
 struct broker_peer_client {
@@ -40,6 +41,7 @@ struct broker_peer_request {
     // The other broker grants the request only the rights of this role; NULL: all that the
     // credentials have.
     const char *client_role, *client_role_list;
+    struct rt_ip client_host;
     // The client's headers Authorization and X-Original-Principal; NULL: none.
     const char *client_authorization, *client_principal;
     bool prefers_client;  // sends the client's credentials, if any, although the broker has some

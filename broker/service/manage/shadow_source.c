@@ -10,7 +10,7 @@
 
 // Of several roles, the one that has the permission is noted.
 static void role_note(struct manage_job *job) {
-    struct rt_bytes role = job->steps.permitted_role;
+    struct rt_bytes role = job->steps.decision.role;
     if (rt_bytes_equal(job->source.tenant, job->name.tenant) ||
         json_object_set_new(job->shadow_properties, BROKER_SHADOW_ROLE,
                             json_stringn((const char *)role.data, role.size)) == 0)

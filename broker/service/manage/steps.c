@@ -242,7 +242,7 @@ struct step_permit {
 
 static void on_permit(struct broker_permit *permit, rt_err err) {
     struct broker_steps *steps = rt_container_of(permit, struct step_permit, permit)->steps;
-    steps->permitted_role = permit->permitted_role;
+    steps->decision = permit->decision;
     step_end(steps, err);
 }
 

@@ -30,7 +30,7 @@ struct broker_steps {
     char *path;  // of the record for the next step
     // Results of the steps: version, data (broker_steps_read), names (broker_steps_list).
     struct meta_record_op record;
-    struct rt_bytes permitted_role;  // result of broker_steps_permit
+    struct broker_decision decision;  // of broker_steps_permit; its rule is valid during `next`
     bool is_running;
 
     bool has_timed_out, creates;  // private from here

@@ -24,7 +24,7 @@ void __wrap_manage_permit(struct manage_job *job, enum broker_action action,
     bool may = broker_auth_allows(job->service->auth, roles, job->lists, admins, grants, &request);
     json_decref(admins);
     json_decref(grants);
-    job->steps.permitted_role = rt_bytes_of(job->role);
+    job->steps.decision.role = rt_bytes_of(job->role);
     next(&job->steps, may ? RT_OK : RT_EACCESS);
 }
 

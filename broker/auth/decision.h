@@ -1,0 +1,68 @@
+// The one decision of what a client may do. docs/users.md, "How rules combine", has the order.
+//
+// Loop: any; it reads that loop's copy of users and rules.
+#ifndef GEMINGA_BROKER_AUTH_DECISION_H
+#define GEMINGA_BROKER_AUTH_DECISION_H
+
+#include "broker/auth/rules/ruling.h"
+
+struct broker_config;
+struct broker_rule_index;
+struct broker_tables;
+
+// What a broker decides with.
+struct broker_authority {
+    const struct broker_config *config;
+    const struct broker_tables *tables;
+    struct broker_rule_index *index;
+};
+
+// A client and its wish. All of it is borrowed.
+struct broker_asking {
+    const char *roles[2];  // both need the permission; NULL: none. The second is a proxy's.
+    struct broker_role_lists lists;  // of each list that is given, one role needs it instead
+    const json_t *tenant, *space;    // the records of /admin/policies; NULL: there is none
+    const struct broker_access_request *wish;
+};
+
+enum broker_ground {
+    BROKER_BY_NOTHING,  // no rule and no grant permits it, or no rule denies it
+    BROKER_BY_SUPERUSER,
+    BROKER_BY_PROTECTION,  // of system topics
+    BROKER_BY_RULE,
+    BROKER_BY_OMISSION,  // BROKER_RULES_OMIT
+    BROKER_BY_CLAIM,     // an ACL gives the group or transactional id to another principal
+    BROKER_BY_ADMINISTRATOR,
+    BROKER_BY_GRANT
+};
+
+// Borrows from the asking, and from rules that are valid in this turn of the loop.
+struct broker_decision {
+    rt_err err;  // RT_EACCESS: it is refused. Other errors: the rules are not known.
+    enum broker_ground ground;
+    struct rt_bytes role;  // the role that it is about
+    struct broker_ruling ruling;
+};
+
+struct broker_decision broker_decide(const struct broker_authority *by,
+                                     const struct broker_asking *asking);
+// The part of it that needs no records. A superuser gets BROKER_RULES_ALLOW.
+struct broker_ruling broker_decide_by_rules(const struct broker_authority *by,
+                                            const struct broker_asking *asking);
+// Appends the ground for people, in one line.
+void broker_decision_print(const struct broker_authority *by, const struct broker_asking *asking,
+                           const struct broker_decision *decision, struct rt_buf *out);
+
+// Finds a superuser among the role and its list, by the configuration and, with `counts_users`, by
+// the users of the cluster. RT_ENOTFOUND: there is none. Other errors: the users are not known.
+RT_CHECK
+rt_err broker_superuser_find(const struct broker_authority *by, const char *role, const char *list,
+                             bool counts_users, struct rt_bytes *found);
+// Finds the rules of "tenant/namespace" for a role. After an error nothing is known.
+RT_CHECK
+rt_err broker_subject_find(const struct broker_authority *by, struct rt_bytes space,
+                           struct rt_bytes role, struct broker_subject *subject);
+// Whether an ACL of any namespace may deny a topic to one of the client's roles.
+bool broker_may_be_denied(const struct broker_authority *by, const struct broker_asking *asking);
+
+#endif
