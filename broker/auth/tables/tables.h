@@ -24,6 +24,8 @@ enum broker_table_kind {
     BROKER_TABLE_USERS,   // one for the cluster, by name; values are struct broker_user (user.h)
     BROKER_TABLE_RULES,   // one for each namespace, by principal
     BROKER_TABLE_QUOTAS,  // one for each namespace: Kafka's client quotas, which are not parsed
+    // One for the cluster, by namespace: {"ms": when it was last deleted}, which is not parsed.
+    BROKER_TABLE_ENDS,
     BROKER_TABLE_KINDS
 };
 enum { BROKER_TABLE_KEY_BYTES_MAX = 1024, BROKER_TABLE_VALUE_BYTES_MAX = 256 << 10 };
@@ -45,8 +47,8 @@ struct broker_entry {
     const void *value;     // the result of the form's `parse`; NULL if the kind has no form
 };
 
-// `space` is "tenant/namespace", or empty for the users. `table` is NULL if there are no entries.
-// RT_EUNREACHABLE: the first copy is not complete, so nothing is known.
+// `space` is "tenant/namespace", or empty for a table of the cluster. `table` is NULL if there are
+// no entries. RT_EUNREACHABLE: the first copy is not complete, so nothing is known.
 RT_CHECK
 rt_err broker_tables_get(const struct broker_tables *tables, enum broker_table_kind kind,
                          struct rt_bytes space, const struct broker_table **table);
