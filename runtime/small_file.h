@@ -1,4 +1,4 @@
-// Files that are read as a whole, such as keys and tokens.
+// Files that are read as a whole, and as they are. Text of users goes through text_file.h.
 #ifndef GEMINGA_RUNTIME_SMALL_FILE_H
 #define GEMINGA_RUNTIME_SMALL_FILE_H
 
@@ -11,5 +11,8 @@ enum { RT_SMALL_FILE_SIZE_MAX = 64 << 10 };
 RT_CHECK
 rt_err rt_small_file_read_now(struct rt_machine *machine, const char *path, struct rt_buf *out,
                               struct rt_why *why);
+RT_CHECK
+rt_err rt_whole_file_read_now(struct rt_machine *machine, const char *path, size_t size_max,
+                              struct rt_buf *out, struct rt_why *why);
 
 #endif

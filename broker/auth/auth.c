@@ -3,6 +3,7 @@
 #include <assert.h>
 #include <string.h>
 
+#include "broker/auth/audit_log.h"
 #include "broker/auth/grant_records.h"
 #include "broker/auth/openid.h"
 #include "broker/auth/passwords.h"
@@ -12,6 +13,7 @@
 struct broker_auth {
     struct rt_machine *machine;
     const struct broker_config *config;
+    struct audit_log *audit;  // may be NULL
     struct broker_tokens tokens;
     struct broker_passwords passwords;
     struct broker_openid openid;
@@ -121,6 +123,7 @@ rt_err broker_auth_open(struct rt_machine *machine, const struct broker_config *
     if (!err && has_tls && !broker_config_has_certificate(config))
         err = rt_why_set(why, RT_EINVAL,
                          "brokerServicePortTls and webServicePortTls need tlsCertificateFilePath");
+    if (!err) err = audit_log_open(machine, config, &auth->audit, why);
     if (err) {
         broker_auth_close(auth);
         return err;
@@ -134,17 +137,23 @@ void broker_auth_start(struct broker_auth *auth) {
 }
 
 void broker_auth_stop(struct broker_auth *auth, struct rt_task *stopped) {
+    if (auth->audit) stopped = audit_log_stopper(auth->audit, stopped);
     if (auth->takes_openid) return issuers_stop(auth->openid.issuers, stopped);
     rt_defer(rt_loop_current(), stopped);
 }
 
 void broker_auth_close(struct broker_auth *auth) {
     if (auth->openid.issuers) issuers_free(auth->openid.issuers);
+    if (auth->audit) audit_log_close(auth->audit);
     broker_tokens_close(&auth->tokens);
     broker_passwords_close(&auth->passwords);
     for (unsigned i = 0; i < auth->loop_count; i++) broker_grant_records_fini(&auth->records[i]);
     rt_free(auth->records);
     rt_free(auth);
+}
+
+void broker_audit(const struct broker_auth *auth, const struct broker_audit_event *event) {
+    if (auth && auth->audit) audit_log_add(auth->audit, event);
 }
 
 // AUTHENTICATION

@@ -182,6 +182,8 @@ struct broker_config {
     bool authenticates, authorizes, guards_metrics;
     char *auth_providers, *anonymous_role, *superusers, *proxy_roles, *replicator_roles;
     char *http_allowed_origins;
+    char *audit_log;
+    int64_t audit_rate;
     uint64_t auth_refresh_s;
     char *token_secret, *token_public_key, *passwords;
     char *token_role_claim, *token_audience_claim, *token_audience;

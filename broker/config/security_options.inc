@@ -37,6 +37,12 @@
          "Web pages of other sites that may use the HTTP port without a token or password, and "
          "further names of a port on a loopback address, with commas: origins such as "
          "https://app.example:8443, host names, or *."),
+    TEXT("geminga.auditLog", audit_log, "",
+         "Where failed logins, denials and administrative changes are written: the path of a file, "
+         "log for the server's log, or off. Empty: log if authentication is enabled."),
+    INT("geminga.auditLogLinesPerSecond", audit_rate, "100", 1, 100000, FIXED,
+        "Budget of each loop for failed logins in the audit log. Denials have the same, and "
+        "changes ten times as much. Further events are counted."),
     TEXT("proxyRoles", proxy_roles, "",
          "Roles of Pulsar proxies, with commas. A proxy acts with the permissions of its client."),
     INT("brokerServicePortTls", port_tls, "-1", -1, 65535, FIXED,

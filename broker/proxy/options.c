@@ -192,7 +192,7 @@ static bool is_shared(const char *name) {
         "authentication*, anonymousUserRole, strictAuthMethod, token*, basicAuthConf, openID*, "
         "sasl*, kinitCommand, *InflightSasl*, athenz*, haProxyProtocolEnabled, "
         "webServiceHaProxyProtocolEnabled, webServiceTrustXForwardedFor, "
-        "geminga.trustedProxyNetworks, geminga.httpAllowedOrigins";
+        "geminga.trustedProxyNetworks, geminga.httpAllowedOrigins, geminga.auditLog*";
     return proxy_names_allow(patterns, name) && !rt_config_knows(&proxy_options, name);
 }
 

@@ -173,6 +173,7 @@ static void on_identified(void *owner, rt_err err, const struct broker_identity 
     call->login = NULL;
     if (err) return admin_refuse(call, err == RT_EACCESS ? 401 : 503, "%s", why);
     call->identity = broker_identity_copy(identity, call->arena);
+    call->is_identified = true;
     call->role = call->identity.role;
     call->lists.client = call->identity.role_list;
     if (!page_admit(call)) return;

@@ -300,6 +300,7 @@ static void location_put(struct admin_call *call) {
 static void answer_run(struct admin_call *call) {
     const struct admin_answer answer = call->answer;
     if (call->location) location_put(call);
+    admin_audit(call, answer.status);
     if (answer.status == 401 || answer.status == 403)
         rt_log_warn("admin", "request refused peer=%s status=%d route=\"%s %s\"",
                     rt_http_peer(call->http), answer.status, call->route->method,

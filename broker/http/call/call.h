@@ -69,6 +69,9 @@ struct admin_call {
     // Called when the broker stops, to end a transfer soon. It must not answer at once. May be
     // NULL.
     admin_handler *cancel;
+    // For the audit log: what was changed, or the rule that has refused the call. It has no secrets
+    // and lives in the arena. May be NULL.
+    const char *audit_detail;
 
     unsigned shard;                    // index of the loop that the call is on, see OTHER LOOPS
     struct rt_list link;               // private from here
@@ -86,7 +89,7 @@ struct admin_call {
         struct rt_bytes body;
         bool refuses;  // `body` is the reason of a refusal
     } answer;
-    bool is_on_other_loop;
+    bool is_on_other_loop, is_identified;
     admin_step *next, *updated;
     admin_change *change;
     json_t *put, *tenant;
@@ -213,6 +216,8 @@ struct rt_http_request *admin_take_request(struct admin_call *call);
 // access.c: identifies the role of the client and decides whether it may use the route. Then runs
 // the handler or refuses the call.
 void admin_access(struct admin_call *call);
+// audit.c: writes a line if the answer refuses a known client, or if the route changes something.
+void admin_audit(struct admin_call *call, int status);
 // If a proxy has forwarded the call, both must be superusers.
 bool admin_is_superuser(const struct admin_call *call);
 // Refuses with 401 or 403, as Pulsar does.

@@ -30,6 +30,7 @@ static void on_forwarded(struct rt_http_forward *forward, rt_err err) {
     if (err && err != RT_ECANCELED && forward->status / 100 != 4)
         rt_log_warn("admin", "request not forwarded to a function worker worker=%s err=%s",
                     forward->address, rt_err_name(err));
+    admin_audit(call, forward->status ? forward->status : 502);
     admin_take_request(call);  // the forward ends the reply
 }
 

@@ -4,6 +4,7 @@
 
 #include "broker/config/config.h"
 #include "broker/listeners/amqp/management/routes.h"
+#include "broker/service/audit.h"
 #include "broker/service/identity/sasl.h"
 #include "runtime/address.h"
 #include "runtime/http/http_origin.h"
@@ -35,7 +36,30 @@ struct request {
 
 // ANSWERS
 
+// As in the admin API: a refusal, or a change that was or may have been made.
+static void request_audit(const struct request *request, int status) {
+    const struct amqp_call *call = request->call;
+    const char *last = strrchr(request->route->pattern, '/');
+    bool changes = strcmp(request->route->method, "GET") != 0 && strcmp(last, "/publish") != 0 &&
+                   strcmp(last, "/get") != 0;
+    bool is_denied = status == 401 || status == 403;
+    if (!is_denied && !(changes && (status < 300 || status >= 500))) return;
+    const char *space = call->scope_count == 1 && call->scopes->space ? call->scopes->space : "";
+    const struct broker_audit_event event = {
+        .kind = is_denied ? BROKER_AUDIT_DENIED : BROKER_AUDIT_CHANGED,
+        .user = call->principal.role,
+        .peer = rt_http_peer(request->http),
+        .protocol = "http",
+        .action = request->route->method,
+        .tenant = RT_BYTES(space, strcspn(space, "/")),
+        .resource = rt_bytes_of(request->path),
+        .detail = rt_http_query(request->http, "dry-run") ? "with the parameter dry-run" : NULL,
+        .failure = status >= 500 ? rt_http_status_text(status) : NULL};
+    broker_service_audit(call->server->service, &event);
+}
+
 static void request_reply(struct request *request, int status, struct rt_bytes body) {
+    if (request->call) request_audit(request, status);
     rt_list_remove(&request->link);
     rt_http_reply_header(request->http, "Cache-Control", "no-cache");
     rt_http_reply_header(request->http, "X-Content-Type-Options", "nosniff");

@@ -1,0 +1,34 @@
+// The one reader of text files that users give: configuration, passwords, tokens, PEM, JSON. It
+// accepts what editors and shells of Windows save. The result is UTF-8 without a byte order mark,
+// with "\n" in the place of "\r\n", and with a NUL behind it that `size` does not count. Bytes that
+// are not UTF-8 stay as they are. Binary keys and payloads must not pass through it.
+//
+// Callable from any thread. The reads block and replace the content of `text`. `why` names the
+// path. RT_ETOOBIG: the file has more than `size_max` bytes.
+#ifndef GEMINGA_RUNTIME_TEXT_FILE_H
+#define GEMINGA_RUNTIME_TEXT_FILE_H
+
+#include "runtime/bytes.h"
+
+struct rt_machine;
+
+// Converts bytes that the caller has read, in place. Pure. RT_EINVAL: UTF-16 that is broken, or
+// UTF-32; `text` is unchanged then.
+RT_CHECK
+rt_err rt_text_decode(struct rt_buf *text, struct rt_why *why);
+
+// Whether the bytes begin with a byte order mark.
+bool rt_text_has_mark(struct rt_bytes bytes);
+
+// For servers: reads a regular file of the machine, which may be simulated.
+RT_CHECK
+rt_err rt_text_file_read_now(struct rt_machine *machine, const char *path, size_t size_max,
+                             struct rt_buf *text, struct rt_why *why);
+// For commands: reads a file or a pipe of the host. The path "-" is standard input.
+RT_CHECK
+rt_err rt_text_file_read(const char *path, size_t size_max, struct rt_buf *text,
+                         struct rt_why *why);
+// Whether such a path can be read again, which a pipe cannot.
+bool rt_text_file_is_regular(const char *path);
+
+#endif
