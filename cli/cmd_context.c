@@ -14,7 +14,7 @@ static const char command_name[] = "context";
 
 struct context_config {
     char *web_url, *service_url, *auth_plugin, *auth_params, *ca_file, *cert_file, *key_file,
-        *store_url;
+        *store_url, *user, *password_file;
     bool verify_host;
 };
 #define TEXT(label, second, member, text)                                                 \
@@ -30,6 +30,8 @@ static const struct rt_option options[] = {
     TEXT("metadataStoreUrl", NULL, store_url,
          "Addresses of the metadata servers, for 'zk' and the tools of 'bookie': "
          "host:port[,host:port..][/chroot]."),
+    TEXT("user", NULL, user, PULSAR_USER_HELP),
+    TEXT("passwordFile", NULL, password_file, "File whose first line is the password of --user."),
     TEXT("authPlugin", NULL, auth_plugin, PULSAR_AUTH_PLUGIN_HELP),
     TEXT("authParams", "token", auth_params,
          "Token, or file:PATH of a file with it, which is safer. For other plugins, their "
@@ -135,6 +137,9 @@ static void config_print(const struct context_config *config, struct rt_buf *tex
     line_append(text, "webServiceUrl", config->web_url, NULL);
     line_append(text, "brokerServiceUrl", config->service_url, NULL);
     line_append(text, "metadataStoreUrl", config->store_url, NULL);
+    line_append(text, "user", config->user, NULL);
+    line_append(text, "passwordFile", config->password_file,
+                strcmp(config->password_file, "-") ? config->password_file : NULL);
     line_append(text, "authPlugin", config->auth_plugin, NULL);
     line_append(text, "authParams", config->auth_params, params_path(config));
     line_append(text, "tlsTrustCertsFilePath", config->ca_file, config->ca_file);
@@ -153,6 +158,10 @@ static rt_err config_check(const struct context_config *config, struct rt_why *w
         return rt_why_set(why, RT_EINVAL,
                           "--service-url begins with pulsar:// or pulsar+ssl://, not '%s'",
                           service);
+    if (strchr(config->user, ':') ||
+        (config->user[0] && (config->auth_params[0] || config->auth_plugin[0])))
+        return rt_why_set(why, RT_EINVAL,
+                          "--user takes only a name, and excludes --token and --auth-plugin");
     if (cli_names_a_file(config->auth_params))
         return rt_why_set(why, RT_EINVAL, "%s is a file, not a token: write --token file:%s",
                           config->auth_params, config->auth_params);
@@ -250,7 +259,7 @@ const struct cli_command cli_command_context = {
     .summary = "Save the addresses of clusters, and choose one for the other commands.",
     .usage = "list | save NAME [FLAGS] | use NAME | remove NAME",
     .about =
-        "A context is a file as Pulsar's client.conf. The commands admin, status, produce, "
+        "A context is a file as Pulsar's client.conf. The commands admin, users, status, produce, "
         "consume,\n"
         "read, perf, zk and the tools of bookie use it. GEMINGA_CONTEXT=NAME chooses another one\n"
         "for a single command. 'save' replaces the whole context. Example:\n"

@@ -44,23 +44,22 @@ static const char *cell_text(const json_t *value, struct rt_buf *text) {
     return (const char *)text->data;
 }
 
-static void table_print(const struct table *table, const json_t *rows) {
+void admin_table_print(const char *const *headings, const char *const *keys, const json_t *rows) {
     struct rt_buf text = {0};
     size_t widths[COLUMNS_MAX] = {0};
-    for (size_t c = 0; table->keys[c + 1]; c++) {
-        widths[c] = strlen(table->headings[c]);
+    for (size_t c = 0; keys[c + 1]; c++) {
+        widths[c] = strlen(headings[c]);
         for (size_t i = 0; i < json_array_size(rows); i++) {
             size_t width =
-                strlen(cell_text(json_object_get(json_array_get(rows, i), table->keys[c]), &text));
+                strlen(cell_text(json_object_get(json_array_get(rows, i), keys[c]), &text));
             if (width > widths[c] && width <= WIDTH_MAX) widths[c] = width;
         }
     }
     for (size_t line = 0; line <= json_array_size(rows); line++) {
         const json_t *row = line ? json_array_get(rows, line - 1) : NULL;
-        for (size_t c = 0; table->keys[c]; c++)
+        for (size_t c = 0; keys[c]; c++)
             printf("%-*s%s", (int)widths[c],
-                   row ? cell_text(json_object_get(row, table->keys[c]), &text)
-                       : table->headings[c],
+                   row ? cell_text(json_object_get(row, keys[c]), &text) : headings[c],
                    widths[c] ? "  " : "\n");
     }
     rt_buf_fini(&text);
@@ -114,7 +113,7 @@ int admin_amqp_list(struct admin_session *session, struct admin_words *words) {
     if (admin_words_has(words, "json"))
         admin_value_print(rows);
     else
-        table_print(table, rows);
+        admin_table_print(table->headings, table->keys, rows);
     json_decref(rows);
     return CLI_OK;
 }

@@ -119,7 +119,10 @@ int admin_session_open(struct admin_session *session, const char *command,
                         access->url);
     if (is_valid) {
         rt_err err =
-            pulsar_auth_read(&session->auth, access->auth_plugin, access->auth_params, &why);
+            pulsar_auth_read(&session->auth,
+                             (struct pulsar_auth_flags){access->auth_plugin, access->auth_params,
+                                                        access->user, access->password_file},
+                             &why);
         if (!err) err = rt_log_open(&log, &session->log, &why);
         machine.log = session->log;
         if (!err) err = rt_real_open(&machine, &session->machine, &why);
@@ -318,13 +321,13 @@ void admin_value_print(const json_t *value) {
 static void error_show(const struct admin_session *session, const json_t *value) {
     const char *reason = json_string_value(json_object_get(value, "reason"));
     bool has_no_route = reason && strcmp(reason, BROKER_NO_ROUTE) == 0;
-    bool lacks_credentials =
-        session->status == 401 && !session->access->auth_params[0] && !session->tls.cert_file;
+    bool is_anonymous = !session->auth.plugin && !session->tls.cert_file;
     pulsar_complain(session->command, "%d: %s%s", session->status,
                     has_no_route ? "this broker does not support the command"
                     : reason     ? reason
                                  : session->body,
-                    lacks_credentials ? "; give a token with --token file:PATH" : "");
+                    session->status == 401 ? pulsar_auth_advice(reason ? reason : "", is_anonymous)
+                                           : "");
 }
 
 int admin_answer_show(const struct admin_session *session, const char *method) {

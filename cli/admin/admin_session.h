@@ -12,7 +12,7 @@
 // First member of the configuration struct of each command that uses a session. The keys are those
 // of Pulsar's client.conf.
 struct admin_access {
-    char *url, *auth_plugin, *auth_params;
+    char *url, *auth_plugin, *auth_params, *user, *password_file;
     char *ca_file, *cert_file, *key_file;
     bool allow_insecure, verify_host;
     uint64_t timeout_s;
@@ -32,6 +32,8 @@ struct admin_access {
     ADMIN_ACCESS_TEXT("adminUrl", "webServiceUrl", url, "http://localhost:8080",                \
                       "HTTP addresses of brokers: http://host:port[,host:port..], or https:// " \
                       "for TLS. --url is the same."),                                           \
+        ADMIN_ACCESS_TEXT("user", NULL, user, "", PULSAR_USER_HELP),                            \
+        ADMIN_ACCESS_TEXT("passwordFile", NULL, password_file, "", PULSAR_PASSWORD_FILE_HELP),  \
         ADMIN_ACCESS_TEXT("authParams", "token", auth_params, "", PULSAR_AUTH_PARAMS_HELP),     \
         ADMIN_ACCESS_TEXT("authPlugin", NULL, auth_plugin, "", PULSAR_AUTH_PLUGIN_HELP),        \
         ADMIN_ACCESS_TEXT("tlsTrustCertsFilePath", "tlsTrustCertPath", ca_file, "",             \

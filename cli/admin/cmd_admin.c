@@ -301,6 +301,7 @@ static int run_complete(const struct admin_access *access, const char *const *wo
     struct admin_access impatient = *access;
     struct admin_session session;
     impatient.timeout_s = PATIENCE_S;
+    if (access->user[0] && !access->password_file[0]) return CLI_FAILED;  // it must not prompt
     if (count != 4 || admin_session_open(&session, command_name, &impatient)) return CLI_FAILED;
     admin_complete(&session, words[1], words[2], words[3]);
     admin_session_close(&session);

@@ -18,7 +18,7 @@ struct perf_amqp_stamp {
 };
 
 struct perf_amqp_config {
-    char *url, *vhost, *user, *password, *ca_file, *prefix, *queue_type;
+    char *url, *vhost, *user, *password, *login, *password_file, *ca_file, *prefix, *queue_type;
     int64_t publishers, consumers, queues, window, prefetch, ahead, rate, messages;
     uint64_t size, duration_s, report_s, timeout_s;
     bool multi_ack, json;

@@ -38,7 +38,7 @@ static bool is_success(struct canary_checks *self, int status, const char *body)
     if (status / 100 == 2 || !status) return status != 0;
     bool is_denied = status == 401 || status == 403;
     snprintf(text, sizeof(text), "status %d: %.250s%s", status, body,
-             is_denied ? "; the canary needs the token of a superuser (--token)" : "");
+             is_denied ? "; the canary needs a superuser (--user or --token)" : "");
     failure_note(self, text);
     if (is_denied && !self->has_succeeded) {
         self->canary->status = CLI_FAILED;

@@ -24,7 +24,8 @@ struct perf_mqtt_stamp {
 #define PERF_MQTT_DEVICE_TOPIC "%s/device/%u/commands"
 
 struct perf_mqtt_config {
-    char *servers, *sources, *user, *password, *ca_file, *cert_file, *key_file, *prefix;
+    char *servers, *sources, *user, *password, *login, *password_file, *ca_file, *cert_file,
+        *key_file, *prefix;
     int64_t publishers, subscribers, groups, devices, wave, qos, window, ahead, rate, messages;
     uint64_t size, duration_s, report_s, timeout_s, keep_alive_s, expiry_s;
     int protocol;  // counts from PROTO_MQTT_V31

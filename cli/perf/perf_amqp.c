@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "cli/perf/amqp_run.h"
+#include "cli/shared/password.h"
 
 enum { CLIENTS_MAX = 10000, OUTSTANDING_MAX = 10000000, BODY_SIZE_MAX = 16 << 20 };
 
@@ -58,6 +59,8 @@ static const struct rt_option options[] = {
      .help =
          "Time without progress after which the test ends, and missing messages count as lost."},
     {.name = "username", PERF_TEXT(AT(user), "guest"), .help = "User name of all clients."},
+    {.name = "user", PERF_TEXT(AT(login), ""), .help = PULSAR_USER_HELP},
+    {.name = "passwordFile", PERF_TEXT(AT(password_file), ""), .help = PULSAR_PASSWORD_FILE_HELP},
     {.name = "password",
      PERF_TEXT(AT(password), "guest"),
      .help = "Password or token of all clients. GEMINGA_PASSWORD keeps it off the command line."},
@@ -136,7 +139,11 @@ static int run_amqp(const struct cli_call *call) {
                                     &run->config, words, &count);
     if (!status) {
         run->scenario = scenario_find(words, count);
-        status = run_to_end(run, &why);
+        struct perf_amqp_config *config = &run->config;
+        status = cli_login_replace(config->login, config->password_file, &config->user,
+                                   &config->password, &why)
+                     ? run_to_end(run, &why)
+                     : CLI_USAGE;
         rt_config_fini(&table, &run->config);
     }
     if (why.text[0]) pulsar_complain("perf amqp", "%s", why.text);

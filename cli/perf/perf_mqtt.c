@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "cli/perf/mqtt_run.h"
+#include "cli/shared/password.h"
 #include "cli/shared/pulsar_run.h"
 #include "proto/mqtt/names.h"
 #include "runtime/ip.h"
@@ -100,6 +101,8 @@ static const struct rt_option options[] = {
      .help = "IP addresses of this computer from which clients connect, with commas between them. "
              "One address has about 28,000 ports."},
     {.name = "username", PERF_TEXT(AT(user), ""), .help = "User name of all clients."},
+    {.name = "user", PERF_TEXT(AT(login), ""), .help = PULSAR_USER_HELP},
+    {.name = "passwordFile", PERF_TEXT(AT(password_file), ""), .help = PULSAR_PASSWORD_FILE_HELP},
     {.name = "password",
      PERF_TEXT(AT(password), ""),
      .help = "Password or token of all clients. GEMINGA_PASSWORD keeps it off the command line."},
@@ -251,7 +254,11 @@ static int run_mqtt(const struct cli_call *call) {
     if (!status) {
         command->run.config = &command->config;
         command->run.scenario = scenario_find(words, count);
-        status = command_run(command, &why);
+        struct perf_mqtt_config *config = &command->config;
+        status = cli_login_replace(config->login, config->password_file, &config->user,
+                                   &config->password, &why)
+                     ? command_run(command, &why)
+                     : CLI_USAGE;
         rt_config_fini(&table, &command->config);
     }
     if (why.text[0]) pulsar_complain("perf mqtt", "%s", why.text);

@@ -3,11 +3,13 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "broker/json.h"
+#include "cli/shared/password.h"
 #include "cli/shared/unknown_word.h"
 #include "client/auth_params.h"
 #include "client/credentials.h"
-#include "runtime/host.h"
 #include "runtime/small_file.h"
+#include "runtime/text_file.h"
 
 static rt_err token_set(struct pulsar_auth *auth, struct rt_bytes token, struct rt_why *why) {
     while (token.size && token.data[token.size - 1] <= ' ') token.size--;
@@ -21,18 +23,11 @@ static rt_err token_set(struct pulsar_auth *auth, struct rt_bytes token, struct 
 
 // A regular file is read again for each connection, so that a command outlasts its first token.
 static rt_err token_file_read(struct pulsar_auth *auth, const char *path, struct rt_why *why) {
-    bool is_stdin = strcmp(path, "-") == 0;
-    FILE *file = is_stdin ? stdin : fopen(path, "rb");
-    if (!file)
-        return rt_why_set(why, RT_EINVAL, "%s cannot be opened: %s", path, rt_host_last_error());
-    char *content = rt_arena_alloc(&auth->arena, RT_SMALL_FILE_SIZE_MAX);
-    size_t size = fread(content, 1, RT_SMALL_FILE_SIZE_MAX, file);
-    bool is_whole = !ferror(file) && feof(file);
-    bool is_regular = !is_stdin && fseek(file, 0, SEEK_END) == 0 && ftell(file) > 0;
-    if (!is_stdin) fclose(file);
-    if (!is_whole) return rt_why_set(why, RT_EINVAL, "%s cannot be read as a token", path);
-    rt_err err = token_set(auth, RT_BYTES(content, size), why);
-    if (!err && auth->plugin && is_regular)
+    struct rt_buf content = {0};
+    rt_err err = rt_text_file_read(path, RT_SMALL_FILE_SIZE_MAX, &content, why);
+    if (!err) err = token_set(auth, rt_buf_bytes(&content), why);
+    rt_buf_fini(&content);
+    if (!err && auth->plugin && strcmp(path, "-") != 0 && rt_text_file_is_regular(path))
         auth->params = rt_arena_print(&auth->arena, "file://%s", path);
     return err;
 }
@@ -77,12 +72,51 @@ static rt_err plugin_read(struct pulsar_auth *auth, struct rt_why *why) {
     return err ? rt_why_prefix(why, err, "--auth-params") : RT_OK;
 }
 
-rt_err pulsar_auth_read(struct pulsar_auth *auth, const char *plugin, const char *params,
+static rt_err user_read(struct pulsar_auth *auth, struct pulsar_auth_flags flags,
                         struct rt_why *why) {
-    *auth = (struct pulsar_auth){.plugin = plugin_normalize(plugin), .params = params};
-    rt_err err = plugin_read(auth, why);
+    const char *password = NULL;
+    struct rt_buf params = {0};
+    if (!flags.user[0])
+        return rt_why_set(why, RT_EINVAL,
+                          "--password-file is for the login of --user, which is missing");
+    if (flags.plugin[0] || flags.params[0])
+        return rt_why_set(why, RT_EINVAL, "give --user, or --token or --auth-plugin, not both");
+    if (strchr(flags.user, ':'))
+        return rt_why_set(why, RT_EINVAL,
+                          "--user takes only the name; the password comes from the terminal or "
+                          "from --password-file");
+    rt_err err = cli_password_read(flags.password_file, flags.user, &auth->arena, &password, why);
+    if (err) return err;
+    json_t *pair = json_pack("{s:s,s:s}", "userId", flags.user, "password", password);
+    if (!pair) return rt_why_set(why, RT_EINVAL, "--user is not text in UTF-8");
+    broker_json_print(pair, &params);
+    auth->plugin = "basic";
+    auth->params = rt_arena_text(&auth->arena, rt_buf_bytes(&params));
+    json_decref(pair);
+    rt_buf_fini(&params);
+    return RT_OK;
+}
+
+rt_err pulsar_auth_read(struct pulsar_auth *auth, struct pulsar_auth_flags flags,
+                        struct rt_why *why) {
+    *auth = (struct pulsar_auth){.plugin = plugin_normalize(flags.plugin), .params = flags.params};
+    rt_err err = flags.user[0] || flags.password_file[0] ? user_read(auth, flags, why)
+                                                         : plugin_read(auth, why);
     if (err) pulsar_auth_fini(auth);
     return err;
+}
+
+// broker_auth_identify ends its reason with what it takes. Other servers do not.
+const char *pulsar_auth_advice(const char *reason, bool is_anonymous) {
+    const char *taken = strstr(reason, "; the server takes ");
+    bool takes_passwords = !taken || strstr(taken, "password");
+    bool takes_tokens = !taken || strstr(taken, "token");
+    if (!taken && !is_anonymous) return "";
+    if (takes_passwords && takes_tokens)
+        return "; log in with --user NAME, or give a token with --token file:PATH";
+    if (takes_passwords) return "; log in with --user NAME";
+    if (takes_tokens) return "; give a token with --token file:PATH";
+    return "; give --tls-certificate-file-path and --tls-key-file-path";
 }
 
 void pulsar_auth_set_certificate(struct pulsar_auth *auth, struct rt_tls *tls) {

@@ -1,5 +1,5 @@
-// The flags --auth-plugin and --auth-params of commands, made ready for client/credentials.h.
-// Without a plugin the parameters are a token.
+// The flags --user, --auth-plugin and --auth-params of commands, made ready for
+// client/credentials.h. Without a plugin the parameters are a token.
 #ifndef GEMINGA_CLI_SHARED_PULSAR_AUTH_H
 #define GEMINGA_CLI_SHARED_PULSAR_AUTH_H
 
@@ -13,17 +13,27 @@
     "Token for authentication: the token itself, token:TOKEN, or file:PATH of a file with it. "   \
     "For other plugins, their parameters; for oauth2, JSON with issuerUrl, privateKey, audience " \
     "and scope."
+#define PULSAR_USER_HELP "Name of the user who logs in. The terminal asks for the password."
+#define PULSAR_PASSWORD_FILE_HELP \
+    "File whose first line is the password of --user; - is standard input."
+
+struct pulsar_auth_flags {
+    const char *plugin, *params, *user, *password_file;
+};
 
 struct pulsar_auth {
     const char *plugin, *params;  // Both are NULL if the command has no credentials.
     struct rt_arena arena;
 };
 
-// Reads a token that comes from stdin or a pipe. The texts are borrowed. After an error there is
-// nothing to free.
+// Reads a password, and a token that comes from stdin or a pipe. The texts are borrowed. After an
+// error there is nothing to free.
 RT_CHECK
-rt_err pulsar_auth_read(struct pulsar_auth *auth, const char *plugin, const char *params,
+rt_err pulsar_auth_read(struct pulsar_auth *auth, struct pulsar_auth_flags flags,
                         struct rt_why *why);
+// Returns the flags to append to the reason of a refused login, as far as that says what the server
+// takes; otherwise "". `is_anonymous`: the command has no credentials.
+const char *pulsar_auth_advice(const char *reason, bool is_anonymous);
 // Replaces the certificate and its key by those in the parameters of the plugin tls.
 void pulsar_auth_set_certificate(struct pulsar_auth *auth, struct rt_tls *tls);
 void pulsar_auth_fini(struct pulsar_auth *auth);

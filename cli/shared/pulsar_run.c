@@ -56,29 +56,62 @@ static bool conf_take(struct rt_config_extra *extra, const char *key, const char
     return true;
 }
 
-// Whether a flag or a variable sets the option serviceUrl.
-static bool has_service_url(const struct cli_call *call, const char *const *arguments) {
-    static const char *const names[] = {"--service-url", "--serviceUrl", "--url"};
-    for (int i = 0; i < call->argc; i++) {
-        size_t size = strcspn(arguments[i], "=");
-        for (size_t j = 0; j < sizeof(names) / sizeof(names[0]); j++) {
-            if (strlen(names[j]) == size && strncmp(arguments[i], names[j], size) == 0) return true;
+// Whether one of the flags and variables is given. NULL ends `names`.
+static bool is_given(const struct cli_call *call, const char *const *arguments,
+                     const char *const *names) {
+    for (; *names; names++) {
+        if (client_conf_variable(call->environment, *names)) return true;
+        for (int i = 0; i < call->argc && **names == '-'; i++) {
+            if (rt_bytes_equal(RT_BYTES(arguments[i], strcspn(arguments[i], "=")),
+                               rt_bytes_of(*names)))
+                return true;
         }
-    }
-    static const char *const variables[] = {"GEMINGA_SERVICE_URL", "GEMINGA_serviceUrl",
-                                            "GEMINGA_URL", "GEMINGA_url"};
-    for (size_t i = 0; i < sizeof(variables) / sizeof(variables[0]); i++) {
-        if (client_conf_variable(call->environment, variables[i])) return true;
     }
     return false;
 }
 
+static rt_err option_set(const struct cli_call *call, void *config, const char *name,
+                         const char *value) {
+    return rt_config_set(rt_config_option(call->command->options, name), config, value, NULL);
+}
+
+// Credentials in flags or variables replace those of the file as a whole.
+static rt_err conf_credentials_drop(const struct cli_call *call, const char *const *arguments,
+                                    void *config) {
+    static const char *const of_user[] = {"--user", "GEMINGA_USER", "GEMINGA_user", NULL};
+    static const char *const of_password[] = {
+        "--password-file", "--passwordFile", "GEMINGA_PASSWORD_FILE", "GEMINGA_passwordFile", NULL};
+    static const char *const of_plugin[] = {"--token",
+                                            "--auth-params",
+                                            "--authParams",
+                                            "--auth-plugin",
+                                            "--authPlugin",
+                                            "GEMINGA_TOKEN",
+                                            "GEMINGA_token",
+                                            "GEMINGA_AUTH_PARAMS",
+                                            "GEMINGA_authParams",
+                                            "GEMINGA_AUTH_PLUGIN",
+                                            "GEMINGA_authPlugin",
+                                            NULL};
+    bool has_user = is_given(call, arguments, of_user),
+         has_plugin = is_given(call, arguments, of_plugin);
+    if (has_user == has_plugin) return RT_OK;
+    rt_err err = option_set(call, config, has_user ? "authParams" : "user", "");
+    if (!err && has_user) err = option_set(call, config, "authPlugin", "");
+    if (!err && !is_given(call, arguments, of_password))
+        err = option_set(call, config, "passwordFile", "");
+    return err;
+}
+
 static rt_err conf_apply(const struct conf *conf, const struct cli_call *call,
                          const char *const *arguments, void *config) {
-    const struct rt_option *option = rt_config_option(call->command->options, "serviceUrl");
-    struct rt_why why;
-    if (!option || !conf->service_url.size || has_service_url(call, arguments)) return RT_OK;
-    return rt_config_set(option, config, (const char *)conf->service_url.data, &why);
+    static const char *const of_url[] = {
+        "--service-url",      "--serviceUrl", "--url",       "GEMINGA_SERVICE_URL",
+        "GEMINGA_serviceUrl", "GEMINGA_URL",  "GEMINGA_url", NULL};
+    if (!rt_config_option(call->command->options, "serviceUrl") || !conf->service_url.size ||
+        is_given(call, arguments, of_url))
+        return RT_OK;
+    return option_set(call, config, "serviceUrl", (const char *)conf->service_url.data);
 }
 
 // Whether a flag or a variable contains the value, which is then not that of the file.
@@ -125,6 +158,7 @@ int pulsar_config_load(const struct cli_call *call, const char *command,
     }
     rt_err err = rt_config_load(table, config, &source, &report, rest, rest_count);
     if (!err) err = conf_apply(&conf, call, arguments, config);
+    if (!err && source.file) err = conf_credentials_drop(call, arguments, config);
     if (!err && source.file) err = conf_params_clean(call, config);
     cli_print_report(command, &report);
     rt_config_report_fini(&report);
@@ -206,10 +240,10 @@ void pulsar_run_end(struct pulsar_run *run, int status) {
 void pulsar_run_explain(const struct pulsar_run *run, client_result result, const char *why) {
     bool is_denied = result == client_result_of(PROTO_PULSAR_ERR_AUTHENTICATION_ERROR) ||
                      result == client_result_of(PROTO_PULSAR_ERR_AUTHORIZATION_ERROR);
-    bool lacks_credentials = is_denied && !run->auth.plugin && !run->tls.cert_file;
+    bool is_anonymous = !run->auth.plugin && !run->tls.cert_file;
     if (run->has_given_up) return;
     pulsar_complain(run->command, "%s: %s%s", client_result_name(result), why,
-                    lacks_credentials ? "; give a token with --token file:PATH" : "");
+                    is_denied ? pulsar_auth_advice(why, is_anonymous) : "");
 }
 
 void pulsar_run_stop(struct pulsar_run *run) {
@@ -313,7 +347,10 @@ int pulsar_run(struct pulsar_run *run, const char *command, const struct pulsar_
                                .any_server_name = !access->verify_host};
     if (access->allow_insecure && !access->ca_file[0]) run->tls.ca_file = NULL;
     struct rt_why why = {{0}};
-    if (pulsar_auth_read(&run->auth, access->auth_plugin, access->auth_params, &why)) {
+    if (pulsar_auth_read(&run->auth,
+                         (struct pulsar_auth_flags){access->auth_plugin, access->auth_params,
+                                                    access->user, access->password_file},
+                         &why)) {
         pulsar_complain(command, "%s", why.text);
         return CLI_USAGE;
     }

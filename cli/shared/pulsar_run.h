@@ -12,7 +12,7 @@
 
 // First member of the configuration struct of each such command.
 struct pulsar_access {
-    char *service_url, *auth_plugin, *auth_params, *listener;
+    char *service_url, *auth_plugin, *auth_params, *user, *password_file, *listener;
     char *ca_file, *cert_file, *key_file;
     bool allow_insecure, verify_host;
     uint64_t operation_timeout_ms;
@@ -32,6 +32,8 @@ struct pulsar_access {
     PULSAR_ACCESS_TEXT(                                                                           \
         "serviceUrl", "url", service_url, "pulsar://localhost:6650",                              \
         "Addresses of the brokers: pulsar://host:port[,host:port..], or pulsar+ssl:// for TLS."), \
+        PULSAR_ACCESS_TEXT("user", NULL, user, "", PULSAR_USER_HELP),                             \
+        PULSAR_ACCESS_TEXT("passwordFile", NULL, password_file, "", PULSAR_PASSWORD_FILE_HELP),   \
         PULSAR_ACCESS_TEXT("authParams", "token", auth_params, "", PULSAR_AUTH_PARAMS_HELP),      \
         PULSAR_ACCESS_TEXT("authPlugin", NULL, auth_plugin, "", PULSAR_AUTH_PLUGIN_HELP),         \
         PULSAR_ACCESS_TEXT(                                                                       \

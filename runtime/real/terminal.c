@@ -2,6 +2,11 @@
 #include "runtime/terminal.h"
 
 #include <assert.h>
+#include <fcntl.h>
+#include <poll.h>
+#include <signal.h>
+#include <sys/signalfd.h>
+#include <termios.h>
 #include <unistd.h>
 
 #include "runtime/escape.h"
@@ -83,4 +88,58 @@ void rt_terminal_print_inline(FILE *out, struct rt_bytes text) {
 
 void rt_terminal_erase_line(void) {
     if (errors.terminal) fputs("\r\033[K", errors.terminal);
+}
+
+// INPUT
+
+enum { LINE_SIZE_MAX = 4096 };  // that of the kernel's line editor
+
+bool rt_terminal_is_input(void) {
+    return isatty(STDIN_FILENO) == 1;
+}
+
+static bool text_show(int terminal, const char *text) {
+    struct rt_buf shown = {0};
+    rt_escape_text(&shown, rt_bytes_of(text), true);
+    bool is_shown = write(terminal, shown.data, shown.size) >= 0;
+    rt_buf_fini(&shown);
+    return is_shown;
+}
+
+// Returns false also if one of the signals is pending. It stays so.
+static bool line_await(int terminal, const sigset_t *signals, struct rt_buf *line) {
+    struct pollfd events[] = {{.fd = terminal, .events = POLLIN},
+                              {.fd = signalfd(-1, signals, SFD_CLOEXEC), .events = POLLIN}};
+    rt_buf_reserve(line, LINE_SIZE_MAX);
+    ssize_t size = poll(events, 2, -1) > 0 && !events[1].revents
+                       ? read(terminal, line->data, LINE_SIZE_MAX)
+                       : -1;
+    if (events[1].fd >= 0) close(events[1].fd);
+    line->size = size > 0 ? (size_t)size : 0;
+    return size > 0;
+}
+
+rt_err rt_terminal_ask_secret(const char *prompt, struct rt_buf *line, struct rt_why *why) {
+    static const int endings[] = {SIGINT, SIGQUIT, SIGTERM, SIGHUP, SIGTSTP};
+    struct termios before;
+    sigset_t signals, former_mask;
+    int terminal = open("/dev/tty", O_RDWR | O_CLOEXEC | O_NOCTTY);
+    if (terminal < 0 || tcgetattr(terminal, &before)) {
+        if (terminal >= 0) close(terminal);
+        return rt_why_set(why, RT_ENOTFOUND, "there is no terminal to ask for a password");
+    }
+    // These signals act only after the echo is on again.
+    sigemptyset(&signals);
+    for (size_t i = 0; i < sizeof(endings) / sizeof(endings[0]); i++)
+        sigaddset(&signals, endings[i]);
+    pthread_sigmask(SIG_BLOCK, &signals, &former_mask);
+    struct termios quiet = before;
+    quiet.c_lflag = (quiet.c_lflag & ~(tcflag_t)ECHO) | ICANON | ECHONL;
+    bool is_read = tcsetattr(terminal, TCSAFLUSH, &quiet) == 0 && text_show(terminal, prompt) &&
+                   line_await(terminal, &signals, line);
+    tcsetattr(terminal, TCSANOW, &before);
+    if (!is_read) text_show(terminal, "\n");
+    close(terminal);
+    pthread_sigmask(SIG_SETMASK, &former_mask, NULL);
+    return is_read ? RT_OK : rt_why_set(why, RT_ECANCELED, "no password was given");
 }

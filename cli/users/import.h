@@ -1,0 +1,49 @@
+// The frame of `geminga users import KIND SOURCE`. An importer reads its source and hands over
+// edits (broker/service/manage/table_edits.h). The frame tries them in a dry run, sends them in
+// batches, and prints the report. If anything is left out, it changes nothing without
+// --skip-invalid, since a lost denial would widen rights.
+//
+// All calls block. A new kind of source is a function `bool f(struct users_import *)` and a row in
+// cmd_import.c.
+#ifndef GEMINGA_CLI_USERS_IMPORT_H
+#define GEMINGA_CLI_USERS_IMPORT_H
+
+#include "cli/admin/admin_session.h"
+
+struct users_import_flags {
+    struct admin_access access;
+    char *space;  // --namespace, by default public/default
+    bool is_dry_run, skips_invalid;
+};
+
+struct users_import {
+    struct admin_session session;  // open; `command` is for pulsar_complain
+    const struct users_import_flags *flags;
+    const char *source;  // the argument behind KIND
+    struct rt_arena arena;
+    json_t *items, *users, *spaces, *notes;  // private
+};
+
+// Returns false after printing an error; the frame sends nothing then.
+typedef bool users_importer(struct users_import *import);
+// Returns the exit status.
+int users_import_run(const struct users_import_flags *flags, users_importer *importer,
+                     const char *source);
+
+// Reads a file through runtime/text_file.h into the arena, with a NUL behind it. Returns false
+// after printing an error.
+bool users_import_read(struct users_import *import, const char *path, struct rt_bytes *text);
+
+// `what` is the item's name in the report, such as "passwd:3: user ann"; it is copied, may hold any
+// bytes, and has no secret. These two take ownership of `edit`. NULL, which json_pack returns for a
+// text that is not UTF-8, leaves the item out with this reason.
+void users_import_user(struct users_import *import, const char *what, json_t *edit);
+void users_import_rules(struct users_import *import, const char *what, const char *space,
+                        json_t *edit);
+// An item that cannot be taken over.
+void users_import_leave_out(struct users_import *import, const char *what, const char *format, ...)
+    RT_PRINTF(3, 4);
+// A line of the report that stops nothing, such as a setting that belongs into broker.conf.
+void users_import_note(struct users_import *import, const char *format, ...) RT_PRINTF(2, 3);
+
+#endif
