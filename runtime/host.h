@@ -76,6 +76,8 @@ const char *rt_version_compiler(void);
 // For commands that use stdio. The first returns false if the path is not known or does not fit.
 bool rt_host_working_dir(char *path, size_t size);
 bool rt_host_mode_set(const char *path, unsigned mode);  // whatever the umask is
+// Gives a file to `user` if root runs this process and that user exists. False: that has failed.
+bool rt_host_owner_set(const char *path, const char *user);
 const char *rt_host_last_error(void);  // why the last call of the C library on this thread failed
 
 #endif

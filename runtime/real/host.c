@@ -2,6 +2,7 @@
 
 #include <errno.h>
 #include <inttypes.h>
+#include <pwd.h>
 #include <sched.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -153,6 +154,14 @@ bool rt_host_working_dir(char *path, size_t size) {
 
 bool rt_host_mode_set(const char *path, unsigned mode) {
     return chmod(path, (mode_t)mode) == 0;
+}
+
+bool rt_host_owner_set(const char *path, const char *user) {
+    struct passwd entry, *found = NULL;
+    char texts[4096];
+    if (geteuid() != 0 || getpwnam_r(user, &entry, texts, sizeof(texts), &found) || !found)
+        return true;
+    return lchown(path, entry.pw_uid, entry.pw_gid) == 0;
 }
 
 const char *rt_host_last_error(void) {
