@@ -49,6 +49,9 @@ struct broker_decision broker_decide(const struct broker_authority *by,
 // The part of it that needs no records. A superuser gets BROKER_RULES_ALLOW.
 struct broker_ruling broker_decide_by_rules(const struct broker_authority *by,
                                             const struct broker_asking *asking);
+// Whether a rule denies the action on the topic with this full name. `client` needs no wish.
+bool broker_topic_is_denied(const struct broker_authority *by, struct broker_asking client,
+                            enum broker_action action, struct rt_bytes topic);
 // Appends the ground for people, in one line.
 void broker_decision_print(const struct broker_authority *by, const struct broker_asking *asking,
                            const struct broker_decision *decision, struct rt_buf *out);
@@ -62,7 +65,8 @@ rt_err broker_superuser_find(const struct broker_authority *by, const char *role
 RT_CHECK
 rt_err broker_subject_find(const struct broker_authority *by, struct rt_bytes space,
                            struct rt_bytes role, struct broker_subject *subject);
-// Whether an ACL of any namespace may deny a topic to one of the client's roles.
+// Whether the wish is to read a topic, and an ACL of any namespace may deny the client one. Then
+// the topic must not be a shadow of a denied one.
 bool broker_may_be_denied(const struct broker_authority *by, const struct broker_asking *asking);
 
 #endif

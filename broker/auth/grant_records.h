@@ -27,4 +27,8 @@ void broker_grant_records_keep(struct broker_grant_records *records, const char 
                                const struct meta_record_op *op, json_t *record);
 void broker_grant_records_fini(struct broker_grant_records *records);
 
+struct broker_auth;
+struct broker_grant_records *broker_auth_grant_records(
+    const struct broker_auth *auth);  // the loop's
+
 #endif

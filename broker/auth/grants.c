@@ -112,6 +112,18 @@ static bool may_subscribe(const json_t *space, const json_t *auth, const char *r
     return !is_by_prefix || rt_bytes_starts_with(name, rt_bytes_of(role));
 }
 
+bool broker_grants_name_administrator(const json_t *tenant, const char *role) {
+    return is_listed(json_object_get(tenant, "adminRoles"), role);
+}
+
+bool broker_grants_admit(const json_t *space, const char *role,
+                         const struct broker_access_request *request) {
+    if (request->action != BROKER_CONSUME || request->question.resource != BROKER_ON_DEFAULT ||
+        (request->topic && broker_half_role_of(request->topic, NULL) != BROKER_HALF_NONE))
+        return true;
+    return may_subscribe(space, json_object_get(space, "auth_policies"), role, request);
+}
+
 // Returns the name of the partitioned topic, because grants on it also apply to its partitions.
 static struct rt_bytes partitioned_name(const struct broker_name *topic) {
     static const char mark[] = "-partition-";
@@ -142,7 +154,7 @@ static bool allows(const json_t *tenant, const json_t *space, const char *role,
                    const struct broker_access_request *request) {
     const json_t *auth = json_object_get(space, "auth_policies");
     json_t *topics = json_object_get(auth, "destination_auth");
-    if (is_listed(json_object_get(tenant, "adminRoles"), role)) return true;
+    if (broker_grants_name_administrator(tenant, role)) return true;
     if (request->action == BROKER_CONSUME && !may_subscribe(space, auth, role, request))
         return false;
     if (is_shared(request) && is_granted(json_object_get(auth, "namespace_auth"), role, request))

@@ -45,8 +45,8 @@ bool broker_grants_allow(const json_t *tenant, const json_t *space, const char *
                          const struct broker_access_request *request);
 
 bool broker_grants_name_administrator(const json_t *tenant, const char *role);
-// Whether a rule may permit the request. No rule reaches into a system topic or the broker's
-// cursors, and the roles of a subscription hold unless the question names its resource.
+// Whether the namespace's limits on subscriptions let a rule permit the request. They do not bind a
+// question that names its resource, since Kafka's groups have ACLs of their own.
 bool broker_grants_admit(const json_t *space, const char *role,
                          const struct broker_access_request *request);
 

@@ -175,6 +175,9 @@ void broker_permission_abandon(struct broker_permission *permission);
 // verdict until broker_rules_generation changes. A superuser gets BROKER_RULES_ALLOW.
 struct broker_ruling broker_principal_ruling(const struct broker_principal *principal,
                                              const struct broker_access *access);
+// Whether a list leaves out the topic with this full name, because a rule denies the action on it.
+bool broker_principal_is_denied(const struct broker_principal *principal, enum broker_action action,
+                                struct rt_bytes topic);
 // The rules of a namespace for one role, for broker_rules_ask. They are valid as long as the
 // generation. After an error nothing is known.
 RT_CHECK
@@ -184,8 +187,8 @@ rt_err broker_rules_subject(const struct broker_service *service, struct rt_byte
 bool broker_role_is_superuser(const struct broker_service *service, const char *role,
                               const char *list);
 uint64_t broker_rules_generation(const struct broker_service *service);
-// Writes a denial to the audit log, for a listener that has refused by a ruling. Checks and revoked
-// grants do so themselves.
+// Writes a denial to the audit log, for a listener that has refused by a ruling. Checks do so
+// themselves.
 void broker_denial_audit(const struct broker_principal *principal,
                          const struct broker_access *access);
 

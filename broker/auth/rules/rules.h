@@ -104,9 +104,15 @@ bool broker_rules_add(json_t *value, const struct broker_rule *rule);
 bool broker_rules_remove(json_t *value, const struct broker_rule *rule);
 
 // Appends one line for people, without a line feed:
-//   Kafka ACL: Deny User:bob Read on Topic PREFIXED "orders." from *
+//   Kafka ACL: Deny User:bob Read on Topic PREFIXED "orders." from "10.0.0.7"
 void broker_rule_print(const char *principal, const struct broker_rule *rule, struct rt_buf *out);
 
+// Finds an ACL that allows to use a group or a transactional id that it names, other than by "*".
+// `question` names the one to look for; NULL: any.
+const struct broker_rule *broker_rules_claim(const struct broker_rules *rules,
+                                             const struct broker_question *question);
+
+const char *broker_rule_kind_name(enum broker_rule_kind kind);  // as in the JSON form
 // Kafka's spelling: "TransactionalId", "DescribeConfigs". The search ignores case, '-' and '_', and
 // returns 0 for an unknown word.
 const char *broker_resource_name(enum broker_resource resource);

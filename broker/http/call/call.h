@@ -156,6 +156,8 @@ void admin_list(struct admin_call *call, admin_step *next);
 // gets the result of broker_permit_ask. What the arguments point to lives in the call's arena.
 void admin_permit(struct admin_call *call, struct rt_bytes tenant, struct rt_bytes space,
                   const struct broker_access_request *request, admin_step *next);
+void admin_permit_ask(struct admin_call *call, const struct broker_permit *permit,
+                      admin_step *next);  // the same for any role
 // Returns the listed names, decoded and sorted.
 json_t *admin_names(struct admin_call *call);
 // Lists all namespaces of a tenant into call->spaces: "namespace" or "cluster/namespace". Borrows
@@ -220,6 +222,10 @@ void admin_access(struct admin_call *call);
 void admin_audit(struct admin_call *call, int status);
 // If a proxy has forwarded the call, both must be superusers.
 bool admin_is_superuser(const struct admin_call *call);
+// Whether a rule denies the client the action on the topic with this full name. Lists leave out
+// what it may not look up. Any loop.
+bool admin_is_denied(const struct admin_call *call, enum broker_action action,
+                     struct rt_bytes topic);
 // Refuses with 401 or 403, as Pulsar does.
 void admin_deny(struct admin_call *call, enum admin_need need);
 

@@ -1,0 +1,96 @@
+// Mosquitto 2.0 reads a client's own lines before the patterns, and in each list the denials first.
+// So a user's line that allows a name wins against a pattern that denies it.
+#include "broker/auth/rules/mosquitto.h"
+
+#include "proto/mqtt/names.h"
+
+#define USER RT_BYTES_LITERAL("%u")
+#define CLIENT RT_BYTES_LITERAL("%c")
+
+rt_err broker_mosquitto_check(const struct broker_mosquitto_line *line, bool is_pattern,
+                              struct rt_why *why) {
+    (void)is_pattern;
+    if (!line->topic.size) return RT_OK;
+    if (line->access == BROKER_MOSQUITTO_CONNECT)
+        return rt_why_set(why, RT_EINVAL, "The access connect takes no topic");
+    if (!proto_mqtt_filter_is_valid(line->topic))
+        return rt_why_set(why, RT_EINVAL, "The topic is not a valid MQTT filter");
+    return RT_OK;
+}
+
+// The values have no wildcards, so the pattern is compared without being expanded.
+static bool pattern_matches(struct rt_bytes pattern, struct rt_bytes user,
+                            const struct broker_question *question) {
+    struct rt_bytes name = question->name;
+    if (rt_bytes_starts_with(name, RT_BYTES_LITERAL("$")) && strchr("+#", pattern.data[0]))
+        return false;
+    while (pattern.size) {
+        struct rt_bytes text = RT_BYTES(pattern.data, 1);
+        size_t taken = 1;
+        if (pattern.data[0] == '#') return true;
+        if (!name.size && rt_bytes_equal(pattern, RT_BYTES_LITERAL("/#"))) return true;
+        if (pattern.data[0] == '+') {
+            const uint8_t *slash = name.size ? memchr(name.data, '/', name.size) : NULL;
+            text = RT_BYTES(name.data, slash ? (size_t)(slash - name.data) : name.size);
+        } else if (rt_bytes_starts_with(pattern, USER) || rt_bytes_starts_with(pattern, CLIENT)) {
+            text = pattern.data[1] == 'u' ? user : question->client;
+            taken = USER.size;
+            if (!text.size) return false;
+        }
+        if (!rt_bytes_starts_with(name, text)) return false;
+        name = rt_bytes_skip(name, text.size);
+        pattern = rt_bytes_skip(pattern, taken);
+    }
+    return !name.size;
+}
+
+// No pattern allows anything to a client with a wildcard in its name or id, and each denial holds.
+static bool line_matches(const struct broker_mosquitto_line *line, bool is_pattern,
+                         const struct broker_subject *subject,
+                         const struct broker_question *question) {
+    if (!line->topic.size) return true;
+    if (!is_pattern) return proto_mqtt_filter_matches(line->topic, question->name);
+    if (proto_mqtt_has_wildcard(subject->role) || proto_mqtt_has_wildcard(question->client))
+        return line->access == BROKER_MOSQUITTO_DENY;
+    return pattern_matches(line->topic, subject->role, question);
+}
+
+// A client with any line may connect, and subscribe to any filter: each message is checked later.
+static bool line_applies(const struct broker_mosquitto_line *line, bool is_pattern,
+                         const struct broker_subject *subject,
+                         const struct broker_question *question, enum broker_verdict *verdict) {
+    const bool denies = line->access == BROKER_MOSQUITTO_DENY;
+    const bool writes = question->operation == BROKER_OP_WRITE;
+    if (!writes && question->operation != BROKER_OP_READ) {
+        *verdict = denies && !line->topic.size ? BROKER_RULES_DENY : BROKER_RULES_ALLOW;
+        return true;
+    }
+    *verdict = denies ? BROKER_RULES_DENY : BROKER_RULES_ALLOW;
+    return (denies || line->access & (writes ? BROKER_MOSQUITTO_WRITE : BROKER_MOSQUITTO_READ)) &&
+           line_matches(line, is_pattern, subject, question);
+}
+
+// A denial replaces the ruling so far, and a permission only one that has no rule.
+static void lines_ask(const struct broker_rules *rules, const struct broker_subject *subject,
+                      const struct broker_question *question, struct broker_ruling *ruling) {
+    if (!rules) return;
+    const struct broker_rule_list *lines = &rules->of[BROKER_RULE_MOSQUITTO];
+    const bool is_pattern = rules == subject->everybody;
+    if (lines->count && !is_pattern && !ruling->rule) ruling->verdict = BROKER_RULES_OMIT;
+    for (size_t i = 0; i < lines->count && ruling->verdict != BROKER_RULES_DENY; i++) {
+        const struct broker_rule *rule = &lines->items[i];
+        enum broker_verdict verdict;
+        if (ruling->rule && rule->line.access != BROKER_MOSQUITTO_DENY) continue;
+        if (line_applies(&rule->line, is_pattern, subject, question, &verdict))
+            *ruling = (struct broker_ruling){verdict, rules, rule};
+    }
+}
+
+struct broker_ruling broker_mosquitto_ask(const struct broker_subject *subject,
+                                          const struct broker_question *question) {
+    struct broker_ruling ruling = {.verdict = BROKER_RULES_SILENT};
+    lines_ask(subject->own, subject, question, &ruling);
+    lines_ask(subject->anonymous, subject, question, &ruling);
+    if (!ruling.rule) lines_ask(subject->everybody, subject, question, &ruling);
+    return ruling;
+}

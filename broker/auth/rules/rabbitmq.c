@@ -1,0 +1,145 @@
+#include "broker/auth/rules/rabbitmq.h"
+
+#include <string.h>
+
+#include "runtime/mem.h"
+#include "runtime/text/search.h"
+
+#define USER_VARIABLE "{username}"
+#define VHOST_VARIABLE "{vhost}"
+
+// Matching takes time in proportion to this memory: at most a few milliseconds for a name.
+enum { SEARCH_BYTES_MAX = 64 << 10 };
+enum { CONFIGURE, WRITE, READ, RIGHTS };
+
+struct broker_rabbitmq_expressions {
+    // NULL: the expression is ".*", or has {vhost} and so is compiled for each question.
+    struct rt_search *searches[RIGHTS];
+};
+
+static struct rt_bytes expression_of(const struct broker_rabbitmq_permission *permission,
+                                     size_t right) {
+    const struct rt_bytes all[] = {permission->configure, permission->write, permission->read};
+    return all[right].size ? all[right] : RT_BYTES_LITERAL("^$");
+}
+
+static bool is_everything(struct rt_bytes expression) {
+    return rt_bytes_equal(expression, RT_BYTES_LITERAL(".*"));
+}
+
+// COMPILING
+
+// If `*rest` begins with the variable, takes it and appends what matches only the value.
+static bool variable_take(struct rt_bytes *rest, const char *variable, struct rt_bytes value,
+                          struct rt_buf *out) {
+    if (!rt_bytes_starts_with(*rest, rt_bytes_of(variable))) return false;
+    *rest = rt_bytes_skip(*rest, strlen(variable));
+    for (size_t i = 0; i < value.size; i++) {
+        if (strchr("\\^$.|?*+()[]{}-", value.data[i])) rt_buf_print(out, "\\");
+        rt_buf_append(out, RT_BYTES(value.data + i, 1));
+    }
+    return true;
+}
+
+// Only topic permissions have variables. {client_id} has a value only in RabbitMQ's MQTT, and
+// otherwise stands for itself.
+static struct rt_search *search_new(const struct broker_rabbitmq_permission *permission,
+                                    size_t right, struct rt_bytes principal, struct rt_bytes vhost,
+                                    struct rt_why *why) {
+    const size_t prefix = strlen(BROKER_PRINCIPAL_PREFIX);
+    const struct rt_bytes user = rt_bytes_skip(principal, principal.size < prefix ? 0 : prefix);
+    struct rt_buf text = {0};
+    for (struct rt_bytes rest = expression_of(permission, right); rest.size;) {
+        if (permission->is_of_topics &&
+            (variable_take(&rest, USER_VARIABLE, user, &text) ||
+             variable_take(&rest, VHOST_VARIABLE, vhost, &text) ||
+             variable_take(&rest, "{client_id}", RT_BYTES_LITERAL("{client_id}"), &text)))
+            continue;
+        rt_buf_append(&text, RT_BYTES(rest.data, 1));
+        rest = rt_bytes_skip(rest, 1);
+    }
+    struct rt_search *search = rt_search_new_pcre(rt_buf_bytes(&text), why);
+    rt_buf_fini(&text);
+    if (!search || rt_search_size(search) <= SEARCH_BYTES_MAX) return search;
+    rt_search_free(search);
+    (void)rt_why_set(why, RT_EINVAL, "it has too many repetitions");
+    return NULL;
+}
+
+rt_err broker_rabbitmq_compile(struct rt_bytes principal,
+                               struct broker_rabbitmq_permission *permission, struct rt_why *why) {
+    static const char *const names[] = {"configure", "write", "read"};
+    permission->compiled = RT_NEW(struct broker_rabbitmq_expressions);
+    for (size_t right = permission->is_of_topics ? WRITE : CONFIGURE; right < RIGHTS; right++) {
+        const struct rt_bytes expression = expression_of(permission, right);
+        if (is_everything(expression)) continue;
+        struct rt_search *search =
+            search_new(permission, right, principal, RT_BYTES_LITERAL("v"), why);
+        if (!search) {
+            broker_rabbitmq_free(permission);
+            return rt_why_prefix(why, RT_EINVAL, "the pattern '%s'", names[right]);
+        }
+        if (permission->is_of_topics &&
+            memmem(expression.data, expression.size, VHOST_VARIABLE, strlen(VHOST_VARIABLE)))
+            rt_search_free(search);
+        else
+            permission->compiled->searches[right] = search;
+    }
+    return RT_OK;
+}
+
+void broker_rabbitmq_free(struct broker_rabbitmq_permission *permission) {
+    for (size_t right = 0; permission->compiled && right < RIGHTS; right++)
+        rt_search_free(permission->compiled->searches[right]);
+    rt_free(permission->compiled);
+    permission->compiled = NULL;
+}
+
+// ASKING
+
+// With `exchange` the topic permission for that exchange, and otherwise the vhost's permission.
+static struct broker_ruling permission_find(const struct broker_subject *subject,
+                                            const struct rt_bytes *exchange) {
+    const struct broker_rules *const all[] = {subject->own, subject->anonymous};
+    for (size_t i = 0; i < sizeof(all) / sizeof(all[0]); i++) {
+        for (size_t k = 0; all[i] && k < all[i]->of[BROKER_RULE_RABBITMQ].count; k++) {
+            const struct broker_rule *rule = &all[i]->of[BROKER_RULE_RABBITMQ].items[k];
+            if (rule->permission.is_of_topics == (exchange != NULL) &&
+                (!exchange || rt_bytes_equal(*exchange, rule->permission.exchange)))
+                return (struct broker_ruling){BROKER_RULES_ALLOW, all[i], rule};
+        }
+    }
+    return (struct broker_ruling){.verdict = BROKER_RULES_SILENT};
+}
+
+static bool permits(const struct broker_ruling *found, const struct broker_question *question,
+                    struct rt_bytes name) {
+    const struct broker_rabbitmq_permission *permission = &found->rule->permission;
+    size_t right = question->operation == BROKER_OP_WRITE ? WRITE : READ;
+    if (question->operation == BROKER_OP_CONFIGURE && !permission->is_of_topics)
+        right = CONFIGURE;
+    else if (question->operation != BROKER_OP_WRITE && question->operation != BROKER_OP_READ)
+        return false;
+    if (permission->compiled->searches[right])
+        return rt_search_matches(permission->compiled->searches[right], name);
+    if (is_everything(expression_of(permission, right))) return true;
+    struct rt_search *search =
+        search_new(permission, right, rt_bytes_of(found->of->principal), question->client, NULL);
+    bool matches = search && rt_search_matches(search, name);
+    rt_search_free(search);
+    return matches;
+}
+
+struct broker_ruling broker_rabbitmq_ask(const struct broker_subject *subject,
+                                         const struct broker_question *question) {
+    const bool is_of_key = question->resource == BROKER_ON_ROUTING_KEY;
+    struct broker_ruling ruling = permission_find(subject, is_of_key ? &question->name : NULL);
+    struct rt_bytes name = is_of_key ? question->key : question->name;
+    // An exchange without a topic permission has no limit on its keys.
+    if (!ruling.rule) return is_of_key ? permission_find(subject, NULL) : ruling;
+    if (question->resource == BROKER_ON_EXCHANGE && !name.size)
+        name = RT_BYTES_LITERAL("amq.default");
+    if (question->resource != BROKER_ON_VHOST && !permits(&ruling, question, name))
+        ruling.verdict = BROKER_RULES_OMIT;
+    return ruling;
+}

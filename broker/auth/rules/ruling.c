@@ -1,0 +1,230 @@
+#include "broker/auth/rules/ruling.h"
+
+#include "broker/auth/rules/mosquitto.h"
+#include "broker/auth/rules/rabbitmq.h"
+#include "broker/half_names.h"
+#include "broker/partitions.h"
+
+// One question to Kafka's ACLs.
+struct query {
+    const struct broker_subject *subject;
+    enum broker_resource resource;
+    enum broker_operation operation;  // BROKER_OP_ALL: only an ACL of All matches
+    struct rt_bytes name;
+    // Further tests of an ACL's name take the place of the comparison with `name`.
+    bool (*name_matches)(const struct broker_acl *acl, const struct query *query);
+};
+
+// MATCHING
+
+static bool is_wildcard(struct rt_bytes text) {
+    return rt_bytes_equal(text, RT_BYTES_LITERAL("*"));
+}
+
+static bool names_all(const struct broker_acl *acl, const struct query *query) {
+    (void)query;
+    return !acl->is_prefixed && is_wildcard(acl->name);
+}
+
+static bool names_any(const struct broker_acl *acl, const struct query *query) {
+    (void)acl, (void)query;
+    return true;
+}
+
+static bool acl_names(const struct broker_acl *acl, struct rt_bytes name) {
+    if (acl->is_prefixed) return rt_bytes_starts_with(name, acl->name);
+    return is_wildcard(acl->name) || rt_bytes_equal(name, acl->name);
+}
+
+// A Deny implies no other operation.
+static bool operation_matches(const struct broker_acl *acl, enum broker_operation asked) {
+    const enum broker_operation given = acl->operation;
+    if (given == asked || given == BROKER_OP_ALL) return true;
+    if (acl->denies) return false;
+    if (asked == BROKER_OP_DESCRIBE_CONFIGS) return given == BROKER_OP_ALTER_CONFIGS;
+    return asked == BROKER_OP_DESCRIBE && (given == BROKER_OP_READ || given == BROKER_OP_WRITE ||
+                                           given == BROKER_OP_DELETE || given == BROKER_OP_ALTER);
+}
+
+// As in Kafka, a host that is no address matches no client.
+static bool host_matches(const struct broker_acl *acl, const struct broker_subject *subject) {
+    if (is_wildcard(acl->host)) return true;
+    if (!broker_host_is_known(&acl->address)) return false;
+    if (subject->takes_any_host) return !acl->denies;
+    if (!broker_host_is_known(&subject->host)) return acl->denies;
+    return memcmp(&acl->address, &subject->host, sizeof(acl->address)) == 0;
+}
+
+// Returns the first matching ACL that denies, or that allows.
+static struct broker_ruling acl_find(const struct query *query, bool denies) {
+    const struct broker_subject *subject = query->subject;
+    const struct broker_rules *const all[] = {subject->own, subject->anonymous, subject->everybody};
+    for (size_t i = 0; i < sizeof(all) / sizeof(all[0]); i++) {
+        for (size_t k = 0; all[i] && k < all[i]->of[BROKER_RULE_KAFKA].count; k++) {
+            const struct broker_rule *rule = &all[i]->of[BROKER_RULE_KAFKA].items[k];
+            const struct broker_acl *acl = &rule->acl;
+            if (acl->denies != denies || acl->resource != query->resource ||
+                !operation_matches(acl, query->operation) || !host_matches(acl, subject))
+                continue;
+            if (query->name_matches ? query->name_matches(acl, query) : acl_names(acl, query->name))
+                return (struct broker_ruling){denies ? BROKER_RULES_DENY : BROKER_RULES_ALLOW,
+                                              all[i], rule};
+        }
+    }
+    return (struct broker_ruling){.verdict = BROKER_RULES_SILENT};
+}
+
+static struct broker_ruling acls_ask(const struct query *query) {
+    const struct broker_ruling denial = acl_find(query, true);
+    return denial.rule ? denial : acl_find(query, false);
+}
+
+// TOPICS
+
+static bool ends_with(struct rt_bytes text, struct rt_bytes end) {
+    return text.size >= end.size && rt_bytes_equal(rt_bytes_skip(text, text.size - end.size), end);
+}
+
+// Clients and the broker name the topics of dead letters and retries TOPIC-SUBSCRIPTION-DLQ and
+// TOPIC-SUBSCRIPTION-RETRY. Both parts may have hyphens, so each possible origin counts.
+static bool names_origin(const struct broker_acl *acl, const struct query *query) {
+    const struct rt_bytes name = query->name;
+    if (acl_names(acl, name)) return true;
+    return query->operation == BROKER_OP_READ && name.size > acl->name.size &&
+           name.data[acl->name.size] == '-' && rt_bytes_starts_with(name, acl->name) &&
+           (ends_with(name, RT_BYTES_LITERAL("-DLQ")) ||
+            ends_with(name, RT_BYTES_LITERAL("-RETRY")));
+}
+
+static struct broker_ruling topic_denial(struct query query, struct rt_bytes name) {
+    query.name = name;
+    query.name_matches = names_origin;
+    return acl_find(&query, true);
+}
+
+// An ACL names the partitioned topic. Half messages belong to the producers of their target, as
+// with grants, and are closed to a role that may not read the target.
+static struct broker_ruling topic_ask(struct query query, const struct broker_name *topic) {
+    query.name = broker_partitions_local(topic);
+    struct broker_ruling ruling = topic_denial(query, query.name);
+    const enum broker_half_role half = broker_half_role_of(topic, &query.name);
+    if (!ruling.rule && (half == BROKER_HALF_COMPANION || half == BROKER_HALF_LETTERS)) {
+        ruling = topic_denial(query, query.name);
+        if (query.operation == BROKER_OP_READ) query.operation = BROKER_OP_WRITE;
+        if (!ruling.rule) ruling = topic_denial(query, query.name);
+    }
+    return ruling.rule ? ruling : acl_find(&query, false);
+}
+
+static bool covers_name(const struct broker_acl *denial, const struct query *query) {
+    return denial->is_prefixed && acl_names(denial, query->name);
+}
+
+// Whether some name of an Allow is left over by the denials: Kafka's authorizeByResourceType.
+static bool names_undenied(const struct broker_acl *acl, const struct query *query) {
+    struct query denials = *query;
+    denials.name = acl->name;
+    denials.name_matches = acl->is_prefixed ? covers_name : NULL;
+    return names_all(acl, query) || !acl_find(&denials, true).rule;
+}
+
+// One denied topic closes a call that reads or changes all topics. Lists leave that topic out.
+static struct broker_ruling namespace_ask(struct query query, bool accepts_any_topic) {
+    if (query.operation == BROKER_OP_ALL) return (struct broker_ruling){0};
+    const bool needs_all = !accepts_any_topic && query.operation != BROKER_OP_DESCRIBE;
+    query.name_matches = needs_all ? names_any : names_all;
+    const struct broker_ruling denial = acl_find(&query, true);
+    query.name_matches = accepts_any_topic ? names_undenied : names_all;
+    return denial.rule ? denial : acl_find(&query, false);
+}
+
+static enum broker_operation operation_of(enum broker_action action) {
+    switch (action) {
+    case BROKER_LOOKUP: return BROKER_OP_DESCRIBE;
+    case BROKER_PRODUCE: return BROKER_OP_WRITE;
+    case BROKER_CONSUME: return BROKER_OP_READ;
+    case BROKER_PACKAGES:
+    case BROKER_MANAGE: break;
+    }
+    return BROKER_OP_ALL;
+}
+
+static struct broker_ruling topics_ask(const struct broker_subject *subject,
+                                       const struct broker_access_request *request,
+                                       enum broker_operation operation) {
+    const struct query query = {.subject = subject,
+                                .resource = BROKER_ON_TOPIC,
+                                .operation = operation ? operation : operation_of(request->action)};
+    const struct broker_ruling ruling = request->topic
+                                            ? topic_ask(query, request->topic)
+                                            : namespace_ask(query, request->accepts_any_topic);
+    // All stands for Kafka's operations, and not for the rest of the admin API.
+    bool is_beyond = query.operation == BROKER_OP_ALL && ruling.verdict == BROKER_RULES_ALLOW;
+    return is_beyond ? (struct broker_ruling){0} : ruling;
+}
+
+// QUESTIONS
+
+static struct broker_ruling kafka_ask(const struct broker_subject *subject,
+                                      const struct broker_access_request *request) {
+    const struct broker_question *question = &request->question;
+    struct query query = {subject, BROKER_ON_CLUSTER, question->or_cluster,
+                          RT_BYTES_LITERAL(BROKER_ACL_CLUSTER_NAME), NULL};
+    if (question->resource == BROKER_ON_DEFAULT &&
+        (question->operation == BROKER_OP_CREATE || question->operation == BROKER_OP_DELETE))
+        query.operation = question->operation;
+    if (query.operation) {
+        const struct broker_ruling of_cluster = acls_ask(&query);
+        if (of_cluster.verdict == BROKER_RULES_ALLOW) return of_cluster;
+    }
+    if (question->resource <= BROKER_ON_TOPIC)
+        return topics_ask(subject, request, question->operation);
+    query.resource = question->resource;
+    query.operation = question->operation ? question->operation : operation_of(request->action);
+    if (question->resource != BROKER_ON_CLUSTER) query.name = question->name;
+    return acls_ask(&query);
+}
+
+// No ACL reaches the broker's cursors, or into system topics, whose policies may hold credentials.
+static bool is_internal(const struct broker_access_request *request) {
+    const enum broker_operation asked = request->question.operation;
+    if (!request->topic || !broker_name_is_system(request->topic))
+        return broker_cursor_is_internal(request->subscription);
+    return (asked ? asked : operation_of(request->action)) != BROKER_OP_DESCRIBE ||
+           request->action != BROKER_LOOKUP;
+}
+
+struct broker_ruling broker_rules_ask(const struct broker_subject *subject,
+                                      const struct broker_access_request *request) {
+    const struct broker_question *question = &request->question;
+    if (question->resource <= BROKER_ON_USER) {
+        const struct broker_ruling ruling = kafka_ask(subject, request);
+        bool is_void = ruling.verdict == BROKER_RULES_ALLOW && is_internal(request);
+        return is_void ? (struct broker_ruling){0} : ruling;
+    }
+    if (request->topic) {
+        const struct broker_ruling of_topic = topics_ask(subject, request, BROKER_OP_DEFAULT);
+        if (of_topic.verdict == BROKER_RULES_DENY) return of_topic;
+    }
+    return question->resource == BROKER_ON_MQTT ? broker_mosquitto_ask(subject, question)
+                                                : broker_rabbitmq_ask(subject, question);
+}
+
+static bool acl_claims(const struct broker_acl *acl) {
+    const bool is_of_group = acl->resource == BROKER_ON_GROUP;
+    return !acl->denies && !names_all(acl, NULL) &&
+           (is_of_group || acl->resource == BROKER_ON_TRANSACTIONAL_ID) &&
+           operation_matches(acl, is_of_group ? BROKER_OP_READ : BROKER_OP_WRITE);
+}
+
+const struct broker_rule *broker_rules_claim(const struct broker_rules *rules,
+                                             const struct broker_question *question) {
+    const struct broker_rule_list *acls = &rules->of[BROKER_RULE_KAFKA];
+    for (size_t i = 0; i < acls->count; i++) {
+        const struct broker_acl *acl = &acls->items[i].acl;
+        if (acl_claims(acl) &&
+            (!question || (acl->resource == question->resource && acl_names(acl, question->name))))
+            return &acls->items[i];
+    }
+    return NULL;
+}
