@@ -7,7 +7,7 @@ gem_library(gem_runtime
         ip.c proxy_header.c stream_proxy.c http/http_peer.c
         config/config.c config/config_file.c config/config_flags.c config/config_given.c config/config_names.c
         config/config_parse.c config/config_print.c config/config_reference.c config/config_value.c
-        config/config_memory.c config/nearest.c
+        config/config_memory.c config/config_other_servers.c config/nearest.c
         digest/crc32.c digest/crc32c.c digest/crc32c_copy.c digest/crc32c_join.c digest/crc32c_wide.c digest/md5.c digest/sha1.c digest/sha256.c digest/siphash.c
         resolve.c real/resolve_host.c real/splice_tcp.c
         http/http_body.c http/http_client.c http/http_forward.c http/http_forward_fields.c http/http_response.c http/http_url.c http/websocket_frames.c

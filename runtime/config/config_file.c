@@ -126,6 +126,7 @@ static void cut_comment(struct rt_config_loading *loading, struct rt_properties 
 
 static void load_text(struct rt_config_loading *loading, const char *path, struct rt_bytes text) {
     struct rt_properties p;
+    if (rt_config_refuse_other_server(loading->report, path, text)) return;
     rt_properties_init(&p, text);
     rt_err err = RT_OK;
     while ((err = rt_properties_next(&p)) != RT_ENOTFOUND) {

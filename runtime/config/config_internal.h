@@ -94,6 +94,11 @@ bool rt_config_refuse_near_miss(struct rt_config_loading *loading, const char *k
 char *rt_config_unquote(struct rt_config_loading *loading, const char *key, const char *value,
                         const char *where);
 
+// Reports errors and returns true if the text of a file is another broker's configuration, or has
+// lines of such a configuration that ask for protection.
+bool rt_config_refuse_other_server(struct rt_config_report *report, const char *path,
+                                   struct rt_bytes text);
+
 void rt_config_load_file(struct rt_config_loading *loading);
 void rt_config_load_environment(struct rt_config_loading *loading);
 void rt_config_load_flags(struct rt_config_loading *loading, const char **rest, size_t *rest_count);

@@ -47,6 +47,17 @@ WRONG = (
     ("bookie", "tlsProviderFactoryClass=org.apache.bookkeeper.tls.TLSContextFactory\ntlsKeyStore=none.pem", "none.pem"),
     ("meta", "enforce.auth.enable=true", "nearly enforce.auth.enabled"),
     ("meta", "server.1=127.0.0.1:1:2\nserver.2=127.0.0.1:3:4", "myid"))
+OTHERS = (
+    ("Mosquitto", "listener 1883\npersistence true"),
+    ("Mosquitto", BASES["standalone"] + "plugin /usr/lib/mosquitto_dynamic_security.so"),
+    ("RabbitMQ", "listeners.tcp.default = 5672"),
+    ("RabbitMQ", BASES["standalone"] + "default_pass = s3cret"),
+    ("RabbitMQ", "[{rabbit, [{tcp_listeners, [5672]}]}]."),
+    ("Kafka", "node.id=1\nlisteners=PLAINTEXT://127.0.0.1:0\nlog.dirs=logs"),
+    ("Kafka", BASES["standalone"] + "authorizer.class.name=StandardAuthorizer"),
+    ("NATS", "port: 4222\nauthorization{\n  token: s3cret\n}"),
+    ("EMQX", "node {\n  name = emqx\n}\ndashboard {\n}"),
+    ("EMQX", BASES["standalone"] + "authentication = [\n]"))
 
 
 class ConfigCheck(unittest.TestCase):
@@ -81,6 +92,19 @@ class ConfigCheck(unittest.TestCase):
                 self.assertTrue(checked.stdout.endswith(f"# OK: geminga {server} can start with this configuration\n"))
                 self.assertIn("warning: unknown key aKeyOfTheFuture", checked.stderr)
                 self.assertEqual([path.name for path in self.folder.iterdir()], ["file.conf"])
+
+    def test_the_configuration_of_another_broker_is_refused(self):
+        for name, text in OTHERS:
+            with self.subTest(text):
+                checked = self.check("standalone", text)
+                self.assertEqual(checked.returncode, 1)
+                self.assertRegex(checked.stderr, f"error: .* of [^:]*{name}")
+                self.assertNotIn("s3cret", checked.stderr)
+        started = self.run_program(OTHERS[0][1], "standalone", "--config", "file.conf")
+        self.assertEqual(started.returncode, 1)
+        self.assertIn("geminga users import mosquitto", started.stderr)
+        harmless = "allow_anonymous true\nlog.retention.hours=1\nrequire_certificate false"
+        self.assertEqual(self.check("standalone", BASES["standalone"] + harmless).returncode, 0)
 
     def test_flags_count_as_at_a_start(self):
         self.assertEqual(self.check("broker", "").returncode, 1)
