@@ -10,6 +10,7 @@
 #include "cli/shared/unknown_word.h"
 #include "runtime/file.h"
 #include "runtime/text/base64.h"
+#include "runtime/text_file.h"
 #include "runtime/tls/tls_keys.h"
 
 struct tokens_config {
@@ -179,6 +180,8 @@ static rt_err run_create(struct tool *tool) {
         return rt_why_set(&tool->why, RT_EINVAL, "--signature-algorithm does not fit the key");
     rt_err err = claims_print(tool, &claims);
     if (!err) err = broker_key_read(tool->machine, given, &key, &tool->why);
+    if (!err && !is_secret && rt_text_is_marked(rt_buf_bytes(&key)))
+        err = rt_text_decode(&key, &tool->why);
     rt_buf_print(&head, "{\"alg\":\"%s%u\"}", is_secret ? "HS" : "RS", bits);
     rt_base64_encode_url(rt_buf_bytes(&head), &token);
     rt_buf_print(&token, ".");
@@ -215,7 +218,7 @@ static bool has_form_of_token(const char *text) {
 // Takes the token from the arguments, a file or stdin, without white space around it.
 static rt_err token_read(struct tool *tool, struct rt_buf *token) {
     const char *path = tool->config.token_file;
-    if (path[0] && !pulsar_file_read(command_name, path, token)) return RT_EINVAL;
+    if (path[0] && !pulsar_text_read(command_name, path, token)) return RT_EINVAL;
     if (!path[0] && tool->rest_count == 1) rt_buf_append(token, rt_bytes_of(tool->rest[0]));
     while (token->size && token->data[token->size - 1] <= ' ') token->size--;
     if (!token->size) return rt_why_set(&tool->why, RT_EINVAL, "give one token, or --token-file");

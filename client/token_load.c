@@ -5,6 +5,7 @@
 #include "client/auth_params.h"
 #include "runtime/address.h"
 #include "runtime/small_file.h"
+#include "runtime/text_file.h"
 #include "runtime/tls/tls_failure.h"
 
 enum { ANSWER_SIZE_MAX = 256 << 10 };
@@ -96,8 +97,8 @@ static void issuer_ask(struct token_load *load) {
 static void file_read(struct rt_work *work) {
     struct token_load *load = rt_container_of(work, struct token_load, work);
     const char *path = load->path ? load->path : load->oauth2->key_path;
-    load->file_err =
-        rt_small_file_read_now(rt_loop_machine(load->loop), path, &load->file, &load->why);
+    load->file_err = rt_text_file_read_now(rt_loop_machine(load->loop), path,
+                                           RT_SMALL_FILE_SIZE_MAX, &load->file, &load->why);
 }
 
 static void on_file(struct rt_work *work) {

@@ -17,8 +17,9 @@ struct rt_machine;
 RT_CHECK
 rt_err rt_text_decode(struct rt_buf *text, struct rt_why *why);
 
-// Whether the bytes begin with a byte order mark.
-bool rt_text_has_mark(struct rt_bytes bytes);
+// Whether the bytes begin with a byte order mark, or as UTF-16 does. For files that may also be
+// binary, as DER is.
+bool rt_text_is_marked(struct rt_bytes bytes);
 
 // For servers: reads a regular file of the machine, which may be simulated.
 RT_CHECK

@@ -110,7 +110,6 @@ static void writing_continue(struct audit_log *log) {
 static void on_written(struct rt_work *work) {
     struct audit_log *log = rt_container_of(work, struct audit_log, work);
     rt_buf_fini(&log->batch);
-    log->batch = (struct rt_buf){0};
     writing_continue(log);
 }
 

@@ -190,6 +190,15 @@ void broker_auth_await_keys(const struct broker_auth *auth, struct broker_key_wa
     broker_openid_await_keys(&auth->openid, token, wait, done);
 }
 
+// Commands and the console look for these words (cli/shared/pulsar_auth.c).
+static const char *methods_named(const struct broker_auth *auth) {
+    if (auth->takes_passwords && broker_auth_takes_tokens(auth))
+        return "; the server takes a password or a token";
+    if (auth->takes_passwords) return "; the server takes a password";
+    if (broker_auth_takes_tokens(auth)) return "; the server takes a token";
+    return auth->takes_certificates ? "; the server takes a client certificate" : "";
+}
+
 rt_err broker_auth_identify(const struct broker_auth *auth,
                             const struct broker_credentials *credentials, struct rt_arena *arena,
                             struct broker_identity *identity, struct rt_why *why) {
@@ -214,9 +223,10 @@ rt_err broker_auth_identify(const struct broker_auth *auth,
         return RT_OK;
     }
     if (!method.size || is_method(method, "none"))
-        return rt_why_set(why, RT_EACCESS, "authentication is required");
-    return rt_why_set(why, RT_EACCESS, "unsupported authentication method %.*s",
-                      (int)(method.size < 32 ? method.size : 32), (const char *)method.data);
+        return rt_why_set(why, RT_EACCESS, "authentication is required%s", methods_named(auth));
+    return rt_why_set(why, RT_EACCESS, "unsupported authentication method %.*s%s",
+                      (int)(method.size < 32 ? method.size : 32), (const char *)method.data,
+                      methods_named(auth));
 }
 
 bool broker_auth_may_know_password(const struct broker_auth *auth, struct rt_bytes credentials) {

@@ -6,6 +6,7 @@
 #include "runtime/file.h"
 #include "runtime/small_file.h"
 #include "runtime/text/base64.h"
+#include "runtime/text_file.h"
 #include "runtime/tls/tls_verify.h"
 
 enum { SECRET_SIZE_MIN = 32 };
@@ -68,6 +69,7 @@ rt_err broker_tokens_open(struct broker_tokens *tokens, struct rt_machine *machi
     rt_err err = RT_OK;
     if (public_key[0]) {
         err = broker_key_read(machine, public_key, &key, why);
+        if (!err && rt_text_is_marked(rt_buf_bytes(&key))) err = rt_text_decode(&key, why);
         if (!err) err = public_key_parse(tokens, rt_buf_bytes(&key), why);
         if (err) rt_why_prefix(why, err, "tokenPublicKey");
     }
@@ -77,9 +79,12 @@ rt_err broker_tokens_open(struct broker_tokens *tokens, struct rt_machine *machi
     if (!err && tokens->secrets[0].size < SECRET_SIZE_MIN)
         err = rt_why_set(why, RT_EINVAL, "the key must have at least %d bytes", SECRET_SIZE_MIN);
     if (err) return rt_why_prefix(why, err, "tokenSecretKey");
-    if (rt_base64_decode(rt_buf_bytes(&tokens->secrets[0]), &tokens->secrets[1]) ||
+    // The bytes of the file are always a key. Only the Base64 in it is read as text.
+    rt_buf_append(&key, rt_buf_bytes(&tokens->secrets[0]));
+    if (rt_text_decode(&key, NULL) || rt_base64_decode(rt_buf_bytes(&key), &tokens->secrets[1]) ||
         tokens->secrets[1].size < SECRET_SIZE_MIN)
         rt_buf_clear(&tokens->secrets[1]);
+    rt_buf_fini(&key);
     return RT_OK;
 }
 

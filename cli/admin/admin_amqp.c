@@ -138,7 +138,7 @@ int admin_amqp_import(struct admin_session *session, struct admin_words *words) 
     json_t *report = NULL;
     int status = CLI_FAILED;
     if (admin_text_fill(session, "{filename|raw}", words, &name) &&
-        pulsar_file_read(session->command, (const char *)name.data, &content))
+        pulsar_text_read(session->command, (const char *)name.data, &content))
         status = answer_get(session, words, "POST", rt_buf_bytes(&content), &report);
     if (report) report_print(report, admin_words_has(words, "dry-run"));
     if (session->status == 413)

@@ -45,7 +45,7 @@ int admin_delete_from_file(struct admin_session *session, struct admin_words *wo
     struct rt_bytes file = admin_words_find(words, "topic")->value;
     if (rt_bytes_starts_with(file, RT_BYTES_LITERAL("path://"))) file = rt_bytes_skip(file, 7);
     rt_buf_print(&path, "%.*s%c", (int)file.size, (const char *)file.data, 0);
-    bool is_done = pulsar_file_read(session->command, (const char *)path.data, &content);
+    bool is_done = pulsar_text_read(session->command, (const char *)path.data, &content);
     struct rt_bytes left = rt_buf_bytes(&content);
     while (is_done && left.size) {
         const uint8_t *end = memchr(left.data, '\n', left.size);

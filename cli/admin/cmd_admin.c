@@ -52,7 +52,7 @@ static bool file_fill(struct admin_session *session, struct admin_words *words,
     struct rt_buf path = {0};
     if (!word) return true;
     rt_buf_print(&path, "%.*s%c", (int)word->value.size, (const char *)word->value.data, 0);
-    bool is_read = pulsar_file_read(session->command, (const char *)path.data, content);
+    bool is_read = pulsar_text_read(session->command, (const char *)path.data, content);
     word->value = rt_buf_bytes(content);
     rt_buf_fini(&path);
     return is_read;

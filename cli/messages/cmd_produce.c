@@ -177,7 +177,8 @@ static void split_add(struct produce *produce, struct rt_bytes text, const char 
 
 static bool file_add(struct produce *produce, const char *path, size_t *room) {
     struct rt_buf content = {0};
-    bool is_read = pulsar_file_read("produce", path, &content);
+    bool is_read = produce->config->lines ? pulsar_text_read("produce", path, &content)
+                                          : pulsar_file_read("produce", path, &content);
     struct rt_bytes text = rt_buf_bytes(&content);
     if (is_read && produce->config->lines) {
         if (text.size && text.data[text.size - 1] == '\n') text.size--;

@@ -6,6 +6,7 @@
 #include "cli/messages/message_json.h"
 #include "cli/shared/pulsar_run.h"
 #include "runtime/host.h"
+#include "runtime/text_file.h"
 
 enum { LINE_MIB_MAX = 512 };
 
@@ -74,11 +75,34 @@ static FILE *file_open(const char *path) {
     return copy;
 }
 
+// Replaces a file in UTF-16 by a temporary one in UTF-8. Returns NULL after printing an error.
+static FILE *file_decode(FILE *file, const char *path) {
+    uint8_t piece[16 << 10];
+    struct rt_buf text = {0};
+    struct rt_why why = {{0}};
+    size_t size = fread(piece, 1, sizeof(piece), file);
+    bool is_wide = rt_text_is_marked(RT_BYTES(piece, size)) && piece[0] != 0xef;
+    if (!is_wide && fseek(file, 0, SEEK_SET) == 0) return file;
+    for (; size; size = fread(piece, 1, sizeof(piece), file))
+        rt_buf_append(&text, RT_BYTES(piece, size));
+    FILE *copy = !ferror(file) && !rt_text_decode(&text, &why) ? tmpfile() : NULL;
+    if (!copy || fwrite(text.data, 1, text.size, copy) < text.size || fseek(copy, 0, SEEK_SET)) {
+        pulsar_complain(command_name, "%s: %s", path,
+                        why.text[0] ? why.text : rt_host_last_error());
+        if (copy) fclose(copy);
+        copy = NULL;
+    }
+    fclose(file);
+    rt_buf_fini(&text);
+    return copy;
+}
+
 bool message_files_add(struct message_files *files, const char *path) {
     struct rt_why why = {{0}};
     uint64_t line_number = 0;
     rt_err err = RT_OK;
     FILE *file = file_open(path);
+    if (file) file = file_decode(file, path);
     if (!file) return false;
     files->files = rt_realloc(files->files, (files->file_count + 1) * sizeof(FILE *));
     files->files[files->file_count++] = file;

@@ -9,6 +9,7 @@
 #include "runtime/host.h"
 #include "runtime/latch.h"
 #include "runtime/terminal.h"
+#include "runtime/text_file.h"
 #include "runtime/tls/tls_failure.h"
 
 enum { TROUBLE_POLL_MS = 100, TROUBLE_S = 2, TROUBLE_AGAIN_S = 10 };
@@ -215,6 +216,14 @@ bool pulsar_file_read(const char *command, const char *path, struct rt_buf *cont
     if (!is_stdin) fclose(file);
     if (!is_whole) pulsar_complain(command, "%s cannot be read", path);
     return is_whole;
+}
+
+bool pulsar_text_read(const char *command, const char *path, struct rt_buf *text) {
+    struct rt_why why = {{0}};
+    if (!pulsar_file_read(command, path, text)) return false;
+    if (!rt_text_decode(text, &why)) return true;
+    pulsar_complain(command, "%s: %s", path, why.text);
+    return false;
 }
 
 static const char *or_null(const char *text) {

@@ -112,5 +112,7 @@ bool pulsar_properties_parse(const char *text, struct rt_arena *arena,
                              struct proto_pulsar_property **properties, size_t *count);
 // Reads a whole file, or stdin if the path is "-".
 bool pulsar_file_read(const char *command, const char *path, struct rt_buf *content);
+// The same for text, through runtime/text_file.h.
+bool pulsar_text_read(const char *command, const char *path, struct rt_buf *text);
 
 #endif

@@ -1,46 +1,16 @@
 // Reads options from the configuration file.
-#include <errno.h>
-#include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
-#include <unistd.h>
 
 #include "runtime/config/config_internal.h"
 #include "runtime/log.h"
 #include "runtime/mem.h"
+#include "runtime/text_file.h"
 
-enum { FILE_SIZE_MAX = 4 << 20, CHUNK_SIZE = 16 << 10, WHERE_SIZE = 512 };
-
-static rt_err read_all(int fd, struct rt_buf *text) {
-    ssize_t got = 1;
-    while (got != 0 && text->size <= FILE_SIZE_MAX) {
-        rt_buf_reserve(text, CHUNK_SIZE);
-        got = read(fd, text->data + text->size, CHUNK_SIZE);
-        if (got < 0 && errno == EINTR) continue;
-        if (got < 0) return rt_err_from_errno(errno);
-        text->size += (size_t)got;
-    }
-    return text->size > FILE_SIZE_MAX ? RT_ETOOBIG : RT_OK;
-}
-
-// The error does not name the file.
-static rt_err file_read(const char *path, struct rt_buf *text, struct rt_why *why) {
-    int fd = open(path, O_RDONLY | O_CLOEXEC | O_NOCTTY);
-    int code = errno;
-    if (fd < 0)
-        return rt_why_set(why, rt_err_from_errno(code), "cannot be opened: %s",
-                          strerrordesc_np(code));
-    rt_err err = read_all(fd, text);
-    code = errno;
-    close(fd);
-    if (err == RT_ETOOBIG)
-        return rt_why_set(why, err, "larger than the limit of %d MiB", FILE_SIZE_MAX >> 20);
-    return err ? rt_why_set(why, err, "cannot be read: %s", strerrordesc_np(code)) : RT_OK;
-}
+enum { FILE_SIZE_MAX = 4 << 20, WHERE_SIZE = 512 };
 
 rt_err rt_config_read_file(const char *path, struct rt_buf *text, struct rt_why *why) {
-    rt_err err = file_read(path, text, why);
-    return err ? rt_why_prefix(why, err, "%s", path) : RT_OK;
+    return rt_text_file_read(path, FILE_SIZE_MAX, text, why);
 }
 
 bool rt_config_refuse_near_miss(struct rt_config_loading *loading, const char *key,
@@ -153,8 +123,11 @@ void rt_config_load_file(struct rt_config_loading *loading) {
     unsigned line = 0;
     const char *problem = NULL;
     struct rt_why why = {{0}};
-    if (file_read(path, &text, &why)) {
-        rt_config_say(loading->report, CONFIG_ERROR, path, "%s", why.text);
+    if (rt_config_read_file(path, &text, &why)) {
+        // Both `why` and the report put the path in front.
+        struct rt_bytes reason = rt_bytes_skip(rt_bytes_of(why.text), strlen(path) + 2);
+        rt_config_say(loading->report, CONFIG_ERROR, path, "%s",
+                      reason.size ? (const char *)reason.data : "cannot be read");
     } else {
         rt_err err = rt_properties_check_text(rt_buf_bytes(&text), &line, &problem);
         if (err) {

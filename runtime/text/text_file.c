@@ -32,7 +32,7 @@ static bool utf16_convert(struct rt_bytes units, bool is_big_endian, struct rt_b
     return true;
 }
 
-bool rt_text_has_mark(struct rt_bytes bytes) {
+static bool has_mark(struct rt_bytes bytes) {
     return rt_bytes_starts_with(bytes, RT_BYTES_LITERAL("\xef\xbb\xbf")) ||
            rt_bytes_starts_with(bytes, RT_BYTES_LITERAL("\xff\xfe")) ||
            rt_bytes_starts_with(bytes, RT_BYTES_LITERAL("\xfe\xff")) ||
@@ -49,11 +49,14 @@ static bool begins_as_utf16(struct rt_bytes bytes, size_t zero_at) {
     return true;
 }
 
+bool rt_text_is_marked(struct rt_bytes bytes) {
+    return has_mark(bytes) || begins_as_utf16(bytes, 0) || begins_as_utf16(bytes, 1);
+}
+
 rt_err rt_text_decode(struct rt_buf *text, struct rt_why *why) {
     struct rt_bytes given = rt_buf_bytes(text);
-    bool has_mark = rt_text_has_mark(given);
-    size_t at = 0, size = 0;
-    if (has_mark ? given.data[0] != 0xef : begins_as_utf16(given, 0) || begins_as_utf16(given, 1)) {
+    size_t at = has_mark(given) ? 3 : 0, size = 0;  // A mark has three bytes in UTF-8.
+    if (rt_text_is_marked(given) && given.data[0] != 0xef) {
         struct rt_buf converted = {0};
         if (!utf16_convert(given, given.data[0] == 0xfe || given.data[0] == 0, &converted)) {
             rt_buf_fini(&converted);
@@ -63,7 +66,6 @@ rt_err rt_text_decode(struct rt_buf *text, struct rt_why *why) {
         rt_buf_fini(text);
         *text = converted;
     }
-    if (has_mark) at = 3;  // the size of the mark in UTF-8
     for (; at < text->size; at++) {
         bool ends_line =
             text->data[at] == '\r' && at + 1 < text->size && text->data[at + 1] == '\n';

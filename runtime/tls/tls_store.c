@@ -7,6 +7,7 @@
 
 #include "runtime/bytes.h"
 #include "runtime/mem.h"
+#include "runtime/text_file.h"
 #include "runtime/tls/tls_private.h"
 
 enum { FILE_SIZE_MAX = 4 << 20, DER_SEQUENCE = 0x30 };
@@ -25,6 +26,8 @@ static rt_err file_read(const char *path, struct rt_buf *content, struct rt_why 
     fclose(file);
     OPENSSL_cleanse(part, sizeof(part));
     if (failed) return rt_why_set(why, RT_ETLS, "cannot read %s", path);
+    if (rt_text_is_marked(rt_buf_bytes(content)) && rt_text_decode(content, why))
+        return rt_why_prefix(why, RT_ETLS, "%s", path);
     return content->size > 0 ? RT_OK : rt_why_set(why, RT_ETLS, "%s is empty", path);
 }
 

@@ -2,6 +2,7 @@
 
 #include "broker/storage/objects/credentials_private.h"
 #include "runtime/file.h"
+#include "runtime/text_file.h"
 
 #define RENEW_BEFORE_MS (5 * 60 * UINT64_C(1000))
 #define RENEW_PAUSE_NS (10 * RT_NS_PER_S)
@@ -163,29 +164,11 @@ const char *credentials_environment(const struct credentials *credentials, const
     return value && value[0] ? value : NULL;
 }
 
-// Leaves a NUL behind the content.
-static rt_err content_read(struct rt_file *file, struct rt_buf *content) {
-    uint64_t size = 0;
-    rt_err err = rt_file_size_now(file, &size);
-    if (err || size > CREDENTIALS_FILE_MAX) return err ? err : RT_ETOOBIG;
-    rt_buf_clear(content);
-    rt_buf_reserve(content, (size_t)size + 1);
-    err = rt_file_read_now(file, 0, content->data, (size_t)size, &content->size);
-    content->data[content->size] = '\0';
-    return err;
-}
-
 static void read_run(struct rt_work *work) {
     struct credentials *credentials = rt_container_of(work, struct credentials, work);
-    struct rt_file *file;
-    rt_err err = rt_file_open_now(credentials->machine, credentials->path, RT_FILE_READ, &file,
-                                  &credentials->why);
-    if (!err) {
-        err = content_read(file, &credentials->content);
-        rt_file_close_now(file);
-        if (err) rt_why_set(&credentials->why, err, "%s: %s", credentials->path, rt_err_text(err));
-    }
-    credentials->read_err = err;
+    credentials->read_err =
+        rt_text_file_read_now(credentials->machine, credentials->path, CREDENTIALS_FILE_MAX,
+                              &credentials->content, &credentials->why);
 }
 
 static void read_done(struct rt_work *work) {

@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "meta/server/tree/acl.h"
-#include "runtime/file.h"
+#include "runtime/text_file.h"
 
 static const struct meta_admin_refusal allowed = {0, NULL};
 
@@ -27,17 +27,18 @@ static bool credentials_find(const struct rt_http_request *request, struct rt_by
     return memchr(credentials->data, ':', credentials->size) != NULL;
 }
 
-enum { TOKEN_SIZE_MIN = 16, TOKEN_SIZE_MAX = 1024 };
+enum { TOKEN_SIZE_MIN = 16, TOKEN_SIZE_MAX = 1024, TOKEN_FILE_SIZE_MAX = 64 << 10 };
 
 // Returns the token without the end of its line; empty: there is none. Blocks for a small file.
 static struct rt_bytes token_read(const struct meta_node *node, char memory[TOKEN_SIZE_MAX]) {
     const char *path = node->options.config->values.admin_token_file;
-    struct rt_file *file;
+    struct rt_buf text = {0};
     size_t size = 0;
-    if (!path[0] || rt_file_open_now(node->machine, path, RT_FILE_READ, &file, NULL))
-        return RT_BYTES(NULL, 0);
-    if (rt_file_read_now(file, 0, memory, TOKEN_SIZE_MAX, &size)) size = 0;
-    rt_file_close_now(file);
+    if (path[0] && !rt_text_file_read_now(node->machine, path, TOKEN_FILE_SIZE_MAX, &text, NULL)) {
+        size = text.size < TOKEN_SIZE_MAX ? text.size : TOKEN_SIZE_MAX;
+        memcpy(memory, text.data, size);
+    }
+    rt_buf_fini(&text);
     while (size && (uint8_t)memory[size - 1] <= ' ') size--;
     return RT_BYTES(memory, size);
 }

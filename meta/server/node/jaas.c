@@ -4,8 +4,8 @@
 #include <string.h>
 
 #include "proto/zookeeper/zookeeper_jaas.h"
-#include "runtime/file.h"
 #include "runtime/mem.h"
+#include "runtime/text_file.h"
 
 enum { FILE_SIZE_MAX = 1 << 20 };
 static const char user_prefix[] = "user_";
@@ -30,21 +30,11 @@ rt_err meta_jaas_parse(struct rt_bytes text, const char *section, struct meta_sa
 
 rt_err meta_jaas_load(struct rt_machine *machine, const char *path, const char *section,
                       struct meta_sasl_users *users, struct rt_why *why) {
-    struct rt_file *file;
-    uint64_t size = 0;
-    size_t done = 0;
-    rt_err err = rt_file_open_now(machine, path, RT_FILE_READ, &file, why);
-    if (err) return err;
-    err = rt_file_size_now(file, &size);
-    if (!err && size > FILE_SIZE_MAX) err = RT_ETOOBIG;
-    char *text = rt_alloc(err ? 1 : size + 1);
-    if (!err) err = rt_file_read_now(file, 0, text, size, &done);
-    rt_file_close_now(file);
-    if (err)
-        err = rt_why_set(why, err, "%s: %s", path, rt_err_text(err));
-    else if ((err = meta_jaas_parse(RT_BYTES(text, done), section, users, why)))
+    struct rt_buf text = {0};
+    rt_err err = rt_text_file_read_now(machine, path, FILE_SIZE_MAX, &text, why);
+    if (!err && (err = meta_jaas_parse(rt_buf_bytes(&text), section, users, why)))
         err = rt_why_prefix(why, err, "%s", path);
-    rt_free(text);
+    rt_buf_fini(&text);
     return err;
 }
 

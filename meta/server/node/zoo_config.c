@@ -6,6 +6,8 @@
 #include <string.h>
 
 #include "runtime/file.h"
+#include "runtime/small_file.h"
+#include "runtime/text_file.h"
 
 enum { FRAME_SIZE_MAX = 30 << 20 };  // largest request that fits a log entry
 
@@ -169,15 +171,12 @@ static rt_err log_report(struct rt_config_report *report, const char *text) {
 static rt_err myid_read(struct rt_machine *machine, struct meta_zoo_config *config,
                         struct rt_config_report *report) {
     char path[PATH_SIZE], text[MYID_SIZE] = "", problem[3 * PATH_SIZE];
-    struct rt_file *file;
+    struct rt_buf content = {0};
     struct rt_why why = {{0}};
-    size_t size = 0;
     snprintf(path, sizeof(path), "%s/myid", config->values.data_dir);
-    rt_err err = rt_file_open_now(machine, path, RT_FILE_READ, &file, &why);
-    if (!err) {
-        err = rt_file_read_now(file, 0, text, sizeof(text) - 1, &size);
-        rt_file_close_now(file);
-    }
+    rt_err err = rt_text_file_read_now(machine, path, RT_SMALL_FILE_SIZE_MAX, &content, &why);
+    if (!err) memcpy(text, content.data, content.size < MYID_SIZE ? content.size : MYID_SIZE - 1);
+    rt_buf_fini(&content);
     char *end = text;
     config->node_id = strtoul(text, &end, 10);
     bool sound = end != text && end[strspn(end, " \t\r\n")] == '\0' && config->node_id >= 1 &&

@@ -3,6 +3,7 @@
 #include <math.h>
 
 #include "proto/amqp/tables.h"
+#include "runtime/text_file.h"
 #include "runtime/utf8.h"
 
 // A table has to fit into a frame of the usual size, together with the other properties.
@@ -10,35 +11,14 @@ enum { TABLE_BYTES_MAX = 120 << 10 };
 
 // PARSING
 
-// Half of a surrogate pair becomes a byte that the parser refuses.
-static void utf16_convert(struct rt_bytes text, struct rt_writer *w) {
-    enum { HIGH = 0xd800, LOW = 0xdc00, HALF_MASK = 0xfc00, HALF_BITS = 10, PLANE = 0x10000 };
-    struct rt_reader r = rt_reader_over(text);
-    bool is_big_endian = rt_read_be16(&r) == 0xfeff;
-    while (rt_reader_left(&r)) {
-        uint8_t encoded[RT_UTF8_SIZE_MAX] = {0xff};
-        uint32_t code = is_big_endian ? rt_read_be16(&r) : rt_read_le16(&r);
-        bool is_valid = (code & HALF_MASK) != LOW;
-        if ((code & HALF_MASK) == HIGH) {
-            uint32_t low = is_big_endian ? rt_read_be16(&r) : rt_read_le16(&r);
-            is_valid = (low & HALF_MASK) == LOW;
-            if (is_valid) code = PLANE + ((code - HIGH) << HALF_BITS) + (low - LOW);
-        }
-        rt_write_bytes(w, RT_BYTES(encoded, is_valid ? rt_utf8_encode(code, encoded) : 1));
-    }
-}
-
+// Damaged text stays as it is, and the parser refuses it.
 struct rt_bytes amqp_text_to_utf8(struct rt_bytes text, struct rt_arena *arena) {
-    const struct rt_bytes mark = RT_BYTES_LITERAL("\xef\xbb\xbf");
-    if (rt_bytes_starts_with(text, mark)) return rt_bytes_skip(text, mark.size);
-    if (!rt_bytes_starts_with(text, RT_BYTES_LITERAL("\xff\xfe")) &&
-        !rt_bytes_starts_with(text, RT_BYTES_LITERAL("\xfe\xff")))
-        return text;
-    size_t size_max = text.size / 2 * 3;
-    uint8_t *converted = rt_arena_alloc(arena, size_max);
-    struct rt_writer w = rt_writer_over(converted, size_max);
-    utf16_convert(text, &w);
-    return RT_BYTES(converted, w.written);
+    struct rt_buf copy = {0};
+    if (!rt_text_is_marked(text)) return text;
+    rt_buf_append(&copy, text);
+    if (!rt_text_decode(&copy, NULL)) text = rt_arena_copy(arena, rt_buf_bytes(&copy));
+    rt_buf_fini(&copy);
+    return text;
 }
 
 json_t *amqp_object_parse(struct rt_bytes text, struct rt_why *why) {
