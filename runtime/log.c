@@ -3,16 +3,19 @@
 #include <assert.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <libgen.h>
 #include <pthread.h>
 #include <stdarg.h>
 #include <stdatomic.h>
 #include <stdio.h>
 #include <string.h>
 #include <strings.h>
+#include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
 
 #include "runtime/backend.h"
+#include "runtime/log_file.h"
 #include "runtime/log_format.h"
 #include "runtime/log_repeats.h"
 #include "runtime/mem.h"
@@ -182,6 +185,37 @@ static rt_err log_file_open(const char *path, int *fd, struct rt_why *why) {
     if (*fd >= 0) return RT_OK;
     rt_err err = rt_err_from_errno(code);
     return rt_why_set(why, err, "log file %s: %s", path, strerrordesc_np(code));
+}
+
+rt_err rt_log_file_check_now(const char *path, struct rt_why *why) {
+    char *folder = rt_strdup(path);
+    struct stat status;
+    bool exists = stat(path, &status) == 0;
+    int code = access(exists ? path : dirname(folder), W_OK) ? errno : 0;
+    rt_free(folder);
+    if (exists && S_ISDIR(status.st_mode)) code = EISDIR;
+    return code ? rt_why_set(why, rt_err_from_errno(code), "%s: %s", path, strerrordesc_np(code))
+                : RT_OK;
+}
+
+rt_err rt_log_file_append_now(const char *path, struct rt_bytes lines, struct rt_why *why) {
+    int fd = -1, code = 0;
+    size_t done = 0;
+    rt_err err = log_file_open(path, &fd, why);
+    if (err) return err;
+    while (done < lines.size && !code) {
+        ssize_t written = write(fd, lines.data + done, lines.size - done);
+        if (written < 0 && errno != EINTR) code = errno;
+        if (written > 0) done += (size_t)written;
+    }
+    // Half a line would spoil the next one. A pipe cannot take it back.
+    if (code && done) {
+        int ignored = ftruncate(fd, lseek(fd, 0, SEEK_CUR) - (off_t)done);
+        (void)ignored;
+    }
+    close(fd);
+    return code ? rt_why_set(why, rt_err_from_errno(code), "%s: %s", path, strerrordesc_np(code))
+                : RT_OK;
 }
 
 rt_err rt_log_open(const struct rt_log_options *options, struct rt_log **log, struct rt_why *why) {

@@ -6,8 +6,8 @@
 #include <stdio.h>
 
 #include "broker/auth/audit_line.h"
-#include "runtime/file.h"
 #include "runtime/log.h"
+#include "runtime/log_file.h"
 #include "runtime/metrics/metrics.h"
 #include "runtime/work.h"
 
@@ -57,26 +57,10 @@ static uint64_t wall_ms(const struct audit_log *log) {
 
 // THE WORKER
 
-static rt_err file_append_now(const struct audit_log *log, struct rt_why *why) {
-    const unsigned flags = RT_FILE_WRITE | RT_FILE_CREATE | RT_FILE_EXISTING;
-    struct rt_file *file;
-    uint64_t size = 0;
-    rt_err err = rt_file_open_now(log->machine, log->path, flags, &file, why);
-    if (err) return err;
-    err = rt_file_size_now(file, &size);
-    if (!err && (err = rt_file_write_now(file, size, rt_buf_bytes(&log->batch)))) {
-        // Half a line would spoil the next one. The error of the write is the one to report.
-        rt_err ignored = rt_path_truncate_now(log->machine, log->path, size);
-        (void)ignored;
-    }
-    rt_file_close_now(file);
-    return err ? rt_why_set(why, err, "%s: %s", log->path, rt_err_text(err)) : RT_OK;
-}
-
 static void batch_write(struct rt_work *work) {
     const struct audit_log *log = rt_container_of(work, struct audit_log, work);
     struct rt_why why = {{0}};
-    if (log->path && !file_append_now(log, &why)) return;
+    if (log->path && !rt_log_file_append_now(log->path, rt_buf_bytes(&log->batch), &why)) return;
     if (log->path)
         rt_log_error("audit", "file not written, so its lines follow here: %s", why.text);
     for (struct rt_bytes left = rt_buf_bytes(&log->batch); left.size;) {
@@ -102,7 +86,7 @@ static void writing_continue(struct audit_log *log) {
     log->batch = log->waiting;
     log->waiting = (struct rt_buf){0};
     if (log->batch.size)
-        rt_work_submit(&log->work, loop, batch_write, on_written, "audit.write");
+        rt_work_submit_detached(&log->work, loop, batch_write, on_written, "audit.write");
     else if (log->stopped_parts == log->machine->loop_count)
         rt_defer(loop, log->stopped);
 }
@@ -211,19 +195,13 @@ struct rt_task *audit_log_stopper(struct audit_log *log, struct rt_task *stopped
 
 // OPENING AND CLOSING
 
-static rt_err path_check(struct rt_machine *machine, const char *path, struct rt_why *why) {
-    const char *slash = strrchr(path, '/');
-    struct rt_buf folder = {0};
-    bool exists = false;
-    if (!slash || !slash[1])
+static rt_err path_check(const char *path, struct rt_why *why) {
+    if (!strchr(path, '/'))
         return rt_why_set(
             why, RT_EINVAL,
             "geminga.auditLog is log, off or the path of a file, such as ./audit.log");
-    rt_buf_print(&folder, "%.*s%c", (int)(slash - path) + (slash == path), path, 0);
-    rt_err err = rt_path_exists_now(machine, (const char *)folder.data, &exists);
-    rt_buf_fini(&folder);
-    if (!err && exists) return RT_OK;
-    return rt_why_set(why, RT_EINVAL, "geminga.auditLog: the folder of %s does not exist", path);
+    return rt_log_file_check_now(path, why) ? rt_why_prefix(why, RT_EINVAL, "geminga.auditLog")
+                                            : RT_OK;
 }
 
 static void counters_register(struct audit_log *log) {
@@ -244,7 +222,7 @@ rt_err audit_log_open(struct rt_machine *machine, const struct broker_config *co
     if (!machine || !place || strcmp(place, "off") == 0 || (!place[0] && !config->authenticates))
         return RT_OK;
     bool is_file = place[0] && strcmp(place, "log") != 0;
-    rt_err err = is_file ? path_check(machine, place, why) : RT_OK;
+    rt_err err = is_file ? path_check(place, why) : RT_OK;
     if (err) return err;
     struct audit_log *log = *opened = RT_NEW(struct audit_log);
     log->machine = machine;

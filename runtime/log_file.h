@@ -1,0 +1,15 @@
+// Further logs in files of the host, such as the audit log. Like the server's log they are outside
+// of the simulator. The calls block; `why` names the path.
+#ifndef GEMINGA_RUNTIME_LOG_FILE_H
+#define GEMINGA_RUNTIME_LOG_FILE_H
+
+#include "runtime/bytes.h"
+
+// Checks that the file can be written or created, without creating it.
+RT_CHECK
+rt_err rt_log_file_check_now(const char *path, struct rt_why *why);
+// Opens the file, appends whole lines, and closes it. Several processes may share the file.
+RT_CHECK
+rt_err rt_log_file_append_now(const char *path, struct rt_bytes lines, struct rt_why *why);
+
+#endif
