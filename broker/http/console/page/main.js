@@ -9,11 +9,13 @@ import { devicePage, mqttPage } from "./mqtt.js";
 import { namespacePage, namespacesPage } from "./namespaces.js";
 import * as notice from "./notice.js";
 import { overviewPage } from "./overview.js";
+import { rulesPage } from "./rules.js";
 import * as session from "./session.js";
 import { signInForm } from "./sign_in.js";
 import { topicPage } from "./topic.js";
 import { topicsPage } from "./topics.js";
 import { transactionsPage } from "./transactions.js";
+import { usersPage } from "./users.js";
 
 // The part of the address before "?" chooses the page. A page draws into `root` and returns a function that ends it.
 const pages = {
@@ -24,12 +26,14 @@ const pages = {
     letters: { title: "Dead letters", open: lettersPage, menu: "dead-letters" },
     namespaces: { title: "Namespaces", open: namespacesPage, isInMenu: true },
     namespace: { title: "Namespace", open: namespacePage, menu: "namespaces" },
+    rules: { title: "Rules", open: rulesPage, menu: "namespaces" },
     transactions: { title: "Transactions", open: transactionsPage, isInMenu: true },
     kafka: { title: "Kafka", open: kafkaPage, isInMenu: true },
     group: { title: "Group", open: groupPage, menu: "kafka" },
     mqtt: { title: "MQTT", open: mqttPage, isInMenu: true },
     device: { title: "Device", open: devicePage, menu: "mqtt" },
     amqp: { title: "AMQP", open: amqpPage, isInMenu: true },
+    users: { title: "Users", open: usersPage, isInMenu: true },
     cluster: { title: "Cluster", open: clusterPage, isInMenu: true },
 };
 const FIRST = "overview";

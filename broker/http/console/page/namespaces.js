@@ -88,7 +88,7 @@ export function namespacePage(root, query) {
     const draw = () => render(root,
         h("div", { class: "head" }, h("div", null, h("p", { class: "path" }, h("a", { href: "#/namespaces" }, "Namespaces")), h("h1", null, name)),
             h("span", { class: "actions" }, h("a", { href: `#/topics?namespace=${encodeURIComponent(name)}` }, "Its topics"))),
-        fault ? h("div", { class: "empty" }, fault.message) : record ? [historyDraw(history), h("h2", null, "Policies"), h("div", { class: "card" }, policiesDraw(record, change)), h("h2", null, "Permissions"), permissionsDraw(name, record.auth_policies?.namespace_auth, refresh), h("h2", null, "Bundles"), h("p", null, format.count(record.bundles?.numBundles))] : h("div", { class: "empty" }, "Asking the broker…"));
+        fault ? h("div", { class: "empty" }, fault.message) : record ? [historyDraw(history), h("h2", null, "Policies"), h("div", { class: "card" }, policiesDraw(record, change)), h("h2", null, "Permissions"), permissionsDraw(name, record.auth_policies?.namespace_auth, refresh), h("p", null, h("a", { href: pageLink("rules", { namespace: name }) }, "Rules of Kafka, RabbitMQ and Mosquitto")), h("h2", null, "Bundles"), h("p", null, format.count(record.bundles?.numBundles))] : h("div", { class: "empty" }, "Asking the broker…"));
     draw();
     const updates = live(() => Promise.all([get(base), historyLoad(`${base}/rateHistory`)]), (result, error) => {
         [record, history] = result ?? [];
@@ -102,7 +102,7 @@ export function namespacePage(root, query) {
 
 const columns = [
     { title: "Namespace", name: "name", cell: (name) => h("a", { href: `#/namespace?name=${encodeURIComponent(name)}` }, name) },
-    ...Object.entries({ topics: "Topics", "dead-letters": "Dead letters", kafka: "Kafka groups", mqtt: "MQTT sessions", amqp: "AMQP queues" }).map(([page, title], i) =>
+    ...Object.entries({ topics: "Topics", rules: "Rules", "dead-letters": "Dead letters", kafka: "Kafka groups", mqtt: "MQTT sessions", amqp: "AMQP queues" }).map(([page, title], i) =>
         ({ title: "", minor: i > 1, cell: (namespace) => h("a", { href: pageLink(page, { namespace }) }, title) })),
 ];
 

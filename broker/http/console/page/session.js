@@ -44,6 +44,11 @@ export function signInWithPassword(name, password) {
     write({ authorization: `Basic ${btoa(String.fromCharCode(...bytes))}`, name, endsAt: 0 });
 }
 
+// The name of a user who has signed in with a password, or null.
+export function userName() {
+    return session?.authorization.startsWith("Basic ") ? session.name : null;
+}
+
 export function signOut() {
     write(null);
 }

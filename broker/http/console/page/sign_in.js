@@ -3,7 +3,7 @@ import { h } from "./dom.js";
 import * as session from "./session.js";
 
 export function signInForm(reason, signedIn) {
-    const token = h("textarea", { id: "token", rows: 4, spellcheck: "false", autocomplete: "off", placeholder: "eyJhbGciOi…" });
+    const token = h("textarea", { id: "token", rows: 2, spellcheck: "false", autocomplete: "off", placeholder: "eyJhbGciOi…" });
     const name = h("input", { id: "user", autocomplete: "username" });
     const password = h("input", { id: "password", type: "password", autocomplete: "current-password" });
     const fault = h("p", { class: "fault", role: "alert" }, reason);
@@ -19,11 +19,10 @@ export function signInForm(reason, signedIn) {
     return h("form", { class: "sign-in", onsubmit: submit },
         h("h1", null, "Sign in"),
         fault,
-        h("label", { for: "token" }, "Token"), token,
+        h("label", { for: "user" }, "User name"), name,
+        h("label", { for: "password" }, "Password"), password,
+        h("label", { for: "token" }, "Or a token"), token,
         h("p", { class: "hint" }, "Create one with ", h("code", null, "geminga tokens create --subject ROLE --secret-key FILE"), "."),
-        h("details", null, h("summary", null, "Use a password instead"),
-            h("label", { for: "user" }, "User name"), name,
-            h("label", { for: "password" }, "Password"), password),
         h("button", { class: "main" }, "Sign in"),
         h("p", { class: "hint" }, "This tab keeps it until you sign out or close the tab."));
 }

@@ -48,7 +48,8 @@ class Console(unittest.TestCase):
             "authenticationEnabled=true", "authorizationEnabled=true", "transactionCoordinatorEnabled=true",
             "brokerClientAuthenticationPlugin=org.apache.pulsar.client.impl.auth.AuthenticationToken",
             f"brokerClientAuthenticationParameters=token:{own}", "maxNumPartitionsPerPartitionedTopic=0",
-            "authenticationProviders=org.apache.pulsar.broker.authentication.AuthenticationProviderToken",
+            "authenticationProviders=org.apache.pulsar.broker.authentication.AuthenticationProviderToken,"
+            "AuthenticationProviderBasic",
             f"tokenSecretKey=data:;base64,{base64.b64encode(SECRET).decode()}", "superUserRoles=admin"))
         cls.server.start()
         cls.addClassCleanup(cls.server.folder.cleanup)
@@ -324,6 +325,47 @@ class Console(unittest.TestCase):
             self.browser.wait_text("was aborted.")
             self.browser.wait_text("No transaction is open.")
             self.assertEqual(process.wait(START_TIMEOUT_S), 1)
+        self.check_faults()
+
+    def test_a_user_is_added_gets_a_rule_signs_in_and_is_removed(self):
+        browser, name = self.browser, "<b>ann&amp;"
+        self.open("#/users")
+        browser.click("button", "Add a user…")
+        for field, text in (("name", name), ("password", "geheim ü"), ("again", "geheim ü")):
+            browser.type(f"#new-{field}", text)
+        self.pictures("add-user")
+        browser.click("dialog button", "Add")
+        browser.wait_text(f"{name} was added.")
+        browser.wait_text("Password…")
+        self.pictures("users")
+        browser.run("() => { location.hash = '#/rules?namespace=public/default'; }")
+        browser.click("button", "Add a rule…")
+        browser.type("#rule-user", name)
+        browser.type("#rule-name", "<i>orders")
+        self.pictures("add-rule")
+        browser.click("dialog button", "Add")
+        browser.wait_text('Allow Read on Topic LITERAL "<i>orders" from *')
+        self.pictures("rules")
+        browser.click("button", "Remove…")
+        browser.click("dialog button", "Remove")
+        browser.wait_text("The namespace has no rules.")
+        browser.open(f"http://127.0.0.1:{self.server.http_port}/console/#/users")
+        browser.click("button", "Sign out")
+        browser.type("#user", name)
+        browser.type("#password", "geheim ü")
+        browser.click("button", "Sign in")
+        browser.wait_text("Only superusers see the other users.")
+        browser.click("button", "Password…")
+        for field in ("password", "again"):
+            browser.type(f"#new-{field}", "another")
+        browser.click("dialog button", "Change")
+        browser.wait_text(f"The password of {name} was changed.")
+        browser.click("button", "Sign out")
+        self.sign_in(self.token)
+        browser.click("button", "Remove…")
+        browser.type("#confirm", name)
+        browser.click("dialog button", "Remove")
+        browser.wait_text("The cluster has no users.")
         self.check_faults()
 
     def test_a_late_refusal_does_not_undo_a_sign_in(self):
