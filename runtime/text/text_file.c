@@ -66,6 +66,7 @@ rt_err rt_text_decode(struct rt_buf *text, struct rt_why *why) {
         rt_buf_fini(text);
         *text = converted;
     }
+    if (!at && text->size && !memchr(text->data, '\r', text->size)) at = size = text->size;
     for (; at < text->size; at++) {
         bool ends_line =
             text->data[at] == '\r' && at + 1 < text->size && text->data[at + 1] == '\n';

@@ -140,6 +140,9 @@ gem_sim_test(client_transactions SOURCES client/test_client_transactions.c clien
 gem_sim_test(client_entries SOURCES client/test_client_entries.c client/brokers.c
     DEPENDS gem_client gem_sim gem_proto gem_runtime)
 
+# The audit log.
+gem_sim_test(audit SOURCES test_audit.c DEPENDS gem_broker_auth gem_broker_config gem_sim gem_runtime)
+
 # The keys of an issuer of OpenID Connect.
 gem_sim_test(issuers SOURCES test_issuers.c DEPENDS gem_broker_auth gem_broker_config gem_sim gem_runtime)
 
