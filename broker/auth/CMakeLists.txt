@@ -2,5 +2,5 @@
 gem_library(gem_broker_auth SOURCES auth.c client_params.c grant_records.c grants.c hashes.c issuer_load.c issuers.c jwt.c key_set.c
         openid.c passwords.c tokens.c user_password.c
         audit_line.c audit_log.c
-        rules/mosquitto.c rules/rabbitmq.c rules/rules.c rules/ruling.c
+        decision.c permit.c rule_index.c rules/mosquitto.c rules/rabbitmq.c rules/rules.c rules/ruling.c
     DEPENDS gem_runtime_crypt gem_broker_config gem_broker_topic gem_meta_client gem_runtime gem_broker_base gem::jansson)

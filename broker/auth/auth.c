@@ -7,6 +7,7 @@
 #include "broker/auth/grant_records.h"
 #include "broker/auth/openid.h"
 #include "broker/auth/passwords.h"
+#include "broker/auth/rule_index.h"
 #include "runtime/log.h"
 #include "runtime/text/comma_list.h"
 
@@ -20,6 +21,7 @@ struct broker_auth {
     bool takes_openid, prefers_openid;  // The second says that it stands before the other tokens.
     bool takes_tokens, takes_certificates, takes_passwords;
     struct broker_grant_records *records;  // by the index of the loop that uses it
+    struct broker_rule_index *indexes;     // likewise
     unsigned loop_count;
 };
 
@@ -111,6 +113,7 @@ rt_err broker_auth_open(struct rt_machine *machine, const struct broker_config *
     auth->config = config;
     auth->loop_count = machine ? machine->loop_count : 1;
     auth->records = rt_alloc_zero(auth->loop_count, sizeof(*auth->records));
+    auth->indexes = rt_alloc_zero(auth->loop_count, sizeof(*auth->indexes));
     if (config->authenticates) err = providers_take(auth, why);
     if (!err && auth->takes_tokens) err = tokens_take(auth, why);
     if (!err && auth->takes_openid) err = openid_take(auth, why);
@@ -143,6 +146,8 @@ void broker_auth_stop(struct broker_auth *auth, struct rt_task *stopped) {
 }
 
 void broker_auth_close(struct broker_auth *auth) {
+    for (unsigned i = 0; i < auth->loop_count; i++) broker_rule_index_fini(&auth->indexes[i]);
+    rt_free(auth->indexes);
     if (auth->openid.issuers) issuers_free(auth->openid.issuers);
     if (auth->audit) audit_log_close(auth->audit);
     broker_tokens_close(&auth->tokens);
@@ -242,8 +247,26 @@ static struct rt_bytes role_among(const char *configured, const char *role, cons
     return RT_BYTES("", 0);
 }
 
+static unsigned loop_number(void) {
+    const struct rt_loop *loop = rt_loop_current();
+    return loop ? rt_loop_index(loop) : 0;
+}
+
+struct broker_grant_records *broker_auth_grant_records(const struct broker_auth *auth) {
+    return &auth->records[loop_number()];
+}
+
+struct broker_authority broker_auth_authority(const struct broker_auth *auth) {
+    struct broker_rule_index *index = &auth->indexes[loop_number()];
+    index->tables = broker_auth_tables(auth);
+    return (struct broker_authority){auth->config, index->tables, index};
+}
+
 bool broker_auth_is_superuser(const struct broker_auth *auth, const char *role, const char *list) {
-    return !auth->config->authorizes || role_among(auth->config->superusers, role, list).size;
+    if (!auth->config->authorizes) return true;
+    const struct broker_authority by = {auth->config, broker_auth_tables(auth), NULL};
+    struct rt_bytes found;
+    return !broker_superuser_find(&by, role, list, true, &found);
 }
 
 bool broker_auth_may_replicate(const struct broker_auth *auth, const char *role, const char *list) {
@@ -311,164 +334,4 @@ uint64_t broker_auth_leeway_s(const struct broker_auth *auth) {
 
 uint64_t broker_auth_now_s(const struct broker_auth *auth) {
     return rt_machine_wall_ns(auth->machine) / RT_NS_PER_S;
-}
-
-// AUTHORIZATION by the tenant's record, then by the namespace's
-
-static void permit_end(struct broker_permit *permit, rt_err err) {
-    json_t *tenant = permit->tenant_record, *space = permit->space_record;
-    rt_arena_fini(&permit->arena);
-    permit->done(permit, err);
-    json_decref(tenant);
-    json_decref(space);
-}
-
-// Entries of system topics, such as policies, take effect without the checks of the admin API. So
-// besides superusers only the named replicators of other clusters may write them.
-static bool writes_system_topic(const struct broker_auth *auth, const char *role,
-                                const struct broker_access_request *wish) {
-    const char *replicators = auth->config->replicator_roles;
-    return wish->action == BROKER_PRODUCE && wish->topic && broker_name_is_system(wish->topic) &&
-           !(replicators && list_has(replicators, role));
-}
-
-// Without its compaction, a system topic loses policies that only superusers may change.
-static bool moves_system_cursor(const struct broker_access_request *wish) {
-    return wish->topic && broker_name_is_system(wish->topic) &&
-           broker_cursor_is_internal(wish->subscription);
-}
-
-static bool role_is_allowed(const struct broker_auth *auth, const char *role, const json_t *tenant,
-                            const json_t *space, const struct broker_access_request *wish) {
-    struct broker_access_request asked = *wish;
-    asked.uses_wildcards = auth->config->authorizes_wildcards;
-    return !writes_system_topic(auth, role, wish) && !moves_system_cursor(wish) &&
-           broker_grants_allow(tenant, space, role, &asked);
-}
-
-// The records that decide a request.
-struct decision {
-    const struct broker_auth *auth;
-    const json_t *tenant, *space;
-    const struct broker_access_request *wish;
-};
-
-// Finds a role of one client that has the permission by itself. Roles do not add up.
-static bool permitted_role_find(const struct decision *by, const char *role, const char *list,
-                                struct rt_bytes *found) {
-    const struct broker_config *config = by->auth->config;
-    struct rt_buf text = {0};
-    if (!role) return false;
-    *found = config->authorizes ? role_among(config->superusers, role, list) : rt_bytes_of(role);
-    if (found->size || !config->authorizes) return true;
-    *found = rt_bytes_of(role);
-    bool is_allowed = !list && role_is_allowed(by->auth, role, by->tenant, by->space, by->wish);
-    while (!is_allowed && broker_role_list_next(&list, found)) {
-        rt_buf_clear(&text);
-        rt_buf_append(&text, *found);
-        rt_buf_append(&text, RT_BYTES("", 1));
-        is_allowed =
-            role_is_allowed(by->auth, (const char *)text.data, by->tenant, by->space, by->wish);
-    }
-    rt_buf_fini(&text);
-    return is_allowed;
-}
-
-static bool decide(const struct decision *by, const char *const roles[2],
-                   struct broker_role_lists lists, struct rt_bytes *permitted_role) {
-    struct rt_bytes of_proxy;
-    return permitted_role_find(by, roles[0], lists.client, permitted_role) &&
-           (!roles[1] || permitted_role_find(by, roles[1], lists.proxy, &of_proxy));
-}
-
-bool broker_auth_allows(const struct broker_auth *auth, const char *const roles[2],
-                        struct broker_role_lists lists, const json_t *tenant, const json_t *space,
-                        const struct broker_access_request *request) {
-    struct rt_bytes permitted_role;
-    return decide(&(struct decision){auth, tenant, space, request}, roles, lists, &permitted_role);
-}
-
-// A record is empty if it was only created as the parent of another one.
-rt_err broker_auth_record(struct rt_bytes data, json_t **record) {
-    struct rt_why why = {{0}};
-    *record = NULL;
-    if (!data.size || !broker_json_parse(data, record, &why)) return RT_OK;
-    rt_log_warn("broker", "could not read a record with permissions why=\"%s\"", why.text);
-    return RT_ECORRUPT;
-}
-
-static void permit_decide(struct broker_permit *permit) {
-    const struct decision by = {permit->auth, permit->tenant_record, permit->space_record,
-                                &permit->wish};
-    bool may = decide(&by, permit->roles, permit->lists, &permit->decision.role);
-    permit_end(permit, may ? RT_OK : RT_EACCESS);
-}
-
-static struct broker_grant_records *cache_of(const struct broker_permit *permit) {
-    return &permit->auth->records[rt_loop_index(rt_loop_current())];
-}
-
-static void record_get(struct broker_permit *permit);
-
-// Owns `record`, which is NULL after an error or if the record is empty.
-static void record_got(struct broker_permit *permit, rt_err err, json_t *record) {
-    if (permit->has_tenant) {
-        if (err && err != RT_ENOTFOUND) return permit_end(permit, err);
-        permit->space_record = record;
-        return permit_decide(permit);
-    }
-    permit->has_tenant = true;
-    permit->tenant_record = record;
-    if (err) return permit_end(permit, err);
-    if (!permit->space.size) return permit_decide(permit);
-    permit->path = rt_arena_print(&permit->arena, "%s/%.*s", permit->path, (int)permit->space.size,
-                                  (const char *)permit->space.data);
-    record_get(permit);
-}
-
-// Another check may have parsed this version while the read was under way.
-static void on_read(struct meta_record_op *op, rt_err err) {
-    struct broker_permit *permit = rt_container_of(op, struct broker_permit, record);
-    if (permit->is_canceled) return permit_end(permit, RT_ECANCELED);
-    json_t *record = err ? NULL : broker_grant_records_find(cache_of(permit), permit->path, op);
-    if (!err && !record) {
-        err = broker_auth_record(op->data, &record);
-        broker_grants_index(record);
-        if (record) broker_grant_records_keep(cache_of(permit), permit->path, op, record);
-    }
-    record_got(permit, err, record);
-}
-
-static void record_read(struct broker_permit *permit) {
-    meta_record_read(permit->records, &permit->record, rt_bytes_of(permit->path), &permit->arena,
-                     NULL, on_read);
-}
-
-static void on_version(struct meta_record_op *op, rt_err err) {
-    struct broker_permit *permit = rt_container_of(op, struct broker_permit, record);
-    if (permit->is_canceled) return permit_end(permit, RT_ECANCELED);
-    json_t *record = err ? NULL : broker_grant_records_find(cache_of(permit), permit->path, op);
-    if (err || record) return record_got(permit, err, record);
-    record_read(permit);
-}
-
-static void record_get(struct broker_permit *permit) {
-    if (!broker_grant_records_have(cache_of(permit), permit->path)) return record_read(permit);
-    meta_record_stat(permit->records, &permit->record, rt_bytes_of(permit->path), on_version);
-}
-
-void broker_permit_ask(struct broker_permit *permit, struct meta_records *records,
-                       broker_permit_done_fn *done) {
-    permit->records = records;
-    permit->done = done;
-    permit->tenant_record = permit->space_record = NULL;
-    permit->has_tenant = permit->is_canceled = false;
-    permit->path = rt_arena_print(&permit->arena, "/admin/policies/%.*s", (int)permit->tenant.size,
-                                  (const char *)permit->tenant.data);
-    record_get(permit);
-}
-
-void broker_permit_cancel(struct broker_permit *permit) {
-    permit->is_canceled = true;
-    meta_record_cancel(&permit->record);
 }

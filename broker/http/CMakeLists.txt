@@ -19,7 +19,7 @@ gem_library(gem_broker_admin
         namespaces/bundle_split.c namespaces/bundles.c namespaces/hash_positions.c namespaces/local.c
         namespaces/namespace_call.c namespaces/namespace_policies.c namespaces/namespace_removal.c
         namespaces/namespaces.c namespaces/offload_policies.c namespaces/policy_check.c
-        namespaces/permissions.c namespaces/tenant_limits.c namespaces/tenant_spaces.c namespaces/tenants.c
+        namespaces/decisions.c namespaces/permissions.c namespaces/tenant_limits.c namespaces/tenant_spaces.c namespaces/tenants.c
         stats/broker_stats.c stats/internals.c stats/key_stats.c stats/replication_stats.c stats/stats_merge.c
         stats/rate_history.c
         stats/topic_internals.c stats/topic_ledgers.c stats/topic_stats.c stats/topic_summaries.c

@@ -44,6 +44,7 @@ static void client_role_assume(struct admin_call *call) {
     if (!role || !admin_is_superuser(call)) return;
     call->role = role;
     call->lists.client = header_decode(call, BROKER_CLIENT_ROLE_LIST_HEADER);
+    call->lists.host = broker_host_of(rt_http_header(call->http, BROKER_CLIENT_HOST_HEADER));
 }
 
 // REFUSALS with Pulsar's status and text
@@ -118,6 +119,22 @@ bool admin_is_superuser(const struct admin_call *call) {
            (!call->proxy || broker_auth_is_superuser(auth, call->proxy, call->lists.proxy));
 }
 
+bool admin_is_denied(const struct admin_call *call, enum broker_action action,
+                     struct rt_bytes topic) {
+    const struct broker_authority by = broker_auth_authority(call->site->auth);
+    const struct broker_asking client = {.roles = {call->role, call->proxy}, .lists = call->lists};
+    return broker_topic_is_denied(&by, client, action, topic);
+}
+
+// Returns the operation of Kafka's ACLs that stands for a route of a topic.
+static enum broker_operation operation_of(const struct admin_route *route) {
+    if (route->need == ADMIN_CREATE_TOPIC) return BROKER_OP_CREATE;
+    if (route->need == ADMIN_DELETE_TOPIC) return BROKER_OP_DELETE;
+    bool grows = route->need == ADMIN_TOPIC_POLICY &&
+                 strcmp(strrchr(route->pattern, '/'), "/partitions") == 0;
+    return grows ? BROKER_OP_ALTER : BROKER_OP_DEFAULT;
+}
+
 static void permit_answered(struct admin_call *call, rt_err err) {
     if (err == RT_EACCESS) return admin_deny(call, call->route->need);
     if (err) return admin_refuse_err(call, err, "Tenant does not exist");
@@ -134,6 +151,7 @@ static void permit_ask(struct admin_call *call) {
     // With a slash in the tenant, the record of a namespace would be read as that of a tenant.
     if (strchr(tenant, '/')) return admin_refuse(call, 412, "The path contains an invalid name");
     if (rt_http_param(call->http, "topic") && admin_topic_of(call, topic)) request.topic = topic;
+    if (request.topic) request.question.operation = operation_of(call->route);
     if (rt_http_param(call->http, "subscription")) request.subscription = admin_subscription(call);
     request.changes_all =
         call->route->need == ADMIN_CLEAR_BACKLOG || call->route->need == ADMIN_EXPIRE_MESSAGES;
@@ -176,6 +194,7 @@ static void on_identified(void *owner, rt_err err, const struct broker_identity 
     call->is_identified = true;
     call->role = call->identity.role;
     call->lists.client = call->identity.role_list;
+    call->lists.host = broker_host_of(rt_http_peer(call->http));
     if (!page_admit(call)) return;
     if (!original_take(call))
         return admin_refuse(call, 401,

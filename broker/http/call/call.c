@@ -166,7 +166,12 @@ void admin_permit(struct admin_call *call, struct rt_bytes tenant, struct rt_byt
                                          .tenant = tenant,
                                          .space = space,
                                          .wish = *request};
-    broker_steps_permit(step_begin(call, next), &permit, on_step);
+    admin_permit_ask(call, &permit, next);
+}
+
+void admin_permit_ask(struct admin_call *call, const struct broker_permit *permit,
+                      admin_step *next) {
+    broker_steps_permit(step_begin(call, next), permit, on_step);
 }
 
 json_t *admin_names(struct admin_call *call) {

@@ -268,8 +268,10 @@ static bool has_mode(struct admin_call *call, const char *wanted) {
 // Adds the names to call->body. Returns false after refusing the call.
 static bool names_add(struct admin_call *call, const struct broker_manage_result *result) {
     if (admin_manage_has_failed(call, result)) return false;
-    for (size_t i = 0; i < result->name_count; i++)
-        json_array_append_new(call->body, json_string(result->names[i]));
+    for (size_t i = 0; i < result->name_count; i++) {
+        if (!admin_is_denied(call, BROKER_LOOKUP, rt_bytes_of(result->names[i])))
+            json_array_append_new(call->body, json_string(result->names[i]));
+    }
     return true;
 }
 

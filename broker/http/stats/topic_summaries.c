@@ -137,7 +137,8 @@ static bool is_chosen(const struct summaries *self, const struct broker_topic *t
     if (self->names && !json_object_getn(self->names, (const char *)whole.data, whole.size))
         return false;
     return !self->tenant.size || (rt_bytes_equal(topic->name.tenant, self->tenant) &&
-                                  rt_bytes_equal(topic->name.space, self->space));
+                                  rt_bytes_equal(topic->name.space, self->space) &&
+                                  !admin_is_denied(&self->call, BROKER_LOOKUP, topic->name.full));
 }
 
 static void values_fill(const struct broker_topic *topic, double values[COLUMN_COUNT]) {

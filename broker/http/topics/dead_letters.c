@@ -234,7 +234,10 @@ static void get_letters(struct admin_call *call) {
     struct letters_call *own = own_of(topic_call_of(call));
     own->letters.found = on_found;
     own->topic.merge = list_merge;
-    if (query_read(own)) topic_run(call, TOPIC_EVERY, each_walk, list_reply);
+    if (!query_read(own)) return;
+    if (admin_is_denied(call, BROKER_CONSUME, own->letters.origin))
+        return admin_refuse(call, 401, "A rule denies the topic that these dead letters came from");
+    topic_run(call, TOPIC_EVERY, each_walk, list_reply);
 }
 
 // SENDING BACK. The mover writes with the broker's rights, so the client needs its own for the

@@ -40,6 +40,8 @@ struct broker_manage_request *admin_manage_namespace(struct admin_call *call,
         .space = admin_param(call, "namespace"),
         .done = on_done,
         .is_permitted = true,
+        // The requests to the owners of partitions may need more than the rule allows.
+        .is_vouched = call->steps.decision.ground == BROKER_BY_RULE,
         .redirects = true,
         .is_authoritative = admin_query_is_true(call, "authoritative", false),
         .authorization = rt_http_header(call->http, "Authorization"),

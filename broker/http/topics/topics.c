@@ -17,7 +17,8 @@ static void names_reply(struct admin_call *call, const struct broker_manage_resu
         return admin_refuse(call, 412, "Invalid bundle range");
     json_t *list = json_array();
     for (size_t i = 0; i < result->name_count; i++) {
-        if (broker_range_has(&range, rt_bytes_of(result->names[i])))
+        const struct rt_bytes name = rt_bytes_of(result->names[i]);
+        if (broker_range_has(&range, name) && !admin_is_denied(call, BROKER_LOOKUP, name))
             json_array_append_new(list, json_string(result->names[i]));
     }
     admin_reply_json(call, list);

@@ -39,8 +39,14 @@ static void login_fail(struct broker_conn *conn, rt_err err, const char *why) {
     client_refuse(conn, PROTO_PULSAR_ERR_SERVICE_NOT_READY, why);
 }
 
+// A broker that connects for a client hides that client's address.
+static bool is_of_broker(struct rt_bytes client) {
+    return rt_bytes_equal(client, RT_BYTES_LITERAL(BROKER_LINK_CLIENT));
+}
+
 static void on_login(struct broker_principal *principal, rt_err err, const char *why) {
     struct broker_conn *conn = rt_container_of(principal, struct broker_conn, principal);
+    if (is_of_broker(rt_bytes_of(conn->client))) principal->lists.host = (struct rt_ip){0};
     if (err)
         login_fail(conn, err, why);
     else
@@ -103,7 +109,8 @@ static void role_lists_accept(struct broker_conn *conn,
     const struct broker_role_lists lists = {
         optional_text(conn, from->has_role_list, from->role_list),
         optional_text(conn, from->has_proxy_list, from->proxy_list),
-        broker_host_of(optional_text(conn, !from->has_proxy, from->peer))};
+        broker_host_of(
+            optional_text(conn, !from->has_proxy && !is_of_broker(from->client), from->peer))};
     broker_principal_set_role_lists(&conn->principal, lists);
     rt_arena_clear(&conn->arena);
 }
@@ -124,6 +131,7 @@ rt_err conn_forwarded_client_take(struct broker_conn *conn, struct rt_bytes pack
     broker_principal_assume(
         &conn->principal, optional_text(conn, forwarded_client.has_role, forwarded_client.role),
         optional_text(conn, forwarded_client.has_proxy, forwarded_client.proxy));
+    conn->principal.protocol = "pulsar";
     snprintf(conn->client, sizeof(conn->client), "%.*s", (int)forwarded_client.client.size,
              (const char *)forwarded_client.client.data);
     conn->version = forwarded_client.version;

@@ -79,8 +79,17 @@ static struct topic_job_group *group_of(struct broker_server *server, struct rt_
     return group;
 }
 
+// Clients list topics for pattern subscriptions, which would fail as a whole at a denied topic.
+static bool is_denied(const struct topic_selection *selection, struct rt_bytes name) {
+    const struct broker_principal *principal =
+        &rt_container_of(selection, const struct topic_job, selection)->conn->principal;
+    return broker_principal_is_denied(principal, BROKER_CONSUME, name) ||
+           broker_principal_is_denied(principal, BROKER_LOOKUP, name);
+}
+
 void topic_job_start(struct topic_job *job, struct broker_topic_snapshot *snapshot) {
     struct broker_server *server = job->conn->server;
+    job->selection.hides = is_denied;
     if (job->selection.now.snapshot != snapshot) topic_selection_begin(&job->selection, snapshot);
     job->group = group_of(server, snapshot->space);
     rt_list_push_back(&job->group->jobs, &job->link);

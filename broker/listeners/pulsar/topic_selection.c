@@ -31,6 +31,7 @@ void topic_selection_begin(struct topic_selection *selection,
                            struct broker_topic_snapshot *snapshot) {
     topic_selection_settle(selection);
     *selection = (struct topic_selection){.pattern = selection->pattern,
+                                          .hides = selection->hides,
                                           .before = selection->now,
                                           .now = {broker_topic_snapshot_ref(snapshot),
                                                   rt_alloc_zero(snapshot->names.count / 8 + 1, 1)}};
@@ -38,9 +39,10 @@ void topic_selection_begin(struct topic_selection *selection,
 
 static enum rt_pattern_result name_decide(struct topic_selection *self, struct rt_bytes name,
                                           int64_t *work) {
-    if (!self->pattern) return RT_PATTERN_MATCHES;
     if (!self->is_matching && names_seek(names_of(&self->before), &self->before_at, name))
         return is_chosen(&self->before, self->before_at) ? RT_PATTERN_MATCHES : RT_PATTERN_DIFFERS;
+    if (!self->is_matching && self->hides && self->hides(self, name)) return RT_PATTERN_DIFFERS;
+    if (!self->pattern) return RT_PATTERN_MATCHES;
     if (!self->is_matching) {
         rt_pattern_begin(self->pattern, topic_pattern_subject(name));
         self->bytes += name.size;

@@ -9,6 +9,8 @@
 // the one before are not matched again.
 struct topic_selection {
     struct rt_pattern *pattern;  // owned; NULL: all names
+    // Leaves out a name, whatever the pattern says. May be NULL.
+    bool (*hides)(const struct topic_selection *selection, struct rt_bytes name);
     struct topic_choice {
         struct broker_topic_snapshot *snapshot;
         uint8_t *chosen;  // a bit for each name

@@ -1,7 +1,8 @@
 #include "broker/parts/replication/shadow_access.h"
 
+#include "broker/auth/tables/tables.h"
 #include "broker/partitions.h"
-#include "broker/parts/replication/shadow_record.h"
+#include "broker/storage/log/shadow_record.h"
 #include "runtime/log.h"
 
 extern const struct broker_part_kind broker_part_shadow_access;  // declared in broker/parts/parts.h
@@ -15,10 +16,13 @@ static const char denied[] =
 struct common {
     struct broker_common common;
     const struct broker_auth *auth;
+    struct broker_tables_watch watch;
+    struct rt_list accesses;
 };
 
 struct access {
     struct broker_part part;
+    struct rt_list link;
     const struct broker_auth *auth;
     struct rt_buf full;
     struct broker_name source;  // borrows from `full`
@@ -80,16 +84,17 @@ static void check_end(struct access *self, rt_err err) {
 
 static void on_space(struct meta_record_op *op, rt_err err) {
     struct access *self = rt_container_of(op, struct access, record);
-    const char *const roles[2] = {self->role, NULL};
+    const struct broker_authority by = broker_auth_authority(self->auth);
     const struct broker_access_request request = {.action = BROKER_CONSUME, .topic = &self->source};
     json_t *space = NULL;
     if (!err) err = broker_auth_record(op->data, &space);
     if (err == RT_ENOTFOUND) err = RT_OK;
-    if (!err)
-        self->is_denied = !broker_auth_allows(self->auth, roles, (struct broker_role_lists){0},
-                                              self->tenant, space, &request);
+    const struct broker_asking asking = {
+        .roles = {self->role}, .tenant = self->tenant, .space = space, .wish = &request};
+    if (!err) err = broker_decide(&by, &asking).err;
+    if (!err || err == RT_EACCESS) self->is_denied = err == RT_EACCESS;
     json_decref(space);
-    check_end(self, err);
+    check_end(self, err == RT_EACCESS ? RT_OK : err);
 }
 
 static void policies_follow(struct access *self, size_t name_size, struct meta_client_watch *watch,
@@ -130,6 +135,18 @@ static void on_space_changed(struct meta_client_watch *watch, const struct proto
     check(rt_container_of(watch, struct access, space_watch));
 }
 
+static void on_table_changed(struct broker_tables_watch *watch, enum broker_table_kind kind,
+                             struct rt_bytes space, struct rt_bytes key) {
+    rt_list_each (node, &rt_container_of(watch, struct common, watch)->accesses) {
+        struct access *self = rt_container_of(node, struct access, link);
+        if (self->role &&
+            (!key.size || (kind == BROKER_TABLE_USERS
+                               ? rt_bytes_equal(key, rt_bytes_of(self->role))
+                               : rt_bytes_equal(space, broker_name_namespace(&self->source)))))
+            check(self);
+    }
+}
+
 static void retry_fire(struct rt_timer *timer) {
     check(rt_container_of(timer, struct access, retry));
 }
@@ -159,13 +176,13 @@ static void whole_read(struct access *self) {
 }
 
 static void access_load(struct broker_topic *topic, bool has_cursor) {
-    const struct broker_common *common =
-        broker_common_of(topic->topics, &broker_part_shadow_access);
+    struct broker_common *common = broker_common_of(topic->topics, &broker_part_shadow_access);
     (void)has_cursor;
     if (!common || !managed_ledger_is_shadow(topic->log)) return;
     struct access *self = RT_NEW(struct access);
     struct rt_bytes role = managed_ledger_property(topic->log, BROKER_SHADOW_ROLE);
-    self->auth = rt_container_of(common, const struct common, common)->auth;
+    self->auth = rt_container_of(common, struct common, common)->auth;
+    rt_list_push_back(&rt_container_of(common, struct common, common)->accesses, &self->link);
     self->tenant_watch.fired = on_tenant_changed;
     self->space_watch.fired = on_space_changed;
     rt_timer_init(&self->retry, topic->loop, retry_fire, "broker.shadow_access");
@@ -195,6 +212,7 @@ static void access_close(struct broker_part *part, bool deletes) {
 
 static void access_end(struct broker_part *part) {
     struct access *self = access_of(part);
+    rt_list_remove(&self->link);
     meta_records_unwatch(records_of(self), &self->tenant_watch);
     meta_records_unwatch(records_of(self), &self->space_watch);
     rt_arena_fini(&self->arena);
@@ -209,11 +227,16 @@ void broker_shadow_access_start(struct broker_topics *topics, const struct broke
     if (!broker_auth_authorizes(auth)) return;
     struct common *self = RT_NEW(struct common);
     self->auth = auth;
+    self->watch.changed = on_table_changed;
+    rt_list_init(&self->accesses);
+    broker_tables_watch(broker_auth_tables(auth), &self->watch);
     broker_common_add(topics, &self->common, &broker_part_shadow_access);
 }
 
 static void access_stop(struct broker_common *common) {
-    rt_free(rt_container_of(common, struct common, common));
+    struct common *self = rt_container_of(common, struct common, common);
+    broker_tables_unwatch(&self->watch);
+    rt_free(self);
 }
 
 const struct broker_part_kind broker_part_shadow_access = {

@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "broker/partitions.h"
-#include "broker/parts/replication/shadow_record.h"
+#include "broker/storage/log/shadow_record.h"
 #include "broker/topic/delivery.h"
 #include "runtime/log.h"
 

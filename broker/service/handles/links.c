@@ -93,6 +93,7 @@ static void key_print(const struct broker_handle_user *user, bool is_remote, str
     key_append(key, user->proxy);
     key_append(key, user->lists.client);
     key_append(key, user->lists.proxy);
+    rt_buf_append(key, RT_BYTES(&user->lists.host, sizeof(user->lists.host)));
     key_append(key, user->auth_method);
     key_append(key, user->auth_data);
     key_append(key, user->client);

@@ -1,14 +1,20 @@
 // Revokes grants. The service watches the two records that give them, the tenant's and the
 // namespace's. After a change they are read once, and all grants of the namespace are checked.
+// After a change of users or rules, the grants of the roles in question are checked.
 #include "broker/service/identity/grant_watch.h"
 
 #include <assert.h>
 #include <string.h>
 
 #include "broker/auth/auth.h"
+#include "broker/auth/tables/tables.h"
+#include "broker/own_names.h"
+#include "broker/service/identity/asking.h"
 #include "broker/topic/topic.h"
 
 enum { RETRY_MS = 1000, SESSION_MS = 100 };
+// The pause between two sweeps keeps a stream of changes from holding a loop with many grants.
+enum { REST_NS_PER_GRANT = 2000, REST_NS_MAX = 500 * 1000 * 1000 };
 
 // Ends when it has no grants after a read, or with the service.
 struct broker_grant_watch {
@@ -31,10 +37,22 @@ struct broker_grant_entry {
     struct rt_list link;
     struct broker_grant *grant;
     struct broker_principal *principal;
-    enum broker_action action;
-    bool accepts_any_topic;
-    size_t topic_size, subscription_size;
-    uint8_t names[];  // the full name of the topic if there is one, then the subscription
+    struct broker_permission source;  // under way while a shadow's source is sought
+    struct broker_access access;      // without `topic`; its texts are in `names`
+    struct rt_bytes topic;
+    uint8_t names[];
+};
+
+// The changes of users and rules since the last sweep over the grants of a loop.
+struct broker_rule_changes {
+    struct broker_service *service;
+    struct broker_tables_watch watch;
+    struct rt_timer sweep;
+    uint64_t rested_ns;  // no sweep begins earlier
+    struct change_set {
+        json_t *roles;  // as keys
+        bool has_rules, concerns_all;
+    } noted;
 };
 
 static struct rt_bytes tenant_of(const struct broker_grant_watch *watch) {
@@ -43,42 +61,165 @@ static struct rt_bytes tenant_of(const struct broker_grant_watch *watch) {
 
 // CHECKING
 
-static bool records_allow(const struct broker_grant_watch *watch,
-                          const struct broker_grant_entry *entry) {
-    const char *const roles[] = {entry->principal->role, entry->principal->proxy};
-    struct broker_name name;
-    const struct broker_access_request request = {
-        .action = entry->action,
-        .topic = entry->topic_size ? &name : NULL,
-        .accepts_any_topic = entry->accepts_any_topic,
-        .subscription = RT_BYTES(entry->names + entry->topic_size, entry->subscription_size)};
-    rt_err err =
-        request.topic ? broker_name_parse(RT_BYTES(entry->names, entry->topic_size), &name) : RT_OK;
+static struct broker_access access_of(const struct broker_grant_entry *entry,
+                                      struct broker_name *name) {
+    struct broker_access access = entry->access;
+    rt_err err = entry->topic.size ? broker_name_parse(entry->topic, name) : RT_OK;
     assert(!err);
-    return broker_auth_allows(watch->service->auth, roles, entry->principal->lists, watch->tenant,
-                              watch->space, &request);
+    access.topic = entry->topic.size ? name : NULL;
+    return access;
 }
 
-// A callback may end any other grant, so the revoked ones wait in a list of their own.
-static void grants_check(struct broker_grant_watch *watch) {
+// Rules that cannot be read revoke nothing.
+static bool is_refused(const struct broker_grant_watch *watch,
+                       const struct broker_grant_entry *entry) {
+    struct broker_name name;
+    const struct broker_authority by = broker_auth_authority(watch->service->auth);
+    const struct broker_access access = access_of(entry, &name);
+    struct broker_access_request wish = permission_wish_of(&access);
+    wish.space = rt_bytes_of(watch->name);
+    const struct broker_asking asking =
+        permission_asking_of(entry->principal, watch->tenant, watch->space, &wish);
+    return broker_decide(&by, &asking).err == RT_EACCESS;
+}
+
+static void entry_revoke(const struct broker_grant_entry *entry) {
+    struct broker_grant *grant = entry->grant;
+    struct broker_principal *principal = entry->principal;
+    broker_grant_end(grant);
+    if (grant->revoked)
+        grant->revoked(grant);
+    else
+        principal->lost(principal, BROKER_ACCESS_REVOKED, grant);
+}
+
+static void role_note(struct broker_rule_changes *changes, struct rt_bytes role, uint64_t delay_ms);
+
+static void on_source_checked(struct broker_permission *permission, rt_err err) {
+    const struct broker_grant_entry *entry =
+        rt_container_of(permission, struct broker_grant_entry, source);
+    struct broker_service *service = entry->principal->service;
+    if (service->is_closing) return;
+    if (err == RT_EACCESS) return entry_revoke(entry);
+    if (err && err != RT_ENOTFOUND)
+        role_note(service->rule_changes, rt_bytes_of(entry->principal->role), RETRY_MS);
+}
+
+// Only a permit finds out whether the topic is a shadow of a denied one.
+static void source_check(struct broker_grant_entry *entry) {
+    struct broker_name name;
+    const struct broker_authority by = broker_auth_authority(entry->principal->service->auth);
+    if (!entry->topic.size || !broker_tables_space(by.tables, BROKER_TABLE_RULES, 0).size) return;
+    const struct broker_access access = access_of(entry, &name);
+    const struct broker_access_request wish = permission_wish_of(&access);
+    const struct broker_asking asking = permission_asking_of(entry->principal, NULL, NULL, &wish);
+    broker_permission_abandon(&entry->source);
+    if (entry->principal->role && broker_may_be_denied(&by, &asking))
+        broker_permission_check(&entry->source, entry->principal, &access, on_source_checked);
+}
+
+static bool has_changed(const struct change_set *set, const char *role, const char *list) {
+    if (role && json_object_get(set->roles, role)) return true;
+    for (struct rt_bytes item; broker_role_list_next(&list, &item);) {
+        if (json_object_getn(set->roles, (const char *)item.data, item.size)) return true;
+    }
+    return false;
+}
+
+// The ACL of any principal may take a group or a transactional id from the holders of grants.
+static bool is_affected(const struct broker_grant_entry *entry, const struct change_set *set) {
+    const struct broker_principal *principal = entry->principal;
+    const enum broker_resource resource = entry->access.question.resource;
+    const bool can_be_claimed = resource == BROKER_ON_GROUP ||
+                                resource == BROKER_ON_TRANSACTIONAL_ID ||
+                                rt_bytes_starts_with(entry->access.subscription,
+                                                     RT_BYTES_LITERAL(BROKER_SHARE_GROUP_PREFIX));
+    return set->concerns_all || (set->has_rules && can_be_claimed) ||
+           has_changed(set, principal->role, principal->lists.client) ||
+           has_changed(set, principal->proxy, principal->lists.proxy);
+}
+
+// Checks the grants that the changes affect, or with NULL all. Returns the number of all grants. A
+// callback may end any other grant, so the revoked ones wait in a list of their own.
+static size_t grants_check(struct broker_grant_watch *watch, const struct change_set *set) {
     struct rt_list revoked;
+    size_t count = 0;
     rt_list_init(&revoked);
     rt_list_each_safe (node, &watch->grants) {
-        if (records_allow(watch, rt_container_of(node, struct broker_grant_entry, link))) continue;
-        rt_list_remove(node);
-        rt_list_push_back(&revoked, node);
+        struct broker_grant_entry *entry = rt_container_of(node, struct broker_grant_entry, link);
+        count++;
+        if (set && !is_affected(entry, set)) continue;
+        if (watch->is_known && is_refused(watch, entry)) {
+            rt_list_remove(node);
+            rt_list_push_back(&revoked, node);
+        } else if (set) {
+            source_check(entry);
+        }
     }
-    while (!rt_list_is_empty(&revoked)) {
-        const struct broker_grant_entry *entry =
-            rt_container_of(rt_list_pop_front(&revoked), struct broker_grant_entry, link);
-        struct broker_grant *grant = entry->grant;
-        struct broker_principal *principal = entry->principal;
-        broker_grant_end(grant);
-        if (grant->revoked)
-            grant->revoked(grant);
-        else
-            principal->lost(principal, BROKER_ACCESS_REVOKED, grant);
+    while (!rt_list_is_empty(&revoked))
+        entry_revoke(rt_container_of(rt_list_pop_front(&revoked), struct broker_grant_entry, link));
+    return count;
+}
+
+// CHANGES OF USERS AND RULES. If the records of a namespace are being read, its grants are checked
+// after that.
+
+static void changes_sweep(struct rt_timer *timer) {
+    struct broker_rule_changes *changes = rt_container_of(timer, struct broker_rule_changes, sweep);
+    const struct change_set set = changes->noted;
+    uint64_t rest_ns = 0;
+    changes->noted = (struct change_set){0};
+    for (struct broker_grant_watch *at = changes->service->grant_watches; at; at = at->hh.next)
+        rest_ns += grants_check(at, &set) * REST_NS_PER_GRANT;
+    json_decref(set.roles);
+    changes->rested_ns = rt_loop_now(timer->loop) + (rest_ns < REST_NS_MAX ? rest_ns : REST_NS_MAX);
+}
+
+static void role_note(struct broker_rule_changes *changes, struct rt_bytes role,
+                      uint64_t delay_ms) {
+    struct change_set *set = &changes->noted;
+    const uint64_t now_ns = rt_loop_now(changes->service->loop);
+    const uint64_t rest_ns = changes->rested_ns > now_ns ? changes->rested_ns - now_ns : 0;
+    if (!set->roles) set->roles = json_object();
+    if (role.size)
+        json_object_setn_new_nocheck(set->roles, (const char *)role.data, role.size, json_true());
+    if (!rt_timer_is_armed(&changes->sweep))
+        rt_timer_after(&changes->sweep, delay_ms ? delay_ms * RT_NS_PER_MS : rest_ns);
+}
+
+// The namespace is ignored, since a Deny also holds for shadows in other namespaces.
+static void on_table_change(struct broker_tables_watch *watch, enum broker_table_kind kind,
+                            struct rt_bytes space, struct rt_bytes key) {
+    struct broker_rule_changes *changes = rt_container_of(watch, struct broker_rule_changes, watch);
+    struct change_set *set = &changes->noted;
+    (void)space;
+    if (kind != BROKER_TABLE_USERS && kind != BROKER_TABLE_RULES) return;
+    set->concerns_all |= !key.size;
+    if (kind == BROKER_TABLE_RULES) {
+        set->has_rules = true;
+        set->concerns_all |= rt_bytes_equal(key, RT_BYTES_LITERAL(BROKER_PRINCIPAL_EVERYBODY)) ||
+                             rt_bytes_equal(key, RT_BYTES_LITERAL(BROKER_PRINCIPAL_ANONYMOUS));
+        if (key.size) key = rt_bytes_skip(key, strlen(BROKER_PRINCIPAL_PREFIX));
     }
+    role_note(changes, key, 0);
+}
+
+static void changes_follow(struct broker_service *service) {
+    struct broker_rule_changes *changes = service->rule_changes =
+        RT_NEW(struct broker_rule_changes);
+    changes->service = service;
+    changes->watch.changed = on_table_change;
+    rt_timer_init(&changes->sweep, service->loop, changes_sweep, "broker.rule_changes");
+    broker_tables_watch(broker_auth_tables(service->auth), &changes->watch);
+}
+
+static void changes_end(struct broker_service *service) {
+    struct broker_rule_changes *changes = service->rule_changes;
+    broker_tables_unwatch(&changes->watch);
+    rt_timer_cancel(&changes->sweep);
+    json_decref(changes->noted.roles);
+    rt_free(changes);
+    service->rule_changes = NULL;
 }
 
 // READING
@@ -93,6 +234,7 @@ static void watch_free(struct broker_grant_watch *watch) {
     rt_timer_cancel(&watch->again);
     broker_service_hook_remove(&watch->hook);
     HASH_DEL(service->grant_watches, watch);
+    if (!service->grant_watches) changes_end(service);
     while (!rt_list_is_empty(&watch->grants)) rt_list_remove(watch->grants.next);
     json_decref(watch->tenant);
     json_decref(watch->space);
@@ -109,7 +251,7 @@ static void read_end(struct broker_grant_watch *watch, rt_err err) {
     if (err) return rt_timer_after(&watch->again, RETRY_MS * RT_NS_PER_MS);
     if (watch->reads_again) return records_read(&watch->again);
     watch->is_known = true;
-    grants_check(watch);
+    grants_check(watch, NULL);
     if (rt_list_is_empty(&watch->grants) && !watch->is_reading) watch_free(watch);
 }
 
@@ -191,6 +333,7 @@ static struct broker_grant_watch *watch_of(struct broker_service *service,
     struct broker_grant_watch *watch = NULL;
     HASH_FIND(hh, service->grant_watches, name.data, name.size, watch);
     if (watch) return watch;
+    if (!service->grant_watches) changes_follow(service);
     watch = rt_alloc_zero(1, sizeof(*watch) + name.size + 1);
     watch->service = service;
     watch->change.fired = on_change;
@@ -205,37 +348,53 @@ static struct broker_grant_watch *watch_of(struct broker_service *service,
     return watch;
 }
 
+// The entry's watch has the name of the namespace.
+static struct broker_grant_entry *entry_new(const struct broker_access *access) {
+    struct broker_grant_entry given = {.access = *access};
+    struct rt_bytes *const texts[] = {&given.topic, &given.access.subscription,
+                                      &given.access.question.name, &given.access.question.key,
+                                      &given.access.question.client};
+    size_t size = 0;
+    if (access->topic) given.topic = access->topic->full;
+    for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++) size += texts[i]->size;
+    struct broker_grant_entry *entry = rt_alloc(sizeof(*entry) + size);
+    uint8_t *at = entry->names;
+    for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); at += texts[i++]->size) {
+        if (texts[i]->size) memcpy(at, texts[i]->data, texts[i]->size);
+        texts[i]->data = at;
+    }
+    given.access.topic = NULL;
+    given.access.space = RT_BYTES("", 0);
+    given.access.is_quiet = true;
+    memcpy(entry, &given, offsetof(struct broker_grant_entry, names));
+    return entry;
+}
+
 // If the records are being read, all grants are checked after that. If the known records do not
 // give the new grant, they may be older than its permission, and are read again.
 void broker_grant_watch(struct broker_grant *grant, struct broker_principal *principal,
                         const struct broker_access *access) {
-    const struct rt_bytes topic = access->topic ? access->topic->full : RT_BYTES_LITERAL("");
-    const struct rt_bytes subscription = access->subscription;
     assert(grant->revoked || principal->lost);
     broker_grant_end(grant);
     struct rt_bytes tenant = broker_access_space(access);
     const uint8_t *slash = tenant.size ? memchr(tenant.data, '/', tenant.size) : NULL;
     if (slash) tenant.size = (size_t)(slash - tenant.data);
     broker_principal_use_tenant(principal, tenant);
-    if (broker_principal_is_superuser(principal) || principal->service->is_closing) return;
+    if (broker_principal_needs_no_grants(principal) || principal->service->is_closing) return;
     struct broker_grant_watch *watch = watch_of(principal->service, access);
-    struct broker_grant_entry *entry = rt_alloc(sizeof(*entry) + topic.size + subscription.size);
-    *entry = (struct broker_grant_entry){.grant = grant,
-                                         .principal = principal,
-                                         .action = access->action,
-                                         .accepts_any_topic = access->accepts_any_topic,
-                                         .topic_size = topic.size,
-                                         .subscription_size = subscription.size};
-    memcpy(entry->names, topic.data, topic.size);
-    if (subscription.size) memcpy(entry->names + topic.size, subscription.data, subscription.size);
+    struct broker_grant_entry *entry = entry_new(access);
+    entry->grant = grant;
+    entry->principal = principal;
     grant->entry = entry;
     principal->has_grants = true;
     rt_list_push_back(&watch->grants, &entry->link);
-    if (watch->is_known && !records_allow(watch, entry)) records_read(&watch->again);
+    if (watch->is_known && is_refused(watch, entry)) records_read(&watch->again);
+    source_check(entry);
 }
 
 void broker_grant_end(struct broker_grant *grant) {
     if (!grant->entry) return;
+    broker_permission_abandon(&grant->entry->source);
     rt_list_remove(&grant->entry->link);
     rt_free(grant->entry);
     grant->entry = NULL;

@@ -3,7 +3,8 @@
 #include <string.h>
 
 #include "broker/auth/auth.h"
-#include "broker/service/identity.h"
+#include "broker/auth/tables/tables.h"
+#include "broker/service/identity/asking.h"
 
 // Has copies of all that it needs, since it may outlive its caller and the principal.
 struct broker_permission_check {
@@ -25,7 +26,9 @@ static void check_finish(struct broker_permission_check *check, rt_err err) {
     broker_deadline_stop(&check->deadline);
     if (permission)
         *permission = (struct broker_permission){.tenant = check->permit.tenant_record,
-                                                 .space = check->permit.space_record};
+                                                 .space = check->permit.space_record,
+                                                 .is_single = check->permit.has_sought_source,
+                                                 .is_refused = err != RT_OK};
     rt_free(check);
     if (permission) done(permission, err);
     broker_service_unref(service);
@@ -52,8 +55,8 @@ static void on_deadline(struct broker_deadline *deadline, rt_err err) {
 
 static void object_copy(struct broker_permission_check *check, const struct broker_access *access) {
     struct broker_permit *permit = &check->permit;
-    permit->wish.action = access->action;
-    permit->wish.accepts_any_topic = access->accepts_any_topic;
+    permit->wish = permission_wish_of(access);
+    permit->wish.question = broker_question_copy(&permit->arena, &access->question);
     permit->wish.subscription = rt_arena_copy(&permit->arena, access->subscription);
     if (access->topic) {
         rt_err err =
@@ -64,7 +67,7 @@ static void object_copy(struct broker_permission_check *check, const struct brok
         permit->wish.topic = &check->name;
         return;
     }
-    struct rt_bytes text = rt_arena_copy(&permit->arena, access->space);
+    const struct rt_bytes text = permit->wish.space = rt_arena_copy(&permit->arena, access->space);
     const uint8_t *slash = memchr(text.data, '/', text.size);
     size_t size = slash ? (size_t)(slash - text.data) : text.size;
     permit->tenant = RT_BYTES(text.data, size);
@@ -80,6 +83,8 @@ static void records_ask(struct broker_permission_check *check,
     for (size_t i = 0; i < 2; i++)
         permit->roles[i] = roles[i] ? rt_arena_text(&permit->arena, rt_bytes_of(roles[i])) : NULL;
     permit->lists = broker_role_lists_copy(&permit->arena, principal->lists);
+    permit->is_audited = !access->is_quiet;
+    permit->protocol = principal->protocol;
     object_copy(check, access);
     check->reads = true;
     broker_deadline_start(&check->deadline, check->service, 0, on_deadline);
@@ -112,15 +117,18 @@ void broker_permission_check(struct broker_permission *permission,
 bool broker_permission_also_allows(const struct broker_permission *permission,
                                    const struct broker_principal *principal,
                                    const struct broker_access *access) {
-    const char *const roles[] = {principal->role, principal->proxy};
-    const struct broker_access_request wish = {.action = access->action,
-                                               .topic = access->topic,
-                                               .subscription = access->subscription,
-                                               .accepts_any_topic = access->accepts_any_topic};
     if (broker_principal_is_superuser(principal)) return true;
-    return principal->is_known && !principal->has_expired &&
-           broker_auth_allows(principal->service->auth, roles, principal->lists, permission->tenant,
-                              permission->space, &wish);
+    if (!principal->is_known || principal->has_expired) return false;
+    const struct broker_authority by = broker_auth_authority(principal->service->auth);
+    const struct broker_access_request wish = permission_wish_of(access);
+    const struct broker_asking asking =
+        permission_asking_of(principal, permission->tenant, permission->space, &wish);
+    if (permission->is_single && permission->is_refused && broker_may_be_denied(&by, &asking))
+        return false;
+    const struct broker_decision decision = broker_decide(&by, &asking);
+    if (decision.err == RT_EACCESS && !access->is_quiet)
+        broker_auth_audit_denial(principal->service->auth, &asking, &decision, principal->protocol);
+    return !decision.err;
 }
 
 void broker_permission_abandon(struct broker_permission *permission) {
@@ -130,4 +138,62 @@ void broker_permission_abandon(struct broker_permission *permission) {
     check->permission = NULL;
     if (check->reads && !check->err) broker_permit_cancel(&check->permit);
     broker_deadline_stop(&check->deadline);
+}
+
+// WITHOUT RECORDS
+
+bool broker_principal_is_superuser(const struct broker_principal *principal) {
+    const struct broker_auth *auth = principal->service->auth;
+    if (principal->is_broker) return true;
+    if (principal->has_expired) return false;
+    if (!principal->is_known) return !broker_auth_authenticates(auth);
+    return broker_auth_is_superuser(auth, principal->role, principal->lists.client) &&
+           (!principal->proxy ||
+            broker_auth_is_superuser(auth, principal->proxy, principal->lists.proxy));
+}
+
+struct broker_ruling broker_principal_ruling(const struct broker_principal *principal,
+                                             const struct broker_access *access) {
+    if (principal->is_broker) return (struct broker_ruling){.verdict = BROKER_RULES_ALLOW};
+    if (principal->has_expired) return (struct broker_ruling){.verdict = BROKER_RULES_DENY};
+    const struct broker_authority by = broker_auth_authority(principal->service->auth);
+    const struct broker_access_request wish = permission_wish_of(access);
+    const struct broker_asking asking = permission_asking_of(principal, NULL, NULL, &wish);
+    return broker_decide_by_rules(&by, &asking);
+}
+
+bool broker_principal_is_denied(const struct broker_principal *principal, enum broker_action action,
+                                struct rt_bytes topic) {
+    const struct broker_authority by = broker_auth_authority(principal->service->auth);
+    return !principal->is_broker &&
+           broker_topic_is_denied(&by, permission_asking_of(principal, NULL, NULL, NULL), action,
+                                  topic);
+}
+
+rt_err broker_rules_subject(const struct broker_service *service, struct rt_bytes space,
+                            struct rt_bytes role, struct broker_subject *subject) {
+    const struct broker_authority by = broker_auth_authority(service->auth);
+    return broker_subject_find(&by, space, role, subject);
+}
+
+bool broker_role_is_superuser(const struct broker_service *service, const char *role,
+                              const char *list) {
+    return broker_auth_is_superuser(service->auth, role, list);
+}
+
+uint64_t broker_rules_generation(const struct broker_service *service) {
+    return *broker_tables_generation(broker_auth_tables(service->auth));
+}
+
+void broker_denial_audit(const struct broker_principal *principal,
+                         const struct broker_access *access) {
+    const struct broker_access_request wish = permission_wish_of(access);
+    const struct broker_asking asking = permission_asking_of(principal, NULL, NULL, &wish);
+    struct broker_decision decision = {.err = RT_EACCESS};
+    const struct broker_ruling ruling = broker_principal_ruling(principal, access);
+    if (ruling.rule && ruling.verdict != BROKER_RULES_ALLOW) {
+        decision.ground = BROKER_BY_RULE;
+        decision.ruling = ruling;
+    }
+    broker_auth_audit_denial(principal->service->auth, &asking, &decision, principal->protocol);
 }

@@ -81,14 +81,20 @@ static void identity_accept(const struct broker_login_attempt *attempt,
     broker_expiry_set(&principal->expiry, identity->expires_s, attempt->login.expires_promptly);
 }
 
-// What a superuser has opened holds no grant that could be revoked.
+static bool is_fixed_superuser(const struct broker_auth *auth, const char *role, const char *list) {
+    const struct broker_authority by = broker_auth_authority(auth);
+    struct rt_bytes found;
+    return !broker_auth_authorizes(auth) || !broker_superuser_find(&by, role, list, false, &found);
+}
+
+// What such a superuser has opened holds no grant that could be revoked.
 static rt_err renewal_accept(const struct broker_login_attempt *attempt,
                              const struct broker_identity *identity, struct rt_why *why) {
     struct broker_principal *principal = attempt->principal;
     if (!is_same_text(identity->role, principal->role))
         return rt_why_set(why, RT_EACCESS, "the new credentials are for another role");
-    if (broker_principal_is_superuser(principal) &&
-        !broker_auth_is_superuser(principal->service->auth, principal->role, identity->role_list))
+    if (broker_principal_needs_no_grants(principal) &&
+        !is_fixed_superuser(principal->service->auth, principal->role, identity->role_list))
         return rt_why_set(why, RT_ERESET, "the new token has no role of a superuser");
     broker_principal_set_role_lists(principal, (struct broker_role_lists){identity->role_list,
                                                                           principal->lists.proxy,
@@ -117,6 +123,7 @@ static rt_err login_accept(const struct broker_login_attempt *attempt,
                      : RT_OK;
     if (err) return err;
     broker_principal_assume(principal, identity->role, attempt->proxy);
+    principal->protocol = attempt->login.protocol;
     const struct rt_ip host = broker_host_of(attempt->proxy ? NULL : attempt->login.peer);
     broker_principal_set_role_lists(
         principal, (struct broker_role_lists){identity->role_list, attempt->proxy_list, host});
@@ -241,6 +248,7 @@ void broker_principal_copy(struct broker_principal *principal,
     broker_principal_set_credentials(principal, rt_buf_bytes(&from->method),
                                      rt_buf_bytes(&from->data));
     principal->is_known = from->is_known;
+    principal->protocol = from->protocol;
     principal->is_broker = from->is_broker;
     principal->has_expired = from->has_expired;
     principal->account = rt_account_hold(from->account);
@@ -255,14 +263,13 @@ void broker_principal_assume_broker(struct broker_principal *principal) {
 
 // RIGHTS THAT NEED NO RECORDS
 
-bool broker_principal_is_superuser(const struct broker_principal *principal) {
+bool broker_principal_needs_no_grants(const struct broker_principal *principal) {
     const struct broker_auth *auth = principal->service->auth;
-    if (principal->is_broker) return true;
-    if (principal->has_expired) return false;
-    if (!principal->is_known) return !broker_auth_authenticates(auth);
-    return broker_auth_is_superuser(auth, principal->role, principal->lists.client) &&
+    if (principal->is_broker || principal->has_expired || !principal->is_known)
+        return broker_principal_is_superuser(principal);
+    return is_fixed_superuser(auth, principal->role, principal->lists.client) &&
            (!principal->proxy ||
-            broker_auth_is_superuser(auth, principal->proxy, principal->lists.proxy));
+            is_fixed_superuser(auth, principal->proxy, principal->lists.proxy));
 }
 
 bool broker_principal_may_replicate(const struct broker_principal *principal) {

@@ -165,13 +165,28 @@ bool manage_property_is_internal(const struct manage_job *job, const char *key) 
            (job->service->topics->spaces.settings.adds_indexes && strcmp(key, "index") == 0);
 }
 
+// Returns the operation of Kafka's ACLs that stands for the action.
+static enum broker_operation operation_of(enum broker_manage_action action) {
+    if (action >= BROKER_MANAGE_CREATE && action <= BROKER_MANAGE_CREATE_MISSING)
+        return BROKER_OP_CREATE;
+    if (action >= BROKER_MANAGE_DELETE && action <= BROKER_MANAGE_DELETE_PARTITIONED)
+        return BROKER_OP_DELETE;
+    return action == BROKER_MANAGE_GROW ? BROKER_OP_ALTER : BROKER_OP_DEFAULT;
+}
+
 void manage_permit(struct manage_job *job, enum broker_action action,
                    const struct broker_name *topic, broker_step_fn *next) {
-    const struct broker_permit permit = {.auth = job->service->auth,
-                                         .roles = {job->role, job->proxy},
-                                         .lists = job->lists,
-                                         .tenant = topic ? topic->tenant : rt_bytes_of(job->tenant),
-                                         .space = topic ? topic->space : rt_bytes_of(job->space),
-                                         .wish = {.action = action, .topic = topic}};
+    const bool manages = action == BROKER_MANAGE;
+    const struct broker_permit permit = {
+        .auth = job->service->auth,
+        .roles = {job->role, job->proxy},
+        .lists = job->lists,
+        .tenant = topic ? topic->tenant : rt_bytes_of(job->tenant),
+        .space = topic ? topic->space : rt_bytes_of(job->space),
+        .wish = {.action = action,
+                 .topic = topic,
+                 .question.operation =
+                     manages ? operation_of(job->request->action) : BROKER_OP_DEFAULT},
+        .is_audited = manages};
     broker_steps_permit(&job->steps, &permit, next);
 }

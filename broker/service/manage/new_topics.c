@@ -2,7 +2,7 @@
 
 #include "broker/catalog/policies/topic_claims.h"
 #include "broker/half_names.h"
-#include "broker/parts/replication/shadow_record.h"
+#include "broker/storage/log/shadow_record.h"
 
 bool new_topics_name_fits(struct manage_job *job) {
     if (broker_half_role_of(&job->name, NULL) != BROKER_HALF_NONE) {

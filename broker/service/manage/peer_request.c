@@ -29,6 +29,7 @@ void broker_peer_request_narrow(struct broker_peer_request *request, const struc
     const char *weaker = is_proxy_weaker ? proxy : role;
     request->client_role = weaker ? weaker : "";
     request->client_role_list = is_proxy_weaker ? lists.proxy : lists.client;
+    request->client_host = lists.host;
 }
 
 // RECEIVING
@@ -113,6 +114,10 @@ static void on_credentials(struct client_credentials_request *own, rt_err err) {
     credentials_print(request, &headers);
     encoded_header_print(BROKER_CLIENT_ROLE_HEADER, request->client_role, &headers);
     encoded_header_print(BROKER_CLIENT_ROLE_LIST_HEADER, request->client_role_list, &headers);
+    char host[RT_IP_TEXT_SIZE];
+    rt_ip_print(&request->client_host, host);
+    if (broker_host_is_known(&request->client_host))
+        header_print(BROKER_CLIENT_HOST_HEADER, host, &headers);
     rt_buf_print(&headers, "Content-Type: application/json\r\n%c", 0);
     const struct rt_http_client_request http = {.method = request->method,
                                                 .url = request->url,

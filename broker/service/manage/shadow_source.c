@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "broker/config/log_configs.h"
-#include "broker/parts/replication/shadow_record.h"
+#include "broker/storage/log/shadow_record.h"
 
 // Of several roles, the one that has the permission is noted.
 static void role_note(struct manage_job *job) {

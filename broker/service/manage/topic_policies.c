@@ -7,12 +7,12 @@
 
 #include "broker/catalog/policies/defaults.h"
 #include "broker/catalog/topic_policies/migration.h"
-#include "broker/parts/replication/shadow_record.h"
 #include "broker/service/manage/operations.h"
 #include "broker/service/manage/owner.h"
 #include "broker/service/manage/policy_check.h"
 #include "broker/service/manage/policy_rules.h"
 #include "broker/service/manage/stored_policies.h"
+#include "broker/storage/log/shadow_record.h"
 
 struct policy_job {
     struct manage_job job;

@@ -2,9 +2,9 @@
 // first: they count with all their partitions, whose logs are created only when they are used. A
 // record that cannot be decoded counts as one topic without bytes.
 #include "broker/partitions.h"
-#include "broker/parts/replication/shadow_record.h"
 #include "broker/service/tenants/state.h"
 #include "broker/storage/log/record_codec.h"
+#include "broker/storage/log/shadow_record.h"
 #include "proto/protobuf/protobuf.h"
 
 // Below the tenant: the namespace, which has two parts in its old form, and the domain.

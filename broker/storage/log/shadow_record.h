@@ -1,6 +1,6 @@
 // What the records of a shadow topic say about its source (docs/pulsar.md). Pure.
-#ifndef GEMINGA_BROKER_PARTS_REPLICATION_SHADOW_RECORD_H
-#define GEMINGA_BROKER_PARTS_REPLICATION_SHADOW_RECORD_H
+#ifndef GEMINGA_BROKER_STORAGE_LOG_SHADOW_RECORD_H
+#define GEMINGA_BROKER_STORAGE_LOG_SHADOW_RECORD_H
 
 #include "broker/names.h"
 #include "runtime/arena.h"

@@ -1,4 +1,4 @@
-#include "broker/parts/replication/shadow_record.h"
+#include "broker/storage/log/shadow_record.h"
 
 #include "broker/storage/log/record_codec.h"
 

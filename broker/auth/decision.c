@@ -1,0 +1,355 @@
+#include "broker/auth/decision.h"
+
+#include <string.h>
+
+#include "broker/auth/rule_index.h"
+#include "broker/auth/user.h"
+#include "broker/config/config.h"
+#include "broker/own_names.h"
+#include "runtime/text/comma_list.h"
+
+// A role, and the roles of its token (broker/roles.h) or NULL.
+struct party {
+    const char *role, *list;
+    struct rt_ip host;
+};
+
+static struct party party_of(const struct broker_asking *asking, size_t i) {
+    const struct broker_role_lists *lists = &asking->lists;
+    return (struct party){asking->roles[i], i ? lists->proxy : lists->client, lists->host};
+}
+
+// Gives the role itself, then those of the list.
+static bool role_next(struct party *rest, struct rt_bytes *role) {
+    if (!rest->role) return broker_role_list_next(&rest->list, role);
+    *role = rt_bytes_of(rest->role);
+    rest->role = NULL;
+    return true;
+}
+
+// SUPERUSERS
+
+rt_err broker_superuser_find(const struct broker_authority *by, const char *role, const char *list,
+                             bool counts_users, struct rt_bytes *found) {
+    rt_err result = RT_ENOTFOUND;
+    for (struct party rest = {.role = role, .list = list}; role_next(&rest, found);) {
+        if (rt_comma_list_has(by->config->superusers, *found)) return RT_OK;
+        if (!counts_users || !found->size) continue;
+        const struct broker_user *user = NULL;
+        rt_err err = broker_user_find(by->tables, *found, &user, NULL);
+        if (!err && user->is_superuser) return RT_OK;
+        if (err && err != RT_ENOTFOUND) result = err;
+    }
+    return result;
+}
+
+// THE RULES OF A ROLE
+
+// Returns the role's principal; empty: it has none, as the roles "*" and "ANONYMOUS".
+static struct rt_bytes principal_of(struct rt_bytes role, char room[BROKER_PRINCIPAL_SIZE_MAX]) {
+    struct rt_writer w = rt_writer_over(room, BROKER_PRINCIPAL_SIZE_MAX);
+    rt_write_bytes(&w, RT_BYTES_LITERAL(BROKER_PRINCIPAL_PREFIX));
+    rt_write_bytes(&w, role);
+    const struct rt_bytes principal = RT_BYTES(room, strlen(BROKER_PRINCIPAL_PREFIX) + role.size);
+    if (!role.size || rt_writer_failed(&w) ||
+        rt_bytes_equal(principal, RT_BYTES_LITERAL(BROKER_PRINCIPAL_EVERYBODY)) ||
+        rt_bytes_equal(principal, RT_BYTES_LITERAL(BROKER_PRINCIPAL_ANONYMOUS)))
+        return RT_BYTES_LITERAL("");
+    return principal;
+}
+
+static bool is_anonymous(const struct broker_authority *by, struct rt_bytes role) {
+    const char *anonymous = by->config->anonymous_role;
+    return !role.size || (anonymous && rt_bytes_equal(role, rt_bytes_of(anonymous)));
+}
+
+static rt_err rules_find(const struct broker_table *table, struct rt_bytes principal,
+                         const struct broker_rules **rules) {
+    const struct broker_entry *entry = NULL;
+    rt_err err = principal.size ? broker_table_find(table, principal, &entry) : RT_ENOTFOUND;
+    if (!err) *rules = entry->value;
+    return err == RT_ENOTFOUND ? RT_OK : err;
+}
+
+rt_err broker_subject_find(const struct broker_authority *by, struct rt_bytes space,
+                           struct rt_bytes role, struct broker_subject *subject) {
+    const struct broker_table *table = NULL;
+    char room[BROKER_PRINCIPAL_SIZE_MAX];
+    *subject = (struct broker_subject){.role = is_anonymous(by, role) ? RT_BYTES("", 0) : role};
+    rt_err err = broker_tables_get(by->tables, BROKER_TABLE_RULES, space, &table);
+    if (err || !table) return err;
+    err = rules_find(table, principal_of(role, room), &subject->own);
+    if (!err)
+        err = rules_find(table, RT_BYTES_LITERAL(BROKER_PRINCIPAL_EVERYBODY), &subject->everybody);
+    if (!err && !subject->role.size)
+        err = rules_find(table, RT_BYTES_LITERAL(BROKER_PRINCIPAL_ANONYMOUS), &subject->anonymous);
+    return err;
+}
+
+static struct rt_bytes space_of(const struct broker_access_request *wish) {
+    return wish->topic ? broker_name_namespace(wish->topic) : wish->space;
+}
+
+static struct broker_ruling role_ruling(const struct broker_authority *by, struct rt_bytes role,
+                                        struct rt_ip host,
+                                        const struct broker_access_request *wish) {
+    struct broker_subject subject;
+    if (!space_of(wish).size) return (struct broker_ruling){.verdict = BROKER_RULES_SILENT};
+    if (broker_subject_find(by, space_of(wish), role, &subject))
+        return (struct broker_ruling){.verdict = BROKER_RULES_UNKNOWN};
+    if (!subject.own && !subject.anonymous && !subject.everybody)
+        return (struct broker_ruling){.verdict = BROKER_RULES_SILENT};
+    subject.host = host;
+    return broker_rules_ask(&subject, wish);
+}
+
+static bool has_rules(const struct broker_authority *by) {
+    return by->config->authorizes && broker_tables_space(by->tables, BROKER_TABLE_RULES, 0).size;
+}
+
+static bool reads_topic(const struct broker_access_request *wish) {
+    const enum broker_operation operation = wish->question.operation;
+    return wish->topic && wish->topic->is_persistent &&
+           (operation ? operation == BROKER_OP_READ : wish->action == BROKER_CONSUME);
+}
+
+bool broker_may_be_denied(const struct broker_authority *by, const struct broker_asking *asking) {
+    char room[BROKER_PRINCIPAL_SIZE_MAX];
+    struct rt_bytes role;
+    if (!reads_topic(asking->wish) || !has_rules(by)) return false;
+    for (size_t i = 0; i < 2; i++) {
+        for (struct party rest = party_of(asking, i); role_next(&rest, &role);) {
+            if (broker_rule_index_may_deny(by->index, principal_of(role, room)) ||
+                (is_anonymous(by, role) &&
+                 broker_rule_index_may_deny(by->index,
+                                            RT_BYTES_LITERAL(BROKER_PRINCIPAL_ANONYMOUS))))
+                return true;
+        }
+    }
+    return broker_rule_index_may_deny(by->index, RT_BYTES_LITERAL(BROKER_PRINCIPAL_EVERYBODY));
+}
+
+// ONE ROLE
+
+// Entries of system topics, such as policies, take effect without the checks of the admin API. So
+// besides superusers only the named replicators of other clusters may write them. Without its
+// compaction, a system topic loses policies that only superusers may change.
+static bool is_protected(const struct broker_config *config, const char *role,
+                         const struct broker_access_request *wish) {
+    const char *replicators = config->replicator_roles;
+    if (!wish->topic || !broker_name_is_system(wish->topic)) return false;
+    if (broker_cursor_is_internal(wish->subscription)) return true;
+    return wish->action == BROKER_PRODUCE &&
+           !(replicators && rt_comma_list_has(replicators, rt_bytes_of(role)));
+}
+
+static struct broker_decision decided(rt_err err, enum broker_ground ground,
+                                      struct broker_ruling ruling) {
+    return (struct broker_decision){.err = err, .ground = ground, .ruling = ruling};
+}
+
+// Returns whether the ruling ends the decision.
+static bool ruling_refuses(struct broker_ruling ruling, struct broker_decision *decision) {
+    if (ruling.verdict == BROKER_RULES_DENY)
+        *decision = decided(RT_EACCESS, BROKER_BY_RULE, ruling);
+    if (ruling.verdict == BROKER_RULES_UNKNOWN)
+        *decision = decided(RT_EUNREACHABLE, BROKER_BY_NOTHING, ruling);
+    return ruling.verdict >= BROKER_RULES_DENY;
+}
+
+// A grant stands for every group and transactional id that no ACL gives to a principal.
+static struct broker_decision grants_decide(const struct broker_authority *by,
+                                            const struct broker_asking *asking, const char *role,
+                                            const struct broker_access_request *wish) {
+    const enum broker_resource resource = wish->question.resource;
+    struct broker_ruling claim = {0};
+    if (!broker_grants_allow(asking->tenant, asking->space, role, wish))
+        return decided(RT_EACCESS, BROKER_BY_NOTHING, claim);
+    if (resource == BROKER_ON_GROUP || resource == BROKER_ON_TRANSACTIONAL_ID)
+        claim = broker_rule_index_claim(by->index, space_of(wish), &wish->question);
+    if (claim.verdict == BROKER_RULES_UNKNOWN)
+        return decided(RT_EUNREACHABLE, BROKER_BY_NOTHING, claim);
+    return claim.rule ? decided(RT_EACCESS, BROKER_BY_CLAIM, claim)
+                      : decided(RT_OK, BROKER_BY_GRANT, claim);
+}
+
+static struct broker_decision wish_decide(const struct broker_authority *by,
+                                          const struct broker_asking *asking, const char *role,
+                                          const struct broker_access_request *wish) {
+    const struct broker_ruling none = {0};
+    struct broker_decision decision;
+    if (is_protected(by->config, role, wish))
+        return decided(RT_EACCESS, BROKER_BY_PROTECTION, none);
+    const struct broker_ruling ruling =
+        role_ruling(by, rt_bytes_of(role), asking->lists.host, wish);
+    if (ruling_refuses(ruling, &decision)) return decision;
+    if (ruling.verdict == BROKER_RULES_ALLOW && broker_grants_admit(asking->space, role, wish))
+        return decided(RT_OK, BROKER_BY_RULE, ruling);
+    if (broker_grants_name_administrator(asking->tenant, role))
+        return decided(RT_OK, BROKER_BY_ADMINISTRATOR, none);
+    if (ruling.verdict == BROKER_RULES_OMIT) return decided(RT_EACCESS, BROKER_BY_OMISSION, ruling);
+    return grants_decide(by, asking, role, wish);
+}
+
+// A producer that has a subscription created needs the right to consume it. The subscription of a
+// share group needs the right on that group, by whichever protocol it is reached.
+static struct broker_decision role_decide(const struct broker_authority *by,
+                                          const struct broker_asking *asking, const char *role) {
+    const struct rt_bytes shares = RT_BYTES_LITERAL(BROKER_SHARE_GROUP_PREFIX);
+    const struct rt_bytes subscription = asking->wish->subscription;
+    struct broker_access_request wish = *asking->wish;
+    wish.uses_wildcards = by->config->authorizes_wildcards;
+    const bool creates = wish.action == BROKER_PRODUCE && subscription.size;
+    if (creates) wish.subscription.size = 0;
+    const struct broker_decision first = wish_decide(by, asking, role, &wish);
+    if (first.err || !subscription.size || wish.question.resource != BROKER_ON_DEFAULT)
+        return first;
+    wish.action = BROKER_CONSUME;
+    wish.subscription = subscription;
+    struct broker_decision next = creates ? wish_decide(by, asking, role, &wish) : first;
+    if (!next.err && rt_bytes_starts_with(subscription, shares)) {
+        wish.question = (struct broker_question){.resource = BROKER_ON_GROUP,
+                                                 .operation = BROKER_OP_READ,
+                                                 .name = rt_bytes_skip(subscription, shares.size)};
+        next = wish_decide(by, asking, role, &wish);
+    }
+    return next.err ? next : first;
+}
+
+// ALL ROLES OF A CLIENT
+
+// A Deny for one of the roles holds for the client.
+static struct broker_ruling party_ruling(const struct broker_authority *by, struct party party,
+                                         const struct broker_access_request *wish,
+                                         struct rt_bytes *role) {
+    // As with grants, the role that only names a client with a list has no rights of its own.
+    bool counts = !party.list;
+    struct broker_ruling result = {.verdict = BROKER_RULES_SILENT};
+    while (role_next(&party, role)) {
+        const struct broker_ruling ruling = role_ruling(by, *role, party.host, wish);
+        if (ruling.verdict >= BROKER_RULES_DENY) return ruling;
+        if (counts && ruling.verdict && result.verdict != BROKER_RULES_ALLOW) result = ruling;
+        counts = true;
+    }
+    return result;
+}
+
+// Roles do not add up: one of them has the permission by itself.
+static struct broker_decision list_decide(const struct broker_authority *by,
+                                          const struct broker_asking *asking, struct party party) {
+    struct broker_decision result = {.err = RT_EACCESS, .role = rt_bytes_of(party.role)};
+    struct rt_buf text = {0};
+    for (struct rt_bytes role; result.err && broker_role_list_next(&party.list, &role);) {
+        rt_buf_clear(&text);
+        rt_buf_append(&text, role);
+        rt_buf_append(&text, RT_BYTES("", 1));
+        const struct broker_decision decision = role_decide(by, asking, (const char *)text.data);
+        if (decision.err == RT_EACCESS && (result.err != RT_EACCESS || !decision.ground)) continue;
+        result = decision;
+        result.role = role;
+    }
+    rt_buf_fini(&text);
+    return result;
+}
+
+static struct broker_decision party_decide(const struct broker_authority *by,
+                                           const struct broker_asking *asking, struct party party) {
+    struct broker_decision decision = {.ground = BROKER_BY_SUPERUSER};
+    struct rt_bytes role = rt_bytes_of(party.role);
+    const rt_err err = by->config->authorizes
+                           ? broker_superuser_find(by, party.role, party.list, true, &role)
+                           : RT_OK;
+    const bool asks_all_roles = party.list || asking->wish->asks_only_denials;
+    if (!err || (asks_all_roles &&
+                 ruling_refuses(party_ruling(by, party, asking->wish, &role), &decision))) {
+        decision.role = role;
+    } else if (asking->wish->asks_only_denials) {
+        decision = (struct broker_decision){.role = rt_bytes_of(party.role)};
+    } else if (party.list) {
+        decision = list_decide(by, asking, party);
+    } else {
+        decision = role_decide(by, asking, party.role);
+        decision.role = rt_bytes_of(party.role);
+    }
+    if (decision.err == RT_EACCESS && err != RT_ENOTFOUND) decision.err = err;
+    return decision;
+}
+
+struct broker_decision broker_decide(const struct broker_authority *by,
+                                     const struct broker_asking *asking) {
+    if (!asking->roles[0]) return (struct broker_decision){.err = RT_EACCESS};
+    const struct broker_decision of_client = party_decide(by, asking, party_of(asking, 0));
+    if (of_client.err || !asking->roles[1]) return of_client;
+    const struct broker_decision of_proxy = party_decide(by, asking, party_of(asking, 1));
+    return of_proxy.err ? of_proxy : of_client;
+}
+
+struct broker_ruling broker_decide_by_rules(const struct broker_authority *by,
+                                            const struct broker_asking *asking) {
+    struct broker_ruling result = {.verdict = BROKER_RULES_ALLOW};
+    for (size_t i = 0; by->config->authorizes && i < (asking->roles[1] ? 2U : 1U); i++) {
+        struct party party = party_of(asking, i);
+        struct rt_bytes role;
+        if (!broker_superuser_find(by, party.role, party.list, true, &role)) continue;
+        if (!party.role) party.role = "";
+        const struct broker_ruling ruling = party_ruling(by, party, asking->wish, &role);
+        if (ruling.verdict >= BROKER_RULES_DENY) return ruling;
+        if (result.verdict == BROKER_RULES_ALLOW || ruling.verdict == BROKER_RULES_OMIT)
+            result = ruling;
+    }
+    return result;
+}
+
+bool broker_topic_is_denied(const struct broker_authority *by, struct broker_asking client,
+                            enum broker_action action, struct rt_bytes topic) {
+    struct broker_name name;
+    client.wish = &(struct broker_access_request){.action = action, .topic = &name};
+    return has_rules(by) && !broker_name_parse(topic, &name) &&
+           broker_decide_by_rules(by, &client).verdict == BROKER_RULES_DENY;
+}
+
+// THE GROUND FOR PEOPLE
+
+static void grant_print(const struct broker_authority *by, const struct broker_asking *asking,
+                        const char *role, struct rt_buf *out) {
+    const struct broker_access_request *wish = asking->wish;
+    const struct broker_access_request of_space = {
+        .action = wish->action, .uses_wildcards = by->config->authorizes_wildcards};
+    const bool is_of_space = broker_grants_allow(NULL, asking->space, role, &of_space);
+    const struct rt_bytes name = is_of_space || !wish->topic ? space_of(wish) : wish->topic->full;
+    rt_buf_print(out, "Pulsar grant: %s may %s on %s %.*s", role, broker_action_name(wish->action),
+                 is_of_space   ? "the namespace"
+                 : wish->topic ? "the topic"
+                               : "a topic of",
+                 (int)name.size, (const char *)name.data);
+}
+
+void broker_decision_print(const struct broker_authority *by, const struct broker_asking *asking,
+                           const struct broker_decision *decision, struct rt_buf *out) {
+    const struct broker_ruling *ruling = &decision->ruling;
+    struct rt_arena arena = {0};
+    const char *role = decision->role.size ? rt_arena_text(&arena, decision->role) : "the client";
+    switch (decision->ground) {
+    case BROKER_BY_NOTHING:
+        rt_buf_print(out, decision->err ? "No rule or grant permits it" : "No rule denies it");
+        break;
+    case BROKER_BY_SUPERUSER:
+        if (by->config->authorizes)
+            rt_buf_print(out, "%s is a superuser", role);
+        else
+            rt_buf_print(out, "Authorization is off");
+        break;
+    case BROKER_BY_PROTECTION: rt_buf_print(out, "Only superusers change system topics"); break;
+    case BROKER_BY_RULE: break;
+    case BROKER_BY_OMISSION:
+        rt_buf_print(out, "The rules of %s do not allow it%s", role, ruling->rule ? ". " : "");
+        break;
+    case BROKER_BY_CLAIM:
+        rt_buf_print(out, "A grant does not reach what an ACL gives away. ");
+        break;
+    case BROKER_BY_ADMINISTRATOR: rt_buf_print(out, "%s administers the tenant", role); break;
+    case BROKER_BY_GRANT: grant_print(by, asking, role, out); break;
+    }
+    if (ruling->rule) broker_rule_print(ruling->of->principal, ruling->rule, out);
+    rt_arena_fini(&arena);
+}

@@ -1,0 +1,28 @@
+// What cannot be looked up by a client's role: who has been given a group, and who has a Deny in
+// any namespace. Each part is built when it is first asked for, and then follows the changes of
+// single principals. Private to broker/auth.
+//
+// Loop: each has its own index.
+#ifndef GEMINGA_BROKER_AUTH_RULE_INDEX_H
+#define GEMINGA_BROKER_AUTH_RULE_INDEX_H
+
+#include "broker/auth/rules/ruling.h"
+#include "broker/auth/tables/tables.h"
+
+struct broker_rule_index {  // zeroed except for `tables`
+    struct broker_tables *tables;
+    struct broker_tables_watch watch;  // private from here
+    // Sets of principals, which may also hold those whose rules have gone. NULL: not built.
+    json_t *deniers;
+    json_t *claimers;  // a set for each namespace that was asked for
+    bool is_watching;
+};
+void broker_rule_index_fini(struct broker_rule_index *index);  // before the tables end
+
+// Finds the ACL by which any principal has the group or transactional id of the question. The
+// verdict is BROKER_RULES_ALLOW, _SILENT or _UNKNOWN.
+struct broker_ruling broker_rule_index_claim(struct broker_rule_index *index, struct rt_bytes space,
+                                             const struct broker_question *question);
+bool broker_rule_index_may_deny(struct broker_rule_index *index, struct rt_bytes principal);
+
+#endif
