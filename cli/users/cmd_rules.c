@@ -157,7 +157,7 @@ static int rules_show(struct users_run *run) {
                                users_encode(&run->arena, principal_of(run)));
     const char *path = users_space_path(&run->session, &run->arena, run->flags.space, query);
     if (!path) return CLI_USAGE;
-    json_t *all = users_list(run, path, "rules", "principal");
+    json_t *all = users_list(&run->session, &run->arena, path, "rules", "principal");
     if (!all) return CLI_FAILED;
     if (run->flags.is_json) admin_value_print(all);
     for (size_t i = 0; !run->flags.is_json && i < json_array_size(all); i++)

@@ -64,7 +64,7 @@ static int user_remove(struct users_run *run) {
 static int users_show(struct users_run *run) {
     static const char *const headings[] = {"NAME", "SUPERUSER", "PASSWORD", "TAGS", NULL};
     static const char *const keys[] = {"name", "superuser", "hasPassword", "tags", NULL};
-    json_t *users = users_list(run, "users?", "users", "name");
+    json_t *users = users_list(&run->session, &run->arena, "users?", "users", "name");
     if (!users) return CLI_FAILED;
     if (run->flags.is_json)
         admin_value_print(users);

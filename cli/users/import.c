@@ -7,6 +7,7 @@
 #include "cli/shared/pulsar_run.h"
 #include "cli/users/users.h"
 #include "runtime/escape.h"
+#include "runtime/text/comma_list.h"
 #include "runtime/text_file.h"
 
 enum {
@@ -176,9 +177,44 @@ static void report_print(const struct users_import *import, const char *title) {
     fflush(stdout);
 }
 
+// After the dry run. Many password files have an "admin", who must not get the whole cluster.
+static bool superusers_spare(struct users_import *import) {
+    if (!json_array_size(import->users)) return true;
+    json_t *settings = admin_get(&import->session, "brokers/configuration/runtime", true);
+    json_t *users =
+        settings ? users_list(&import->session, &import->arena, "users?", "users", "name") : NULL;
+    json_t *superusers = json_object(), *kept = json_array(), *item;
+    const char *roles = json_string_value(json_object_get(settings, "superUserRoles"));
+    size_t i;
+    json_array_foreach(users, i, item) {
+        if (json_is_true(json_object_get(item, "superuser")))
+            json_object_set(superusers, json_string_value(json_object_get(item, "name")), item);
+    }
+    json_array_foreach(import->users, i, item) {
+        const char *name =
+            json_string_value(json_object_get(json_object_get(item, "edit"), "name"));
+        if (!name || outcome_of(item) >= UNCHANGED ||
+            !(json_object_get(superusers, name) ||
+              (roles && rt_comma_list_has(roles, rt_bytes_of(name))))) {
+            json_array_append(kept, item);
+            continue;
+        }
+        json_object_del(item, "edit");
+        json_object_update_new(item, json_pack("{s:s,s:s}", "result", "invalid", "reason",
+                                               "this name is a superuser of the cluster; 'users "
+                                               "passwd' or 'users add' sets its password"));
+    }
+    json_decref(import->users);
+    import->users = kept;
+    json_decref(superusers);
+    json_decref(settings);
+    json_decref(users);
+    return users != NULL;
+}
+
 static int import_finish(struct users_import *import) {
     const struct users_import_flags *flags = import->flags;
-    if (!all_send(import, true)) return CLI_FAILED;
+    if (!all_send(import, true) || !superusers_spare(import)) return CLI_FAILED;
     bool is_stopped = has_left_out(import) && !flags->skips_invalid;
     bool is_dry = flags->is_dry_run || is_stopped;
     bool is_sent = is_dry || all_send(import, false);

@@ -91,18 +91,17 @@ static json_t *list_sort(json_t *list, const char *key, struct rt_arena *arena) 
     return sorted;
 }
 
-json_t *users_list(struct users_run *run, const char *path, const char *member, const char *key) {
+json_t *users_list(struct admin_session *session, struct rt_arena *arena, const char *path,
+                   const char *member, const char *key) {
     json_t *all = json_array(), *page = NULL;
     for (const char *after = ""; after;) {
-        page = admin_get(&run->session, rt_arena_print(&run->arena, "%slimit=1000%s", path, after),
-                         true);
+        page = admin_get(session, rt_arena_print(arena, "%slimit=1000%s", path, after), true);
         const char *next = json_string_value(json_object_get(page, "next"));
-        after =
-            next ? rt_arena_print(&run->arena, "&after=%s", users_encode(&run->arena, next)) : NULL;
+        after = next ? rt_arena_print(arena, "&after=%s", users_encode(arena, next)) : NULL;
         json_array_extend(all, json_object_get(page, member));
         json_decref(page);
     }
-    json_t *sorted = page ? list_sort(all, key, &run->arena) : NULL;
+    json_t *sorted = page ? list_sort(all, key, arena) : NULL;
     json_decref(all);
     return sorted;
 }

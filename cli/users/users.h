@@ -49,7 +49,8 @@ json_t *users_send(struct admin_session *session, const char *method, const char
                    json_t *body);
 // Returns the array `member` of all pages, sorted by the text `key`; or NULL after printing an
 // error. `path` ends with ? or &.
-json_t *users_list(struct users_run *run, const char *path, const char *member, const char *key);
+json_t *users_list(struct admin_session *session, struct rt_arena *arena, const char *path,
+                   const char *member, const char *key);
 
 extern const struct cli_command users_command_rules, users_command_add_rule,
     users_command_remove_rule, users_command_can, users_command_import;

@@ -169,6 +169,10 @@ class Users(unittest.TestCase):
         self.log_in("many-1", "1")
         self.assertIn("0 added, 1 changed, 1 unchanged",
                       self.run_words("users import htpasswd -", f"many-1:{sha('new')}\nmany-2:{sha('2')}"))
+        self.run_words("users add boss --superuser --no-password")
+        report = self.run_words("users import htpasswd - --skip-invalid", f"root:{sha('x')}\nboss:{sha('x')}")
+        self.assertEqual(report.count("is a superuser"), 2, report)
+        self.log_in("boss", "x", 1)
 
     def test_the_audit_log_has_changes_denials_and_failed_logins_without_secrets(self):
         self.run_words("users add audited", "hidden-1")
