@@ -100,8 +100,6 @@ struct broker_permit {
     const char *protocol;             // for that log; may be NULL
     struct rt_buf *reason;            // gets the ground of the decision for people; may be NULL
     struct broker_decision decision;  // valid until `done` returns
-    // The client may be denied topics, so the permit has looked whether `wish.topic` is a shadow.
-    bool has_sought_source;
     json_t *tenant_record, *space_record;  // as far as they were read; valid until `done` returns
     broker_permit_done_fn *done;           // private from here
     struct meta_records *records;

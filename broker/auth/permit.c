@@ -97,8 +97,8 @@ static void permit_decide(struct broker_permit *permit, bool may_have_source) {
         const struct broker_decision denial = broker_decide(&by, &of_source);
         if (denial.err) *decision = denial;
     }
-    permit->has_sought_source |= broker_may_be_denied(&by, &asking);
-    if (!decision->err && permit->has_sought_source && may_have_source) return source_seek(permit);
+    if (!decision->err && may_have_source && broker_may_be_denied(&by, &asking))
+        return source_seek(permit);
     if (permit->reason) broker_decision_print(&by, &asking, decision, permit->reason);
     if (decision->err == RT_EACCESS && permit->is_audited)
         broker_auth_audit_denial(permit->auth, &asking, decision, permit->protocol);
@@ -224,7 +224,7 @@ void broker_permit_ask(struct broker_permit *permit, struct meta_records *record
     permit->records = records;
     permit->done = done;
     permit->tenant_record = permit->space_record = NULL;
-    permit->has_tenant = permit->is_canceled = permit->has_sought_source = false;
+    permit->has_tenant = permit->is_canceled = false;
     permit->source_count = 0;
     permit->decision = (struct broker_decision){0};
     if (permit->space.size && !permit->wish.topic)

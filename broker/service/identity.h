@@ -151,7 +151,7 @@ typedef void broker_permission_fn(struct broker_permission *permission, rt_err e
 struct broker_permission {  // private; zeroed or used before
     struct broker_permission_check *check;
     const json_t *tenant, *space;
-    bool is_single, is_refused;
+    bool is_refused_shadow;
 };
 // `done` is called once in a later turn, also for a superuser. A caller that wants to go on in the
 // same turn asks broker_principal_is_superuser first.
@@ -163,11 +163,10 @@ void broker_permission_check(struct broker_permission *permission,
 bool broker_permission_also_allows(const struct broker_permission *permission,
                                    const struct broker_principal *principal,
                                    const struct broker_access *access);
-// Whether broker_permission_also_allows may be asked only for the access that was checked. That is
-// so if a role with a Deny reads a topic, since each topic may be a shadow of the denied one.
-static inline bool broker_permission_is_single(const struct broker_permission *permission) {
-    return permission->is_single;
-}
+// Whether broker_permission_also_allows can decide this access if another one was checked. It
+// cannot if a role with a Deny reads a topic, since the topic may be a shadow of the denied one.
+bool broker_permission_covers(const struct broker_principal *principal,
+                              const struct broker_access *access);
 // `done` is not called, and the struct may be freed at once. Harmless if no check is under way.
 void broker_permission_abandon(struct broker_permission *permission);
 

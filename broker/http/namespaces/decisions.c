@@ -31,9 +31,8 @@ static enum broker_action grant_action_of(const struct broker_question *question
     case BROKER_OP_SUBSCRIBE: return BROKER_CONSUME;
     case BROKER_OP_CONNECT:
     case BROKER_OP_CONFIGURE:
-    case BROKER_OP_DESCRIBE_CONFIGS: return BROKER_LOOKUP;
     case BROKER_OP_DESCRIBE:
-        return question->resource == BROKER_ON_CLUSTER ? BROKER_MANAGE : BROKER_LOOKUP;
+    case BROKER_OP_DESCRIBE_CONFIGS: return BROKER_LOOKUP;
     default: return BROKER_MANAGE;
     }
 }

@@ -108,13 +108,11 @@ static void on_source_checked(struct broker_permission *permission, rt_err err) 
 // Only a permit finds out whether the topic is a shadow of a denied one.
 static void source_check(struct broker_grant_entry *entry) {
     struct broker_name name;
-    const struct broker_authority by = broker_auth_authority(entry->principal->service->auth);
-    if (!entry->topic.size || !broker_tables_space(by.tables, BROKER_TABLE_RULES, 0).size) return;
+    const struct broker_tables *tables = broker_auth_tables(entry->principal->service->auth);
+    if (!entry->topic.size || !broker_tables_space(tables, BROKER_TABLE_RULES, 0).size) return;
     const struct broker_access access = access_of(entry, &name);
-    const struct broker_access_request wish = permission_wish_of(&access);
-    const struct broker_asking asking = permission_asking_of(entry->principal, NULL, NULL, &wish);
     broker_permission_abandon(&entry->source);
-    if (entry->principal->role && broker_may_be_denied(&by, &asking))
+    if (entry->principal->role && !broker_permission_covers(entry->principal, &access))
         broker_permission_check(&entry->source, entry->principal, &access, on_source_checked);
 }
 

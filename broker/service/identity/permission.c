@@ -25,10 +25,10 @@ static void check_finish(struct broker_permission_check *check, rt_err err) {
     broker_permission_fn *done = check->done;
     broker_deadline_stop(&check->deadline);
     if (permission)
-        *permission = (struct broker_permission){.tenant = check->permit.tenant_record,
-                                                 .space = check->permit.space_record,
-                                                 .is_single = check->permit.has_sought_source,
-                                                 .is_refused = err != RT_OK};
+        *permission =
+            (struct broker_permission){.tenant = check->permit.tenant_record,
+                                       .space = check->permit.space_record,
+                                       .is_refused_shadow = err && check->permit.source_count};
     rt_free(check);
     if (permission) done(permission, err);
     broker_service_unref(service);
@@ -123,12 +123,20 @@ bool broker_permission_also_allows(const struct broker_permission *permission,
     const struct broker_access_request wish = permission_wish_of(access);
     const struct broker_asking asking =
         permission_asking_of(principal, permission->tenant, permission->space, &wish);
-    if (permission->is_single && permission->is_refused && broker_may_be_denied(&by, &asking))
-        return false;
-    const struct broker_decision decision = broker_decide(&by, &asking);
+    struct broker_decision decision = broker_decide(&by, &asking);
+    if (!decision.err && permission->is_refused_shadow && broker_may_be_denied(&by, &asking))
+        decision = (struct broker_decision){.err = RT_EACCESS};
     if (decision.err == RT_EACCESS && !access->is_quiet)
         broker_auth_audit_denial(principal->service->auth, &asking, &decision, principal->protocol);
     return !decision.err;
+}
+
+bool broker_permission_covers(const struct broker_principal *principal,
+                              const struct broker_access *access) {
+    const struct broker_authority by = broker_auth_authority(principal->service->auth);
+    const struct broker_access_request wish = permission_wish_of(access);
+    const struct broker_asking asking = permission_asking_of(principal, NULL, NULL, &wish);
+    return !broker_may_be_denied(&by, &asking);
 }
 
 void broker_permission_abandon(struct broker_permission *permission) {
