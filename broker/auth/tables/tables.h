@@ -28,7 +28,7 @@ enum broker_table_kind {
     BROKER_TABLE_ENDS,
     BROKER_TABLE_KINDS
 };
-enum { BROKER_TABLE_KEY_BYTES_MAX = 1024, BROKER_TABLE_VALUE_BYTES_MAX = 256 << 10 };
+enum { BROKER_TABLE_KEY_BYTES_MAX = 1024, BROKER_TABLE_VALUE_BYTES_MAX = 512 << 10 };
 
 // How the values of a kind are parsed. Both functions are pure and run on any thread.
 struct broker_table_form {
