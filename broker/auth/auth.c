@@ -8,6 +8,7 @@
 #include "broker/auth/openid.h"
 #include "broker/auth/passwords.h"
 #include "broker/auth/rule_index.h"
+#include "broker/auth/user.h"
 #include "runtime/log.h"
 #include "runtime/text/comma_list.h"
 
@@ -15,6 +16,8 @@ struct broker_auth {
     struct rt_machine *machine;
     const struct broker_config *config;
     struct audit_log *audit;  // may be NULL
+    struct broker_tables *tables;
+    struct rt_task tables_stopped, *stopped;
     struct broker_tokens tokens;
     struct broker_passwords passwords;
     struct broker_openid openid;
@@ -35,6 +38,22 @@ static bool ends_with(struct rt_bytes text, const char *end) {
 }
 
 // OPENING
+
+static rt_err rules_parse(struct rt_bytes principal, const json_t *json, struct rt_arena *arena,
+                          void **value, struct rt_why *why) {
+    struct broker_rules *rules = NULL;
+    rt_err err = broker_rules_parse(principal, json, arena, &rules, why);
+    *value = rules;
+    return err;
+}
+
+static void rules_release(void *value) {
+    broker_rules_release(value);
+}
+
+static const struct broker_table_form rules_form = {rules_parse, rules_release};
+static const struct broker_table_form *const forms[BROKER_TABLE_KINDS] = {
+    [BROKER_TABLE_USERS] = &broker_user_form, [BROKER_TABLE_RULES] = &rules_form};
 
 static rt_err providers_take(struct broker_auth *auth, struct rt_why *why) {
     const char *list = auth->config->auth_providers;
@@ -111,6 +130,7 @@ rt_err broker_auth_open(struct rt_machine *machine, const struct broker_config *
     rt_err err = RT_OK;
     auth->machine = machine;
     auth->config = config;
+    auth->tables = broker_tables_new(machine, forms);
     auth->loop_count = machine ? machine->loop_count : 1;
     auth->records = rt_alloc_zero(auth->loop_count, sizeof(*auth->records));
     auth->indexes = rt_alloc_zero(auth->loop_count, sizeof(*auth->indexes));
@@ -139,10 +159,22 @@ void broker_auth_start(struct broker_auth *auth) {
     if (auth->takes_openid) issuers_start(auth->openid.issuers);
 }
 
-void broker_auth_stop(struct broker_auth *auth, struct rt_task *stopped) {
+static void on_tables_stopped(struct rt_task *task) {
+    struct broker_auth *auth = rt_container_of(task, struct broker_auth, tables_stopped);
+    struct rt_task *stopped = auth->stopped;
     if (auth->audit) stopped = audit_log_stopper(auth->audit, stopped);
     if (auth->takes_openid) return issuers_stop(auth->openid.issuers, stopped);
     rt_defer(rt_loop_current(), stopped);
+}
+
+void broker_auth_stop(struct broker_auth *auth, struct rt_task *stopped) {
+    auth->stopped = stopped;
+    rt_task_init(&auth->tables_stopped, on_tables_stopped, "auth.tables_stopped");
+    broker_tables_stop(auth->tables, &auth->tables_stopped);
+}
+
+struct broker_tables *broker_auth_tables(const struct broker_auth *auth) {
+    return auth->tables;
 }
 
 void broker_auth_close(struct broker_auth *auth) {
@@ -154,6 +186,7 @@ void broker_auth_close(struct broker_auth *auth) {
     broker_passwords_close(&auth->passwords);
     for (unsigned i = 0; i < auth->loop_count; i++) broker_grant_records_fini(&auth->records[i]);
     rt_free(auth->records);
+    broker_tables_free(auth->tables);
     rt_free(auth);
 }
 

@@ -1,6 +1,7 @@
 #include "broker/mqtt_front/host.h"
 
 #include "broker/auth/auth.h"
+#include "broker/auth/tables/tables.h"
 #include "broker/listeners/mqtt/listener.h"
 #include "broker/mqtt_front/brokers.h"
 #include "broker/mqtt_front/rules_mirror.h"
@@ -146,6 +147,7 @@ static const char *unreadiness(struct mqtt_host_web *web) {
 rt_err mqtt_host_listen(struct mqtt_host *host, const char *name, struct broker_address *address,
                         struct rt_why *why) {
     broker_listener_meters_open(&host->listener);
+    broker_tables_start_empty(broker_auth_tables(host->auth));
     broker_auth_start(host->auth);
     loops_start(host);
     host->web = (struct mqtt_host_web){.server = host->servers, .unreadiness = unreadiness};

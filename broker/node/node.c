@@ -207,6 +207,20 @@ static void serve(struct broker_node *node) {
     shards_run(node, shard_serve, listeners_open);
 }
 
+// LOADING USERS AND RULES
+
+static void on_tables(struct broker_tables_sync *sync) {
+    serve(rt_container_of(sync, struct broker_node, tables_sync));
+}
+
+static void tables_load(struct broker_node *node) {
+    struct broker_tables *tables = broker_auth_tables(node->auth);
+    broker_tables_start(tables, node->parts[0].shard.storage.context.records,
+                        node->config->authenticates);
+    node->tables_sync.done = on_tables;
+    broker_tables_sync(tables, &node->tables_sync);
+}
+
 // COMPARING THE LOAD MANAGERS of this broker and the others
 
 static void on_managers(struct broker_manager_guard *guard, rt_err err, const char *problem) {
@@ -216,12 +230,12 @@ static void on_managers(struct broker_manager_guard *guard, rt_err err, const ch
         node->options.failed(node, err ? err : RT_EREFUSED,
                              problem ? problem : "reading the registrations of the brokers");
     else
-        serve(node);
+        tables_load(node);
 }
 
 static void managers_compare(struct broker_node *node) {
     const struct broker_admin *admin = node->options.admin;
-    if (node->options.is_alone) return serve(node);
+    if (node->options.is_alone) return tables_load(node);
     node->manager_guard =
         (struct broker_manager_guard){.records = node->parts[0].shard.storage.context.records,
                                       .own_id = admin ? admin_broker_id(admin) : "",
@@ -533,6 +547,7 @@ static void close_run(struct rt_task *task) {
 
 void broker_node_close(struct broker_node *node, struct rt_task *closed) {
     node->closed = closed;
+    broker_tables_sync_cancel(&node->tables_sync);
     if (broker_founding_cancel(&node->founding)) return;  // on_founded calls this function again
     if (broker_manager_guard_cancel(&node->manager_guard)) return;  // so does on_managers
     if (node->busy) return;  // so does the step that is running

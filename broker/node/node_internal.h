@@ -2,6 +2,7 @@
 #ifndef GEMINGA_BROKER_NODE_NODE_INTERNAL_H
 #define GEMINGA_BROKER_NODE_NODE_INTERNAL_H
 
+#include "broker/auth/tables/edit.h"
 #include "broker/node/balance.h"
 #include "broker/node/extensible.h"
 #include "broker/node/founding.h"
@@ -52,6 +53,7 @@ struct broker_node {
     struct broker_founding founding;
     struct broker_manager_guard manager_guard;
     struct broker_scalable_guard scalable_guard;
+    struct broker_tables_sync tables_sync;
     struct rt_task closing;
     bool has_left;       // all topics are closed, but sessions are still open
     bool ends_sessions;  // the last step of closing

@@ -3,6 +3,7 @@
 #include <assert.h>
 #include <stdlib.h>
 
+#include "broker/auth/tables/tables.h"
 #include "broker/proxy/directory.h"
 #include "broker/proxy/session.h"
 #include "broker/proxy/web.h"
@@ -200,6 +201,7 @@ rt_err proxy_listen(struct proxy *proxy, struct rt_why *why) {
     const struct proxy_config *config = proxy->site.config;
     rt_err err = RT_OK;
     proxy_metrics_register(&proxy->site.metrics, proxy->machine->metrics);
+    broker_tables_start_empty(broker_auth_tables(proxy->site.auth));
     broker_auth_start(proxy->site.auth);
     shards_start(proxy);
     rt_timer_init(&proxy->rate_timer, proxy->machine->loops[0], rate_reset, "proxy.rate");

@@ -39,6 +39,10 @@ static const struct action {
     [BROKER_MANAGE_REVOKE] = {&manage_change_grants, BROKER_MANAGE, true, "change"},
     [BROKER_MANAGE_READ_USERS] = {&manage_read_users, BROKER_MANAGE, true, "read users from"},
     [BROKER_MANAGE_CHANGE_USER] = {&manage_change_user, BROKER_MANAGE, true, "change users from"},
+    [BROKER_MANAGE_EDIT_USERS] = {&manage_edit_users, BROKER_MANAGE, true, "change users from"},
+    [BROKER_MANAGE_EDIT_RULES] = {&manage_edit_rules, BROKER_MANAGE, true, "change the rules of"},
+    [BROKER_MANAGE_EDIT_QUOTAS] = {&manage_edit_quotas, BROKER_MANAGE, true,
+                                   "change the quotas of"},
     [BROKER_MANAGE_LIST_NAMESPACES] = {&manage_list_namespaces, BROKER_MANAGE, true, "list"},
     [BROKER_MANAGE_CREATE_NAMESPACE] = {&manage_change_namespace, BROKER_MANAGE, true, "create"},
     [BROKER_MANAGE_DELETE_NAMESPACE] = {&manage_change_namespace, BROKER_MANAGE, true, "delete"},
@@ -103,7 +107,9 @@ static void on_first_loop(struct rt_task *task) {
     if (management->is_stopping) return broker_steps_refuse_err(&job->steps, RT_ECANCELED, NULL);
     if (!management->service)
         return manage_refuse(job, BROKER_MANAGE_UNAVAILABLE, "The broker is starting");
-    if (!job->is_superuser && !job->request->is_permitted) return permission_check(job);
+    bool has_tenant = job->request->action != BROKER_MANAGE_EDIT_USERS;  // else it checks itself
+    if (has_tenant && !job->is_superuser && !job->request->is_permitted)
+        return permission_check(job);
     action_of(job->request)->operation->run(job);
 }
 
@@ -112,6 +118,7 @@ static void on_first_loop(struct rt_task *task) {
 static bool names_check(struct broker_manage_request *request, struct broker_name *name) {
     const struct action *action = action_of(request);
     struct rt_buf full = {0};
+    if (request->action == BROKER_MANAGE_EDIT_USERS) request->tenant = request->space = "";
     if (action->is_of_namespace) {
         assert(request->tenant && request->space);
         name->is_persistent = !request->lists_non_persistent;

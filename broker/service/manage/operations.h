@@ -19,6 +19,8 @@ extern const struct manage_operation manage_check_namespace_policy,
 
 extern const struct manage_operation manage_list_grants, manage_change_grants;  // grants.c
 extern const struct manage_operation manage_read_users, manage_change_user;     // users.c
+extern const struct manage_operation manage_edit_users, manage_edit_rules,
+    manage_edit_quotas;  // table_edits.c
 
 extern const struct manage_operation manage_list_namespaces,
     manage_change_namespace;                                     // namespaces.c

@@ -1,0 +1,275 @@
+// Collects changes in a draft of the next copy, and hands it from loop to loop. The first loop is
+// the last to get it, and then frees what no loop uses any more.
+#include <assert.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "broker/auth/tables/tables_private.h"
+
+// THE DRAFT
+
+const struct tables_copy *tables_latest(const struct broker_tables *tables) {
+    return tables->draft ? tables->draft : tables->published;
+}
+
+static void copy_reserve(struct tables_copy *copy) {
+    copy->tables = rt_realloc(copy->tables, (copy->count + 1) * sizeof(struct broker_table *));
+}
+
+static struct tables_copy *draft_of(struct broker_tables *tables) {
+    assert(!tables->handed);
+    if (tables->draft) return tables->draft;
+    struct tables_copy *draft = tables->draft = RT_NEW(struct tables_copy);
+    const struct tables_copy *published = tables->published;
+    if (published) *draft = *published;
+    draft->generation++;
+    draft->tables = NULL;
+    copy_reserve(draft);
+    if (published)
+        memcpy(draft->tables, published->tables, draft->count * sizeof(struct broker_table *));
+    return draft;
+}
+
+static void table_outdate(struct broker_tables *tables, struct broker_table *table) {
+    table->next_outdated = tables->outdated_tables;
+    tables->outdated_tables = table;
+}
+
+static void bucket_outdate(struct broker_tables *tables, struct bucket *bucket) {
+    if (!bucket) return;
+    bucket->next_outdated = tables->outdated_buckets;
+    tables->outdated_buckets = bucket;
+}
+
+// Returns the draft's own version of the table, which no loop reads yet.
+static struct broker_table *table_draft(struct broker_tables *tables, enum broker_table_kind kind,
+                                        struct rt_bytes space) {
+    struct tables_copy *draft = draft_of(tables);
+    struct broker_table *known = tables_lookup(draft, kind, space);
+    if (known && known->generation == draft->generation) return known;
+    size_t at = tables_search(draft, kind, space);
+    size_t size = sizeof(*known) + bucket_count(kind) * sizeof(struct bucket *);
+    struct broker_table *table = rt_alloc_zero(1, size + space.size + 1);
+    if (known) {
+        memcpy(table, known, size);
+        table_outdate(tables, known);
+    } else {
+        copy_reserve(draft);
+        memmove(&draft->tables[at + 1], &draft->tables[at],
+                (draft->count++ - at) * sizeof(struct broker_table *));
+    }
+    if (space.size) memcpy((uint8_t *)table + size, space.data, space.size);
+    table->kind = kind;
+    table->space = RT_BYTES((uint8_t *)table + size, space.size);
+    table->generation = draft->generation;
+    return draft->tables[at] = table;
+}
+
+struct rt_bytes tables_tenant(struct rt_bytes space) {
+    const uint8_t *slash = space.size ? memchr(space.data, '/', space.size) : NULL;
+    return slash ? RT_BYTES(space.data, (size_t)(slash - space.data)) : space;
+}
+
+struct rt_budget *tables_budget(const struct broker_tables *tables, struct rt_bytes space,
+                                struct rt_account **account) {
+    struct rt_loop *loop = tables->loops[0].loop;
+    *account = space.size ? rt_account_get(rt_loop_machine(loop), tables_tenant(space)) : NULL;
+    return rt_state_budget(loop, *account);
+}
+
+static void bucket_charge(const struct broker_tables *tables, struct rt_bytes space,
+                          struct bucket *bucket) {
+    struct rt_account *account;
+    struct rt_budget *budget = tables_budget(tables, space, &account);
+    rt_charge_set(&bucket->charge, budget, sizeof(*bucket) + bucket->arena.used_bytes);
+    rt_account_drop(account);
+}
+
+void tables_put(struct broker_tables *tables, enum broker_table_kind kind, struct rt_bytes space,
+                const char *id, unsigned number, struct bucket *bucket) {
+    struct broker_table *table = table_draft(tables, kind, space);
+    struct bucket *old = table->buckets[number];
+    snprintf(table->id, sizeof(table->id), "%s", id);
+    if (old) {
+        table->count -= old->count;
+        table->bytes -= old->charge.bytes;
+        table->damaged_count -= old->is_damaged;
+    }
+    bucket_outdate(tables, old);
+    table->buckets[number] = bucket;
+    if (!bucket) return;
+    bucket_charge(tables, space, bucket);
+    table->count += bucket->count;
+    table->bytes += bucket->charge.bytes;
+    table->damaged_count += bucket->is_damaged;
+}
+
+static void table_remove(struct broker_tables *tables, size_t at) {
+    struct tables_copy *draft = draft_of(tables);
+    struct broker_table *table = draft->tables[at];
+    for (unsigned i = 0; i < bucket_count(table->kind); i++)
+        bucket_outdate(tables, table->buckets[i]);
+    table_outdate(tables, table);
+    memmove(&draft->tables[at], &draft->tables[at + 1],
+            (--draft->count - at) * sizeof(struct broker_table *));
+}
+
+void tables_reset(struct broker_tables *tables, struct rt_bytes space, bool is_damaged) {
+    for (enum broker_table_kind kind = 0; kind < BROKER_TABLE_KINDS; kind++) {
+        const struct tables_copy *latest = tables_latest(tables);
+        const struct broker_table *table = tables_lookup(latest, kind, space);
+        if (!bucket_kind_has_spaces(kind) || (table && table->is_damaged && is_damaged)) continue;
+        if (table) table_remove(tables, tables_search(latest, kind, space));
+        if (is_damaged) table_draft(tables, kind, space)->is_damaged = true;
+    }
+}
+
+void tables_set_secret(struct broker_tables *tables, const uint8_t secret[TABLES_SECRET_SIZE]) {
+    const struct tables_copy *latest = tables_latest(tables);
+    if (latest && latest->has_secret && !memcmp(latest->secret, secret, TABLES_SECRET_SIZE)) return;
+    memcpy(draft_of(tables)->secret, secret, TABLES_SECRET_SIZE);
+    tables->draft->has_secret = true;
+}
+
+// TELLING THE WATCHES OF ONE LOOP
+
+static void watches_tell(struct tables_loop *own, enum broker_table_kind kind,
+                         struct rt_bytes space, struct rt_bytes key) {
+    struct rt_list due;
+    rt_list_init(&due);
+    rt_list_splice(&due, &own->watches);
+    for (struct rt_list *link; (link = rt_list_pop_front(&due));) {
+        struct broker_tables_watch *watch = rt_container_of(link, struct broker_tables_watch, link);
+        rt_list_push_back(&own->watches, link);
+        watch->changed(watch, kind, space, key);
+    }
+}
+
+// Tells of the entries of `bucket` that `other` lacks, or with `or_differs` has with another value.
+static void entries_tell(struct tables_loop *own, const struct broker_table *table,
+                         const struct bucket *bucket, const struct bucket *other, bool or_differs) {
+    for (size_t i = 0; bucket && i < bucket->count; i++) {
+        const struct broker_entry *entry = &bucket->entries[i].entry;
+        const struct bucket_entry *found = bucket_find(other, entry->key);
+        if (!found || (or_differs && !rt_bytes_equal(found->entry.text, entry->text)))
+            watches_tell(own, table->kind, table->space, entry->key);
+    }
+}
+
+static bool damage_differs(const struct broker_table *old, const struct broker_table *new) {
+    for (unsigned i = 0; i < bucket_count(new->kind); i++) {
+        const struct bucket *x = old->buckets[i], *y = new->buckets[i];
+        if (x != y && ((x && x->is_damaged) || (y && y->is_damaged))) return true;
+    }
+    return old->is_damaged != new->is_damaged;
+}
+
+static void table_tell(struct tables_loop *own, const struct broker_table *old,
+                       const struct broker_table *new) {
+    if (!old || damage_differs(old, new))
+        return watches_tell(own, new->kind, new->space, RT_BYTES("", 0));
+    for (unsigned i = 0; i < bucket_count(new->kind); i++) {
+        if (old->buckets[i] == new->buckets[i]) continue;
+        entries_tell(own, new, new->buckets[i], old->buckets[i], true);
+        entries_tell(own, new, old->buckets[i], new->buckets[i], false);
+    }
+}
+
+static void changes_tell(struct tables_loop *own, const struct tables_copy *old) {
+    const struct tables_copy *new = own->copy;
+    for (size_t i = 0; i < new->count; i++) {
+        const struct broker_table *table = new->tables[i];
+        if (table->generation == new->generation)
+            table_tell(own, tables_lookup(old, table->kind, table->space), table);
+    }
+    for (size_t i = 0; i < old->count; i++) {
+        const struct broker_table *table = old->tables[i];
+        bool stays = i < new->count &&new->tables[i] == table;
+        if (!stays && !tables_lookup(new, table->kind, table->space))
+            watches_tell(own, table->kind, table->space, RT_BYTES("", 0));
+    }
+}
+
+static void copy_take(struct tables_loop *own, const struct tables_copy *copy) {
+    const struct tables_copy *old = own->copy;
+    own->copy = copy;
+    own->generation = copy->generation;
+    if (rt_list_is_empty(&own->watches)) return;
+    if (old) return changes_tell(own, old);
+    for (enum broker_table_kind kind = 0; kind < BROKER_TABLE_KINDS; kind++)
+        watches_tell(own, kind, RT_BYTES("", 0), RT_BYTES("", 0));
+}
+
+// PUBLISHING
+
+static void outdated_free(struct broker_tables *tables) {
+    for (struct bucket *bucket; (bucket = tables->outdated_buckets);) {
+        tables->outdated_buckets = bucket->next_outdated;
+        bucket_free(bucket);
+    }
+    for (struct broker_table *table; (table = tables->outdated_tables);) {
+        tables->outdated_tables = table->next_outdated;
+        rt_free(table);
+    }
+    if (tables->published) rt_free(tables->published->tables);
+    rt_free(tables->published);
+    tables->published = tables->draft;
+    tables->draft = NULL;
+}
+
+static void draft_hand(struct rt_task *task) {
+    struct broker_tables *tables = rt_container_of(task, struct broker_tables, handing);
+    copy_take(&tables->loops[tables->handing_to], tables->draft);
+    if (tables->handing_to > 0) {
+        rt_task_init(task, draft_hand, "tables.hand");
+        return rt_post(tables->loops[--tables->handing_to].loop, task);
+    }
+    outdated_free(tables);
+    rt_defer(tables->loops[0].loop, tables->handed);
+    tables->handed = NULL;
+}
+
+void tables_publish(struct broker_tables *tables, struct rt_task *published) {
+    if (tables->published && !tables->draft) return rt_defer(tables->loops[0].loop, published);
+    draft_of(tables);
+    tables->handed = published;
+    tables->handing_to = tables->loop_count - 1;
+    rt_task_init(&tables->handing, draft_hand, "tables.hand");
+    rt_post(tables->loops[tables->handing_to].loop, &tables->handing);
+}
+
+// OPENING AND CLOSING
+
+struct broker_tables *broker_tables_new(struct rt_machine *machine,
+                                        const struct broker_table_form *const *forms) {
+    struct broker_tables *tables = RT_NEW(struct broker_tables);
+    tables->forms = forms;
+    tables->loop_count = machine && machine->loop_count ? machine->loop_count : 1;
+    tables->loops = rt_alloc_zero(tables->loop_count, sizeof(*tables->loops));
+    for (unsigned i = 0; i < tables->loop_count; i++) {
+        if (machine && machine->loop_count) tables->loops[i].loop = rt_machine_loop(machine, i);
+        rt_list_init(&tables->loops[i].watches);
+    }
+    rt_list_init(&tables->editors);
+    return tables;
+}
+
+void broker_tables_start_empty(struct broker_tables *tables) {
+    assert(!tables->published && !tables->follower);
+    for (unsigned i = 0; i < tables->loop_count; i++) {
+        tables->loops[i].copy = draft_of(tables);
+        tables->loops[i].generation = tables->draft->generation;
+    }
+    outdated_free(tables);
+}
+
+void broker_tables_free(struct broker_tables *tables) {
+    if (!tables) return;
+    assert(!tables->follower && rt_list_is_empty(&tables->editors));
+    for (size_t at = draft_of(tables)->count; at > 0; at--) table_remove(tables, at - 1);
+    outdated_free(tables);
+    rt_free(tables->published->tables);
+    rt_free(tables->published);
+    rt_free(tables->loops);
+    rt_free(tables);
+}

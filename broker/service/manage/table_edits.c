@@ -1,0 +1,482 @@
+// Edits of users, rules and quotas. table_edits.h describes them.
+#include "broker/service/manage/table_edits.h"
+
+#include <string.h>
+
+#include "broker/auth/hashes.h"
+#include "broker/auth/rules/rules.h"
+#include "broker/auth/tables/edit.h"
+#include "broker/service/manage/operations.h"
+
+enum { OWN_PASSWORDS_MAX = 8 };  // that roles which are no superusers change at a time
+
+struct edit_job {
+    struct manage_job job;
+    struct broker_table_edit edit;
+    struct broker_table_item *items;  // for each edit of the request
+    size_t count;
+    json_t **passwords;  // for each edit, the hashes of its password in clear
+
+    // The removal of users.
+    const char **principals;
+    size_t removal_count;
+    const char **spaces;
+    size_t space_count;
+};
+
+static struct edit_job *self_of(struct manage_job *job) {
+    return rt_container_of(job, struct edit_job, job);
+}
+
+static struct edit_job *self_of_edit(struct broker_table_edit *edit) {
+    return rt_container_of(edit, struct edit_job, edit);
+}
+
+static json_t *edit_at(const struct edit_job *self, size_t item) {
+    return json_array_get(self->job.request->value, item);
+}
+
+struct broker_tables *broker_service_tables(const struct broker_service *service) {
+    return broker_auth_tables(service->auth);
+}
+
+// RESULTS
+
+static const struct {
+    const char *word;
+    rt_err err;
+    enum broker_manage_error error;
+} failures[] = {{"exists", RT_EEXIST, BROKER_MANAGE_EXISTS},
+                {"missing", RT_ENOTFOUND, BROKER_MANAGE_NOT_FOUND},
+                {"full", RT_ETOOBIG, BROKER_MANAGE_LIMIT},
+                {"invalid", RT_EINVAL, BROKER_MANAGE_INVALID}};
+enum { FAILURES = sizeof(failures) / sizeof(failures[0]) };
+
+enum broker_manage_error broker_edit_error(const json_t *result, const char **reason) {
+    const char *word = json_string_value(json_object_get(result, "result"));
+    *reason = json_string_value(json_object_get(result, "reason"));
+    for (size_t i = 0; word && i < FAILURES; i++) {
+        if (strcmp(word, failures[i].word) == 0) return failures[i].error;
+    }
+    return BROKER_MANAGE_OK;
+}
+
+static json_t *result_of(const struct broker_table_item *item) {
+    static const char *const words[] = {[BROKER_ENTRY_UNCHANGED] = "unchanged",
+                                        [BROKER_ENTRY_CREATED] = "created",
+                                        [BROKER_ENTRY_CHANGED] = "changed",
+                                        [BROKER_ENTRY_REMOVED] = "removed"};
+    size_t at = 0;
+    if (!item->err) return json_pack("{ss}", "result", words[item->change]);
+    while (at < FAILURES - 1 && failures[at].err != item->err) at++;
+    return json_pack("{ss so}", "result", failures[at].word, "reason",
+                     broker_json_text(rt_bytes_of(item->why)));
+}
+
+static void results_give(struct edit_job *self) {
+    self->job.result->value = json_array();
+    for (size_t i = 0; i < self->count; i++)
+        json_array_append_new(self->job.result->value, result_of(&self->items[i]));
+    manage_finish(&self->job);
+}
+
+// Returns false if there is no error.
+static bool error_refuse(struct edit_job *self, rt_err err) {
+    if (err == RT_ECORRUPT)
+        manage_refuse(&self->job, BROKER_MANAGE_FAILED,
+                      "A record of users or rules is damaged; the broker's log names it");
+    else if (err)
+        broker_steps_refuse_err(&self->job.steps, err, "Namespace does not exist");
+    return err != RT_OK;
+}
+
+static void on_edited(struct broker_table_edit *edit, rt_err err) {
+    if (!error_refuse(self_of_edit(edit), err)) results_give(self_of_edit(edit));
+}
+
+// WHAT ALL KINDS SHARE
+
+static void item_refuse(struct broker_table_item *item, const char *why) {
+    *item = (struct broker_table_item){.err = RT_EINVAL, .why = why};
+}
+
+// The first of `members` has the key. Returns false after refusing the request.
+static bool items_make(struct edit_job *self, const char *const *members) {
+    struct manage_job *job = &self->job;
+    self->count = json_array_size(job->request->value);
+    if (!json_is_array(job->request->value) || self->count > BROKER_EDITS_MAX) {
+        manage_refuse(job, BROKER_MANAGE_MALFORMED, "The edits are a list of up to %d objects",
+                      BROKER_EDITS_MAX);
+        return false;
+    }
+    self->items = rt_arena_zero(job->arena, self->count + 1, sizeof(*self->items));
+    for (size_t i = 0; i < self->count; i++) {
+        const json_t *key = json_object_get(edit_at(self, i), members[0]);
+        size_t known = 0;
+        for (const char *const *name = members; *name; name++)
+            known += json_object_get(edit_at(self, i), *name) != NULL;
+        if (!json_string_length(key))
+            item_refuse(&self->items[i],
+                        rt_arena_print(job->arena, "The edit needs the text \"%s\"", members[0]));
+        else if (known != json_object_size(edit_at(self, i)))
+            item_refuse(&self->items[i], "The edit has an unknown member");
+        else
+            self->items[i].key = RT_BYTES(json_string_value(key), json_string_length(key));
+    }
+    return true;
+}
+
+// Without items, it edits those of the request.
+static void edit_start(struct edit_job *self, struct broker_table_edit edit) {
+    if (self->job.management->is_stopping) return (void)error_refuse(self, RT_ECANCELED);
+    self->edit = edit;
+    if (!edit.items) self->edit.items = self->items;
+    if (!edit.items) self->edit.count = self->count;
+    self->edit.is_dry_run = self->job.request->is_dry_run;
+    self->edit.arena = self->job.arena;
+    broker_table_edit_start(&self->edit, broker_service_tables(self->job.service));
+}
+
+static bool namespace_is_valid(struct manage_job *job) {
+    if (!strchr(job->tenant, '/')) return manage_namespace_path(job);
+    manage_refuse(job, BROKER_MANAGE_BAD_NAME, "The path contains an invalid name");
+    return false;
+}
+
+static void drop_if_empty(json_t **value) {
+    if (json_object_size(*value)) return;
+    json_decref(*value);
+    *value = NULL;
+}
+
+// QUOTAS
+
+static rt_err quota_merge(struct broker_table_edit *edit, size_t item, json_t **value,
+                          struct rt_why *why) {
+    json_t *changes = json_object_get(edit_at(self_of_edit(edit), item), "set"), *member;
+    const char *name;
+    if (!json_is_object(changes)) return rt_why_set(why, RT_EINVAL, "\"set\" is an object");
+    if (!*value) *value = json_object();
+    json_object_foreach(changes, name, member) {
+        if (json_is_null(member))
+            json_object_del(*value, name);
+        else
+            json_object_set_new(*value, name, json_deep_copy(member));
+    }
+    drop_if_empty(value);
+    return RT_OK;
+}
+
+static void quotas_run(struct manage_job *job) {
+    static const char *const members[] = {"key", "set", NULL};
+    if (!namespace_is_valid(job) || !items_make(self_of(job), members)) return;
+    edit_start(self_of(job), (struct broker_table_edit){BROKER_TABLE_QUOTAS, rt_bytes_of(job->full),
+                                                        .merge = quota_merge, .done = on_edited});
+}
+
+const struct manage_operation manage_edit_quotas = {quotas_run, sizeof(struct edit_job), NULL};
+
+// RULES
+
+static rt_err kinds_clear(json_t *value, const json_t *kinds, struct rt_why *why) {
+    static const char *const names[] = {"kafka", "rabbitmq", "mosquitto"};
+    size_t known = 0;
+    for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
+        if (!broker_json_has_text(kinds, names[i])) continue;
+        json_object_del(value, names[i]);
+        known++;
+    }
+    if (!kinds || (json_is_array(kinds) && known == json_array_size(kinds))) return RT_OK;
+    return rt_why_set(why, RT_EINVAL, "\"clear\" lists some of kafka, rabbitmq and mosquitto");
+}
+
+static rt_err rules_apply(json_t *value, struct rt_bytes principal, const json_t *given,
+                          bool (*apply)(json_t *value, const struct broker_rule *rule),
+                          struct rt_why *why) {
+    struct rt_arena arena = {0};
+    struct broker_rules *rules = NULL;
+    if (!given) return RT_OK;
+    rt_err err = broker_rules_parse(principal, given, &arena, &rules, why);
+    for (size_t kind = 0; !err && kind < BROKER_RULE_KINDS; kind++) {
+        for (size_t i = 0; i < rules->of[kind].count; i++) apply(value, &rules->of[kind].items[i]);
+    }
+    if (!err) broker_rules_release(rules);
+    rt_arena_fini(&arena);
+    return err;
+}
+
+static rt_err rules_merge(struct broker_table_edit *edit, size_t item, json_t **value,
+                          struct rt_why *why) {
+    const json_t *given = edit_at(self_of_edit(edit), item);
+    struct rt_bytes key = edit->items[item].key;
+    if (!*value) *value = json_object();
+    rt_err err = kinds_clear(*value, json_object_get(given, "clear"), why);
+    if (!err)
+        err = rules_apply(*value, key, json_object_get(given, "remove"), broker_rules_remove, why);
+    if (!err) err = rules_apply(*value, key, json_object_get(given, "add"), broker_rules_add, why);
+    drop_if_empty(value);
+    return err;
+}
+
+static void rules_run(struct manage_job *job) {
+    static const char *const members[] = {"principal", "clear", "remove", "add", NULL};
+    if (!namespace_is_valid(job) || !items_make(self_of(job), members)) return;
+    edit_start(self_of(job), (struct broker_table_edit){BROKER_TABLE_RULES, rt_bytes_of(job->full),
+                                                        .merge = rules_merge, .done = on_edited});
+}
+
+const struct manage_operation manage_edit_rules = {rules_run, sizeof(struct edit_job), NULL};
+
+// REMOVING USERS. The first edit has taken their passwords and rights. Their rules go next, and
+// their entries last. So an interrupted removal leaves a user that is listed and cannot log in.
+
+static bool has_action(const json_t *given, const char *action) {
+    const char *word = json_string_value(json_object_get(given, "action"));
+    return word && strcmp(word, action) == 0;
+}
+
+static rt_err entry_remove(struct broker_table_edit *edit, size_t item, json_t **value,
+                           struct rt_why *why) {
+    (void)edit, (void)item, (void)why;
+    json_decref(*value);
+    *value = NULL;
+    return RT_OK;
+}
+
+// The role may still log in by a token or a certificate, so what denies it something stays.
+static rt_err rules_strip(struct broker_table_edit *edit, size_t item, json_t **value,
+                          struct rt_why *why) {
+    json_t *acls = json_object_get(*value, "kafka"), *denials = json_array();
+    for (size_t i = 0; i < json_array_size(acls); i++) {
+        json_t *acl = json_array_get(acls, i);
+        const char *permission = json_string_value(json_object_get(acl, "permission"));
+        if (permission && strcmp(permission, "Deny") == 0) json_array_append(denials, acl);
+    }
+    rt_err err = entry_remove(edit, item, value, why);
+    if (json_array_size(denials)) *value = json_pack("{sO}", "kafka", denials);
+    json_decref(denials);
+    return err;
+}
+
+static void space_strip_next(struct manage_job *job);
+
+static void on_stripped(struct broker_table_edit *edit, rt_err err) {
+    struct edit_job *self = self_of_edit(edit);
+    if (err == RT_ENOTFOUND || !error_refuse(self, err)) space_strip_next(&self->job);
+}
+
+static void entries_remove(struct edit_job *self, struct broker_table_item *items) {
+    for (size_t i = 0; i < self->removal_count; i++)
+        items[i] = (struct broker_table_item){
+            .key = rt_bytes_of(self->principals[i] + strlen(BROKER_PRINCIPAL_PREFIX))};
+    edit_start(self, (struct broker_table_edit){BROKER_TABLE_USERS, .items = items,
+                                                .count = self->removal_count, .merge = entry_remove,
+                                                .done = on_edited});
+}
+
+static void space_strip_next(struct manage_job *job) {
+    struct edit_job *self = self_of(job);
+    struct broker_table_item *items = self->edit.items;
+    const struct broker_entry *entry;
+    size_t count = 0;
+    if (!self->space_count) return entries_remove(self, items);
+    struct rt_bytes space = rt_bytes_of(self->spaces[--self->space_count]);
+    for (size_t i = 0; i < self->removal_count; i++) {
+        struct rt_bytes key = rt_bytes_of(self->principals[i]);
+        bool is_shared = strcmp(self->principals[i], BROKER_PRINCIPAL_EVERYBODY) == 0 ||
+                         strcmp(self->principals[i], BROKER_PRINCIPAL_ANONYMOUS) == 0;
+        if (!is_shared &&
+            broker_tables_find(broker_service_tables(job->service), BROKER_TABLE_RULES, space, key,
+                               &entry) != RT_ENOTFOUND)
+            items[count++] = (struct broker_table_item){.key = key};
+    }
+    if (!count) return manage_yield(job, space_strip_next);
+    edit_start(self, (struct broker_table_edit){BROKER_TABLE_RULES, space, items, count,
+                                                .merge = rules_strip, .done = on_stripped});
+}
+
+static void on_users_edited(struct broker_table_edit *edit, rt_err err) {
+    struct edit_job *self = self_of_edit(edit);
+    struct manage_job *job = &self->job;
+    const struct broker_tables *tables = broker_service_tables(job->service);
+    if (error_refuse(self, err)) return;
+    self->principals = rt_arena_zero(job->arena, self->count + 1, sizeof(*self->principals));
+    for (size_t i = 0; i < self->count; i++) {
+        if (self->items[i].err || !has_action(edit_at(self, i), "remove")) continue;
+        self->items[i].change = BROKER_ENTRY_REMOVED;
+        self->principals[self->removal_count++] = rt_arena_print(
+            job->arena, BROKER_PRINCIPAL_PREFIX "%s", (const char *)self->items[i].key.data);
+    }
+    if (!self->removal_count || job->request->is_dry_run) return results_give(self);
+    while (broker_tables_space(tables, BROKER_TABLE_RULES, self->space_count).size)
+        self->space_count++;
+    self->spaces = rt_arena_zero(job->arena, self->space_count + 1, sizeof(*self->spaces));
+    for (size_t i = 0; i < self->space_count; i++)
+        self->spaces[i] =
+            rt_arena_text(job->arena, broker_tables_space(tables, BROKER_TABLE_RULES, i));
+    edit->items = rt_arena_zero(job->arena, self->removal_count, sizeof(*edit->items));
+    space_strip_next(job);
+}
+
+// USERS
+
+static void member_set(json_t *user, const char *name, json_t *value) {
+    if (value)
+        json_object_set_new(user, name, value);
+    else
+        json_object_del(user, name);
+}
+
+static rt_err scram_merge(json_t *user, json_t *changes, struct rt_why *why) {
+    const char *mechanism;
+    json_t *hash;
+    json_object_foreach(changes, mechanism, hash) {
+        json_t *password = NULL;
+        if (!json_is_null(hash) && !json_string_length(hash))
+            return rt_why_set(why, RT_EINVAL, "\"scram\" has hashes or null");
+        rt_err err = broker_password_set_scram(
+            json_object_get(user, "password"), mechanism,
+            rt_bytes_of(json_is_null(hash) ? "" : json_string_value(hash)), &password, why);
+        if (err) return err;
+        member_set(user, "password", password);
+    }
+    return RT_OK;
+}
+
+static rt_err password_merge(const struct edit_job *self, size_t item, json_t *user,
+                             struct rt_why *why) {
+    const json_t *given = edit_at(self, item), *hash = json_object_get(given, "hash");
+    json_t *password = NULL;
+    if (json_object_get(given, "password"))
+        member_set(user, "password", json_deep_copy(self->passwords[item]));
+    if (!hash) return scram_merge(user, json_object_get(given, "scram"), why);
+    rt_err err = broker_password_import(json_object_get(user, "password"),
+                                        rt_bytes_of(json_string_value(hash)), &password, why);
+    if (!err) member_set(user, "password", password);
+    return err;
+}
+
+static rt_err user_merge(struct broker_table_edit *edit, size_t item, json_t **user,
+                         struct rt_why *why) {
+    const struct edit_job *self = self_of_edit(edit);
+    const json_t *given = edit_at(self, item), *tags = json_object_get(given, "tags"),
+                 *superuser = json_object_get(given, "superuser");
+    bool is_own = !self->job.is_superuser && !self->job.request->is_permitted;
+    const char *fault = *user ? NULL : broker_user_name_fault(edit->items[item].key);
+    if (*user && has_action(given, "add")) return rt_why_set(why, RT_EEXIST, "The user exists");
+    if (!*user && (has_action(given, "change") || has_action(given, "remove")))
+        return rt_why_set(why, RT_ENOTFOUND, "The user does not exist");
+    if (is_own && !json_object_get(*user, "password"))
+        return rt_why_set(why, RT_ENOTFOUND, "The user does not exist, or has no password");
+    if (fault) return rt_why_set(why, RT_EINVAL, "%s", fault);
+    if (!*user) *user = json_object();
+    if (has_action(given, "remove")) json_object_clear(*user);
+    bool has_no_tags = json_is_array(tags) && !json_array_size(tags);
+    if (tags) member_set(*user, "tags", has_no_tags ? NULL : json_deep_copy(tags));
+    if (superuser)
+        member_set(*user, "superuser", json_is_false(superuser) ? NULL : json_deep_copy(superuser));
+    rt_err err = password_merge(self, item, *user, why);
+    // As in Kafka, a user ends with its last verifier, and its ACLs stay.
+    if (json_object_get(given, "scram")) drop_if_empty(user);
+    return err;
+}
+
+static const char *user_edit_fault(const json_t *given) {
+    const json_t *password = json_object_get(given, "password"),
+                 *hash = json_object_get(given, "hash"), *scram = json_object_get(given, "scram");
+    if (has_action(given, "remove"))
+        return json_object_size(given) > 2 ? "A removal has only \"name\" and \"action\"" : NULL;
+    if (json_object_get(given, "action") && !has_action(given, "add") &&
+        !has_action(given, "change") && !has_action(given, "put"))
+        return "\"action\" is add, change, put or remove";
+    if (!!password + !!hash + !!scram > 1)
+        return "An edit has only one of \"password\", \"hash\" and \"scram\"";
+    if ((password && !json_is_string(password) && !json_is_null(password)) ||
+        (hash && !json_is_string(hash)) || (scram && !json_is_object(scram)))
+        return "\"password\" is a text or null, \"hash\" a text, and \"scram\" an object";
+    return NULL;
+}
+
+static void password_make_next(struct edit_job *self);
+
+static void on_password_made(void *owner, json_t *password) {
+    struct edit_job *self = owner;
+    json_array_append_new(self->job.scratch, password);
+    self->passwords[self->job.at++] = password;
+    password_make_next(self);
+}
+
+static void password_make_next(struct edit_job *self) {
+    struct manage_job *job = &self->job;
+    for (; job->at < self->count && !job->management->is_stopping; job->at++) {
+        struct broker_table_item *item = &self->items[job->at];
+        const json_t *clear = json_object_get(edit_at(self, job->at), "password");
+        const struct broker_user *user;
+        struct rt_why why = {{0}};
+        json_t *former = NULL;
+        if (item->err || !json_is_string(clear)) continue;
+        if (broker_user_find(broker_service_tables(job->service), item->key, &user, &former))
+            former = NULL;
+        rt_err err =
+            broker_password_make(job->service->loop, former,
+                                 RT_BYTES(json_string_value(clear), json_string_length(clear)),
+                                 self, on_password_made, &why);
+        json_decref(former);
+        if (!err) return;
+        item_refuse(item, rt_arena_text(job->arena, rt_bytes_of(why.text)));
+    }
+    edit_start(self, (struct broker_table_edit){BROKER_TABLE_USERS, .merge = user_merge,
+                                                .done = on_users_edited});
+}
+
+static bool changes_own_password(const struct manage_job *job) {
+    const json_t *edits = job->request->value, *given = json_array_get(edits, 0);
+    const char *name = json_string_value(json_object_get(given, "name"));
+    return json_array_size(edits) == 1 && name && job->role && strcmp(name, job->role) == 0 &&
+           strcmp(name, job->service->config->anonymous_role) != 0 &&
+           json_is_string(json_object_get(given, "password")) &&
+           json_object_size(given) ==
+               2u + (has_action(given, "change") || has_action(given, "put"));
+}
+
+// Each of these requests has a thread while it hashes.
+static bool own_passwords_are_many(const struct manage_job *job) {
+    size_t count = 0;
+    rt_list_each (link, &job->management->jobs) {
+        const struct manage_job *other = rt_container_of(link, struct manage_job, link);
+        if (other == job || other->is_superuser || other->request->action != job->request->action)
+            continue;
+        count += other->role && strcmp(other->role, job->role) == 0 ? OWN_PASSWORDS_MAX : 1;
+    }
+    return count >= OWN_PASSWORDS_MAX;
+}
+
+static void users_run(struct manage_job *job) {
+    static const char *const members[] = {"name",  "action", "password",  "hash",
+                                          "scram", "tags",   "superuser", NULL};
+    struct edit_job *self = self_of(job);
+    if (!job->is_superuser && !job->request->is_permitted) {
+        if (!changes_own_password(job)) return manage_refuse_non_superuser(job);
+        if (own_passwords_are_many(job))
+            return manage_refuse(job, BROKER_MANAGE_BUSY,
+                                 "Too many passwords are being changed; retry later");
+    }
+    if (!items_make(self, members)) return;
+    json_t *removed = json_object();
+    for (size_t i = 0; i < self->count; i++) {
+        if (self->items[i].err) continue;
+        const char *name = (const char *)self->items[i].key.data;
+        const char *fault = json_object_get(removed, name) ? "The request has removed this user"
+                                                           : user_edit_fault(edit_at(self, i));
+        if (fault)
+            item_refuse(&self->items[i], fault);
+        else if (has_action(edit_at(self, i), "remove"))
+            json_object_set_new(removed, name, json_true());
+    }
+    json_decref(removed);
+    job->scratch = json_array();
+    self->passwords = rt_arena_zero(job->arena, self->count + 1, sizeof(json_t *));
+    password_make_next(self);
+}
+
+const struct manage_operation manage_edit_users = {users_run, sizeof(struct edit_job), NULL};
