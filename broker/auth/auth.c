@@ -5,8 +5,9 @@
 
 #include "broker/auth/audit_log.h"
 #include "broker/auth/grant_records.h"
+#include "broker/auth/known_users.h"
 #include "broker/auth/openid.h"
-#include "broker/auth/passwords.h"
+#include "broker/auth/password_file.h"
 #include "broker/auth/rule_index.h"
 #include "broker/auth/user.h"
 #include "runtime/log.h"
@@ -19,7 +20,8 @@ struct broker_auth {
     struct broker_tables *tables;
     struct rt_task tables_stopped, *stopped;
     struct broker_tokens tokens;
-    struct broker_passwords passwords;
+    struct broker_password_file *password_file;
+    struct broker_known_users *known_users;
     struct broker_openid openid;
     bool takes_openid, prefers_openid;  // The second says that it stands before the other tokens.
     bool takes_tokens, takes_certificates, takes_passwords;
@@ -79,14 +81,13 @@ static rt_err providers_take(struct broker_auth *auth, struct rt_why *why) {
     return RT_OK;
 }
 
-// Pulsar can also take the file from a Java system property. So the broker starts without
-// basicAuthConf, but then there are no users.
 static rt_err passwords_take(struct broker_auth *auth, struct rt_why *why) {
-    const char *given = auth->config->passwords;
-    if (given[0]) return broker_passwords_open(&auth->passwords, auth->machine, given, why);
-    rt_log_warn("broker",
-                "no client can authenticate with a password, since basicAuthConf is not set");
-    return RT_OK;
+    const char *given = auth->takes_passwords ? auth->config->passwords : "";
+    rt_err err = broker_password_file_open(auth->machine, given, &auth->password_file, why);
+    if (!err)
+        auth->known_users =
+            broker_known_users_new(auth->loop_count, auth->password_file, broker_auth_tables(auth));
+    return err;
 }
 
 // Returns the claim with the list of roles, or NULL if tokens have one role.
@@ -137,7 +138,7 @@ rt_err broker_auth_open(struct rt_machine *machine, const struct broker_config *
     if (config->authenticates) err = providers_take(auth, why);
     if (!err && auth->takes_tokens) err = tokens_take(auth, why);
     if (!err && auth->takes_openid) err = openid_take(auth, why);
-    if (!err && auth->takes_passwords) err = passwords_take(auth, why);
+    if (!err) err = passwords_take(auth, why);
     if (!err && config->authorizes && !config->authenticates)
         err = rt_why_set(why, RT_EINVAL,
                          "authorizationEnabled needs authenticationEnabled: without it nobody "
@@ -156,6 +157,7 @@ rt_err broker_auth_open(struct rt_machine *machine, const struct broker_config *
 }
 
 void broker_auth_start(struct broker_auth *auth) {
+    broker_password_file_start(auth->password_file);
     if (auth->takes_openid) issuers_start(auth->openid.issuers);
 }
 
@@ -163,6 +165,7 @@ static void on_tables_stopped(struct rt_task *task) {
     struct broker_auth *auth = rt_container_of(task, struct broker_auth, tables_stopped);
     struct rt_task *stopped = auth->stopped;
     if (auth->audit) stopped = audit_log_stopper(auth->audit, stopped);
+    stopped = broker_password_file_stopper(auth->password_file, stopped);
     if (auth->takes_openid) return issuers_stop(auth->openid.issuers, stopped);
     rt_defer(rt_loop_current(), stopped);
 }
@@ -183,7 +186,8 @@ void broker_auth_close(struct broker_auth *auth) {
     if (auth->openid.issuers) issuers_free(auth->openid.issuers);
     if (auth->audit) audit_log_close(auth->audit);
     broker_tokens_close(&auth->tokens);
-    broker_passwords_close(&auth->passwords);
+    broker_known_users_free(auth->known_users);
+    broker_password_file_close(auth->password_file);
     for (unsigned i = 0; i < auth->loop_count; i++) broker_grant_records_fini(&auth->records[i]);
     rt_free(auth->records);
     broker_tables_free(auth->tables);
@@ -245,8 +249,6 @@ rt_err broker_auth_identify(const struct broker_auth *auth,
     if (!auth->config->authenticates) return RT_OK;
     if (broker_auth_takes_tokens(auth) && is_method(method, "token"))
         return token_identify(auth, credentials, arena, identity, why);
-    if (auth->takes_passwords && is_method(method, "basic"))
-        return broker_password_check(&auth->passwords, credentials->data, arena, identity, why);
     if (auth->takes_certificates && credentials->certificate[0] &&
         (is_method(method, "tls") || is_method(method, "none") || !method.size)) {
         identity->role = rt_arena_text(arena, rt_bytes_of(credentials->certificate));
@@ -267,8 +269,8 @@ rt_err broker_auth_identify(const struct broker_auth *auth,
                       methods_named(auth));
 }
 
-bool broker_auth_may_know_password(const struct broker_auth *auth, struct rt_bytes credentials) {
-    return broker_password_may_match(&auth->passwords, credentials);
+struct broker_known_users *broker_auth_known_users(const struct broker_auth *auth) {
+    return auth->known_users;
 }
 
 // Returns the role, or one of the list, that is among the configured ones. It is empty if none is.

@@ -18,6 +18,7 @@ enum {
 struct copy {
     char *issuer;  // That of Kubernetes is NULL until it was found.
     struct key_set keys;
+    bool is_loaded;  // `keys` are those of the issuer, who may have none
     uint64_t loaded_ns;
     bool has_failed;  // The last load has failed.
     bool is_asking;   // The first loop was asked for a load, and has not answered.
@@ -107,9 +108,9 @@ static struct copy *copy_of(const struct loop_state *state, const char *issuer) 
     return NULL;
 }
 
-static bool has_keys(const struct loop_state *state, const struct copy *copy) {
+static bool is_fresh(const struct loop_state *state, const struct copy *copy) {
     uint64_t lifetime_ns = (uint64_t)state->issuers->config->expiration_s * RT_NS_PER_S;
-    return copy->keys.count && rt_loop_now(state->loop) < copy->loaded_ns + lifetime_ns;
+    return copy->is_loaded && rt_loop_now(state->loop) < copy->loaded_ns + lifetime_ns;
 }
 
 bool issuers_may_allow(const struct issuers *self, const char *issuer) {
@@ -122,9 +123,9 @@ rt_err issuers_find(const struct issuers *self, const char *issuer, const char *
     const struct copy *copy = copy_of(state, issuer);
     assert(copy);
     *keys = &copy->keys;
-    if (has_keys(state, copy) && key_set_has(&copy->keys, id)) return RT_OK;
+    if (is_fresh(state, copy) && key_set_has(&copy->keys, id)) return RT_OK;
     if (!has_waited) return RT_EAGAIN;
-    bool is_current = has_keys(state, copy) && !copy->has_failed && !copy->is_asking;
+    bool is_current = is_fresh(state, copy) && !copy->has_failed && !copy->is_asking;
     return is_current ? RT_ENOTFOUND : RT_EUNREACHABLE;
 }
 
@@ -201,6 +202,7 @@ static void result_accept(struct copy *copy, struct message *answer, uint64_t no
     }
     copy->has_failed =
         answer->has_failed || key_set_parse(&copy->keys, rt_buf_bytes(&answer->keys), NULL);
+    copy->is_loaded = !copy->has_failed || (copy->is_loaded && !is_renamed && answer->has_failed);
     if (!copy->has_failed) copy->loaded_ns = now_ns;
 }
 

@@ -11,11 +11,12 @@ enum { TOKEN_SIZE_MAX = 64 << 10 };
 
 // PARTS
 
+// All numbers are read as real ones, since a claim may have an integer beyond 64 bits.
 static json_t *part_parse(struct rt_bytes part) {
     struct rt_buf text = {0};
     json_t *value = NULL;
-    if (!rt_base64_decode(part, &text) && broker_json_parse(rt_buf_bytes(&text), &value, NULL))
-        value = NULL;
+    if (!rt_base64_decode(part, &text) && text.size)
+        value = json_loadb((const char *)text.data, text.size, JSON_DECODE_INT_AS_REAL, NULL);
     rt_buf_fini(&text);
     return value;
 }

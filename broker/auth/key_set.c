@@ -102,8 +102,9 @@ rt_err key_set_parse(struct key_set *set, struct rt_bytes document, struct rt_wh
     const json_t *jwks = json_object_get(parsed, "keys");
     size_t count = json_array_size(jwks);
     if (count <= KEY_SET_KEYS_MAX) keys_add(set, jwks);
+    const bool is_empty = json_is_array(jwks) && !count;  // The issuer has withdrawn its keys.
     json_decref(parsed);
-    if (set->count) return RT_OK;
+    if (set->count || is_empty) return RT_OK;
     key_set_fini(set);
     if (count > KEY_SET_KEYS_MAX)
         return rt_why_set(why, RT_EPROTO, "the answer has more than %d keys", KEY_SET_KEYS_MAX);

@@ -27,8 +27,8 @@ struct key_set {
     struct set_key *keys;
     size_t count;
 };
-// Keys that cannot sign tokens are skipped. RT_EPROTO: no key is left, or there are too many; the
-// set is then empty.
+// Keys that cannot sign tokens are skipped. RT_EPROTO: all keys are such, or there are too many;
+// the set is then empty. An empty list of keys is valid.
 RT_CHECK
 rt_err key_set_parse(struct key_set *set, struct rt_bytes document, struct rt_why *why);
 void key_set_fini(struct key_set *set);

@@ -1,7 +1,7 @@
 #include "broker/mqtt_front/host.h"
 
 #include "broker/auth/auth.h"
-#include "broker/auth/tables/tables.h"
+#include "broker/auth/tables/user_mirror.h"
 #include "broker/listeners/mqtt/listener.h"
 #include "broker/mqtt_front/brokers.h"
 #include "broker/mqtt_front/rules_mirror.h"
@@ -29,8 +29,43 @@ struct mqtt_host {
     unsigned open_loops;
     struct broker_net *net;
     struct mqtt_host_web web;
+    struct broker_user_mirror users;
+    struct broker_remote_call users_call;
+    unsigned refusals;  // of that call, by brokers that have given the rules
     struct rt_task step, *closed;
 };
+
+// THE USERS, which the first loop copies
+
+static bool knows_users(const struct mqtt_host *host) {
+    return *broker_tables_generation(broker_auth_tables(host->auth)) > 0;
+}
+
+// Brokers of 0.3 give the rules, and refuse this call as if they were starting.
+static void on_users(struct broker_remote_call *call, const struct broker_refusal *refusal,
+                     struct rt_bytes answer) {
+    enum { PATIENCE = 4 };
+    struct mqtt_host *host = rt_container_of(call, struct mqtt_host, users_call);
+    if (!refusal) return broker_user_mirror_answer(&host->users, RT_OK, NULL, answer);
+    host->refusals += host->loops[0].mirrors[0].has_rules && !knows_users(host);
+    const bool is_final = host->refusals >= PATIENCE && !knows_users(host);
+    broker_user_mirror_answer(&host->users, is_final ? RT_EACCESS : RT_EUNREACHABLE, refusal->why,
+                              answer);
+}
+
+static void users_ask(struct broker_user_mirror *users, const char *question) {
+    struct mqtt_host *host = rt_container_of(users, struct mqtt_host, users);
+    const struct mqtt_caller *caller = &host->loops[0].brokers.caller;
+    host->users_call = (struct broker_remote_call){
+        .handler = BROKER_USER_MIRROR_HANDLER, .bytes = rt_bytes_of(question), .done = on_users};
+    caller->start(caller, 0, &host->users_call);
+}
+
+static void users_cancel(struct broker_user_mirror *users) {
+    struct mqtt_host *host = rt_container_of(users, struct mqtt_host, users);
+    host->loops[0].brokers.caller.abandon(&host->users_call);
+    broker_user_mirror_answer(users, RT_ECANCELED, "", RT_BYTES(NULL, 0));
+}
 
 // CLOSING. The steps stand in the opposite order.
 
@@ -89,9 +124,14 @@ static void loops_close(struct rt_task *task) {
         rt_post(host->servers[i].loop, next_step(&host->loops[i].step, loop_close_front));
 }
 
+static void users_stop(struct rt_task *task) {
+    struct mqtt_host *host = rt_container_of(task, struct mqtt_host, step);
+    broker_user_mirror_stop(&host->users, next_step(task, loops_close));
+}
+
 void mqtt_host_close(struct mqtt_host *host, struct rt_task *closed) {
     host->closed = closed;
-    broker_net_drain(host->net, next_step(&host->step, loops_close));
+    broker_net_drain(host->net, next_step(&host->step, users_stop));
 }
 
 // STARTING
@@ -131,6 +171,9 @@ static void loops_start(struct mqtt_host *host) {
     host->net = mqtt_front_net_new(host->servers);
     for (unsigned i = 1; i < count; i++) rt_post(host->servers[i].loop, &host->loops[i].start);
     loop_start(&host->loops[0].start);
+    host->users = (struct broker_user_mirror){.ask = users_ask, .cancel = users_cancel};
+    if (broker_auth_takes_passwords(host->auth))
+        broker_user_mirror_start(&host->users, broker_auth_tables(host->auth));
 }
 
 // A later outage of the brokers does not count, or load balancers would cut all devices off.
@@ -141,13 +184,16 @@ static const char *unreadiness(struct mqtt_host_web *web) {
         if (!host->loops[0].mirrors[i].has_rules)
             return "The front has not got its rules from the brokers yet; its log says why";
     }
+    if (broker_auth_takes_passwords(host->auth) && !knows_users(host))
+        return "The front has not got the users from the brokers yet; its log says why";
     return NULL;
 }
 
 rt_err mqtt_host_listen(struct mqtt_host *host, const char *name, struct broker_address *address,
                         struct rt_why *why) {
     broker_listener_meters_open(&host->listener);
-    broker_tables_start_empty(broker_auth_tables(host->auth));
+    if (!broker_auth_takes_passwords(host->auth))
+        broker_tables_start_empty(broker_auth_tables(host->auth));
     broker_auth_start(host->auth);
     loops_start(host);
     host->web = (struct mqtt_host_web){.server = host->servers, .unreadiness = unreadiness};

@@ -17,11 +17,17 @@ void proxy_client_init(struct proxy_client *client, struct proxy_shard *shard) {
     broker_expiry_init(&client->expiry, shard->loop, shard->site->auth, on_expired);
 }
 
-void proxy_client_forget_credentials(struct proxy_client *client) {
+void proxy_client_enter_tunnel(struct proxy_client *client) {
+    client->is_in_tunnel = true;
     proxy_login_cancel(&client->login);
-    broker_expiry_stop(&client->expiry);
+    broker_expiry_set(&client->expiry, 0, false);
     rt_buf_fini(&client->method);
     rt_buf_fini(&client->data);
+}
+
+void proxy_client_forget_credentials(struct proxy_client *client) {
+    proxy_client_enter_tunnel(client);
+    broker_expiry_stop(&client->expiry);
 }
 
 void proxy_client_fini(struct proxy_client *client) {
@@ -93,17 +99,18 @@ static bool challenge_send(struct proxy_client *client) {
     if (client->is_challenged) return true;
     client->is_challenged = true;
     proxy_command_send(&client->conn, &command);
-    broker_expiry_stop(&client->expiry);           // The client gets a whole interval.
+    broker_expiry_set(&client->expiry, 0, false);  // The client gets a whole interval.
     broker_expiry_set(&client->expiry, 1, false);  // The next check expects the answer.
     return true;
 }
 
 static void on_expired(struct broker_expiry *expiry) {
     struct proxy_client *client = rt_container_of(expiry, struct proxy_client, expiry);
+    if (client->is_in_tunnel) return rt_conn_close(&client->conn, RT_EACCESS);
     if (client->pauses & PROXY_PAUSE_SETUP) return;
-    if (client->is_challenged || !challenge_send(client))
-        proxy_client_refuse(client, PROXY_NO_REQUEST, PROTO_PULSAR_ERR_AUTHENTICATION_ERROR,
-                            "The credentials have expired");
+    if (expiry->is_revoked || client->is_challenged || !challenge_send(client))
+        proxy_client_refuse(client, PROXY_NO_REQUEST, PROTO_PULSAR_ERR_AUTHENTICATION_ERROR, "%s",
+                            broker_expiry_reason(expiry));
 }
 
 bool proxy_client_await_renewal(struct proxy_client *client, struct proxy_renewal *renewal) {
@@ -125,6 +132,8 @@ static void identity_accept(struct proxy_client *client, const struct broker_ide
     client->expires_s = identity->expires_s;
     client->is_challenged = false;
     broker_expiry_set(&client->expiry, identity->expires_s, false);
+    broker_expiry_watch(&client->expiry, BROKER_EXPIRY_CLIENT, identity->role,
+                        identity->password_id);
     rt_list_init(&waiting);
     rt_list_splice(&waiting, &client->renewals);
     for (struct rt_list *node; (node = rt_list_pop_front(&waiting));) {
@@ -159,7 +168,8 @@ static void credentials_check(struct proxy_client *client, struct rt_bytes metho
         .method = method,
         .data = data,
         .certificate = rt_conn_certified_name(&client->conn, name, sizeof(name)) ? name : NULL,
-        .peer = rt_conn_peer(&client->conn)};
+        .peer = rt_conn_peer(&client->conn),
+        .protocol = "pulsar"};
     client->login.done = on_checked;
     proxy_login_start(&client->login, client->shard, given);
 }

@@ -44,7 +44,7 @@ struct proxy_client {
     struct proxy_login login;
     struct broker_expiry expiry;
     struct rt_list renewals;
-    bool is_logged_in, is_challenged;
+    bool is_logged_in, is_challenged, is_in_tunnel;
 };
 
 // The client begins with one hold, for its connection. The caller sets the two callbacks.
@@ -67,6 +67,8 @@ bool proxy_client_has_expired(const struct proxy_client *client);
 // Challenges the client unless that was done already. Returns false if it cannot answer.
 bool proxy_client_await_renewal(struct proxy_client *client, struct proxy_renewal *renewal);
 void proxy_client_renew(struct proxy_client *client, const struct proto_pulsar_auth_data *response);
+// The broker watches the expiry from now on. A change of the user closes the connection.
+void proxy_client_enter_tunnel(struct proxy_client *client);
 // Ends all checks and frees the credentials.
 void proxy_client_forget_credentials(struct proxy_client *client);
 

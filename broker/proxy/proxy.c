@@ -6,6 +6,7 @@
 #include "broker/auth/tables/tables.h"
 #include "broker/proxy/directory.h"
 #include "broker/proxy/session.h"
+#include "broker/proxy/users.h"
 #include "broker/proxy/web.h"
 #include "broker/proxy/web_forward.h"
 
@@ -23,6 +24,7 @@ struct proxy {
     struct proxy_site site;
     struct rt_machine *machine;
     struct proxy_web web;
+    struct proxy_users users;
     struct port ports[PROXY_PORTS];
     struct rt_timer rate_timer;
     unsigned open_parts;  // The ports and shards that have not closed yet.
@@ -66,6 +68,7 @@ static void on_http_closed(struct rt_http_closing *closing) {
 void proxy_close(struct proxy *proxy, struct rt_task *closed) {
     proxy->closed = closed;
     rt_timer_cancel(&proxy->rate_timer);
+    proxy_users_stop(&proxy->users);
     for (struct port *port = proxy->ports; port < proxy->ports + PROXY_PORTS; port++) {
         port->closing.closed = on_http_closed;
         if (port->http)
@@ -201,9 +204,11 @@ rt_err proxy_listen(struct proxy *proxy, struct rt_why *why) {
     const struct proxy_config *config = proxy->site.config;
     rt_err err = RT_OK;
     proxy_metrics_register(&proxy->site.metrics, proxy->machine->metrics);
-    broker_tables_start_empty(broker_auth_tables(proxy->site.auth));
+    if (!broker_auth_takes_passwords(proxy->site.auth))
+        broker_tables_start_empty(broker_auth_tables(proxy->site.auth));
     broker_auth_start(proxy->site.auth);
     shards_start(proxy);
+    proxy_users_start(&proxy->users, proxy->site.shards);
     rt_timer_init(&proxy->rate_timer, proxy->machine->loops[0], rate_reset, "proxy.rate");
     if (config->limits_requests) rate_reset(&proxy->rate_timer);
     for (enum proxy_port port = 0; port < PROXY_PORTS && !err; port++) {

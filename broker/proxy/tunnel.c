@@ -110,7 +110,7 @@ static void on_connected(struct proxy_link *link, const struct proto_pulsar_conn
     rt_log_debug("proxy", "tunnel opened peer=%s broker=%s", rt_conn_peer(&link->client->conn),
                  rt_conn_peer(&link->conn));
     proxy_tunnel_fini(tunnel);
-    proxy_client_forget_credentials(link->client);
+    proxy_client_enter_tunnel(link->client);
     proxy_relay_start(&tunnel->relay);
     client_continue(tunnel, link->client, PROXY_TUNNEL_RELAYING);
 }

@@ -33,6 +33,7 @@ gem_library(gem_broker_service
         identity/role_share.c
         identity/sasl.c
         identity/scram.c
+        identity/user_source.c
         resolve/assignment.c
         resolve/batch.c
         resolve/list_query.c

@@ -6,20 +6,25 @@
 #include <string.h>
 
 #include "broker/auth/grants.h"
+#include "broker/auth/hashes.h"
 #include "broker/auth/passwords.h"
 #include "broker/listeners/pulsar/forwarded_client.h"
 #include "tests/fuzz/fuzz.h"
 
+// Each hash of a valid file is valid, and no hash matches another password.
 static void passwords_check(struct rt_bytes bytes) {
-    struct broker_passwords passwords = {0};
-    struct broker_identity identity = {0};
-    struct rt_arena arena = {0};
-    struct rt_why why;
-    RT_IGNORE(broker_passwords_parse(&passwords, bytes, &why));
-    if (!broker_password_check(&passwords, RT_BYTES_LITERAL("a:"), &arena, &identity, &why))
-        assert(strcmp(identity.role, "a") == 0);
-    broker_passwords_close(&passwords);
-    rt_arena_fini(&arena);
+    struct broker_passwords *passwords = NULL;
+    struct rt_bytes hash = rt_bytes_skip(bytes, strlen("a:"));
+    uint64_t id = 0;
+    if (!broker_passwords_parse(bytes, &passwords, NULL) &&
+        broker_passwords_find(passwords, RT_BYTES_LITERAL("a"), &hash, &id))
+        assert(id && !broker_hash_validate(hash, NULL));
+    const bool is_slow = rt_bytes_starts_with(hash, RT_BYTES_LITERAL("$2")) ||
+                         rt_bytes_starts_with(hash, RT_BYTES_LITERAL("$5")) ||
+                         rt_bytes_starts_with(hash, RT_BYTES_LITERAL("$6$r"));
+    if (!is_slow || broker_hash_validate(hash, NULL))
+        assert(!broker_hash_matches(hash, RT_BYTES_LITERAL("not in the corpus")));
+    broker_passwords_free(passwords);
 }
 
 // Checks two rules: matching with wildcards never takes a permission away, and a producer that also

@@ -2,6 +2,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "broker/auth/tables/user_mirror.h"
 #include "broker/http/call/call.h"
 #include "broker/parts/upkeep/upkeep.h"
 #include "broker/service/reach/reach.h"
@@ -209,7 +210,28 @@ static void post_shutdown(struct admin_call *call) {
 }
 
 #define B "/admin/v2/brokers"
+// A broker that has stepped aside may have old users, which a proxy must not go back to.
+static void get_user_mirror(struct admin_call *call) {
+    const char *buckets = rt_http_query(call->http, "buckets");
+    const bool is_proxy = !call->proxy && broker_auth_is_proxy(call->site->auth, call->role);
+    struct rt_buf answer = {0};
+    if (!is_proxy && !admin_is_superuser(call)) return admin_deny(call, ADMIN_SUPERUSER);
+    rt_err err = broker_reach_problem(call->site->service)
+                     ? RT_EUNREACHABLE
+                     : broker_user_mirror_serve(broker_auth_tables(call->site->auth),
+                                                rt_bytes_of(buckets ? buckets : ""), &answer);
+    if (err == RT_EINVAL)
+        admin_refuse(call, 400, "The parameter buckets is malformed");
+    else if (err)
+        admin_refuse(call, 503, "The broker does not know the users now");
+    else
+        admin_reply(call, 200, "application/octet-stream", rt_buf_bytes(&answer));
+    rt_buf_fini(&answer);
+}
+
 static const struct admin_route routes[] = {
+    {"GET", BROKER_USER_MIRROR_PATH, ADMIN_KNOWN, get_user_mirror,
+     .help = "Get the users' hashes in the form that geminga proxy copies"},
     {"GET", B, ADMIN_SUPERUSER, get_brokers, .help = "List the active brokers of this cluster"},
     {"GET", B "/:cluster", ADMIN_SUPERUSER, get_brokers,
      .help = "List the active brokers of a cluster"},

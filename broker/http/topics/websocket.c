@@ -28,6 +28,7 @@ static void serve(struct admin_call *call, struct broker_websocket_target *targe
                                                .lists.client = identity->role_list,
                                                .expires_s = identity->expires_s,
                                                .client = "WebSocket"};
+    target->password_id = identity->password_id;
     if (identity->data.size) {
         target->user.auth_method = rt_arena_text(call->arena, identity->method);
         target->user.auth_data = rt_arena_text(call->arena, identity->data);

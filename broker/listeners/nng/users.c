@@ -78,8 +78,8 @@ rt_err broker_nng_log_in(struct broker_nng_server *server, struct rt_bytes token
     *login = known;
     if (known) return RT_OK;
     struct broker_principal principal;
-    const struct broker_login presented = {.method = rt_bytes_of(token.size ? "token" : ""),
-                                           .data = token};
+    const struct broker_login presented = {
+        .method = rt_bytes_of(token.size ? "token" : ""), .data = token, .protocol = "nng"};
     broker_principal_init(&principal, server->service, on_access_lost);
     rt_err err = broker_principal_login(&principal, &presented, why);
     if (!err)

@@ -19,6 +19,7 @@ static struct broker_login login_of(struct broker_conn *conn, struct rt_bytes me
                                  .data = data,
                                  .certificate = conn->certificate ? conn->certificate : name,
                                  .peer = rt_conn_peer(&conn->stream),
+                                 .protocol = "pulsar",
                                  .forgets_credentials = true};
 }
 
@@ -189,7 +190,8 @@ static void on_access_lost(struct broker_principal *principal, enum broker_acces
     struct broker_conn *conn = rt_container_of(principal, struct broker_conn, principal);
     assert(!grant);
     if (loss == BROKER_ACCESS_NEEDS_RENEWAL) return challenge_send(conn);
-    client_refuse(conn, PROTO_PULSAR_ERR_AUTHENTICATION_ERROR, "The credentials have expired");
+    client_refuse(conn, PROTO_PULSAR_ERR_AUTHENTICATION_ERROR,
+                  broker_expiry_reason(&principal->expiry));
 }
 
 static void on_renewal(struct broker_principal *principal, rt_err err, const char *why) {

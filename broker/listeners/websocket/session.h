@@ -9,6 +9,7 @@
 #include "broker/json.h"
 #include "broker/listeners/websocket/websocket.h"
 #include "broker/service/handles/handle.h"
+#include "broker/service/identity/expiry.h"
 #include "broker/service/tenants/connections.h"
 #include "runtime/hash.h"
 
@@ -49,6 +50,7 @@ struct websocket_session {
     struct websocket_role *role;
     struct rt_account *account;  // held; it is charged once the topic has accepted the user
     struct broker_tenant_uses tenant;
+    struct broker_expiry expiry;  // watches the user; the handle watches the time
     const struct websocket_session_kind *kind;
     struct rt_http_request *request;  // while OPENING
     struct websocket_connection conn;

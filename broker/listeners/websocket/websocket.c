@@ -69,6 +69,7 @@ static void session_free(struct rt_task *task) {
 
 static void session_close(struct websocket_session *session) {
     session->phase = WEBSOCKET_CLOSING;
+    broker_expiry_stop(&session->expiry);
     rt_task_init(&session->closed, session_free, "websocket.session");
     session->kind->close(session);
 }
@@ -87,6 +88,14 @@ void websocket_session_fail(struct websocket_session *session, enum websocket_er
     bool is_denied = error == WEBSOCKET_NOT_AUTHENTICATED || error == WEBSOCKET_NOT_AUTHORIZED;
     websocket_connection_close(&session->conn, is_denied ? WEBSOCKET_POLICY : WEBSOCKET_BAD_DATA,
                                texts[error]);
+}
+
+// A session that is still opening is left to a later check.
+static void on_user_changed(struct broker_expiry *expiry) {
+    struct websocket_session *session = rt_container_of(expiry, struct websocket_session, expiry);
+    if (session->phase != WEBSOCKET_OPEN) return;
+    broker_expiry_stop(expiry);
+    websocket_session_fail(session, WEBSOCKET_NOT_AUTHENTICATED);
 }
 
 static const char *why_of(const struct broker_handle_result *result) {
@@ -208,6 +217,10 @@ static void session_open(struct broker_websockets *sockets, struct rt_http_reque
     session->account = account_get(sockets->service->loop, target->topic, principal->role);
     session->sockets = sockets;
     session->request = request;
+    broker_expiry_init(&session->expiry, sockets->service->loop, sockets->service->auth,
+                       on_user_changed);
+    broker_expiry_watch(&session->expiry, BROKER_EXPIRY_CLIENT, target->user.role,
+                        target->password_id);
     rt_list_push_back(&sockets->sessions, &session->link);
 }
 

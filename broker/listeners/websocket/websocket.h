@@ -32,6 +32,7 @@ struct broker_websocket_target {
     const char *topic;               // full name; NULL: the query names topics or a pattern
     const char *subscription;        // of a consumer
     struct broker_handle_user user;  // as the HTTP server has identified it
+    uint64_t password_id;            // as in struct broker_identity
 };
 
 struct broker_websockets *broker_websockets_open(struct broker_service *service,

@@ -28,7 +28,8 @@ struct broker_login broker_login_of_http(struct rt_http_request *request, bool i
     const char *header = rt_http_header(request, "authorization");
     const char *token = is_websocket && !header ? rt_http_query(request, "token") : NULL;
     struct broker_login login = {.certificate = rt_http_certified_name(request),
-                                 .peer = rt_http_peer(request)};
+                                 .peer = rt_http_peer(request),
+                                 .protocol = is_websocket ? "websocket" : "http"};
     if (token || (header && scheme_skip(&header, "bearer "))) {
         login.method = RT_BYTES_LITERAL("token");
         login.data = rt_bytes_of(token ? token : header);

@@ -1,10 +1,15 @@
 #include "broker/service/identity/logins.h"
 
+#include "broker/auth/audit.h"
 #include "broker/auth/auth.h"
+#include "broker/auth/known_users.h"
 #include "broker/service/identity/password_queue.h"
 #include "broker/service/identity/sasl.h"
 
 enum { CHECKS_A_TURN = 32, ARENA_BYTES = 256 };
+// A wrong password is refused no sooner than the slowest hash ends, so the time does not show
+// whether the user exists. A guess is not looked at before its delay has passed.
+enum { REFUSAL_DELAY_MS = 300, GUESS_DELAY_MS = 1000 };
 
 struct broker_logins {
     struct rt_loop *loop;
@@ -21,8 +26,10 @@ struct proof {
     struct rt_arena *arena;
     struct broker_identity *identity;
     struct rt_why *why;
-    struct rt_bytes token;           // after RT_EAGAIN, if `password` has no credentials
-    struct password_check password;  // after RT_EAGAIN otherwise
+    struct rt_bytes token;           // after RT_EAGAIN, unless `is_by_password`
+    struct password_check password;  // if `is_by_password`
+    struct broker_known_password known;
+    bool is_by_password;
     bool is_token_refused;  // The password has the form of a token, and `why` is its fault.
 };
 
@@ -35,6 +42,9 @@ struct broker_login_check {
     struct broker_identity identity;
     struct rt_why why;
     struct broker_key_wait keys;
+    struct rt_timer delay;
+    uint64_t began_ns;  // of its last run
+    bool was_delayed;   // as a guess
     struct rt_arena arena;
 };
 
@@ -54,32 +64,43 @@ static rt_err method_prove(struct proof *proof, struct rt_bytes method, struct r
 }
 
 static rt_err password_conclude(struct proof *proof, rt_err err) {
-    struct rt_bytes credentials = proof->password.credentials;
+    const struct password_check *check = &proof->password;
     if (err == RT_EBUSY)
         return rt_why_set(proof->why, err, "too many passwords wait to be checked");
+    if (err == RT_EACCESS && proof->login->scram)
+        return rt_why_set(proof->why, err, "Invalid username or password");
     if (err == RT_EACCESS && !proof->is_token_refused)
         return rt_why_set(proof->why, err, "unknown user or invalid password");
     if (err) return err;
-    *proof->identity =
-        (struct broker_identity){.method = RT_BYTES_LITERAL("basic"), .data = credentials};
-    proof->identity->role = rt_arena_text(proof->arena, broker_sasl_cut(&credentials, ':'));
+    *proof->identity = (struct broker_identity){.role = rt_arena_text(proof->arena, check->user),
+                                                .password_id = proof->known.id};
+    if (proof->login->scram) return RT_OK;
+    const size_t size = check->user.size + 1 + check->password.size;
+    uint8_t *joined = rt_arena_alloc(proof->arena, size);
+    struct rt_writer w = rt_writer_over(joined, size);
+    rt_write_bytes(&w, check->user);
+    rt_write_u8(&w, ':');
+    rt_write_bytes(&w, check->password);
+    proof->identity->method = RT_BYTES_LITERAL("basic");
+    proof->identity->data = RT_BYTES(joined, size);
     return RT_OK;
 }
 
-static rt_err password_recall(struct proof *proof, struct rt_bytes user, struct rt_bytes password) {
+// Finds what is known of the user. RT_EAGAIN: `password` of the proof is ready for its queue.
+static rt_err password_prepare(struct proof *proof, struct rt_bytes user,
+                               struct rt_bytes password) {
     struct broker_logins *logins = proof->logins;
-    size_t size = user.size + 1 + password.size;
-    uint8_t *joined = rt_arena_alloc(proof->arena, size);
-    struct rt_writer w = rt_writer_over(joined, size);
-    rt_write_bytes(&w, user);
-    rt_write_u8(&w, ':');
-    rt_write_bytes(&w, password);
-    proof->password.credentials = RT_BYTES(joined, size);
-    if (!broker_auth_may_know_password(logins->auth, proof->password.credentials))
-        return password_conclude(proof, RT_EACCESS);
-    if (!logins->passwords) logins->passwords = password_queue_open(logins->loop, logins->auth);
-    return password_conclude(
-        proof, password_queue_recall(logins->passwords, &proof->password, proof->login->peer));
+    if (password.size > BROKER_PASSWORD_BYTES_MAX) return password_conclude(proof, RT_EACCESS);
+    if (broker_known_password_find(broker_auth_known_users(logins->auth), user, NULL, proof->arena,
+                                   &proof->known))
+        return proof->is_token_refused
+                   ? RT_EACCESS
+                   : rt_why_set(proof->why, RT_EUNREACHABLE, "the users cannot be read now");
+    if (!logins->passwords) logins->passwords = password_queue_open(logins->loop);
+    proof->is_by_password = true;
+    proof->password = (struct password_check){
+        .user = user, .password = password, .hash = proof->known.hash, .peer = proof->login->peer};
+    return RT_EAGAIN;
 }
 
 // The token comes first, so that it never waits behind passwords. If no provider takes the
@@ -95,13 +116,15 @@ static rt_err password_prove(struct proof *proof, struct rt_bytes user, struct r
         proof->is_token_refused = rt_bytes_starts_with(proof->token, RT_BYTES_LITERAL("eyJ"));
     }
     if (broker_auth_takes_passwords(auth) && (is_basic || user.size))
-        return password_recall(proof, user, password);
+        return password_prepare(proof, user, password);
     return method_prove(proof, login->method, login->data);
 }
 
 static rt_err proof_begin(struct proof *proof) {
     const struct broker_login *login = proof->login;
     struct rt_bytes password = login->data;
+    proof->is_by_password = false;
+    if (login->scram) return password_prepare(proof, login->user, RT_BYTES_LITERAL(""));
     if (!login->method.size && login->password.size)
         return password_prove(proof, login->user, login->password);
     if (!rt_bytes_equal(login->method, RT_BYTES_LITERAL("basic")))
@@ -111,7 +134,7 @@ static rt_err proof_begin(struct proof *proof) {
 }
 
 // The role of a proxy may only act for another role.
-static rt_err proof_end(const struct proof *proof, rt_err err) {
+static rt_err role_judge(const struct proof *proof, rt_err err) {
     const struct broker_login *login = proof->login;
     const char *role = err ? NULL : proof->identity->role;
     if (!role) return err;
@@ -124,13 +147,39 @@ static rt_err proof_end(const struct proof *proof, rt_err err) {
     return RT_OK;
 }
 
+static const char *mechanism_of(const struct proof *proof) {
+    const struct broker_login *login = proof->login;
+    if (login->scram) return login->scram;
+    if (proof->is_by_password && !proof->is_token_refused) return "password";
+    return proof->token.size ? "token" : login->password.size ? "password" : "none";
+}
+
+static rt_err proof_end(const struct proof *proof, rt_err proof_err) {
+    const rt_err err = role_judge(proof, proof_err);
+    if (err != RT_EACCESS || !proof->why) return err;
+    const char *user = proof_err ? NULL : proof->identity->role;
+    if (proof->known.has_user) user = rt_arena_text(proof->arena, proof->password.user);
+    broker_audit(proof->logins->auth,
+                 &(struct broker_audit_event){.kind = BROKER_AUDIT_LOGIN_FAILED,
+                                              .user = user,
+                                              .peer = proof->login->peer,
+                                              .protocol = proof->login->protocol,
+                                              .action = mechanism_of(proof),
+                                              .detail = proof->why->text});
+    return err;
+}
+
 rt_err broker_login_try(struct broker_logins *logins, const struct broker_login *login,
                         struct rt_arena *arena, struct broker_identity *identity,
                         struct rt_why *why) {
     struct proof proof = {
         .logins = logins, .login = login, .arena = arena, .identity = identity, .why = why};
     *identity = (struct broker_identity){0};
-    return proof_end(&proof, proof_begin(&proof));
+    rt_err err = proof_begin(&proof);
+    if (proof.is_by_password && !login->scram &&
+        !password_queue_recall(logins->passwords, &proof.password) && !proof.password.is_guess)
+        err = password_conclude(&proof, RT_OK);
+    return proof_end(&proof, err);
 }
 
 struct broker_identity broker_identity_copy(const struct broker_identity *identity,
@@ -138,6 +187,7 @@ struct broker_identity broker_identity_copy(const struct broker_identity *identi
     return (struct broker_identity){.role = rt_arena_optional_text(arena, identity->role),
                                     .role_list = rt_arena_optional_text(arena, identity->role_list),
                                     .expires_s = identity->expires_s,
+                                    .password_id = identity->password_id,
                                     .method = rt_arena_copy(arena, identity->method),
                                     .data = rt_arena_copy(arena, identity->data)};
 }
@@ -146,7 +196,6 @@ struct broker_identity broker_identity_copy(const struct broker_identity *identi
 
 static void check_end(struct broker_login_check *check, rt_err err) {
     err = proof_end(&check->proof, err);
-    check->proof.password.done = NULL;
     check->checked(check->owner, err, &check->identity, check->why.text);
     broker_login_check_abandon(check);
 }
@@ -163,20 +212,65 @@ static void on_keys(struct broker_key_wait *keys) {
     check_queue(check);
 }
 
+static void on_refusal_due(struct rt_timer *timer) {
+    struct broker_login_check *check = rt_container_of(timer, struct broker_login_check, delay);
+    check_end(check, password_conclude(&check->proof, RT_EACCESS));
+}
+
+static void on_guess_due(struct rt_timer *timer) {
+    check_queue(rt_container_of(timer, struct broker_login_check, delay));
+}
+
+static void check_delay(struct broker_login_check *check, uint64_t delay_ms,
+                        void (*due)(struct rt_timer *timer)) {
+    struct rt_loop *loop = check->proof.logins->loop;
+    const uint64_t passed_ns = rt_loop_now(loop) - check->began_ns,
+                   delay_ns = delay_ms * RT_NS_PER_MS;
+    rt_timer_init(&check->delay, loop, due, "broker.login_delay");
+    rt_timer_after(&check->delay, passed_ns < delay_ns ? delay_ns - passed_ns : 0);
+}
+
+// The password may have changed while it waited, or during the exchange of SCRAM.
 static void on_password(struct password_check *password, rt_err err) {
     struct broker_login_check *check =
         rt_container_of(password, struct broker_login_check, proof.password);
-    check_end(check, password_conclude(&check->proof, err));
+    struct proof *proof = &check->proof;
+    const struct broker_known_users *users = broker_auth_known_users(proof->logins->auth);
+    password->done = NULL;
+    if (!err && broker_known_password_is_outdated(users, password->user, proof->known.id)) {
+        if (!check->login.scram) return check_queue(check);
+        err = RT_EACCESS;
+    }
+    if (err == RT_EACCESS) return check_delay(check, REFUSAL_DELAY_MS, on_refusal_due);
+    check_end(check, password_conclude(proof, err));
+}
+
+static void password_run(struct broker_login_check *check) {
+    struct proof *proof = &check->proof;
+    struct password_queue *queue = proof->logins->passwords;
+    rt_err err = check->login.proven_password_id ? RT_OK : RT_EACCESS;
+    if (check->login.scram) {
+        proof->known.id = check->login.proven_password_id;
+        if (!check->was_delayed) password_queue_note(queue, &proof->password, !err);
+    } else {
+        err = password_queue_recall(queue, &proof->password);
+    }
+    check->began_ns = rt_loop_now(proof->logins->loop);
+    if (proof->password.is_guess && !check->was_delayed) {
+        check->was_delayed = true;
+        return check_delay(check, GUESS_DELAY_MS, on_guess_due);
+    }
+    if (err != RT_EAGAIN) return on_password(&proof->password, err);
+    proof->password.done = on_password;
+    password_queue_add(queue, &proof->password);
 }
 
 static void check_run(struct broker_login_check *check) {
     struct proof *proof = &check->proof;
     rt_err err = proof_begin(proof);
     if (err != RT_EAGAIN) return check_end(check, err);
-    if (!proof->password.credentials.size)
-        return broker_auth_await_keys(proof->logins->auth, &check->keys, proof->token, on_keys);
-    proof->password.done = on_password;
-    password_queue_add(proof->logins->passwords, &proof->password);
+    if (proof->is_by_password) return password_run(check);
+    broker_auth_await_keys(proof->logins->auth, &check->keys, proof->token, on_keys);
 }
 
 static void turn_run(struct rt_timer *timer) {
@@ -203,6 +297,9 @@ struct broker_login_check *broker_login_check_start(struct broker_logins *logins
                               .wanted_role = rt_arena_copy(arena, login->wanted_role),
                               .certificate = rt_arena_optional_text(arena, login->certificate),
                               .peer = rt_arena_optional_text(arena, login->peer),
+                              .protocol = login->protocol,
+                              .scram = login->scram,
+                              .proven_password_id = login->proven_password_id,
                               .allows_proxy = login->allows_proxy,
                               .uses_known_keys = login->uses_known_keys};
     check->proof = (struct proof){.logins = logins,
@@ -210,6 +307,7 @@ struct broker_login_check *broker_login_check_start(struct broker_logins *logins
                                   .arena = arena,
                                   .identity = &check->identity,
                                   .why = &check->why};
+    rt_timer_init(&check->delay, logins->loop, on_guess_due, "broker.login_delay");
     check_queue(check);
     return check;
 }
@@ -218,6 +316,7 @@ void broker_login_check_abandon(struct broker_login_check *check) {
     struct proof *proof = &check->proof;
     if (proof->password.done) password_queue_remove(proof->logins->passwords, &proof->password);
     (void)broker_key_wait_cancel(&check->keys);
+    rt_timer_cancel(&check->delay);
     rt_list_remove(&check->link);
     rt_arena_fini(&check->arena);
     rt_free(check);

@@ -1,92 +1,151 @@
 #include "broker/service/identity/password_queue.h"
 
-#include <assert.h>
-
-#include "broker/auth/auth.h"
+#include "broker/auth/hashes.h"
 #include "runtime/work.h"
 
-enum { SLOTS = 1024, RANKS = 3, WAIT_MAX_S = 5, SUSPICION_S = 60, LAST_RANK_MAX = 128 };
+enum { SLOTS = 1024, RANKS = 3, SUSPICION_S = 60, LAST_RANK_MAX = 128 };
+enum { WAIT_MAX_S = 60, SUSPECT_WAIT_MAX_S = 5 };
+// A tally forgets one miss every MISS_S, and holds at most MISSES_MAX.
+enum { TALLIES = 4096, MISS_S = 6, FREE_MISSES = 10, MISSES_MAX = 12 };
 
-// A result replaces the one in its slot. Wrong passwords have their own table, so that they cannot
-// displace right ones.
+// No password has this hash, which is as costly as those that are made here.
+static const char first_decoy[] =
+    "SCRAM-SHA-256$4096:AAAA$"  //
+    "AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA=:AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA=";
+
+// The misses of a host, or of a host for one user. A password that is sent again counts once.
+struct tally {
+    uint64_t key, last_miss;
+    uint64_t empty_ns;  // when all its misses are forgotten
+};
+
+// A result or tally replaces the one in its slot. Wrong passwords have their own table, so that
+// they cannot displace right ones.
 struct password_queue {
     struct rt_loop *loop;
-    const struct broker_auth *auth;
     uint8_t key[RT_SHA256_SIZE];
     uint8_t right[SLOTS][RT_SHA256_SIZE], wrong[SLOTS][RT_SHA256_SIZE];
     uint64_t host_suspect_ns[SLOTS], user_suspect_ns[SLOTS];  // until when
+    struct tally tallies[TALLIES];
     struct rt_list waiting[RANKS];  // of checks, by how many of host and user are suspect
+    bool takes_newest;
     struct rt_task *closed;
 
     struct rt_work work;
     bool is_hashing;
     struct password_check *first;  // the check that is being hashed; NULL: it was removed
-    struct password_check hashed;  // a copy of it, whose credentials are in `text`
-    struct rt_buf text;
-    rt_err result;
+    struct password_check hashed;  // a copy of it; its password and hash are in the buffers
+    struct rt_buf password;
+    struct rt_buf hash;  // It stays, as the decoy for names without one.
+    bool matches;
 };
+
+// KEYS. They are secret, so that a client cannot choose the slot of another one.
+
+static uint64_t number_of(const uint8_t digest[RT_SHA256_SIZE]) {
+    uint64_t number;
+    memcpy(&number, digest, sizeof(number));
+    return number;
+}
+
+static void digest_extend(uint8_t digest[RT_SHA256_SIZE], struct rt_bytes more) {
+    uint8_t key[RT_SHA256_SIZE];
+    memcpy(key, digest, sizeof(key));
+    rt_hmac_sha256_of(RT_BYTES(key, sizeof(key)), more, digest);
+}
+
+// Returns the key of host and user together, and leaves their digest in the check.
+static uint64_t keys_make(const struct password_queue *queue, struct password_check *check) {
+    const struct rt_bytes secret = RT_BYTES(queue->key, sizeof(queue->key));
+    const char *peer = check->peer ? check->peer : "", *port = strrchr(peer, ':');
+    rt_hmac_sha256_of(secret, check->user, check->digest);
+    check->user_key = number_of(check->digest);
+    rt_hmac_sha256_of(secret, RT_BYTES(peer, port ? (size_t)(port - peer) : strlen(peer)),
+                      check->digest);
+    check->host_key = number_of(check->digest);
+    digest_extend(check->digest, check->user);
+    return number_of(check->digest);
+}
+
+// GUESSING
+
+static void miss_count(struct password_queue *queue, uint64_t key, uint64_t miss) {
+    struct tally *tally = &queue->tallies[key % TALLIES];
+    const uint64_t now_ns = rt_loop_now(queue->loop), miss_ns = MISS_S * RT_NS_PER_S;
+    if (tally->key != key || tally->empty_ns < now_ns)
+        *tally = (struct tally){.key = key, .empty_ns = now_ns};
+    else if (tally->last_miss == miss)
+        return;
+    tally->last_miss = miss;
+    if (tally->empty_ns - now_ns < MISSES_MAX * miss_ns) tally->empty_ns += miss_ns;
+}
+
+static bool misses_too_often(const struct password_queue *queue, uint64_t key) {
+    const struct tally *tally = &queue->tallies[key % TALLIES];
+    return tally->key == key &&
+           tally->empty_ns > rt_loop_now(queue->loop) + FREE_MISSES * (MISS_S * RT_NS_PER_S);
+}
+
+void password_queue_note(struct password_queue *queue, struct password_check *check,
+                         bool is_right) {
+    const uint64_t pair_key = keys_make(queue, check);
+    if (!is_right) {
+        const uint64_t miss = rt_random_u64(rt_loop_random(queue->loop));
+        miss_count(queue, pair_key, miss);
+        miss_count(queue, check->host_key, miss);
+    }
+    check->is_guess = misses_too_often(queue, pair_key) || misses_too_often(queue, check->host_key);
+}
 
 // RESULTS
 
-static unsigned slot_of(const uint8_t digest[RT_SHA256_SIZE]) {
-    return (unsigned)(digest[0] << 8 | digest[1]) % SLOTS;
-}
-
-// The key keeps a client from choosing the slot of another one.
-static unsigned slot_of_name(const struct password_queue *queue, struct rt_bytes name,
-                             uint8_t digest[RT_SHA256_SIZE]) {
-    rt_hmac_sha256_of(RT_BYTES(queue->key, sizeof(queue->key)), name, digest);
-    return slot_of(digest);
-}
-
 static rt_err result_find(const struct password_queue *queue, const struct password_check *check) {
-    const unsigned slot = slot_of(check->digest);
+    const size_t slot = number_of(check->digest) % SLOTS;
     if (memcmp(queue->right[slot], check->digest, RT_SHA256_SIZE) == 0) return RT_OK;
     return memcmp(queue->wrong[slot], check->digest, RT_SHA256_SIZE) == 0 ? RT_EACCESS : RT_EAGAIN;
 }
 
 static void result_keep(struct password_queue *queue, const struct password_check *check,
                         rt_err err) {
-    memcpy((err ? queue->wrong : queue->right)[slot_of(check->digest)], check->digest,
+    memcpy((err ? queue->wrong : queue->right)[number_of(check->digest) % SLOTS], check->digest,
            RT_SHA256_SIZE);
     if (!err) return;
-    queue->host_suspect_ns[check->host_slot] = queue->user_suspect_ns[check->user_slot] =
-        rt_loop_now(queue->loop) + SUSPICION_S * RT_NS_PER_S;
+    queue->host_suspect_ns[check->host_key % SLOTS] =
+        queue->user_suspect_ns[check->user_key % SLOTS] =
+            rt_loop_now(queue->loop) + SUSPICION_S * RT_NS_PER_S;
+    miss_count(queue, check->host_key, number_of(check->digest));
 }
 
-rt_err password_queue_recall(struct password_queue *queue, struct password_check *check,
-                             const char *peer) {
-    const struct rt_bytes text = check->credentials;
-    const uint8_t *colon = memchr(text.data, ':', text.size);
-    const char *port = peer ? strrchr(peer, ':') : NULL;
-    struct rt_bytes host = rt_bytes_of(peer ? peer : "");
-    uint8_t digest[RT_SHA256_SIZE];
-    assert(colon);
-    if (port) host.size = (size_t)(port - peer);
-    check->user_slot =
-        slot_of_name(queue, RT_BYTES(text.data, (size_t)(colon - text.data)), digest);
-    check->host_slot = slot_of_name(queue, host, digest);
-    rt_hmac_sha256_of(RT_BYTES(digest, sizeof(digest)), text, check->digest);
-    return result_find(queue, check);
+// A password that is not remembered is a miss for its user at once: a client that knows that the
+// right one is remembered need not wait for the hash.
+rt_err password_queue_recall(struct password_queue *queue, struct password_check *check) {
+    const uint64_t pair_key = keys_make(queue, check);
+    digest_extend(check->digest, check->hash);
+    digest_extend(check->digest, check->password);
+    const rt_err err = result_find(queue, check);
+    if (err == RT_EAGAIN) miss_count(queue, pair_key, number_of(check->digest));
+    check->is_guess =
+        misses_too_often(queue, pair_key) || (err && misses_too_often(queue, check->host_key));
+    return err;
 }
 
 // THE ORDER
 
 static unsigned rank_of(const struct password_queue *queue, const struct password_check *check) {
     const uint64_t now_ns = rt_loop_now(queue->loop);
-    return (unsigned)(queue->host_suspect_ns[check->host_slot] > now_ns) +
-           (unsigned)(queue->user_suspect_ns[check->user_slot] > now_ns);
+    return (unsigned)(queue->host_suspect_ns[check->host_key % SLOTS] > now_ns) +
+           (unsigned)(queue->user_suspect_ns[check->user_key % SLOTS] > now_ns);
 }
 
 // Ends the checks at the front that need no hash any more, and moves checks down that have become
 // suspect.
 static void rank_settle(struct password_queue *queue, unsigned rank) {
+    const uint64_t wait_max_ns = (rank ? SUSPECT_WAIT_MAX_S : WAIT_MAX_S) * RT_NS_PER_S;
     while (!rt_list_is_empty(&queue->waiting[rank])) {
         struct password_check *check =
             rt_container_of(queue->waiting[rank].next, struct password_check, link);
         rt_err err = result_find(queue, check);
-        if (err == RT_EAGAIN &&
-            rt_loop_now(queue->loop) - check->began_ns > WAIT_MAX_S * RT_NS_PER_S)
+        if (err == RT_EAGAIN && rt_loop_now(queue->loop) - check->began_ns > wait_max_ns)
             err = RT_EBUSY;
         if (err == RT_EAGAIN && rank_of(queue, check) <= rank) return;
         rt_list_remove(&check->link);
@@ -108,16 +167,25 @@ static void last_rank_shed(struct password_queue *queue) {
     }
 }
 
+// The oldest and the newest take turns, so that a client does not wait for all of a crowd that came
+// just before it. Returns NULL if no check waits.
+static struct password_check *next_take(struct password_queue *queue) {
+    queue->takes_newest = !queue->takes_newest;
+    for (struct rt_list *waiting = queue->waiting; waiting < queue->waiting + RANKS; waiting++) {
+        if (rt_list_is_empty(waiting)) continue;
+        struct rt_list *node = queue->takes_newest ? waiting->prev : waiting->next;
+        rt_list_remove(node);
+        return rt_container_of(node, struct password_check, link);
+    }
+    return NULL;
+}
+
 // HASHING
 
 static void hash_run(struct rt_work *work) {
     struct password_queue *queue = rt_container_of(work, struct password_queue, work);
-    const struct broker_credentials credentials = {
-        .method = RT_BYTES_LITERAL("basic"), .data = rt_buf_bytes(&queue->text), .certificate = ""};
-    struct broker_identity identity;
-    struct rt_arena arena = {0};
-    queue->result = broker_auth_identify(queue->auth, &credentials, &arena, &identity, NULL);
-    rt_arena_fini(&arena);
+    queue->matches =
+        broker_hash_matches(rt_buf_bytes(&queue->hash), rt_buf_bytes(&queue->password));
 }
 
 static void on_hashed(struct rt_work *work);
@@ -127,12 +195,15 @@ static void hash_start(struct password_queue *queue, struct password_check *chec
     queue->is_hashing = true;
     queue->first = check;
     queue->hashed = *check;
-    rt_buf_append(&queue->text, check->credentials);
+    rt_buf_append(&queue->password, check->password);
+    if (check->hash.size) rt_buf_clear(&queue->hash);
+    rt_buf_append(&queue->hash, check->hash);
     rt_work_submit_detached(&queue->work, queue->loop, hash_run, on_hashed, "broker.password");
 }
 
 static void queue_free(struct password_queue *queue) {
     rt_defer(queue->loop, queue->closed);
+    rt_buf_fini(&queue->hash);
     rt_free(queue);
 }
 
@@ -140,18 +211,16 @@ static void queue_free(struct password_queue *queue) {
 static void on_hashed(struct rt_work *work) {
     struct password_queue *queue = rt_container_of(work, struct password_queue, work);
     struct password_check *check = queue->first;
+    const rt_err err = queue->matches && queue->hashed.hash.size ? RT_OK : RT_EACCESS;
     queue->first = NULL;
-    rt_buf_fini(&queue->text);
-    result_keep(queue, &queue->hashed, queue->result);
-    if (check) check->done(check, queue->result);
+    rt_buf_fini(&queue->password);
+    result_keep(queue, &queue->hashed, err);
+    if (check) check->done(check, err);
     for (unsigned rank = 0; rank < RANKS; rank++) rank_settle(queue, rank);
     last_rank_shed(queue);
     queue->is_hashing = false;
     if (queue->closed) return queue_free(queue);
-    for (unsigned rank = 0; rank < RANKS; rank++) {
-        struct rt_list *node = rt_list_pop_front(&queue->waiting[rank]);
-        if (node) return hash_start(queue, rt_container_of(node, struct password_check, link));
-    }
+    if ((check = next_take(queue))) hash_start(queue, check);
 }
 
 void password_queue_add(struct password_queue *queue, struct password_check *check) {
@@ -167,10 +236,10 @@ void password_queue_remove(struct password_queue *queue, struct password_check *
 
 // OPENING AND CLOSING
 
-struct password_queue *password_queue_open(struct rt_loop *loop, const struct broker_auth *auth) {
+struct password_queue *password_queue_open(struct rt_loop *loop) {
     struct password_queue *queue = RT_NEW(struct password_queue);
     queue->loop = loop;
-    queue->auth = auth;
+    rt_buf_append(&queue->hash, rt_bytes_of(first_decoy));
     rt_machine_entropy(rt_loop_machine(loop), queue->key, sizeof(queue->key));
     for (unsigned rank = 0; rank < RANKS; rank++) rt_list_init(&queue->waiting[rank]);
     return queue;

@@ -1,40 +1,43 @@
-// Hashes the passwords of one loop on another thread, one at a time.
+// Hashes the passwords of one loop on another thread, one at a time, and notices guessing.
 //
 // A storm of wrong passwords must not keep other clients out. So recent results are remembered for
-// each host, as keyed digests, and the same password of the same host is not hashed again. And a
-// password waits behind others if its host, or its user, has had a wrong one in the last minute.
+// each host, as keyed digests that include the hash, and the same password of the same host is not
+// hashed again. And a password waits behind others if its host, or its user, has had a wrong one in
+// the last minute. A name without a hash is treated like any other, and costs a hash too.
 //
 // Loop: that of the open. Private to broker/service/identity.
 #ifndef GEMINGA_BROKER_SERVICE_IDENTITY_PASSWORD_QUEUE_H
 #define GEMINGA_BROKER_SERVICE_IDENTITY_PASSWORD_QUEUE_H
 
-#include "broker/auth/passwords.h"
 #include "runtime/digest/sha256.h"
 #include "runtime/loop.h"
 
-struct broker_auth;
 struct password_queue;
 
-struct password_check {           // zeroed at first
-    struct rt_bytes credentials;  // "user:password"; borrowed until `done`
-    // RT_EACCESS: the password is wrong. RT_EBUSY: it has waited 5 s, or among too many suspects.
-    // May free the check.
+struct password_check {                    // zeroed at first
+    struct rt_bytes user, password, hash;  // borrowed until `done`; without a hash it is wrong
+    const char *peer;                      // may be NULL
+    // RT_EACCESS: the password is wrong. RT_EBUSY: it has waited too long, or among too many
+    // suspects. May free the check.
     void (*done)(struct password_check *check, rt_err err);
+    // The host is guessing. The result has to be held back even if the password is right, since a
+    // client that gets no prompt answer would know that it is wrong.
+    bool is_guess;
 
     struct rt_list link;  // private from here
     uint8_t digest[RT_SHA256_SIZE];
-    unsigned host_slot, user_slot;
-    uint64_t began_ns;
+    uint64_t host_key, user_key, began_ns;
 };
 
-struct password_queue *password_queue_open(struct rt_loop *loop, const struct broker_auth *auth);
+struct password_queue *password_queue_open(struct rt_loop *loop);
 // No check waits. `closed` is deferred when the thread has ended.
 void password_queue_close(struct password_queue *queue, struct rt_task *closed);
 
-// Returns RT_OK or RT_EACCESS if the result is known, otherwise RT_EAGAIN. `peer` may be NULL.
+// Returns RT_OK or RT_EACCESS if the result is known, otherwise RT_EAGAIN. Sets `is_guess`.
 RT_CHECK
-rt_err password_queue_recall(struct password_queue *queue, struct password_check *check,
-                             const char *peer);
+rt_err password_queue_recall(struct password_queue *queue, struct password_check *check);
+// Counts a result of SCRAM, for `user` and `peer`. Sets `is_guess`.
+void password_queue_note(struct password_queue *queue, struct password_check *check, bool is_right);
 // Follows RT_EAGAIN. `done` is called in a later turn.
 void password_queue_add(struct password_queue *queue, struct password_check *check);
 void password_queue_remove(struct password_queue *queue, struct password_check *check);

@@ -6,7 +6,6 @@
 #include "broker/service/identity.h"
 #include "broker/service/identity/grant_watch.h"
 #include "broker/service/identity/role_share.h"
-#include "broker/service/identity/scram.h"
 
 enum { ARENA_BYTES = 256 };
 
@@ -51,7 +50,7 @@ void broker_principal_set_role_lists(struct broker_principal *principal,
 static void on_expired(struct broker_expiry *expiry) {
     struct broker_principal *principal = rt_container_of(expiry, struct broker_principal, expiry);
     if (principal->attempt) return;
-    if (principal->can_renew && !principal->is_renewing) {
+    if (principal->can_renew && !principal->is_renewing && !expiry->is_revoked) {
         principal->is_renewing = true;
         return principal->lost(principal, BROKER_ACCESS_NEEDS_RENEWAL, NULL);
     }
@@ -68,6 +67,7 @@ struct broker_login_attempt {
     struct broker_login login;  // Of its texts, only `peer` and the original credentials are kept.
     struct broker_login_check *check;
     const char *proxy, *proxy_list;  // set once the credentials of a proxy were accepted
+    uint64_t proxy_password_id;
     struct rt_arena arena;
 };
 
@@ -79,6 +79,8 @@ static void identity_accept(const struct broker_login_attempt *attempt,
     if (!attempt->login.forgets_credentials)
         broker_principal_set_credentials(principal, identity->method, identity->data);
     broker_expiry_set(&principal->expiry, identity->expires_s, attempt->login.expires_promptly);
+    broker_expiry_watch(&principal->expiry, BROKER_EXPIRY_CLIENT, principal->role,
+                        identity->password_id);
 }
 
 static bool is_fixed_superuser(const struct broker_auth *auth, const char *role, const char *list) {
@@ -130,6 +132,8 @@ static rt_err login_accept(const struct broker_login_attempt *attempt,
     // A proxy that keeps its client's credentials to itself cannot pass on new ones.
     principal->can_renew =
         attempt->login.can_renew && (!attempt->proxy || broker_auth_checks_original(auth));
+    broker_expiry_watch(&principal->expiry, BROKER_EXPIRY_PROXY, attempt->proxy,
+                        attempt->proxy_password_id);
     identity_accept(attempt, identity);
     return RT_OK;
 }
@@ -148,8 +152,11 @@ static rt_err identity_take(struct broker_login_attempt *attempt,
         return login_accept(attempt, identity, why);
     attempt->proxy = rt_arena_optional_text(&attempt->arena, identity->role);
     attempt->proxy_list = rt_arena_optional_text(&attempt->arena, identity->role_list);
-    const struct broker_login original = {
-        .method = login->original_method, .data = login->original_data, .peer = login->peer};
+    attempt->proxy_password_id = identity->password_id;
+    const struct broker_login original = {.method = login->original_method,
+                                          .data = login->original_data,
+                                          .peer = login->peer,
+                                          .protocol = login->protocol};
     if (broker_auth_checks_original(attempt->principal->service->auth))
         return credentials_check(attempt, original, why);
     const struct broker_identity named = {.role =
@@ -220,17 +227,9 @@ rt_err broker_principal_login(struct broker_principal *principal, const struct b
 rt_err broker_principal_renew(struct broker_principal *principal, const struct broker_login *login,
                               struct rt_why *why) {
     assert(principal->is_known);
-    if (principal->has_expired) return rt_why_set(why, RT_EACCESS, "The credentials have expired");
+    if (principal->has_expired)
+        return rt_why_set(why, RT_EACCESS, "%s", broker_expiry_reason(&principal->expiry));
     return attempt_start(principal, login, why);
-}
-
-rt_err broker_principal_login_proven(struct broker_principal *principal, const char *role,
-                                     struct rt_why *why) {
-    if (principal->is_known && (principal->method.size || !is_same_text(role, principal->role)))
-        return rt_why_set(why, RT_EACCESS, "the first login had another role or method");
-    rt_err err = roles_check(principal->service->auth, &(struct broker_login){0}, role, NULL, why);
-    if (!err && !principal->is_known) broker_principal_assume(principal, role, NULL);
-    return err;
 }
 
 void broker_principal_assume(struct broker_principal *principal, const char *role,

@@ -1,15 +1,14 @@
 #include "broker/service/identity/scram.h"
 
+#include "broker/auth/auth.h"
+#include "broker/auth/known_users.h"
 #include "broker/service/identity/sasl.h"
 #include "runtime/digest/sha256.h"
 #include "runtime/text/base64.h"
 
-enum { MESSAGE_BYTES_MAX = 4096 };
+enum { MESSAGE_BYTES_MAX = 4096, NONCE_BYTES = 24 };
 
 #define TEXT(bytes) (int)(bytes).size, (const char *)(bytes).data
-
-const struct broker_scram_kind broker_scram_kinds[BROKER_SCRAM_KINDS] = {
-    {"SCRAM-SHA-256", "SHA-256", 32}, {"SCRAM-SHA-512", "SHA-512", 64}};
 
 static const char *base64_of(struct rt_arena *arena, struct rt_bytes bytes) {
     struct rt_buf text = {0};
@@ -38,18 +37,6 @@ static struct rt_bytes hmac_of(struct broker_scram *scram, struct rt_bytes key, 
     return RT_BYTES(digest, rt_hmac_of(scram->kind->digest, key, rt_bytes_of(text), digest));
 }
 
-json_t *broker_scram_verifier_new(const struct broker_scram_kind *kind, struct rt_bytes salt,
-                                  struct rt_bytes salted_password, int32_t iterations) {
-    struct broker_scram scram = {.kind = kind};
-    struct rt_bytes stored_key = digest_of(&scram, hmac_of(&scram, salted_password, "Client Key"));
-    struct rt_bytes server_key = hmac_of(&scram, salted_password, "Server Key");
-    json_t *verifier = json_pack("{ss ss ss si}", "salt", base64_of(&scram.arena, salt),
-                                 "storedKey", base64_of(&scram.arena, stored_key), "serverKey",
-                                 base64_of(&scram.arena, server_key), "iterations", iterations);
-    rt_arena_fini(&scram.arena);
-    return verifier;
-}
-
 static bool is_text(struct rt_bytes message) {
     return message.size && message.size <= MESSAGE_BYTES_MAX &&
            !memchr(message.data, 0, message.size);
@@ -71,24 +58,40 @@ bool broker_scram_read_first(struct broker_scram *scram, struct rt_bytes message
     return scram->nonce.size && name.size && broker_sasl_name_unescape(&scram->user, &scram->arena);
 }
 
-struct rt_bytes broker_scram_challenge(struct broker_scram *scram, const json_t *verifier,
-                                       struct rt_bytes nonce) {
+struct rt_bytes broker_scram_challenge(struct broker_scram *scram, struct rt_bytes hash,
+                                       struct rt_bytes decoy_salt, struct rt_bytes nonce) {
     struct rt_arena *arena = &scram->arena;
-    const char *salt = json_string_value(json_object_get(verifier, "salt"));
-    const char *stored_key = json_string_value(json_object_get(verifier, "storedKey"));
-    const char *server_key = json_string_value(json_object_get(verifier, "serverKey"));
-    int iterations = BROKER_SCRAM_ITERATIONS_MIN;
-    if (salt && stored_key && server_key) {
-        scram->stored_key = bytes_of_base64(arena, rt_bytes_of(stored_key));
-        scram->server_key = bytes_of_base64(arena, rt_bytes_of(server_key));
-        iterations = (int)json_integer_value(json_object_get(verifier, "iterations"));
-    } else {
-        salt = base64_of(arena, digest_of(scram, scram->user));
-    }
+    struct broker_scram_verifier verifier = broker_scram_verifier_of(hash);
+    if (verifier.kind != scram->kind)
+        verifier =
+            (struct broker_scram_verifier){.iterations = BROKER_SCRAM_ITERATIONS_MIN,
+                                           .salt = rt_bytes_of(base64_of(arena, decoy_salt))};
+    scram->stored_key = bytes_of_base64(arena, verifier.stored_key);
+    scram->server_key = bytes_of_base64(arena, verifier.server_key);
     scram->nonce = rt_bytes_of(rt_arena_print(arena, "%.*s%.*s", TEXT(scram->nonce), TEXT(nonce)));
-    scram->server_first = rt_bytes_of(
-        rt_arena_print(arena, "r=%.*s,s=%s,i=%d", TEXT(scram->nonce), salt, iterations));
+    scram->server_first =
+        rt_bytes_of(rt_arena_print(arena, "r=%.*s,s=%.*s,i=%u", TEXT(scram->nonce),
+                                   TEXT(verifier.salt), (unsigned)verifier.iterations));
     return scram->server_first;
+}
+
+struct rt_bytes broker_scram_challenge_user(struct broker_scram *scram,
+                                            const struct broker_auth *auth, struct rt_bytes name,
+                                            uint64_t *password_id) {
+    const struct broker_known_users *users = broker_auth_known_users(auth);
+    struct broker_known_password known;
+    uint8_t salt[BROKER_SCRAM_SALT_SIZE], random[NONCE_BYTES];
+    if (broker_known_password_find(users, name, scram->kind, &scram->arena, &known) ||
+        broker_known_users_decoy_salt(users, name, scram->kind, salt))
+        return (struct rt_bytes){0};
+    *password_id = known.id;
+    rt_machine_entropy(rt_loop_machine(rt_loop_current()), random, sizeof(random));
+    struct rt_buf nonce = {0};
+    rt_base64_encode_url(RT_BYTES(random, sizeof(random)), &nonce);
+    const struct rt_bytes message = broker_scram_challenge(
+        scram, known.hash, RT_BYTES(salt, sizeof(salt)), rt_buf_bytes(&nonce));
+    rt_buf_fini(&nonce);
+    return message;
 }
 
 // librdkafka before 2.6.1 puts its own nonce in front of the whole one again.

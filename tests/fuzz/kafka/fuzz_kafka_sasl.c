@@ -9,12 +9,14 @@
 
 static void scram_try(struct broker_scram *scram, struct rt_bytes first, struct rt_bytes last) {
     if (!broker_scram_read_first(scram, first)) return;
-    json_t *verifier = broker_scram_verifier_new(
-        scram->kind, rt_bytes_of("salt"), rt_bytes_of("secret"), BROKER_SCRAM_ITERATIONS_MIN);
-    struct rt_bytes challenge = broker_scram_challenge(scram, verifier, rt_bytes_of("def"));
+    struct rt_buf hash = {0};
+    broker_scram_hash_print(scram->kind, rt_bytes_of("salt"), rt_bytes_of("secret"),
+                            BROKER_SCRAM_ITERATIONS_MIN, &hash);
+    struct rt_bytes challenge = broker_scram_challenge(scram, rt_buf_bytes(&hash),
+                                                       rt_bytes_of("decoy"), rt_bytes_of("def"));
     struct rt_bytes signature = broker_scram_verify(scram, last);
     assert(challenge.size && !signature.size);
-    json_decref(verifier);
+    rt_buf_fini(&hash);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {

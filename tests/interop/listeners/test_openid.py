@@ -258,11 +258,13 @@ class Keys(OpenIdCase):
         server = self.start("openIDCacheRefreshAfterWriteSeconds=1")
         token = self.issuer.token("admin")
         self.settled(token)
-        for path, answer, reason in (("/keys", b" " * (1 << 20), "too long"), ("/keys", {"keys": []}, "has no key"),
+        for path, answer, reason in (("/keys", b" " * (1 << 20), "too long"), ("/keys", {"keys": [{}]}, "has no key"),
                                      (DISCOVERY, {"issuer": "https://other"}, "names another issuer")):
             self.issuer.answers = {path: answer}
             wait_until(reason, lambda reason=reason: reason in server.whole_log())
             self.assertEqual(server.status(token), 200)
+        self.issuer.answers = {"/keys": {"keys": []}}
+        wait_until("an empty list has withdrawn the key", lambda: server.status(token) == 401)
 
 
 class Kubernetes(OpenIdCase):

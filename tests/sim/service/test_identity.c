@@ -125,7 +125,7 @@ static void logins_try(struct broker_service *service) {
         rt_err err;
         const char *role, *method;
     } cases[] = {{{.user = admin, .password = wrong}, RT_EBUSY, "", ""},  // it needs a hash
-                 {{.user = app, .password = wrong}, RT_EACCESS, "", ""},
+                 {{.user = app, .password = wrong}, RT_EBUSY, "", ""},    // so does an unknown name
                  {{.user = admin, .password = token}, RT_OK, "app", "token"},
                  {{.password = token, .forgets_credentials = true}, RT_OK, "app", ""},
                  {{.password = {token.data, token.size - 2}}, RT_EACCESS, "", ""},

@@ -34,6 +34,14 @@ static bool is_usable_rsa(unsigned digits, const char *exponent) {
     return is_usable;
 }
 
+Test(broker_key_set, an_empty_list_withdraws_all_keys) {
+    struct key_set set;
+    cr_expect_eq(key_set_parse(&set, rt_bytes_of("{\"keys\":[]}"), &why), RT_OK);
+    cr_expect_eq(set.count, 0);
+    key_set_fini(&set);
+    cr_expect_eq(key_set_parse(&set, rt_bytes_of("{}"), &why), RT_EPROTO);
+}
+
 Test(broker_key_set, keys_that_cannot_sign_tokens_are_skipped) {
     static const char *const keys[] = {EC_KEY ",\"use\":\"enc\"",
                                        EC_KEY ",\"alg\":\"ECDH-ES\"",

@@ -299,6 +299,7 @@ static const char *const package_routes[] = {"GET " P,
                                              NULL};
 
 static const char *const known_routes[] = {
+    "GET /admin/v2/user-mirror",
     "GET /admin/v2/queue-figures",
     "* /admin/v2/functions/*",
     "* /admin/v2/worker/*",

@@ -16,18 +16,21 @@ static bool is_text(struct rt_bytes bytes, const char *text) {
 
 static bool exchange_succeeds(bool has_user, const char *nonce, struct rt_bytes last) {
     struct broker_scram scram = {.kind = &broker_scram_kinds[0]};
-    struct rt_buf salt = {0}, salted = {0};
+    struct rt_buf salt = {0}, salted = {0}, hash = {0};
     cr_assert_not(rt_base64_decode(rt_bytes_of("W22ZaJ0SNY7soEsUEjb6gQ=="), &salt));
     cr_assert_not(
         rt_base64_decode(rt_bytes_of("xKSVEDI6tPlSysH6mUQZOeeOp01r6B3fcJbodRPcYV0="), &salted));
-    json_t *verifier =
-        broker_scram_verifier_new(scram.kind, rt_buf_bytes(&salt), rt_buf_bytes(&salted), 4096);
+    if (has_user)
+        broker_scram_hash_print(scram.kind, rt_buf_bytes(&salt), rt_buf_bytes(&salted), 4096,
+                                &hash);
     cr_assert(broker_scram_read_first(&scram, rt_bytes_of("n,,n=user,r=" CLIENT_NONCE)));
-    cr_assert(broker_scram_challenge(&scram, has_user ? verifier : NULL, rt_bytes_of(nonce)).size);
+    cr_assert(
+        broker_scram_challenge(&scram, rt_buf_bytes(&hash), rt_buf_bytes(&salt), rt_bytes_of(nonce))
+            .size);
     struct rt_bytes signature = broker_scram_verify(&scram, last);
     cr_assert(!signature.size ||
               is_text(signature, "v=6rriTRBi23WpRR/wtup+mMhUZUn/dB5nLTJRsjl95G4="));
-    json_decref(verifier);
+    rt_buf_fini(&hash);
     rt_buf_fini(&salt);
     rt_buf_fini(&salted);
     rt_arena_fini(&scram.arena);

@@ -91,6 +91,7 @@ static const struct mechanism *mechanism_find(struct rt_bytes name) {
 
 static struct broker_login login_begin(struct amqp_conn *conn) {
     return (struct broker_login){.peer = rt_conn_peer(&conn->net.stream),
+                                 .protocol = "amqp",
                                  .expires_promptly = true,
                                  .forgets_credentials = true};
 }

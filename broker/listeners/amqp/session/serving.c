@@ -91,7 +91,9 @@ static void on_expired(struct broker_principal *principal, enum broker_access_lo
                        struct broker_grant *grant) {
     assert(loss == BROKER_ACCESS_EXPIRED && !grant);
     amqp_conn_fail(rt_container_of(principal, struct amqp_conn, principal), 0,
-                   PROTO_AMQP_CONNECTION_FORCED, "the token has expired");
+                   PROTO_AMQP_CONNECTION_FORCED, "%s",
+                   principal->expiry.is_revoked ? broker_expiry_reason(&principal->expiry)
+                                                : "the token has expired");
 }
 
 // THE END

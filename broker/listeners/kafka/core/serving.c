@@ -80,7 +80,9 @@ static void conn_log_in_without_sasl(struct kafka_conn *conn) {
     char name[COMMON_NAME_SIZE];
     struct rt_why why;
     bool is_certified = rt_conn_certified_name(&conn->net.stream, name, sizeof(name)) > 0;
-    const struct broker_login login = {.certificate = is_certified ? name : NULL};
+    const struct broker_login login = {.certificate = is_certified ? name : NULL,
+                                       .peer = rt_conn_peer(&conn->net.stream),
+                                       .protocol = "kafka"};
     if (!broker_principal_login(&conn->principal, &login, &why)) return kafka_conn_logged_in(conn);
     broker_listener_count(conn->server->listener, KAFKA_STATISTIC_FAILED_LOGINS, 1);
     kafka_conn_close(conn, why.text);
@@ -187,7 +189,7 @@ static void on_access_lost(struct broker_principal *principal, enum broker_acces
     (void)grant;
     kafka_conn_close(rt_container_of(principal, struct kafka_conn, principal),
                      loss == BROKER_ACCESS_REVOKED ? "a permission was revoked"
-                                                   : "the credentials have expired");
+                                                   : broker_expiry_reason(&principal->expiry));
 }
 
 static bool is_busy(const struct broker_net_conn *net) {

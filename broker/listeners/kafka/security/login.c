@@ -1,22 +1,18 @@
 #include "broker/listeners/kafka/security/login.h"
 
 #include "broker/listeners/kafka/core/names.h"
-#include "broker/listeners/kafka/security/managing.h"
 #include "broker/service/identity/sasl.h"
 #include "broker/service/identity/scram.h"
 #include "proto/kafka/errors.h"
 #include "proto/kafka/session.h"
-#include "runtime/text/base64.h"
 #include "runtime/text/comma_list.h"
 
-enum { NONCE_BYTES = 24, MS_PER_S = 1000 };
+enum { MS_PER_S = 1000 };
 
 // The first two are in the order of broker_scram_kinds.
 enum mechanism { SCRAM_SHA_256, SCRAM_SHA_512, PLAIN, OAUTHBEARER, MECHANISMS };
 static const char *const mechanism_names[MECHANISMS] = {"SCRAM-SHA-256", "SCRAM-SHA-512", "PLAIN",
                                                         "OAUTHBEARER"};
-
-static const char wrong_password[] = "Invalid username or password";
 
 // One login, from SaslHandshake to its result.
 struct login {
@@ -27,8 +23,9 @@ struct login {
     struct rt_bytes space;  // "tenant/namespace"; empty: the listener's
     struct rt_bytes user;
     struct broker_scram scram;
-    struct broker_manage_request reading;  // of the SCRAM user
-    bool is_waiting;                       // for that user, or for the check of the secret
+    uint64_t password_id;       // of the user's hash for SCRAM
+    struct rt_bytes signature;  // the last message of SCRAM
+    bool is_waiting;            // for the check of the secret
 };
 
 // MECHANISMS
@@ -151,7 +148,20 @@ static void on_secret_checked(struct broker_principal *principal, rt_err err, co
         rt_container_of(principal, struct kafka_conn, principal)->states[KAFKA_SECURITY];
     if (err == RT_EACCESS || err == RT_EREFUSED) return login_refuse(login, why);
     if (err) return login_abandon(login, why);
-    login_accept(login, RT_BYTES_LITERAL(""));
+    login_accept(login, login->signature.size ? login->signature : RT_BYTES_LITERAL(""));
+}
+
+static void principal_log_in(struct login *login, struct broker_login *given) {
+    struct broker_principal *principal = &login->conn->principal;
+    struct rt_why why = {{0}};
+    given->peer = rt_conn_peer(&login->conn->net.stream);
+    given->protocol = "kafka";
+    given->done = on_secret_checked;
+    rt_err err = principal->is_known ? broker_principal_renew(principal, given, &why)
+                                     : broker_principal_login(principal, given, &why);
+    if (err != RT_EAGAIN) return on_secret_checked(principal, err, why.text);
+    login->is_waiting = true;
+    if (login->request) login->request->hurry = on_secret_hurried;
 }
 
 static bool secret_read(struct login *login, struct rt_bytes message, struct broker_login *given) {
@@ -166,76 +176,31 @@ static bool secret_read(struct login *login, struct rt_bytes message, struct bro
 }
 
 static void secret_check(struct login *login, struct rt_bytes message) {
-    struct broker_principal *principal = &login->conn->principal;
-    struct broker_login given = {.peer = rt_conn_peer(&login->conn->net.stream),
-                                 .done = on_secret_checked};
-    struct rt_why why = {{0}};
+    struct broker_login given = {0};
     if (!secret_read(login, message, &given))
         return login_refuse(login, "the message of SASL is malformed");
-    if (!namespace_enter(login)) return;
-    rt_err err = principal->is_known ? broker_principal_renew(principal, &given, &why)
-                                     : broker_principal_login(principal, &given, &why);
-    if (err != RT_EAGAIN) return on_secret_checked(principal, err, why.text);
-    login->is_waiting = true;
-    if (login->request) login->request->hurry = on_secret_hurried;
+    if (namespace_enter(login)) principal_log_in(login, &given);
 }
 
 // SCRAM
 
-static void scram_challenge_send(struct login *login, const json_t *users) {
-    struct rt_bytes name = login->user;
-    const json_t *user = json_object_getn(users, (const char *)name.data, name.size);
-    const json_t *verifier = json_object_get(user, login->scram.kind->mechanism);
-    uint8_t random[NONCE_BYTES];
-    struct rt_buf nonce = {0};
-    rt_machine_entropy(rt_loop_machine(login->conn->server->loop), random, sizeof(random));
-    rt_base64_encode_url(RT_BYTES(random, sizeof(random)), &nonce);
-    login_reply(login, broker_scram_challenge(&login->scram, verifier, rt_buf_bytes(&nonce)), 0);
-    rt_buf_fini(&nonce);
-}
-
-static void on_user_read(struct broker_manage_request *reading) {
-    struct login *login = rt_container_of(reading, struct login, reading);
-    struct kafka_conn *conn = login->conn;
-    bool goes_on = !reading->result.error && !conn->is_closed;
-    login->is_waiting = false;
-    if (goes_on) scram_challenge_send(login, reading->result.value);
-    broker_manage_fini(reading);
-    if (!goes_on) login_abandon(login, "the users of SCRAM cannot be read now");
-    kafka_conn_unref(conn);
-}
-
 static void scram_begin(struct login *login, struct rt_bytes message) {
-    const struct kafka_server *server = login->conn->server;
-    struct broker_principal broker;
     login->scram.kind = &broker_scram_kinds[login->mechanism];
     if (!broker_scram_read_first(&login->scram, message))
         return login_refuse(login, "the first message of SCRAM is malformed");
     name_split(login, login->scram.user);
-    if (!kafka_security_name_is_valid(login->user)) return login_refuse(login, wrong_password);
     if (!namespace_enter(login)) return;
-    login->is_waiting = true;
-    login->reading =
-        (struct broker_manage_request){.action = BROKER_MANAGE_READ_USERS,
-                                       .tenant = server->settings->tenant,
-                                       .space = server->settings->space,
-                                       .value = json_pack("[o]", broker_json_text(login->user)),
-                                       .done = on_user_read};
-    kafka_conn_ref(login->conn);
-    broker_principal_init(&broker, server->service, NULL);
-    broker_principal_assume_broker(&broker);
-    broker_manage_start(&login->reading, &broker);
-    broker_principal_fini(&broker);
+    const struct rt_bytes challenge = broker_scram_challenge_user(
+        &login->scram, login->conn->server->service->auth, login->user, &login->password_id);
+    if (!challenge.size) return login_abandon(login, "the users cannot be read now");
+    login_reply(login, challenge, 0);
 }
 
 static void scram_finish(struct login *login, struct rt_bytes message) {
-    struct broker_principal *principal = &login->conn->principal;
-    struct rt_bytes signature = broker_scram_verify(&login->scram, message);
-    const char *role = rt_arena_text(&login->arena, login->user);
-    struct rt_why why;
-    if (!signature.size) return login_refuse(login, wrong_password);
-    if (broker_principal_login_proven(principal, role, &why)) return login_refuse(login, why.text);
-    login_accept(login, signature);
+    struct broker_login given = {.user = login->user, .scram = login->scram.kind->mechanism};
+    login->signature = broker_scram_verify(&login->scram, message);
+    if (login->signature.size) given.proven_password_id = login->password_id;
+    principal_log_in(login, &given);
 }
 
 // REQUESTS
@@ -291,8 +256,7 @@ void kafka_sasl_handshake_handle(struct kafka_request *request) {
     kafka_request_answer(request);
 }
 
-// A login that reads its user is freed when the read has ended.
 void kafka_login_forget(struct kafka_conn *conn) {
     struct login *login = conn->states[KAFKA_SECURITY];
-    if (login && !(login->is_waiting && login->scram.kind)) login_free(login);
+    if (login) login_free(login);
 }

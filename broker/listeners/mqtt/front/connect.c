@@ -158,7 +158,8 @@ void mqtt_connect_answered(void *owner, const struct mqtt_connected *connected) 
 void mqtt_connect_expired(struct broker_expiry *expiry) {
     struct mqtt_conn *conn = rt_container_of(expiry, struct mqtt_conn, expiry);
     if (conn->state == MQTT_CONN_OPEN && !conn->login)
-        mqtt_conn_end(conn, PROTO_MQTT_NOT_AUTHORIZED, "the token has expired");
+        mqtt_conn_end(conn, PROTO_MQTT_NOT_AUTHORIZED,
+                      expiry->is_revoked ? broker_expiry_reason(expiry) : "the token has expired");
 }
 
 static uint8_t login_refusal(const struct mqtt_conn *conn, rt_err err) {
@@ -192,6 +193,7 @@ static void on_login(void *owner, rt_err err, const struct broker_identity *iden
     conn->login = NULL;
     if (err) return mqtt_conn_end(conn, login_refusal(conn, err), why);
     broker_expiry_set(&conn->expiry, identity->expires_s, true);
+    broker_expiry_watch(&conn->expiry, BROKER_EXPIRY_CLIENT, identity->role, identity->password_id);
     if (conn->state == MQTT_CONN_AWAITS_LOGIN) return session_open(conn, identity);
     if (conn->state == MQTT_CONN_OPEN) renewal_accept(conn, identity);
 }
@@ -204,6 +206,7 @@ static void login_start(struct mqtt_conn *conn, const struct proto_mqtt_packet *
         .user = packet->connect.user,
         .password = packet->connect.password,
         .peer = rt_conn_peer(&conn->net.stream),
+        .protocol = "mqtt",
         .certificate = rt_conn_certified_name(&conn->net.stream, name, sizeof(name)) ? name : NULL};
     conn->login = broker_login_check_start(conn->front->server->logins, &login, conn, on_login);
 }

@@ -1,0 +1,169 @@
+#include "broker/auth/known_users.h"
+
+#include <assert.h>
+#include <string.h>
+
+#include "broker/auth/password_file.h"
+#include "broker/auth/user.h"
+#include "runtime/digest/sha256.h"
+
+enum { POLL_MS = 200, WATCHES_A_TURN = 1024 };
+
+// The watches of one loop. After a change of the users, a sweep looks at each of them.
+struct watches {
+    const struct broker_known_users *users;
+    struct rt_list swept, unswept;
+    size_t count;
+    uint64_t generation;    // of the users at the start of the last sweep
+    struct rt_timer timer;  // runs while there are watches
+};
+
+struct broker_known_users {
+    const struct broker_password_file *file;
+    const struct broker_tables *tables;
+    unsigned loop_count;
+    struct watches loops[];
+};
+
+struct broker_user_watch {
+    struct rt_list link;
+    struct watches *all;
+    void (*lost)(void *owner);
+    void *owner;
+    uint64_t password_id;
+    bool was_superuser;
+    char name[];
+};
+
+// PASSWORDS
+
+static bool line_find(const struct broker_known_users *users, struct rt_bytes name,
+                      struct rt_bytes *hash, uint64_t *id) {
+    return broker_passwords_find(broker_password_file_users(users->file, NULL), name, hash, id);
+}
+
+rt_err broker_known_password_find(const struct broker_known_users *users, struct rt_bytes name,
+                                  const struct broker_scram_kind *scram, struct rt_arena *arena,
+                                  struct broker_known_password *found) {
+    const struct broker_user *user = NULL;
+    json_t *password = NULL;
+    struct rt_bytes hash = {0};
+    *found = (struct broker_known_password){0};
+    found->has_user = line_find(users, name, &hash, &found->id);
+    if (!found->has_user || (scram && broker_scram_verifier_of(hash).kind != scram)) {
+        rt_err err = broker_user_find(users->tables, name, &user, &password);
+        if (err && err != RT_ENOTFOUND) return RT_EUNREACHABLE;
+        found->has_user |= !err;
+        found->id = broker_password_id(password);
+        hash = scram ? broker_password_scram(password, scram) : broker_password_hash(password);
+    }
+    found->hash = rt_arena_copy(arena, hash);
+    json_decref(password);
+    return RT_OK;
+}
+
+bool broker_known_password_is_outdated(const struct broker_known_users *users, struct rt_bytes name,
+                                       uint64_t id) {
+    const struct broker_user *user = NULL;
+    struct rt_bytes hash;
+    uint64_t line_id = 0;
+    if (line_find(users, name, &hash, &line_id) && line_id == id) return false;
+    rt_err err = broker_user_find(users->tables, name, &user, NULL);
+    return err ? err == RT_ENOTFOUND || line_id : user->password_id != id;
+}
+
+rt_err broker_known_users_decoy_salt(const struct broker_known_users *users, struct rt_bytes name,
+                                     const struct broker_scram_kind *scram,
+                                     uint8_t salt[BROKER_SCRAM_SALT_SIZE]) {
+    const struct rt_bytes secret = broker_tables_secret(users->tables);
+    uint8_t random[RT_DIGEST_SIZE_MAX] = {0};
+    if (!secret.size || rt_hmac_of(scram->digest, secret, name, random) < BROKER_SCRAM_SALT_SIZE)
+        return RT_EUNREACHABLE;
+    broker_scram_salt_make(random, salt);
+    return RT_OK;
+}
+
+// WATCHES
+
+static bool watch_is_lost(struct broker_user_watch *watch) {
+    const struct broker_known_users *users = watch->all->users;
+    const struct rt_bytes name = rt_bytes_of(watch->name);
+    const struct broker_user *user = NULL;
+    const bool was_superuser = watch->was_superuser;
+    rt_err err = broker_user_find(users->tables, name, &user, NULL);
+    if (!err || err == RT_ENOTFOUND) watch->was_superuser = !err && user->is_superuser;
+    return (was_superuser && !watch->was_superuser) ||
+           (watch->password_id &&
+            broker_known_password_is_outdated(users, name, watch->password_id));
+}
+
+static void sweep_run(struct rt_timer *timer) {
+    struct watches *all = rt_container_of(timer, struct watches, timer);
+    uint64_t generation = 0;
+    (void)broker_password_file_users(all->users->file, &generation);
+    generation += *broker_tables_generation(all->users->tables);
+    if (generation != all->generation && rt_list_is_empty(&all->unswept)) {
+        all->generation = generation;
+        rt_list_splice(&all->unswept, &all->swept);
+    }
+    for (unsigned i = 0; i < WATCHES_A_TURN && !rt_list_is_empty(&all->unswept); i++) {
+        struct broker_user_watch *watch =
+            rt_container_of(rt_list_pop_front(&all->unswept), struct broker_user_watch, link);
+        if (watch_is_lost(watch))
+            watch->lost(watch->owner);
+        else
+            rt_list_push_back(&all->swept, &watch->link);
+    }
+    rt_timer_after(timer, rt_list_is_empty(&all->unswept) ? POLL_MS * RT_NS_PER_MS : 0);
+}
+
+struct broker_user_watch *broker_user_watch_start(struct broker_known_users *users,
+                                                  const char *name, uint64_t password_id,
+                                                  void (*lost)(void *owner), void *owner) {
+    struct rt_loop *loop = rt_loop_current();
+    struct watches *all = &users->loops[rt_loop_index(loop)];
+    struct broker_user_watch *watch = rt_alloc(sizeof(*watch) + strlen(name) + 1);
+    *watch = (struct broker_user_watch){
+        .all = all, .lost = lost, .owner = owner, .password_id = password_id};
+    memcpy(watch->name, name, strlen(name) + 1);
+    // The password may have changed since it was checked, and the sweep for that may be over.
+    rt_list_push_back(watch_is_lost(watch) ? &all->unswept : &all->swept, &watch->link);
+    if (all->count++) return watch;
+    rt_timer_init(&all->timer, loop, sweep_run, "broker.user_watches");
+    rt_timer_after(&all->timer, POLL_MS * RT_NS_PER_MS);
+    return watch;
+}
+
+void broker_user_watch_renew(struct broker_user_watch *watch, uint64_t password_id) {
+    watch->password_id = password_id;
+}
+
+void broker_user_watch_end(struct broker_user_watch *watch) {
+    if (!watch) return;
+    rt_list_remove(&watch->link);
+    if (!--watch->all->count) rt_timer_cancel(&watch->all->timer);
+    rt_free(watch);
+}
+
+// CREATION AND END
+
+struct broker_known_users *broker_known_users_new(unsigned loop_count,
+                                                  const struct broker_password_file *file,
+                                                  const struct broker_tables *tables) {
+    struct broker_known_users *users =
+        rt_alloc_zero(1, sizeof(*users) + loop_count * sizeof(users->loops[0]));
+    users->file = file;
+    users->tables = tables;
+    users->loop_count = loop_count;
+    for (unsigned i = 0; i < loop_count; i++) {
+        users->loops[i].users = users;
+        rt_list_init(&users->loops[i].swept);
+        rt_list_init(&users->loops[i].unswept);
+    }
+    return users;
+}
+
+void broker_known_users_free(struct broker_known_users *users) {
+    for (unsigned i = 0; users && i < users->loop_count; i++) assert(!users->loops[i].count);
+    rt_free(users);
+}

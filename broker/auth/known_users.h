@@ -1,0 +1,55 @@
+// The users that log in by password: those of basicAuthConf and those of the cluster's table. The
+// file has the first word: a name in it is checked against its line alone. SCRAM is the exception,
+// since few lines can serve it.
+//
+// Loop: any of the machine's. A watch stays on the loop that started it.
+#ifndef GEMINGA_BROKER_AUTH_KNOWN_USERS_H
+#define GEMINGA_BROKER_AUTH_KNOWN_USERS_H
+
+#include "broker/auth/hashes.h"
+#include "runtime/arena.h"
+
+struct broker_known_users;
+struct broker_password_file;
+struct broker_tables;
+struct broker_user_watch;
+
+// The file and the tables are borrowed.
+struct broker_known_users *broker_known_users_new(unsigned loop_count,
+                                                  const struct broker_password_file *file,
+                                                  const struct broker_tables *tables);
+void broker_known_users_free(struct broker_known_users *users);  // No watch is left.
+
+struct broker_known_password {
+    bool has_user;
+    struct rt_bytes hash;  // in the caller's arena; empty: no password of this user can be right
+    uint64_t id;
+};
+// `scram` is NULL for a password that is sent in clear. An unknown name is no error.
+// RT_EUNREACHABLE: the table cannot be read, so nothing is known.
+RT_CHECK
+rt_err broker_known_password_find(const struct broker_known_users *users, struct rt_bytes name,
+                                  const struct broker_scram_kind *scram, struct rt_arena *arena,
+                                  struct broker_known_password *password);
+// Whether the user is gone or has another password. False if that is not known.
+bool broker_known_password_is_outdated(const struct broker_known_users *users, struct rt_bytes name,
+                                       uint64_t id);
+// Makes the salt that SCRAM shows for a name without a hash. It is the same on all brokers, and no
+// client can tell it from a real one. RT_EUNREACHABLE: the cluster's secret is not known yet.
+RT_CHECK
+rt_err broker_known_users_decoy_salt(const struct broker_known_users *users, struct rt_bytes name,
+                                     const struct broker_scram_kind *scram,
+                                     uint8_t salt[BROKER_SCRAM_SALT_SIZE]);
+
+// WATCHES of the users of open connections
+
+// `lost` is called once, in a later turn, when the password is outdated (0: none was used) or the
+// user stops being a superuser. It must not start or end a watch. `name` is copied.
+struct broker_user_watch *broker_user_watch_start(struct broker_known_users *users,
+                                                  const char *name, uint64_t password_id,
+                                                  void (*lost)(void *owner), void *owner);
+// The client has logged in again, with a password that is current.
+void broker_user_watch_renew(struct broker_user_watch *watch, uint64_t password_id);
+void broker_user_watch_end(struct broker_user_watch *watch);  // also after `lost`; may be NULL
+
+#endif

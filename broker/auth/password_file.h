@@ -1,0 +1,29 @@
+// The users of basicAuthConf on all loops. A file is read again each second, by its path, so it
+// may be replaced in any way. New content counts when two reads in a row agree and all its lines
+// are valid.
+//
+// Loop: the first, except for broker_password_file_users.
+#ifndef GEMINGA_BROKER_AUTH_PASSWORD_FILE_H
+#define GEMINGA_BROKER_AUTH_PASSWORD_FILE_H
+
+#include "broker/auth/passwords.h"
+#include "runtime/loop.h"
+
+struct broker_password_file;
+
+// Blocks. `given` has the forms of broker_key_read, and is borrowed; "": there are no users.
+RT_CHECK
+rt_err broker_password_file_open(struct rt_machine *machine, const char *given,
+                                 struct broker_password_file **file, struct rt_why *why);
+void broker_password_file_start(struct broker_password_file *file);
+// Returns a task that ends the reading, and then defers `stopped`.
+struct rt_task *broker_password_file_stopper(struct broker_password_file *file,
+                                             struct rt_task *stopped);
+void broker_password_file_close(struct broker_password_file *file);  // may be NULL
+
+// The users are valid until the caller returns to its loop, and may be NULL. `generation` may be
+// NULL; it gets a number that grows with each change.
+const struct broker_passwords *broker_password_file_users(const struct broker_password_file *file,
+                                                          uint64_t *generation);
+
+#endif
