@@ -79,6 +79,7 @@ rt_err broker_rabbitmq_compile(struct rt_bytes principal,
             broker_rabbitmq_free(permission);
             return rt_why_prefix(why, RT_EINVAL, "the pattern '%s'", names[right]);
         }
+        permission->compiled_bytes += rt_search_size(search);
         if (permission->is_of_topics &&
             memmem(expression.data, expression.size, VHOST_VARIABLE, strlen(VHOST_VARIABLE)))
             rt_search_free(search);

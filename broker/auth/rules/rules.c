@@ -8,6 +8,8 @@
 
 #define COUNT(array) (sizeof(array) / sizeof((array)[0]))
 
+enum { COMPILED_BYTES_MAX = 8 << 20 };  // of one principal
+
 // WORDS
 
 static const char *const kinds[BROKER_RULE_KINDS] = {"kafka", "rabbitmq", "mosquitto"};
@@ -229,11 +231,16 @@ static rt_err list_parse(struct broker_rules *rules, enum broker_rule_kind kind,
     struct broker_rule_list *list = &rules->of[kind];
     if (!json_array_size(items)) return RT_OK;
     list->items = rt_arena_zero(arena, json_array_size(items), sizeof(*list->items));
-    for (; list->count < json_array_size(items); list->count++) {
+    while (list->count < json_array_size(items)) {
         struct broker_rule *rule = &list->items[list->count];
         rt_err err = rule_read(kind, json_array_get(items, list->count), rule, why);
         if (!err) err = rule_complete(rt_bytes_of(rules->principal), rule, arena, why);
         if (err) return err;
+        list->count++;
+        if (kind == BROKER_RULE_RABBITMQ) rules->outside_bytes += rule->permission.compiled_bytes;
+        if (rules->outside_bytes > COMPILED_BYTES_MAX)
+            return rt_why_set(why, RT_ETOOBIG,
+                              "The patterns of the principal take too much memory");
         rules->denies_topics |=
             kind == BROKER_RULE_KAFKA && rule->acl.denies && rule->acl.resource == BROKER_ON_TOPIC;
     }

@@ -52,6 +52,7 @@ struct broker_rabbitmq_permission {
     bool is_of_topics;
     struct rt_bytes exchange, configure, write, read;
     struct broker_rabbitmq_expressions *compiled;  // by the parser; see rabbitmq.h
+    size_t compiled_bytes;
 };
 
 enum broker_mosquitto_access {
@@ -82,7 +83,8 @@ struct broker_rules {
         struct broker_rule *items;  // in the order of the JSON form
         size_t count;
     } of[BROKER_RULE_KINDS];
-    bool denies_topics;  // it has an ACL that denies something on a topic
+    size_t outside_bytes;  // of its memory outside the arena
+    bool denies_topics;    // it has an ACL that denies something on a topic
 };
 
 // RT_EINVAL, RT_ETOOBIG: `why` is for the client. The result lies in `arena`.
