@@ -53,7 +53,12 @@ static void rules_release(void *value) {
     broker_rules_release(value);
 }
 
-static const struct broker_table_form rules_form = {rules_parse, rules_release};
+static size_t rules_outside_bytes(const void *value) {
+    return ((const struct broker_rules *)value)->outside_bytes;
+}
+
+static const struct broker_table_form rules_form = {rules_parse, rules_release,
+                                                    rules_outside_bytes};
 static const struct broker_table_form *const forms[BROKER_TABLE_KINDS] = {
     [BROKER_TABLE_USERS] = &broker_user_form, [BROKER_TABLE_RULES] = &rules_form};
 

@@ -9,7 +9,7 @@ gem_library(gem_broker_admin
         cluster/heartbeat.c cluster/isolation.c cluster/load_reports.c cluster/metadata_servers.c
         cluster/damage.c cluster/damage_watch.c cluster/metadata_survey.c cluster/reachability.c
         cluster/amqp.c cluster/kafka.c cluster/listener_call.c
-        cluster/mqtt.c cluster/offload_scan.c cluster/resource_groups.c
+        cluster/mqtt.c cluster/offload_scan.c cluster/resource_groups.c cluster/users.c
         functions/multipart.c functions/package_call.c functions/package_download.c
         functions/package_metadata.c functions/package_store.c functions/package_upload.c
         functions/packages.c functions/workers.c

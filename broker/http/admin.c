@@ -10,6 +10,7 @@
 #include "broker/http/cluster/damage_watch.h"
 #include "broker/http/cluster/kafka.h"
 #include "broker/http/cluster/reachability.h"
+#include "broker/http/cluster/users.h"
 #include "broker/http/metrics/telemetry.h"
 #include "broker/http/stats/rate_history.h"
 #include "runtime/http/http_origin.h"
@@ -47,7 +48,7 @@ static const struct admin_table *const tables[] = {&admin_plain,          &admin
                                                    &admin_mqtt,           &admin_amqp,
                                                    &admin_message_search, &admin_kafka,
                                                    &admin_rate_history,   &admin_damage,
-                                                   &admin_reachability};
+                                                   &admin_reachability,   &admin_users};
 enum { TABLES = sizeof(tables) / sizeof(tables[0]) };
 
 const struct admin_table *const *admin_tables(size_t *count) {

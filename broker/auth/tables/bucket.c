@@ -86,10 +86,15 @@ static void entry_add(struct bucket *bucket, const char *key, const json_t *json
     added->entry.key = rt_bytes_of(rt_arena_text(&bucket->arena, rt_bytes_of(key)));
     added->entry.text = rt_arena_copy(&bucket->arena, rt_buf_bytes(scratch));
     added->is_former = is_former;
-    added->is_damaged =
-        !json_is_object(json) ||
-        (bucket->form && bucket->form->parse(added->entry.key, json, &bucket->arena, &value, &why));
+    const struct broker_table_form *form = bucket->form;
+    size_t before = bucket->arena.used_bytes;
+    added->is_damaged = !json_is_object(json) ||
+                        (form && form->parse(added->entry.key, json, &bucket->arena, &value, &why));
+    size_t parsed_bytes = bucket->arena.used_bytes - before;
     if (!added->is_damaged) added->entry.value = value;
+    if (added->entry.value && form->release) parsed_bytes += form->outside_bytes(value);
+    added->bytes = bucket_entry_bytes(added->entry.key, scratch->size, parsed_bytes);
+    bucket->bytes += added->bytes;
 }
 
 static int entry_compare(const void *a, const void *b) {

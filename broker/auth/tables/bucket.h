@@ -17,6 +17,7 @@ enum {
 
 struct bucket_entry {
     struct broker_entry entry;
+    size_t bytes;  // bucket_entry_bytes
     bool is_damaged;
     bool is_former;  // a user below TABLES_FORMER_USERS_PATH, which the record does not have
 };
@@ -28,6 +29,7 @@ struct bucket {
     bool is_damaged;  // then it has no entries
     uint64_t digest;  // of all that it was made from; the same on all brokers
     struct rt_arena arena;
+    size_t bytes;  // of its entries
 
     // Only the first loop uses the other members.
     int32_t version;  // of the record; -1: there is none
@@ -57,6 +59,11 @@ struct bucket *bucket_parse(enum broker_table_kind kind, unsigned number,
                             json_t *formers);
 void bucket_free(struct bucket *bucket);  // accepts NULL
 
+// The memory of an entry; 0 without a text.
+static inline size_t bucket_entry_bytes(struct rt_bytes key, size_t text_size,
+                                        size_t parsed_bytes) {
+    return text_size ? sizeof(struct bucket_entry) + key.size + text_size + parsed_bytes : 0;
+}
 // Returns the index of the first entry whose key is not less than `key`.
 size_t bucket_search(const struct bucket *bucket, struct rt_bytes key);
 // Returns NULL if there is no such entry. `bucket` may be NULL.

@@ -81,7 +81,7 @@ static void bucket_charge(const struct broker_tables *tables, struct rt_bytes sp
                           struct bucket *bucket) {
     struct rt_account *account;
     struct rt_budget *budget = tables_budget(tables, space, &account);
-    rt_charge_set(&bucket->charge, budget, sizeof(*bucket) + bucket->arena.used_bytes);
+    rt_charge_set(&bucket->charge, budget, sizeof(*bucket) + bucket->bytes);
     rt_account_drop(account);
 }
 

@@ -15,7 +15,9 @@ enum {
     TRIES_MAX = 100,
     CHECK_S = 5,
     SILENT_CHECKS_MAX = 6,  // without progress, while the metadata service is connected
-    TENANT_MIB_MAX = 128
+    TENANT_MIB_MAX = 128,
+    // A bucket is merged in one turn, and each item parses and prints the whole value of its key.
+    MERGED_BYTES_MAX = 2 << 20
 };
 
 // An item, in the order of buckets and keys.
@@ -121,6 +123,8 @@ struct merging {
     const struct bucket *bucket;  // NULL: empty
     size_t size;                  // of its record so far
     struct rt_buf text;           // the value of the current key; empty: none
+    size_t taken;                 // the memory of this value
+    size_t merged_bytes;
     struct rt_buf record;
     bool has_changed;
 };
@@ -137,29 +141,32 @@ static rt_err value_check(const struct table_editor *self, struct rt_bytes key, 
     void *parsed = NULL;
     if (!json_is_object(value)) return rt_why_set(why, RT_EINVAL, "The value is no object");
     if (!form) return RT_OK;
-    rt_err err = form->parse(rt_bytes_of(rt_arena_text(&arena, key)), value, &arena, &parsed, why);
-    if (!err && form->release) form->release(parsed);
+    rt_err err = form->parse(key, value, &arena, &parsed, why);
     *bytes = arena.used_bytes;
+    if (!err && form->release) {
+        *bytes += form->outside_bytes(parsed);
+        form->release(parsed);
+    }
     rt_arena_fini(&arena);
     return err;
 }
 
-// What does not grow is always admitted.
-static rt_err size_admit(struct merging *merging, struct rt_bytes key, size_t new_size,
-                         size_t parsed_bytes, struct rt_why *why) {
+// `taken` is the memory of the new value.
+static rt_err size_admit(struct merging *merging, struct rt_bytes key, size_t text_size,
+                         size_t taken, struct rt_why *why) {
     struct table_editor *self = merging->editor;
-    size_t old = stored_size(key, merging->text.size), new = stored_size(key, new_size);
-    if (new > old) {
-        size_t bytes = (new - old) + parsed_bytes * (new - old) / new;
-        if (new_size > BROKER_TABLE_VALUE_BYTES_MAX || merging->size + new - old > BUCKET_BYTES_MAX)
-            return rt_why_set(why, RT_ETOOBIG, "The entry or its record would be too large");
-        if (bytes > self->room)
-            return rt_why_set(why, RT_ETOOBIG, "%s",
-                              self->edit->space.size
-                                  ? "The rules and quotas of the tenant have no more memory"
-                                  : "The broker has no more memory");
-        self->room -= bytes;
-    }
+    size_t old = stored_size(key, merging->text.size), new = stored_size(key, text_size);
+    size_t growth = taken > merging->taken ? taken - merging->taken : 0;
+    if (new > old &&
+        (text_size > BROKER_TABLE_VALUE_BYTES_MAX || merging->size + new - old > BUCKET_BYTES_MAX))
+        return rt_why_set(why, RT_ETOOBIG, "The entry or its record would be too large");
+    if (growth > self->room)
+        return rt_why_set(why, RT_ETOOBIG, "%s",
+                          self->edit->space.size
+                              ? "The rules and quotas of the tenant have no more memory"
+                              : "The broker has no more memory");
+    self->room -= growth;
+    merging->taken = taken;
     merging->size = merging->size + new - old;
     return RT_OK;
 }
@@ -170,6 +177,9 @@ static rt_err item_merge(struct merging *merging, const struct place *place, str
     struct broker_table_edit *edit = merging->editor->edit;
     json_t *value = NULL;
     size_t parsed_bytes = 0;
+    merging->merged_bytes += merging->text.size;
+    if (merging->merged_bytes > MERGED_BYTES_MAX)
+        return rt_why_set(why, RT_ETOOBIG, "The request has too many edits of one name; join them");
     rt_err err = broker_json_parse(rt_buf_bytes(&merging->text), &value, why);
     if (merging->text.size && !json_is_object(value)) {
         json_decref(value);
@@ -179,7 +189,9 @@ static rt_err item_merge(struct merging *merging, const struct place *place, str
     if (!err && value) err = value_check(merging->editor, place->key, value, &parsed_bytes, why);
     if (!err && value) broker_json_print(value, text);
     json_decref(value);
-    return err ? err : size_admit(merging, place->key, text->size, parsed_bytes, why);
+    if (err) return err;
+    return size_admit(merging, place->key, text->size,
+                      bucket_entry_bytes(place->key, text->size, parsed_bytes), why);
 }
 
 static void item_apply(struct merging *merging, const struct place *place) {
@@ -209,6 +221,7 @@ static void key_apply(struct merging *merging, struct place *places, size_t coun
     bool has_succeeded = is_made;
     rt_buf_clear(&merging->text);
     rt_buf_append(&merging->text, old);
+    merging->taken = known ? known->bytes : 0;
     for (size_t i = 0; !is_made && i < count; i++) {
         item_apply(merging, &places[i]);
         has_succeeded |= !self->edit->items[places[i].item].err;

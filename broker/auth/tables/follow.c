@@ -48,6 +48,7 @@ struct node {
     // Of the root and of folders. `id` is "" if the namespace does not exist or is not known.
     struct rt_buf space;
     char id[BROKER_NAMESPACE_ID_SIZE];
+    bool is_listed;     // with this id
     uint64_t stale_ns;  // since when it has records of other namespaces; 0: it has none
     char path[];
 };
@@ -169,6 +170,11 @@ static bool failure_note(struct reading *reading, rt_err err) {
     return has_failed;
 }
 
+// After other errors the last state holds.
+static bool is_unreadable(rt_err err) {
+    return err == RT_ECORRUPT || err == RT_EACCESS || err == RT_ETOOBIG;
+}
+
 static void record_read(struct reading *reading, meta_record_done_fn *done) {
     meta_record_read(reading->follower->records, &reading->op, rt_bytes_of(reading->node->path),
                      &reading->arena, &reading->follower->watch, done);
@@ -237,6 +243,7 @@ static void on_bucket(struct meta_record_op *op, rt_err err) {
     if (reading->kind == BROKER_TABLE_USERS && json_object_size(self->formers[reading->number]))
         reading->formers = json_deep_copy(self->formers[reading->number]);
     if (failure_note(reading, err)) {
+        if (known && !is_unreadable(err)) return reading_end(reading, false);
         op->data = RT_BYTES("", 0);
         op->version = 0;
     } else if (err) {
@@ -363,6 +370,7 @@ static void folder_reset(struct reading *reading, const char *id, bool is_damage
     struct node *folder = reading->node;
     tables_reset(reading->follower->tables, rt_buf_bytes(&folder->space), is_damaged);
     snprintf(folder->id, sizeof(folder->id), "%s", id);
+    folder->is_listed = false;
     folder->stale_ns = 0;
 }
 
@@ -370,10 +378,13 @@ static void on_folder_listed(struct meta_record_op *op, rt_err err) {
     struct reading *reading = rt_container_of(op, struct reading, op);
     if (reading_is_over(reading)) return;
     bool has_failed = failure_note(reading, err);
+    if (has_failed && !is_unreadable(err) && reading->node->is_listed)
+        return reading_end(reading, false);
     if (err) {
         folder_reset(reading, "", has_failed);
         return reading_end(reading, !has_failed);
     }
+    reading->node->is_listed = true;
     buckets_add(reading);
     stale_sweep(reading);
 }
@@ -388,7 +399,7 @@ static void on_namespace(struct meta_record_op *op, rt_err err) {
     if (!err) broker_namespace_id(op, record, id);
     json_decref(record);
     if (err && err != RT_ENOTFOUND) return on_folder_listed(op, err);
-    if (reading->node->has_failed || strcmp(id, reading->node->id) != 0)
+    if (!reading->node->is_listed || strcmp(id, reading->node->id) != 0)
         folder_reset(reading, id, false);
     record_list(reading, on_folder_listed);
 }

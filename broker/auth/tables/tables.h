@@ -36,7 +36,8 @@ struct broker_table_form {
     // so it never changes. After an error an edit is refused, and a stored entry is damaged.
     rt_err (*parse)(struct rt_bytes key, const json_t *json, struct rt_arena *arena, void **value,
                     struct rt_why *why);
-    void (*release)(void *value);  // frees what is not in the arena; may be NULL
+    void (*release)(void *value);                // frees what is not in the arena; may be NULL
+    size_t (*outside_bytes)(const void *value);  // how much that is; NULL if `release` is
 };
 
 // READING. Tables and entries are valid until the caller returns to its loop.
@@ -69,8 +70,8 @@ RT_CHECK
 rt_err broker_tables_find(const struct broker_tables *tables, enum broker_table_kind kind,
                           struct rt_bytes space, struct rt_bytes key,
                           const struct broker_entry **entry);
-// Gives the namespace of the table with this number, in the order of the names. Empty: there are
-// no more.
+// Gives the namespace of the table with this number, in the order of the names. The table may
+// have lost all its entries. Empty: there are no more.
 struct rt_bytes broker_tables_space(const struct broker_tables *tables, enum broker_table_kind kind,
                                     size_t number);
 

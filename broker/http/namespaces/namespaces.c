@@ -1,6 +1,7 @@
 // Creates, lists and deletes namespaces. policies.c has their policies.
 #include <string.h>
 
+#include "broker/auth/tables/tables.h"
 #include "broker/http/call/bundle_list.h"
 #include "broker/http/namespaces/namespace_call.h"
 #include "broker/http/namespaces/policy_check.h"
@@ -44,6 +45,7 @@ static void space_read(struct admin_call *call, rt_err err) {
     if (err) return admin_finish_space(call, err);
     json_t *record = admin_record(call);
     if (!record) return;
+    json_object_del(record, BROKER_NAMESPACE_ID);
     json_object_set(record, "bundles", call->body);
     json_t *empty = json_pack("{s:[], s:{}, s:{}}", "allowed_clusters", "clusterDispatchRate",
                               "latency_stats_sample_rate");

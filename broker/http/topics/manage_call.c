@@ -33,11 +33,12 @@ bool admin_domain_is_known(struct admin_call *call) {
 struct broker_manage_request *admin_manage_namespace(struct admin_call *call,
                                                      enum broker_manage_action action) {
     struct manage_call *own = rt_arena_zero(call->arena, 1, sizeof(*own));
+    bool has_space = action != BROKER_MANAGE_EDIT_USERS;
     own->call = call;
     own->request = (struct broker_manage_request){
         .action = action,
-        .tenant = admin_param(call, "tenant"),
-        .space = admin_param(call, "namespace"),
+        .tenant = has_space ? admin_param(call, "tenant") : "",
+        .space = has_space ? admin_param(call, "namespace") : "",
         .done = on_done,
         .is_permitted = true,
         // The requests to the owners of partitions may need more than the rule allows.

@@ -37,8 +37,6 @@ static const struct action {
                                    "read the permissions of"},
     [BROKER_MANAGE_GRANT] = {&manage_change_grants, BROKER_MANAGE, true, "change"},
     [BROKER_MANAGE_REVOKE] = {&manage_change_grants, BROKER_MANAGE, true, "change"},
-    [BROKER_MANAGE_READ_USERS] = {&manage_read_users, BROKER_MANAGE, true, "read users from"},
-    [BROKER_MANAGE_CHANGE_USER] = {&manage_change_user, BROKER_MANAGE, true, "change users from"},
     [BROKER_MANAGE_EDIT_USERS] = {&manage_edit_users, BROKER_MANAGE, true, "change users from"},
     [BROKER_MANAGE_EDIT_RULES] = {&manage_edit_rules, BROKER_MANAGE, true, "change the rules of"},
     [BROKER_MANAGE_EDIT_QUOTAS] = {&manage_edit_quotas, BROKER_MANAGE, true,

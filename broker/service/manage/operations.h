@@ -18,7 +18,6 @@ extern const struct manage_operation manage_check_namespace_policy,
     manage_check_namespace;  // policy_check.c
 
 extern const struct manage_operation manage_list_grants, manage_change_grants;  // grants.c
-extern const struct manage_operation manage_read_users, manage_change_user;     // users.c
 extern const struct manage_operation manage_edit_users, manage_edit_rules,
     manage_edit_quotas;  // table_edits.c
 

@@ -243,19 +243,29 @@ static rt_err entry_remove(struct broker_table_edit *edit, size_t item, json_t *
     return RT_OK;
 }
 
+static void denials_keep(const json_t *from, const char *kind, const char *member, const char *word,
+                         json_t *to) {
+    const json_t *rules = json_object_get(from, kind);
+    for (size_t i = 0; i < json_array_size(rules); i++) {
+        json_t *rule = json_array_get(rules, i);
+        const char *given = json_string_value(json_object_get(rule, member));
+        if (!given || strcmp(given, word) != 0) continue;
+        if (!json_object_get(to, kind)) json_object_set_new(to, kind, json_array());
+        json_array_append(json_object_get(to, kind), rule);
+    }
+}
+
 // The role may still log in by a token or a certificate, so what denies it something stays.
 static rt_err rules_strip(struct broker_table_edit *edit, size_t item, json_t **value,
                           struct rt_why *why) {
-    json_t *acls = json_object_get(*value, "kafka"), *denials = json_array();
-    for (size_t i = 0; i < json_array_size(acls); i++) {
-        json_t *acl = json_array_get(acls, i);
-        const char *permission = json_string_value(json_object_get(acl, "permission"));
-        if (permission && strcmp(permission, "Deny") == 0) json_array_append(denials, acl);
-    }
-    rt_err err = entry_remove(edit, item, value, why);
-    if (json_array_size(denials)) *value = json_pack("{sO}", "kafka", denials);
-    json_decref(denials);
-    return err;
+    json_t *kept = json_object();
+    (void)edit, (void)item, (void)why;
+    denials_keep(*value, "kafka", "permission", "Deny", kept);
+    denials_keep(*value, "mosquitto", "access", "deny", kept);
+    json_decref(*value);
+    *value = kept;
+    drop_if_empty(value);
+    return RT_OK;
 }
 
 static void space_strip_next(struct manage_job *job);
@@ -429,7 +439,10 @@ static void password_make_next(struct edit_job *self) {
                                                 .done = on_users_edited});
 }
 
+// A proxy names any role, so it needs the right to change any password.
 static bool changes_own_password(const struct manage_job *job) {
+    if (job->proxy && !broker_auth_is_superuser(job->service->auth, job->proxy, job->lists.proxy))
+        return false;
     const json_t *edits = job->request->value, *given = json_array_get(edits, 0);
     const char *name = json_string_value(json_object_get(given, "name"));
     return json_array_size(edits) == 1 && name && job->role && strcmp(name, job->role) == 0 &&
