@@ -4,7 +4,7 @@
 
 #include "runtime/machine.h"
 
-enum { REASON_SIZE_MAX = WEBSOCKET_CONTROL_MAX - 2 };
+enum { REASON_SIZE_MAX = WEBSOCKET_CONTROL_MAX - 2, FIN = 0x80 };
 enum { KEPT_BYTES_MAX = 4 << 10 };  // a larger buffer is freed after its message
 #define CLOSE_NS (5 * RT_NS_PER_S)  // time for the peer's close frame
 
@@ -48,18 +48,30 @@ static void finish(struct websocket_connection *conn) {
 
 // OUTPUT
 
-static void frame_send(struct websocket_connection *conn, enum websocket_opcode opcode,
-                       struct rt_bytes payload) {
+static void fragment_send(struct websocket_connection *conn, enum websocket_opcode opcode,
+                          struct rt_bytes payload, bool is_last) {
     uint8_t header[WEBSOCKET_HEADER_MAX];
     if (conn->is_over || conn->sent_close) return;
     size_t size = websocket_header_write(opcode, payload.size, header);
+    if (!is_last) header[0] &= (uint8_t)~FIN;
     rt_conn_send(stream_of(conn), RT_BYTES(header, size));
     rt_conn_send(stream_of(conn), payload);
     conn->active_ns = rt_loop_now(conn->loop);
 }
 
+static void frame_send(struct websocket_connection *conn, enum websocket_opcode opcode,
+                       struct rt_bytes payload) {
+    fragment_send(conn, opcode, payload, true);
+}
+
 void websocket_connection_send(struct websocket_connection *conn, struct rt_bytes text) {
-    frame_send(conn, WEBSOCKET_TEXT, text);
+    fragment_send(conn, conn->is_in_message ? WEBSOCKET_CONTINUATION : WEBSOCKET_TEXT, text, true);
+    conn->is_in_message = false;
+}
+
+void websocket_connection_send_part(struct websocket_connection *conn, struct rt_bytes text) {
+    fragment_send(conn, conn->is_in_message ? WEBSOCKET_CONTINUATION : WEBSOCKET_TEXT, text, false);
+    conn->is_in_message = true;
 }
 
 bool websocket_connection_sends(const struct websocket_connection *conn) {

@@ -37,7 +37,7 @@ struct websocket_connection {
     struct rt_timer idle, ping;
     uint64_t active_ns;
     struct rt_task later;
-    bool is_paused, sent_close, is_over, is_later, is_lost;
+    bool is_paused, sent_close, is_over, is_later, is_lost, is_in_message;
 };
 
 // Returns why the request is not a valid WebSocket handshake, or NULL.
@@ -47,6 +47,8 @@ void websocket_connection_accept(struct websocket_connection *conn, struct rt_ht
                                  const struct websocket_limits *limits,
                                  const struct websocket_connection_events *events);
 void websocket_connection_send(struct websocket_connection *conn, struct rt_bytes text);
+// Sends a fragment of a message. The next websocket_connection_send has the last one.
+void websocket_connection_send_part(struct websocket_connection *conn, struct rt_bytes text);
 bool websocket_connection_sends(const struct websocket_connection *conn);  // false once it closes
 bool websocket_connection_is_full(const struct websocket_connection *conn);
 // After `closed`: whether the peer has gone or fallen silent without a close frame, or has closed

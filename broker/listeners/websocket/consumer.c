@@ -11,6 +11,7 @@
 #include "broker/service/handles/subscriber.h"
 #include "runtime/log.h"
 #include "runtime/machine.h"
+#include "runtime/text/base64.h"
 
 // Messages that the client cannot take yet wait in the memory of this broker. So few are
 // prefetched, whatever receiverQueueSize is.
@@ -25,6 +26,19 @@ enum { QUEUE_BYTES = 1 << 20, SMALL_BYTES = 64 << 10, TURN_MS = 5, SHORT_NS_PER_
 // A broker that does not answer a request to unsubscribe must not hold up the end of this one.
 enum { UNSUBSCRIBE_MS = 5000 };
 
+// A larger payload is sent in fragments, between which other tenants get their turns. The size is a
+// multiple of three, so that only the last fragment has Base64's padding.
+enum { FRAGMENT_BYTES = 192 << 10 };
+
+// A message of which fragments were sent.
+struct unfinished {
+    struct rt_slice payload;  // held; empty: there is no such message
+    size_t sent;
+    struct rt_buf tail;
+    struct rt_charge charge;  // the text that is not yet in the socket's output
+    unsigned end_questions;   // isEndOfTopic, answered behind the message
+};
+
 struct consumer {
     struct websocket_session session;
     struct rt_account_wait turn;
@@ -32,6 +46,7 @@ struct consumer {
     struct broker_subscriber *subscriber;
     struct broker_handle_call unsubscribe;
     struct websocket_delivered *delivered;  // not of readers
+    struct unfinished unfinished;
     int64_t room;
     bool is_reader, pulls, is_unsubscribing;
     uint64_t ack_timeout_ns;  // 0: none
@@ -65,7 +80,7 @@ static void on_ack_timer(struct rt_timer *timer) {
 
 // DELIVERY
 
-static const struct rt_budget *budget_of(const struct consumer *self) {
+static struct rt_budget *budget_of(const struct consumer *self) {
     return rt_flight_budget(self->session.conn.loop, self->session.account);
 }
 
@@ -103,6 +118,64 @@ static void too_large_leave(struct consumer *self, const struct broker_message *
     rt_buf_fini(&reason);
 }
 
+static void end_of_topic_reply(struct consumer *self) {
+    self->unfinished.end_questions += self->unfinished.payload.size != 0;
+    if (self->unfinished.payload.size) return;
+    bool is_at_end = broker_subscriber_is_at_end(self->subscriber);
+    websocket_connection_send(&self->session.conn,
+                              is_at_end ? RT_BYTES_LITERAL("{\"endOfTopic\":true}")
+                                        : RT_BYTES_LITERAL("{\"endOfTopic\":false}"));
+}
+
+static void unfinished_clear(struct unfinished *message) {
+    rt_slice_drop(&message->payload);
+    rt_buf_fini(&message->tail);
+    rt_charge_end(&message->charge);
+    *message = (struct unfinished){0};
+}
+
+static size_t unfinished_charge(struct consumer *self) {
+    struct unfinished *message = &self->unfinished;
+    size_t bytes = (message->payload.size - message->sent) / 3 * 4 + message->tail.capacity;
+    rt_charge_set(&message->charge, budget_of(self), bytes);
+    return bytes;
+}
+
+// Appends the next part of the payload to `text`, and sends both.
+static void fragment_send(struct consumer *self, struct rt_buf *text) {
+    struct unfinished *message = &self->unfinished;
+    struct rt_bytes part = rt_bytes_skip(rt_slice_bytes(message->payload), message->sent);
+    if (part.size > FRAGMENT_BYTES) part.size = FRAGMENT_BYTES;
+    message->sent += part.size;
+    rt_base64_encode(part, false, text);
+    if (message->sent < message->payload.size) {
+        websocket_connection_send_part(&self->session.conn, rt_buf_bytes(text));
+        (void)unfinished_charge(self);
+        return;
+    }
+    rt_buf_append(text, rt_buf_bytes(&message->tail));
+    websocket_connection_send(&self->session.conn, rt_buf_bytes(text));
+    unsigned questions = message->end_questions;
+    unfinished_clear(message);
+    while (questions--) end_of_topic_reply(self);
+}
+
+// Returns the size of the whole text.
+static size_t text_send(struct consumer *self, const struct broker_message *message,
+                        struct rt_buf *text) {
+    if (message->payload.size <= FRAGMENT_BYTES) {
+        websocket_message_print(message, text);
+        websocket_connection_send(&self->session.conn, rt_buf_bytes(text));
+        return text->size;
+    }
+    self->unfinished.payload = rt_slice_hold(message->payload);
+    websocket_message_print_tail(message, &self->unfinished.tail);
+    size_t size = unfinished_charge(self);
+    websocket_message_print_head(message, text);
+    fragment_send(self, text);
+    return size;
+}
+
 static void message_send(struct consumer *self, const struct broker_message *message,
                          struct rt_buf *text) {
     struct websocket_connection *conn = &self->session.conn;
@@ -111,13 +184,11 @@ static void message_send(struct consumer *self, const struct broker_message *mes
     self->room--;
     if (!self->is_reader)
         websocket_delivered_add(&self->delivered, &message->id, rt_loop_now(conn->loop));
-    rt_buf_clear(text);
-    websocket_message_print(message, text);
-    websocket_connection_send(conn, rt_buf_bytes(text));
+    size_t size = text_send(self, message, text);
     if (!memory_is_short(self)) return;
     struct websocket_role *role = self->session.role;
     if (role->paced_ns < role->turn_ns) role->paced_ns = role->turn_ns;
-    role->paced_ns += text->size * SHORT_NS_PER_BYTE;
+    role->paced_ns += size * SHORT_NS_PER_BYTE;
 }
 
 static void holding_limit(struct consumer *self) {
@@ -128,17 +199,28 @@ static void holding_limit(struct consumer *self) {
                                  "The WebSockets of this role hold too many unread messages");
 }
 
+// Sends a message or a fragment. Returns false if there is none, or it has to wait.
+static bool next_send(struct consumer *self, struct rt_buf *text) {
+    struct websocket_connection *conn = &self->session.conn;
+    rt_buf_clear(text);
+    if (!websocket_connection_sends(conn)) return false;
+    if (self->unfinished.payload.size) {
+        fragment_send(self, text);
+        return true;
+    }
+    if (self->room <= 0 || websocket_connection_is_full(conn) || delivery_waits(self)) return false;
+    const struct broker_message *message = broker_subscriber_pop(self->subscriber);
+    if (message) message_send(self, message, text);
+    return message != NULL;
+}
+
 // Returns false if the tenant's turn has ended first.
 static bool messages_send(struct consumer *self) {
     struct websocket_connection *conn = &self->session.conn;
     struct rt_buf text = {0};
     bool yields = false;
     uint64_t began_ns = rt_loop_clock(conn->loop);
-    while (!yields && self->room > 0 && websocket_connection_sends(conn) &&
-           !websocket_connection_is_full(conn) && !delivery_waits(self)) {
-        const struct broker_message *message = broker_subscriber_pop(self->subscriber);
-        if (!message) break;
-        message_send(self, message, &text);
+    while (!yields && next_send(self, &text)) {
         uint64_t ended_ns = rt_loop_clock(conn->loop);
         self->session.role->spent_ns += ended_ns - began_ns;
         began_ns = ended_ns;
@@ -192,13 +274,6 @@ static void acknowledge(struct consumer *self, struct broker_message_id id, bool
         broker_subscriber_give_back_later(self->subscriber, &id);
     else
         broker_subscriber_ack(self->subscriber, &id, NULL);
-}
-
-static void end_of_topic_reply(struct consumer *self) {
-    bool is_at_end = broker_subscriber_is_at_end(self->subscriber);
-    websocket_connection_send(&self->session.conn,
-                              is_at_end ? RT_BYTES_LITERAL("{\"endOfTopic\":true}")
-                                        : RT_BYTES_LITERAL("{\"endOfTopic\":false}"));
 }
 
 static void unsubscribed(struct broker_handle_call *call,
@@ -277,6 +352,7 @@ static void consumer_close(struct websocket_session *session) {
     rt_timer_cancel(&self->ack_timer);
     rt_timer_cancel(&self->later);
     rt_account_wait_cancel(&self->turn);
+    unfinished_clear(&self->unfinished);
     // A client may close its socket directly after asking to unsubscribe.
     if (self->is_unsubscribing)
         return rt_timer_after(&self->patience, UNSUBSCRIBE_MS * RT_NS_PER_MS);

@@ -93,10 +93,18 @@ void websocket_receipt_print(const struct broker_message_id *id, int error, cons
 }
 
 void websocket_message_print(const struct broker_message *message, struct rt_buf *out) {
+    websocket_message_print_head(message, out);
+    rt_base64_encode(rt_slice_bytes(message->payload), false, out);
+    websocket_message_print_tail(message, out);
+}
+
+void websocket_message_print_head(const struct broker_message *message, struct rt_buf *out) {
     rt_buf_print(out, "{\"messageId\":\"");
     websocket_id_print(&message->id, out);
     rt_buf_print(out, "\",\"payload\":\"");
-    rt_base64_encode(rt_slice_bytes(message->payload), false, out);
+}
+
+void websocket_message_print_tail(const struct broker_message *message, struct rt_buf *out) {
     rt_buf_print(out, "\",\"properties\":{");
     for (size_t i = 0; i < message->properties_count; i++) {
         if (i) rt_buf_print(out, ",");

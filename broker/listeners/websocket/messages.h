@@ -26,6 +26,9 @@ void websocket_receipt_print(const struct broker_message_id *id, int error, cons
                              const char *context, struct rt_buf *out);
 
 void websocket_message_print(const struct broker_message *message, struct rt_buf *out);
+// The parts of that text in front of the payload's Base64, and behind it.
+void websocket_message_print_head(const struct broker_message *message, struct rt_buf *out);
+void websocket_message_print_tail(const struct broker_message *message, struct rt_buf *out);
 
 // What a consumer's or reader's WebSocket sends.
 enum websocket_command_type {
