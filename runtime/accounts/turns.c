@@ -14,7 +14,7 @@
 static const uint64_t slice_ns = 250 * RT_NS_PER_US, lone_slice_ns = 10 * RT_NS_PER_MS;
 // A piece of work that could not yield is followed by a pause of the same length, once the credit
 // is used up. The credit covers a party that was only unlucky with the kernel's scheduler.
-static const uint64_t long_work_ns = 2 * RT_NS_PER_MS, credit_ns = 50 * RT_NS_PER_MS;
+static const uint64_t long_work_ns = 2 * RT_NS_PER_MS, credit_ns = 8 * RT_NS_PER_MS;
 static const uint64_t use_check_ns = 20 * RT_NS_PER_MS, use_lasts_ns = 3 * RT_NS_PER_S;
 // Room in a share depends on all other shares, so no single release could announce it.
 static const uint64_t memory_check_ns = 5 * RT_NS_PER_MS;

@@ -28,7 +28,7 @@
 // wakes no thread: the thread that runs the loop checks the inbox after giving it back.
 //
 // Events of sockets reach the loop as posts of its own thread. Work that never ends must not keep
-// them waiting, so the thread looks for events after at most TURNS_MAX turns.
+// them waiting, so the thread looks for events after TURNS_MAX turns or TURNS_NS_MAX.
 #include "runtime/real/loop_thread.h"
 
 #include <assert.h>
@@ -41,7 +41,7 @@
 #include "runtime/real/poller.h"
 
 enum { LOOP_IDLE, LOOP_RUNNING, LOOP_STOPPED };
-enum { TURNS_MAX = 4, ADOPT_TURNS_MAX = 64, ADOPT_NS_MAX = 1000000 };
+enum { TURNS_MAX = 4, TURNS_NS_MAX = 200000, ADOPT_TURNS_MAX = 64, ADOPT_NS_MAX = 1000000 };
 enum { TIMER_SLACK_NS = 1000 };  // the kernel's default delays each timer by 50 us
 // A loop is quiet if it takes fewer slabs than this between two checks.
 enum { QUIET_SLABS = 3000, QUIET_CHECK_S = 30 };
@@ -138,6 +138,15 @@ static void memory_release_if_quiet(struct rt_loop *loop, struct quiet_check *ch
     *check = (struct quiet_check){now_ns + QUIET_CHECK_S * RT_NS_PER_S, taken};
 }
 
+// Returns whether the loop has more work.
+static bool turns_run(struct rt_loop *loop) {
+    uint64_t end_ns = real_mono_ns() + TURNS_NS_MAX;
+    bool more = rt_loop_turn(loop, false);
+    for (unsigned i = 1; more && i < TURNS_MAX && real_mono_ns() < end_ns; i++)
+        more = rt_loop_turn(loop, false);
+    return more;
+}
+
 static void thread_run(void *argument) {
     struct real_loop_driver *driver = argument;
     struct quiet_check check = {0};
@@ -145,9 +154,7 @@ static void thread_run(void *argument) {
     prctl(PR_SET_TIMERSLACK, TIMER_SLACK_NS);
     while (!thread_may_end(driver)) {
         if (loop_is_due(driver) && loop_take(driver)) {
-            bool more = true;
-            for (unsigned i = 0; more && i < TURNS_MAX; i++)
-                more = rt_loop_turn(driver->loop, false);
+            bool more = turns_run(driver->loop);
             memory_release_if_quiet(driver->loop, &check);
             loop_give_back(driver, more);
         }

@@ -14,6 +14,7 @@
 #include <sys/ioctl.h>
 #include <unistd.h>
 
+#include "runtime/account.h"
 #include "runtime/ip.h"
 #include "runtime/real/loop_thread.h"
 #include "runtime/real/machine.h"
@@ -25,6 +26,9 @@
 enum { SPLICE_MIN = 8 << 10 };
 // A smaller buffer is filled in about the time that a receiver needs to wake up.
 enum { ASIDE_MIN = 64 << 10 };
+// Larger receives are work of the connection's account, and of this size while it has to take
+// turns.
+enum { TURN_BYTES = 128 << 10 };
 
 // A receive on a receiver thread. The socket stays open and the link stays allocated until it ends.
 struct aside {
@@ -61,6 +65,7 @@ struct tcp_link {
     struct rt_splice *splice;  // NULL: all input is received into memory.
     size_t last_size;          // The size of the last receive or splice.
     struct aside *aside;       // NULL: no receiver works for this link.
+    struct rt_account_wait turn;
 };
 
 rt_err real_tcp_err(int code) {
@@ -177,12 +182,26 @@ static void aside_begin(struct tcp_link *link) {
     real_work_pool_submit(real_machine_of(machine)->receivers, &aside->work);
 }
 
+static void receive_now(struct tcp_link *link);
+
+static void turn_came(struct rt_account_wait *turn) {
+    struct tcp_link *link = rt_container_of(turn, struct tcp_link, turn);
+    if (link->memory && link->readable) receive_now(link);
+}
+
 static void receive_now(struct tcp_link *link) {
     if (link->aside || splice_now(link)) return;
+    struct rt_account *account = link->capacity > TURN_BYTES ? link->conn->account : NULL;
+    if (!rt_account_contends(account, link->loop, RT_RESOURCE_LOOPS)) account = NULL;
+    if (!rt_account_work_begin(account, link->loop))
+        return rt_account_await_turn(account, link->loop, &link->turn, turn_came);
+    if (account) link->capacity = TURN_BYTES;
     real_count_syscalls(rt_loop_machine(link->loop), 1);
     link->readable = false;
     ssize_t size = recv(link->fd, link->memory, link->capacity, 0);
-    receive_end(link, size, errno);
+    int code = errno;
+    rt_account_work_end(account, link->loop);
+    receive_end(link, size, code);
 }
 
 static void link_receive(struct rt_conn *conn, uint8_t *memory, size_t capacity) {
@@ -386,6 +405,7 @@ static void link_move(struct rt_conn *from, struct rt_conn *to) {
 static void link_close(struct rt_conn *conn) {
     struct tcp_link *link = conn->transport_state;
     link->closing = true;
+    rt_account_wait_cancel(&link->turn);
     if (link->dial) real_dial_cancel(link->dial);
     link->dial = NULL;
     if (!link->aside) socket_close(link);
