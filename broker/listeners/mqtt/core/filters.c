@@ -1,5 +1,6 @@
-// A node is one level of a filter. It points to its child `+`; the literal children of all nodes
-// are in one hash table. A node exists as long as it has a member or a child.
+// A node is one level of a filter. It points to its child `+`, and to its literal child if it has
+// only one. All other literal children are in one hash table, which thus grows with the number of
+// filters and not of their levels. A node exists as long as it has a member or a child.
 #include "broker/listeners/mqtt/core/filters.h"
 
 #include <assert.h>
@@ -77,40 +78,52 @@ static bool has_text(const struct mqtt_filter_node *node, struct rt_bytes level)
     return rt_bytes_equal(RT_BYTES(node->text, node->size), level);
 }
 
+static struct mqtt_filter_node *only_literal(const struct mqtt_filter_node *parent) {
+    return parent->literal_count == 1 ? (struct mqtt_filter_node *)parent->literal_sum : NULL;
+}
+
 static struct mqtt_filter_node *find_literal(const struct mqtt_filters *filters,
                                              const struct mqtt_filter_node *parent,
                                              struct rt_bytes level) {
     if (!parent->literal_count) return NULL;
-    if (parent->literal_count == 1) {
-        struct mqtt_filter_node *only = (struct mqtt_filter_node *)parent->literal_sum;
-        return has_text(only, level) ? only : NULL;
-    }
+    struct mqtt_filter_node *only = only_literal(parent);
+    if (only) return has_text(only, level) ? only : NULL;
     uint32_t hash = hash_level(filters, parent, level);
     for (struct mqtt_filter_node *node = *bucket_of(filters, hash); node; node = node->next)
         if (node->hash == hash && node->parent == parent && has_text(node, level)) return node;
     return NULL;
 }
 
-static void link_literal(struct mqtt_filters *filters, struct mqtt_filter_node *node) {
+static void add_to_table(struct mqtt_filters *filters, struct mqtt_filter_node *node) {
     if (filters->literal_count == filters->bucket_count)
         resize_table(filters, filters->bucket_count ? 2 * filters->bucket_count : BUCKETS_MIN);
     node->hash = hash_level(filters, node->parent, RT_BYTES(node->text, node->size));
     push_to_bucket(filters, node);
-    node->parent->literal_count++;
-    node->parent->literal_sum += (uintptr_t)node;
     filters->literal_count++;
 }
 
-static void unlink_literal(struct mqtt_filters *filters, struct mqtt_filter_node *node) {
+static void remove_from_table(struct mqtt_filters *filters, struct mqtt_filter_node *node) {
     struct mqtt_filter_node **link = bucket_of(filters, node->hash);
     while (*link != node) link = &(*link)->next;
     *link = node->next;
-    node->parent->literal_count--;
-    node->parent->literal_sum -= (uintptr_t)node;
     filters->literal_count--;
     if (filters->bucket_count > BUCKETS_MIN &&
         filters->literal_count < filters->bucket_count / SHRINK_RATIO)
         resize_table(filters, filters->bucket_count / 2);
+}
+
+static void link_literal(struct mqtt_filters *filters, struct mqtt_filter_node *node) {
+    struct mqtt_filter_node *parent = node->parent, *only = only_literal(parent);
+    if (only) add_to_table(filters, only);
+    if (parent->literal_count++) add_to_table(filters, node);
+    parent->literal_sum += (uintptr_t)node;
+}
+
+static void unlink_literal(struct mqtt_filters *filters, struct mqtt_filter_node *node) {
+    struct mqtt_filter_node *parent = node->parent;
+    parent->literal_sum -= (uintptr_t)node;
+    if (--parent->literal_count) remove_from_table(filters, node);
+    if (only_literal(parent)) remove_from_table(filters, only_literal(parent));
 }
 
 // NODES
@@ -156,10 +169,19 @@ static void prune(struct mqtt_filters *filters, struct mqtt_filter_node *node) {
     }
 }
 
-static void free_with_pluses(struct mqtt_filter_node *node) {
-    for (struct mqtt_filter_node *plus; node; node = plus) {
-        plus = node->plus;
+// Frees the node and its descendants, up to the ones that are in the table.
+static void free_branch(struct mqtt_filter_node *node) {
+    if (node) node->next = NULL;
+    while (node) {
+        struct mqtt_filter_node *const children[] = {node->plus, only_literal(node)};
+        struct mqtt_filter_node *rest = node->next;
+        for (size_t i = 0; i < 2; i++) {
+            if (!children[i]) continue;
+            children[i]->next = rest;
+            rest = children[i];
+        }
         rt_free(node);
+        node = rest;
     }
 }
 
@@ -171,10 +193,10 @@ void mqtt_filters_fini(struct mqtt_filters *filters) {
     for (size_t i = 0; i < filters->bucket_count; i++) {
         for (struct mqtt_filter_node *node = filters->buckets[i], *next; node; node = next) {
             next = node->next;
-            free_with_pluses(node);
+            free_branch(node);
         }
     }
-    free_with_pluses(filters->root);
+    free_branch(filters->root);
     rt_free(filters->buckets);
     mqtt_filters_init(filters, filters->seed);
 }

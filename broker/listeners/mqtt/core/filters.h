@@ -19,7 +19,7 @@ struct mqtt_filter_member {
 
 struct mqtt_filters {
     struct mqtt_filter_node *root;      // NULL without members
-    struct mqtt_filter_node **buckets;  // literal levels by their parent and text
+    struct mqtt_filter_node **buckets;  // literals with siblings, by parent and text
     size_t bucket_count, literal_count;
     size_t member_count;
     size_t memory_bytes;  // without the members
