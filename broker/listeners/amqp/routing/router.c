@@ -274,7 +274,9 @@ struct search {
 };
 
 static void pointer_push(struct rt_buf *array, void *pointer) {
-    rt_buf_append(array, RT_BYTES(&pointer, sizeof(pointer)));
+    if (array->capacity - array->size < sizeof(pointer)) rt_buf_reserve(array, sizeof(pointer));
+    memcpy(array->data + array->size, &pointer, sizeof(pointer));
+    array->size += sizeof(pointer);
 }
 
 static void *const *pointers_of(const struct rt_buf *array, size_t *count) {
