@@ -12,6 +12,8 @@ enum {
     RUN_BYTES = 1 << 20,    // a run of this size takes no more entries
     BATCH_BYTES = 2 << 20,  // a batch of this size takes no more runs
     AHEAD_BYTES = 1 << 20,  // so much is encoded while the previous batch is still being written
+    PIECE_BYTES = 1 << 20,
+    PAGE_PIECES_PER_MILLION = 100000,
     ENTRY_OVERHEAD = BOOKIE_EXTENT_HEADER + 8  // at most, in an extent
 };
 
@@ -138,6 +140,24 @@ void bookie_direct_stranded_fail(struct bookie_store *store) {
 
 static void batch_written(struct rt_file_op *op, rt_err err);
 
+static void piece_write(struct bookie_store *store, size_t offset) {
+    struct bookie_direct *direct = &store->direct;
+    const struct bookie_direct_batch *batch = direct->writing;
+    size_t size = batch->size - offset;
+    direct->part =
+        RT_BYTES(batch->memory + offset, size < direct->piece_bytes ? size : direct->piece_bytes);
+    rt_file_write(&direct->file_op, batch->file->handle, batch->offset + offset, &direct->part, 1,
+                  !rt_planted(store->planted_no_sync), batch_written);
+}
+
+// Only a large entry makes a batch so large, and few simulations have one.
+static size_t piece_bytes(const struct bookie_store *store) {
+    if (rt_machine_chance(store->machine, "direct.pieces", PAGE_PIECES_PER_MILLION))
+        return RT_FILE_ALIGN;
+    bool is_large = store->direct.writing->size > BATCH_BYTES + RUN_BYTES;
+    return is_large && store->direct.other_puts ? PIECE_BYTES : SIZE_MAX;
+}
+
 static void write_begin(struct bookie_store *store) {
     struct bookie_direct *direct = &store->direct;
     struct bookie_direct_batch *batch = direct->next;
@@ -148,9 +168,9 @@ static void write_begin(struct bookie_store *store) {
         return batch_strand(store, batch);
     }
     direct->writing = batch;
-    direct->part = RT_BYTES(batch->memory, batch->size);
-    rt_file_write(&direct->file_op, batch->file->handle, batch->offset, &direct->part, 1,
-                  !rt_planted(store->planted_no_sync), batch_written);
+    direct->piece_bytes = piece_bytes(store);
+    direct->other_puts = 0;
+    piece_write(store, 0);
 }
 
 // The next batch is already being written when the operations complete. Its successor begins at the
@@ -159,6 +179,8 @@ static void batch_written(struct rt_file_op *op, rt_err err) {
     struct bookie_direct *direct = rt_container_of(op, struct bookie_direct, file_op);
     struct bookie_store *store = store_of(direct);
     struct bookie_direct_batch *batch = direct->writing;
+    size_t written = (size_t)(direct->part.data - batch->memory) + direct->part.size;
+    if (!err && written < batch->size) return piece_write(store, written);
     direct->writing = NULL;
     rt_flush_later(store->loop, &direct->turn_end);
     if (err) {

@@ -18,7 +18,9 @@
 //
 // A BATCH begins at a page boundary and is padded with zeroes to the next one, so a write never
 // touches a page that contains durable data. One batch is written at a time, so a crash can tear
-// only the last one. The generation of its extents (extent.h) makes it recognisable:
+// only the last one. While the journal is in use, a large batch is written and synced in pieces,
+// because a disk makes the journal's sync wait for all earlier writes. The generation of its
+// extents (extent.h) makes it recognisable:
 //
 //   BITS     FIELD
 //   63..24   the same as in the generation of the flush that will add it to the index
@@ -103,7 +105,9 @@ struct bookie_direct {
     struct rt_buf scratch;
     struct bookie_compression compression;
     struct rt_file_op file_op;
-    struct rt_bytes part;
+    struct rt_bytes part;  // the piece of `writing` that is being written
+    size_t piece_bytes;
+    uint64_t other_puts;  // entries for the journal since the previous batch began
 
     struct rt_list files;                     // as listed in the index, oldest first
     struct bookie_direct_creation *creation;  // of the next file; NULL: none

@@ -31,6 +31,7 @@ static bool cache_put(struct bookie_store *store, int64_t ledger, int64_t entry,
 
 static void put_note(struct bookie_store *store, struct bookie_ledger *ledger, int64_t entry,
                      int64_t lac, size_t size) {
+    store->direct.other_puts++;
     ledger->exists = true;
     ledger->run = NULL;
     if (entry > ledger->last_entry) ledger->last_entry = entry;
@@ -63,8 +64,10 @@ rt_err bookie_store_put_direct(struct bookie_store *store, struct bookie_ledger 
     if (entry <= ledger->last_entry || ledger->is_unstored) return RT_EAGAIN;
     if (!bookie_direct_has_room(store, parts[0].size + parts[1].size)) return RT_EAGAIN;
     rt_err err = bookie_store_put(store, ledger, entry, lac, parts, 2);
-    if (!err) bookie_direct_add(store, run, ledger, entry, op);
-    return err;
+    if (err) return err;
+    store->direct.other_puts--;
+    bookie_direct_add(store, run, ledger, entry, op);
+    return RT_OK;
 }
 
 bool bookie_store_make_room(struct bookie_store *store, const struct bookie_ledger *ledger,
