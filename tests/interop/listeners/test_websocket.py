@@ -241,6 +241,23 @@ class WebSocketTest(unittest.TestCase):
         _, frame = producer.recv_data_frame()
         self.assertEqual((frame.opcode, int.from_bytes(frame.data[:2])), (websocket.ABNF.OPCODE_CLOSE, 1009))
 
+    def test_a_large_message_comes_in_fragments_that_no_answer_interrupts(self):
+        producer, reader = self.connect("producer"), self.connect("reader")
+        texts = [uuid.uuid4().hex * 20_000 + "x" * extra for extra in range(3)]
+        self.publish(producer, *texts)
+        for _ in range(20):
+            reader.send(json.dumps({"type": "isEndOfTopic"}))
+        first, fragments, messages = websocket.ABNF.OPCODE_TEXT, [], []
+        while len(messages) < 23:
+            frame = reader.recv_frame()
+            self.assertEqual(frame.opcode, websocket.ABNF.OPCODE_CONT if fragments else first)
+            self.assertLess(len(frame.data), 300_000)
+            fragments.append(frame.data)
+            if frame.fin:
+                messages.append(json.loads(b"".join(fragments)))
+                fragments.clear()
+        self.assertEqual([text_of(message) for message in messages if "payload" in message], texts)
+
     def test_the_old_path(self):
         reader = self.connect("reader", version="")
         self.publish(self.connect("producer", version=""), "old")
