@@ -16,6 +16,7 @@ struct edit_job {
     struct broker_table_item *items;  // for each edit of the request
     size_t count;
     json_t **passwords;  // for each edit, the hashes of its password in clear
+    size_t *next_edits;  // for each edit of rules, the next of its principal, or `count`
 
     // The removal of users.
     const char **principals;
@@ -176,53 +177,116 @@ static void quotas_run(struct manage_job *job) {
 
 const struct manage_operation manage_edit_quotas = {quotas_run, sizeof(struct edit_job), NULL};
 
-// RULES
+// RULES. All edits of a principal are one item of the table's edit, so that its rules are checked
+// and printed once. That item has the place of the first edit.
 
-static rt_err kinds_clear(json_t *value, const json_t *kinds, struct rt_why *why) {
-    static const char *const names[] = {"kafka", "rabbitmq", "mosquitto"};
+static const char *const kind_names[BROKER_RULE_KINDS] = {"kafka", "rabbitmq", "mosquitto"};
+
+static rt_err kinds_check(const json_t *kinds, struct rt_why *why) {
     size_t known = 0;
-    for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
-        if (!broker_json_has_text(kinds, names[i])) continue;
-        json_object_del(value, names[i]);
-        known++;
-    }
+    for (size_t i = 0; i < BROKER_RULE_KINDS; i++)
+        known += broker_json_has_text(kinds, kind_names[i]);
     if (!kinds || (json_is_array(kinds) && known == json_array_size(kinds))) return RT_OK;
     return rt_why_set(why, RT_EINVAL, "\"clear\" lists some of kafka, rabbitmq and mosquitto");
 }
 
-static rt_err rules_apply(json_t *value, struct rt_bytes principal, const json_t *given,
-                          bool (*apply)(json_t *value, const struct broker_rule *rule),
-                          struct rt_why *why) {
-    struct rt_arena arena = {0};
-    struct broker_rules *rules = NULL;
-    if (!given) return RT_OK;
-    rt_err err = broker_rules_parse(principal, given, &arena, &rules, why);
-    for (size_t kind = 0; !err && kind < BROKER_RULE_KINDS; kind++) {
-        for (size_t i = 0; i < rules->of[kind].count; i++) apply(value, &rules->of[kind].items[i]);
+// Returns whether `value` has changed. `rules` may be NULL.
+static bool rules_apply(json_t *value, const struct broker_rules *rules,
+                        bool (*apply)(json_t *value, const struct broker_rule *rule)) {
+    bool has_changed = false;
+    for (size_t kind = 0; rules && kind < BROKER_RULE_KINDS; kind++) {
+        for (size_t i = 0; i < rules->of[kind].count; i++)
+            has_changed |= apply(value, &rules->of[kind].items[i]);
     }
-    if (!err) broker_rules_release(rules);
-    rt_arena_fini(&arena);
-    return err;
+    return has_changed;
 }
 
+// An edit that fails changes nothing.
+static void rules_edit(struct edit_job *self, size_t number, json_t *value) {
+    struct broker_table_item *item = &self->items[number];
+    const json_t *given = edit_at(self, number), *kinds = json_object_get(given, "clear"),
+                 *lists[] = {json_object_get(given, "remove"), json_object_get(given, "add")};
+    struct broker_rules *parsed[2] = {NULL, NULL};
+    struct rt_arena arena = {0};
+    struct rt_why why = {{0}};
+    bool has_changed = false;
+    rt_err err = kinds_check(kinds, &why);
+    for (size_t i = 0; !err && i < 2; i++) {
+        if (lists[i]) err = broker_rules_parse(item->key, lists[i], &arena, &parsed[i], &why);
+        if (err) parsed[i] = NULL;
+    }
+    for (size_t i = 0; !err && i < BROKER_RULE_KINDS; i++)
+        has_changed |= broker_json_has_text(kinds, kind_names[i]) &&
+                       json_object_del(value, kind_names[i]) == 0;
+    if (!err) has_changed |= rules_apply(value, parsed[0], broker_rules_remove);
+    if (!err) has_changed |= rules_apply(value, parsed[1], broker_rules_add);
+    for (size_t i = 0; i < 2; i++) {
+        if (parsed[i]) broker_rules_release(parsed[i]);
+    }
+    rt_arena_fini(&arena);
+    item->err = err;
+    item->why = err ? rt_arena_text(self->job.arena, rt_bytes_of(why.text)) : NULL;
+    item->change = has_changed ? BROKER_ENTRY_CHANGED : BROKER_ENTRY_UNCHANGED;
+}
+
+static size_t rules_count(const json_t *rules) {
+    size_t count = 0;
+    for (size_t i = 0; i < BROKER_RULE_KINDS; i++)
+        count += json_array_size(json_object_get(rules, kind_names[i]));
+    return count;
+}
+
+// Each rule is compared with all of its principal, in one turn of the loop.
 static rt_err rules_merge(struct broker_table_edit *edit, size_t item, json_t **value,
                           struct rt_why *why) {
-    const json_t *given = edit_at(self_of_edit(edit), item);
-    struct rt_bytes key = edit->items[item].key;
+    struct edit_job *self = self_of_edit(edit);
+    size_t removed = 0, added = 0;
+    for (size_t i = item; i < self->count; i = self->next_edits[i]) {
+        removed += rules_count(json_object_get(edit_at(self, i), "remove"));
+        added += rules_count(json_object_get(edit_at(self, i), "add"));
+    }
+    if (removed > BROKER_RULES_MAX || added > BROKER_RULES_MAX)
+        return rt_why_set(why, RT_ETOOBIG, "A request may add and remove %d rules of a principal",
+                          BROKER_RULES_MAX);
     if (!*value) *value = json_object();
-    rt_err err = kinds_clear(*value, json_object_get(given, "clear"), why);
-    if (!err)
-        err = rules_apply(*value, key, json_object_get(given, "remove"), broker_rules_remove, why);
-    if (!err) err = rules_apply(*value, key, json_object_get(given, "add"), broker_rules_add, why);
+    for (size_t i = item; i < self->count; i = self->next_edits[i]) rules_edit(self, i, *value);
     drop_if_empty(value);
-    return err;
+    return RT_OK;
+}
+
+// The edits that have changed something share the result of their principal.
+static void on_rules_edited(struct broker_table_edit *edit, rt_err err) {
+    struct edit_job *self = self_of_edit(edit);
+    for (size_t first = 0; first < self->count; first++) {
+        const struct broker_table_item *whole = &edit->items[first];
+        for (size_t i = first; whole->key.size && i < self->count; i = self->next_edits[i]) {
+            if (!self->items[i].err && (whole->err || self->items[i].change))
+                self->items[i] = *whole;
+        }
+    }
+    on_edited(edit, err);
 }
 
 static void rules_run(struct manage_job *job) {
     static const char *const members[] = {"principal", "clear", "remove", "add", NULL};
-    if (!namespace_is_valid(job) || !items_make(self_of(job), members)) return;
-    edit_start(self_of(job), (struct broker_table_edit){BROKER_TABLE_RULES, rt_bytes_of(job->full),
-                                                        .merge = rules_merge, .done = on_edited});
+    struct edit_job *self = self_of(job);
+    if (!namespace_is_valid(job) || !items_make(self, members)) return;
+    struct broker_table_item *wholes = rt_arena_zero(job->arena, self->count + 1, sizeof(*wholes));
+    json_t *firsts = json_object();
+    self->next_edits = rt_arena_zero(job->arena, self->count + 1, sizeof(*self->next_edits));
+    for (size_t i = self->count; i-- > 0;) {
+        const char *principal = (const char *)self->items[i].key.data;
+        if (self->items[i].err) continue;
+        const json_t *next = json_object_get(firsts, principal);
+        self->next_edits[i] = next ? (size_t)json_integer_value(next) : self->count;
+        wholes[self->next_edits[i]].key = RT_BYTES("", 0);
+        wholes[i].key = self->items[i].key;
+        json_object_set_new(firsts, principal, json_integer((json_int_t)i));
+    }
+    json_decref(firsts);
+    edit_start(self, (struct broker_table_edit){BROKER_TABLE_RULES, rt_bytes_of(job->full), wholes,
+                                                self->count, .merge = rules_merge,
+                                                .done = on_rules_edited});
 }
 
 const struct manage_operation manage_edit_rules = {rules_run, sizeof(struct edit_job), NULL};
