@@ -156,23 +156,23 @@ static void entries_tell(struct tables_loop *own, const struct broker_table *tab
     }
 }
 
-static bool damage_differs(const struct broker_table *old, const struct broker_table *new) {
-    for (unsigned i = 0; i < bucket_count(new->kind); i++) {
-        const struct bucket *x = old->buckets[i], *y = new->buckets[i];
-        if (x != y && ((x && x->is_damaged) || (y && y->is_damaged))) return true;
-    }
-    return old->is_damaged != new->is_damaged;
+static const struct bucket *bucket_at(const struct broker_table *table, unsigned number) {
+    return table ? table->buckets[number] : NULL;
 }
 
+// One of the two may be NULL.
 static void table_tell(struct tables_loop *own, const struct broker_table *old,
                        const struct broker_table *new) {
-    if (!old || damage_differs(old, new))
-        return watches_tell(own, new->kind, new->space, RT_BYTES("", 0));
-    for (unsigned i = 0; i < bucket_count(new->kind); i++) {
-        if (old->buckets[i] == new->buckets[i]) continue;
-        entries_tell(own, new, new->buckets[i], old->buckets[i], true);
-        entries_tell(own, new, old->buckets[i], new->buckets[i], false);
+    const struct broker_table *table = new ? new : old;
+    bool has_damage = (old && old->is_damaged) || (new &&new->is_damaged);
+    for (unsigned i = 0; i < bucket_count(table->kind); i++) {
+        const struct bucket *x = bucket_at(old, i), *y = bucket_at(new, i);
+        if (x == y) continue;
+        has_damage |= (x && x->is_damaged) || (y && y->is_damaged);
+        entries_tell(own, table, y, x, true);
+        entries_tell(own, table, x, y, false);
     }
+    if (has_damage) watches_tell(own, table->kind, table->space, RT_BYTES("", 0));
 }
 
 static void changes_tell(struct tables_loop *own, const struct tables_copy *old) {
@@ -185,8 +185,7 @@ static void changes_tell(struct tables_loop *own, const struct tables_copy *old)
     for (size_t i = 0; i < old->count; i++) {
         const struct broker_table *table = old->tables[i];
         bool stays = i < new->count &&new->tables[i] == table;
-        if (!stays && !tables_lookup(new, table->kind, table->space))
-            watches_tell(own, table->kind, table->space, RT_BYTES("", 0));
+        if (!stays && !tables_lookup(new, table->kind, table->space)) table_tell(own, table, NULL);
     }
 }
 
