@@ -39,6 +39,11 @@ gem_sim_test(meta_damage_reports
     SOURCES meta/test_meta_damage_reports.c meta/clients.c meta/history.c meta/nodes.c meta/world.c
     DEPENDS gem_meta_node gem_meta_client gem_sim gem_runtime)
 
+gem_sim_test(tables
+    SOURCES meta/test_tables.c meta/clients.c meta/history.c meta/nodes.c meta/world.c
+    DEPENDS gem_broker_auth gem_meta_node gem_meta_client gem_sim gem_runtime
+    TIMEOUT 900)
+
 # A distant copy of records, as brokers have of a shared configuration store.
 gem_sim_test(meta_mirror
     SOURCES meta/test_meta_mirror.c meta/clients.c meta/history.c meta/nodes.c meta/world.c
