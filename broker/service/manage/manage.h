@@ -71,13 +71,6 @@ enum broker_manage_action {
     BROKER_MANAGE_GRANT,   // the same, after adding the permissions in `value`
     BROKER_MANAGE_REVOKE,  // the same, after removing them
 
-    // These two need a superuser, and the names of any namespace.
-    // `value` (an array of names; NULL: all) -> `value`: for each user that has passwords, an
-    // object
-    // that maps mechanisms of SCRAM to their verifiers.
-    BROKER_MANAGE_READ_USERS,
-    BROKER_MANAGE_CHANGE_USER,  // `key` (its name), `value` (such an object; null deletes)
-
     // `value` (an array of edits), `is_dry_run` -> `value`: their results. See table_edits.h.
     BROKER_MANAGE_EDIT_USERS,
     BROKER_MANAGE_EDIT_RULES,   // the same in `tenant`, `space`
