@@ -13,7 +13,7 @@ static void htpasswd_line_take(struct users_import *import, const char *where, c
     if (!hash || hash == line)
         return users_import_leave_out(import, where, "the line is not NAME:HASH");
     *hash++ = '\0';
-    hash[strcspn(hash, ": \t\r")] = '\0';
+    hash[strcspn(hash, strncmp(hash, "SCRAM-", 6) ? ": \t\r" : " \t\r")] = '\0';
     const char *what = rt_arena_print(&import->arena, "%s: user %s", where, line);
     if (json_object_get(seen, line))
         return users_import_leave_out(import, what, "an earlier line has this name");
@@ -60,7 +60,7 @@ static const struct rt_option options[] = {
          "-n: namespace that gets the rules."),
     FLAG("dryRun", RT_OPTION_BOOL, is_dry_run, "false", "Print the report, and change nothing."),
     FLAG("skipInvalid", RT_OPTION_BOOL, skips_invalid, "false",
-         "Import the rest if something has to be left out."),
+         "Import the rest if something has to be left out, even if that is a denial."),
     ADMIN_ACCESS_OPTIONS};
 static const struct rt_option_table table = USERS_TABLE(options);
 
