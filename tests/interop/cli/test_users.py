@@ -202,7 +202,7 @@ class Users(unittest.TestCase):
         exported = self.run_words("read texts -m earliest -n 0 --stop-at-end --json")
         exported = "".join(line for line in exported.splitlines(keepends=True) if line.startswith("{"))
         messages = [json.loads(line) for line in exported.splitlines()]
-        self.assertEqual([message.get("value") for message in messages[:-1]], ["one", "twö"] * len(ENCODINGS))
+        self.assertEqual([message["content"] for message in messages[:-1]], ["one", "twö"] * len(ENCODINGS))
         self.assertIn(base64.b64encode((self.folder / "lines").read_bytes()).decode(), str(messages[-1]))
         self.assertIn("9 messages", self.run_words(f"produce copy --json -f {self.save('export', exported)}"))
         schema = self.save("schema", json.dumps({"type": "STRING", "schema": "", "properties": {}}, indent=1))
