@@ -10,7 +10,6 @@
 #include "cli/shared/unknown_word.h"
 #include "runtime/file.h"
 #include "runtime/text/base64.h"
-#include "runtime/text_file.h"
 #include "runtime/tls/tls_keys.h"
 
 struct tokens_config {
@@ -180,8 +179,7 @@ static rt_err run_create(struct tool *tool) {
         return rt_why_set(&tool->why, RT_EINVAL, "--signature-algorithm does not fit the key");
     rt_err err = claims_print(tool, &claims);
     if (!err) err = broker_key_read(tool->machine, given, &key, &tool->why);
-    if (!err && !is_secret && rt_text_is_marked(rt_buf_bytes(&key)))
-        err = rt_text_decode(&key, &tool->why);
+    if (!err && !key.size) err = rt_why_set(&tool->why, RT_EINVAL, "the key is empty");
     rt_buf_print(&head, "{\"alg\":\"%s%u\"}", is_secret ? "HS" : "RS", bits);
     rt_base64_encode_url(rt_buf_bytes(&head), &token);
     rt_buf_print(&token, ".");
