@@ -119,14 +119,12 @@ bool broker_may_be_denied(const struct broker_authority *by, const struct broker
     if (!reads_topic(asking->wish) || !has_rules(by)) return false;
     for (size_t i = 0; i < 2; i++) {
         for (struct party rest = party_of(asking, i); role_next(&rest, &role);) {
-            if (broker_rule_index_may_deny(by->index, principal_of(role, room)) ||
-                (is_anonymous(by, role) &&
-                 broker_rule_index_may_deny(by->index,
-                                            RT_BYTES_LITERAL(BROKER_PRINCIPAL_ANONYMOUS))))
-                return true;
+            if (broker_rule_index_may_deny(by->index, principal_of(role, room))) return true;
         }
     }
-    return broker_rule_index_may_deny(by->index, RT_BYTES_LITERAL(BROKER_PRINCIPAL_EVERYBODY));
+    // A Deny for all clients costs other tenants nothing. Their shadows end with the creator's
+    // right.
+    return broker_rule_index_may_deny(by->index, asking->wish->topic->tenant);
 }
 
 // ONE ROLE

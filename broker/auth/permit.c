@@ -97,8 +97,10 @@ static void permit_decide(struct broker_permit *permit, bool may_have_source) {
         const struct broker_decision denial = broker_decide(&by, &of_source);
         if (denial.err) *decision = denial;
     }
-    if (!decision->err && may_have_source && broker_may_be_denied(&by, &asking))
+    if (!decision->err && may_have_source && broker_may_be_denied(&by, &asking)) {
+        *decision = (struct broker_decision){0};  // its rule does not outlast the turn
         return source_seek(permit);
+    }
     if (permit->reason) broker_decision_print(&by, &asking, decision, permit->reason);
     if (decision->err == RT_EACCESS && permit->is_audited)
         broker_auth_audit_denial(permit->auth, &asking, decision, permit->protocol);
@@ -117,7 +119,7 @@ static void source_take(struct broker_permit *permit, struct rt_bytes given) {
     rt_buf_fini(&full);
     if (is_shadow) permit->source = source;
     permit->source_count += is_shadow;
-    if (permit->source_count > SOURCES_MAX) return permit_end(permit, RT_EACCESS);
+    if (permit->source_count > SOURCES_MAX) return permit_end(permit, RT_ECORRUPT);
     permit_decide(permit, is_shadow);
 }
 

@@ -1,17 +1,56 @@
 #include "broker/auth/rule_index.h"
 
+#include <stdio.h>
+
+#include "runtime/digest/crc32c.h"
 #include "runtime/mem.h"
+
+enum {
+    CLAIM_SETS = 4096,
+    KEY_SIZE = 8,
+    CHANGES_MAX = 1000000  // after which the sets are built anew, without what has gone
+};
+#define PREFIXES_KEY "prefixes"
 
 static json_t *member(const json_t *object, struct rt_bytes name) {
     return json_object_getn(object, (const char *)name.data, name.size);
 }
 
+static void tenant_note(json_t *deniers, struct rt_bytes space) {
+    const uint8_t *slash = memchr(space.data, '/', space.size);
+    json_object_setn_nocheck(deniers, (const char *)space.data,
+                             slash ? (size_t)(slash - space.data) : space.size, json_true());
+}
+
+static const char *key_of(struct rt_bytes name, char key[KEY_SIZE]) {
+    snprintf(key, KEY_SIZE, "%x", rt_crc32c(0, name) % CLAIM_SETS);
+    return key;
+}
+
+static void claims_note(json_t *claimers, const struct broker_rules *rules) {
+    const struct broker_rule_list *acls = &rules->of[BROKER_RULE_KAFKA];
+    char room[KEY_SIZE];
+    for (size_t i = 0; i < acls->count; i++) {
+        const struct broker_acl *acl = &acls->items[i].acl;
+        if (acl->resource != BROKER_ON_GROUP && acl->resource != BROKER_ON_TRANSACTIONAL_ID)
+            continue;
+        const char *key = acl->is_prefixed ? PREFIXES_KEY : key_of(acl->name, room);
+        if (!json_object_get(claimers, key)) json_object_set_new(claimers, key, json_object());
+        json_object_set(json_object_get(claimers, key), rules->principal, json_true());
+    }
+}
+
 // Either set may be NULL.
-static void entry_note(const struct broker_entry *entry, json_t *deniers, json_t *claimers) {
+static void entry_note(struct rt_bytes space, const struct broker_entry *entry, json_t *deniers,
+                       json_t *claimers) {
     const struct broker_rules *rules = entry->value;
-    if (deniers && rules->denies_topics) json_object_set(deniers, rules->principal, json_true());
-    if (claimers && broker_rules_claim(rules, NULL))
-        json_object_set(claimers, rules->principal, json_true());
+    if (claimers && broker_rules_claim(rules, NULL)) claims_note(claimers, rules);
+    if (!deniers || !rules->denies_topics) return;
+    if (strcmp(rules->principal, BROKER_PRINCIPAL_EVERYBODY) == 0 ||
+        strcmp(rules->principal, BROKER_PRINCIPAL_ANONYMOUS) == 0)
+        tenant_note(deniers, space);
+    else
+        json_object_set(deniers, rules->principal, json_true());
 }
 
 static rt_err table_note(const struct broker_rule_index *index, struct rt_bytes space,
@@ -21,7 +60,7 @@ static rt_err table_note(const struct broker_rule_index *index, struct rt_bytes 
     rt_err err = broker_tables_get(index->tables, BROKER_TABLE_RULES, space, &table);
     while (!err) {
         err = broker_table_next(table, entry ? entry->key : RT_BYTES_LITERAL(""), &entry);
-        if (!err) entry_note(entry, deniers, claimers);
+        if (!err) entry_note(space, entry, deniers, claimers);
     }
     return err == RT_ENOTFOUND ? RT_OK : err;
 }
@@ -38,10 +77,8 @@ static void on_changed(struct broker_tables_watch *watch, enum broker_table_kind
     const struct broker_entry *entry = NULL;
     if (kind != BROKER_TABLE_RULES) return;
     rt_err err = key.size ? broker_tables_find(index->tables, kind, space, key, &entry) : RT_EAGAIN;
-    if (!err)
-        entry_note(entry, index->deniers, member(index->claimers, space));
-    else if (err != RT_ENOTFOUND)
-        sets_drop(index);
+    if (!err) entry_note(space, entry, index->deniers, member(index->claimers, space));
+    if ((err && err != RT_ENOTFOUND) || ++index->change_count % CHANGES_MAX == 0) sets_drop(index);
 }
 
 static void watch_begin(struct broker_rule_index *index) {
@@ -71,36 +108,45 @@ static json_t *claimers_of(struct broker_rule_index *index, struct rt_bytes spac
     return claimers;
 }
 
-struct broker_ruling broker_rule_index_claim(struct broker_rule_index *index, struct rt_bytes space,
-                                             const struct broker_question *question) {
-    const struct broker_ruling unknown = {.verdict = BROKER_RULES_UNKNOWN};
-    const struct broker_table *table = NULL;
-    if (broker_tables_get(index->tables, BROKER_TABLE_RULES, space, &table)) return unknown;
-    json_t *claimers = table ? claimers_of(index, space) : NULL;
-    if (table && !claimers) return unknown;
-    for (void *at = json_object_iter(claimers); at; at = json_object_iter_next(claimers, at)) {
+static struct broker_ruling set_search(json_t *set, const struct broker_table *table,
+                                       const struct broker_question *question) {
+    for (void *at = json_object_iter(set); at; at = json_object_iter_next(set, at)) {
         const struct broker_entry *entry = NULL;
         rt_err err = broker_table_find(table, rt_bytes_of(json_object_iter_key(at)), &entry);
-        if (err && err != RT_ENOTFOUND) return unknown;
+        if (err && err != RT_ENOTFOUND)
+            return (struct broker_ruling){.verdict = BROKER_RULES_UNKNOWN};
         const struct broker_rule *rule = err ? NULL : broker_rules_claim(entry->value, question);
         if (rule) return (struct broker_ruling){BROKER_RULES_ALLOW, entry->value, rule};
     }
     return (struct broker_ruling){.verdict = BROKER_RULES_SILENT};
 }
 
-// What cannot be read may deny anything to any role.
+struct broker_ruling broker_rule_index_claim(struct broker_rule_index *index, struct rt_bytes space,
+                                             const struct broker_question *question) {
+    const struct broker_table *table = NULL;
+    char key[KEY_SIZE];
+    rt_err err = broker_tables_get(index->tables, BROKER_TABLE_RULES, space, &table);
+    if (!err && !table) return (struct broker_ruling){.verdict = BROKER_RULES_SILENT};
+    const json_t *claimers = err ? NULL : claimers_of(index, space);
+    if (!claimers) return (struct broker_ruling){.verdict = BROKER_RULES_UNKNOWN};
+    const struct broker_ruling ruling =
+        set_search(json_object_get(claimers, key_of(question->name, key)), table, question);
+    if (ruling.verdict != BROKER_RULES_SILENT) return ruling;
+    return set_search(json_object_get(claimers, PREFIXES_KEY), table, question);
+}
+
+// What cannot be read may deny anything to any client of the tenant.
 static void deniers_build(struct broker_rule_index *index) {
     watch_begin(index);
     index->deniers = json_object();
     for (size_t i = 0;; i++) {
         const struct rt_bytes space = broker_tables_space(index->tables, BROKER_TABLE_RULES, i);
         if (!space.size) return;
-        if (table_note(index, space, index->deniers, NULL))
-            json_object_set(index->deniers, BROKER_PRINCIPAL_EVERYBODY, json_true());
+        if (table_note(index, space, index->deniers, NULL)) tenant_note(index->deniers, space);
     }
 }
 
-bool broker_rule_index_may_deny(struct broker_rule_index *index, struct rt_bytes principal) {
+bool broker_rule_index_may_deny(struct broker_rule_index *index, struct rt_bytes name) {
     if (!index->deniers) deniers_build(index);
-    return member(index->deniers, principal) != NULL;
+    return member(index->deniers, name) != NULL;
 }

@@ -12,9 +12,10 @@
 struct broker_rule_index {  // zeroed except for `tables`
     struct broker_tables *tables;
     struct broker_tables_watch watch;  // private from here
-    // Sets of principals, which may also hold those whose rules have gone. NULL: not built.
-    json_t *deniers;
-    json_t *claimers;  // a set for each namespace that was asked for
+    // Sets, which may also hold principals whose rules have gone. NULL: not built.
+    json_t *deniers;   // a tenant's name stands for "User:*" and "User:ANONYMOUS" in its namespaces
+    json_t *claimers;  // for each namespace that was asked for, sets by the hash of a claimed name
+    size_t change_count;
     bool is_watching;
 };
 void broker_rule_index_fini(struct broker_rule_index *index);  // before the tables end
@@ -23,6 +24,7 @@ void broker_rule_index_fini(struct broker_rule_index *index);  // before the tab
 // verdict is BROKER_RULES_ALLOW, _SILENT or _UNKNOWN.
 struct broker_ruling broker_rule_index_claim(struct broker_rule_index *index, struct rt_bytes space,
                                              const struct broker_question *question);
-bool broker_rule_index_may_deny(struct broker_rule_index *index, struct rt_bytes principal);
+// `name` is a principal, or a tenant for the principals that stand for many clients.
+bool broker_rule_index_may_deny(struct broker_rule_index *index, struct rt_bytes name);
 
 #endif

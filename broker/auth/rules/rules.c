@@ -83,7 +83,7 @@ enum broker_operation broker_operation_named(struct rt_bytes word) {
 
 // CHECKING
 
-// Returns the number of the rule's texts.
+// Returns the number of the rule's texts, of which the first is its name.
 static size_t texts_of(struct broker_rule *rule, struct rt_bytes *texts[4]) {
     size_t count = 0;
     if (rule->kind == BROKER_RULE_KAFKA) {
@@ -328,12 +328,19 @@ static bool is_same_rule(const struct broker_rule *a, const struct broker_rule *
            rt_bytes_equal(a->acl.name, b->acl.name) && rt_bytes_equal(a->acl.host, b->acl.host);
 }
 
-// Returns the size of `items` if it lacks the rule.
+// Returns the size of `items` if it lacks the rule. Only items with its name are read whole.
 static size_t rule_find(const json_t *items, const struct broker_rule *rule) {
+    static const char *const keys[BROKER_RULE_KINDS] = {"name", "exchange", "topic"};
+    struct broker_rule other = *rule;
+    struct rt_bytes *texts[4];
+    texts_of(&other, texts);
+    const struct rt_bytes name = *texts[0];
     size_t at = 0;
-    for (struct broker_rule other; at < json_array_size(items); at++) {
-        if (!rule_read(rule->kind, json_array_get(items, at), &other, NULL) &&
-            is_same_rule(rule, &other))
+    for (; at < json_array_size(items); at++) {
+        const json_t *item = json_array_get(items, at);
+        const json_t *text = json_object_get(item, keys[rule->kind]);
+        if (rt_bytes_equal(name, RT_BYTES(json_string_value(text), json_string_length(text))) &&
+            !rule_read(rule->kind, item, &other, NULL) && is_same_rule(rule, &other))
             break;
     }
     return at;

@@ -136,6 +136,13 @@ static enum broker_operation operation_of(const struct admin_route *route) {
 }
 
 static void permit_answered(struct admin_call *call, rt_err err) {
+    const struct broker_ruling *ruling = &call->steps.decision.ruling;
+    if (err == RT_EACCESS && ruling->rule) {
+        struct rt_buf rule = {0};
+        broker_rule_print(ruling->of->principal, ruling->rule, &rule);
+        call->audit_detail = rt_arena_text(call->arena, rt_buf_bytes(&rule));
+        rt_buf_fini(&rule);
+    }
     if (err == RT_EACCESS) return admin_deny(call, call->route->need);
     if (err) return admin_refuse_err(call, err, "Tenant does not exist");
     call->route->run(call);

@@ -15,6 +15,7 @@
 enum { RETRY_MS = 1000, SESSION_MS = 100 };
 // The pause between two sweeps keeps a stream of changes from holding a loop with many grants.
 enum { REST_NS_PER_GRANT = 2000, REST_NS_MAX = 500 * 1000 * 1000 };
+enum { PERMITS_MAX = 1000, PAUSE_MS = 200 };  // for the sources of shadows, in one sweep
 
 // Ends when it has no grants after a read, or with the service.
 struct broker_grant_watch {
@@ -40,6 +41,7 @@ struct broker_grant_entry {
     struct broker_permission source;  // under way while a shadow's source is sought
     struct broker_access access;      // without `topic`; its texts are in `names`
     struct rt_bytes topic;
+    bool needs_source_check;
     uint8_t names[];
 };
 
@@ -50,13 +52,19 @@ struct broker_rule_changes {
     struct rt_timer sweep;
     uint64_t rested_ns;  // no sweep begins earlier
     struct change_set {
-        json_t *roles;  // as keys
+        json_t *names;  // as keys: roles, and tenants whose rules for all clients have changed
         bool has_rules, concerns_all;
+        size_t grant_count, permit_count;  // of the sweep
     } noted;
 };
 
+static struct rt_bytes tenant_in(struct rt_bytes space) {
+    const uint8_t *slash = space.size ? memchr(space.data, '/', space.size) : NULL;
+    return slash ? RT_BYTES(space.data, (size_t)(slash - space.data)) : space;
+}
+
 static struct rt_bytes tenant_of(const struct broker_grant_watch *watch) {
-    return RT_BYTES(watch->name, (size_t)(strchr(watch->name, '/') - watch->name));
+    return tenant_in(rt_bytes_of(watch->name));
 }
 
 // CHECKING
@@ -93,33 +101,47 @@ static void entry_revoke(const struct broker_grant_entry *entry) {
         principal->lost(principal, BROKER_ACCESS_REVOKED, grant);
 }
 
-static void role_note(struct broker_rule_changes *changes, struct rt_bytes role, uint64_t delay_ms);
+static void sweep_ask(struct broker_rule_changes *changes, uint64_t delay_ms) {
+    const uint64_t now_ns = rt_loop_now(changes->service->loop);
+    const uint64_t rest_ns = changes->rested_ns > now_ns ? changes->rested_ns - now_ns : 0;
+    if (!rt_timer_is_armed(&changes->sweep))
+        rt_timer_after(&changes->sweep, rest_ns + delay_ms * RT_NS_PER_MS);
+}
 
 static void on_source_checked(struct broker_permission *permission, rt_err err) {
-    const struct broker_grant_entry *entry =
+    struct broker_grant_entry *entry =
         rt_container_of(permission, struct broker_grant_entry, source);
     struct broker_service *service = entry->principal->service;
     if (service->is_closing) return;
     if (err == RT_EACCESS) return entry_revoke(entry);
-    if (err && err != RT_ENOTFOUND)
-        role_note(service->rule_changes, rt_bytes_of(entry->principal->role), RETRY_MS);
+    if (!err || err == RT_ENOTFOUND) return;
+    entry->needs_source_check = true;
+    sweep_ask(service->rule_changes, PAUSE_MS);
 }
 
-// Only a permit finds out whether the topic is a shadow of a denied one.
-static void source_check(struct broker_grant_entry *entry) {
+// Only a permit finds out whether the topic is a shadow of a denied one. Returns whether one has
+// started.
+static bool source_check(struct broker_grant_entry *entry) {
     struct broker_name name;
     const struct broker_tables *tables = broker_auth_tables(entry->principal->service->auth);
-    if (!entry->topic.size || !broker_tables_space(tables, BROKER_TABLE_RULES, 0).size) return;
+    entry->needs_source_check = false;
+    if (!entry->topic.size || !broker_tables_space(tables, BROKER_TABLE_RULES, 0).size)
+        return false;
     const struct broker_access access = access_of(entry, &name);
     broker_permission_abandon(&entry->source);
-    if (entry->principal->role && !broker_permission_covers(entry->principal, &access))
-        broker_permission_check(&entry->source, entry->principal, &access, on_source_checked);
+    if (broker_permission_covers(entry->principal, &access)) return false;
+    broker_permission_check(&entry->source, entry->principal, &access, on_source_checked);
+    return true;
+}
+
+static bool is_noted(const struct change_set *set, struct rt_bytes name) {
+    return json_object_getn(set->names, (const char *)name.data, name.size) != NULL;
 }
 
 static bool has_changed(const struct change_set *set, const char *role, const char *list) {
-    if (role && json_object_get(set->roles, role)) return true;
+    if (role && is_noted(set, rt_bytes_of(role))) return true;
     for (struct rt_bytes item; broker_role_list_next(&list, &item);) {
-        if (json_object_getn(set->roles, (const char *)item.data, item.size)) return true;
+        if (is_noted(set, item)) return true;
     }
     return false;
 }
@@ -132,31 +154,32 @@ static bool is_affected(const struct broker_grant_entry *entry, const struct cha
                                 resource == BROKER_ON_TRANSACTIONAL_ID ||
                                 rt_bytes_starts_with(entry->access.subscription,
                                                      RT_BYTES_LITERAL(BROKER_SHARE_GROUP_PREFIX));
-    return set->concerns_all || (set->has_rules && can_be_claimed) ||
+    return (set->has_rules && can_be_claimed) ||
            has_changed(set, principal->role, principal->lists.client) ||
            has_changed(set, principal->proxy, principal->lists.proxy);
 }
 
-// Checks the grants that the changes affect, or with NULL all. Returns the number of all grants. A
-// callback may end any other grant, so the revoked ones wait in a list of their own.
-static size_t grants_check(struct broker_grant_watch *watch, const struct change_set *set) {
+// Checks the grants that the changes affect, or with NULL all. A callback may end any other grant,
+// so the revoked ones wait in a list of their own.
+static void grants_check(struct broker_grant_watch *watch, struct change_set *set) {
+    const bool concerns_all = !set || set->concerns_all || is_noted(set, tenant_of(watch));
     struct rt_list revoked;
-    size_t count = 0;
     rt_list_init(&revoked);
     rt_list_each_safe (node, &watch->grants) {
         struct broker_grant_entry *entry = rt_container_of(node, struct broker_grant_entry, link);
-        count++;
-        if (set && !is_affected(entry, set)) continue;
-        if (watch->is_known && is_refused(watch, entry)) {
+        const bool is_due = concerns_all || is_affected(entry, set);
+        if (is_due && watch->is_known && is_refused(watch, entry)) {
             rt_list_remove(node);
             rt_list_push_back(&revoked, node);
         } else if (set) {
-            source_check(entry);
+            set->grant_count++;
+            entry->needs_source_check |= is_due;
+            if (entry->needs_source_check && set->permit_count < PERMITS_MAX)
+                set->permit_count += source_check(entry);
         }
     }
     while (!rt_list_is_empty(&revoked))
         entry_revoke(rt_container_of(rt_list_pop_front(&revoked), struct broker_grant_entry, link));
-    return count;
 }
 
 // CHANGES OF USERS AND RULES. If the records of a namespace are being read, its grants are checked
@@ -164,42 +187,35 @@ static size_t grants_check(struct broker_grant_watch *watch, const struct change
 
 static void changes_sweep(struct rt_timer *timer) {
     struct broker_rule_changes *changes = rt_container_of(timer, struct broker_rule_changes, sweep);
-    const struct change_set set = changes->noted;
-    uint64_t rest_ns = 0;
+    struct change_set set = changes->noted;
     changes->noted = (struct change_set){0};
     for (struct broker_grant_watch *at = changes->service->grant_watches; at; at = at->hh.next)
-        rest_ns += grants_check(at, &set) * REST_NS_PER_GRANT;
-    json_decref(set.roles);
+        grants_check(at, &set);
+    json_decref(set.names);
+    const uint64_t rest_ns = set.grant_count * REST_NS_PER_GRANT;
     changes->rested_ns = rt_loop_now(timer->loop) + (rest_ns < REST_NS_MAX ? rest_ns : REST_NS_MAX);
+    if (set.permit_count == PERMITS_MAX) sweep_ask(changes, PAUSE_MS);
 }
 
-static void role_note(struct broker_rule_changes *changes, struct rt_bytes role,
-                      uint64_t delay_ms) {
-    struct change_set *set = &changes->noted;
-    const uint64_t now_ns = rt_loop_now(changes->service->loop);
-    const uint64_t rest_ns = changes->rested_ns > now_ns ? changes->rested_ns - now_ns : 0;
-    if (!set->roles) set->roles = json_object();
-    if (role.size)
-        json_object_setn_new_nocheck(set->roles, (const char *)role.data, role.size, json_true());
-    if (!rt_timer_is_armed(&changes->sweep))
-        rt_timer_after(&changes->sweep, delay_ms ? delay_ms * RT_NS_PER_MS : rest_ns);
-}
-
-// The namespace is ignored, since a Deny also holds for shadows in other namespaces.
+// A Deny also holds for shadows in other namespaces, so the namespace of a rule limits nothing.
 static void on_table_change(struct broker_tables_watch *watch, enum broker_table_kind kind,
                             struct rt_bytes space, struct rt_bytes key) {
     struct broker_rule_changes *changes = rt_container_of(watch, struct broker_rule_changes, watch);
     struct change_set *set = &changes->noted;
-    (void)space;
+    struct rt_bytes name = key;
     if (kind != BROKER_TABLE_USERS && kind != BROKER_TABLE_RULES) return;
-    set->concerns_all |= !key.size;
     if (kind == BROKER_TABLE_RULES) {
+        const bool is_for_many =
+            !key.size || rt_bytes_equal(key, RT_BYTES_LITERAL(BROKER_PRINCIPAL_EVERYBODY)) ||
+            rt_bytes_equal(key, RT_BYTES_LITERAL(BROKER_PRINCIPAL_ANONYMOUS));
+        name = is_for_many ? tenant_in(space) : rt_bytes_skip(key, strlen(BROKER_PRINCIPAL_PREFIX));
         set->has_rules = true;
-        set->concerns_all |= rt_bytes_equal(key, RT_BYTES_LITERAL(BROKER_PRINCIPAL_EVERYBODY)) ||
-                             rt_bytes_equal(key, RT_BYTES_LITERAL(BROKER_PRINCIPAL_ANONYMOUS));
-        if (key.size) key = rt_bytes_skip(key, strlen(BROKER_PRINCIPAL_PREFIX));
     }
-    role_note(changes, key, 0);
+    set->concerns_all |= !key.size && !space.size;
+    if (!set->names) set->names = json_object();
+    if (name.size)
+        json_object_setn_nocheck(set->names, (const char *)name.data, name.size, json_true());
+    sweep_ask(changes, 0);
 }
 
 static void changes_follow(struct broker_service *service) {
@@ -215,7 +231,7 @@ static void changes_end(struct broker_service *service) {
     struct broker_rule_changes *changes = service->rule_changes;
     broker_tables_unwatch(&changes->watch);
     rt_timer_cancel(&changes->sweep);
-    json_decref(changes->noted.roles);
+    json_decref(changes->noted.names);
     rt_free(changes);
     service->rule_changes = NULL;
 }
@@ -374,10 +390,7 @@ void broker_grant_watch(struct broker_grant *grant, struct broker_principal *pri
                         const struct broker_access *access) {
     assert(grant->revoked || principal->lost);
     broker_grant_end(grant);
-    struct rt_bytes tenant = broker_access_space(access);
-    const uint8_t *slash = tenant.size ? memchr(tenant.data, '/', tenant.size) : NULL;
-    if (slash) tenant.size = (size_t)(slash - tenant.data);
-    broker_principal_use_tenant(principal, tenant);
+    broker_principal_use_tenant(principal, tenant_in(broker_access_space(access)));
     if (broker_principal_needs_no_grants(principal) || principal->service->is_closing) return;
     struct broker_grant_watch *watch = watch_of(principal->service, access);
     struct broker_grant_entry *entry = entry_new(access);
