@@ -1,6 +1,6 @@
 // Data that the broker reads to authenticate and authorize clients. The first input byte selects
-// it: 'p' for a password file, 'g' for the permissions of a namespace, any other for the identity
-// of a client that a front forwards (broker/listeners/pulsar/forwarded_client.h).
+// it: 'p' for a password file, 'g' for the permissions of a namespace, 'r' for rules, any other for
+// the identity of a client that a front forwards (broker/listeners/pulsar/forwarded_client.h).
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
@@ -8,6 +8,7 @@
 #include "broker/auth/grants.h"
 #include "broker/auth/hashes.h"
 #include "broker/auth/passwords.h"
+#include "broker/auth/rules/ruling.h"
 #include "broker/listeners/pulsar/forwarded_client.h"
 #include "tests/fuzz/fuzz.h"
 
@@ -45,6 +46,53 @@ static void grants_check(struct rt_bytes bytes) {
     json_decref(space);
 }
 
+static void questions_ask(const struct broker_rules *rules) {
+    const struct broker_subject subject = {.role = RT_BYTES_LITERAL("app"), .own = rules};
+    struct broker_name topic;
+    rt_err err = broker_name_parse(RT_BYTES_LITERAL("persistent://t/n/__half.g.a-DLQ"), &topic);
+    assert(!err);
+    for (unsigned i = 0; i < 2 * BROKER_RESOURCES; i++) {
+        const struct broker_access_request request = {
+            .action = BROKER_CONSUME,
+            .topic = i % 2 ? &topic : NULL,
+            .accepts_any_topic = true,
+            .question = {.resource = i / 2, .operation = BROKER_OP_READ, .name = topic.local}};
+        const struct broker_ruling ruling = broker_rules_ask(&subject, &request);
+        assert(ruling.rule || ruling.verdict == BROKER_RULES_SILENT ||
+               ruling.verdict == BROKER_RULES_OMIT);
+    }
+}
+
+// What was parsed can be asked and printed, and written in a form that is valid again.
+static void rules_check(struct rt_bytes bytes) {
+    const struct rt_bytes principal = RT_BYTES_LITERAL("User:app");
+    struct rt_arena arena = {0};
+    struct rt_buf text = {0};
+    struct broker_rules *rules = NULL, *again = NULL;
+    json_t *value = NULL, *written = json_object();
+    struct rt_why why;
+    if (!broker_json_parse_content(bytes, &value, &why) &&
+        !broker_rules_parse(principal, value, &arena, &rules, &why)) {
+        questions_ask(rules);
+        for (const struct broker_rule_list *list = rules->of; list < rules->of + BROKER_RULE_KINDS;
+             list++) {
+            for (const struct broker_rule *rule = list->items;
+                 rule && rule < list->items + list->count; rule++) {
+                broker_rule_print(rules->principal, rule, &text);
+                broker_rules_add(written, rule);
+            }
+        }
+        rt_err err = broker_rules_parse(principal, written, &arena, &again, &why);
+        assert(!err && again->denies_topics == rules->denies_topics);
+        broker_rules_release(rules);
+        broker_rules_release(again);
+    }
+    json_decref(value);
+    json_decref(written);
+    rt_buf_fini(&text);
+    rt_arena_fini(&arena);
+}
+
 static void forwarded_client_check(struct rt_bytes bytes) {
     struct broker_forwarded_client forwarded_client, again;
     struct rt_buf frame = {0};
@@ -64,6 +112,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     switch (data[0]) {
     case 'p': passwords_check(bytes); break;
     case 'g': grants_check(bytes); break;
+    case 'r': rules_check(bytes); break;
     default: forwarded_client_check(bytes);
     }
     free(copy);

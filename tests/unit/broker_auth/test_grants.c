@@ -23,8 +23,8 @@ static bool may_with(const char *role, enum broker_action action, const char *to
     snprintf(text, sizeof(text), space_text, more);
     json_t *tenant = parse(tenant_text), *space = parse(text);
     cr_assert_eq(broker_name_parse(rt_bytes_of(topic), &name), RT_OK);
-    const struct broker_access_request request = {action,         &name, rt_bytes_of(subscription),
-                                                  uses_wildcards, false, false};
+    const struct broker_access_request request = {
+        action, &name, .subscription = rt_bytes_of(subscription), .uses_wildcards = uses_wildcards};
     bool allowed = broker_grants_allow(tenant, space, role, &request);
     json_decref(tenant);
     json_decref(space);
@@ -105,8 +105,9 @@ Test(broker_grants, an_indexed_record_decides_as_the_stored_one) {
     static const char *const subscriptions[] = {"mine", "other"};
     for (size_t i = 0; i < 2 * sizeof(roles) / sizeof(roles[0]); i++) {
         const char *role = roles[i / 2], *subscription = subscriptions[i % 2];
-        const struct broker_access_request request = {
-            BROKER_CONSUME, &name, rt_bytes_of(subscription), true, false, false};
+        const struct broker_access_request request = {BROKER_CONSUME, &name,
+                                                      .subscription = rt_bytes_of(subscription),
+                                                      .uses_wildcards = true};
         cr_expect_eq(broker_grants_allow(tenant, space, role, &request),
                      may_with(role, BROKER_CONSUME, topic, subscription, "", true), "%s", role);
     }
