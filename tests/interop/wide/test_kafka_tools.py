@@ -68,6 +68,13 @@ class Tools(unittest.TestCase):
         self.assertIn("Unknown topic config", self.tool("configs --topic TOPIC --alter --add-config x=1", status=1))
         self.assertIn(" node.id=1 ", self.tool("configs --entity-type brokers --describe --all"))
 
+    def test_quotas(self):
+        self.tool("configs --entity-type users --entity-name TOPIC --alter --add-config producer_byte_rate=1024")
+        wait_until("the quota is listed",
+                   lambda: "producer_byte_rate=1024" in self.tool("configs --describe --entity-type users"))
+        self.assertIn("only the quotas", self.tool(
+            "configs --entity-type clients --entity-default --alter --add-config request_percentage=5", status=1))
+
     def test_records_offsets_and_sizes(self):
         self.tool("console-producer --topic TOPIC", f"{'a' * 50000}|b|c|")
         self.assertIn(f"{self.topic}:0:3\n", self.tool("get-offsets --topic TOPIC"))

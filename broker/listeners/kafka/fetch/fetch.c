@@ -3,6 +3,7 @@
 #include "broker/listeners/kafka/core/memory.h"
 #include "broker/listeners/kafka/fetch/response.h"
 #include "broker/listeners/kafka/fetch/targets.h"
+#include "broker/listeners/kafka/quotas/limits.h"
 #include "broker/listeners/kafka/topics/leader_epochs.h"
 
 static struct kafka_session *session_of(const struct kafka_request *request) {
@@ -53,6 +54,9 @@ static void round_start(struct kafka_request *request) {
     // What the response leaves out would be read again.
     size_t converted_max = session->converts ? kafka_fetch_converted_max(request->conn) : SIZE_MAX;
     if (round->bytes_max > converted_max) round->bytes_max = converted_max;
+    size_t quota_max = kafka_quota_fetch_bytes_max(request);
+    if (round->bytes_max > quota_max) round->bytes_max = quota_max;
+    if (round->bytes_min > quota_max) round->bytes_min = quota_max;
     // With 1, a gap is also worth a response, though it has no bytes.
     if (round->bytes_min <= 1 ||
         !broker_principal_admits(principal, round->bytes_min, request->conn->software))

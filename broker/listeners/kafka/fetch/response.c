@@ -1,5 +1,6 @@
 #include "broker/listeners/kafka/fetch/response.h"
 
+#include "broker/listeners/kafka/quotas/limits.h"
 #include <assert.h>
 #include <stdlib.h>
 
@@ -229,6 +230,7 @@ void kafka_fetch_response_fill(struct kafka_request *request, struct kafka_sessi
     if (!filling.has_unthrottled)
         response->throttle_time_ms =
             throttle_ms < THROTTLE_MAX_MS ? (int32_t)throttle_ms : THROTTLE_MAX_MS;
+    kafka_quota_charge_fetch(request, filling.bytes, &response->throttle_time_ms);
     rt_buf_fini(&candidates);
     rt_buf_fini(&filling.copied);
     broker_form_scratch_trim(&fetches->scratch);

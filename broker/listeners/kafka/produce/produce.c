@@ -8,6 +8,7 @@
 #include "broker/listeners/kafka/produce/handlers.h"
 #include "broker/listeners/kafka/produce/outcomes.h"
 #include "broker/listeners/kafka/produce/routes.h"
+#include "broker/listeners/kafka/quotas/limits.h"
 #include "runtime/machine.h"
 
 enum {
@@ -365,6 +366,8 @@ void kafka_produce_handle(struct kafka_request *request) {
     self->response = request->response;
     self->check.request = request;
     self->check.done = on_checked;
+    uint64_t wait_ns = kafka_quota_charge(request, KAFKA_QUOTA_PRODUCE, request->frame.size);
+    if (wait_ns) self->throttled_until_ns = rt_loop_now(request->server->loop) + wait_ns;
     enum proto_kafka_error error = request_error(self);
     response_prepare(self, error);
     if (error) return production_end(self);

@@ -6,6 +6,7 @@
 #include "broker/listeners/kafka/assigned/config_values.h"
 #include "broker/listeners/kafka/assigned/topic_access.h"
 #include "broker/listeners/kafka/core/memory.h"
+#include "broker/listeners/kafka/quotas/limits.h"
 #include "broker/listeners/kafka/shares/acknowledgements.h"
 #include "broker/listeners/kafka/shares/acquisition.h"
 
@@ -86,6 +87,10 @@ static void exchange_answer(struct kafka_share_exchange *self) {
         broker_leases_release(self->request->server->service, self->step.subscription,
                               self->step.holder);
     parts_list(self, &response);
+    size_t bytes = 0;
+    for (size_t i = 0; i < self->part_count; i++)
+        bytes += self->parts[i].out.records.bytes.size + self->parts[i].out.records.outside_size;
+    if (bytes) kafka_quota_charge_fetch(self->request, bytes, &response.throttle_time_ms);
     response_send(self->request, &response);
 }
 
@@ -168,6 +173,8 @@ static void on_terms_found(struct kafka_request *request, const struct kafka_sha
     struct kafka_share_exchange *self = request->state;
     const struct proto_kafka_share_fetch_request *body = &self->body;
     int32_t bytes_max = (int32_t)(kafka_request_bytes_max(request->server->loop) / 4);
+    size_t quota_max = kafka_quota_fetch_bytes_max(request);
+    if ((size_t)bytes_max > quota_max) bytes_max = (int32_t)quota_max;
     self->terms = terms;
     self->terms_end_ns =
         kafka_share_conn_of(request->conn)->terms_ns + KAFKA_SHARE_CONFIGS_LIFE_MS * RT_NS_PER_MS;
