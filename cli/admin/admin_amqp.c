@@ -118,14 +118,19 @@ int admin_amqp_list(struct admin_session *session, struct admin_words *words) {
     return CLI_OK;
 }
 
-static void report_print(const json_t *report, bool is_dry) {
-    static const char *const kinds[] = {"exchanges", "queues", "bindings", "policies", NULL};
+void admin_amqp_report_print(const json_t *report, bool is_dry) {
+    static const char *const kinds[] = {"exchanges", "queues",      "bindings",          "policies",
+                                        "users",     "permissions", "topic_permissions", NULL};
+    enum { ALWAYS_SHOWN = 4 };
     const json_t *notes = json_object_get(report, "notes");
     struct rt_buf text = {0};
     printf("%s: vhosts %zu", is_dry ? "Checked" : "Imported",
            json_array_size(json_object_get(report, "namespaces")));
-    for (const char *const *kind = kinds; *kind; kind++)
-        printf(", %s %s", *kind, cell_text(json_object_get(report, *kind), &text));
+    for (const char *const *kind = kinds; *kind; kind++) {
+        const json_t *count = json_object_get(report, *kind);
+        if (kind - kinds < ALWAYS_SHOWN || json_integer_value(count))
+            printf(", %s %s", *kind, cell_text(count, &text));
+    }
     printf(". Created or replaced: %s.\n", cell_text(json_object_get(report, "changed"), &text));
     if (json_array_size(notes)) printf("Not taken over:\n");
     for (size_t i = 0; i < json_array_size(notes); i++)
@@ -140,7 +145,7 @@ int admin_amqp_import(struct admin_session *session, struct admin_words *words) 
     if (admin_text_fill(session, "{filename|raw}", words, &name) &&
         pulsar_text_read(session->command, (const char *)name.data, &content))
         status = answer_get(session, words, "POST", rt_buf_bytes(&content), &report);
-    if (report) report_print(report, admin_words_has(words, "dry-run"));
+    if (report) admin_amqp_report_print(report, admin_words_has(words, "dry-run"));
     if (session->status == 413)
         pulsar_complain(session->command,
                         "POST /api/definitions on amqpAdminPort takes files of up to 32 MiB");

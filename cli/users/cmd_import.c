@@ -47,6 +47,7 @@ static const struct {
     users_importer *importer;
 } kinds[] = {
     {"htpasswd", htpasswd_import},
+    {"rabbitmq", users_import_rabbitmq},
 };
 enum { KIND_COUNT = sizeof(kinds) / sizeof(kinds[0]) };
 
@@ -100,6 +101,7 @@ const struct cli_command users_command_import = {
     .usage = "KIND SOURCE [FLAGS]",
     .about =
         "  htpasswd FILE    users with their hashes, as in basicAuthConf\n"
+        "  rabbitmq FILE    users and permissions of a definitions.json, each in its vhost\n"
         "The report has a line for each item. If one has to be left out, nothing is changed "
         "without\n"
         "--skip-invalid. An import can be repeated.",

@@ -238,7 +238,8 @@ int users_import_run(const struct users_import_flags *flags, users_importer *imp
     import.users = json_array();
     import.notes = json_array();
     import.spaces = json_object();
-    status = importer(&import) ? import_finish(&import) : CLI_FAILED;
+    status = importer(&import) ? CLI_OK : CLI_FAILED;
+    if (!status && !import.is_finished) status = import_finish(&import);
     json_decref(import.items);
     json_decref(import.users);
     json_decref(import.notes);

@@ -21,11 +21,13 @@ struct users_import {
     const struct users_import_flags *flags;
     const char *source;  // the argument behind KIND
     struct rt_arena arena;
+    bool is_finished;  // The importer has made the changes and printed the report itself.
     json_t *items, *users, *spaces, *notes;  // private
 };
 
 // Returns false after printing an error; the frame sends nothing then.
 typedef bool users_importer(struct users_import *import);
+bool users_import_rabbitmq(struct users_import *import);
 // Returns the exit status.
 int users_import_run(const struct users_import_flags *flags, users_importer *importer,
                      const char *source);

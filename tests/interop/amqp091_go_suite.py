@@ -15,7 +15,7 @@ import sys
 from collections import Counter
 from pathlib import Path
 
-from tests.interop.support.amqp_processes import RabbitMq
+from tests.interop.support.amqp_processes import ManagedRabbitMq
 from tests.interop.support.amqp_servers import AmqpStandalone
 from tests.interop.support.own_network import INSIDE, UNSHARE, start_loopback
 from tests.interop.support.registries import fetch, kept
@@ -25,14 +25,6 @@ PACKAGE, VERSION = "github.com/rabbitmq/amqp091-go", "v1.17.0"
 AMQP_PORT, MANAGEMENT_PORT = 5672, 15672
 LOGS = WORK / "amqp091-go-logs"
 TEST = re.compile(r"^func (Test\w+)\(\w+ \*testing\.T\)", re.MULTILINE)
-
-
-class ManagedRabbitMq(RabbitMq):
-    plugins = "rabbitmq_management"
-
-    def config(self):
-        return [*super().config(), "management.tcp.ip = 127.0.0.1", f"management.tcp.port = {self.management_port}",
-                "collect_statistics_interval = 500"]
 
 
 def build(folder):
@@ -67,7 +59,7 @@ def main():
     options = parser.parse_args()
     folder = kept("amqp091-go-suite", VERSION, build)
     if options.rabbitmq:
-        RabbitMq.install()
+        ManagedRabbitMq.install()
     if not os.environ.get(INSIDE):
         command = [*UNSHARE, sys.executable, "-m", "tests.interop.amqp091_go_suite", *sys.argv[1:]]
         os.execvpe(command[0], command, os.environ | {INSIDE: "1"})

@@ -3,6 +3,7 @@
 
 #include "broker/http/call/call.h"
 #include "broker/http/call/fields.h"
+#include "broker/own_names.h"
 
 struct decision_call {
     struct admin_call call;
@@ -82,6 +83,26 @@ static bool topic_read(struct decision_call *self, struct broker_access_request 
     return false;
 }
 
+// A Deny on the topic of a queue counts, as far as that has the queue's name without escapes. The
+// vhost for {vhost} has its usual name unless `client` gives one.
+static void amqp_complete(struct decision_call *self, struct broker_access_request *wish) {
+    struct admin_call *call = &self->call;
+    struct broker_question *question = &wish->question;
+    const char *tenant = admin_param(call, "tenant"), *space = admin_param(call, "namespace");
+    if (question->resource == BROKER_ON_ROUTING_KEY && !question->client.size)
+        question->client = rt_bytes_of(strcmp(tenant, "public") != 0
+                                           ? rt_arena_print(call->arena, "%s/%s", tenant, space)
+                                       : strcmp(space, "default") != 0 ? space
+                                                                       : "/");
+    if (question->resource != BROKER_ON_QUEUE || question->operation != BROKER_OP_READ) return;
+    const char *full =
+        rt_arena_print(call->arena, "persistent://%s/%s/" BROKER_QUEUE_NAME_PREFIX "%s", tenant,
+                       space, (const char *)question->name.data);
+    if (!broker_name_parse(rt_bytes_of(full), &self->topic) && self->topic.partition < 0 &&
+        !memchr(question->name.data, '/', question->name.size))
+        wish->topic = &self->topic;
+}
+
 static bool question_read(struct decision_call *self, struct broker_access_request *wish) {
     struct admin_call *call = &self->call;
     const struct rt_bytes word = query_bytes(call, "resource");
@@ -99,7 +120,9 @@ static bool question_read(struct decision_call *self, struct broker_access_reque
         .client = query_bytes(call, "client")};
     wish->accepts_any_topic = resource > BROKER_ON_TOPIC && resource <= BROKER_ON_USER;
     if (resource == BROKER_ON_GROUP) wish->subscription = wish->question.name;
-    return action_read(call, wish) && (resource != BROKER_ON_TOPIC || topic_read(self, wish));
+    if (!action_read(call, wish)) return false;
+    amqp_complete(self, wish);
+    return resource != BROKER_ON_TOPIC || topic_read(self, wish);
 }
 
 // THE ANSWER

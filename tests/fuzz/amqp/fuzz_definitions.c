@@ -34,8 +34,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     const struct amqp_settings settings = {.tenant = tenant, .vhosts = vhosts};
     struct rt_arena arena = {0};
     struct rt_why why;
-    struct amqp_definitions file = {
-        .settings = &settings, .arena = &arena, .only_space = size % 4 ? NULL : "a/b"};
+    struct amqp_definitions file = {.settings = &settings,
+                                    .arena = &arena,
+                                    .takes_users = true,
+                                    .only_space = size % 4 ? NULL : "a/b"};
     rt_err err = amqp_definitions_read(&file, RT_BYTES(data, size), &why);
     for (size_t i = 0; !err && i < file.count; i++) {
         assert(file.items[i].space < json_array_size(file.spaces));

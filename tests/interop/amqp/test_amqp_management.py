@@ -177,7 +177,7 @@ class Management(AmqpCase):
                 (400, "PUT", "queues/%2F/" + "x" * 256, {}, "255"), (400, "GET", "queues/%2F/%FF", None, "UTF-8"),
                 (404, "DELETE", "queues/%2F/" + "x" * 999, None, "no queue"),
                 (401, "PUT", "queues/%2F/amq.x", {}, "amq."), (404, "GET", "queues/none", None, "no vhost"),
-                (400, "GET", "queues?page=0", None, "'page'"), (404, "GET", "users", None, "does not serve"),
+                (400, "GET", "queues?page=0", None, "'page'"), (404, "GET", "feature-flags", None, "does not serve"),
                 (400, "GET", "queues?page=1&use_regex=true&name=(", None, "regular expression"),
                 (400, "POST", publish, message("k", user_id="other"), "user_id"),
                 (400, "POST", publish, message("k", expiration="soon"), "expiration"),
@@ -326,9 +326,9 @@ class Management(AmqpCase):
         hidden = '{"a": "\u2200", "b": [' + "0," * 100_000 + "0]}"  # in UTF-16 that letter has a byte like a quote
         self.assertIn("JSON values", self.api(400, "PUT", "queues/%2F/hidden", hidden.encode("utf-16"))["reason"])
         report = self.api(200, "POST", "definitions", text.encode("utf-16"))
-        self.assertEqual(report["changed"], 9)
+        self.assertEqual(report["changed"], 10)
         self.assertEqual([note.split()[0] for note in report["notes"]],
-                         ["users:", "permissions:", "parameters[0]", "policies[0]", "queues[2]", "bindings[2]"])
+                         ["users[0]", "parameters[0]", "policies[0]", "queues[2]", "bindings[2]"])
         self.assertEqual(self.api(200, "POST", "definitions", text.encode("utf-8-sig"))["changed"], 0)
         report = self.api(200, "POST", "definitions", text.replace("60000", "5").encode())
         self.assertIn("it exists and was not changed", report["notes"][-1])

@@ -80,14 +80,16 @@ class QuotasTest(unittest.TestCase):
         entities = [{USER: "ann"}, {USER: None}, {USER: "ann", CLIENT: "*"}, {CLIENT: None}]
         for rate, entity in enumerate(entities, 10 ** 9):
             self.assertEqual(self.alter(entity, {WRITES: rate}), 0)
-        for components, strict, found in (([], False, [0, 1, 2, 3]), ([], True, []), ([(USER, ANY, None)], True, [0, 1]),
+        for components, strict, found in (([], False, [0, 1, 2, 3]), ([], True, []),
+                                          ([(USER, ANY, None)], True, [0, 1]),
                                           ([(USER, EXACT, "ann")], False, [0, 2]), ([("ip", ANY, None)], False, []),
                                           ([(CLIENT, DEFAULT, None)], False, [3])):
             self.assertCountEqual(self.describe(*components, strict=strict),
                                   [(entities[i], {WRITES: 10 ** 9 + i}) for i in found])
 
     def test_what_would_not_act_is_refused(self):
-        for entity, values in (({"ip": None}, {"connection_creation_rate": 1}), ({USER: "a"}, {"request_percentage": 1}),
+        for entity, values in (({"ip": None}, {"connection_creation_rate": 1}),
+                               ({USER: "a"}, {"request_percentage": 1}),
                                ({}, {WRITES: 1}), ({USER: "a\n=b"}, {WRITES: 1}), ({USER: ""}, {WRITES: 1}),
                                *(({USER: "a"}, {READS: rate}) for rate in (0, -1, 1.5, float("nan"), 1e30))):
             self.assertEqual(self.alter(entity, values), INVALID_REQUEST, (entity, values))

@@ -65,6 +65,14 @@ class RabbitMq(AmqpProcess, RabbitMqProcess):
         return [f"listeners.tcp.1 = 127.0.0.1:{self.amqp_port}"]
 
 
+class ManagedRabbitMq(RabbitMq):
+    plugins = "rabbitmq_management"
+
+    def config(self):
+        return [*super().config(), "management.tcp.ip = 127.0.0.1", f"management.tcp.port = {self.management_port}",
+                "collect_statistics_interval = 500"]
+
+
 def rabbitmq():
     """A context manager: a new RabbitMQ, or a new vhost of the one at $RABBITMQ_PORTS (AMQP,MANAGEMENT on loopback)."""
     if not (ports := os.environ.get("RABBITMQ_PORTS")):

@@ -212,3 +212,21 @@ Test(amqp_topology, patterns_match_parts_of_names) {
     for (size_t i = 0; i < COUNT(refused); i++)
         cr_expect_null(rt_search_new(rt_bytes_of(refused[i]), NULL), "%s", refused[i]);
 }
+
+Test(amqp_topology, a_pattern_of_a_permission_means_what_it_does_in_pcre_or_is_refused) {
+    static const char *const rows[][3] = {{"^..$", "\xc3\xa9", "\xc3\xa9z"},
+                                          {"^a$", "a\n", "a\n\n"},
+                                          {"b", "a\nb\nc", "a\n"},
+                                          {"^a.*b", "a-b", "a\nb"},
+                                          {"^(?!amq\\.)[^x]*", "amq\n", "amq.\ny"},
+                                          {"^(?!key$)", "key\nx", "key\n"}};
+    static const char *const refused[] = {"a*+a", "a{2}{3}", "\\Qab\\E*", "(?i)a", "[[:alpha:]]"};
+    for (size_t i = 0; i < COUNT(rows); i++) {
+        struct rt_search *pattern = rt_search_new_pcre(rt_bytes_of(rows[i][0]), NULL);
+        cr_assert(pattern && rt_search_matches(pattern, rt_bytes_of(rows[i][1])), "%s", rows[i][0]);
+        cr_assert(!rt_search_matches(pattern, rt_bytes_of(rows[i][2])), "%s", rows[i][0]);
+        rt_search_free(pattern);
+    }
+    for (size_t i = 0; i < COUNT(refused); i++)
+        cr_expect_null(rt_search_new_pcre(rt_bytes_of(refused[i]), NULL), "%s", refused[i]);
+}

@@ -15,7 +15,7 @@
 enum {
     AMQP_CALL_BODY_BYTES_MAX = 32 << 20,
     AMQP_CALL_BATCH = 128,  // operations that one step starts at most
-    AMQP_CALL_STEPS_MAX = 8
+    AMQP_CALL_STEPS_MAX = 10
 };
 
 struct amqp_call;

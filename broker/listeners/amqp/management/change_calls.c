@@ -3,24 +3,15 @@
 #include "broker/listeners/amqp/management/objects.h"
 #include "broker/listeners/amqp/management/operations.h"
 #include "broker/listeners/amqp/management/scopes.h"
-#include "proto/amqp/tables.h"
 #include "runtime/text/form.h"
 
-const char *amqp_change_denial(const struct amqp_scope *scope,
-                               const struct amqp_change_request *request) {
-    const unsigned both = AMQP_RIGHT_READ | AMQP_RIGHT_WRITE;
-    struct proto_amqp_value value;
-    if (broker_principal_is_superuser(&scope->call->principal)) return NULL;
-    if (request->is_of_operator) return "only a superuser may change operator policies";
-    if (request->action != AMQP_DECLARE_QUEUE) return NULL;
-    if (proto_amqp_table_find(request->arguments, RT_BYTES_LITERAL("x-pulsar-topic"), &value) &&
-        !(scope->rights & AMQP_RIGHT_MANAGE))
-        return "over HTTP, x-pulsar-topic needs an administrator of the tenant";
-    if (proto_amqp_table_find(request->arguments, RT_BYTES_LITERAL("x-dead-letter-exchange"),
-                              &value) &&
-        (scope->rights & both) != both)
-        return "a dead-letter exchange needs the permissions to produce and to consume";
-    return NULL;
+// A vhost that an import has yet to create has no rules.
+bool amqp_change_is_permitted(struct amqp_guard *guard, const struct amqp_change_request *request) {
+    if (!request->is_of_operator || broker_principal_is_superuser(guard->principal))
+        return !guard->vhost || amqp_guard_change(guard, request);
+    proto_amqp_error_set(&guard->error, PROTO_AMQP_ACCESS_REFUSED,
+                         "only a superuser may change operator policies");
+    return false;
 }
 
 struct changing {
@@ -45,8 +36,9 @@ static void on_changed(struct amqp_change *change) {
 
 void amqp_call_change(struct amqp_call *call, const struct amqp_change_request *request) {
     if (call->reason) return;
-    const char *denial = amqp_change_denial(call->scopes, request);
-    if (denial) return amqp_call_refuse(call, 401, "%s", denial);
+    struct amqp_guard guard = amqp_scope_guard(call->scopes);
+    if (!amqp_change_is_permitted(&guard, request))
+        return amqp_call_refuse_error(call, &guard.error);
     struct changing *changing = rt_arena_alloc(&call->arena, sizeof(*changing));
     *changing =
         (struct changing){.change.done = on_changed, .call = call, .action = request->action};
@@ -165,6 +157,6 @@ static void policy_delete(struct amqp_call *call) {
 }
 
 const struct amqp_operation amqp_put_policy = {
-    AMQP_RIGHT_MANAGE, {amqp_step_open_vhosts, amqp_step_parse_body, policy_put}};
-const struct amqp_operation amqp_delete_policy = {AMQP_RIGHT_MANAGE,
+    AMQP_RIGHT_POLICIES, {amqp_step_open_vhosts, amqp_step_parse_body, policy_put}};
+const struct amqp_operation amqp_delete_policy = {AMQP_RIGHT_POLICIES,
                                                   {amqp_step_open_vhosts, policy_delete}};

@@ -24,8 +24,9 @@ static void consumers_collect(struct amqp_call *call) {
 }
 
 static void nodes_collect(struct amqp_call *call) {
-    if (!broker_principal_is_superuser(&call->principal))
-        return amqp_call_refuse(call, 401, "only a superuser may list the brokers");
+    if (!broker_principal_is_superuser(&call->principal) &&
+        !(amqp_call_tag_rights(call) & AMQP_RIGHT_MONITOR))
+        return amqp_call_refuse(call, 401, "listing the brokers needs the tag monitoring");
     rows_survey(call, NULL);
 }
 
@@ -53,20 +54,20 @@ static void closing_check(struct amqp_call *call) {
 }
 
 const struct amqp_operation amqp_list_connections = {
-    AMQP_RIGHT_MANAGE,
+    AMQP_RIGHT_MONITOR,
     {amqp_step_open_vhosts, connections_collect, amqp_step_filter_rows, amqp_step_answer_rows}};
 const struct amqp_operation amqp_show_connection = {
-    AMQP_RIGHT_MANAGE, {amqp_step_open_vhosts, connections_collect, amqp_step_answer_row}};
+    AMQP_RIGHT_MONITOR, {amqp_step_open_vhosts, connections_collect, amqp_step_answer_row}};
 const struct amqp_operation amqp_close_connection = {
-    AMQP_RIGHT_MANAGE, {amqp_step_open_vhosts, connection_close, closing_check}};
+    AMQP_RIGHT_ADMINISTER, {amqp_step_open_vhosts, connection_close, closing_check}};
 const struct amqp_operation amqp_list_channels = {
-    AMQP_RIGHT_MANAGE,
+    AMQP_RIGHT_MONITOR,
     {amqp_step_open_vhosts, channels_collect, amqp_step_filter_rows, amqp_step_answer_rows}};
 const struct amqp_operation amqp_show_channel = {
-    AMQP_RIGHT_MANAGE,
+    AMQP_RIGHT_MONITOR,
     {amqp_step_open_vhosts, channels_collect, channel_pick, amqp_step_answer_row}};
 const struct amqp_operation amqp_list_consumers = {
-    AMQP_RIGHT_MANAGE,
+    AMQP_RIGHT_MONITOR,
     {amqp_step_open_vhosts, consumers_collect, amqp_step_filter_rows, amqp_step_answer_rows}};
 const struct amqp_operation amqp_list_nodes = {
     .steps = {nodes_collect, amqp_step_filter_rows, amqp_step_answer_rows}};

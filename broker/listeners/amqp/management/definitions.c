@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "broker/listeners/amqp/core/names.h"
+#include "broker/listeners/amqp/management/users.h"
 
 enum { OBJECTS_MAX = 250000, VHOSTS_MAX = 10000 };
 
@@ -236,6 +237,57 @@ static void parameter_read(struct amqp_definitions *file, struct amqp_definition
     item_check(file, item, object);
 }
 
+// USERS AND PERMISSIONS are no items, since the topology does not have them.
+
+static void user_read(struct amqp_definitions *file, struct amqp_definition *item, json_t *object) {
+    struct amqp_members members = {.object = object, .arena = file->arena};
+    item->request.name = amqp_members_short(&members, "name", NULL);
+    item->is_left_out = true;
+    json_t *edit = amqp_user_edit(&members, item->request.name);
+    // Templates have placeholders for hashes, and a missing user widens no right.
+    if (!edit)
+        return sentence_add(file->notes, item,
+                            rt_arena_print(file->arena, "not imported: %s", members.fault));
+    if (amqp_user_is_default(edit)) {
+        json_decref(edit);
+        return sentence_add(file->notes, item,
+                            "not imported, since its password is well known and would log in from "
+                            "any host; 'geminga users add guest' sets one");
+    }
+    if (broker_json_has_text(json_object_get(edit, "tags"), "administrator"))
+        sentence_add(file->notes, item,
+                     "the tag administrator holds for the vhosts in which the user has a "
+                     "permission; users and vhosts need a superuser");
+    if (json_object_size(json_object_get(object, "limits")))
+        sentence_add(file->notes, item, "its limits are not imported");
+    json_array_append_new(file->users, edit);
+}
+
+// Without its topic permission a user could use every key, so an invalid one permits none.
+static void permission_read(struct amqp_definitions *file, struct amqp_definition *item,
+                            json_t *object) {
+    struct amqp_members members = {.object = object, .arena = file->arena}, patterns = members;
+    const bool is_of_topics = strcmp(item->section, "topic_permissions") == 0;
+    const struct rt_bytes user = item->request.name = amqp_members_short(&members, "user", NULL);
+    const size_t index = space_index(file, &members, "vhost");
+    struct broker_rabbitmq_permission permission = amqp_permission_read(&patterns, is_of_topics);
+    item->is_left_out = true;
+    if (members.fault) return sentence_add(file->faults, item, members.fault);
+    json_t *edit = amqp_permission_edit(&patterns, user, "add", permission);
+    if (!edit) {
+        sentence_add(file->faults, item,
+                     rt_arena_print(file->arena, "%s%s", patterns.fault,
+                                    is_of_topics ? "; if skipped, it permits no key" : ""));
+        permission.write = permission.read = RT_BYTES_LITERAL("a^");
+        if (!is_of_topics || !(edit = amqp_permission_edit(&members, user, "add", permission)))
+            return;
+    }
+    const char *space = json_string_value(json_array_get(file->spaces, index));
+    if (!json_object_get(file->rules, space)) json_object_set_new(file->rules, space, json_array());
+    json_array_append_new(json_object_get(file->rules, space), edit);
+    ++*(is_of_topics ? &file->topic_permission_count : &file->permission_count);
+}
+
 // THE FILE
 
 static const struct section {
@@ -243,11 +295,11 @@ static const struct section {
     void (*read)(struct amqp_definitions *file, struct amqp_definition *item, json_t *object);
     const char *advice;  // for a section that is not imported
 } sections[] = {
-    {"users", .advice = "logins come from the broker's authentication providers"},
-    {"permissions", .advice = "grant produce and consume on the namespaces"},
-    {"topic_permissions", .advice = "there are no permissions for routing keys"},
     {"global_parameters", .advice = "they describe the RabbitMQ cluster"},
     {"vhosts", .read = vhost_read},
+    {"users", .read = user_read},
+    {"topic_permissions", .read = permission_read},
+    {"permissions", .read = permission_read},
     {"parameters", .read = parameter_read},
     {"policies", .read = policy_read},
     {"exchanges", .read = exchange_read},
@@ -266,13 +318,25 @@ static int policy_compare(const void *left, const void *right) {
     return order ? order : (a->position > b->position) - (a->position < b->position);
 }
 
+// Returns why the section is not imported, or NULL.
+static const char *section_advice(const struct amqp_definitions *file,
+                                  const struct section *section) {
+    if (section->read != user_read && section->read != permission_read) return section->advice;
+    if (file->only_space && file->has_several_vhosts)
+        return "they belong to several vhosts; import the file without naming one";
+    if (section->read == user_read && !file->takes_users)
+        return "users belong to the cluster, and need a superuser";
+    return NULL;
+}
+
 static void section_read(struct amqp_definitions *file, const struct section *section,
                          const json_t *list) {
     size_t count = json_array_size(list), first = file->count;
-    if (count && !section->read)
-        json_array_append_new(file->notes, json_sprintf("%s: %zu not imported; %s", section->name,
-                                                        count, section->advice));
-    for (size_t i = 0; section->read && i < count; i++) {
+    const char *advice = section_advice(file, section);
+    if (count && advice)
+        json_array_append_new(
+            file->notes, json_sprintf("%s: %zu not imported; %s", section->name, count, advice));
+    for (size_t i = 0; !advice && i < count; i++) {
         struct amqp_definition *item = &file->items[file->count];
         *item = (struct amqp_definition){.section = section->name, .position = i};
         section->read(file, item, json_array_get(list, i));
@@ -317,6 +381,8 @@ rt_err amqp_definitions_read(struct amqp_definitions *file, struct rt_bytes text
     size_t objects = 0;
     file->owner = json_array();
     file->spaces = value_own(file, json_pack("[s*]", file->only_space));
+    file->users = value_own(file, json_array());
+    file->rules = value_own(file, json_object());
     file->faults = value_own(file, json_array());
     file->notes = value_own(file, json_array());
     file->space_indexes = value_own(file, json_object());

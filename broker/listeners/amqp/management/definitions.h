@@ -17,11 +17,15 @@ struct amqp_definitions {
     const struct amqp_settings *settings;
     struct rt_arena *arena;
     const char *only_space;  // takes all objects; NULL: each object names its vhost
+    bool takes_users;
 
     // The results. Default queue types come first, then policies, exchanges, queues and bindings.
     struct amqp_definition *items;
     size_t count;
     json_t *spaces;  // the namespaces, each once
+    json_t *users;   // their edits (users.h)
+    json_t *rules;   // maps namespaces to arrays of edits, the topic permissions first
+    size_t permission_count, topic_permission_count;
     json_t *faults;  // a sentence for each object that cannot be created
     json_t *notes;   // a sentence for each thing that has no counterpart here
     json_t *owner;   // keeps these and the file alive; the caller releases it, also after an error

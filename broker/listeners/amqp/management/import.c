@@ -4,9 +4,10 @@
 #include "broker/listeners/amqp/management/definitions.h"
 #include "broker/listeners/amqp/management/operations.h"
 #include "broker/listeners/amqp/management/scopes.h"
+#include "broker/service/manage/table_edits.h"
 #include "broker/service/resolve.h"
 
-enum { FAULTS_SHOWN = 10, NOTES_LOGGED = 20 };
+enum { FAULTS_SHOWN = 10, NOTES_LOGGED = 20, CLEAR_PASSWORDS_MAX = 200 };
 
 struct slot {
     struct amqp_change change;
@@ -19,6 +20,7 @@ struct slot {
 struct import {
     struct amqp_definitions file;
     size_t begun, changed;
+    size_t space, edits_begun;  // the progress of the edits
     struct slot slots[AMQP_CALL_BATCH];
 };
 
@@ -44,6 +46,7 @@ static void file_read(struct amqp_call *call) {
     import->file = (struct amqp_definitions){
         .settings = call->server->settings,
         .arena = &call->arena,
+        .takes_users = broker_principal_is_superuser(&call->principal),
         .only_space = call->is_of_all_vhosts ? NULL : call->scopes->space};
     amqp_call_work(call, file_parse);
 }
@@ -72,7 +75,26 @@ static const char *item_fault(struct amqp_call *call, const struct amqp_definiti
     if (item->needs_destination &&
         !end_exists(scope->vhost, request->is_to_exchange, request->name))
         return "this destination is neither imported nor in the vhost";
-    return amqp_change_denial(scope, request);
+    struct amqp_guard guard = amqp_scope_guard(scope);
+    if (amqp_change_is_permitted(&guard, request)) return NULL;
+    return rt_arena_optional_text(&call->arena, amqp_error_explanation(&guard.error));
+}
+
+// The file's password would lock the operator out, or give the whole cluster to another user.
+static void superusers_leave_out(struct amqp_call *call, struct amqp_definitions *file) {
+    json_t *others = amqp_call_keep(call, json_array()), *edit;
+    const bool authorizes = broker_service_authorizes(call->server->service);
+    size_t i;
+    json_array_foreach(file->users, i, edit) {
+        const char *name = json_string_value(json_object_get(edit, "name"));
+        if (authorizes && broker_role_is_superuser(call->server->service, name, NULL))
+            json_array_append_new(
+                file->notes,
+                json_sprintf("users '%s': not imported, since a superuser has this name", name));
+        else
+            json_array_append(others, edit);
+    }
+    file->users = others;
 }
 
 static void faults_refuse(struct amqp_call *call, const json_t *faults) {
@@ -94,6 +116,7 @@ static void file_check(struct amqp_call *call) {
         const char *fault = item_fault(call, &file->items[i]);
         if (fault) amqp_definition_leave_out(&file->items[i], file->faults, fault);
     }
+    superusers_leave_out(call, file);
     if (json_array_size(file->faults) && !amqp_call_flag(call, "skip-invalid"))
         return faults_refuse(call, file->faults);
     json_array_extend(file->notes, file->faults);
@@ -171,6 +194,60 @@ static void batch_change(struct amqp_call *call) {
     call->next = batch_change;
 }
 
+// USERS AND PERMISSIONS
+
+static void on_edited(struct amqp_scope *scope, const struct broker_manage_result *result) {
+    struct import *import = scope->call->state;
+    const char *reason = result->error ? result->why : NULL;
+    for (size_t i = 0; !reason && i < json_array_size(result->value); i++) {
+        const json_t *one = json_array_get(result->value, i);
+        if (!broker_edit_error(one, &reason))
+            import->changed += !amqp_member_is(one, "result", "unchanged");
+    }
+    if (reason)
+        amqp_call_refuse(scope->call, result->error ? broker_manage_status(result->error) : 400,
+                         "the import is incomplete, and may be repeated. Users and permissions: %s",
+                         reason);
+}
+
+// Returns false if no edit is left. Hashing a password in clear takes long.
+static bool edits_start(struct amqp_scope *scope, enum broker_manage_action action,
+                        const json_t *edits) {
+    struct import *import = scope->call->state;
+    if (import->edits_begun == json_array_size(edits) || amqp_call_flag(scope->call, "dry-run")) {
+        import->edits_begun = 0;
+        return false;
+    }
+    json_t *batch = json_array();
+    for (size_t clear = 0; import->edits_begun < json_array_size(edits) &&
+                           json_array_size(batch) < BROKER_EDITS_MAX &&
+                           clear < CLEAR_PASSWORDS_MAX;) {
+        const json_t *edit = json_array_get(edits, import->edits_begun++);
+        clear += json_is_string(json_object_get(edit, "password"));
+        json_array_append_new(batch, json_deep_copy(edit));
+    }
+    amqp_scope_manage_value(scope, action, batch, on_edited);
+    return true;
+}
+
+static void permissions_add(struct amqp_call *call) {
+    struct import *import = call->state;
+    for (; import->space < call->scope_count; import->space++) {
+        struct amqp_scope *scope = &call->scopes[import->space];
+        if (!edits_start(scope, BROKER_MANAGE_EDIT_RULES,
+                         json_object_get(import->file.rules, scope->space)))
+            continue;
+        call->next = permissions_add;
+        return;
+    }
+}
+
+static void users_add(struct amqp_call *call) {
+    const struct import *import = call->state;
+    if (edits_start(amqp_cluster_scope(call), BROKER_MANAGE_EDIT_USERS, import->file.users))
+        call->next = users_add;
+}
+
 // REPORTING
 
 // rabbitmqadmin does not show the answer, so the notes also go to the log.
@@ -197,9 +274,13 @@ static void report_answer(struct amqp_call *call) {
     amqp_member_set_count(call->answer, "exchanges", counts[AMQP_DECLARE_EXCHANGE]);
     amqp_member_set_count(call->answer, "queues", counts[AMQP_DECLARE_QUEUE]);
     amqp_member_set_count(call->answer, "bindings", counts[AMQP_BIND]);
+    amqp_member_set_count(call->answer, "users", json_array_size(file->users));
+    amqp_member_set_count(call->answer, "permissions", file->permission_count);
+    amqp_member_set_count(call->answer, "topic_permissions", file->topic_permission_count);
     amqp_member_set_count(call->answer, "changed", import->changed);
 }
 
-const struct amqp_operation amqp_import = {
-    AMQP_RIGHT_MANAGE,
-    {amqp_step_open_vhosts, file_read, file_vhosts_open, file_check, batch_change, report_answer}};
+const struct amqp_operation amqp_import = {AMQP_RIGHT_ADMINISTER,
+                                           {amqp_step_open_vhosts, file_read, file_vhosts_open,
+                                            file_check, batch_change, permissions_add, users_add,
+                                            report_answer}};

@@ -219,5 +219,6 @@ static void definitions_export(struct amqp_call *call) {
     }
 }
 
-const struct amqp_operation amqp_export = {AMQP_RIGHT_MANAGE,
-                                           {amqp_step_open_vhosts, definitions_export}};
+const struct amqp_operation amqp_export = {AMQP_RIGHT_ADMINISTER,
+                                           {amqp_step_open_vhosts, definitions_export,
+                                            amqp_step_export_users, amqp_step_export_permissions}};

@@ -28,9 +28,13 @@ static void on_published(void *context, uint64_t cookie, const struct amqp_queue
 static void message_route(struct amqp_call *call, const struct amqp_message *message) {
     struct amqp_vhost *vhost = call->scopes->vhost;
     const struct amqp_route route = amqp_route_message(vhost, message);
-    struct proto_amqp_error error;
-    if (amqp_route_check(vhost, &route, message, &error))
-        return amqp_call_refuse_error(call, &error);
+    struct amqp_guard guard = amqp_scope_guard(call->scopes);
+    bool may = amqp_guard_publish(&guard, message->exchange) &&
+               !amqp_route_check(vhost, &route, message, &guard.error) &&
+               amqp_guard_keys(&guard, message);
+    for (size_t i = 0; may && i < route.count; i++)
+        may = amqp_guard_storage(&guard, BROKER_OP_WRITE, route.targets[i].queue);
+    if (!may) return amqp_call_refuse_error(call, &guard.error);
     amqp_route_count(&route);
     call->answer = json_pack("{s:b}", "routed", route.count > 0);
     for (size_t i = 0; i < route.count; i++) {
@@ -77,7 +81,8 @@ static void message_publish(struct amqp_call *call) {
         .body = {.data = payload.data, .size = payload.size},
         .now_ms = rt_machine_wall_ns(rt_loop_machine(loop)) / RT_NS_PER_MS};
     if ((properties.flags & PROTO_AMQP_HAS_USER_ID) &&
-        !rt_bytes_equal(properties.user_id, rt_bytes_of(call->user)))
+        !rt_bytes_equal(properties.user_id, rt_bytes_of(call->user)) &&
+        !amqp_principal_has_tag(&call->principal, "impersonator"))
         amqp_members_fail(&members, "user_id", "is not the authenticated user");
     if (!amqp_exchange_find(call->scopes->vhost, publication.exchange))
         return amqp_call_refuse_missing(call, "exchange");
@@ -176,7 +181,7 @@ static enum amqp_outcome outcome_read(struct amqp_members *members) {
 
 static void messages_get(struct amqp_call *call) {
     static const struct amqp_receiver_events events = {.delivered = on_delivered};
-    const struct amqp_queue_definition *queue = amqp_call_queue(call);
+    const struct amqp_queue_definition *queue = amqp_call_queue(call, BROKER_OP_READ);
     struct amqp_members members = {.object = call->body, .arena = &call->arena};
     struct getting *getting = rt_arena_alloc(&call->arena, sizeof(*getting));
     size_t wanted = (size_t)amqp_members_integer(&members, "count", 0, INT64_MAX);

@@ -4,7 +4,7 @@
 
 #include "broker/listeners/amqp/link/links.h"
 #include "broker/listeners/amqp/management/call.h"
-#include "broker/listeners/amqp/topology/change.h"
+#include "broker/listeners/amqp/session/guard.h"
 
 // queue_calls.c
 extern const struct amqp_operation amqp_list_queues, amqp_show_queue, amqp_purge_queue,
@@ -12,9 +12,10 @@ extern const struct amqp_operation amqp_list_queues, amqp_show_queue, amqp_purge
 void amqp_step_collect_queues(struct amqp_call *call);
 // Adds counts and rates to the rows of queues. It starts the queues that do not run.
 void amqp_step_count_queues(struct amqp_call *call);
-// Returns the queue that the request names, unless it is missing, exclusive or not permitted; the
-// call is then refused.
-const struct amqp_queue_definition *amqp_call_queue(struct amqp_call *call);
+// Returns the queue that the request names, unless it is missing, exclusive or the caller may not
+// do that with it (BROKER_OP_READ or BROKER_OP_DELETE); the call is then refused.
+const struct amqp_queue_definition *amqp_call_queue(struct amqp_call *call,
+                                                    enum broker_operation operation);
 // The call waits for the answer, and is refused unless the request succeeds.
 void amqp_call_ask_queue(struct amqp_call *call, const struct amqp_queue_definition *queue,
                          struct amqp_queue_request request);
@@ -32,9 +33,9 @@ extern const struct amqp_operation amqp_put_queue, amqp_put_exchange, amqp_delet
     amqp_post_binding, amqp_delete_binding, amqp_put_policy, amqp_delete_policy;
 // Makes a change in the call's vhost. The call waits for it, and is refused if it fails.
 void amqp_call_change(struct amqp_call *call, const struct amqp_change_request *request);
-// Returns why the caller may not make this change although it has the operation's rights, or NULL.
-const char *amqp_change_denial(const struct amqp_scope *scope,
-                               const struct amqp_change_request *request);
+// Whether the caller, who has the operation's rights, may make this change. If not, the guard's
+// error says why.
+bool amqp_change_is_permitted(struct amqp_guard *guard, const struct amqp_change_request *request);
 
 // message_calls.c
 extern const struct amqp_operation amqp_publish_message, amqp_get_messages;
@@ -46,7 +47,15 @@ extern const struct amqp_operation amqp_list_connections, amqp_show_connection,
 
 // vhost_calls.c
 extern const struct amqp_operation amqp_list_vhosts, amqp_show_vhost, amqp_put_vhost,
-    amqp_show_overview, amqp_show_user, amqp_show_cluster, amqp_check_health;
+    amqp_show_overview, amqp_show_cluster, amqp_check_health;
+
+// user_calls.c
+extern const struct amqp_operation amqp_list_users, amqp_list_idle_users, amqp_show_user,
+    amqp_put_user, amqp_delete_users, amqp_show_caller, amqp_list_permissions, amqp_show_permission,
+    amqp_put_permission, amqp_delete_permissions;
+// These two fill the lists of an export, as far as the caller may see them.
+void amqp_step_export_users(struct amqp_call *call);
+void amqp_step_export_permissions(struct amqp_call *call);
 
 // vhost_deletion.c
 extern const struct amqp_operation amqp_delete_vhost;

@@ -116,8 +116,9 @@ static void arguments_read(const struct request *request, struct amqp_call *call
                                            "dry-run",
                                            "skip-invalid",
                                            NULL};
-    static const char *const of_path[] = {"vhost",    "name",           "source",     "queue",
-                                          "exchange", "properties_key", "connection", NULL};
+    static const char *const of_path[] = {"vhost",      "name",     "source",
+                                          "queue",      "exchange", "properties_key",
+                                          "connection", "user",     NULL};
     for (const char *const *name = of_query; *name; name++)
         argument_set(call, *name, rt_http_query(request->http, *name));
     for (const char *const *name = of_path; *name; name++)
@@ -126,6 +127,7 @@ static void arguments_read(const struct request *request, struct amqp_call *call
     argument_set(call, "reason", rt_http_header(request->http, "X-Reason"));
     if (strstr(request->route->pattern, "/operator-policies"))
         argument_set(call, "operator", "true");
+    if (strstr(request->route->pattern, "/topic-permissions")) argument_set(call, "topics", "true");
 }
 
 // A vhost is created through the admin API, where an older broker takes no token as a password.
@@ -147,7 +149,7 @@ static void on_login(void *owner, rt_err err, const struct broker_identity *iden
     if (err) return request_refuse(request, err == RT_EACCESS ? 401 : 503, why);
     struct amqp_call *call = request->call =
         amqp_call_new(api->calls, amqp_api_routes[request->route - api->routes].operation);
-    amqp_principal_init(&call->principal, call->server, identity);
+    amqp_principal_init(&call->principal, call->server, identity, rt_http_peer(request->http));
     call->authorization = rt_arena_optional_text(&call->arena, authorization_of(request, identity));
     call->user = call->principal.role ? call->principal.role
                                       : rt_arena_text(&call->arena, request->login.user);

@@ -8,16 +8,18 @@
 
 // REQUESTS TO A QUEUE
 
-const struct amqp_queue_definition *amqp_call_queue(struct amqp_call *call) {
-    struct proto_amqp_error error;
+const struct amqp_queue_definition *amqp_call_queue(struct amqp_call *call,
+                                                    enum broker_operation operation) {
+    struct amqp_guard guard = amqp_scope_guard(call->scopes);
     const struct amqp_queue_definition *queue =
-        amqp_queue_access(call->scopes->vhost, amqp_call_name(call), 0, &error);
-    if (!queue)
-        amqp_call_refuse_error(call, &error);
-    else if (queue->terms.pulsar_topic.size && !(call->scopes->rights & AMQP_RIGHT_MANAGE))
-        amqp_call_refuse(call, 401,
-                         "over HTTP, x-pulsar-topic needs an administrator of the tenant");
-    return call->reason ? NULL : queue;
+        amqp_queue_access(guard.vhost, amqp_call_name(call), 0, &guard.error);
+    if (queue &&
+        amqp_guard_queue(&guard, operation == BROKER_OP_READ ? operation : BROKER_OP_CONFIGURE,
+                         queue->address.name, AMQP_RIGHT_READ) &&
+        amqp_guard_storage(&guard, operation, queue))
+        return call->reason ? NULL : queue;
+    amqp_call_refuse_error(call, &guard.error);
+    return NULL;
 }
 
 void amqp_call_refuse_result(struct amqp_call *call, enum amqp_queue_result result) {
@@ -46,13 +48,13 @@ void amqp_call_ask_queue(struct amqp_call *call, const struct amqp_queue_definit
 }
 
 static void queue_purge(struct amqp_call *call) {
-    const struct amqp_queue_definition *queue = amqp_call_queue(call);
+    const struct amqp_queue_definition *queue = amqp_call_queue(call, BROKER_OP_READ);
     if (queue)
         amqp_call_ask_queue(call, queue, (struct amqp_queue_request){.kind = AMQP_REQUEST_PURGE});
 }
 
 static void queue_delete(struct amqp_call *call) {
-    const struct amqp_queue_definition *queue = amqp_call_queue(call);
+    const struct amqp_queue_definition *queue = amqp_call_queue(call, BROKER_OP_DELETE);
     const struct amqp_queue_request request = {
         .kind = AMQP_REQUEST_DELETE,
         .deletion = {.if_unused = amqp_call_flag(call, "if-unused"),
@@ -269,7 +271,7 @@ static void queue_count(struct amqp_call *call) {
 static void consumers_add(struct amqp_call *call) {
     amqp_survey_start(call,
                       (struct amqp_survey){AMQP_ABOUT_CONSUMERS, amqp_call_argument(call, "name"),
-                                           .rights = AMQP_RIGHT_MANAGE, .accepts_gaps = true});
+                                           .rights = AMQP_RIGHT_MONITOR, .accepts_gaps = true});
     json_object_set(json_array_get(call->rows, 0), "consumer_details", call->facts);
 }
 

@@ -4,10 +4,19 @@
 
 #define TO_QUEUE "/api/bindings/:vhost/e/:source/q/:queue"
 #define TO_EXCHANGE "/api/bindings/:vhost/e/:source/e/:exchange"
+// clang-format off
+#define PERMISSION_ROUTES(kind)                                         \
+    {"GET", "/api/" kind, &amqp_list_permissions, NULL},                \
+    {"GET", "/api/vhosts/:vhost/" kind, &amqp_list_permissions, NULL},  \
+    {"GET", "/api/users/:user/" kind, &amqp_list_permissions, NULL},    \
+    {"GET", "/api/" kind "/:vhost/:user", &amqp_show_permission, NULL}, \
+    {"PUT", "/api/" kind "/:vhost/:user", &amqp_put_permission, NULL},  \
+    {"DELETE", "/api/" kind "/:vhost/:user", &amqp_delete_permissions, NULL}
+// clang-format on
 
 const struct amqp_api_route amqp_api_routes[] = {
     {"GET", "/api/overview", &amqp_show_overview, "GET/overview"},
-    {"GET", "/api/whoami", &amqp_show_user, NULL},
+    {"GET", "/api/whoami", &amqp_show_caller, NULL},
     {"GET", "/api/cluster-name", &amqp_show_cluster, NULL},
     {"GET", "/api/nodes", &amqp_list_nodes, NULL},
     {"GET", "/api/aliveness-test/:vhost", &amqp_check_health, NULL},
@@ -27,6 +36,16 @@ const struct amqp_api_route amqp_api_routes[] = {
     {"GET", "/api/vhosts/:vhost", &amqp_show_vhost, NULL},
     {"PUT", "/api/vhosts/:vhost", &amqp_put_vhost, NULL},
     {"DELETE", "/api/vhosts/:vhost", &amqp_delete_vhost, NULL},
+
+    {"GET", "/api/users", &amqp_list_users, NULL},
+    {"GET", "/api/users/without-permissions", &amqp_list_idle_users, NULL},
+    {"POST", "/api/users/bulk-delete", &amqp_delete_users, NULL},
+    {"GET", "/api/users/:user", &amqp_show_user, NULL},
+    {"PUT", "/api/users/:user", &amqp_put_user, NULL},
+    {"DELETE", "/api/users/:user", &amqp_delete_users, NULL},
+    PERMISSION_ROUTES("permissions"),
+    PERMISSION_ROUTES("topic-permissions"),
+    {"DELETE", "/api/topic-permissions/:vhost/:user/:exchange", &amqp_delete_permissions, NULL},
 
     {"GET", "/api/queues", &amqp_list_queues, NULL},
     {"GET", "/api/queues/detailed", &amqp_list_queues, NULL},

@@ -1,6 +1,7 @@
 #include "broker/listeners/amqp/management/scopes.h"
 
 #include "broker/listeners/amqp/core/names.h"
+#include "broker/service/manage/table_edits.h"
 
 struct amqp_scope *amqp_scope_next(const struct amqp_call *call, struct amqp_scope *after) {
     for (size_t i = after ? (size_t)(after - call->scopes) + 1 : 0; i < call->scope_count; i++) {
@@ -9,7 +10,54 @@ struct amqp_scope *amqp_scope_next(const struct amqp_call *call, struct amqp_sco
     return NULL;
 }
 
+// RIGHTS
+
+enum { TAG_RIGHTS = AMQP_RIGHT_MONITOR | AMQP_RIGHT_POLICIES | AMQP_RIGHT_ADMINISTER };
+
+struct amqp_guard amqp_scope_guard(const struct amqp_scope *scope) {
+    return (struct amqp_guard){.principal = &scope->call->principal,
+                               .vhost = scope->vhost,
+                               .user = rt_bytes_of(scope->call->user),
+                               .rights = scope->rights};
+}
+
+unsigned amqp_call_tag_rights(const struct amqp_call *call) {
+    const struct broker_principal *principal = &call->principal;
+    if (amqp_principal_has_tag(principal, "administrator")) return TAG_RIGHTS;
+    return (amqp_principal_has_tag(principal, "monitoring") ? AMQP_RIGHT_MONITOR : 0) |
+           (amqp_principal_has_tag(principal, "policymaker") ? AMQP_RIGHT_POLICIES : 0);
+}
+
+static bool has_management_tag(const struct amqp_call *call) {
+    return amqp_call_tag_rights(call) || amqp_principal_has_tag(&call->principal, "management");
+}
+
+bool amqp_call_lacks_tags(const struct amqp_call *call) {
+    const struct broker_user *user;
+    return !broker_principal_is_superuser(&call->principal) && !has_management_tag(call) &&
+           !broker_user_find(broker_service_tables(call->server->service), rt_bytes_of(call->user),
+                             &user, NULL);
+}
+
+// A tag counts only in vhosts where the caller has a permission: others may be another tenant's.
+static unsigned rights_with_tags(const struct amqp_call *call, unsigned rights) {
+    if (rights & AMQP_RIGHT_MANAGE) return rights | TAG_RIGHTS;
+    if (!(rights & AMQP_RIGHT_RULED)) return rights;
+    return has_management_tag(call) ? rights | amqp_call_tag_rights(call) : 0;
+}
+
+static void tags_check(struct amqp_call *call) {
+    if (!amqp_scope_next(call, NULL) && amqp_call_lacks_tags(call))
+        amqp_call_refuse(call, 401, "Not management user");
+}
+
 // NAMESPACES
+
+struct amqp_scope *amqp_cluster_scope(struct amqp_call *call) {
+    struct amqp_scope *cluster = rt_arena_alloc(&call->arena, sizeof(*cluster));
+    *cluster = (struct amqp_scope){.call = call, .space = "/"};
+    return cluster;
+}
 
 struct managed {
     struct broker_manage_request request;
@@ -43,7 +91,9 @@ void amqp_scope_manage_value(struct amqp_scope *scope, enum broker_manage_action
                     .tenant = rt_arena_text(&call->arena, RT_BYTES(scope->space, tenant_size)),
                     .space = scope->space + tenant_size + 1,
                     .value = value,
-                    .is_permitted = action == BROKER_MANAGE_LIST_NAMESPACES,
+                    .is_permitted = action == BROKER_MANAGE_LIST_NAMESPACES ||
+                                    (action == BROKER_MANAGE_EDIT_RULES &&
+                                     scope->rights & AMQP_RIGHT_ADMINISTER),
                     .authorization = call->authorization,
                     .done = on_managed},
         .scope = scope,
@@ -104,6 +154,7 @@ static void vhost_open(struct amqp_scope *scope) {
 static void on_rights(struct amqp_rights_check *check, rt_err err, unsigned rights) {
     struct amqp_scope *scope = rt_container_of(check, struct amqp_scope, check);
     unsigned needed = scope->call->operation->rights;
+    rights = rights_with_tags(scope->call, rights);
     if (!err && (!rights || (rights & needed) != needed)) err = RT_EACCESS;
     if (err) return opening_end(scope, err);
     scope->rights = rights;
@@ -116,6 +167,7 @@ static void batch_open(struct amqp_call *call) {
         amqp_call_await(call);
         amqp_rights_check(&scope->check, &call->principal, rt_bytes_of(scope->space), on_rights);
     }
+    if (call->is_of_all_vhosts) call->next = tags_check;
     if (call->scopes_begun < call->scope_count) call->next = batch_open;
 }
 
@@ -158,10 +210,9 @@ void amqp_step_open_vhosts(struct amqp_call *call) {
     if (call->space) {
         rt_buf_append(&space, rt_bytes_of(call->space));
     } else if (!vhost) {
-        struct amqp_scope *cluster = rt_arena_alloc(&call->arena, sizeof(*cluster));
-        *cluster = (struct amqp_scope){.call = call, .space = "/"};
         call->is_of_all_vhosts = true;
-        return amqp_scope_manage(cluster, BROKER_MANAGE_LIST_NAMESPACES, on_namespaces);
+        return amqp_scope_manage(amqp_cluster_scope(call), BROKER_MANAGE_LIST_NAMESPACES,
+                                 on_namespaces);
     } else if (!amqp_vhost_namespace(call->server->settings, rt_bytes_of(vhost), &space)) {
         amqp_call_refuse(call, 400, "the name of the vhost is too long");
     }

@@ -3,6 +3,7 @@
 #define GEMINGA_BROKER_LISTENERS_AMQP_MANAGEMENT_SCOPES_H
 
 #include "broker/listeners/amqp/management/call.h"
+#include "broker/listeners/amqp/session/guard.h"
 #include "broker/service/manage/manage.h"
 
 #define amqp_scopes_each(scope, call)                                     \
@@ -20,6 +21,13 @@ void amqp_scopes_open(struct amqp_call *call, const json_t *spaces);
 // Creates the namespaces of the scopes without a vhost, and opens them.
 void amqp_step_create_vhosts(struct amqp_call *call);
 
+struct amqp_guard amqp_scope_guard(const struct amqp_scope *scope);
+// The bits of enum amqp_right that the caller's tags give.
+unsigned amqp_call_tag_rights(const struct amqp_call *call);
+// Whether the caller is a user of the cluster to whom only a grant or a tenant opens this API.
+bool amqp_call_lacks_tags(const struct amqp_call *call);
+
+struct amqp_scope *amqp_cluster_scope(struct amqp_call *call);  // for requests without a namespace
 // Runs a request about the scope's namespace with the caller's rights. The call waits for `done`.
 typedef void amqp_managed_fn(struct amqp_scope *scope, const struct broker_manage_result *result);
 void amqp_scope_manage(struct amqp_scope *scope, enum broker_manage_action action,

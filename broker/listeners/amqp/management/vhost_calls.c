@@ -137,12 +137,6 @@ const struct amqp_operation amqp_show_overview = {
 
 // SHORT ANSWERS
 
-static void user_answer(struct amqp_call *call) {
-    call->answer =
-        json_pack("{s:o, s:[s]}", "name", broker_json_text(rt_bytes_of(call->user)), "tags",
-                  broker_principal_is_superuser(&call->principal) ? "administrator" : "management");
-}
-
 static void cluster_answer(struct amqp_call *call) {
     call->answer = json_pack("{s:s}", "name", broker_service_cluster(call->server->service));
 }
@@ -152,6 +146,5 @@ static void health_answer(struct amqp_call *call) {
     call->answer = json_pack("{s:s}", "status", "ok");
 }
 
-const struct amqp_operation amqp_show_user = {.steps = {user_answer}};
 const struct amqp_operation amqp_show_cluster = {.steps = {cluster_answer}};
 const struct amqp_operation amqp_check_health = {.steps = {amqp_step_open_vhosts, health_answer}};

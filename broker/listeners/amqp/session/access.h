@@ -7,17 +7,30 @@
 #include "broker/listeners/amqp/core/server.h"
 #include "broker/service/identity.h"
 
-// Rights in a vhost come from the grants of its namespace.
+// Rights in a vhost come from the grants of its namespace. A role with a permission of RabbitMQ has
+// the first two instead, which its patterns then narrow (guard.h).
 enum amqp_right {
     AMQP_RIGHT_WRITE = 1,   // produce: publish
     AMQP_RIGHT_READ = 2,    // consume: consume, get, bind, unbind, purge and delete
     AMQP_RIGHT_MANAGE = 4,  // The role administers the tenant.
-    AMQP_RIGHTS_ALL = 7
-};
+    AMQP_RIGHTS_ALL = 7,
+    AMQP_RIGHT_RULED = 8,  // The first two come from such a permission.
 
-// Initialises a principal with the result of a login. It ends by broker_principal_fini.
+    // Only in the management API: what RabbitMQ's tags give, and AMQP_RIGHT_MANAGE does, too.
+    AMQP_RIGHT_MONITOR = 16,
+    AMQP_RIGHT_POLICIES = 32,
+    AMQP_RIGHT_ADMINISTER = 64
+};
+// What is checked and watched for one of the first three.
+struct broker_access amqp_right_access(enum amqp_right right, struct rt_bytes space);
+
+// Whether the role has a permission of RabbitMQ in the namespace.
+bool amqp_principal_is_ruled(const struct broker_principal *principal, struct rt_bytes space);
+bool amqp_principal_has_tag(const struct broker_principal *principal, const char *tag);
+
+// Initialises a principal with the result of a login from `peer`. It ends by broker_principal_fini.
 void amqp_principal_init(struct broker_principal *principal, struct amqp_server *server,
-                         const struct broker_identity *identity);
+                         const struct broker_identity *identity, const char *peer);
 
 struct amqp_rights_check;
 // After an error nothing is known. Otherwise `rights` has bits of enum amqp_right, and any of them

@@ -3,8 +3,6 @@
 #include "broker/listeners/amqp/session/methods.h"
 #include "broker/listeners/amqp/session/permits.h"
 
-enum { BOTH_RIGHTS = AMQP_RIGHT_READ | AMQP_RIGHT_WRITE };
-
 // CHANGES OF THE VHOST
 
 static void on_changed(struct amqp_change *change) {
@@ -12,7 +10,9 @@ static void on_changed(struct amqp_change *change) {
 }
 
 static void change_start(struct amqp_channel *channel, struct amqp_change_request request,
-                         void (*done)(struct amqp_change *change), amqp_step_fn *next) {
+                         amqp_step_fn *again, void (*done)(struct amqp_change *change),
+                         amqp_step_fn *next) {
+    if (!amqp_permits_allow_change(channel, &request, again)) return;
     request.connection = channel->conn->id;
     channel->change = (struct amqp_change){.done = done};
     amqp_channel_await(channel, next);
@@ -27,11 +27,6 @@ static void change_answer(struct amqp_channel *channel, const struct proto_amqp_
     amqp_channel_reply(channel, method, AMQP_METHOD(reply));
 }
 
-static bool has_argument(const struct proto_amqp_method *method, const char *name) {
-    struct proto_amqp_value value;
-    return !method->passive && proto_amqp_table_find(method->arguments, rt_bytes_of(name), &value);
-}
-
 void amqp_do_exchange_declare(struct amqp_channel *channel,
                               const struct proto_amqp_method *method) {
     const struct amqp_change_request request = {.action = AMQP_DECLARE_EXCHANGE,
@@ -42,15 +37,13 @@ void amqp_do_exchange_declare(struct amqp_channel *channel,
                                                 .is_durable = method->durable,
                                                 .is_auto_delete = method->auto_delete,
                                                 .is_internal = method->internal};
-    change_start(channel, request, on_changed, change_answer);
+    change_start(channel, request, amqp_do_exchange_declare, on_changed, change_answer);
 }
 
 void amqp_do_exchange_delete(struct amqp_channel *channel, const struct proto_amqp_method *method) {
     const struct amqp_change_request request = {
         .action = AMQP_DELETE_EXCHANGE, .name = method->exchange, .if_unused = method->if_unused};
-    if (amqp_permits_allow(channel, AMQP_RIGHT_READ, "exchange", method->exchange,
-                           amqp_do_exchange_delete))
-        change_start(channel, request, on_changed, change_answer);
+    change_start(channel, request, amqp_do_exchange_delete, on_changed, change_answer);
 }
 
 void amqp_do_exchange_binding(struct amqp_channel *channel,
@@ -62,9 +55,7 @@ void amqp_do_exchange_binding(struct amqp_channel *channel,
         .is_to_exchange = true,
         .key = method->routing_key,
         .arguments = method->arguments};
-    if (amqp_permits_allow(channel, AMQP_RIGHT_READ, "exchange", method->exchange,
-                           amqp_do_exchange_binding))
-        change_start(channel, request, on_changed, change_answer);
+    change_start(channel, request, amqp_do_exchange_binding, on_changed, change_answer);
 }
 
 void amqp_do_queue_binding(struct amqp_channel *channel, const struct proto_amqp_method *method) {
@@ -76,9 +67,7 @@ void amqp_do_queue_binding(struct amqp_channel *channel, const struct proto_amqp
         .name = name,
         .key = method->queue.size || method->routing_key.size ? method->routing_key : name,
         .arguments = method->arguments};
-    if (name.size && amqp_permits_allow(channel, AMQP_RIGHT_READ, "exchange", method->exchange,
-                                        amqp_do_queue_binding))
-        change_start(channel, request, on_changed, change_answer);
+    if (name.size) change_start(channel, request, amqp_do_queue_binding, on_changed, change_answer);
 }
 
 // QUEUE.DECLARE
@@ -128,22 +117,6 @@ static void reply_queue_answered(struct amqp_channel *channel,
     declare_ok_write(channel, method, (struct amqp_answer){.consumers = 1});
 }
 
-static bool topic_is_allowed(struct amqp_channel *channel, const struct proto_amqp_method *method) {
-    const struct rt_bytes space = rt_buf_bytes(&channel->conn->space);
-    struct proto_amqp_value given;
-    struct amqp_name room;
-    struct rt_buf full = {0};
-    if (method->passive ||
-        !proto_amqp_table_find(method->arguments, RT_BYTES_LITERAL("x-pulsar-topic"), &given) ||
-        given.kind != PROTO_AMQP_STRING)
-        return true;
-    amqp_pulsar_topic_complete(space, given.bytes, &full);
-    bool is_allowed = amqp_permits_allow_topic(
-        channel, rt_buf_bytes(&full), amqp_name_strip(method->queue, &room), amqp_do_queue_declare);
-    rt_buf_fini(&full);
-    return is_allowed;
-}
-
 void amqp_do_queue_declare(struct amqp_channel *channel, const struct proto_amqp_method *method) {
     struct amqp_conn *conn = channel->conn;
     const struct amqp_change_request request = {.action = AMQP_DECLARE_QUEUE,
@@ -159,14 +132,7 @@ void amqp_do_queue_declare(struct amqp_channel *channel, const struct proto_amqp
         return amqp_reply_send(conn->server, rt_buf_bytes(&conn->space), method->queue, NULL,
                                amqp_channel_await_answer(channel, reply_queue_answered));
     if (!amqp_confirms_have_arrived(channel, amqp_do_queue_declare)) return;
-    // Such a queue writes messages to other places.
-    bool forwards =
-        has_argument(method, "x-dead-letter-exchange") || has_argument(method, "x-pulsar-topic");
-    if (forwards &&
-        !amqp_permits_allow(channel, BOTH_RIGHTS, "queue", method->queue, amqp_do_queue_declare))
-        return;
-    if (topic_is_allowed(channel, method))
-        change_start(channel, request, on_declared, declare_answered);
+    change_start(channel, request, amqp_do_queue_declare, on_declared, declare_answered);
 }
 
 // QUEUE.PURGE AND QUEUE.DELETE
@@ -211,11 +177,12 @@ void amqp_do_queue_delete(struct amqp_channel *channel, const struct proto_amqp_
     struct amqp_name room;
     const struct rt_bytes name = amqp_channel_queue_name(channel, method, &room);
     if (!name.size || !amqp_confirms_have_arrived(channel, amqp_do_queue_delete)) return;
-    if (!amqp_queue_find(channel->conn->hold.vhost, name)) {
+    const struct amqp_queue_definition *queue = amqp_queue_find(channel->conn->hold.vhost, name);
+    if (!amqp_permits_allow_deletion(channel, name, queue, amqp_do_queue_delete)) return;
+    if (!queue) {
         if (amqp_channel_knows_vhost(channel, amqp_do_queue_delete)) count_reply(channel, method);
         return;
     }
-    const struct amqp_queue_definition *queue =
-        amqp_permits_readable_queue(channel, method, amqp_do_queue_delete);
+    queue = amqp_channel_find_queue(channel, name, amqp_do_queue_delete);
     if (queue) queue_ask(channel, queue, request, delete_answered);
 }

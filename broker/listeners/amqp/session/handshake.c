@@ -225,6 +225,9 @@ static void on_vhost_gone(struct amqp_vhost_hold *hold) {
 // The rights come first, so that a stranger does not learn which vhosts exist.
 static void on_rights(struct amqp_rights_check *check, rt_err err, unsigned rights) {
     struct amqp_conn *conn = rt_container_of(check, struct amqp_conn, opening);
+    const struct broker_access access =
+        amqp_right_access(AMQP_RIGHT_READ, rt_buf_bytes(&conn->space));
+    if (!rights && !err) broker_denial_audit(&conn->principal, &access);
     if (!rights) return open_refuse(conn, err ? err : RT_EACCESS);
     const struct broker_tenant_client client = {.role = conn->principal.role,
                                                 .role_list = conn->principal.lists.client};
@@ -236,7 +239,7 @@ static void on_rights(struct amqp_rights_check *check, rt_err err, unsigned righ
     conn->tenant = amqp_tenant_get(conn->server, rt_buf_bytes(&conn->space));
     broker_principal_use_tenant(&conn->principal,
                                 rt_bytes_of(rt_account_name(conn->tenant->account)));
-    amqp_permits_add_rights(conn, rights);
+    amqp_permits_set_rights(conn, rights);
     conn->hold = (struct amqp_vhost_hold){.opened = on_vhost, .gone = on_vhost_gone};
     amqp_vhost_open(&conn->hold, conn->server, rt_buf_bytes(&conn->space));
 }

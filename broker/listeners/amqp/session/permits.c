@@ -1,15 +1,30 @@
 #include "broker/listeners/amqp/session/permits.h"
 
-enum { PERMITS_MAX = 65536 };
+#include "broker/listeners/amqp/session/guard.h"
 
-// The permission for the subscription of a queue with x-pulsar-topic.
+enum { PERMITS_MAX = 65536, KNOWN_EXCHANGES = 4, KNOWN_QUEUES = 32 };
+
+// What a connection was found to be allowed to publish, under one generation of the rules.
+struct amqp_clearance {
+    uint64_t generation;  // 0: nothing is known
+    bool may_impersonate, checks_all_queues, checks_tied_queues;
+    size_t exchange_count, current;  // `current` is the exchange of the publish under way
+    struct known_exchange {
+        struct amqp_name name;
+        bool limits_keys, knows_key;
+        struct amqp_name key;  // the last one that was permitted
+    } exchanges[KNOWN_EXCHANGES];
+    uint64_t queue_ids[KNOWN_QUEUES];
+};
+
+// The permission for the topic of a queue with x-pulsar-topic, or for the queue's subscription.
 struct amqp_permit {
     UT_hash_handle hh;
     struct amqp_conn *conn;
     struct broker_name topic;
     struct broker_access access;
     struct broker_grant grant;
-    struct rt_buf key;  // the subscription as a short string, the topic
+    struct rt_buf key;  // the action, the subscription as a short string, the topic
 
     // While it is checked.
     struct broker_permission check;
@@ -26,25 +41,34 @@ static void access_refuse(struct amqp_channel *channel, bool is_write, const cha
                       AMQP_TEXT(user));
 }
 
-// Closes the channels that consume this queue or hold its messages; with no name, any queue.
+// Closes the channel if the subscriber consumes or holds messages.
+static void reader_refuse(const struct amqp_subscriber *subscriber) {
+    if (!subscriber->is_getter || subscriber->unsettled)
+        access_refuse(subscriber->channel, false, "queue", subscriber->queue->address.name);
+}
+
+// With no name, the readers of any queue.
 static void readers_refuse(struct amqp_conn *conn, struct rt_bytes queue) {
     for (struct amqp_channel *channel = conn->channels; channel; channel = channel->hh.next) {
         rt_list_each (node, &channel->subscribers) {
             const struct amqp_subscriber *at = rt_container_of(node, struct amqp_subscriber, link);
-            if (!at->queue || (at->is_getter && !at->unsettled)) continue;
-            if (!queue.size || rt_bytes_equal(queue, at->queue->address.name))
-                access_refuse(channel, false, "queue", at->queue->address.name);
+            if (at->queue && (!queue.size || rt_bytes_equal(queue, at->queue->address.name)))
+                reader_refuse(at);
         }
     }
+}
+
+static void clearance_forget(struct amqp_conn *conn) {
+    if (conn->clearance) conn->clearance->generation = 0;
 }
 
 // RIGHTS IN THE VHOST
 
 static void on_rights_left(struct amqp_rights_check *check, rt_err err, unsigned rights) {
     struct amqp_conn *conn = rt_container_of(check, struct amqp_conn, opening);
-    (void)err;  // The revocation stands if the records cannot be read.
-    amqp_permits_add_rights(conn, rights);
-    if (conn->rights) return;
+    // The revocation stands if the records cannot be read.
+    if (!err) amqp_permits_set_rights(conn, rights);
+    if (conn->rights & AMQP_RIGHTS_ALL) return;
     amqp_conn_fail(conn, 0, PROTO_AMQP_NOT_ALLOWED, "access to vhost '%.*s' was revoked",
                    AMQP_TEXT(conn->vhost_name));
 }
@@ -52,7 +76,8 @@ static void on_rights_left(struct amqp_rights_check *check, rt_err err, unsigned
 // The role may have got the other right in exchange.
 static void right_lose(struct amqp_conn *conn, enum amqp_right right) {
     conn->rights &= ~(unsigned)right;
-    if (conn->rights || conn->state > AMQP_CONN_OPEN) return;
+    clearance_forget(conn);
+    if (conn->rights & AMQP_RIGHTS_ALL || conn->state > AMQP_CONN_OPEN) return;
     amqp_rights_abandon(&conn->opening);
     amqp_rights_check(&conn->opening, &conn->principal, rt_buf_bytes(&conn->space), on_rights_left);
 }
@@ -67,38 +92,34 @@ static void on_read_revoked(struct broker_grant *grant) {
     right_lose(conn, AMQP_RIGHT_READ);
 }
 
-void amqp_permits_add_rights(struct amqp_conn *conn, unsigned rights) {
-    const struct broker_access write = {.action = BROKER_PRODUCE,
-                                        .space = rt_buf_bytes(&conn->space)};
-    const struct broker_access read = {.action = BROKER_CONSUME, .space = write.space};
-    conn->rights |= rights & (AMQP_RIGHT_WRITE | AMQP_RIGHT_READ);
-    conn->write_grant.revoked = on_write_revoked;
-    conn->read_grant.revoked = on_read_revoked;
-    if (rights & AMQP_RIGHT_WRITE) broker_grant_watch(&conn->write_grant, &conn->principal, &write);
-    if (rights & AMQP_RIGHT_READ) broker_grant_watch(&conn->read_grant, &conn->principal, &read);
+static void on_manage_revoked(struct broker_grant *grant) {
+    right_lose(rt_container_of(grant, struct amqp_conn, manage_grant), AMQP_RIGHT_MANAGE);
+}
+
+static void right_watch(struct amqp_conn *conn, enum amqp_right right, struct broker_grant *grant,
+                        void (*revoked)(struct broker_grant *grant)) {
+    const struct broker_access access = amqp_right_access(right, rt_buf_bytes(&conn->space));
+    grant->revoked = revoked;
+    if (conn->rights & right) broker_grant_watch(grant, &conn->principal, &access);
+}
+
+// The grants of rights that have ended stay, and report their revocation.
+void amqp_permits_set_rights(struct amqp_conn *conn, unsigned rights) {
+    conn->rights = rights;
+    conn->needs_no_grants = broker_principal_needs_no_grants(&conn->principal);
+    clearance_forget(conn);
+    right_watch(conn, AMQP_RIGHT_WRITE, &conn->write_grant, on_write_revoked);
+    right_watch(conn, AMQP_RIGHT_READ, &conn->read_grant, on_read_revoked);
+    right_watch(conn, AMQP_RIGHT_MANAGE, &conn->manage_grant, on_manage_revoked);
 }
 
 static void on_rights(struct amqp_rights_check *check, rt_err err, unsigned rights) {
     struct amqp_channel *channel = rt_container_of(check, struct amqp_channel, rights_check);
-    if (err) amqp_channel_fail(channel, PROTO_AMQP_INTERNAL_ERROR, "%s", broker_no_metadata);
-    amqp_permits_add_rights(channel->conn, rights);
+    if (err)
+        amqp_channel_fail(channel, PROTO_AMQP_INTERNAL_ERROR, "%s", broker_no_metadata);
+    else
+        amqp_permits_set_rights(channel->conn, rights);
     amqp_channel_resume(channel);
-}
-
-bool amqp_permits_allow(struct amqp_channel *channel, unsigned rights, const char *kind,
-                        struct rt_bytes name, amqp_step_fn *again) {
-    struct amqp_conn *conn = channel->conn;
-    unsigned missing = rights & ~conn->rights;
-    if (!missing) return true;
-    if (channel->has_checked_rights) {
-        access_refuse(channel, missing & AMQP_RIGHT_WRITE, kind, name);
-        return false;
-    }
-    channel->has_checked_rights = true;
-    amqp_channel_await(channel, again);
-    amqp_rights_check(&channel->rights_check, &conn->principal, rt_buf_bytes(&conn->space),
-                      on_rights);
-    return false;
 }
 
 // TOPICS
@@ -118,8 +139,9 @@ static void permit_free(struct amqp_permit *permit) {
 
 static void on_permit_revoked(struct broker_grant *grant) {
     struct amqp_permit *permit = rt_container_of(grant, struct amqp_permit, grant);
-
-    readers_refuse(permit->conn, permit->access.subscription);
+    if (permit->access.action == BROKER_CONSUME)
+        readers_refuse(permit->conn, permit->access.subscription);
+    clearance_forget(permit->conn);
     HASH_DEL(permit->conn->permits, permit);
     permit_free(permit);
 }
@@ -131,7 +153,8 @@ static void on_permit_checked(struct broker_permission *check, rt_err err) {
     const struct rt_bytes key = rt_buf_bytes(&permit->key);
     channel->method_id = permit->method_id;
     if (err == RT_EACCESS || err == RT_ENOTFOUND)
-        access_refuse(channel, false, "topic", permit->topic.full);
+        access_refuse(channel, permit->access.action == BROKER_PRODUCE, "topic",
+                      permit->topic.full);
     else if (err)
         amqp_channel_fail(channel, PROTO_AMQP_INTERNAL_ERROR, "%s", broker_no_metadata);
     else if (HASH_COUNT(conn->permits) >= PERMITS_MAX)
@@ -154,7 +177,7 @@ static void permit_check(struct amqp_channel *channel, struct rt_bytes key, amqp
                                    .method_id = channel->method_id};
     rt_buf_append(&permit->key, key);
     struct rt_reader r = rt_reader_over(rt_buf_bytes(&permit->key));
-    permit->access.action = BROKER_CONSUME;
+    permit->access.action = rt_read_u8(&r);
     permit->access.subscription = proto_amqp_read_short(&r);
     if (broker_name_parse(rt_read_rest(&r), &permit->topic)) {
         amqp_channel_fail(channel, PROTO_AMQP_PRECONDITION_FAILED,
@@ -166,30 +189,183 @@ static void permit_check(struct amqp_channel *channel, struct rt_bytes key, amqp
                             on_permit_checked);
 }
 
-bool amqp_permits_allow_topic(struct amqp_channel *channel, struct rt_bytes topic,
-                              struct rt_bytes queue, amqp_step_fn *again) {
-    struct amqp_conn *conn = channel->conn;
+// ASKING THE GUARD
+
+struct asking {
+    struct amqp_guard guard;
+    struct amqp_channel *channel;
+    amqp_step_fn *again;
+};
+
+static bool has_permit(struct amqp_guard *guard, enum broker_action action, struct rt_bytes topic,
+                       struct rt_bytes queue) {
+    const struct asking *asking = rt_container_of(guard, struct asking, guard);
+    struct amqp_conn *conn = asking->channel->conn;
     struct rt_buf *key = &conn->sessions->scratch;
-    if (!topic.size || broker_principal_is_superuser(&conn->principal)) return true;
     rt_buf_clear(key);
     struct rt_writer w = rt_writer_into(key);
-    proto_amqp_write_short(&w, queue);
+    rt_write_u8(&w, (uint8_t)action);
+    proto_amqp_write_short(&w, action == BROKER_CONSUME ? queue : RT_BYTES_LITERAL(""));
     rt_write_bytes(&w, topic);
     if (permit_find(conn, rt_buf_bytes(key))) return true;
-    permit_check(channel, rt_buf_bytes(key), again);
+    permit_check(asking->channel, rt_buf_bytes(key), asking->again);
     return false;
+}
+
+static struct asking asking_of(struct amqp_channel *channel, amqp_step_fn *again) {
+    const struct amqp_conn *conn = channel->conn;
+    return (struct asking){{.principal = &conn->principal,
+                            .vhost = conn->hold.vhost,
+                            .user = amqp_conn_user(conn),
+                            .rights = conn->rights,
+                            .audits = channel->has_checked_rights,
+                            .has_permit = has_permit},
+                           channel,
+                           again};
+}
+
+// Follows a refusal of the guard. A declare may depend on what another broker has just declared.
+static bool asking_fail(const struct asking *asking) {
+    struct amqp_channel *channel = asking->channel;
+    struct amqp_conn *conn = channel->conn;
+    if (!asking->guard.error.code) return false;
+    if (channel->has_checked_rights || asking->guard.error.code != PROTO_AMQP_ACCESS_REFUSED) {
+        amqp_channel_refuse(channel, &asking->guard.error);
+        return false;
+    }
+    channel->has_checked_rights = true;
+    if (channel->method_id == PROTO_AMQP_QUEUE_DECLARE ||
+        channel->method_id == PROTO_AMQP_EXCHANGE_DECLARE)
+        amqp_channel_sync(channel, asking->again);
+    amqp_channel_await(channel, asking->again);
+    amqp_rights_check(&channel->rights_check, &conn->principal, rt_buf_bytes(&conn->space),
+                      on_rights);
+    return false;
+}
+
+bool amqp_permits_allow_change(struct amqp_channel *channel,
+                               const struct amqp_change_request *request, amqp_step_fn *again) {
+    struct asking asking = asking_of(channel, again);
+    return amqp_guard_change(&asking.guard, request) || asking_fail(&asking);
 }
 
 const struct amqp_queue_definition *amqp_permits_readable_queue(
     struct amqp_channel *channel, const struct proto_amqp_method *method, amqp_step_fn *again) {
     struct amqp_name room;
-    struct rt_bytes name = amqp_channel_queue_name(channel, method, &room);
-    if (!name.size || !amqp_permits_allow(channel, AMQP_RIGHT_READ, "queue", name, again))
-        return NULL;
-    const struct amqp_queue_definition *queue = amqp_channel_find_queue(channel, name, again);
-    if (!queue || !amqp_permits_allow_topic(channel, queue->terms.pulsar_topic, name, again))
-        return NULL;
-    return queue;
+    const struct rt_bytes name = amqp_channel_queue_name(channel, method, &room);
+    if (!name.size) return NULL;
+    if (channel->conn->needs_no_grants) return amqp_channel_find_queue(channel, name, again);
+    struct asking asking = asking_of(channel, again);
+    const struct amqp_queue_definition *queue = NULL;
+    if (amqp_guard_queue(&asking.guard, BROKER_OP_READ, name, AMQP_RIGHT_READ))
+        queue = amqp_channel_find_queue(channel, name, again);
+    if (queue && amqp_guard_storage(&asking.guard, BROKER_OP_READ, queue)) return queue;
+    asking_fail(&asking);
+    return NULL;
+}
+
+bool amqp_permits_allow_deletion(struct amqp_channel *channel, struct rt_bytes name,
+                                 const struct amqp_queue_definition *queue, amqp_step_fn *again) {
+    struct asking asking = asking_of(channel, again);
+    return (amqp_guard_queue(&asking.guard, BROKER_OP_CONFIGURE, name,
+                             queue ? AMQP_RIGHT_READ : 0) &&
+            (!queue || amqp_guard_storage(&asking.guard, BROKER_OP_DELETE, queue))) ||
+           asking_fail(&asking);
+}
+
+static void on_reading_revoked(struct broker_grant *grant) {
+    reader_refuse(rt_container_of(grant, struct amqp_subscriber, grant));
+}
+
+void amqp_permits_watch(struct amqp_subscriber *subscriber) {
+    struct amqp_conn *conn = subscriber->channel->conn;
+    const struct amqp_queue_definition *queue = subscriber->queue;
+    struct broker_name topic;
+    struct broker_access access = {.action = BROKER_CONSUME,
+                                   .space = rt_buf_bytes(&conn->space),
+                                   .question = {.resource = BROKER_ON_QUEUE,
+                                                .operation = BROKER_OP_READ,
+                                                .name = queue->address.name}};
+    if (conn->needs_no_grants) return;
+    if (queue->topic.size && !broker_name_parse(queue->topic, &topic)) access.topic = &topic;
+    subscriber->grant.revoked = on_reading_revoked;
+    broker_grant_watch(&subscriber->grant, &conn->principal, &access);
+}
+
+// PUBLISHING
+
+static void name_set(struct amqp_name *name, struct rt_bytes text) {
+    name->size = (uint8_t)text.size;
+    if (text.size) memcpy(name->data, text.data, name->size);
+}
+
+static bool name_is(const struct amqp_name *name, struct rt_bytes text) {
+    return rt_bytes_equal(text, RT_BYTES(name->data, name->size));
+}
+
+static void clearance_begin(struct amqp_channel *channel, uint64_t generation) {
+    struct amqp_conn *conn = channel->conn;
+    const struct asking asking = asking_of(channel, NULL);
+    if (!conn->clearance) conn->clearance = RT_NEW(struct amqp_clearance);
+    *conn->clearance = (struct amqp_clearance){
+        .generation = generation,
+        .may_impersonate = amqp_principal_has_tag(&conn->principal, "impersonator"),
+        .checks_all_queues = amqp_guard_limits_topics(&asking.guard, BROKER_OP_WRITE),
+        .checks_tied_queues =
+            amqp_principal_is_ruled(&conn->principal, rt_buf_bytes(&conn->space))};
+}
+
+bool amqp_permits_allow_publish(struct amqp_channel *channel, struct rt_bytes exchange,
+                                amqp_step_fn *again) {
+    struct amqp_conn *conn = channel->conn;
+    if (conn->needs_no_grants) return true;
+    const uint64_t generation = broker_rules_generation(conn->server->service);
+    if (!conn->clearance || conn->clearance->generation != generation)
+        clearance_begin(channel, generation);
+    struct amqp_clearance *self = conn->clearance;
+    for (size_t i = 0; i < self->exchange_count && i < KNOWN_EXCHANGES; i++) {
+        self->current = i;
+        if (name_is(&self->exchanges[i].name, exchange)) return true;
+    }
+    struct asking asking = asking_of(channel, again);
+    if (!amqp_guard_publish(&asking.guard, exchange)) return asking_fail(&asking);
+    self->current = self->exchange_count++ % KNOWN_EXCHANGES;
+    struct known_exchange *known = &self->exchanges[self->current];
+    name_set(&known->name, exchange);
+    known->knows_key = false;
+    known->limits_keys = amqp_guard_limits_keys(&asking.guard, exchange);
+    return true;
+}
+
+bool amqp_permits_allow_any_user_id(const struct amqp_conn *conn) {
+    return conn->needs_no_grants ? amqp_principal_has_tag(&conn->principal, "impersonator")
+                                 : conn->clearance->may_impersonate;
+}
+
+bool amqp_permits_allow_route(struct amqp_channel *channel, const struct amqp_message *message,
+                              const struct amqp_route *route, amqp_step_fn *again) {
+    struct amqp_clearance *self = channel->conn->clearance;
+    if (channel->conn->needs_no_grants) return true;
+    struct known_exchange *exchange = &self->exchanges[self->current];
+    if (exchange->limits_keys && (!exchange->knows_key || message->cc.size || message->bcc.size ||
+                                  !name_is(&exchange->key, message->routing_key))) {
+        struct asking asking = asking_of(channel, again);
+        if (!amqp_guard_keys(&asking.guard, message)) return asking_fail(&asking);
+        exchange->knows_key = rt_bytes_equal(route->exchange->type, RT_BYTES_LITERAL("topic"));
+        name_set(&exchange->key, message->routing_key);
+    }
+    for (size_t i = 0; i < route->count && (self->checks_all_queues || self->checks_tied_queues);
+         i++) {
+        const struct amqp_queue_definition *queue = route->targets[i].queue;
+        uint64_t *known = &self->queue_ids[queue->address.id % KNOWN_QUEUES];
+        if (*known == queue->address.id ||
+            (!self->checks_all_queues && !queue->terms.pulsar_topic.size))
+            continue;
+        struct asking asking = asking_of(channel, again);
+        if (!amqp_guard_storage(&asking.guard, BROKER_OP_WRITE, queue)) return asking_fail(&asking);
+        *known = queue->address.id;
+    }
+    return true;
 }
 
 void amqp_permits_end(struct amqp_conn *conn) {
@@ -201,4 +377,6 @@ void amqp_permits_end(struct amqp_conn *conn) {
     }
     broker_grant_end(&conn->write_grant);
     broker_grant_end(&conn->read_grant);
+    broker_grant_end(&conn->manage_grant);
+    rt_free(conn->clearance);
 }

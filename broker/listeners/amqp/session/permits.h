@@ -4,18 +4,27 @@
 #define GEMINGA_BROKER_LISTENERS_AMQP_SESSION_PERMITS_H
 
 #include "broker/listeners/amqp/session/channel.h"
+#include "broker/listeners/amqp/topology/route.h"
 
-void amqp_permits_add_rights(struct amqp_conn *conn, unsigned rights);
+void amqp_permits_set_rights(struct amqp_conn *conn, unsigned rights);
 void amqp_permits_end(struct amqp_conn *conn);
 
-// Whether the connection has all these rights. `kind` is "queue" or "exchange".
-bool amqp_permits_allow(struct amqp_channel *channel, unsigned rights, const char *kind,
-                        struct rt_bytes name, amqp_step_fn *again);
-// Whether it may use the queue's subscription on the topic of x-pulsar-topic, which may be empty.
-bool amqp_permits_allow_topic(struct amqp_channel *channel, struct rt_bytes topic,
-                              struct rt_bytes queue, amqp_step_fn *again);
+bool amqp_permits_allow_change(struct amqp_channel *channel,
+                               const struct amqp_change_request *request, amqp_step_fn *again);
 // Returns the method's queue if it exists and the connection may take its messages.
 const struct amqp_queue_definition *amqp_permits_readable_queue(
     struct amqp_channel *channel, const struct proto_amqp_method *method, amqp_step_fn *again);
+// `queue` is NULL if there is none of that name.
+bool amqp_permits_allow_deletion(struct amqp_channel *channel, struct rt_bytes name,
+                                 const struct amqp_queue_definition *queue, amqp_step_fn *again);
+// Closes the subscriber's channel when it may not read its queue any more.
+void amqp_permits_watch(struct amqp_subscriber *subscriber);
+
+// A publish calls these three in their order. A connection remembers their results.
+bool amqp_permits_allow_publish(struct amqp_channel *channel, struct rt_bytes exchange,
+                                amqp_step_fn *again);
+bool amqp_permits_allow_any_user_id(const struct amqp_conn *conn);
+bool amqp_permits_allow_route(struct amqp_channel *channel, const struct amqp_message *message,
+                              const struct amqp_route *route, amqp_step_fn *again);
 
 #endif

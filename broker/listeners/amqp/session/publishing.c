@@ -20,7 +20,8 @@ static enum proto_amqp_code properties_prepare(const struct amqp_channel *channe
                                     "the properties of a message cannot be decoded");
     if (properties->flags & PROTO_AMQP_HAS_USER_ID) {
         const struct rt_bytes user = amqp_conn_user(channel->conn);
-        if (!rt_bytes_equal(properties->user_id, user))
+        if (!rt_bytes_equal(properties->user_id, user) &&
+            !amqp_permits_allow_any_user_id(channel->conn))
             return proto_amqp_error_set(
                 error, PROTO_AMQP_PRECONDITION_FAILED,
                 "user_id property set to '%.*s' but authenticated user was '%.*s'",
@@ -80,7 +81,9 @@ static void message_route(struct amqp_channel *channel, const struct amqp_messag
     const struct amqp_route route = amqp_route_message(channel->conn->hold.vhost, message);
     const bool is_reply = amqp_confirms_is_reply(message),
                is_unroutable = !route.count && !is_reply;
-    if (!exchange_takes(channel, &route, message)) return;
+    if (!exchange_takes(channel, &route, message) ||
+        !amqp_permits_allow_route(channel, message, &route, amqp_do_publish))
+        return;
     if (route.needs_sync && !is_reply) {
         if (!amqp_channel_has_synced(channel, amqp_do_publish)) return;
         // Without the metadata service it is unknown whether a queue wants the message.
@@ -104,8 +107,6 @@ static void publish_shed(struct amqp_channel *channel) {
 
 void amqp_do_publish(struct amqp_channel *channel, const struct proto_amqp_method *method) {
     const struct amqp_command *command = channel->command;
-    const struct rt_bytes shown =
-        method->exchange.size ? method->exchange : RT_BYTES_LITERAL("amq.default");
     struct proto_amqp_error error;
     if (method->immediate)
         return amqp_channel_fail(channel, PROTO_AMQP_NOT_IMPLEMENTED, "immediate=true");
@@ -116,7 +117,7 @@ void amqp_do_publish(struct amqp_channel *channel, const struct proto_amqp_metho
             " is larger than configured max size %zu (geminga.amqpMaxMessageBytes, "
             "geminga.maxEntrySize or maxMessageSize)",
             command->body_size, amqp_body_size_max(channel->conn->server));
-    if (!amqp_permits_allow(channel, AMQP_RIGHT_WRITE, "exchange", shown, amqp_do_publish)) return;
+    if (!amqp_permits_allow_publish(channel, method->exchange, amqp_do_publish)) return;
     if (channel->conn->sheds) return publish_shed(channel);
     const struct amqp_message *message = message_make(channel, method, &error);
     if (!message) return message_refuse(channel, method->exchange, &error);

@@ -85,8 +85,10 @@ struct amqp_conn {
     struct broker_principal principal;
     struct amqp_rights_check opening;
     unsigned rights;  // enum amqp_right
-    struct broker_grant write_grant, read_grant;
-    struct amqp_permit *permits;  // uthash
+    struct broker_grant write_grant, read_grant, manage_grant;
+    struct amqp_permit *permits;       // uthash
+    struct amqp_clearance *clearance;  // of a publisher; NULL: it has not needed one
+    bool needs_no_grants;
 
     struct amqp_channel *channels;  // uthash by number
     struct amqp_channel *recent_channel;
@@ -138,6 +140,7 @@ struct amqp_subscriber {
     UT_hash_handle hh;                    // in `consumers` or `getters`, while it `is_listed`
     struct amqp_queue_definition *queue;  // NULL: direct reply-to
     struct amqp_receiver *receiver;       // NULL: direct reply-to, or it is closing
+    struct broker_grant grant;            // to read the queue
     struct amqp_credit credit;            // given, and not used by a delivery that has arrived
     size_t unsettled, committing;
     unsigned refs;  // the channel until the close, and completions

@@ -2,6 +2,8 @@
 
 #include <assert.h>
 
+#include "broker/listeners/amqp/session/permits.h"
+
 enum {
     WINDOW_BYTES = 512 << 10,  // on their way to one consumer
     SUBSCRIBER_BYTES = 1024,   // with its receiver and its state at the queue
@@ -46,6 +48,7 @@ static void subscriber_close(struct amqp_subscriber *subscriber) {
     struct amqp_channel *channel = subscriber->channel;
     subscriber_unlist(subscriber);
     rt_list_remove(&subscriber->link);
+    broker_grant_end(&subscriber->grant);
     channel->closing_subscribers++;
     amqp_tenant_release(channel->conn->tenant, AMQP_POOL_STATE,
                         subscriber->unsettled * UNSETTLED_BYTES);
@@ -302,6 +305,7 @@ static void receiver_open(struct amqp_subscriber *subscriber,
     brief.arguments = RT_BYTES(NULL, 0);
     subscriber->queue = amqp_queue_definition_copy(&brief);
     subscriber->timeout_ms = timeout_of(subscriber);
+    amqp_permits_watch(subscriber);
     subscriber->receiver =
         amqp_receiver_open(subscriber->channel->conn->server, &destination, &events, subscriber);
 }
@@ -332,6 +336,7 @@ struct amqp_subscriber *amqp_subscriber_for_get(struct amqp_channel *channel,
                                                 const struct amqp_queue_definition *queue) {
     struct amqp_subscriber *subscriber;
     HASH_FIND(hh, channel->getters, &queue->address.id, sizeof(uint64_t), subscriber);
+    if (subscriber && !subscriber->grant.entry) amqp_permits_watch(subscriber);
     if (subscriber) return subscriber;
     subscriber = subscriber_new(channel, RT_BYTES(NULL, 0), RT_BYTES(NULL, 0));
     subscriber->is_getter = true;

@@ -218,12 +218,10 @@ static void commit_publish(struct amqp_channel *channel, const struct proto_amqp
 void amqp_do_tx_commit(struct amqp_channel *channel, const struct proto_amqp_method *method) {
     if (!channel_has_transaction(channel)) return;
     rt_list_each (node, &channel->uncommitted) {
-        // The right may have been revoked since the publish.
+        // The right to the exchange may have been revoked since the publish.
         const struct amqp_message *message =
             rt_container_of(node, struct uncommitted, link)->message;
-        if (!amqp_permits_allow(channel, AMQP_RIGHT_WRITE, "exchange", message->exchange,
-                                amqp_do_tx_commit))
-            return;
+        if (!amqp_permits_allow_publish(channel, message->exchange, amqp_do_tx_commit)) return;
     }
     settlements_mark(channel);
     commit_publish(channel, method);

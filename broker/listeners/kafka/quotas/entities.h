@@ -3,7 +3,7 @@
 #ifndef GEMINGA_BROKER_LISTENERS_KAFKA_QUOTAS_ENTITIES_H
 #define GEMINGA_BROKER_LISTENERS_KAFKA_QUOTAS_ENTITIES_H
 
-#include "broker/auth/tables/tables.h"
+#include "broker/service/manage/table_edits.h"
 
 enum kafka_quota_rate { KAFKA_QUOTA_PRODUCE, KAFKA_QUOTA_FETCH, KAFKA_QUOTA_RATES };
 extern const char *const kafka_quota_rate_names[KAFKA_QUOTA_RATES];

@@ -1,7 +1,7 @@
 #include "broker/listeners/kafka/quotas/limits.h"
 
 #include "broker/service/manage/table_edits.h"
-#include "broker/topic/rate.h"
+#include "broker/service/rates.h"
 #include "runtime/digest/sha256.h"
 #include "runtime/hash.h"
 

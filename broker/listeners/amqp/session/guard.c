@@ -1,0 +1,338 @@
+#include "broker/listeners/amqp/session/guard.h"
+
+#include "broker/listeners/amqp/core/names.h"
+#include "proto/amqp/tables.h"
+
+enum { BOTH_RIGHTS = AMQP_RIGHT_READ | AMQP_RIGHT_WRITE };
+
+// Without a topic the access is about the vhost's namespace.
+static struct broker_access access_of(const struct amqp_guard *guard, enum broker_resource resource,
+                                      enum broker_operation operation, struct rt_bytes name) {
+    return (struct broker_access){
+        .action = operation == BROKER_OP_READ ? BROKER_CONSUME : BROKER_PRODUCE,
+        .space = amqp_vhost_space(guard->vhost),
+        .question = {.resource = resource, .operation = operation, .name = name}};
+}
+
+static const char *operation_word(enum broker_operation operation) {
+    if (operation == BROKER_OP_READ) return "read";
+    return operation == BROKER_OP_WRITE ? "write" : "configure";
+}
+
+// `object` is the text's name for what was refused.
+static bool refuse(struct amqp_guard *guard, const struct broker_access *access,
+                   enum broker_verdict verdict, const char *kind, struct rt_bytes object) {
+    if (verdict == BROKER_RULES_UNKNOWN) {
+        proto_amqp_error_set(&guard->error, PROTO_AMQP_INTERNAL_ERROR,
+                             "the permissions cannot be read now");
+        return false;
+    }
+    if (guard->audits) broker_denial_audit(guard->principal, access);
+    proto_amqp_error_set(&guard->error, PROTO_AMQP_ACCESS_REFUSED,
+                         "%s access to %s '%.*s' in vhost '%s' refused for user '%.*s'",
+                         operation_word(access->question.operation), kind, AMQP_TEXT(object),
+                         amqp_vhost_name(guard->vhost), AMQP_TEXT(guard->user));
+    return false;
+}
+
+static bool verdict_permits(const struct amqp_guard *guard, enum broker_verdict verdict) {
+    return verdict == BROKER_RULES_ALLOW || verdict == BROKER_RULES_SILENT ||
+           (verdict == BROKER_RULES_OMIT && guard->rights & AMQP_RIGHT_MANAGE);
+}
+
+// NAMES
+
+static bool name_check(struct amqp_guard *guard, enum broker_resource resource,
+                       enum broker_operation operation, struct rt_bytes name, unsigned grants) {
+    struct broker_access access = access_of(guard, resource, operation, name);
+    const enum broker_verdict verdict = broker_principal_ruling(guard->principal, &access).verdict;
+    // Rights that came from a permission end with it.
+    const unsigned granted = guard->rights & AMQP_RIGHT_RULED ? 0 : guard->rights;
+    const unsigned missing = verdict == BROKER_RULES_SILENT ? grants & ~granted : 0;
+    if (!missing && verdict_permits(guard, verdict)) return true;
+    if (missing)
+        access = access_of(guard, resource,
+                           missing & AMQP_RIGHT_WRITE ? BROKER_OP_WRITE : BROKER_OP_READ, name);
+    if (resource == BROKER_ON_QUEUE) return refuse(guard, &access, verdict, "queue", name);
+    return refuse(guard, &access, verdict, "exchange",
+                  name.size ? name : RT_BYTES_LITERAL("amq.default"));
+}
+
+bool amqp_guard_queue(struct amqp_guard *guard, enum broker_operation operation,
+                      struct rt_bytes name, unsigned grants) {
+    return name_check(guard, BROKER_ON_QUEUE, operation, name, grants);
+}
+
+bool amqp_guard_publish(struct amqp_guard *guard, struct rt_bytes exchange) {
+    return name_check(guard, BROKER_ON_EXCHANGE, BROKER_OP_WRITE, exchange, AMQP_RIGHT_WRITE);
+}
+
+// ROUTING KEYS
+
+static bool key_check(struct amqp_guard *guard, enum broker_operation operation,
+                      struct rt_bytes exchange, struct rt_bytes key) {
+    struct broker_access access = access_of(guard, BROKER_ON_ROUTING_KEY, operation, exchange);
+    access.question.key = key;
+    access.question.client = rt_bytes_of(amqp_vhost_name(guard->vhost));
+    const enum broker_verdict verdict = broker_principal_ruling(guard->principal, &access).verdict;
+    return verdict_permits(guard, verdict) || refuse(guard, &access, verdict, "topic", key);
+}
+
+static bool has_type_topic(const struct amqp_guard *guard, struct rt_bytes name) {
+    const struct amqp_exchange *exchange = amqp_exchange_find(guard->vhost, name);
+    return exchange && rt_bytes_equal(exchange->type, RT_BYTES_LITERAL("topic"));
+}
+
+// The cost of matching is bounded for one key, but a message may have thousands.
+bool amqp_guard_keys(struct amqp_guard *guard, const struct amqp_message *message) {
+    enum { KEY_BYTES_MAX = 4096, KEY_COST = 16 };
+    struct rt_bytes key;
+    size_t bytes = 0;
+    if (!has_type_topic(guard, message->exchange)) return true;
+    for (struct amqp_key_walk keys = amqp_message_keys(message);
+         amqp_message_next_key(&keys, &key);) {
+        bytes += KEY_COST + key.size;
+        if (bytes > KEY_BYTES_MAX && amqp_guard_limits_keys(guard, message->exchange)) {
+            proto_amqp_error_set(&guard->error, PROTO_AMQP_PRECONDITION_FAILED,
+                                 "too many routing keys for a topic permission");
+            return false;
+        }
+        if (bytes > KEY_BYTES_MAX) break;
+        if (!key_check(guard, BROKER_OP_WRITE, message->exchange, key)) return false;
+    }
+    return true;
+}
+
+bool amqp_guard_limits_keys(const struct amqp_guard *guard, struct rt_bytes exchange) {
+    const struct broker_access access =
+        access_of(guard, BROKER_ON_ROUTING_KEY, BROKER_OP_WRITE, exchange);
+    const struct broker_ruling ruling = broker_principal_ruling(guard->principal, &access);
+    if (!ruling.rule) return !verdict_permits(guard, ruling.verdict);
+    return ruling.rule->kind != BROKER_RULE_RABBITMQ || ruling.rule->permission.is_of_topics;
+}
+
+// TOPICS
+
+static struct broker_access denial_access(const struct amqp_guard *guard,
+                                          enum broker_operation operation,
+                                          const struct broker_name *topic) {
+    struct broker_access access =
+        access_of(guard, BROKER_ON_TOPIC, operation, RT_BYTES_LITERAL(""));
+    access.topic = topic;
+    access.asks_only_denials = true;
+    return access;
+}
+
+bool amqp_guard_limits_topics(const struct amqp_guard *guard, enum broker_operation operation) {
+    const struct broker_access access = denial_access(guard, operation, NULL);
+    return !verdict_permits(guard, broker_principal_ruling(guard->principal, &access).verdict);
+}
+
+// A name that no topic can have is refused by the checks of the topology.
+static bool topic_check(struct amqp_guard *guard, enum broker_operation operation,
+                        struct rt_bytes full) {
+    struct broker_name topic;
+    if (!full.size || broker_name_parse(full, &topic)) return true;
+    const struct broker_access access = denial_access(guard, operation, &topic);
+    const enum broker_verdict verdict = broker_principal_ruling(guard->principal, &access).verdict;
+    return verdict_permits(guard, verdict) || refuse(guard, &access, verdict, "topic", full);
+}
+
+// For a queue that need not exist.
+static bool queue_topic_check(struct amqp_guard *guard, enum broker_operation operation,
+                              struct rt_bytes queue) {
+    struct rt_buf topic = {0};
+    amqp_queue_topic(amqp_vhost_space(guard->vhost), queue, &topic);
+    const bool may = topic_check(guard, operation, rt_buf_bytes(&topic));
+    rt_buf_fini(&topic);
+    return may;
+}
+
+static bool is_ruled(const struct amqp_guard *guard) {
+    return amqp_principal_is_ruled(guard->principal, amqp_vhost_space(guard->vhost));
+}
+
+// The grant to produce covers the whole namespace. A subscription has rights of its own.
+static bool tie_check(struct amqp_guard *guard, enum broker_operation operation,
+                      struct rt_bytes topic, struct rt_bytes queue) {
+    const bool writes = operation == BROKER_OP_WRITE;
+    if (!topic.size) return true;
+    if (!topic_check(guard, writes ? BROKER_OP_WRITE : BROKER_OP_READ, topic)) return false;
+    if (writes && !is_ruled(guard)) return true;
+    if (guard->has_permit)
+        return guard->has_permit(guard, writes ? BROKER_PRODUCE : BROKER_CONSUME, topic, queue);
+    if (guard->rights & AMQP_RIGHT_MANAGE) return true;
+    proto_amqp_error_set(&guard->error, PROTO_AMQP_ACCESS_REFUSED,
+                         "over HTTP, x-pulsar-topic needs an administrator of the tenant");
+    return false;
+}
+
+bool amqp_guard_storage(struct amqp_guard *guard, enum broker_operation operation,
+                        const struct amqp_queue_definition *queue) {
+    return broker_principal_needs_no_grants(guard->principal) ||
+           (topic_check(guard, operation, queue->topic) &&
+            tie_check(guard, operation, queue->terms.pulsar_topic, queue->address.name));
+}
+
+// THE WAYS OF DEAD LETTERS
+
+static bool argument_find(struct rt_bytes arguments, const char *name, struct rt_bytes *text) {
+    struct proto_amqp_value value;
+    if (!proto_amqp_table_find(arguments, rt_bytes_of(name), &value) ||
+        value.kind != PROTO_AMQP_STRING)
+        return false;
+    *text = value.bytes;
+    return true;
+}
+
+static bool all_queues_check(struct amqp_guard *guard, enum broker_operation operation) {
+    const bool has_denials = amqp_guard_limits_topics(guard, operation);
+    for (const struct amqp_queue_definition *at = NULL;
+         (at = (has_denials ? amqp_queue_next : amqp_fed_queue_next)(guard->vhost, at));) {
+        if (!amqp_guard_storage(guard, operation, at)) return false;
+    }
+    return true;
+}
+
+// Checks the queues that an exchange can reach with any key. Behind another exchange, every queue
+// counts as reached.
+static bool reach_check(struct amqp_guard *guard, struct rt_bytes name) {
+    const struct amqp_exchange *exchange = amqp_exchange_find(guard->vhost, name);
+    struct rt_bytes alternate;
+    if (!exchange || (!is_ruled(guard) && !amqp_guard_limits_topics(guard, BROKER_OP_WRITE)))
+        return true;
+    const struct amqp_policy *policy = amqp_exchange_policy(exchange);
+    if (!name.size || argument_find(exchange->arguments, "alternate-exchange", &alternate) ||
+        (policy && argument_find(policy->definition, "alternate-exchange", &alternate)))
+        return all_queues_check(guard, BROKER_OP_WRITE);
+    for (const struct amqp_binding *at = NULL; (at = amqp_binding_next_from(exchange, at));) {
+        if (at->is_to_exchange) return all_queues_check(guard, BROKER_OP_WRITE);
+        const struct amqp_queue_definition *queue = amqp_queue_find(guard->vhost, at->destination);
+        if (queue && !amqp_guard_storage(guard, BROKER_OP_WRITE, queue)) return false;
+    }
+    return true;
+}
+
+static bool queue_reach_check(struct amqp_guard *guard, struct rt_bytes name) {
+    const struct amqp_queue_definition *queue = amqp_queue_find(guard->vhost, name);
+    return queue ? amqp_guard_storage(guard, BROKER_OP_WRITE, queue)
+                 : queue_topic_check(guard, BROKER_OP_WRITE, name);
+}
+
+// CHANGES
+
+// As in RabbitMQ, repeating the declare of an object needs no right to the exchange that it names.
+static bool is_repeated(struct rt_bytes former, struct rt_bytes arguments, const char *name) {
+    struct rt_bytes had = {0}, has = {0};
+    return argument_find(former, name, &had) == argument_find(arguments, name, &has) &&
+           rt_bytes_equal(had, has);
+}
+
+static bool dead_letters_check(struct amqp_guard *guard, struct rt_bytes name,
+                               struct rt_bytes arguments) {
+    static const char exchange_argument[] = "x-dead-letter-exchange",
+                      key_argument[] = "x-dead-letter-routing-key";
+    const struct amqp_queue_definition *former = amqp_queue_find(guard->vhost, name);
+    struct rt_bytes exchange, key;
+    // A policy may name the default exchange for the key.
+    if (!argument_find(arguments, exchange_argument, &exchange))
+        return !argument_find(arguments, key_argument, &key) || queue_reach_check(guard, key);
+    if (!name_check(guard, BROKER_ON_QUEUE, BROKER_OP_CONFIGURE, name, BOTH_RIGHTS)) return false;
+    if (former && is_repeated(former->arguments, arguments, exchange_argument) &&
+        is_repeated(former->arguments, arguments, key_argument))
+        return true;
+    if (!name_check(guard, BROKER_ON_QUEUE, BROKER_OP_READ, name, 0) ||
+        !name_check(guard, BROKER_ON_EXCHANGE, BROKER_OP_WRITE, exchange, 0) ||
+        !queue_topic_check(guard, BROKER_OP_READ, name))
+        return false;
+    if (exchange.size || !argument_find(arguments, key_argument, &key))
+        return reach_check(guard, exchange);
+    return queue_reach_check(guard, key);
+}
+
+static bool queue_declare_check(struct amqp_guard *guard, struct rt_bytes name,
+                                const struct amqp_change_request *request) {
+    struct rt_bytes given;
+    struct rt_buf topic = {0};
+    const bool is_tied = argument_find(request->arguments, "x-pulsar-topic", &given);
+    if (!name_check(guard, BROKER_ON_QUEUE, BROKER_OP_CONFIGURE, name, is_tied ? BOTH_RIGHTS : 0) ||
+        !dead_letters_check(guard, name, request->arguments))
+        return false;
+    if (!request->is_exclusive && (request->is_durable || !request->is_auto_delete) &&
+        !amqp_queue_find(guard->vhost, name) && !queue_topic_check(guard, BROKER_OP_CREATE, name))
+        return false;
+    if (!is_tied) return true;
+    amqp_pulsar_topic_complete(amqp_vhost_space(guard->vhost), given, &topic);
+    if (!amqp_name_strip(request->name, &(struct amqp_name){0}).size)
+        name.size = 0;  // any subscription
+    const bool may = tie_check(guard, BROKER_OP_READ, rt_buf_bytes(&topic), name) &&
+                     tie_check(guard, BROKER_OP_WRITE, rt_buf_bytes(&topic), name);
+    rt_buf_fini(&topic);
+    return may;
+}
+
+static bool exchange_declare_check(struct amqp_guard *guard, struct rt_bytes name,
+                                   struct rt_bytes arguments) {
+    const struct amqp_exchange *former = amqp_exchange_find(guard->vhost, name);
+    struct rt_bytes alternate;
+    if (!name_check(guard, BROKER_ON_EXCHANGE, BROKER_OP_CONFIGURE, name, 0)) return false;
+    if (!argument_find(arguments, "alternate-exchange", &alternate) ||
+        (former && is_repeated(former->arguments, arguments, "alternate-exchange")))
+        return true;
+    return name_check(guard, BROKER_ON_EXCHANGE, BROKER_OP_READ, name, 0) &&
+           name_check(guard, BROKER_ON_EXCHANGE, BROKER_OP_WRITE, alternate, 0) &&
+           reach_check(guard, alternate);
+}
+
+static bool binding_check(struct amqp_guard *guard, struct rt_bytes name,
+                          const struct amqp_change_request *request) {
+    struct amqp_name room;
+    const struct rt_bytes source = amqp_name_strip(request->source, &room);
+    if (!name_check(guard, request->is_to_exchange ? BROKER_ON_EXCHANGE : BROKER_ON_QUEUE,
+                    BROKER_OP_WRITE, name, 0) ||
+        !name_check(guard, BROKER_ON_EXCHANGE, BROKER_OP_READ, source, AMQP_RIGHT_READ))
+        return false;
+    if (has_type_topic(guard, source) && !key_check(guard, BROKER_OP_READ, source, request->key))
+        return false;
+    if (request->action == AMQP_UNBIND) return true;
+    return request->is_to_exchange ? reach_check(guard, name) : queue_reach_check(guard, name);
+}
+
+// A policy can lead the messages of any queue to any other.
+static bool policy_check(struct amqp_guard *guard, struct rt_bytes definition) {
+    struct rt_bytes text;
+    if (!argument_find(definition, "dead-letter-exchange", &text) &&
+        !argument_find(definition, "dead-letter-routing-key", &text) &&
+        !argument_find(definition, "alternate-exchange", &text))
+        return true;
+    return all_queues_check(guard, BROKER_OP_READ) && all_queues_check(guard, BROKER_OP_WRITE);
+}
+
+bool amqp_guard_change(struct amqp_guard *guard, const struct amqp_change_request *request) {
+    struct amqp_name room;
+    if (request->is_passive || broker_principal_is_superuser(guard->principal)) return true;
+    if (request->name.size > AMQP_NAME_MAX || request->source.size > AMQP_NAME_MAX) {
+        proto_amqp_error_set(&guard->error, PROTO_AMQP_NOT_FOUND, "the name is too long");
+        return false;
+    }
+    struct rt_bytes name = amqp_name_strip(request->name, &room);
+    switch (request->action) {
+    case AMQP_DECLARE_EXCHANGE: return exchange_declare_check(guard, name, request->arguments);
+    case AMQP_DELETE_EXCHANGE:
+        return name_check(guard, BROKER_ON_EXCHANGE, BROKER_OP_CONFIGURE, name, AMQP_RIGHT_READ);
+    case AMQP_DECLARE_QUEUE:
+        // The topology generates another name of this kind.
+        if (!name.size)
+            name = amqp_name_generate(rt_loop_machine(guard->principal->service->loop), "amq.gen-",
+                                      &room);
+        return queue_declare_check(guard, name, request);
+    case AMQP_BIND:
+    case AMQP_UNBIND: return binding_check(guard, name, request);
+    case AMQP_PUT_POLICY: return policy_check(guard, request->arguments);
+    case AMQP_DELETE_QUEUE:
+    case AMQP_DELETE_POLICY:
+    case AMQP_PUT_VHOST:
+    case AMQP_ACTION_COUNT: break;
+    }
+    return true;
+}

@@ -1,0 +1,187 @@
+"""RabbitMQ's users and permissions, and how they combine with tenants and with the rules of topics."""
+
+import base64
+import hashlib
+import json
+import subprocess
+import tempfile
+import unittest
+import urllib.error
+import urllib.request
+
+from tests.interop.support.amqp_servers import AmqpCase
+from tests.interop.support.amqp_users import rabbit_hash, server_with_users
+from tests.interop.support.amqp_wire import PATIENCE_S, unique
+from tests.interop.support.servers import program
+
+ALL = {"configure": ".*", "write": ".*", "read": ".*"}
+GUEST = b"Basic " + base64.b64encode(b"guest:guest")
+DEAD_LETTERS = "x-dead-letter-exchange"
+
+
+class UsersTest(AmqpCase):
+    @classmethod
+    def setUpClass(cls):
+        cls.server = cls.enterClassContext(server_with_users())
+
+    def setUp(self):
+        super().setUp()
+        self.vhost, self.name = unique("v"), unique("user")
+        self.server.manage("PUT", f"vhosts/{self.vhost}")
+        self.owner = self.channel(vhost=self.vhost)
+
+    def status(self, method, path, body=None, user="guest"):
+        try:
+            self.server.manage(method, path, body, login=f"{user}:{user}")
+        except urllib.error.HTTPError as error:
+            with error:
+                return error.code
+        return 200
+
+    def administer(self, method, path, body=None):
+        urllib.request.urlopen(urllib.request.Request(
+            f"{self.server.http}/admin/v2/{path}", method=method, data=body and json.dumps(body).encode(),
+            headers={"Content-Type": "application/json", "Authorization": GUEST}),
+            timeout=PATIENCE_S).close()
+
+    def permit(self, **patterns):
+        self.server.manage("PUT", f"permissions/{self.vhost}/{self.name}", ALL | patterns)
+
+    def member(self, *tags, **patterns):
+        self.server.manage("PUT", f"users/{self.name}", {"password_hash": rabbit_hash(self.name), "tags": tags})
+        self.permit(**patterns)
+        return self.connect(vhost=self.vhost, user=self.name, password=self.name)
+
+    def deny(self, operation, topic):
+        self.administer("POST", f"namespaces/public/{self.vhost}/rules", [{"principal": f"User:{self.name}", "add": {
+            "kafka": [{"permission": "Deny", "operation": operation, "resourceType": "Topic", "patternType": "LITERAL",
+                       "name": topic, "host": "*"}]}}])
+
+    def publish(self, client, key, exchange="", **properties):
+        channel = client.channel(confirms=True)
+        channel.publish(exchange, key, **properties)
+        self.assertEqual(channel.wait_confirms(), [])
+
+    def test_changes_of_patterns_reach_open_channels(self):
+        client = self.member()
+        kept, lost = client.channel(), client.channel()
+        kept.consume(kept.declare("kept").queue)
+        lost.consume(lost.declare("lost").queue)
+        self.publish(client, "none")
+        self.permit(read="^kept$", write="^amq\\.topic$")
+        with self.refused(403, "read access to queue 'lost'"):
+            lost.receive()
+        with self.refused(403, "write access to exchange 'amq.default'"):
+            self.publish(client, "none")
+        self.owner.publish("", "kept")
+        kept.receive()
+        self.publish(client, "other", "amq.topic")
+        self.server.manage("PUT", f"topic-permissions/{self.vhost}/{self.name}",
+                           {"exchange": "amq.topic", "write": "^{username}$", "read": ""})
+        self.publish(client, self.name, "amq.topic")
+        with self.refused(403, "topic 'other'"):
+            self.publish(client, self.name, "amq.topic", headers={"BCC": ["other"]})
+        self.server.manage("DELETE", f"permissions/{self.vhost}/{self.name}")
+        self.assertEqual(client.wait_closed().code, 530)
+
+    def test_a_denial_on_a_topic_holds_for_its_queue(self):
+        client = self.member("management")
+        reader = client.channel()
+        reader.consume(reader.declare("secret").queue)
+        reader.bind("secret", reader.declare_exchange("in"))
+        self.publish(client, "none")
+        self.deny("All", "amqp.secret")
+        with self.refused(403):
+            reader.receive()
+        for attempt in (lambda ch: ch.get("secret"), lambda ch: ch.call("queue.delete", queue="secret"),
+                        lambda ch: ch.bind("secret", "amq.fanout"), lambda _: self.publish(client, "secret"),
+                        lambda _: self.publish(client, "none", headers={"CC": ["secret"]}),
+                        lambda ch: ch.declare("way", {DEAD_LETTERS: "in"}),
+                        lambda ch: ch.declare("way", {DEAD_LETTERS: ""})):
+            with self.refused(403, "amqp.secret"):
+                attempt(client.channel())
+        self.assertEqual(self.status("DELETE", f"queues/{self.vhost}/secret/contents", user=self.name), 401)
+        self.publish(client, client.channel().declare("open", {DEAD_LETTERS: "amq.fanout"}).queue)
+
+    def test_patterns_do_not_open_the_topic_of_a_tied_queue(self):
+        self.administer("PUT", f"persistent/public/{self.vhost}/orders")
+        self.owner.declare("tied", {"x-pulsar-topic": "orders"})
+        client = self.member("policymaker")
+        attempts = (lambda ch: ch.get("tied"), lambda ch: ch.declare("own", {"x-pulsar-topic": "orders"}),
+                    lambda ch: ch.bind("tied", "amq.fanout"), lambda _: self.publish(client, "tied"),
+                    lambda ch: ch.declare("way", {DEAD_LETTERS: "", "x-dead-letter-routing-key": "tied"}))
+        for attempt in attempts:
+            with self.refused(403, "orders"):
+                attempt(client.channel())
+        for key, status in (("dead-letter-exchange", 401), ("overflow", 200)):
+            self.assertEqual(self.status("PUT", f"policies/{self.vhost}/p",
+                                         {"pattern": "", "definition": {key: "drop-head"}}, self.name), status)
+        self.administer("POST", f"persistent/public/{self.vhost}/orders/permissions/{self.name}",
+                        ["produce", "consume"])
+        for attempt in attempts:
+            attempt(client.channel())
+
+    def test_administrators_of_vhosts_and_tenants_cannot_change_users(self):
+        self.member("administrator")
+        tenant, new = unique("t"), unique("new")
+        self.administer("PUT", f"tenants/{tenant}", {"adminRoles": [self.name], "allowedClusters": ["standalone"]})
+        for method, path, body in (("GET", "users", None), ("PUT", f"users/{new}", {"password": "x", "tags": ""}),
+                                   ("POST", "users/bulk-delete", {"users": [self.name]}),
+                                   ("PUT", f"permissions/%2F/{self.name}", ALL)):
+            self.assertEqual(self.status(method, path, body, self.name), 401, path)
+        login = f"{self.name}:{self.name}"
+        report = self.server.manage("POST", "definitions", {"users": [{"name": new, "password": "x"}], "permissions": [
+            ALL | {"user": new, "vhost": vhost} for vhost in (self.vhost, f"{tenant}/a")]}, login)
+        self.assertEqual((report["users"], report["permissions"]), (0, 2))
+        self.assertEqual(self.status("GET", f"users/{new}"), 404)
+        self.assertEqual(self.server.manage("GET", "definitions", login=login)["users"], [])
+
+    def test_users_and_permissions_are_listed_and_removed(self):
+        self.member("monitoring")
+        topic = {"user": self.name, "vhost": self.vhost, "exchange": "x", "write": "a", "read": ""}
+        self.server.manage("PUT", f"topic-permissions/{self.vhost}/{self.name}", topic)
+        for path in (f"users/{self.name}/topic-permissions", f"vhosts/{self.vhost}/topic-permissions",
+                     f"topic-permissions/{self.vhost}/{self.name}"):
+            self.assertEqual(self.server.manage("GET", path), [topic])
+        self.assertEqual(self.server.manage("GET", "whoami", login=f"{self.name}:{self.name}")["tags"], ["monitoring"])
+        self.assertEqual(self.status("PUT", f"permissions/{self.vhost}/{self.name}", ALL | {"read": "a*+a"}), 400)
+        self.assertEqual([self.status("DELETE", f"permissions/{self.vhost}/{self.name}") for _ in range(2)], [200, 404])
+        self.assertIn(self.name, [user["name"] for user in self.server.manage("GET", "users/without-permissions")])
+        self.server.manage("POST", "users/bulk-delete", {"users": [self.name, "unknown"]})
+        self.assertEqual(self.status("DELETE", f"users/{self.name}"), 404)
+        self.assertEqual(self.server.manage("GET", f"vhosts/{self.vhost}/topic-permissions"), [])
+
+    def test_an_import_keeps_hashes_and_an_export_has_them(self):
+        users = [{"name": f"{self.name}-{digest}", "password_hash": rabbit_hash("old", getattr(hashlib, digest)),
+                  "tags": "management"} for digest in ("sha256", "sha512", "md5")]
+        users.append({"name": self.name, "password": "old", "tags": []})
+        file = {"users": [*users, {"name": "guest", "password_hash": rabbit_hash("guest"), "tags": "administrator"}],
+                "permissions": [ALL | {"user": user["name"], "vhost": self.vhost} for user in users],
+                "topic_permissions": [{"user": self.name, "vhost": self.vhost, "exchange": "amq.topic",
+                                       "write": "(?i)a", "read": ".*"}]}
+        path, secret = (self.enterContext(tempfile.NamedTemporaryFile("w", encoding=code))
+                        for code in ("utf-16", "utf-8"))
+        print(json.dumps(file), file=path, flush=True)
+        print("guest", file=secret, flush=True)
+
+        def run(*flags):
+            return subprocess.run([program(), "users", "import", "rabbitmq", path.name, "--admin-url", self.server.http,
+                                   "--user=guest", f"--password-file={secret.name}", *flags],
+                                  capture_output=True, text=True)
+        self.assertIn("topic_permissions[0]", run().stderr)
+        self.assertIn("well known", run("--skip-invalid", "--dry-run").stdout)
+        self.assertEqual(self.status("GET", f"users/{self.name}"), 404)
+        self.assertIn("users 4, permissions 4", run("--skip-invalid").stdout)
+        clients = [self.connect(vhost=self.vhost, user=user["name"], password="old") for user in users]
+        with self.refused(403):
+            self.publish(clients[-1], "a", "amq.topic")
+        exported = self.server.manage("GET", "definitions")
+        self.assertLessEqual({user["password_hash"] for user in users[:3]},
+                             {user["password_hash"] for user in exported["users"]})
+        self.server.manage("DELETE", f"users/{self.name}")
+        self.server.manage("POST", "definitions", exported)
+        self.connect(vhost=self.vhost, user=self.name, password="old")
+
+
+if __name__ == "__main__":
+    unittest.main()
