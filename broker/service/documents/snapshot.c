@@ -1,5 +1,6 @@
 #include "broker/service/documents/snapshot.h"
 
+#include "broker/service/manage/table_edits.h"
 #include "runtime/mem.h"
 #include "runtime/text/comma_list.h"
 
@@ -48,6 +49,100 @@ bool broker_document_snapshot_is_superuser(const struct broker_document_snapshot
     return false;
 }
 
+rt_err broker_document_snapshot_overrule(const struct broker_document_snapshot *snapshot,
+                                         struct broker_role_names names,
+                                         const struct broker_standing *standing, rt_err err) {
+    if (!err || broker_document_snapshot_is_superuser(snapshot, names)) return RT_OK;
+    if (!snapshot->service || !standing) return err;
+    for (struct rt_bytes role; broker_role_names_next(&names, &role);) {
+        const struct broker_user *user;
+        rt_err found =
+            broker_user_find(broker_service_tables(snapshot->service), role, &user, NULL);
+        if (!found && user->is_superuser) return RT_OK;
+        if (found && found != RT_ENOTFOUND) err = RT_EAGAIN;
+    }
+    return err;
+}
+
+// RULES
+
+static struct broker_access_request request_of(const struct broker_document_snapshot *snapshot,
+                                               const struct broker_access *access) {
+    return (struct broker_access_request){.action = access->action,
+                                          .topic = access->topic,
+                                          .subscription = access->subscription,
+                                          .uses_wildcards = snapshot->uses_wildcards,
+                                          .accepts_any_topic = access->accepts_any_topic,
+                                          .question = access->question};
+}
+
+// The standing keeps the rules of a client's only role in the snapshot's own namespace.
+static enum broker_verdict role_ask(const struct broker_document_snapshot *snapshot,
+                                    struct rt_bytes role, bool is_only_role,
+                                    struct broker_standing *standing,
+                                    const struct broker_access *access) {
+    const struct rt_bytes space = broker_access_space(access);
+    const uint64_t generation = broker_rules_generation(snapshot->service);
+    const bool is_kept = is_only_role && rt_bytes_equal(space, snapshot->space);
+    struct broker_subject subject = standing->subject;
+    if (!is_kept || !generation || standing->generation != generation) {
+        if (broker_rules_subject(snapshot->service, space, role, &subject))
+            return BROKER_RULES_UNKNOWN;
+        if (is_kept) standing->subject = subject;
+        if (is_kept) standing->generation = generation;
+    }
+    if (!subject.own && !subject.anonymous && !subject.everybody) return BROKER_RULES_SILENT;
+    if (subject.role.size) subject.role = role;  // the kept text may have moved
+    subject.host = standing->host;
+    subject.takes_any_host = standing->is_absent;
+    const struct broker_access_request request = request_of(snapshot, access);
+    const struct broker_ruling ruling = broker_rules_ask(&subject, &request);
+    if (ruling.verdict == BROKER_RULES_DENY) standing->denial = ruling;
+    return ruling.verdict;
+}
+
+enum broker_verdict broker_document_snapshot_ask(const struct broker_document_snapshot *snapshot,
+                                                 struct broker_role_names names,
+                                                 struct broker_standing *standing,
+                                                 const struct broker_access *access) {
+    static const int weights[] = {[BROKER_RULES_OMIT] = 0,
+                                  [BROKER_RULES_SILENT] = 1,
+                                  [BROKER_RULES_ALLOW] = 2,
+                                  [BROKER_RULES_UNKNOWN] = 3,
+                                  [BROKER_RULES_DENY] = 4};
+    if (!snapshot->service || !standing) return BROKER_RULES_SILENT;
+    if (!names.list.size) return role_ask(snapshot, names.role, true, standing, access);
+    enum broker_verdict verdict = BROKER_RULES_OMIT;
+    for (struct rt_bytes role; broker_role_names_next(&names, &role);) {
+        const enum broker_verdict next = role_ask(snapshot, role, false, standing, access);
+        if (weights[next] > weights[verdict]) verdict = next;
+    }
+    return verdict;
+}
+
+void broker_standing_audit(const struct broker_service *service,
+                           const struct broker_standing *standing, struct rt_bytes role,
+                           struct rt_bytes space, struct broker_audit_event event) {
+    const struct broker_ruling *denial = &standing->denial;
+    const uint8_t *slash = memchr(space.data, '/', space.size);
+    struct rt_buf texts = {0};
+    rt_buf_append(&texts, role);
+    rt_buf_append(&texts, RT_BYTES("", 1));
+    if (denial->rule)
+        broker_rule_print(denial->of->principal, denial->rule, &texts);
+    else
+        rt_buf_print(&texts, "nothing permits it");
+    rt_buf_print(&texts, " in %.*s%c", (int)space.size, (const char *)space.data, '\0');
+    event.kind = BROKER_AUDIT_DENIED;
+    event.user = (const char *)texts.data;
+    event.detail = event.user + role.size + 1;
+    event.tenant = RT_BYTES(space.data, slash ? (size_t)(slash - space.data) : space.size);
+    broker_service_audit(service, &event);
+    rt_buf_fini(&texts);
+}
+
+// GRANTS
+
 // This runs for each message, so the usual role gets its NUL without an allocation.
 static bool role_is_allowed(const json_t *tenant, const json_t *space, struct rt_bytes role,
                             const struct broker_access_request *request) {
@@ -61,22 +156,28 @@ static bool role_is_allowed(const json_t *tenant, const json_t *space, struct rt
     return is_allowed;
 }
 
-bool broker_document_snapshot_allows(const struct broker_document_snapshot *snapshot,
-                                     struct broker_role_names names,
-                                     const struct broker_access *access) {
-    if (broker_document_snapshot_is_superuser(snapshot, names)) return true;
+static bool grants_allow(const struct broker_document_snapshot *snapshot,
+                         struct broker_role_names names, const struct broker_access *access) {
     const struct rt_bytes name = broker_access_space(access);
     const uint8_t *slash = memchr(name.data, '/', name.size);
     const json_t *space = record_of(snapshot, name);
     if (!slash || !space || (access->topic && broker_name_is_system(access->topic))) return false;
     const json_t *tenant = record_of(snapshot, RT_BYTES(name.data, (size_t)(slash - name.data)));
-    const struct broker_access_request request = {.action = access->action,
-                                                  .topic = access->topic,
-                                                  .subscription = access->subscription,
-                                                  .uses_wildcards = snapshot->uses_wildcards,
-                                                  .accepts_any_topic = access->accepts_any_topic};
+    const struct broker_access_request request = request_of(snapshot, access);
     for (struct rt_bytes role; broker_role_names_next(&names, &role);) {
         if (role_is_allowed(tenant, space, role, &request)) return true;
     }
     return false;
+}
+
+rt_err broker_document_snapshot_check(const struct broker_document_snapshot *snapshot,
+                                      struct broker_role_names names,
+                                      struct broker_standing *standing,
+                                      const struct broker_access *access) {
+    const enum broker_verdict verdict =
+        broker_document_snapshot_ask(snapshot, names, standing, access);
+    if (verdict == BROKER_RULES_UNKNOWN) return RT_EAGAIN;
+    if (verdict == BROKER_RULES_DENY) return RT_EACCESS;
+    if (verdict == BROKER_RULES_ALLOW || access->asks_only_denials) return RT_OK;
+    return grants_allow(snapshot, names, access) ? RT_OK : RT_EACCESS;
 }

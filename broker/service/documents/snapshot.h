@@ -1,5 +1,6 @@
-// A namespace's document and the grants that it depends on, as one JSON object. It is complete, so
-// a process without the metadata or the broker's configuration can decide with it. Pure.
+// A namespace's document and the grants that it depends on, as one JSON object. A process without
+// the metadata or the broker's configuration can decide by the grants with it. A broker also asks
+// its tables of users and rules. No I/O.
 //
 //   {"space": "t/n", "document": {...}, "authorizes": true, "wildcards": false, "superusers":
 //   "a,b",
@@ -9,6 +10,7 @@
 #ifndef GEMINGA_BROKER_SERVICE_DOCUMENTS_SNAPSHOT_H
 #define GEMINGA_BROKER_SERVICE_DOCUMENTS_SNAPSHOT_H
 
+#include "broker/service/audit.h"
 #include "broker/service/identity.h"
 
 #define BROKER_DOCUMENTS_PATH "/admin/listener-documents"
@@ -18,6 +20,7 @@ struct broker_document_snapshot {
     struct rt_bytes space;
     const json_t *document;  // NULL: none
     bool space_exists, authorizes;
+    const struct broker_service *service;  // set by the caller; NULL: the tables are not asked
 
     bool uses_wildcards;  // private from here
     const char *superusers;
@@ -39,12 +42,45 @@ static inline struct rt_bytes broker_role_list_bytes(const char *list) {
 // Takes the next role whose grants count out of `rest`. Returns false at the end.
 bool broker_role_names_next(struct broker_role_names *rest, struct rt_bytes *role);
 
-// True for everybody if authorization is off.
+// What the tables say of one client, so that a message needs no search. Zeroed at first, and for
+// one client and namespace.
+struct broker_standing {
+    struct rt_ip host;  // set by the owner, like the next
+    bool is_absent;     // it is asked again when it connects, from any host
+    // The rule that has last denied something. It is valid in that turn; the owner clears it.
+    struct broker_ruling denial;
+
+    uint64_t generation;  // private from here
+    struct broker_subject subject;
+};
+
+// Writes a denial to the audit log. Sets the event's kind, user, tenant and detail.
+void broker_standing_audit(const struct broker_service *service,
+                           const struct broker_standing *standing, struct rt_bytes role,
+                           struct rt_bytes space, struct broker_audit_event event);
+
+// In the next functions `standing` may be NULL, and the tables are not asked then. RT_EACCESS:
+// refused. RT_EAGAIN: the tables are not loaded or are damaged, so nothing is known.
+
+// By the configuration. True for everybody if authorization is off.
 bool broker_document_snapshot_is_superuser(const struct broker_document_snapshot *snapshot,
                                            struct broker_role_names names);
-// System topics, and namespaces that the snapshot lacks, are for superusers only.
-bool broker_document_snapshot_allows(const struct broker_document_snapshot *snapshot,
-                                     struct broker_role_names names,
-                                     const struct broker_access *access);
+// Returns `err`, the result of a check, unless the client is a superuser or may be one.
+RT_CHECK
+rt_err broker_document_snapshot_overrule(const struct broker_document_snapshot *snapshot,
+                                         struct broker_role_names names,
+                                         const struct broker_standing *standing, rt_err err);
+// What the rules alone say.
+enum broker_verdict broker_document_snapshot_ask(const struct broker_document_snapshot *snapshot,
+                                                 struct broker_role_names names,
+                                                 struct broker_standing *standing,
+                                                 const struct broker_access *access);
+// What rules and grants say to a client that is no superuser. No grant holds for a system topic, or
+// in a namespace that the snapshot lacks.
+RT_CHECK
+rt_err broker_document_snapshot_check(const struct broker_document_snapshot *snapshot,
+                                      struct broker_role_names names,
+                                      struct broker_standing *standing,
+                                      const struct broker_access *access);
 
 #endif

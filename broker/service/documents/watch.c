@@ -6,6 +6,7 @@
 
 #include "broker/auth/auth.h"
 #include "broker/service/documents/snapshot.h"
+#include "broker/service/manage/table_edits.h"
 
 enum { RETRY_MS = 1000, SESSION_END_MS = 100, DISCARDS_MAX = 10 };
 
@@ -20,7 +21,9 @@ struct document_follower {
     struct rt_timer step;
     struct rt_timer retry;
     struct meta_client_watch change;
+    struct broker_tables_watch tables;
     bool is_stale;
+    bool has_new_tables, awaits_tables;
     unsigned discards;  // of drafts, in a row
 
     json_t *draft;   // NULL: no read is under way
@@ -42,24 +45,29 @@ static bool is_unwanted(const struct document_follower *self) {
 
 // READING
 
+static void value_make(struct document_follower *self) {
+    struct rt_why why = {{0}};
+    void *value = NULL;
+    rt_err err = self->kind->make(self->snapshot, self->service, &value, &why);
+    self->awaits_tables = err == RT_EAGAIN;
+    if (err && !self->awaits_tables)
+        rt_log_error("broker", "ignored an invalid document namespace=%s name=%s why=\"%s\"",
+                     self->space, self->kind->name, why.text);
+    if (err) return;
+    if (self->value) self->kind->drop(self->value);
+    self->value = value;
+    rt_list_splice(&self->waiting, &self->served);
+}
+
 // If a record has changed during the read, the draft may show a state that never existed. A limit
 // keeps constant changes from holding back a revocation.
 static void draft_adopt(struct document_follower *self) {
-    struct rt_why why = {{0}};
-    void *value = NULL;
     if (self->is_stale && ++self->discards < DISCARDS_MAX) return;
     self->discards = 0;
     if (json_equal(self->snapshot, self->draft)) return;
     json_decref(self->snapshot);
     self->snapshot = json_incref(self->draft);
-    if (self->kind->make(self->snapshot, &value, &why)) {
-        rt_log_error("broker", "ignored an invalid document namespace=%s name=%s why=\"%s\"",
-                     self->space, self->kind->name, why.text);
-        return;
-    }
-    if (self->value) self->kind->drop(self->value);
-    self->value = value;
-    rt_list_splice(&self->waiting, &self->served);
+    value_make(self);
 }
 
 static void read_end(struct document_follower *self, rt_err err) {
@@ -160,6 +168,7 @@ static void follower_end(struct document_follower *self) {
     struct broker_service *service = self->service;
     const struct rt_list *registrations = &self->change.registrations;
     rt_list_remove(&self->link);
+    broker_tables_unwatch(&self->tables);
     if (self->draft) return meta_record_cancel(&self->op);
     meta_records_unwatch(broker_service_records(service), &self->change);
     if (registrations->next && !rt_list_is_empty(registrations))
@@ -181,6 +190,10 @@ static void on_step(struct rt_timer *timer) {
     struct document_follower *self = rt_container_of(timer, struct document_follower, step);
     if (is_unwanted(self)) return follower_end(self);
     if (self->is_stale && !self->draft) read_begin(self);
+    if (self->has_new_tables &&
+        (self->awaits_tables || (self->value && self->kind->is_outdated(self->value))))
+        value_make(self);
+    self->has_new_tables = false;
     while (self->value && !rt_list_is_empty(&self->waiting)) {
         struct broker_document_watch *watch =
             rt_container_of(rt_list_pop_front(&self->waiting), struct broker_document_watch, link);
@@ -198,6 +211,14 @@ static void on_retry(struct rt_timer *timer) {
 static void on_change(struct meta_client_watch *change, const struct proto_zk_event *event) {
     (void)event;  // After the end of a session, changes may have been missed, too.
     on_retry(&rt_container_of(change, struct document_follower, change)->retry);
+}
+
+static void on_tables(struct broker_tables_watch *watch, enum broker_table_kind kind,
+                      struct rt_bytes space, struct rt_bytes key) {
+    struct document_follower *self = rt_container_of(watch, struct document_follower, tables);
+    (void)kind, (void)space, (void)key;
+    if (!self->has_new_tables) step_soon(self);
+    self->has_new_tables = true;
 }
 
 static void on_service_close(struct broker_service_hook *hook) {
@@ -219,6 +240,9 @@ static struct document_follower *follower_new(struct broker_service *service,
     rt_list_init(&self->waiting);
     rt_timer_init(&self->step, service->loop, on_step, "broker.document");
     rt_timer_init(&self->retry, service->loop, on_retry, "broker.document_retry");
+    self->tables.changed = on_tables;
+    if (kind->is_outdated && broker_service_authorizes(service))
+        broker_tables_watch(broker_service_tables(service), &self->tables);
     broker_service_ref(service);
     broker_service_hook_add(service, &self->hook);
     return self;

@@ -72,14 +72,16 @@ static void decisions_check(const struct mqtt_rules *rules, struct rt_bytes rest
     struct mqtt_route route = {0};
     actor.client = line_take(&rest);
     const struct rt_bytes name = line_take(&rest), filter = line_take(&rest);
-    if (mqtt_may_connect(rules, &actor) ||
-        (proto_mqtt_filter_is_valid(filter) && mqtt_may_subscribe(rules, &actor, filter)))
+    if (!mqtt_check_connect(rules, &actor) ||
+        (proto_mqtt_filter_is_valid(filter) && !mqtt_check_subscribe(rules, &actor, filter)))
         assert(mqtt_rules_space_exists(rules));
     if (!proto_mqtt_name_is_valid(name)) return;
-    if (name.data[0] != '$' && mqtt_may_receive(rules, &actor, name))
-        assert(mqtt_may_subscribe(rules, &actor, name));
+    if (name.data[0] != '$' &&
+        !mqtt_check_delivery(rules, &actor,
+                             &(struct mqtt_message){.topic = name, .published_ms = UINT64_MAX}))
+        assert(!mqtt_check_subscribe(rules, &actor, name));
     rt_err err = mqtt_rules_route(rules, name, &route);
-    if (mqtt_may_publish(rules, &actor, name)) assert(err != RT_EACCESS);
+    if (!mqtt_check_publish(rules, &actor, name)) assert(err != RT_EACCESS);
     if (!err) conversions_check(rules, &route, name, rest);
     mqtt_route_fini(&route);
 }

@@ -33,6 +33,12 @@ Test(mqtt_message, an_extension_is_skipped_and_another_layout_refused) {
     cr_expect_not(is_read(spelled("03 00 01'a' 00")));
 }
 
+Test(mqtt_message, the_origin_is_kept_in_the_extension) {
+    cr_expect(is_read(spelled("41 00 01'a' 05 01 02'up' 07 02'hi'")) &&
+              is_spelled(message.origin, "'up'") &&
+              is_written_as("41 00 01'a' 04 01 02'up' 02'hi'"));
+}
+
 Test(mqtt_message, only_properties_that_are_forwarded_stay_in_their_order) {
     const struct proto_mqtt_content content = {.qos = 1};
     struct rt_buf scratch = {0};

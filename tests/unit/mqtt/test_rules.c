@@ -56,6 +56,12 @@ static bool routes(const char *name, const char *topic, const char *key) {
            rt_bytes_equal(route.ordering_key, B(key));
 }
 
+#define MAY_CONNECT(...) (!mqtt_check_connect(__VA_ARGS__))
+#define MAY_PUBLISH(...) (!mqtt_check_publish(__VA_ARGS__))
+#define MAY_SUBSCRIBE(...) (!mqtt_check_subscribe(__VA_ARGS__))
+#define MAY_RECEIVE(rules, actor, name) \
+    (!mqtt_check_delivery(rules, actor, &(struct mqtt_message){.topic = (name)}))
+
 // MAPPING
 
 Test(mqtt_rules, the_first_matching_rule_gives_topic_and_ordering_key) {
@@ -91,10 +97,10 @@ Test(mqtt_rules, levels_reach_no_system_topic_partition_or_topic_of_another_rule
 Test(mqtt_rules, some_names_are_closed_even_without_authorization) {
     static const char *const names[] = {"$SYS", "$SYS/x", "$share/g/x", "alerts/all"};
     cr_assert_eq(load_with(fleet, "'t/n':{}", false), RT_OK);
-    cr_assert(mqtt_rules_allow_all(rules) && mqtt_may_publish(rules, ACTOR("", "c"), B("out/x")));
+    cr_assert(mqtt_rules_allow_all(rules) && MAY_PUBLISH(rules, ACTOR("", "c"), B("out/x")));
     for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
         cr_expect_eq(mqtt_rules_route(rules, B(names[i]), &route), RT_EACCESS);
-        cr_expect_not(mqtt_may_publish(rules, ACTOR("", "c"), B(names[i])));
+        cr_expect_not(MAY_PUBLISH(rules, ACTOR("", "c"), B(names[i])));
     }
 }
 
@@ -104,7 +110,7 @@ Test(mqtt_rules, a_rule_for_another_tenant_needs_the_permission_of_its_setter) {
     cr_assert_null(mqtt_rules_find_topic(rules, B("persistent://o/p/out")));
     cr_assert_eq(mqtt_rules_route(rules, B("out/x"), &route), RT_EACCESS);
     cr_assert_eq(load_with(fleet, "'t/n':{},'o/p':{}", true), RT_OK);
-    cr_assert_not(mqtt_may_receive(rules, ACTOR("root", "c"), B("alerts/all")));
+    cr_assert_not(MAY_RECEIVE(rules, ACTOR("root", "c"), B("alerts/all")));
     cr_assert(routes("f/7/cmd", HERE "cmd", "7"));
 }
 
@@ -113,7 +119,7 @@ Test(mqtt_rules, a_missing_namespace_has_no_topic_and_admits_nobody) {
     cr_assert_eq(load_with(fleet, "", false), RT_OK);
     mqtt_rules_topics(rules, &count);
     cr_assert_eq(count, 0);
-    cr_assert_not(mqtt_rules_allow_all(rules) || mqtt_may_connect(rules, ACTOR("root", "c")));
+    cr_assert_not(mqtt_rules_allow_all(rules) || MAY_CONNECT(rules, ACTOR("root", "c")));
 }
 
 Test(mqtt_rules, a_faulty_document_is_refused_with_its_place) {
@@ -149,20 +155,18 @@ Test(mqtt_rules, a_faulty_document_is_refused_with_its_place) {
 
 Test(mqtt_permissions, without_patterns_the_grants_on_the_data_topic_decide) {
     load(fleet);
-    cr_assert(mqtt_may_connect(rules, ACTOR("reader", "c")) &&
-              mqtt_may_connect(rules, ACTOR("site", "c")));
-    cr_assert_not(mqtt_may_connect(rules, ACTOR("stranger", "c")) ||
-                  mqtt_may_connect(rules, ACTOR("", "c")));
-    cr_assert(mqtt_may_publish(rules, ACTOR("plain", "c"), B("x")));
-    cr_assert_not(mqtt_may_publish(rules, ACTOR("plain", "c"), B("f/1/cmd")));
-    cr_assert(mqtt_may_publish(rules, ACTOR("site", "c"), B("s/a")));
-    cr_assert_not(mqtt_may_publish(rules, ACTOR("site", "c"), B("s/b")));
-    cr_assert_not(mqtt_may_subscribe(rules, ACTOR("writer", "c"), B("#")));
-    cr_assert_not(mqtt_may_subscribe(rules, ACTOR("plain", "c"), B("$share/g/f/1/cmd")));
-    cr_assert(mqtt_may_subscribe(rules, ACTOR("reader", "c"), B("#")));
-    cr_assert(mqtt_may_receive(rules, ACTOR("reader", "c"), B("f/1/cmd")));
-    cr_assert_not(mqtt_may_receive(rules, ACTOR("reader", "c"), B("x")));
-    cr_assert(mqtt_may_receive(rules, ACTOR("boss", "c"), B("x")));
+    cr_assert(MAY_CONNECT(rules, ACTOR("reader", "c")) && MAY_CONNECT(rules, ACTOR("site", "c")));
+    cr_assert_not(MAY_CONNECT(rules, ACTOR("stranger", "c")) || MAY_CONNECT(rules, ACTOR("", "c")));
+    cr_assert(MAY_PUBLISH(rules, ACTOR("plain", "c"), B("x")));
+    cr_assert_not(MAY_PUBLISH(rules, ACTOR("plain", "c"), B("f/1/cmd")));
+    cr_assert(MAY_PUBLISH(rules, ACTOR("site", "c"), B("s/a")));
+    cr_assert_not(MAY_PUBLISH(rules, ACTOR("site", "c"), B("s/b")));
+    cr_assert_not(MAY_SUBSCRIBE(rules, ACTOR("writer", "c"), B("#")));
+    cr_assert_not(MAY_SUBSCRIBE(rules, ACTOR("plain", "c"), B("$share/g/f/1/cmd")));
+    cr_assert(MAY_SUBSCRIBE(rules, ACTOR("reader", "c"), B("#")));
+    cr_assert(MAY_RECEIVE(rules, ACTOR("reader", "c"), B("f/1/cmd")));
+    cr_assert_not(MAY_RECEIVE(rules, ACTOR("reader", "c"), B("x")));
+    cr_assert(MAY_RECEIVE(rules, ACTOR("boss", "c"), B("x")));
 }
 
 static const char patterns[] =
@@ -175,50 +179,72 @@ static const char patterns[] =
 
 Test(mqtt_permissions, the_first_pattern_for_role_and_client_id_decides) {
     load(patterns);
-    cr_assert(mqtt_may_publish(rules, ACTOR("dev-1", "dev-1"), B("f/dev-1/speed")));
-    cr_assert_not(mqtt_may_publish(rules, ACTOR("dev-1", "dev-1"), B("f/dev-2/speed")));
-    cr_assert_not(mqtt_may_connect(rules, ACTOR("dev-1", "dev-2")));
-    cr_assert_not(mqtt_may_connect(rules, ACTOR("dev-*", "dev-2")));
-    cr_assert_not(mqtt_may_connect(rules, ACTOR("plain", "c")));
-    cr_assert(mqtt_may_connect(rules, ACTOR("my-app", "my-app:2")));
-    cr_assert(mqtt_may_receive(rules, ACTOR("root", "c"), B("b/secret")));
+    cr_assert(MAY_PUBLISH(rules, ACTOR("dev-1", "dev-1"), B("f/dev-1/speed")));
+    cr_assert_not(MAY_PUBLISH(rules, ACTOR("dev-1", "dev-1"), B("f/dev-2/speed")));
+    cr_assert_not(MAY_CONNECT(rules, ACTOR("dev-1", "dev-2")));
+    cr_assert_not(MAY_CONNECT(rules, ACTOR("dev-*", "dev-2")));
+    cr_assert_not(MAY_CONNECT(rules, ACTOR("plain", "c")));
+    cr_assert(MAY_CONNECT(rules, ACTOR("my-app", "my-app:2")));
+    cr_assert(MAY_RECEIVE(rules, ACTOR("root", "c"), B("b/secret")));
     load("'permissions':[]");
-    cr_assert_not(mqtt_may_connect(rules, ACTOR("plain", "c")));
+    cr_assert_not(MAY_CONNECT(rules, ACTOR("plain", "c")));
 }
 
-Test(mqtt_permissions, a_filter_has_to_be_covered_and_denials_hold_at_delivery) {
+Test(mqtt_permissions, a_filter_may_be_wider_than_the_permission_and_denials_hold_at_delivery) {
     const struct mqtt_actor *device = ACTOR("dev-1", "dev-1");
     load(patterns);
-    cr_assert(mqtt_may_subscribe(rules, device, B("a/+")) &&
-              mqtt_may_subscribe(rules, device, B("$share/g/a/1")));
-    cr_assert_not(mqtt_may_subscribe(rules, device, B("a/#")) ||
-                  mqtt_may_subscribe(rules, device, B("$share/g/#")));
-    cr_assert_not(mqtt_may_subscribe(rules, device, B("b/secret/+")));
-    cr_assert(mqtt_may_subscribe(rules, device, B("b/#")) &&
-              mqtt_may_receive(rules, device, B("b/open")));
-    cr_assert_not(mqtt_may_receive(rules, device, B("b/secret")));
+    cr_assert(MAY_SUBSCRIBE(rules, device, B("a/+")) &&
+              MAY_SUBSCRIBE(rules, device, B("$share/g/a/1")));
+    cr_assert(MAY_SUBSCRIBE(rules, device, B("a/#")) &&
+              MAY_SUBSCRIBE(rules, device, B("$share/g/#")));
+    cr_assert_not(MAY_SUBSCRIBE(rules, device, B("c/#")) || MAY_RECEIVE(rules, device, B("a/1/2")));
+    cr_assert_not(MAY_SUBSCRIBE(rules, device, B("b/secret/+")));
+    cr_assert(MAY_SUBSCRIBE(rules, device, B("b/#")) && MAY_RECEIVE(rules, device, B("b/open")));
+    cr_assert_not(MAY_RECEIVE(rules, device, B("b/secret")));
 }
 
 Test(mqtt_permissions, no_client_id_widens_a_pattern_or_escapes_a_denial) {
     static const char *const cases[][2] = {
         {"+", "v/x"}, {"#", "v/x"}, {"v/w", "v/w/x"}, {"", "/x"}, {"$v", "$v/x"}};
     load(patterns);
-    cr_assert(mqtt_may_receive(rules, ACTOR("free", "v"), B("v/x")));
+    cr_assert(MAY_RECEIVE(rules, ACTOR("free", "v"), B("v/x")));
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
-        cr_expect_not(mqtt_may_receive(rules, ACTOR("free", cases[i][0]), B(cases[i][1])));
-        cr_expect_not(mqtt_may_publish(rules, ACTOR("free", cases[i][0]), B(cases[i][1])));
+        cr_expect_not(MAY_RECEIVE(rules, ACTOR("free", cases[i][0]), B(cases[i][1])));
+        cr_expect_not(MAY_PUBLISH(rules, ACTOR("free", cases[i][0]), B(cases[i][1])));
     }
-    cr_assert(mqtt_may_publish(rules, ACTOR("a-app", "a-app:1"), B("x")));
-    cr_assert_not(mqtt_may_publish(rules, ACTOR("a-app", "a-app:/"), B("own/a-app:/")));
+    cr_assert(MAY_PUBLISH(rules, ACTOR("a-app", "a-app:1"), B("x")));
+    cr_assert_not(MAY_PUBLISH(rules, ACTOR("a-app", "a-app:/"), B("own/a-app:/")));
 }
 
 Test(mqtt_permissions, the_roles_that_a_token_lists_count_in_place_of_its_subject) {
     load("");
-    cr_assert(mqtt_may_connect(rules, &(struct mqtt_actor){B("c"), B("r"), B("r\nplain\n")}));
-    cr_assert_not(mqtt_may_connect(rules, &(struct mqtt_actor){B("c"), B("plain"), B("\n")}));
+    cr_assert(MAY_CONNECT(rules, &(struct mqtt_actor){B("c"), B("r"), B("r\nplain\n"), NULL}));
+    cr_assert_not(MAY_CONNECT(rules, &(struct mqtt_actor){B("c"), B("plain"), B("\n"), NULL}));
     load(patterns);
-    cr_assert(mqtt_may_connect(rules, &(struct mqtt_actor){B("dev-1"), B("r"), B("r\ndev-1\n")}));
-    cr_assert(mqtt_may_connect(rules, &(struct mqtt_actor){B("c"), B("r"), B("r\nroot\n")}));
+    cr_assert(MAY_CONNECT(rules, &(struct mqtt_actor){B("dev-1"), B("r"), B("r\ndev-1\n"), NULL}));
+    cr_assert(MAY_CONNECT(rules, &(struct mqtt_actor){B("c"), B("r"), B("r\nroot\n"), NULL}));
+}
+
+static bool may_have_copy(const char *role, const char *name, const char *origin, uint64_t ms) {
+    const struct mqtt_message copy = {.topic = B(name), .origin = B(origin), .published_ms = ms};
+    return !mqtt_check_delivery(rules, ACTOR(role, "c"), &copy);
+}
+
+Test(mqtt_permissions, a_copy_is_judged_by_the_topic_that_it_came_from) {
+    load(
+        "'formerRules':[{'until':5,'rulesSetBy':{'role':'boss'},'rules':["
+        "{'filter':'c/#','topic':'cmd'},"
+        "{'filter':'p','topic':'o/p/p','direction':'from-pulsar'},"
+        "{'filter':'q','topic':'o/q/q','direction':'from-pulsar'}]}]");
+    cr_assert(may_have_copy("plain", "c/1", ".", 1) &&
+              may_have_copy("reader", "c/1", HERE "cmd", 9));
+    cr_assert_not(may_have_copy("plain", "c/1", HERE "cmd", 9) ||
+                  may_have_copy("reader", "c/1", ".", 1));
+    cr_assert(may_have_copy("root", "p", "persistent://o/p/p", 9));
+    cr_assert_not(may_have_copy("root", "q", "persistent://o/q/q", 9));
+    // Release 0.3 stored no origin.
+    cr_assert(may_have_copy("reader", "c/1", "", 5) && may_have_copy("plain", "c/1", "", 6));
+    cr_assert_not(may_have_copy("plain", "c/1", "", 5) || may_have_copy("root", "q", "", 5));
 }
 
 // CONVERSION

@@ -56,8 +56,10 @@ static void spaces_list(const json_t *document, struct rt_bytes space, json_t *s
     (void)spaces;
 }
 
-static rt_err existence_make(json_t *value, void **made, struct rt_why *why) {
+static rt_err existence_make(json_t *value, const struct broker_service *service, void **made,
+                             struct rt_why *why) {
     struct broker_document_snapshot snapshot;
+    (void)service;
     if (broker_document_snapshot_parse(value, &snapshot))
         return rt_why_set(why, RT_EINVAL, "it is not a snapshot");
     bool *exists = *made = RT_NEW(bool);

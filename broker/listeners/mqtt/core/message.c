@@ -7,7 +7,8 @@
 //   topic         bytes
 //   properties    bytes, with HAS_PROPERTIES
 //   client, role  bytes each, with HAS_PUBLISHER
-//   extension     bytes, with HAS_EXTENSION: fields of a later release, which this one skips
+//   extension     bytes, with HAS_EXTENSION: the tag 1 and the origin as bytes; whatever else it
+//                 has belongs to a later release, and is skipped
 //   payload       bytes
 //
 // The highest flag is refused. It is left for a layout that this release must not read.
@@ -24,7 +25,7 @@ enum {
     HAS_EXTENSION = 0x40,
     OTHER_LAYOUT = 0x80,
 };
-enum { MS_PER_S = 1000 };
+enum { ORIGIN_TAG = 1, MS_PER_S = 1000 };
 
 struct mqtt_message mqtt_message_of(const struct proto_mqtt_content *content,
                                     struct rt_bytes properties, struct rt_buf *scratch) {
@@ -81,6 +82,7 @@ static unsigned flags_of(const struct mqtt_message *message) {
     if (message->expires) flags |= EXPIRES;
     if (message->properties.size) flags |= HAS_PROPERTIES;
     if (message->client.size || message->role.size) flags |= HAS_PUBLISHER;
+    if (message->origin.size) flags |= HAS_EXTENSION;
     return flags;
 }
 
@@ -97,12 +99,23 @@ static struct rt_bytes read_field(struct rt_reader *r) {
     return rt_read_bytes(r, rt_read_varint(r));
 }
 
+static size_t extension_size(const struct mqtt_message *message) {
+    return 1 + field_size(message->origin);
+}
+
+static struct rt_bytes origin_of(struct rt_bytes extension) {
+    struct rt_reader r = rt_reader_over(extension);
+    return rt_read_u8(&r) == ORIGIN_TAG ? read_field(&r) : RT_BYTES(NULL, 0);
+}
+
 size_t mqtt_message_size(const struct mqtt_message *message) {
     unsigned flags = flags_of(message);
     size_t size = 1 + proto_mqtt_varint_size(message->published_ms) + field_size(message->topic);
     if (flags & EXPIRES) size += proto_mqtt_varint_size(message->expiry_s);
     if (flags & HAS_PROPERTIES) size += field_size(message->properties);
     if (flags & HAS_PUBLISHER) size += field_size(message->client) + field_size(message->role);
+    if (flags & HAS_EXTENSION)
+        size += proto_mqtt_varint_size(extension_size(message)) + extension_size(message);
     return size + field_size(message->payload);
 }
 
@@ -116,6 +129,11 @@ void mqtt_message_write_head(struct rt_writer *w, const struct mqtt_message *mes
     if (flags & HAS_PUBLISHER) {
         write_field(w, message->client);
         write_field(w, message->role);
+    }
+    if (flags & HAS_EXTENSION) {
+        rt_write_varint(w, extension_size(message));
+        rt_write_u8(w, ORIGIN_TAG);
+        write_field(w, message->origin);
     }
     rt_write_varint(w, message->payload.size);
 }
@@ -138,7 +156,7 @@ void mqtt_message_read(struct rt_reader *r, struct mqtt_message *message) {
         message->client = read_field(r);
         message->role = read_field(r);
     }
-    if (flags & HAS_EXTENSION) read_field(r);
+    if (flags & HAS_EXTENSION) message->origin = origin_of(read_field(r));
     message->payload = read_field(r);
     if (flags & OTHER_LAYOUT || message->qos > PROTO_MQTT_QOS_MAX || expiry_s > UINT32_MAX ||
         message->topic.size > PROTO_MQTT_STRING_MAX)

@@ -4,6 +4,8 @@
 
 #include "proto/mqtt/packets.h"
 
+#define MQTT_DEFAULT_ORIGIN RT_BYTES_LITERAL(".")
+
 // All memory is borrowed.
 struct mqtt_message {
     struct rt_bytes topic;  // a valid name, never an alias
@@ -12,8 +14,11 @@ struct mqtt_message {
     // payload format, content type, response topic, correlation data and user properties.
     struct rt_bytes properties;
     struct rt_bytes client, role;  // of the publisher; empty: none
-    uint64_t published_ms;         // wall clock; 0 in a will until it is due
-    uint32_t expiry_s;             // counts from published_ms, if `expires`
+    // The full name of the data topic from which it was read, or MQTT_DEFAULT_ORIGIN for the
+    // default topic. Empty: it is not stored yet, or release 0.3 has copied it.
+    struct rt_bytes origin;
+    uint64_t published_ms;  // wall clock; 0 in a will until it is due
+    uint32_t expiry_s;      // counts from published_ms, if `expires`
     uint8_t qos;
     bool retain, expires;
 };

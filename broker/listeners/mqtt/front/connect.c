@@ -74,20 +74,20 @@ static struct mqtt_connect request_of(struct mqtt_conn *conn,
         .will = mqtt_message_of(&given->will, given->will_properties, &conn->front->scratch)};
 }
 
-// Ends the connection if the rules do not permit it.
-static bool rules_admit(struct mqtt_conn *conn, const struct mqtt_device_facts *device) {
-    const struct mqtt_rules *rules = mqtt_conn_rules(conn);
+static bool grants_admit(const struct mqtt_conn *conn, const struct mqtt_device_facts *device) {
     const struct mqtt_actor actor = mqtt_actor_of_device(device);
-    if (mqtt_may_connect(rules, &actor)) return true;
-    if (mqtt_rules_space_exists(rules))
+    return !mqtt_check_connect(mqtt_conn_rules(conn), &actor);
+}
+
+static void refuse_by_rules(struct mqtt_conn *conn) {
+    if (mqtt_rules_space_exists(mqtt_conn_rules(conn)))
         mqtt_conn_end(conn, PROTO_MQTT_NOT_AUTHORIZED,
-                      "the role has no permission to connect with this client id");
+                      "the role has no permission to connect with this client id or will");
     else
         mqtt_conn_end(conn,
                       conn->state < MQTT_CONN_OPEN ? PROTO_MQTT_SERVER_UNAVAILABLE
                                                    : PROTO_MQTT_ADMINISTRATIVE_ACTION,
                       "the namespace of this port does not exist");
-    return false;
 }
 
 static void session_open(struct mqtt_conn *conn, const struct broker_identity *identity) {
@@ -96,15 +96,20 @@ static void session_open(struct mqtt_conn *conn, const struct broker_identity *i
     char assigned[ASSIGNED_ID_SIZE];
     conn->has_assigned_id = !request.device.client.size;
     if (conn->has_assigned_id) request.device.client = client_id_assign(conn, assigned);
-    if (!rules_admit(conn, &request.device)) return;
+    request.needs_checks = !grants_admit(conn, &request.device);
+    if (request.needs_checks && !mqtt_conn_has_permissions(conn)) return refuse_by_rules(conn);
     uint8_t refusal =
         request.has_will ? mqtt_publish_refusal(conn, &request.device, &request.will) : 0;
-    if (refusal) return mqtt_conn_end(conn, refusal, "the will could not be published");
+    if (refusal == PROTO_MQTT_NOT_AUTHORIZED && mqtt_conn_has_permissions(conn))
+        request.needs_checks = true;
+    else if (refusal)
+        return mqtt_conn_end(conn, refusal, "the will could not be published");
     refusal = mqtt_room_enter(conn);
     if (refusal) return mqtt_conn_end(conn, refusal, "the tenant's memory is used up");
     broker_net_conn_logged_in(&conn->net);
     conn->channel = mqtt_channel_open(conn->front->links, &request,
                                       &conn->front->rooms[conn->net.endpoint]->channels, conn);
+    if (!conn->channel) return refuse_by_rules(conn);
     rt_buf_fini(&conn->connect);
     mqtt_conn_become(conn, MQTT_CONN_AWAITS_SESSION);
 }
@@ -221,7 +226,9 @@ void mqtt_connect_renew(struct mqtt_conn *conn, const struct proto_mqtt_packet *
 }
 
 void mqtt_connect_apply_rules(struct mqtt_conn *conn) {
-    if (conn->channel && !rules_admit(conn, mqtt_channel_device(conn->channel))) return;
+    if (conn->channel && !grants_admit(conn, mqtt_channel_device(conn->channel)) &&
+        !mqtt_conn_leave_check(conn))
+        return refuse_by_rules(conn);
     if (conn->state != MQTT_CONN_AWAITS_RULES) return;
     if (!conn->front->server->config->authenticates)
         return session_open(conn, &(struct broker_identity){0});

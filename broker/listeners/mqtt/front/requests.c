@@ -27,8 +27,8 @@ static bool has_too_many_levels(const struct mqtt_conn *conn, struct rt_bytes te
     return text.size >= most && proto_mqtt_level_count(text) > most;
 }
 
-static uint8_t permission_refusal(const struct mqtt_conn *conn, bool is_permitted) {
-    if (is_permitted) return 0;
+static uint8_t denial_refusal(const struct mqtt_conn *conn) {
+    if (mqtt_conn_leave_check(conn)) return 0;
     mqtt_count(conn->front->server, MQTT_STATISTIC_DENIED, 1);
     return PROTO_MQTT_NOT_AUTHORIZED;
 }
@@ -82,7 +82,7 @@ uint8_t mqtt_publish_refusal(const struct mqtt_conn *conn, const struct mqtt_dev
     const struct mqtt_actor actor = mqtt_actor_of_device(device);
     if (has_too_many_levels(conn, name)) return PROTO_MQTT_TOPIC_NAME_INVALID;
     if (mqtt_message_has_too_many_properties(message)) return PROTO_MQTT_QUOTA_EXCEEDED;
-    return permission_refusal(conn, mqtt_may_publish(mqtt_conn_rules(conn), &actor, name));
+    return mqtt_check_publish(mqtt_conn_rules(conn), &actor, name) ? PROTO_MQTT_NOT_AUTHORIZED : 0;
 }
 
 // A suspended rule also refuses devices that have the permission, so they keep their messages.
@@ -123,6 +123,7 @@ void mqtt_requests_publish(struct mqtt_conn *conn, const struct proto_mqtt_packe
         .message = mqtt_message_of(&content, packet->properties, &front->scratch)};
     request.message.published_ms = mqtt_front_wall_ms(front);
     request.code = mqtt_publish_refusal(conn, mqtt_channel_device(conn->channel), &request.message);
+    if (request.code == PROTO_MQTT_NOT_AUTHORIZED) request.code = denial_refusal(conn);
     if (request.code) return publish_refuse(conn, &request);
     request_send(conn, &request, content.qos > 0);
 }
@@ -158,7 +159,7 @@ static uint8_t filter_refusal(const struct mqtt_conn *conn, struct rt_bytes filt
     const struct mqtt_actor actor = mqtt_actor_of_device(mqtt_channel_device(conn->channel));
     if (index >= (size_t)conn->front->settings->filters_max) return PROTO_MQTT_QUOTA_EXCEEDED;
     if (has_too_many_levels(conn, filter)) return PROTO_MQTT_FILTER_INVALID;
-    return permission_refusal(conn, mqtt_may_subscribe(mqtt_conn_rules(conn), &actor, filter));
+    return mqtt_check_subscribe(mqtt_conn_rules(conn), &actor, filter) ? denial_refusal(conn) : 0;
 }
 
 static void filters_send(struct mqtt_conn *conn, enum mqtt_request_type type,
@@ -214,6 +215,9 @@ void mqtt_requests_disconnect(struct mqtt_conn *conn, const struct proto_mqtt_pa
 
 static void publish_answer(struct mqtt_conn *conn, const struct mqtt_answer *answer) {
     uint8_t code = answer->codes.data[0];
+    // With this code a shard has a denied message of MQTT 3 acknowledged.
+    if (code == PROTO_MQTT_NO_SUBSCRIBERS && conn->front->settings->closes_on_denial)
+        code = PROTO_MQTT_NOT_AUTHORIZED;
     if (proto_mqtt_code_is_failure(code)) {
         if (conn->version != PROTO_MQTT_V5)
             return mqtt_conn_end(conn, code, proto_mqtt_code_text(code));

@@ -114,6 +114,18 @@ static inline const struct mqtt_rules *mqtt_conn_rules(const struct mqtt_conn *c
     return conn->front->rules[conn->net.endpoint];
 }
 
+// Whether the namespace exists and authorization is on. The front knows only patterns and grants,
+// so the shard decides what these refuse.
+static inline bool mqtt_conn_has_permissions(const struct mqtt_conn *conn) {
+    const struct mqtt_rules *rules = mqtt_conn_rules(conn);
+    return mqtt_rules_space_exists(rules) && !mqtt_rules_allow_all(rules);
+}
+
+// Returns false if the front has to refuse by itself.
+static inline bool mqtt_conn_leave_check(const struct mqtt_conn *conn) {
+    return mqtt_conn_has_permissions(conn) && mqtt_channel_leave_check(conn->channel);
+}
+
 // Appends to `input`. A packet with a reservation gets no more memory than it needs.
 static inline void mqtt_conn_keep(struct mqtt_conn *conn, struct rt_bytes bytes) {
     struct rt_buf *input = &conn->input;

@@ -40,6 +40,7 @@ struct mqtt_channel {
     // The present link takes requests, because it has carried the answer to CONNECT or a claim.
     bool is_attached;
     bool was_claimed, is_full, is_blocked;
+    bool needs_checks;  // only a shard that checks permissions may get its events
 
     uint32_t kept_count;  // requests.c; without the acknowledgements of flights
     size_t kept_bytes;

@@ -284,8 +284,11 @@ static void on_opened(struct mqtt_uplink *uplink, uint32_t shard_count) {
     if (shard_count != trunk->end->shard_count) return shard_count_set(trunk->end, shard_count);
     // A channel that a callback opens meanwhile sends its CONNECT itself.
     const uint64_t last = trunk->end->last_number;
-    for (struct mqtt_channel *at = trunk->channels; at && at->number <= last; at = at->hh.next) {
-        if (at->connect)
+    for (struct mqtt_channel *at = trunk->channels, *next; at && at->number <= last; at = next) {
+        next = at->hh.next;
+        if (at->needs_checks && !uplink->checks_permissions)
+            channel_end(at, at->connect ? PROTO_MQTT_NOT_AUTHORIZED : PROTO_MQTT_SERVER_BUSY);
+        else if (at->connect)
             connect_send(at);
         else
             claim_send(at);
@@ -349,8 +352,19 @@ struct mqtt_channel *mqtt_channel_open(struct mqtt_front_end *end,
     end->channel_count++;
     connect_keep(channel, connect);
     channel_place(channel);
+    if (connect->needs_checks && !mqtt_channel_leave_check(channel)) {
+        channel_free(channel);
+        return NULL;
+    }
     if (channel->trunk->uplink.state == MQTT_UPLINK_OPEN) connect_send(channel);
     return channel;
+}
+
+bool mqtt_channel_leave_check(struct mqtt_channel *channel) {
+    const struct mqtt_uplink *uplink = &channel->trunk->uplink;
+    if (uplink->state == MQTT_UPLINK_OPEN && !uplink->checks_permissions) return false;
+    channel->needs_checks = true;
+    return true;
 }
 
 const struct mqtt_device_facts *mqtt_channel_device(const struct mqtt_channel *channel) {

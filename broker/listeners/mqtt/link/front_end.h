@@ -41,7 +41,8 @@ struct mqtt_channel_memory {
     struct mqtt_usage state;
 };
 
-// `connect` is copied. `memory` is borrowed until the end is closed.
+// `connect` is copied. `memory` is borrowed until the end is closed. Returns NULL if the
+// connection needs checks that its shard does not make.
 struct mqtt_channel *mqtt_channel_open(struct mqtt_front_end *end,
                                        const struct mqtt_connect *connect,
                                        struct mqtt_channel_memory *memory, void *owner);
@@ -49,6 +50,9 @@ struct mqtt_channel *mqtt_channel_open(struct mqtt_front_end *end,
 const struct mqtt_device_facts *mqtt_channel_device(const struct mqtt_channel *channel);
 // Any request but DISCARD and DISCONNECT, also before `connected` and while the channel is full.
 void mqtt_channel_request(struct mqtt_channel *channel, const struct mqtt_request *request);
+// Leaves it to the shard to permit what the front would refuse. Returns false if the shard does not
+// check permissions. If a later owner of the shard does not, the channel ends.
+bool mqtt_channel_leave_check(struct mqtt_channel *channel);
 // Asked after a request: so much waits for storage that the device must not be read.
 bool mqtt_channel_is_full(const struct mqtt_channel *channel);
 // Says whether the socket is full. At most 256 KiB and one message are delivered while it is.

@@ -74,7 +74,7 @@ static size_t message_share(struct mqtt_peers *peers, uint64_t key,
         &peers->messages[key * golden_ratio >> (64 - MQTT_SHARED_MESSAGE_BITS)];
     if (key && shared->key == key && shared->batch == peers->batch) return shared->offset;
     struct mqtt_message anonymous = *message;
-    anonymous.client = anonymous.role = RT_BYTES(NULL, 0);
+    anonymous.client = anonymous.role = anonymous.origin = RT_BYTES(NULL, 0);
     struct rt_writer w = event_begin(peers, MQTT_EVENT_MESSAGE, 0);
     *shared = (struct mqtt_shared_message){key, peers->batch, broker_frames_open_size(&peers->out)};
     mqtt_message_write(&w, &anonymous);

@@ -87,7 +87,8 @@ static void open_serve(struct mqtt_shard_end *end, struct broker_remote_request 
     link->piece_max = broker_stream_fragment_max(request->service);
     uint8_t terms[TERMS_SIZE_MAX];
     struct rt_writer w = rt_writer_over(terms, sizeof(terms));
-    mqtt_link_terms_write(&w, &(struct mqtt_link_terms){end->shard_count, link->piece_max});
+    mqtt_link_terms_write(&w, &(struct mqtt_link_terms){end->shard_count, link->piece_max,
+                                                        end->events->checks_permissions});
     broker_remote_answer(request, NULL, RT_BYTES(terms, w.written));
 }
 

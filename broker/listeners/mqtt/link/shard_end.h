@@ -27,6 +27,7 @@ struct mqtt_peer_events {
     void (*has_room)(void *owner);  // after mqtt_peer_can_take() has returned false
     // The link has broken, and the peer is gone. The device may still be connected and be claimed.
     void (*lost)(void *owner);
+    bool checks_permissions;  // of each connection and request, so fronts need not refuse them
 };
 
 // The name of a handler with the shards' machines, whose `run` calls mqtt_shard_end_serve().

@@ -115,6 +115,7 @@ static void on_opened(struct broker_remote_call *call, const struct broker_refus
         return uplink_fail(self, "The shard's answer is not understood");
     rt_timer_cancel(&self->timer);
     self->piece_max = terms.piece_max;
+    self->checks_permissions = terms.checks_permissions;
     self->state = MQTT_UPLINK_OPEN;
     broker_stream_client_opened(&self->stream, call->found);
     self->all->opened(self, terms.shard_count);

@@ -35,7 +35,8 @@ enum mqtt_uplink_state {
 struct mqtt_uplink {
     struct mqtt_uplinks *all;
     enum mqtt_uplink_state state;
-    unsigned failures;  // since the shard last answered a POLL
+    unsigned failures;        // since the shard last answered a POLL
+    bool checks_permissions;  // the shard of the open link does
 
     uint32_t shard, piece_max;  // private from here
     uint64_t generation;

@@ -53,12 +53,14 @@ rt_err mqtt_link_call_read(struct rt_bytes bytes, struct mqtt_link_call *call) {
 void mqtt_link_terms_write(struct rt_writer *w, const struct mqtt_link_terms *terms) {
     rt_write_varint(w, terms->shard_count);
     rt_write_varint(w, terms->piece_max);
+    rt_write_u8(w, terms->checks_permissions);
 }
 
 bool mqtt_link_terms_read(struct rt_bytes bytes, struct mqtt_link_terms *terms) {
     struct rt_reader r = rt_reader_over(bytes);
     terms->shard_count = number_read(&r, 1, MQTT_LINK_SHARDS_MAX);
     terms->piece_max = number_read(&r, 1, BROKER_STREAM_FRAGMENT_MAX);
+    terms->checks_permissions = rt_reader_left(&r) && rt_read_u8(&r) & 1;
     return !rt_reader_failed(&r);
 }
 

@@ -34,6 +34,7 @@ rt_err mqtt_link_call_read(struct rt_bytes bytes, struct mqtt_link_call *call);
 // The answer to OPEN.
 struct mqtt_link_terms {
     uint32_t shard_count, piece_max;
+    bool checks_permissions;  // not in release 0.3
 };
 void mqtt_link_terms_write(struct rt_writer *w, const struct mqtt_link_terms *terms);
 bool mqtt_link_terms_read(struct rt_bytes bytes, struct mqtt_link_terms *terms);

@@ -229,11 +229,20 @@ static void mapping_check(json_t *findings, const struct mqtt_rules *rules, cons
                     rule - rules->document.rules + 1, filter);
 }
 
+// A subscription may be granted although its only name is denied.
+static rt_err filter_permission(const struct mqtt_rules *rules, const struct mqtt_actor *actor,
+                                struct rt_bytes filter) {
+    const struct mqtt_message message = {.topic = filter, .published_ms = UINT64_MAX};
+    if (proto_mqtt_has_wildcard(filter) || mqtt_name_is_reserved(filter))
+        return mqtt_check_subscribe(rules, actor, filter);
+    return mqtt_check_delivery(rules, actor, &message);
+}
+
 // `actor` is NULL if the device's role is not known.
 static void filter_check(json_t *findings, const struct mqtt_rules *rules,
                          const struct mqtt_actor *actor, const char *filter) {
     mapping_check(findings, rules, filter);
-    if (actor && !mqtt_may_subscribe(rules, actor, rt_bytes_of(filter)))
+    if (actor && filter_permission(rules, actor, rt_bytes_of(filter)) == RT_EACCESS)
         finding_add(findings, "notPermitted", "The device is not permitted to receive '%s'.",
                     filter);
 }
@@ -245,10 +254,12 @@ static void explanation_report(struct mqtt_job *job) {
     const json_t *subscriptions = json_object_get(session, "subscriptions");
     const char *topic = text_of(job->question, "topic");
     const struct rt_bytes given_role = mqtt_json_text(job->question, "role");
+    struct broker_standing standing = {.is_absent = true};
     const struct mqtt_actor device = {.client = mqtt_json_text(job->question, "clientId"),
                                       .role =
                                           session ? mqtt_json_text(session, "role") : given_role,
-                                      .role_list = mqtt_json_text(answer, "roleList")};
+                                      .role_list = mqtt_json_text(answer, "roleList"),
+                                      .standing = &standing};
     const struct mqtt_actor *actor = session || given_role.size ? &device : NULL;
     if (session)
         session_check(findings, session);
@@ -259,7 +270,7 @@ static void explanation_report(struct mqtt_job *job) {
     if (given_role.size && !rt_bytes_equal(given_role, device.role))
         finding_add(findings, "otherRole",
                     "The session belongs to another role. End it, or the device is refused.");
-    if (actor && !mqtt_may_connect(rules, actor))
+    if (actor && mqtt_check_connect(rules, actor) == RT_EACCESS)
         finding_add(findings, "mayNotConnect",
                     "The role is not permitted to connect with this client id.");
     if (*topic) filter_check(findings, rules, actor, topic);

@@ -182,16 +182,12 @@ static struct rt_bytes key_as_name(struct rt_bytes key, bool is_device) {
     return is_name && (is_device || is_safe_for_clients(key)) ? key : RT_BYTES(NULL, 0);
 }
 
-static bool rule_reads(const struct mqtt_rule *rule, struct rt_bytes topic) {
-    return rule->is_read && !rule->is_suspended && rt_bytes_equal(rule->topic.full, topic);
-}
-
 // A topic carries only the names that map to it, so its producers cannot speak for another topic.
 static struct rt_bytes name_by_rules(const struct mqtt_document *document, struct rt_bytes topic,
                                      struct rt_bytes key) {
-    if (key.size && rule_reads(mqtt_document_rule(document, key), topic)) return key;
+    if (key.size && mqtt_rule_reads(mqtt_document_rule(document, key), topic)) return key;
     for (const struct mqtt_rule *rule = document->rules; rule->filter.size; rule++) {
-        if (rule->name.size && rule_reads(rule, topic)) return rule->name;
+        if (rule->name.size && mqtt_rule_reads(rule, topic)) return rule->name;
     }
     return RT_BYTES(NULL, 0);
 }
@@ -219,10 +215,9 @@ static struct rt_bytes partition_split(struct rt_bytes name, uint32_t *index) {
 }
 
 // A message whose key does not map to its topic now keeps the name that earlier rules gave it.
-static struct rt_bytes name_find(const struct mqtt_rules *rules, struct rt_bytes partition,
-                                 const struct broker_message *message, struct rt_bytes key) {
-    uint32_t index = 0;
-    const struct rt_bytes topic = partition_split(partition, &index);
+static struct rt_bytes name_find(const struct mqtt_rules *rules, struct rt_bytes topic,
+                                 uint32_t index, const struct broker_message *message,
+                                 struct rt_bytes key) {
     const struct rt_bytes present = name_by_rules(&rules->document, topic, key);
     if (key.size && present.data == key.data) return key;
     for (size_t i = 0; i < rules->former_count; i++) {
@@ -325,9 +320,13 @@ bool mqtt_message_from_broker(struct mqtt_conversion *conversion, const struct m
     bool is_device = is_from_device(rules, message->producer_name);
     const struct rt_bytes key = broker_message_key_bytes(message, &conversion->name);
     struct rt_bytes name = key_as_name(key, is_device);
-    if (!is_device) name = name_find(rules, partition, message, name);
+    uint32_t index = 0;
+    const struct rt_bytes topic = partition_split(partition, &index);
+    if (!is_device) name = name_find(rules, topic, index, message, name);
     if (!name.size) return false;
+    const bool is_default = rt_bytes_equal(topic, mqtt_rules_default_topic(rules));
     *out = (struct mqtt_message){.topic = name,
+                                 .origin = is_default ? MQTT_DEFAULT_ORIGIN : topic,
                                  .payload = rt_slice_bytes(message->payload),
                                  .published_ms = message->publish_time_ms,
                                  .qos = 1};

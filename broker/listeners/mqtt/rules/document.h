@@ -64,6 +64,10 @@ uint32_t mqtt_document_digest(const struct mqtt_document *document);
 const struct mqtt_rule *mqtt_document_rule(const struct mqtt_document *document,
                                            struct rt_bytes name);
 
+static inline bool mqtt_rule_reads(const struct mqtt_rule *rule, struct rt_bytes topic) {
+    return rule->is_read && !rule->is_suspended && rt_bytes_equal(rule->topic.full, topic);
+}
+
 // A topic with levels in its name needs the permission on its whole namespace.
 struct broker_access mqtt_rule_access(const struct mqtt_rule *rule, enum broker_action action);
 

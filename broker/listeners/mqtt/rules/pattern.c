@@ -72,7 +72,7 @@ static bool fits_level(struct rt_bytes value) {
 
 enum mqtt_coverage mqtt_template_covers(const struct mqtt_template *wide,
                                         const struct mqtt_variables *variables,
-                                        struct rt_bytes filter) {
+                                        struct rt_bytes filter, bool in_part) {
     uint8_t memory[EXPANSION_SIZE_MAX];
     struct rt_bytes text = wide->text;
     if ((wide->uses & MQTT_USES_ROLE) && !fits_level(variables->role)) return MQTT_UNFIT_VALUE;
@@ -83,5 +83,7 @@ enum mqtt_coverage mqtt_template_covers(const struct mqtt_template *wide,
         if (rt_writer_failed(&w)) return MQTT_UNFIT_VALUE;
         text = RT_BYTES(memory, w.written);
     }
-    return proto_mqtt_filter_covers(text, filter) ? MQTT_COVERED : MQTT_NOT_COVERED;
+    const bool covers =
+        in_part ? proto_mqtt_filters_overlap(text, filter) : proto_mqtt_filter_covers(text, filter);
+    return covers ? MQTT_COVERED : MQTT_NOT_COVERED;
 }

@@ -29,9 +29,10 @@ enum mqtt_coverage {
     // meaning of the filter.
     MQTT_UNFIT_VALUE
 };
-// Whether the template, a filter, matches every name that `filter` matches. `filter` may be a name.
+// Whether the template, a filter, matches every name that `filter` matches, or with `in_part` one
+// of them. `filter` may be a name.
 enum mqtt_coverage mqtt_template_covers(const struct mqtt_template *wide,
                                         const struct mqtt_variables *variables,
-                                        struct rt_bytes filter);
+                                        struct rt_bytes filter, bool in_part);
 
 #endif

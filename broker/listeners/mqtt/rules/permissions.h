@@ -1,33 +1,50 @@
-// What a device may do: by the namespace's patterns, or without them by the grants on the data
-// topics. Decisions are immediate, and keep nothing for a device. Names and filters are valid.
+// What a device may do. A denial decides first: of Mosquitto's lines, of the namespace's patterns,
+// or of a Kafka ACL on the data topic. Then the first of these that speaks of the role decides:
+// Mosquitto's lines, the patterns, the ACLs and grants on the data topic. Decisions are immediate.
+// Names and filters are valid.
 #ifndef GEMINGA_BROKER_LISTENERS_MQTT_RULES_PERMISSIONS_H
 #define GEMINGA_BROKER_LISTENERS_MQTT_RULES_PERMISSIONS_H
 
+#include "broker/listeners/mqtt/core/message.h"
 #include "broker/listeners/mqtt/rules/rules.h"
+
+struct broker_standing;
 
 struct mqtt_actor {
     struct rt_bytes client, role;  // role empty: none
     // broker_role_list_bytes() of the principal's `lists.client`, which a token with several roles
     // has; empty: none. A session stores it beside its role.
     struct rt_bytes role_list;
+    // NULL in a front: only patterns and grants count, and no stored rule or user.
+    struct broker_standing *standing;
 };
 
 // Whether every device may connect, subscribe and receive, because authorization is off.
 bool mqtt_rules_allow_all(const struct mqtt_rules *rules);
-
-// A front asks again for each connection when the rules have changed.
-bool mqtt_may_connect(const struct mqtt_rules *rules, const struct mqtt_actor *actor);
-// Also for a will, at CONNECT and when it is due. Even without authorization it refuses names below
-// $SYS and $share, and names that only come from Pulsar.
-bool mqtt_may_publish(const struct mqtt_rules *rules, const struct mqtt_actor *actor,
-                      struct rt_bytes name);
 // Whether the name's rule refuses every device for now, whatever its permissions.
 bool mqtt_name_is_suspended(const struct mqtt_rules *rules, struct rt_bytes name);
-// `filter` may begin with "$share/NAME/".
-bool mqtt_may_subscribe(const struct mqtt_rules *rules, const struct mqtt_actor *actor,
-                        struct rt_bytes filter);
-// Asked before each message is sent: live, from an inbox, retained, or of a shared group.
-bool mqtt_may_receive(const struct mqtt_rules *rules, const struct mqtt_actor *actor,
-                      struct rt_bytes name);
+
+// RT_EACCESS: refused. RT_EAGAIN, only with a standing: the stored rules are not known.
+
+RT_CHECK
+rt_err mqtt_check_connect(const struct mqtt_rules *rules, const struct mqtt_actor *actor);
+// Also for a will, when it is due. Even without authorization it refuses names below $SYS and
+// $share, and names that only come from Pulsar.
+RT_CHECK
+rt_err mqtt_check_publish(const struct mqtt_rules *rules, const struct mqtt_actor *actor,
+                          struct rt_bytes name);
+// At CONNECT. Under Mosquitto's lines or patterns every will is accepted, as Mosquitto does.
+RT_CHECK
+rt_err mqtt_check_will(const struct mqtt_rules *rules, const struct mqtt_actor *actor,
+                       struct rt_bytes name);
+// `filter` may begin with "$share/NAME/". It may match more than the device may receive.
+RT_CHECK
+rt_err mqtt_check_subscribe(const struct mqtt_rules *rules, const struct mqtt_actor *actor,
+                            struct rt_bytes filter);
+// Asked before each message is sent: live, from an inbox, retained, or of a shared group. The data
+// topic that counts is the message's origin, whatever its name maps to today.
+RT_CHECK
+rt_err mqtt_check_delivery(const struct mqtt_rules *rules, const struct mqtt_actor *actor,
+                           const struct mqtt_message *message);
 
 #endif

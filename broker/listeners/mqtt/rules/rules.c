@@ -7,19 +7,48 @@
 
 // THE VALUE
 
-static bool setter_may(const struct mqtt_rules *rules, struct broker_role_names setter,
-                       const struct mqtt_rule *rule, enum broker_action action) {
+static rt_err setter_check(const struct mqtt_rules *rules, struct broker_role_names setter,
+                           const struct mqtt_rule *rule, enum broker_action action) {
     const struct broker_access access = mqtt_rule_access(rule, action);
-    return broker_document_snapshot_allows(&rules->snapshot, setter, &access);
+    struct broker_standing standing = {0};
+    if (!rules->snapshot.authorizes) return RT_OK;
+    rt_err err = broker_document_snapshot_check(&rules->snapshot, setter, &standing, &access);
+    return broker_document_snapshot_overrule(&rules->snapshot, setter, &standing, err);
 }
 
-// A rule within the tenant outlasts its setter, since every administrator could have set it.
-static bool is_suspended(const struct mqtt_rules *rules, struct broker_role_names setter,
+// RT_EACCESS: the rule is suspended. A rule within the tenant outlasts its setter, since every
+// administrator could have set it.
+static rt_err rule_check(const struct mqtt_rules *rules, struct broker_role_names setter,
                          const struct mqtt_rule *rule) {
-    if (!rules->snapshot.space_exists) return true;
-    return rule->is_foreign &&
-           ((rule->is_read && !setter_may(rules, setter, rule, BROKER_CONSUME)) ||
-            (rule->is_written && !setter_may(rules, setter, rule, BROKER_PRODUCE)));
+    if (!rules->snapshot.space_exists) return RT_EACCESS;
+    if (!rule->is_foreign) return RT_OK;
+    rt_err err = rule->is_read ? setter_check(rules, setter, rule, BROKER_CONSUME) : RT_OK;
+    return err || !rule->is_written ? err : setter_check(rules, setter, rule, BROKER_PRODUCE);
+}
+
+static rt_err suspensions_set(const struct mqtt_rules *rules) {
+    for (size_t i = 0; i <= rules->former_count; i++) {
+        const struct mqtt_document *document = mqtt_rules_document(rules, i);
+        for (size_t j = 0; j < document->rule_count; j++) {
+            rt_err err = rule_check(rules, document->set_by, &document->rules[j]);
+            if (err == RT_EAGAIN) return err;
+            document->rules[j].is_suspended = err != RT_OK;
+        }
+    }
+    return RT_OK;
+}
+
+bool mqtt_rules_are_outdated(const struct mqtt_rules *rules) {
+    for (size_t i = 0; i <= rules->former_count; i++) {
+        const struct mqtt_document *document = mqtt_rules_document(rules, i);
+        for (size_t j = 0; j < document->rule_count; j++) {
+            const struct mqtt_rule *rule = &document->rules[j];
+            if (rule_check(rules, document->set_by, rule) ==
+                (rule->is_suspended ? RT_OK : RT_EACCESS))
+                return true;
+        }
+    }
+    return false;
 }
 
 static size_t topic_index(const struct mqtt_rules *rules, struct rt_bytes name) {
@@ -29,7 +58,6 @@ static size_t topic_index(const struct mqtt_rules *rules, struct rt_bytes name) 
 }
 
 static void rule_activate(struct mqtt_rules *rules, struct mqtt_rule *rule) {
-    rule->is_suspended = is_suspended(rules, rules->document.set_by, rule);
     if (rule->is_suspended || rule->has_levels) return;
     size_t index = topic_index(rules, rule->topic.full);
     struct mqtt_data_topic *topic = &rules->topics[index];
@@ -41,18 +69,8 @@ static void rule_activate(struct mqtt_rules *rules, struct mqtt_rule *rule) {
     rule->listed = topic;
 }
 
-static void former_rules_read(struct mqtt_rules *rules) {
-    rules->former = mqtt_former_rules_parse(rules->snapshot.document, rules->snapshot.space,
-                                            &rules->arena, &rules->former_count);
-    for (size_t i = 0; i < rules->former_count; i++) {
-        const struct mqtt_document *document = &rules->former[i].document;
-        for (size_t j = 0; j < document->rule_count; j++)
-            document->rules[j].is_suspended =
-                is_suspended(rules, document->set_by, &document->rules[j]);
-    }
-}
-
-rt_err mqtt_rules_new(json_t *snapshot, struct mqtt_rules **rules, struct rt_why *why) {
+rt_err mqtt_rules_new(json_t *snapshot, const struct broker_service *service,
+                      struct mqtt_rules **rules, struct rt_why *why) {
     struct mqtt_rules *self = mqtt_rules_hold(RT_NEW(struct mqtt_rules));
     struct mqtt_document *document = &self->document;
     self->source = json_incref(snapshot);
@@ -60,6 +78,12 @@ rt_err mqtt_rules_new(json_t *snapshot, struct mqtt_rules **rules, struct rt_why
                      ? rt_why_set(why, RT_EINVAL, "these are not the rules of a namespace")
                      : mqtt_document_parse(self->snapshot.document, self->snapshot.space,
                                            &self->arena, document, why);
+    if (!err) {
+        self->snapshot.service = service;
+        self->former = mqtt_former_rules_parse(self->snapshot.document, self->snapshot.space,
+                                               &self->arena, &self->former_count);
+        err = suspensions_set(self);
+    }
     if (err) {
         mqtt_rules_drop(self);
         return err;
@@ -67,7 +91,6 @@ rt_err mqtt_rules_new(json_t *snapshot, struct mqtt_rules **rules, struct rt_why
     self->topics = rt_arena_zero(&self->arena, document->rule_count, sizeof(*self->topics));
     rule_activate(self, &document->rules[document->rule_count - 1]);
     for (size_t i = 0; i + 1 < document->rule_count; i++) rule_activate(self, &document->rules[i]);
-    former_rules_read(self);
     self->digest = mqtt_document_digest(document);
     *rules = self;
     return RT_OK;
@@ -94,7 +117,7 @@ void mqtt_rules_encode(const struct mqtt_rules *rules, struct rt_buf *out) {
 rt_err mqtt_rules_decode(struct rt_bytes bytes, struct mqtt_rules **rules, struct rt_why *why) {
     json_t *snapshot = NULL;
     rt_err err = broker_json_parse(bytes, &snapshot, why);
-    if (!err) err = mqtt_rules_new(snapshot, rules, why);
+    if (!err) err = mqtt_rules_new(snapshot, NULL, rules, why);
     json_decref(snapshot);
     return err;
 }

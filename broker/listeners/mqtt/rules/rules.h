@@ -13,8 +13,8 @@ struct mqtt_rules;
 struct mqtt_rules *mqtt_rules_hold(struct mqtt_rules *rules);
 void mqtt_rules_drop(struct mqtt_rules *rules);  // also NULL
 
-// For a front that runs alone. The bytes have all that decisions need, also the broker's superusers
-// and whether it authorizes. They may have some megabytes.
+// For a front that runs alone. The bytes have the grants, the superusers of the configuration, and
+// whether the broker authorizes. They may have some megabytes.
 void mqtt_rules_encode(const struct mqtt_rules *rules, struct rt_buf *out);
 RT_CHECK
 rt_err mqtt_rules_decode(struct rt_bytes bytes, struct mqtt_rules **rules, struct rt_why *why);

@@ -18,8 +18,22 @@ struct mqtt_rules {
     struct rt_arena arena;
 };
 
-// Keeps a reference to the snapshot.
+static inline struct rt_bytes mqtt_rules_default_topic(const struct mqtt_rules *rules) {
+    return rules->document.rules[rules->document.rule_count - 1].topic.full;
+}
+
+// Returns the former documents, oldest first, and for the index `former_count` the present one.
+static inline const struct mqtt_document *mqtt_rules_document(const struct mqtt_rules *rules,
+                                                              size_t index) {
+    return index < rules->former_count ? &rules->former[index].document : &rules->document;
+}
+
+// Keeps a reference to the snapshot. `service` is NULL outside a broker. RT_EAGAIN: it is not known
+// whether a rule is suspended.
 RT_CHECK
-rt_err mqtt_rules_new(json_t *snapshot, struct mqtt_rules **rules, struct rt_why *why);
+rt_err mqtt_rules_new(json_t *snapshot, const struct broker_service *service,
+                      struct mqtt_rules **rules, struct rt_why *why);
+// Whether a change of users or of stored rules has begun or ended a suspension.
+bool mqtt_rules_are_outdated(const struct mqtt_rules *rules);
 
 #endif

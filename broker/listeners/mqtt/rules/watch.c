@@ -20,9 +20,10 @@ static void spaces_list(const json_t *value, struct rt_bytes space, json_t *spac
     rt_arena_fini(&arena);
 }
 
-static rt_err value_make(json_t *snapshot, void **value, struct rt_why *why) {
+static rt_err value_make(json_t *snapshot, const struct broker_service *service, void **value,
+                         struct rt_why *why) {
     struct mqtt_rules *rules = NULL;
-    rt_err err = mqtt_rules_new(snapshot, &rules, why);
+    rt_err err = mqtt_rules_new(snapshot, service, &rules, why);
     *value = rules;
     return err;
 }
@@ -31,8 +32,15 @@ static void value_drop(void *value) {
     mqtt_rules_drop(value);
 }
 
-static const struct broker_document_kind kind = {
-    .name = MQTT_DOCUMENT_NAME, .list_spaces = spaces_list, .make = value_make, .drop = value_drop};
+static bool value_is_outdated(const void *value) {
+    return mqtt_rules_are_outdated(value);
+}
+
+static const struct broker_document_kind kind = {.name = MQTT_DOCUMENT_NAME,
+                                                 .list_spaces = spaces_list,
+                                                 .make = value_make,
+                                                 .drop = value_drop,
+                                                 .is_outdated = value_is_outdated};
 
 static void on_changed(struct broker_document_watch *document, void *value) {
     struct mqtt_rules_watch *watch = rt_container_of(document, struct mqtt_rules_watch, document);

@@ -262,5 +262,6 @@ void mqtt_session_free(struct mqtt_sessions *sessions, struct mqtt_session *sess
     rt_free(session->received);
     rt_free(session->roles);
     rt_free(session->dropped);
+    rt_free(session->standing);
     rt_free(session);
 }

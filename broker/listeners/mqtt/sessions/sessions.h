@@ -89,9 +89,10 @@ struct mqtt_session {
     struct mqtt_connection_id connection;    // the latest
     uint64_t connected_ms, disconnected_ms;  // wall clock
 
-    struct rt_timer timer;  // not stored, like the next two
-    uint64_t unclaimed_ns;  // since when the connection has no attachment
-    uint32_t *dropped;      // counts by enum mqtt_drop
+    struct rt_timer timer;             // not stored, like the next three
+    struct broker_standing *standing;  // NULL: no permission has been checked
+    uint64_t unclaimed_ns;             // since when the connection has no attachment
+    uint32_t *dropped;                 // counts by enum mqtt_drop
 
     uint32_t hash, expiry_s;
     uint32_t subscription_count, filter_bytes;

@@ -90,6 +90,7 @@ static void attach(struct mqtt_attachment *conn, struct mqtt_session *session,
     session->attachment = conn;
     conn->session = session;
     conn->phase = phase;
+    mqtt_session_forget_checks(session);
     conn->answer = (struct mqtt_connected){.session_present = session->was_present,
                                            .session_expiry_s = session->expiry_s};
     mqtt_pipeline_open(conn);
@@ -183,7 +184,6 @@ static bool has_memory(const struct mqtt_attachment *conn, const struct mqtt_ses
 }
 
 static uint8_t refusal_of(struct mqtt_attachment *conn, const struct mqtt_session *session) {
-    if (!mqtt_rules_space_exists(conn->served->watch.rules)) return PROTO_MQTT_SERVER_UNAVAILABLE;
     if (!has_memory(conn, session)) {
         const struct rt_bytes space = conn->served->space->name;
         if (rt_log_allows(&conn->engine->log_limit, MQTT_LISTENER))
@@ -251,8 +251,28 @@ static struct mqtt_session *find_session(const struct mqtt_attachment *conn) {
     return lasts ? session : NULL;
 }
 
+// A session cannot be replaced before its will is judged.
+static uint8_t permission_refusal(struct mqtt_attachment *conn) {
+    const struct mqtt_admission *admission = conn->admission;
+    const struct mqtt_actor actor = {.client = admission->client,
+                                     .role = admission->connect.role,
+                                     .role_list = admission->connect.role_list};
+    if (!mqtt_rules_space_exists(conn->served->watch.rules)) return PROTO_MQTT_SERVER_UNAVAILABLE;
+    struct rt_reader r = rt_reader_over(admission->connect.will);
+    struct mqtt_message will = {0};
+    if (admission->connect.will.size) mqtt_message_read(&r, &will);
+    rt_err err = mqtt_attachment_check_connect(conn, actor, will.topic);
+    if (err == RT_EACCESS) return PROTO_MQTT_NOT_AUTHORIZED;
+    struct mqtt_session *session =
+        mqtt_sessions_find(&conn->engine->sessions, conn->served->space, actor.client);
+    conn->may_connect = !err && !(session && mqtt_will_awaits_rules(session));
+    return conn->may_connect ? PROTO_MQTT_SUCCESS : PROTO_MQTT_SERVER_UNAVAILABLE;
+}
+
 void mqtt_admission_decide(struct mqtt_attachment *conn) {
     if (mqtt_attachment_awaits_room(conn)) return;
+    conn->answer.code = permission_refusal(conn);
+    if (conn->answer.code) return mqtt_attachment_close(conn, conn->answer.code);
     struct mqtt_session *session = find_session(conn);
     if (awaits_connection(session, conn->admission->connect.id)) {
         attach(conn, session, MQTT_PHASE_ACCEPTING);  // the first answer was lost with its link

@@ -79,11 +79,22 @@ static void advance_closing(struct mqtt_attachment *conn) {
     attachment_free(conn);
 }
 
+// The sessions of a deleted namespace end by their timers.
+static void permission_review(struct mqtt_attachment *conn) {
+    conn->may_connect = true;
+    if (conn->has_disconnect || conn->session->is_orphan) return;
+    if (mqtt_attachment_check_connect(conn, mqtt_session_actor(conn->session), RT_BYTES(NULL, 0)) ==
+        RT_EACCESS)
+        mqtt_session_disconnect(conn->engine, conn->session, PROTO_MQTT_NOT_AUTHORIZED);
+}
+
 static void advance(struct mqtt_attachment *conn) {
-    if (!conn->served->watch.rules) {
+    if (!mqtt_space_has_rules(conn->served)) {
         mqtt_attachment_await_space(conn);
         return;
     }
+    conn->awaits_rules = false;
+    if (conn->session && !conn->may_connect) permission_review(conn);
     if (conn->phase == MQTT_PHASE_ADMITTING) mqtt_admission_decide(conn);
     if (conn->phase == MQTT_PHASE_ACCEPTING) advance_accepting(conn);
     if (conn->phase == MQTT_PHASE_OPEN) advance_open(conn);
@@ -136,6 +147,7 @@ struct mqtt_served_space *mqtt_space_serve(struct mqtt_engine *engine, struct mq
 
 void mqtt_space_unserve(struct mqtt_served_space *served) {
     mqtt_rules_watch_end(&served->watch);
+    broker_tables_unwatch(&served->tables);
     rt_flush_forget(served->engine->shard->loop, &served->run);
     rt_account_wait_cancel(&served->turn);
     mqtt_space_memory_close(served);
@@ -177,15 +189,16 @@ static void peer_lost(void *owner) {
     attachment_free(conn);
 }
 
-static const struct mqtt_peer_events peer_events = {.connect = peer_connects,
-                                                    .claim = peer_claims,
-                                                    .request = peer_requests,
-                                                    .has_room = peer_has_room,
-                                                    .lost = peer_lost};
-
 void mqtt_attachments_start(struct mqtt_engine *engine) {
-    engine->links =
-        mqtt_shard_end_open(engine->shard->loop, engine->shard->count, &peer_events, engine);
+    engine->link_events =
+        (struct mqtt_peer_events){.connect = peer_connects,
+                                  .claim = peer_claims,
+                                  .request = peer_requests,
+                                  .has_room = peer_has_room,
+                                  .lost = peer_lost,
+                                  .checks_permissions = engine->server->config->authorizes};
+    engine->links = mqtt_shard_end_open(engine->shard->loop, engine->shard->count,
+                                        &engine->link_events, engine);
 }
 
 void mqtt_attachments_close(struct mqtt_engine *engine) {

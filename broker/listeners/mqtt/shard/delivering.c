@@ -172,7 +172,7 @@ static bool item_drop_if_unfit(struct mqtt_attachment *conn, const struct mqtt_i
                                const struct mqtt_message *message) {
     if (item->is_unsent && mqtt_message_has_expired(message, mqtt_engine_wall_ms(conn->engine)))
         mqtt_session_count_drop(conn->session, MQTT_DROP_EXPIRED);
-    else if (!mqtt_session_may_receive(conn->session, message->topic))
+    else if (!mqtt_session_may_receive(conn->session, message))
         mqtt_session_count_drop(conn->session, MQTT_DROP_DENIED);
     else
         return false;
@@ -199,6 +199,7 @@ static bool item_send_next(struct mqtt_attachment *conn) {
             return false;
         }
         if (item_drop_if_unfit(conn, item, &message)) return true;
+        if (conn->awaits_rules) return false;
         item_publish(conn, item, &message);
     }
     conn->sent++;

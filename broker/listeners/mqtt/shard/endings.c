@@ -63,8 +63,8 @@ static void will_publish(struct mqtt_engine *engine, struct mqtt_session *sessio
     will.role = actor.role;
     will.published_ms = mqtt_engine_wall_ms(engine);
     assert(served->watch.rules);
-    if (!mqtt_may_publish(served->watch.rules, &actor, will.topic))
-        mqtt_count(engine->server, MQTT_STATISTIC_DENIED, 1);
+    if (mqtt_session_check(session, BROKER_OP_WRITE, will.topic))
+        mqtt_session_warn(session, "will was not permitted");
     else if (mqtt_publish_once(served->publisher, &will, 0, NULL, NULL))
         mqtt_session_warn(session, "will was refused by its data topic");
     else
@@ -72,14 +72,9 @@ static void will_publish(struct mqtt_engine *engine, struct mqtt_session *sessio
     mqtt_record_clear_will(&engine->sessions, session);
 }
 
-// The permission for a will cannot be checked yet. The session's timer waits for the rules.
-static bool will_awaits_rules(const struct mqtt_session *session) {
-    return session->will && !session->space->served->watch.rules;
-}
-
 void mqtt_session_end(struct mqtt_engine *engine, struct mqtt_session *session, uint8_t code) {
     if (session->is_connected) connection_end(engine, session, code);
-    if (will_awaits_rules(session)) {
+    if (mqtt_will_awaits_rules(session)) {
         mqtt_record_disconnect(&engine->sessions, session, session->disconnected_ms, 0);
         return mqtt_session_schedule(engine, session);
     }
@@ -125,7 +120,7 @@ bool mqtt_session_disconnect(struct mqtt_engine *engine, struct mqtt_session *se
         mqtt_session_end(engine, session, code);
         return false;
     }
-    if (will_time_ms(session) <= now_ms && !will_awaits_rules(session))
+    if (will_time_ms(session) <= now_ms && !mqtt_will_awaits_rules(session))
         will_publish(engine, session);
     mqtt_session_schedule(engine, session);
     return true;
@@ -133,7 +128,7 @@ bool mqtt_session_disconnect(struct mqtt_engine *engine, struct mqtt_session *se
 
 // THE TIMER
 
-static bool timer_must_wait(struct mqtt_engine *engine, const struct mqtt_session *session) {
+static bool timer_must_wait(struct mqtt_engine *engine, struct mqtt_session *session) {
     const struct mqtt_served_space *served = session->space->served;
     uint64_t now_ns = rt_loop_now(engine->shard->loop);
     if (engine->timer_turn_ns != now_ns) engine->timers_in_turn = 0;
@@ -141,7 +136,7 @@ static bool timer_must_wait(struct mqtt_engine *engine, const struct mqtt_sessio
     if (++engine->timers_in_turn > TURN_TIMERS_MAX) return true;
     if (mqtt_shard_is_pressed(engine->shard)) return true;
     if (!session->will || session->is_orphan) return false;
-    return !served->watch.rules || mqtt_publisher_is_full(served->publisher);
+    return mqtt_will_awaits_rules(session) || mqtt_publisher_is_full(served->publisher);
 }
 
 static void timer_fire(struct rt_timer *timer) {

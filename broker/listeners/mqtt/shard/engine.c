@@ -75,6 +75,20 @@ static void rules_changed(struct mqtt_rules_watch *watch) {
     served->allows_all = mqtt_rules_allow_all(watch->rules);
     if (!mqtt_rules_space_exists(watch->rules)) orphan_sessions(served);
     mqtt_space_wake(served);
+    if (served->allows_all) return;
+    rt_list_each (node, &served->engine->attachments) {
+        struct mqtt_attachment *conn = rt_container_of(node, struct mqtt_attachment, link);
+        if (conn->served != served) continue;
+        conn->may_connect = false;
+        mqtt_attachment_wake(conn);
+    }
+}
+
+// Only waiting devices are woken. The others meet the change with their next message.
+static void tables_changed(struct broker_tables_watch *watch, enum broker_table_kind kind,
+                           struct rt_bytes space, struct rt_bytes key) {
+    (void)kind, (void)space, (void)key;
+    mqtt_space_wake(rt_container_of(watch, struct mqtt_served_space, tables));
 }
 
 static void publisher_has_room(void *served) {
@@ -98,13 +112,15 @@ void mqtt_space_follow(struct mqtt_served_space *served) {
     mqtt_publisher_on_room(served->publisher, publisher_has_room, served);
     mqtt_publisher_on_refusal(served->publisher, intent_refused, served);
     mqtt_rules_watch_start(&served->watch, engine->server->service, space->name, rules_changed);
+    served->tables.changed = tables_changed;
+    if (engine->server->config->authorizes)
+        broker_tables_watch(broker_service_tables(engine->server->service), &served->tables);
 }
 
-bool mqtt_session_may_receive(const struct mqtt_session *session, struct rt_bytes topic) {
-    const struct mqtt_served_space *served = session->space->served;
-    if (served->allows_all || !served->watch.rules) return true;
-    struct mqtt_actor actor = mqtt_session_actor(session);
-    return mqtt_may_receive(served->watch.rules, &actor, topic);
+bool mqtt_space_has_rules(const struct mqtt_served_space *served) {
+    const struct mqtt_server *server = served->engine->server;
+    return served->watch.rules &&
+           (!server->config->authorizes || broker_rules_generation(server->service));
 }
 
 // REPORTING

@@ -2,6 +2,7 @@
 #ifndef GEMINGA_BROKER_LISTENERS_MQTT_SHARD_INTERNAL_H
 #define GEMINGA_BROKER_LISTENERS_MQTT_SHARD_INTERNAL_H
 
+#include "broker/config/config.h"
 #include "broker/listeners/mqtt/core/memory.h"
 #include "broker/listeners/mqtt/core/server.h"
 #include "broker/listeners/mqtt/feed/feed.h"
@@ -9,6 +10,7 @@
 #include "broker/listeners/mqtt/publishing/publishing.h"
 #include "broker/listeners/mqtt/rules/watch.h"
 #include "broker/listeners/mqtt/sessions/records.h"
+#include "broker/service/manage/table_edits.h"
 #include "broker/service/tenants/connections.h"
 
 // The state of the part MQTT_PART_SESSIONS: the stored sessions, and everything that serves them.
@@ -18,6 +20,7 @@ struct mqtt_engine {
     const struct mqtt_server *server;
     const struct mqtt_settings *settings;
     struct mqtt_shard_end *links;  // NULL until the replay has ended
+    struct mqtt_peer_events link_events;
     struct mqtt_routing *routing;
     struct mqtt_stamp loaded;  // the end of the log before this life of the shard
 
@@ -42,8 +45,9 @@ struct mqtt_served_space {
     struct mqtt_publisher *publisher;
     struct mqtt_feed *feed;
     struct mqtt_rules_watch watch;
+    struct broker_tables_watch tables;
     bool allows_all;
-    // Attachments that wait for the first rules, for room in the publisher, for memory, or for the
+    // Attachments that wait for rules, for room in the publisher, for memory, or for the
     // end of a broadcast.
     struct rt_list waiting;
     struct rt_list ready;  // attachments that `run` advances, or `turn` if the tenant has to wait
@@ -97,6 +101,8 @@ struct mqtt_attachment {
     struct mqtt_publish intents;   // of the session's earlier connections
     bool awaits_intents;
     bool is_subscribing;
+    bool may_connect;          // it was checked since the last change of patterns or grants
+    bool awaits_rules;         // a message cannot be judged, so nothing is sent
     uint8_t spared_publishes;  // that were admitted while the inboxes were full
     bool has_disconnect;
     struct mqtt_disconnect disconnect;
@@ -128,9 +134,9 @@ static inline uint64_t mqtt_greater(uint64_t a, uint64_t b) {
 // engine.c
 uint64_t mqtt_engine_wall_ms(struct mqtt_engine *engine);  // the same throughout a turn
 void mqtt_space_follow(struct mqtt_served_space *served);  // its feed, publisher and rules
+// Whether the mapping, the grants and the stored rules have been loaded.
+bool mqtt_space_has_rules(const struct mqtt_served_space *served);
 void mqtt_space_wake(struct mqtt_served_space *served);
-// True also while the rules are not known. Nothing is sent then.
-bool mqtt_session_may_receive(const struct mqtt_session *session, struct rt_bytes topic);
 void mqtt_session_count_drop(struct mqtt_session *session, enum mqtt_drop reason);
 void mqtt_session_warn(const struct mqtt_session *session, const char *event);
 void mqtt_attachment_stamp(const struct mqtt_attachment *conn);
@@ -139,6 +145,18 @@ void mqtt_attachment_await_space(struct mqtt_attachment *conn);
 // If one of these returns true, the attachment is woken when the log has stored more.
 bool mqtt_attachment_awaits_mark(struct mqtt_attachment *conn, uint64_t mark);
 bool mqtt_attachment_awaits_room(struct mqtt_attachment *conn);
+
+// checks.c: permissions. RT_EACCESS: denied. RT_EAGAIN: the rules are not known.
+// These two count a denial, and write it to the audit log.
+rt_err mqtt_attachment_check_connect(struct mqtt_attachment *conn, struct mqtt_actor actor,
+                                     struct rt_bytes will_name);  // empty: none
+rt_err mqtt_session_check(struct mqtt_session *session, enum broker_operation operation,
+                          struct rt_bytes name);
+// Returns false if the message is denied. If that is not known, mqtt_attachment_may_send() becomes
+// false until the rules change.
+bool mqtt_session_may_receive(struct mqtt_session *session, const struct mqtt_message *message);
+bool mqtt_will_awaits_rules(struct mqtt_session *session);
+void mqtt_session_forget_checks(struct mqtt_session *session);  // its role or address may be new
 
 // memory.c
 void mqtt_space_memory_open(struct mqtt_served_space *served);
@@ -173,7 +191,8 @@ bool mqtt_transients_lack_memory(const struct mqtt_served_space *served);
 void mqtt_transients_clear(struct mqtt_attachment *conn);
 
 static inline bool mqtt_attachment_may_send(const struct mqtt_attachment *conn) {
-    return conn->phase == MQTT_PHASE_OPEN && !conn->subacks && conn->served->watch.rules;
+    return conn->phase == MQTT_PHASE_OPEN && !conn->subacks && !conn->awaits_rules &&
+           conn->served->watch.rules;
 }
 
 // delivering.c: the inbox

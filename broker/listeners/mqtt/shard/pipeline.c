@@ -79,6 +79,22 @@ static void publish_exactly_once(struct request *request, const struct mqtt_mess
     request->mark = mqtt_shard_mark(conn->engine->shard);
 }
 
+// MQTT 3 cannot refuse a message. Its device would repeat a denied one for ever, so that one is
+// acknowledged, unless a suspended rule refuses every device. Without authorization the front's
+// check is complete.
+static uint8_t permission_refusal(struct mqtt_attachment *conn, const struct mqtt_message *message,
+                                  uint16_t packet_id) {
+    const struct rt_bytes name = message->topic;
+    if (!conn->engine->server->config->authorizes) return 0;
+    if (message->qos == 2 && mqtt_session_has_received(conn->session, packet_id)) return 0;
+    rt_err err = mqtt_session_check(conn->session, BROKER_OP_WRITE, name);
+    if (err != RT_EACCESS) return err ? PROTO_MQTT_UNSPECIFIED_ERROR : 0;
+    mqtt_session_warn(conn->session, "refused a message that is not permitted");
+    return conn->version == PROTO_MQTT_V5 || mqtt_name_is_suspended(conn->served->watch.rules, name)
+               ? PROTO_MQTT_NOT_AUTHORIZED
+               : PROTO_MQTT_NO_SUBSCRIBERS;
+}
+
 static bool exceeds_quota(const struct request *request, const struct mqtt_message *message) {
     struct mqtt_attachment *conn = request->conn;
     if (message->qos == 2 && mqtt_session_has_received(conn->session, request->packet_id))
@@ -140,6 +156,8 @@ static bool publish_start_held(struct request *request) {
     struct rt_reader r = rt_reader_over(RT_BYTES(request->message, request->message_size));
     struct mqtt_message message;
     mqtt_message_read(&r, &message);
+    request->code = permission_refusal(conn, &message, request->packet_id);
+    if (request->code) return true;
     if (!request->has_asked && !use_retained_allowance(conn, &message, request->packet_id)) {
         // The answer has to count the connection's earlier messages, so these are stored first.
         if (!conn->publishes)
@@ -164,6 +182,8 @@ static void release_start(struct request *request) {
 // STARTING
 
 static bool may_start(struct mqtt_attachment *conn) {
+    if (conn->engine->server->config->authorizes && !mqtt_space_has_rules(conn->served))
+        return false;  // the attachment waits for them
     return !conn->awaits_intents && !mqtt_attachment_awaits_room(conn);
 }
 
@@ -196,11 +216,15 @@ void mqtt_pipeline_flush(struct mqtt_attachment *conn) {
 // ARRIVING
 
 static void add_publish(struct mqtt_attachment *conn, const struct mqtt_request *event) {
-    if (rt_list_is_empty(&conn->held) && may_start(conn) && publisher_has_room(conn) &&
-        use_retained_allowance(conn, &event->message, event->packet_id)) {
+    const bool is_next =
+        rt_list_is_empty(&conn->held) && may_start(conn) && publisher_has_room(conn);
+    const uint8_t refusal =
+        is_next ? permission_refusal(conn, &event->message, event->packet_id) : 0;
+    if (is_next && (refusal || use_retained_allowance(conn, &event->message, event->packet_id))) {
         struct request *request = request_new(conn, event, 0);
         rt_list_push_back(&conn->started, &request->link);
-        publish_start(request, &event->message);
+        request->code = refusal;
+        if (!refusal) publish_start(request, &event->message);
         if (!request->is_publishing) mqtt_attachment_wake(conn);
         return;
     }

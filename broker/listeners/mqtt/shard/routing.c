@@ -112,7 +112,7 @@ static void recipients_serve_transient(struct mqtt_routing *routing) {
         if (!recipient->qos && (routing->skips_qos0 || !session->attachment)) continue;
         if (has_expired)
             mqtt_session_count_drop(session, MQTT_DROP_EXPIRED);
-        else if (!mqtt_session_may_receive(session, message->topic))
+        else if (!mqtt_session_may_receive(session, message))
             mqtt_session_count_drop(session, MQTT_DROP_DENIED);
         else if (recipient->qos)
             routing->recipients[kept++] = *recipient;

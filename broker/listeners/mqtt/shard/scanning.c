@@ -25,7 +25,7 @@ static void message_queue(struct mqtt_attachment *conn,
     if (subscription->options & PROTO_MQTT_OPTION_NO_LOCAL &&
         rt_bytes_equal(message->client, mqtt_session_client(conn->session)))
         return;
-    if (!mqtt_session_may_receive(conn->session, message->topic)) {
+    if (!mqtt_session_may_receive(conn->session, message)) {
         mqtt_session_count_drop(conn->session, MQTT_DROP_DENIED);
     } else if (recipient.qos) {
         struct mqtt_payload *payload = mqtt_payload_add(engine->shard, message);

@@ -146,14 +146,14 @@ void mqtt_sharing_send(struct mqtt_attachment *conn) {
     if (!conn->sharing || !mqtt_attachment_may_send(conn)) return;
     struct rt_list *ready = &conn->sharing->ready;
     for (unsigned takes = 0; takes < TAKES_MAX; takes++) {
-        if (rt_list_is_empty(ready) || !has_room(conn)) return;
+        if (rt_list_is_empty(ready) || conn->awaits_rules || !has_room(conn)) return;
         struct membership *membership =
             rt_container_of(rt_list_pop_front(ready), struct membership, ready_link);
         struct mqtt_message message;
         struct mqtt_loan *loan = mqtt_member_take(membership->member, &message);
         if (!loan) continue;
         rt_list_push_back(ready, &membership->ready_link);
-        if (mqtt_session_may_receive(conn->session, message.topic))
+        if (mqtt_session_may_receive(conn->session, &message) && !conn->awaits_rules)
             loan_send(membership, loan, &message);
         else
             mqtt_loan_decline(loan);

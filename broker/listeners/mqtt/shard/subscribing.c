@@ -14,7 +14,7 @@ enum {
     KEPT_OPTIONS = PROTO_MQTT_OPTION_NO_LOCAL | PROTO_MQTT_OPTION_RETAIN_AS_PUBLISHED
 };
 
-enum step { STEP_BARRIER, STEP_GROUPS, STEP_STORE, STEP_RETAINED, STEP_ANSWER };
+enum step { STEP_PERMISSIONS, STEP_BARRIER, STEP_GROUPS, STEP_STORE, STEP_RETAINED, STEP_ANSWER };
 
 struct change {
     struct rt_bytes filter;
@@ -27,7 +27,7 @@ struct mqtt_subscribing {
     struct rt_arena arena;
     struct change *changes;
     uint8_t *codes;  // before STEP_STORE, 0 unless the filter is refused
-    size_t count, next_group, group_count, next_change;
+    size_t count, next_check, next_group, group_count, next_change;
     size_t bytes;  // that are charged
     uint32_t identifier;
     enum step step;
@@ -48,6 +48,25 @@ static bool has_room_for(const struct mqtt_attachment *conn, struct rt_bytes fil
 }
 
 // STEPS. Each returns false if it has to be called again.
+
+static bool check_permissions(struct mqtt_subscribing *op) {
+    struct mqtt_attachment *conn = op->conn;
+    if (!op->subscribes || !conn->engine->server->config->authorizes) return true;
+    while (op->next_check < op->count) {
+        size_t i = op->next_check++;
+        if (op->codes[i]) continue;
+        rt_err err = mqtt_session_check(conn->session, BROKER_OP_SUBSCRIBE, op->changes[i].filter);
+        if (err)
+            op->codes[i] =
+                err == RT_EACCESS ? PROTO_MQTT_NOT_AUTHORIZED : PROTO_MQTT_UNSPECIFIED_ERROR;
+        if (op->next_check % UNTIMED_CHANGES == 0 &&
+            rt_account_should_yield(conn->served->sessions.account, conn->engine->shard->loop)) {
+            mqtt_attachment_wake(conn);
+            return false;
+        }
+    }
+    return true;
+}
 
 static void barrier_passed(struct mqtt_feed_wait *wait) {
     struct mqtt_subscribing *op = rt_container_of(wait, struct mqtt_subscribing, barrier);
@@ -191,9 +210,8 @@ struct mqtt_subscribing *mqtt_subscribing_new(struct mqtt_attachment *conn,
 
 bool mqtt_subscribing_advance(struct mqtt_subscribing *op) {
     static bool (*const steps[STEP_ANSWER])(struct mqtt_subscribing *) = {
-        [STEP_BARRIER] = start_barrier,
-        [STEP_GROUPS] = await_groups,
-        [STEP_STORE] = store_changes,
+        [STEP_PERMISSIONS] = check_permissions, [STEP_BARRIER] = start_barrier,
+        [STEP_GROUPS] = await_groups,           [STEP_STORE] = store_changes,
         [STEP_RETAINED] = await_retained,
     };
     while (op->step < STEP_ANSWER && !op->is_waiting && steps[op->step](op)) op->step++;

@@ -109,7 +109,8 @@ void mqtt_transient_offer(struct mqtt_fanout *fanout, const struct mqtt_recipien
     }
 }
 
-static void transient_send(struct mqtt_attachment *conn, const struct transient *transient) {
+// Returns false if the message has to wait for the rules.
+static bool transient_send(struct mqtt_attachment *conn, const struct transient *transient) {
     const struct mqtt_message *message = &transient->copy->message;
     struct mqtt_delivery delivery = {.message = message,
                                      .retain = transient->retain,
@@ -117,18 +118,20 @@ static void transient_send(struct mqtt_attachment *conn, const struct transient 
                                      .identifier_count = transient->identifier_count};
     if (message->expires && mqtt_message_has_expired(message, mqtt_engine_wall_ms(conn->engine)))
         mqtt_session_count_drop(conn->session, MQTT_DROP_EXPIRED);
-    else if (!mqtt_session_may_receive(conn->session, message->topic))
+    else if (!mqtt_session_may_receive(conn->session, message))
         mqtt_session_count_drop(conn->session, MQTT_DROP_DENIED);
+    else if (conn->awaits_rules)
+        return false;
     else
         mqtt_attachment_deliver(conn, transient->copy->key, &delivery);
+    return true;
 }
 
 bool mqtt_transients_send(struct mqtt_attachment *conn) {
     rt_list_each_safe (node, &conn->transients) {
         struct transient *transient = rt_container_of(node, struct transient, link);
         if ((int32_t)(transient->turn - conn->passed) > 0) break;
-        if (!mqtt_attachment_can_take(conn)) return false;
-        transient_send(conn, transient);
+        if (!mqtt_attachment_can_take(conn) || !transient_send(conn, transient)) return false;
         transient_free(conn, transient);
     }
     return true;

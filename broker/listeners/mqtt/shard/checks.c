@@ -1,0 +1,99 @@
+// Asks for the permissions of a device. A front knows only patterns and grants, so the shard checks
+// everything again, with the stored rules and users.
+#include <stdio.h>
+
+#include "broker/listeners/mqtt/shard/internal.h"
+#include "broker/service/documents/snapshot.h"
+
+static void address_copy(const struct mqtt_attachment *conn, char text[UINT8_MAX + 1]) {
+    snprintf(text, UINT8_MAX + 1, "%.*s", conn ? conn->address_size : 0,
+             conn ? (const char *)conn->address : "");
+}
+
+static struct broker_standing standing_of(const struct mqtt_attachment *conn) {
+    char address[UINT8_MAX + 1];
+    address_copy(conn, address);
+    return (struct broker_standing){.host = broker_host_of(address)};
+}
+
+void mqtt_session_forget_checks(struct mqtt_session *session) {
+    if (!session->space->served->engine->server->config->authorizes) return;
+    if (!session->standing) session->standing = RT_NEW(struct broker_standing);
+    *session->standing = standing_of(session->attachment);
+}
+
+static struct mqtt_actor actor_of(struct mqtt_session *session, bool is_absent) {
+    struct mqtt_actor actor = mqtt_session_actor(session);
+    if (!session->standing) mqtt_session_forget_checks(session);
+    actor.standing = session->standing;
+    if (actor.standing) {
+        actor.standing->is_absent = is_absent;
+        actor.standing->denial.rule = NULL;
+    }
+    return actor;
+}
+
+// `conn` is NULL for a will.
+static void denial_report(const struct mqtt_served_space *served,
+                          const struct mqtt_attachment *conn, const struct mqtt_actor *actor,
+                          const char *action, struct rt_bytes resource) {
+    const struct mqtt_server *server = served->engine->server;
+    char address[UINT8_MAX + 1];
+    address_copy(conn, address);
+    mqtt_count(server, MQTT_STATISTIC_DENIED, 1);
+    if (actor->standing)
+        broker_standing_audit(server->service, actor->standing, actor->role, served->space->name,
+                              (struct broker_audit_event){.peer = address,
+                                                          .protocol = MQTT_LISTENER,
+                                                          .action = action,
+                                                          .resource = resource});
+}
+
+rt_err mqtt_attachment_check_connect(struct mqtt_attachment *conn, struct mqtt_actor actor,
+                                     struct rt_bytes will_name) {
+    if (conn->served->allows_all) return RT_OK;
+    struct broker_standing standing = standing_of(conn);
+    actor.standing = &standing;
+    rt_err err = mqtt_check_connect(conn->served->watch.rules, &actor);
+    if (err == RT_EACCESS) denial_report(conn->served, conn, &actor, "connect", actor.client);
+    if (err || !will_name.size) return err;
+    err = mqtt_check_will(conn->served->watch.rules, &actor, will_name);
+    if (err == RT_EACCESS) denial_report(conn->served, conn, &actor, "will", will_name);
+    return err;
+}
+
+rt_err mqtt_session_check(struct mqtt_session *session, enum broker_operation operation,
+                          struct rt_bytes name) {
+    const struct mqtt_served_space *served = session->space->served;
+    const bool publishes = operation == BROKER_OP_WRITE;
+    if (!served->watch.rules) return RT_EAGAIN;
+    const struct mqtt_actor actor = actor_of(session, false);
+    rt_err err = publishes ? mqtt_check_publish(served->watch.rules, &actor, name)
+                           : mqtt_check_subscribe(served->watch.rules, &actor, name);
+    if (err == RT_EACCESS)
+        denial_report(served, session->attachment, &actor, publishes ? "publish" : "subscribe",
+                      name);
+    return err;
+}
+
+bool mqtt_session_may_receive(struct mqtt_session *session, const struct mqtt_message *message) {
+    const struct mqtt_served_space *served = session->space->served;
+    if (served->allows_all || !served->watch.rules) return true;
+    const struct mqtt_actor actor = actor_of(session, !session->attachment);
+    rt_err err = mqtt_check_delivery(served->watch.rules, &actor, message);
+    if (err == RT_EAGAIN && session->attachment) {
+        session->attachment->awaits_rules = true;
+        mqtt_attachment_await_space(session->attachment);
+    }
+    return err != RT_EACCESS;
+}
+
+bool mqtt_will_awaits_rules(struct mqtt_session *session) {
+    const struct mqtt_served_space *served = session->space->served;
+    if (!session->will || served->allows_all) return false;
+    if (!served->watch.rules) return true;
+    const struct mqtt_actor actor = actor_of(session, false);
+    const struct rt_bytes name = mqtt_will_message(session->will).topic;
+    return !session->is_orphan &&
+           mqtt_check_publish(served->watch.rules, &actor, name) == RT_EAGAIN;
+}
