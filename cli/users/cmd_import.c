@@ -48,6 +48,7 @@ static const struct {
 } kinds[] = {
     {"htpasswd", htpasswd_import},
     {"rabbitmq", users_import_rabbitmq},
+    {"mosquitto", users_import_mosquitto},
 };
 enum { KIND_COUNT = sizeof(kinds) / sizeof(kinds[0]) };
 
@@ -62,6 +63,13 @@ static const struct rt_option options[] = {
     FLAG("dryRun", RT_OPTION_BOOL, is_dry_run, "false", "Print the report, and change nothing."),
     FLAG("skipInvalid", RT_OPTION_BOOL, skips_invalid, "false",
          "Import the rest if something has to be left out, even if that is a denial."),
+    {.name = "listener",
+     .type = RT_OPTION_INT,
+     .offset = offsetof(struct users_import_flags, listener),
+     .fallback = "0",
+     .max = UINT16_MAX,
+     .help =
+         "mosquitto: port of the listener whose files count, if listeners have different ones."},
     ADMIN_ACCESS_OPTIONS};
 static const struct rt_option_table table = USERS_TABLE(options);
 
@@ -102,6 +110,7 @@ const struct cli_command users_command_import = {
     .about =
         "  htpasswd FILE    users with their hashes, as in basicAuthConf\n"
         "  rabbitmq FILE    users and permissions of a definitions.json, each in its vhost\n"
+        "  mosquitto FILE   the password file and ACL file that a mosquitto.conf names\n"
         "The report has a line for each item. If one has to be left out, nothing is changed "
         "without\n"
         "--skip-invalid. An import can be repeated.",

@@ -12,7 +12,8 @@
 
 struct users_import_flags {
     struct admin_access access;
-    char *space;  // --namespace, by default public/default
+    char *space;       // --namespace, by default public/default
+    int64_t listener;  // Mosquitto's port; 0: not given
     bool is_dry_run, skips_invalid;
 };
 
@@ -28,6 +29,7 @@ struct users_import {
 // Returns false after printing an error; the frame sends nothing then.
 typedef bool users_importer(struct users_import *import);
 bool users_import_rabbitmq(struct users_import *import);
+bool users_import_mosquitto(struct users_import *import);
 // Returns the exit status.
 int users_import_run(const struct users_import_flags *flags, users_importer *importer,
                      const char *source);

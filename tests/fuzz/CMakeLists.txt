@@ -95,8 +95,12 @@ gem_fuzz_target(kafka_sasl SOURCES kafka/fuzz_kafka_sasl.c DEPENDS gem_broker_ka
 gem_fuzz_target(nng_request SOURCES fuzz_nng_request.c
     DEPENDS gem_broker_nng gem_broker_base gem_proto gem_runtime)
 
+gem_fuzz_target(mosquitto_import
+    SOURCES mqtt/fuzz_mosquitto_import.c ${PROJECT_SOURCE_DIR}/cli/users/import_mosquitto.c
+        ${PROJECT_SOURCE_DIR}/cli/users/mosquitto_conf.c
+    DEPENDS gem::jansson gem_proto gem_runtime)
 file(GLOB mqtt_targets CONFIGURE_DEPENDS mqtt/*.c)
-list(FILTER mqtt_targets EXCLUDE REGEX "fuzz_mqtt_connection")
+list(FILTER mqtt_targets EXCLUDE REGEX "fuzz_mqtt_connection|fuzz_mosquitto")
 foreach(source IN LISTS mqtt_targets)
     string(REGEX REPLACE ".*/fuzz_(.*)\\.c" "\\1" name "${source}")
     gem_fuzz_target(${name} SOURCES "${source}" DEPENDS gem_broker_mqtt gem_sim gem::jansson gem_proto gem_runtime)

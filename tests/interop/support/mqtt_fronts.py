@@ -9,8 +9,9 @@ from tests.interop.support.servers import START_TIMEOUT_S, free_ports, program
 
 
 class MqttFront(MqttProcess):
-    def __init__(self, url, config=()):
+    def __init__(self, url, config=(), mqtt_port=None):
         super().__init__()
+        self.mqtt_port = mqtt_port or self.mqtt_port
         self.http_port, = free_ports(1)
         self.file = self.folder / "front.conf"
         lines = [f"brokerServiceURL={url}", f"mqttListeners=mqtt://:{self.mqtt_port}", "bindAddress=127.0.0.1",

@@ -1,0 +1,166 @@
+// `geminga users import mosquitto FILE`: the password file and the ACL file that a mosquitto.conf
+// names. The lines of each principal replace those of an earlier import.
+#include "broker/auth/rules/rules.h"
+#include "cli/users/mosquitto_conf.h"
+#include "proto/mqtt/names.h"
+
+struct acls {
+    struct users_import *import;
+    struct mosquitto_security security;
+    json_t *lists;  // the lines by principal
+    json_t *patterns, *anonymous;
+};
+
+static bool is(struct rt_bytes word, const char *text) {
+    return rt_bytes_equal(word, rt_bytes_of(text));
+}
+
+// Returns NULL, and reports it, if no principal can stand for the user.
+static json_t *list_of_user(struct acls *acls, const struct mosquitto_lines *lines,
+                            struct rt_bytes user) {
+    struct users_import *import = acls->import;
+    const char *principal =
+        rt_arena_print(&import->arena, BROKER_PRINCIPAL_PREFIX "%.*s", (int)user.size, user.data);
+    json_t *list = json_object_get(acls->lists, principal);
+    const char *fault = NULL;
+    if (!user.size || memchr(user.data, '\0', user.size))
+        fault = "the name of the user is empty or has a NUL";
+    else if (list == acls->patterns || list == acls->anonymous)
+        fault = "the names * and ANONYMOUS stand for other clients here: rename the user";
+    else if (!list && json_object_set_new(acls->lists, principal, list = json_array()))
+        fault = "the name of the user is not UTF-8";
+    if (fault) users_import_leave_out(import, mosquitto_lines_place(import, lines), "%s", fault);
+    return fault ? NULL : list;
+}
+
+static bool passwords_take(struct acls *acls) {
+    struct users_import *import = acls->import;
+    struct mosquitto_lines lines;
+    if (!mosquitto_lines_open(import, acls->security.password_file, &lines)) return false;
+    for (struct rt_bytes hash; mosquitto_lines_next(&lines, &hash);) {
+        const char *place = mosquitto_lines_place(import, &lines);
+        const struct rt_bytes user = mosquitto_word_take(&hash, ':');
+        const size_t known = json_object_size(acls->lists);
+        if (!rt_bytes_starts_with(hash, RT_BYTES_LITERAL("$"))) {
+            users_import_leave_out(import, place,
+                                   "expected USER:HASH; `mosquitto_passwd -U` hashes passwords");
+            continue;
+        }
+        if (!list_of_user(acls, &lines, user)) continue;
+        place = rt_arena_print(&import->arena, "%s: user %.*s", place, (int)user.size, user.data);
+        if (json_object_size(acls->lists) == known)
+            users_import_leave_out(import, place, "an earlier line has this user");
+        else
+            users_import_user(import, place,
+                              json_pack("{s:s%,s:s%}", "name", user.data, user.size, "hash",
+                                        hash.data, hash.size));
+    }
+    return true;
+}
+
+// A single word is the topic, even if it is "read". Returns why the line is invalid, or NULL.
+static const char *line_add(struct acls *acls, json_t *list, struct rt_bytes rest) {
+    struct rt_bytes access = mosquitto_word_take(&rest, ' ');
+    if (!rest.size) {
+        rest = access;
+        access = RT_BYTES_LITERAL("readwrite");
+    }
+    if (!is(access, "read") && !is(access, "write") && !is(access, "readwrite") &&
+        !is(access, "deny"))
+        return "the access is none of read, write, readwrite and deny";
+    if (!proto_mqtt_filter_is_valid(rest)) return "the topic is not a valid MQTT filter";
+    char *topic = rt_arena_text(&acls->import->arena, rest);
+    // Devices keep their client ids here, and must not choose the name that Mosquitto gave them.
+    if (list == acls->patterns && acls->security.names_clients_by_user) {
+        for (char *at = topic; (at = strstr(at, "%c"));) at[1] = 'u';
+    }
+    json_array_append_new(
+        list, json_pack("{s:s%,s:s}", "access", access.data, access.size, "topic", topic));
+    return NULL;
+}
+
+static bool acl_file_take(struct acls *acls) {
+    struct mosquitto_lines lines;
+    json_t *list = acls->anonymous;
+    if (!mosquitto_lines_open(acls->import, acls->security.acl_file, &lines)) return false;
+    for (struct rt_bytes rest; mosquitto_lines_next(&lines, &rest);) {
+        const struct rt_bytes word = mosquitto_word_take(&rest, ' ');
+        const char *fault = NULL;
+        if (is(word, "user")) {
+            list = list_of_user(acls, &lines, rest);
+        } else if (is(word, "pattern")) {
+            fault = line_add(acls, acls->patterns, rest);
+        } else if (is(word, "topic")) {
+            fault = list ? line_add(acls, list, rest) : "the user of this line is not known";
+        } else {
+            fault = "expected user, topic or pattern, and a space";
+            list = NULL;  // it may be a misspelled `user`
+        }
+        if (fault)
+            users_import_leave_out(acls->import, mosquitto_lines_place(acls->import, &lines), "%s",
+                                   fault);
+    }
+    return true;
+}
+
+static void access_add(json_t *list, const char *access) {
+    json_array_append_new(list, json_pack("{s:s}", "access", access));
+}
+
+// Adds what Mosquitto's settings imply, and gives each list to the frame.
+static void lists_hand_over(struct acls *acls) {
+    struct users_import *import = acls->import;
+    const struct mosquitto_security *security = &acls->security;
+    const char *principal;
+    json_t *list;
+    if (!security->acl_file && !security->has_plugin) {
+        access_add(acls->patterns, "readwrite");
+        users_import_note(import,
+                          "there is no acl_file, so every role of the cluster may use all "
+                          "MQTT topics of %s",
+                          import->flags->space);
+    }
+    if (!security->allows_anonymous) {
+        json_array_clear(acls->anonymous);
+        access_add(acls->anonymous, "deny");
+    }
+    json_object_foreach(acls->lists, principal, list) {
+        if (list != acls->patterns && !json_array_size(list) && !json_array_size(acls->patterns))
+            access_add(list, "connect");
+        users_import_rules(import, rt_arena_print(&import->arena, "ACL of %s", principal),
+                           import->flags->space,
+                           json_pack("{s:s,s:[s],s:{s:O}}", "principal", principal, "clear",
+                                     "mosquitto", "add", "mosquitto", list));
+    }
+}
+
+static void settings_report(struct users_import *import,
+                            const struct mosquitto_security *security) {
+    users_import_note(import,
+                      "users and ACLs act only with authenticationEnabled=true, "
+                      "authorizationEnabled=true and AuthenticationProviderBasic");
+    if (security->allows_anonymous)
+        users_import_note(
+            import, "allow_anonymous: set anonymousUserRole=anonymous%s",
+            security->password_file ? "" : "; a client that sends a password needs a user here");
+    if (security->names_clients_by_user)
+        users_import_note(import,
+                          "use_username_as_clientid: devices keep their own client ids, "
+                          "and %%c in patterns has become %%u");
+}
+
+bool users_import_mosquitto(struct users_import *import) {
+    struct acls acls = {.import = import};
+    if (!mosquitto_conf_read(import, &acls.security)) return false;
+    acls.lists = json_object();
+    json_object_set_new(acls.lists, BROKER_PRINCIPAL_EVERYBODY, acls.patterns = json_array());
+    json_object_set_new(acls.lists, BROKER_PRINCIPAL_ANONYMOUS, acls.anonymous = json_array());
+    const bool is_read = (!acls.security.password_file || passwords_take(&acls)) &&
+                         (!acls.security.acl_file || acl_file_take(&acls));
+    if (is_read) {
+        settings_report(import, &acls.security);
+        lists_hand_over(&acls);
+    }
+    json_decref(acls.lists);
+    return is_read;
+}

@@ -1,0 +1,160 @@
+"""Mosquitto's ACLs: the import, changes, their combination with other rights, and stored copies."""
+
+import subprocess
+import tempfile
+import unittest
+from pathlib import Path
+
+from tests.interop.listeners.test_pulsar_access import token
+from tests.interop.support.mosquitto_files import WITH_USERS, password_line, password_login
+from tests.interop.support.mqtt_admin import GUARDED, Operator, login
+from tests.interop.support.mqtt_fronts import MqttFront
+from tests.interop.support.mqtt_servers import MqttStandalone, connect_patiently
+from tests.interop.support.mqtt_wire import PUBLISH, Refused, Will
+from tests.interop.support.servers import free_ports, program, wait_until
+
+NOT_AUTHORIZED = 0x87
+LASTING = {"clean": False, "session_expiry": 3600}
+
+
+def topics_of(device):
+    """The answer to UNSUBSCRIBE follows all that was published before."""
+    device.unsubscribe("barrier")
+    return [device.receive().topic for found in list(device.passed) if found.kind == PUBLISH]
+
+
+class Acls(unittest.TestCase):
+    """Each test has a namespace and a port of its own."""
+
+    @classmethod
+    def setUpClass(cls):
+        cls.ports = free_ports(len(unittest.defaultTestLoader.getTestCaseNames(cls)))
+        listeners = ",".join(f"mqtt://127.0.0.1:{port}/public/n{port}" for port in cls.ports)
+        cls.server = cls.enterClassContext(
+            MqttStandalone([*WITH_USERS, f"mqttListeners={listeners}", "geminga.mqttShards=2"], listens=False))
+
+    def setUp(self):
+        self.port = self.ports.pop()
+        self.root = Operator(self.server.http_port, f"public/n{self.port}")
+        self.root.pulsar("PUT", f"namespaces/{self.root.space}")
+        self.admin = self.connect(**login("admin"))
+        self.folder = Path(self.enterContext(tempfile.TemporaryDirectory(prefix="mosquitto-")))
+
+    def connect(self, client_id=None, port=None, **options):
+        return self.enterContext(connect_patiently(port or self.port, client_id, **options))
+
+    def code_of(self, **options):
+        try:
+            self.connect(**options).disconnect()
+        except Refused as refusal:
+            return refusal.code
+        return 0
+
+    def edit(self, role, **edit):
+        edit["principal"] = f"User:{role}"
+        result, = self.root.pulsar("POST", f"namespaces/{self.root.space}/rules", [edit])
+        self.assertIn(result["result"], ("created", "changed", "removed"))
+
+    def set_lines(self, role, *lines):
+        self.edit(role, clear=["mosquitto"],
+                  add={"mosquitto": [dict(zip(("access", "topic"), line.split(), strict=True)) for line in lines]})
+
+    def deny_topic(self, role, operation, topic):
+        self.edit(role, add={"kafka": [{"permission": "Deny", "operation": operation, "resourceType": "Topic",
+                                        "patternType": "LITERAL", "name": topic, "host": "*"}]})
+
+    def take_over(self, files, *flags, status=0):
+        for name, text in files.items():
+            (self.folder / name).parent.mkdir(exist_ok=True)
+            (self.folder / name).write_bytes(text.encode() if isinstance(text, str) else text)
+        done = subprocess.run([program(), "users", "import", "mosquitto", self.folder / "mosquitto.conf", "-n",
+                               self.root.space, "--url", self.root.url, "--token", self.root.token, *flags],
+                              capture_output=True, text=True, check=False)
+        self.assertEqual(done.returncode, status, done.stdout + done.stderr)
+        return done.stdout
+
+    def test_an_import_takes_users_and_acls(self):
+        files = {"mosquitto.conf": "listener 8883\ncertfile c.pem\ninclude_dir /no/such/conf.d\nconnection up\n"
+                                   "remote_password s3cret\nmax_queued_messages 9\n",
+                 "conf.d/a.conf": "password_file /no/such/passwd\r\nacl_file acl\r\n".encode("utf-16"),
+                 "passwd": password_line("ann") + password_line("bob"),
+                 "acl": "topic #\nuser ann\ntopic read p/+/temp\ntopic p/ann/own\npattern deny p/%u/own\n"
+                        "pattern write p/%u/#\n"}
+        report = self.take_over(files, "--dry-run")
+        for text in ("user ann", f"mqttListeners=mqtt+ssl://:8883/{self.root.space}", "bridge", "mqttMaxInboxMessages"):
+            self.assertIn(text, report)
+        self.assertNotIn("s3cret", report)
+        self.assertNotEqual(self.code_of(**password_login("ann")), 0)
+        self.take_over(files)
+        self.assertEqual(self.code_of(), NOT_AUTHORIZED)
+        ann = self.connect(**password_login("ann"))
+        bob = self.connect("bob", will=Will("p/ann/temp", qos=1), **password_login("bob"))
+        self.assertEqual([ann.subscribe("#", 1), ann.subscribe("$SYS/#")], [1, 0])
+        self.assertEqual([bob.publish(f"p/{name}", qos=1) for name in ("bob/key", "bob/temp", "bob/own", "ann/temp")],
+                         [0, 0, NOT_AUTHORIZED, NOT_AUTHORIZED])
+        self.assertEqual(ann.publish("p/ann/own", qos=2), 0)
+        self.connect("bob", **password_login("bob")).publish("p/bob/behind/the/will", qos=1)
+        self.assertEqual(topics_of(ann), ["p/bob/temp", "p/ann/own"])
+
+    def test_what_would_widen_rights_stops_an_import(self):
+        conf = "per_listener_settings true\nlistener 1883\nallow_anonymous true\nlistener 1884\npassword_file passwd\n"
+        self.assertIn("--listener", self.take_over({"mosquitto.conf": conf, "passwd": password_line("cy")}, status=1))
+        self.assertIn("dynamic security", self.take_over({"mosquitto.conf": "plugin dynsec.so"}, "--skip-invalid"))
+        self.assertEqual(self.code_of(**login("cy")), NOT_AUTHORIZED)
+        report = self.take_over({"mosquitto.conf": "acl_file acl", "acl": "user *\ntopic #\ntopic a/#/b"}, status=1)
+        self.assertEqual(report.count("left out    "), 3)
+        self.take_over({"mosquitto.conf": conf}, "--listener", "1884")
+        self.assertEqual(self.connect(**password_login("cy")).publish("$any/x", qos=1), 0)
+        self.assertEqual(self.code_of(), NOT_AUTHORIZED)
+
+    def test_a_change_reaches_a_device_at_a_front_that_runs_alone(self):
+        port, = free_ports(1)
+        self.enterContext(MqttFront(self.server.url, [
+            *(line for line in GUARDED if line.startswith(("authentication", "token"))),
+            f"mqttListeners=mqtt://:{port}/{self.root.space}",
+            "brokerClientAuthenticationPlugin=org.apache.pulsar.client.impl.auth.AuthenticationToken",
+            f"brokerClientAuthenticationParameters=token:{token({'sub': 'admin'})}"], port))
+        self.assertEqual(self.code_of(port=port, **login("d")), NOT_AUTHORIZED)
+        self.set_lines("d", "readwrite a")
+        device = self.connect(port=port, version=4, **login("d"))
+        self.assertEqual(device.subscribe("#", 1), 1)
+        for lines, name in ((["readwrite a", "read c"], "a"), (["readwrite b"], "b")):
+            self.set_lines("d", *lines)
+            self.assertEqual([device.publish(one, qos=1) for one in "abc"], [0] * 3)
+            self.assertEqual(topics_of(device), [name])
+
+    def test_own_lines_replace_grants_and_a_denied_topic_stays_closed(self):
+        self.root.pulsar("POST", f"namespaces/{self.root.space}/permissions/d", ["produce", "consume"])
+        wait_until("the grant holds", lambda: self.code_of(**login("d")) == 0)
+        device = self.connect(**login("d"))
+        self.set_lines("*", "deny closed")
+        self.assertEqual([device.publish(name, qos=1) for name in ("a", "b", "closed")], [0, 0, NOT_AUTHORIZED])
+        self.set_lines("d", "readwrite a")
+        self.assertEqual([device.publish(name, qos=1) for name in ("a", "b")], [0, NOT_AUTHORIZED])
+        self.deny_topic("d", "Write", "mqtt")
+        self.assertEqual(device.publish("a", qos=1), NOT_AUTHORIZED)
+        wait_until("the audit log names the rule", lambda: "Deny User:d Write" in self.server.whole_log())
+
+    def test_a_stored_copy_is_judged_by_the_topic_that_it_came_from(self):
+        self.root.mqtt("PUT", "rules", [{"filter": "s/#", "topic": "secrets"}])
+        self.set_lines("d", "read #")
+        self.root.pulsar("POST", f"persistent/{self.root.space}/mqtt/permissions/g", ["consume"])
+        sleeper = self.connect("sleeper", **login("d"), **LASTING)
+        sleeper.subscribe("#", 1)
+        sleeper.disconnect()
+        for name in ("s/key", "open"):
+            self.admin.publish(name, b"x", 1, retain=True)
+        wait_until("both wait", lambda: self.root.mqtt("GET", "session", clientId="sleeper")["waiting"] == 2)
+        self.root.mqtt("PUT", "rules", [])
+        self.deny_topic("d", "Read", "secrets")
+        self.assertEqual(topics_of(self.connect("sleeper", **login("d"), **LASTING)), ["open"])
+        for role, expected in (("d", ["open"]), ("g", ["open"]), ("admin", ["open", "s/key"])):
+            device = self.connect(f"reader-{role}", **login(role))
+            device.subscribe("#", 1)
+            wait_until("the retained messages are sent", lambda device=device: not self.root.mqtt(
+                "GET", "session", clientId=device.client_id)["subscriptions"][0]["sendingRetained"])
+            self.assertEqual(sorted(topics_of(device)), expected)
+
+
+if __name__ == "__main__":
+    unittest.main()
