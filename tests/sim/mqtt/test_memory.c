@@ -13,6 +13,7 @@
 enum { STATE_BYTES = 1 << 20, FLIGHT_BYTES = 8 << 20 };
 
 static uint64_t seed;
+static const char *flags[] = {"--geminga.mqttShards=1", NULL};
 
 static struct rt_machine *machine_of(unsigned broker) {
     return rt_loop_machine(cluster_service(broker, 0)->loop);
@@ -54,7 +55,6 @@ static void broker_shrink(unsigned broker) {
 }
 
 static void tell(uint64_t seed_count, void (*story)(void)) {
-    static const char *const flags[] = {"--geminga.mqttShards=1", NULL};
     struct test_seeds seeds = test_seeds_begin(seed_count, NULL, 0);
     while (test_seeds_next(&seeds, &seed)) {
         scene_open(seed, flags);
@@ -154,6 +154,32 @@ static void fill_an_inbox(void) {
 Test(mqtt_memory, full_inboxes_refuse_publishes_and_keep_accepted_ones,
      .description = TEST_SEEDED) {
     tell(1, fill_an_inbox);
+}
+
+static struct device *device_in_shard(uint32_t shard) {
+    char client[] = "a";
+    while (mqtt_placement(rt_bytes_of("public/default"), rt_bytes_of(client)) % 2 != shard)
+        client[0]++;
+    return device_new(client);
+}
+
+static void fill_from_another_shard(void) {
+    enum { COUNT = 6000 };
+    struct device *away = device_in_shard(0), *publisher = device_in_shard(1);
+    check(scene_subscribe(away, "t/#", 1) == 1);
+    scene_leave(away, DEVICE_DISCONNECTS);
+    state_take(STATE_BYTES);
+    check(publish_all(publisher, (struct device_message){.qos = 1}, COUNT) == COUNT);
+    cluster_pass_ms(3000);
+    check(state_used() < STATE_BYTES + STATE_BYTES * 3 / 8);
+    check(scene_connect(away));
+    for (unsigned number = 0; number < COUNT; number++) check(number_receive(away) == number);
+}
+
+Test(mqtt_memory, messages_of_other_shards_wait_in_their_topic_while_inboxes_are_full,
+     .description = TEST_SEEDED) {
+    flags[0] = "--geminga.mqttShards=2";
+    tell(1, fill_from_another_shard);
 }
 
 static void fill_with_retained(void) {

@@ -59,6 +59,8 @@ void mqtt_feed_set_receiver(struct mqtt_shard *shard, enum mqtt_feed_receiver re
 void mqtt_feed_pause(struct mqtt_shard *shard);
 void mqtt_feed_resume(struct mqtt_shard *shard);
 void mqtt_feed_set_pausable(struct mqtt_feed *feed, bool is_pausable);  // false at first
+// The same for one namespace. Its messages wait in their data topics.
+void mqtt_feed_set_blocked(struct mqtt_feed *feed, bool is_blocked);
 
 // WAITING. A wait has no time limit and does not fail: a partition that does not answer is asked
 // again.

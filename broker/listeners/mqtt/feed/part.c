@@ -97,6 +97,11 @@ void mqtt_feed_resume(struct mqtt_shard *shard) {
     mqtt_feeds_wake_stalled(feeds_of(shard));
 }
 
+void mqtt_feed_set_blocked(struct mqtt_feed *feed, bool is_blocked) {
+    feed->is_blocked = is_blocked;
+    if (!is_blocked) mqtt_feeds_wake_stalled(feed->feeds);
+}
+
 void mqtt_feed_set_pausable(struct mqtt_feed *feed, bool is_pausable) {
     feed->is_pausable = is_pausable;
 }

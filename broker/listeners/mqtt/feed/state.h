@@ -34,7 +34,7 @@ struct mqtt_feed {
     struct mqtt_rules_watch watch;
     struct rt_account *account;  // of the namespace's tenant
     size_t work;                 // of offers, since the last look at the clock
-    bool is_started, is_pausable;
+    bool is_started, is_pausable, is_blocked;
     struct mqtt_feed_topic *topics;  // by name
     struct mqtt_tap *by_source;
     unsigned behind_count;  // of taps

@@ -82,7 +82,8 @@ static void item_take(struct mqtt_tap *tap, const struct mqtt_item *item) {
 }
 
 static bool is_stalled(const struct mqtt_feed *feed) {
-    return (feed->feeds->is_paused && feed->is_pausable) || mqtt_shard_is_pressed(feed->shard);
+    return feed->is_blocked || (feed->feeds->is_paused && feed->is_pausable) ||
+           mqtt_shard_is_pressed(feed->shard);
 }
 
 void mqtt_feeds_wake_stalled(struct mqtt_feeds *feeds) {

@@ -63,6 +63,7 @@ struct mqtt_served_space {
     uint64_t sent_key, sent_turn_ns;  // of the last delivery
     uint64_t step_ns;                 // of the last charge
     struct rt_timer sent_timer, memory_timer;
+    struct rt_timer block_timer;  // armed while the inboxes block the feed
     bool holds_deliveries;
     size_t fetch_count, page_bytes;  // of retained messages: running fetches, and the last page
 };

@@ -4,7 +4,9 @@
 
 enum {
     ITEM_BYTES = MQTT_PAYLOAD_BYTES + sizeof(struct mqtt_inbox_item),
-    INBOX_RESERVES = 4,  // full inboxes stop all publishers, so they have a larger reserve
+    INBOX_RESERVES = 4,     // full inboxes stop all publishers, so they have a larger reserve
+    BLOCKING_RESERVES = 2,  // so many of these stop the feed
+    BLOCK_CHECK_MS = 100,
     SPARED_PUBLISHES_MAX = 100,
     WINDOW_MIN = 4,
     SENT_STEP_BYTES = 64 << 10,
@@ -23,12 +25,41 @@ static size_t inboxes_reserve(const struct mqtt_served_space *served) {
     return INBOX_RESERVES * mqtt_reserve_bytes(&served->inboxes, served->engine->shard->count);
 }
 
+static bool inboxes_overflow(const struct mqtt_served_space *served) {
+    return served->inboxes_are_full &&
+           served->space->inbox_bytes > BLOCKING_RESERVES * inboxes_reserve(served);
+}
+
+// Refusals stop only this shard's own publishers. Messages of all others wait in the data topics.
+static void feed_block(struct mqtt_served_space *served) {
+    struct mqtt_engine *engine = served->engine;
+    const struct rt_bytes name = served->space->name;
+    mqtt_feed_set_blocked(served->feed, true);
+    rt_timer_after(&served->block_timer, BLOCK_CHECK_MS * RT_NS_PER_MS);
+    if (rt_log_allows(&engine->log_limit, MQTT_LISTENER))
+        rt_log_warn(MQTT_LISTENER,
+                    "routing waits: the tenant's memory is used up, and sessions have too many "
+                    "waiting messages namespace=%.*s shard=%u",
+                    (int)name.size, (const char *)name.data, engine->shard->index);
+}
+
+static void block_check(struct rt_timer *timer) {
+    struct mqtt_served_space *served =
+        rt_container_of(timer, struct mqtt_served_space, block_timer);
+    rt_timer_after(timer, BLOCK_CHECK_MS * RT_NS_PER_MS);
+    mqtt_space_charge(served);
+    if (inboxes_overflow(served)) return;
+    rt_timer_cancel(timer);
+    mqtt_feed_set_blocked(served->feed, false);
+}
+
 void mqtt_space_charge(struct mqtt_served_space *served) {
     const struct mqtt_space *space = served->space;
     mqtt_usage_set(&served->sessions, mqtt_space_memory_bytes(space) + served->attachment_bytes);
     mqtt_usage_set(&served->inboxes, space->inbox_bytes);
     served->inboxes_are_full = space->inbox_bytes > inboxes_reserve(served) &&
                                !rt_budget_admits(served->inboxes.budget, MQTT_USAGE_STEP);
+    if (inboxes_overflow(served) && !rt_timer_is_armed(&served->block_timer)) feed_block(served);
 }
 
 bool mqtt_space_admits(struct mqtt_served_space *served, size_t more) {
@@ -140,11 +171,13 @@ void mqtt_space_memory_open(struct mqtt_served_space *served) {
     mqtt_usage_open_flight(&served->sent, loop, name);
     rt_timer_init(&served->sent_timer, loop, sent_release, "mqtt.sent");
     rt_timer_init(&served->memory_timer, loop, memory_check, "mqtt.memory");
+    rt_timer_init(&served->block_timer, loop, block_check, "mqtt.block");
 }
 
 void mqtt_space_memory_close(struct mqtt_served_space *served) {
     rt_timer_cancel(&served->sent_timer);
     rt_timer_cancel(&served->memory_timer);
+    rt_timer_cancel(&served->block_timer);
     mqtt_usage_close(&served->sessions);
     mqtt_usage_close(&served->inboxes);
     mqtt_usage_close(&served->requests);
