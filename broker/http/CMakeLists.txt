@@ -8,7 +8,7 @@ gem_library(gem_broker_admin
         cluster/bookie_status.c cluster/bookies.c cluster/brokers.c cluster/clusters.c cluster/health.c
         cluster/heartbeat.c cluster/isolation.c cluster/load_reports.c cluster/metadata_servers.c
         cluster/damage.c cluster/damage_watch.c cluster/metadata_survey.c cluster/reachability.c
-        cluster/amqp.c cluster/kafka.c cluster/listener_call.c
+        cluster/amqp.c cluster/decisions.c cluster/kafka.c cluster/listener_call.c
         cluster/mqtt.c cluster/offload_scan.c cluster/resource_groups.c cluster/users.c
         functions/multipart.c functions/package_call.c functions/package_download.c
         functions/package_metadata.c functions/package_store.c functions/package_upload.c
@@ -19,7 +19,7 @@ gem_library(gem_broker_admin
         namespaces/bundle_split.c namespaces/bundles.c namespaces/hash_positions.c namespaces/local.c
         namespaces/namespace_call.c namespaces/namespace_policies.c namespaces/namespace_removal.c
         namespaces/namespaces.c namespaces/offload_policies.c namespaces/policy_check.c
-        namespaces/decisions.c namespaces/permissions.c namespaces/tenant_limits.c namespaces/tenant_spaces.c namespaces/tenants.c
+        namespaces/permissions.c namespaces/tenant_limits.c namespaces/tenant_spaces.c namespaces/tenants.c
         stats/broker_stats.c stats/internals.c stats/key_stats.c stats/replication_stats.c stats/stats_merge.c
         stats/rate_history.c
         stats/topic_internals.c stats/topic_ledgers.c stats/topic_stats.c stats/topic_summaries.c

@@ -34,6 +34,9 @@ struct broker_operator_door {
 };
 void broker_operator_door_open(struct broker_operator_door *door, struct broker_service *service);
 void broker_operator_door_close(struct broker_operator_door *door);
+// Returns NULL if this broker does not run the listener.
+struct broker_operator_door *broker_operator_door_find(struct broker_service *service,
+                                                       const char *listener);
 
 // Returns false, and calls nothing, if this broker does not run the listener.
 bool broker_operator_call_start(struct broker_operator_call *call, struct broker_service *service,

@@ -97,7 +97,9 @@ static enum broker_verdict role_ask(const struct broker_document_snapshot *snaps
     subject.takes_any_host = standing->is_absent;
     const struct broker_access_request request = request_of(snapshot, access);
     const struct broker_ruling ruling = broker_rules_ask(&subject, &request);
-    if (ruling.verdict == BROKER_RULES_DENY) standing->denial = ruling;
+    if (ruling.verdict == BROKER_RULES_DENY ||
+        (!standing->ruling.rule && !access->asks_only_denials))
+        standing->ruling = ruling;
     return ruling.verdict;
 }
 
@@ -123,12 +125,12 @@ enum broker_verdict broker_document_snapshot_ask(const struct broker_document_sn
 void broker_standing_audit(const struct broker_service *service,
                            const struct broker_standing *standing, struct rt_bytes role,
                            struct rt_bytes space, struct broker_audit_event event) {
-    const struct broker_ruling *denial = &standing->denial;
+    const struct broker_ruling *denial = &standing->ruling;
     const uint8_t *slash = memchr(space.data, '/', space.size);
     struct rt_buf texts = {0};
     rt_buf_append(&texts, role);
     rt_buf_append(&texts, RT_BYTES("", 1));
-    if (denial->rule)
+    if (denial->rule && denial->verdict == BROKER_RULES_DENY)
         broker_rule_print(denial->of->principal, denial->rule, &texts);
     else
         rt_buf_print(&texts, "nothing permits it");

@@ -47,8 +47,9 @@ bool broker_role_names_next(struct broker_role_names *rest, struct rt_bytes *rol
 struct broker_standing {
     struct rt_ip host;  // set by the owner, like the next
     bool is_absent;     // it is asked again when it connects, from any host
-    // The rule that has last denied something. It is valid in that turn; the owner clears it.
-    struct broker_ruling denial;
+    // The last rule that has denied something, or else the first that has allowed it. It is valid
+    // in that turn, and the owner clears it.
+    struct broker_ruling ruling;
 
     uint64_t generation;  // private from here
     struct broker_subject subject;

@@ -131,7 +131,10 @@ class Acls(unittest.TestCase):
         self.assertEqual([device.publish(name, qos=1) for name in ("a", "b", "closed")], [0, 0, NOT_AUTHORIZED])
         self.set_lines("d", "readwrite a")
         self.assertEqual([device.publish(name, qos=1) for name in ("a", "b")], [0, NOT_AUTHORIZED])
+        can = f"namespaces/{self.root.space}/can?role=d&action=publish&resource=mqtt&name=a"
+        self.assertEqual(self.root.pulsar("GET", can)["rule"], {"access": "readwrite", "topic": "a"})
         self.deny_topic("d", "Write", "mqtt")
+        self.assertEqual([self.root.pulsar("GET", can)[key] for key in ("allowed", "kind")], [False, "kafka"])
         self.assertEqual(device.publish("a", qos=1), NOT_AUTHORIZED)
         wait_until("the audit log names the rule", lambda: "Deny User:d Write" in self.server.whole_log())
 

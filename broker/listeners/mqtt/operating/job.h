@@ -76,6 +76,8 @@ void mqtt_job_get_session(struct mqtt_job *job);
 void mqtt_job_end_session(struct mqtt_job *job);
 void mqtt_job_list_retained(struct mqtt_job *job);
 void mqtt_job_delete_retained(struct mqtt_job *job);
+// decision.c
+void mqtt_job_decide(struct mqtt_job *job);
 // diagnosis.c
 void mqtt_job_explain(struct mqtt_job *job);
 void mqtt_job_get_stats(struct mqtt_job *job);

@@ -8,7 +8,7 @@ struct mqtt_operating {
     struct mqtt_server *server;
 };
 
-// The method and the last part of the path, as broker/http/cluster/mqtt.c has them.
+// The method and the last part of the path, as broker/http/cluster has them.
 static const struct {
     const char *name;
     mqtt_job_fn *run;
@@ -16,6 +16,7 @@ static const struct {
     {"GET/shards", mqtt_job_list_shards},
     {"GET/stats", mqtt_job_get_stats},
     {"GET/why", mqtt_job_explain},
+    {"GET/can", mqtt_job_decide},
     {"GET/rules", mqtt_job_get_rules},
     {"PUT/rules", mqtt_job_set_rules},
     {"DELETE/rules", mqtt_job_remove_rules},

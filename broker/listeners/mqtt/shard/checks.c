@@ -28,7 +28,7 @@ static struct mqtt_actor actor_of(struct mqtt_session *session, bool is_absent) 
     actor.standing = session->standing;
     if (actor.standing) {
         actor.standing->is_absent = is_absent;
-        actor.standing->denial.rule = NULL;
+        actor.standing->ruling.rule = NULL;
     }
     return actor;
 }

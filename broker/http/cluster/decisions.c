@@ -1,12 +1,15 @@
 // Tells whether a role may do something in a namespace, and which rule or grant decides.
 #include <string.h>
 
-#include "broker/http/call/call.h"
 #include "broker/http/call/fields.h"
+#include "broker/http/cluster/listener_call.h"
 #include "broker/own_names.h"
 
 struct decision_call {
-    struct admin_call call;
+    union {
+        struct admin_call call;
+        struct admin_listener_call of_listener;
+    };
     struct broker_name topic;
     struct rt_buf reason;
 };
@@ -144,6 +147,11 @@ static void on_decided(struct admin_call *call, rt_err err) {
     admin_reply_json(call, answer);
 }
 
+// Only the listener knows the namespace's patterns, and the topic that stores an MQTT message.
+static const char *const mqtt_arguments[] = {"role", "action", "name", "client", "host", NULL};
+static const struct admin_listener mqtt = {
+    .name = "mqtt", .arguments = mqtt_arguments, .if_absent = "The broker is stopping"};
+
 static void on_space(struct admin_call *call, rt_err err) {
     struct decision_call *self = rt_container_of(call, struct decision_call, call);
     const char *role = admin_query(call, "role"), *host = admin_query(call, "host");
@@ -157,7 +165,11 @@ static void on_space(struct admin_call *call, rt_err err) {
         .reason = &self->reason};
     if (host && *host && !broker_host_is_known(&permit.lists.host))
         return admin_refuse(call, 400, "The host is an IP address");
-    if (question_read(self, &permit.wish)) admin_permit_ask(call, &permit, on_decided);
+    if (!question_read(self, &permit.wish)) return;
+    if (permit.wish.question.resource == BROKER_ON_MQTT &&
+        broker_operator_door_find(call->site->service, mqtt.name))
+        return admin_listener_ask(call, &mqtt);
+    admin_permit_ask(call, &permit, on_decided);
 }
 
 static void get_decision(struct admin_call *call) {
