@@ -113,20 +113,22 @@ static void lists_hand_over(struct acls *acls) {
     const struct mosquitto_security *security = &acls->security;
     const char *principal;
     json_t *list;
-    if (!security->acl_file && !security->has_plugin) {
-        access_add(acls->patterns, "readwrite");
-        users_import_note(import,
-                          "there is no acl_file, so every role of the cluster may use all "
-                          "MQTT topics of %s",
+    const bool is_open = !security->acl_file && !security->has_plugin;
+    // A rule for every role would also admit the roles of other tenants.
+    if (is_open && !security->password_file) access_add(acls->patterns, "readwrite");
+    if (is_open || json_array_size(acls->patterns))
+        users_import_note(import, "%s: %s may use the MQTT topics of %s",
+                          is_open ? "there is no acl_file" : "by the pattern lines",
+                          json_array_size(acls->patterns) ? "every role of the cluster"
+                                                          : "each of these users",
                           import->flags->space);
-    }
     if (!security->allows_anonymous) {
         json_array_clear(acls->anonymous);
         access_add(acls->anonymous, "deny");
     }
     json_object_foreach(acls->lists, principal, list) {
         if (list != acls->patterns && !json_array_size(list) && !json_array_size(acls->patterns))
-            access_add(list, "connect");
+            access_add(list, is_open ? "readwrite" : "connect");
         users_import_rules(import, rt_arena_print(&import->arena, "ACL of %s", principal),
                            import->flags->space,
                            json_pack("{s:s,s:[s],s:{s:O}}", "principal", principal, "clear",

@@ -7,8 +7,7 @@
 
 #include "broker/listeners/mqtt/core/message.h"
 #include "broker/listeners/mqtt/rules/rules.h"
-
-struct broker_standing;
+#include "broker/service/documents/snapshot.h"
 
 struct mqtt_actor {
     struct rt_bytes client, role;  // role empty: none

@@ -3,7 +3,6 @@
 #include <stdio.h>
 
 #include "broker/listeners/mqtt/shard/internal.h"
-#include "broker/service/documents/snapshot.h"
 
 static void address_copy(const struct mqtt_attachment *conn, char text[UINT8_MAX + 1]) {
     snprintf(text, UINT8_MAX + 1, "%.*s", conn ? conn->address_size : 0,
@@ -18,7 +17,10 @@ static struct broker_standing standing_of(const struct mqtt_attachment *conn) {
 
 void mqtt_session_forget_checks(struct mqtt_session *session) {
     if (!session->space->served->engine->server->config->authorizes) return;
-    if (!session->standing) session->standing = RT_NEW(struct broker_standing);
+    if (!session->standing) {
+        session->standing = RT_NEW(struct broker_standing);
+        session->space->memory_bytes += sizeof(*session->standing);
+    }
     *session->standing = standing_of(session->attachment);
 }
 
