@@ -98,7 +98,8 @@ class Comparison(unittest.TestCase):
             scene = Scene(seed)
             (folder / "acl").write_text(scene.acl or "")
             files = [f"password_file {folder}/passwd", *([f"acl_file {folder}/acl"] if scene.acl else [])]
-            with Mosquitto(files) as theirs:
+            # Without a limit of its queues, Mosquitto closes the connection after a denial.
+            with Mosquitto([*files, "max_queued_messages 1000"]) as theirs:
                 expected = scene.play(theirs)
                 operator.run("users", "import", "mosquitto", str(theirs.folder / "mosquitto.conf"))
             seen = scene.play(ours, len(expected["shared"]))
