@@ -6,6 +6,7 @@
 #include "cli/shared/pulsar_run.h"
 #include "cli/users/import.h"
 #include "runtime/file.h"
+#include "tests/fuzz/fuzz.h"
 
 enum { FILES = 4 };
 static struct rt_bytes files[FILES];

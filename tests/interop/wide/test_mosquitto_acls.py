@@ -26,7 +26,7 @@ class Scene:
         self.devices = [(self.random.choice((*USERS, None, None)), name, self.random.choice((4, 5, 5))) for name in ids]
         self.acl = "".join(self.acl_lines()) if seed % 10 else None
         self.filters = [self.filter() for _ in range(2 * len(ids))]
-        self.shared = self.filter()
+        self.shared = self.filter().removeprefix("$x/") or "a"  # Mosquitto gives a group no name with "$"
         self.wills = [self.name(device) for device in self.devices]
         self.publishes = [(index, self.name(self.devices[index]), self.random.choice((1, 1, 2)),
                            self.random.random() < 0.3) for index in self.random.choices(range(len(ids)), k=60)]

@@ -51,7 +51,7 @@ static struct world {
     struct mqtt_channel_memory memory;
     struct device devices[DEVICES];
     struct session sessions[DEVICES];
-    bool ignores_connects;
+    bool ignores_connects, checks_permissions;
 } world;
 
 static unsigned draw(unsigned bound) {
@@ -154,8 +154,9 @@ static void on_lost(void *owner) {
 }
 
 static void shard_start(void) {
-    static const struct mqtt_peer_events events = {on_connect, on_claim, on_request, on_credit,
-                                                   on_lost};
+    static struct mqtt_peer_events events = {on_connect, on_claim, on_request,
+                                             on_credit,  on_lost,  false};
+    events.checks_permissions = world.checks_permissions;
     if (!world.calls.shard) world.calls.shard = mqtt_shard_end_open(world.loop, 1, &events, NULL);
 }
 
@@ -432,5 +433,27 @@ Test(mqtt_link, an_invalid_request_ends_only_its_own_connection) {
     run(settle, 1000);
     cr_assert_eq(world.devices[0].end_code, PROTO_MQTT_IMPLEMENTATION_ERROR);
     cr_assert(!world.sessions[0].peer && world.devices[1].answered == world.devices[1].published);
+    world_close();
+}
+
+static void first_leave_check(void) {
+    CHECK(mqtt_channel_leave_check(world.devices[0].channel));
+}
+
+static void second_keep_check(void) {
+    CHECK(!mqtt_channel_leave_check(world.devices[1].channel));
+}
+
+Test(mqtt_link, a_device_that_needs_checks_never_reaches_a_shard_without_them) {
+    world_open(1);
+    world.checks_permissions = true;
+    run(shard_start, 100);
+    run(first_leave_check, 100);
+    run(shard_stop, 100);
+    world.checks_permissions = false;
+    run(shard_start, 2000);
+    cr_assert_eq(world.devices[0].end_code, PROTO_MQTT_SERVER_BUSY);
+    cr_assert(!world.sessions[0].peer && world.sessions[1].peer);
+    run(second_keep_check, 100);
     world_close();
 }

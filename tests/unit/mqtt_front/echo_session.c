@@ -111,6 +111,11 @@ void mqtt_channel_request(struct mqtt_channel *channel, const struct mqtt_reques
     if (!channel->count++) rt_timer_after(&channel->timer, echo_session.delay_ns);
 }
 
+bool mqtt_channel_leave_check(struct mqtt_channel *channel) {
+    (void)channel;
+    return false;
+}
+
 bool mqtt_channel_is_full(const struct mqtt_channel *channel) {
     return channel->count >= echo_session.room;
 }
