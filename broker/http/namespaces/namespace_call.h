@@ -2,6 +2,7 @@
 #ifndef GEMINGA_BROKER_HTTP_NAMESPACES_NAMESPACE_CALL_H
 #define GEMINGA_BROKER_HTTP_NAMESPACES_NAMESPACE_CALL_H
 
+#include "broker/auth/tables/edit.h"
 #include "broker/catalog/schemas/schemas.h"
 #include "broker/http/call/bundle_calls.h"
 #include "broker/http/topics/topic_call.h"
@@ -31,6 +32,8 @@ struct namespace_call {
     size_t child_count;
     struct broker_schema_erasing schema;
     struct broker_folder_erasing folder;
+    struct broker_table_edit end_edit;
+    struct broker_table_item end_item;
     struct admin_bundle_calls shares;
 };
 static inline struct namespace_call *namespace_call_of(struct admin_call *call) {

@@ -6,6 +6,7 @@
 
 #include "broker/http/namespaces/namespace_call.h"
 #include "broker/machine_names.h"
+#include "broker/service/manage/table_edits.h"
 
 enum { TRIES_MAX = 10 };
 
@@ -15,6 +16,7 @@ enum children {
     DELETED,              // are deleted
     FOLDER,               // are deleted many at a time, since there may be a million
     SCHEMAS,              // are schemas, whose ledgers are deleted first
+    NOTED,                // as END_DELETION, but the time of the deletion is stored first
     KEPT,                 // belong to other namespaces of the same cluster, so the record is kept
 };
 static const struct record {
@@ -39,7 +41,7 @@ static const struct record {
     {"/namespace", "", END_DELETION},
     {"/admin/listener-documents", "", DELETED},
     {BROKER_FOLDERS_PATH, "", FOLDER},
-    {"/admin/policies", "", END_DELETION},
+    {"/admin/policies", "", NOTED},
     {"/managed-ledgers", "", KEPT},
     {"/side-logs", "", KEPT},
     {"/admin/partitioned-topics", "", KEPT},
@@ -184,11 +186,48 @@ static void on_children(struct admin_call *call, rt_err err) {
     broker_folder_erase(&self->folder, call->steps.service);
 }
 
+// THE TIME OF THE DELETION, by which Kafka's coordinators drop the namespace's state
+
+static rt_err end_merge(struct broker_table_edit *edit, size_t item, json_t **value,
+                        struct rt_why *why) {
+    const struct namespace_call *self = rt_container_of(edit, struct namespace_call, end_edit);
+    uint64_t now_ns = rt_machine_wall_ns(rt_loop_machine(self->topic.call.steps.service->loop));
+    (void)item;
+    (void)why;
+    json_decref(*value);
+    *value = json_pack("{sI}", "ms", (json_int_t)(now_ns / RT_NS_PER_MS));
+    return RT_OK;
+}
+
+// A full table does not keep namespaces from being deleted.
+static void on_end_noted(struct broker_table_edit *edit, rt_err err) {
+    struct namespace_call *self = rt_container_of(edit, struct namespace_call, end_edit);
+    if (err) return self->removed(&self->topic.call, err);
+    if (self->end_item.err)
+        rt_log_warn("broker", "Kafka's groups outlast their namespace namespace=%s/%s why=\"%s\"",
+                    self->tenant, self->space, self->end_item.why);
+    record_delete(self);
+}
+
+static void end_note(struct namespace_call *self) {
+    struct admin_call *call = &self->topic.call;
+    self->end_item = (struct broker_table_item){
+        .key = rt_bytes_of(rt_arena_print(call->arena, "%s/%s", self->tenant, self->space))};
+    self->end_edit = (struct broker_table_edit){.kind = BROKER_TABLE_ENDS,
+                                                .items = &self->end_item,
+                                                .count = 1,
+                                                .arena = call->arena,
+                                                .merge = end_merge,
+                                                .done = on_end_noted};
+    broker_table_edit_start(&self->end_edit, broker_service_tables(call->steps.service));
+}
+
 static void records_delete(struct namespace_call *self) {
     enum children children = self->at == RECORDS ? KEPT : records[self->at].children;
     if (self->at == RECORDS || (children == KEPT && !has_cluster(self)))
         return self->removed(&self->topic.call, RT_OK);
     if (children == SCHEMAS && has_cluster(self)) return schemas_of_topics(self);
+    if (children == NOTED) return end_note(self);
     if (children == END_DELETION || children == KEPT ||
         (children == DELETED_WITH_TOPICS && !self->deletes_topics))
         return record_delete(self);

@@ -2,7 +2,7 @@
 
 #include "broker/listeners/kafka/assigned/config_values.h"
 #include "broker/listeners/kafka/assigned/questions.h"
-#include "broker/listeners/kafka/core/access.h"
+#include "broker/listeners/kafka/groups/calls.h"
 #include "proto/kafka/common.h"
 
 #define HANDLER "kafka.group-configs"
@@ -79,6 +79,11 @@ static void changes_serve(struct broker_remote_request *request, const struct co
                           struct rt_arena *arena) {
     struct kafka_group *group = kafka_group_open(request->state, request->key);
     struct rt_why why = {"The name of the group is invalid"};
+    if (group && kafka_group_is_former(group)) {
+        kafka_group_end_former(group);
+        return kafka_question_refuse(request, BROKER_REASON_NOT_READY,
+                                     "The group is being deleted");
+    }
     if (!group || (changes->pairs_count && changes_check(group, changes, &why)))
         return kafka_question_refuse(request, BROKER_REASON_NOT_ALLOWED, why.text);
     if (changes->pairs_count && !changes->only_validates)
@@ -104,7 +109,6 @@ static void question_serve(struct broker_remote_request *request) {
 
 struct asking {
     struct kafka_config_call *call;
-    struct broker_access access;
     struct kafka_question question;
     struct rt_timer confirmation;
 };
@@ -183,6 +187,7 @@ static void on_checked(struct kafka_request *request, const enum kafka_verdict *
     if (changes_list(call, &changes, &why))
         return call->done(call, PROTO_KAFKA_INVALID_CONFIG,
                           rt_arena_optional_text(&request->arena, why.text));
+    call->was_tried = changes.pairs_count && !changes.only_validates;
     self->question = (struct kafka_question){
         .server = request->server,
         .call.remote = {.handler = HANDLER,
@@ -199,8 +204,9 @@ static void call_start(struct kafka_config_call *call) {
         return call->done(call, PROTO_KAFKA_INVALID_REQUEST, "The name of the group is invalid");
     struct asking *self = call->state = rt_arena_zero(&call->request->arena, 1, sizeof(*self));
     self->call = call;
-    self->access = kafka_group_access(call->request->conn, call->name);
-    kafka_request_check_access(call->request, &self->access, 1, on_checked);
+    kafka_request_check_one(call->request,
+                            kafka_group_access(call->request->conn, call->name, call->operation),
+                            on_checked);
 }
 
 void kafka_group_configs_open(struct kafka_server *server) {

@@ -7,11 +7,7 @@
 #include "broker/listeners/kafka/core/memory.h"
 #include "proto/kafka/assigned.h"
 
-enum {
-    MEMBER_TYPE_CONSUMER = 1,
-    // Kafka's bits for read, delete, describe, and describing and altering configs.
-    GROUP_OPERATIONS = 1 << 3 | 1 << 6 | 1 << 8 | 1 << 10 | 1 << 11
-};
+enum { MEMBER_TYPE_CONSUMER = 1 };
 
 struct description {
     enum kafka_group_type type;
@@ -114,7 +110,6 @@ static void group_describe(struct kafka_group_call *call) {
     out->group_state = rt_bytes_of(kafka_keeper_summarize(call->group).state);
     out->group_epoch = out->assignment_epoch = roster->epoch.number;
     out->assignor_name = rt_bytes_of(roster->is_shared ? "simple" : assignor);
-    if (self->includes_operations) out->authorized_operations = GROUP_OPERATIONS;
     kafka_roster_describe_members(roster, out, &self->topics[call->index], arena);
     kafka_group_call_end(call);
 }
@@ -155,13 +150,14 @@ static struct proto_kafka_share_group_describe_response_group share_group_conver
         group->members_count, group->authorized_operations};
 }
 
-static void on_topics_checked(struct kafka_request *request, const enum kafka_verdict *verdicts) {
+// `verdicts` NULL: the client has not asked for its operations.
+static void description_answer(struct kafka_request *request, const enum kafka_verdict *verdicts) {
     struct description *self = request->state;
     size_t count = self->names.items_count;
-    for (size_t i = 0; i < count; i++) {
-        int16_t error = kafka_group_topics_error(verdicts, self->topics[i].items_count);
-        verdicts += self->topics[i].items_count;
-        if (error) group_fail(request, i, error);
+    for (size_t i = 0; verdicts && i < count; i++) {
+        if (!self->groups[i].error_code)
+            self->groups[i].authorized_operations =
+                kafka_authorized_operations(BROKER_ON_GROUP, verdicts, i);
     }
     if (self->type == KAFKA_GROUP_SHARE) {
         struct proto_kafka_share_group_describe_response *response = request->response;
@@ -177,6 +173,18 @@ static void on_topics_checked(struct kafka_request *request, const enum kafka_ve
     kafka_request_answer(request);
 }
 
+static void on_topics_checked(struct kafka_request *request, const enum kafka_verdict *verdicts) {
+    struct description *self = request->state;
+    size_t count = self->names.items_count;
+    for (size_t i = 0; i < count; i++) {
+        int16_t error = kafka_group_topics_error(verdicts, self->topics[i].items_count);
+        verdicts += self->topics[i].items_count;
+        if (error) group_fail(request, i, error);
+    }
+    if (!self->includes_operations) return description_answer(request, NULL);
+    kafka_groups_check_operations(request, self->names.items, count, description_answer);
+}
+
 static void topics_check(struct kafka_request *request) {
     const struct description *self = request->state;
     size_t total = 0, at = 0;
@@ -184,8 +192,8 @@ static void topics_check(struct kafka_request *request) {
     struct broker_access *accesses = rt_arena_zero(&request->arena, total, sizeof(*accesses));
     for (size_t i = 0; i < self->names.items_count; i++) {
         for (size_t t = 0; t < self->topics[i].items_count; t++)
-            accesses[at++] =
-                kafka_group_topic_access(request, self->names.items[i], self->topics[i].items[t]);
+            accesses[at++] = kafka_group_topic_access(request, self->names.items[i],
+                                                      self->topics[i].items[t], BROKER_OP_DESCRIBE);
     }
     kafka_request_check_access(request, accesses, total, on_topics_checked);
 }
@@ -193,8 +201,10 @@ static void topics_check(struct kafka_request *request) {
 static void description_start(struct kafka_request *request, enum kafka_group_type type,
                               const struct rt_bytes *names, size_t count,
                               bool includes_operations) {
-    static const struct kafka_group_api api = {
-        .run = group_describe, .fail = group_fail, .finish = topics_check};
+    static const struct kafka_group_api api = {.operation = BROKER_OP_DESCRIBE,
+                                               .run = group_describe,
+                                               .fail = group_fail,
+                                               .finish = topics_check};
     struct rt_arena *arena = &request->arena;
     struct description *self = request->state = rt_arena_zero(arena, 1, sizeof(*self));
     self->type = type;

@@ -12,7 +12,6 @@ enum { ID_SIZE_MAX = 1024, TOPICS_MAX = 10000 };
 struct heartbeat {
     const struct kafka_group_kind *kind;
     struct rt_bytes group;
-    struct broker_access access;
     struct kafka_beat_call call;
     struct rt_bytes pattern;  // that is being matched
     struct kafka_topic_match match;
@@ -83,7 +82,7 @@ static void call_finish(struct kafka_request *request) {
 
 static void call_start(struct kafka_request *request) {
     static const struct kafka_group_api api = {
-        .run = call_run, .fail = call_fail, .finish = call_finish};
+        .operation = BROKER_OP_READ, .run = call_run, .fail = call_fail, .finish = call_finish};
     kafka_group_request_run(request, &((struct heartbeat *)request->state)->group, 1, &api);
 }
 
@@ -113,7 +112,8 @@ static void on_matched_checked(struct kafka_request *request, const enum kafka_v
 static void on_matched(struct kafka_request *request) {
     struct heartbeat *self = request->state;
     if (!self->match.names.items) return pattern_give_up(request);
-    kafka_group_topics_check(request, self->group, self->match.names, on_matched_checked);
+    kafka_group_topics_check(request, self->group, self->match.names, KAFKA_TOPICS_FILTERED,
+                             on_matched_checked);
 }
 
 static void match_start(struct kafka_request *request) {
@@ -146,7 +146,8 @@ static void on_group_checked(struct kafka_request *request, const enum kafka_ver
     if (verdicts[0] == KAFKA_DENIED)
         return heartbeat_refuse(request, PROTO_KAFKA_GROUP_AUTHORIZATION_FAILED, NULL);
     if (self->call.beat.epoch < KAFKA_EPOCH_JOINS) return call_start(request);
-    kafka_group_topics_check(request, self->group, self->call.beat.named, on_named_checked);
+    kafka_group_topics_check(request, self->group, self->call.beat.named, KAFKA_TOPICS_DESCRIBED,
+                             on_named_checked);
 }
 
 // THE REQUEST
@@ -226,6 +227,6 @@ void kafka_assigned_heartbeat_handle(struct kafka_request *request,
         !rt_bytes_equal(beat->assignor, RT_BYTES_LITERAL(KAFKA_ASSIGNOR_RANGE)))
         return heartbeat_refuse(request, PROTO_KAFKA_UNSUPPORTED_ASSIGNOR,
                                 "The assignors are uniform and range.");
-    self->access = kafka_group_access(request->conn, self->group);
-    kafka_request_check_access(request, &self->access, 1, on_group_checked);
+    kafka_request_check_one(request, kafka_group_access(request->conn, self->group, BROKER_OP_READ),
+                            on_group_checked);
 }

@@ -8,19 +8,25 @@ enum { STEPS_PER_TURN = 100000 };
 // PERMISSIONS
 
 struct broker_access kafka_group_topic_access(struct kafka_request *request, struct rt_bytes group,
-                                              struct rt_bytes topic) {
+                                              struct rt_bytes topic,
+                                              enum broker_operation operation) {
     struct broker_name *name = rt_arena_zero(&request->arena, 1, sizeof(*name));
     if (!kafka_topic_name_resolve(request->conn->space, topic, &request->arena, name))
-        return kafka_group_access(request->conn, group);
-    return (struct broker_access){.action = BROKER_CONSUME, .topic = name, .subscription = group};
+        return kafka_group_access(request->conn, group, operation);
+    return kafka_consumed_topic_access(name, group, operation);
 }
 
 void kafka_group_topics_check(struct kafka_request *request, struct rt_bytes group,
-                              struct kafka_name_set names, kafka_verdicts_fn *done) {
+                              struct kafka_name_set names, enum kafka_topic_use use,
+                              kafka_verdicts_fn *done) {
     struct broker_access *accesses =
         rt_arena_zero(&request->arena, names.items_count, sizeof(*accesses));
-    for (size_t i = 0; i < names.items_count; i++)
-        accesses[i] = kafka_group_topic_access(request, group, names.items[i]);
+    for (size_t i = 0; i < names.items_count; i++) {
+        accesses[i] = kafka_group_topic_access(request, group, names.items[i],
+                                               use == KAFKA_TOPICS_READ ? BROKER_OP_READ
+                                                                        : BROKER_OP_DESCRIBE);
+        accesses[i].is_quiet = use == KAFKA_TOPICS_FILTERED;
+    }
     kafka_request_check_access(request, accesses, names.items_count, done);
 }
 

@@ -10,10 +10,14 @@
 
 // A name that no topic can have needs only the permission for the group.
 struct broker_access kafka_group_topic_access(struct kafka_request *request, struct rt_bytes group,
-                                              struct rt_bytes topic);
+                                              struct rt_bytes topic,
+                                              enum broker_operation operation);
+// What a request does with the topics of a group. A topic that it does not name is filtered out.
+enum kafka_topic_use { KAFKA_TOPICS_READ, KAFKA_TOPICS_DESCRIBED, KAFKA_TOPICS_FILTERED };
 // As kafka_request_check_access(), with a verdict for each name.
 void kafka_group_topics_check(struct kafka_request *request, struct rt_bytes group,
-                              struct kafka_name_set names, kafka_verdicts_fn *done);
+                              struct kafka_name_set names, enum kafka_topic_use use,
+                              kafka_verdicts_fn *done);
 // Returns the error of a coordinator's API for these verdicts, or 0.
 int16_t kafka_group_topics_error(const enum kafka_verdict *verdicts, size_t count);
 

@@ -1,7 +1,12 @@
 #include "broker/listeners/kafka/core/access.h"
 
 #include "broker/listeners/kafka/core/memory.h"
+#include "broker/listeners/kafka/core/names.h"
+#include "broker/listeners/kafka/core/space_end.h"
+#include "broker/service/audit.h"
+#include "broker/service/survey.h"
 #include "broker/service/tenants/connections.h"
+#include "proto/kafka/errors.h"
 #include "runtime/hash.h"
 
 enum {
@@ -10,6 +15,87 @@ enum {
     CHECK_MAX_MS = 20000                // accesses that are not reached by then stay undecided
 };
 
+// ACCESSES
+
+static enum broker_action action_of(enum broker_resource resource,
+                                    enum broker_operation operation) {
+    if (resource == BROKER_ON_GROUP || operation == BROKER_OP_READ) return BROKER_CONSUME;
+    if (resource == BROKER_ON_TRANSACTIONAL_ID || operation == BROKER_OP_WRITE ||
+        operation == BROKER_OP_IDEMPOTENT_WRITE)
+        return BROKER_PRODUCE;
+    bool describes = operation == BROKER_OP_DESCRIBE || operation == BROKER_OP_DESCRIBE_CONFIGS;
+    return describes ? BROKER_LOOKUP : BROKER_MANAGE;
+}
+
+struct broker_access kafka_topic_access(const struct broker_name *topic,
+                                        enum broker_operation operation) {
+    return (struct broker_access){
+        .action = action_of(BROKER_ON_TOPIC, operation),
+        .topic = topic,
+        .question = {.resource = BROKER_ON_TOPIC, .operation = operation}};
+}
+
+struct broker_access kafka_consumed_topic_access(const struct broker_name *topic,
+                                                 struct rt_bytes group,
+                                                 enum broker_operation operation) {
+    struct broker_access access = kafka_topic_access(topic, operation);
+    access.action = BROKER_CONSUME;
+    access.subscription = group;
+    return access;
+}
+
+static struct broker_access space_access(const struct kafka_conn *conn,
+                                         enum broker_resource resource, struct rt_bytes name,
+                                         enum broker_operation operation) {
+    return (struct broker_access){
+        .action = action_of(resource, operation),
+        .space = rt_bytes_of(conn->space),
+        .subscription = resource == BROKER_ON_GROUP ? name : RT_BYTES_LITERAL(""),
+        .accepts_any_topic = true,
+        .question = {.resource = resource, .operation = operation, .name = name}};
+}
+
+struct broker_access kafka_group_access(const struct kafka_conn *conn, struct rt_bytes group,
+                                        enum broker_operation operation) {
+    return space_access(conn, BROKER_ON_GROUP, group, operation);
+}
+
+struct broker_access kafka_txn_access(const struct kafka_conn *conn, struct rt_bytes id,
+                                      enum broker_operation operation) {
+    return space_access(conn, BROKER_ON_TRANSACTIONAL_ID, id, operation);
+}
+
+struct broker_access kafka_cluster_access(const struct kafka_conn *conn,
+                                          enum broker_operation operation) {
+    return space_access(conn, BROKER_ON_CLUSTER, RT_BYTES_LITERAL(BROKER_ACL_CLUSTER_NAME),
+                        operation);
+}
+
+// Kafka's operations for each resource. Describe fills the rows up.
+enum { OPERATIONS = 8 };
+static const uint8_t operations_of[BROKER_ON_CLUSTER + 1][OPERATIONS] = {
+    [BROKER_ON_TOPIC] = {BROKER_OP_READ, BROKER_OP_WRITE, BROKER_OP_CREATE, BROKER_OP_DELETE,
+                         BROKER_OP_ALTER, BROKER_OP_DESCRIBE_CONFIGS, BROKER_OP_ALTER_CONFIGS,
+                         BROKER_OP_DESCRIBE},
+    [BROKER_ON_GROUP] = {BROKER_OP_READ, BROKER_OP_DELETE, BROKER_OP_DESCRIBE_CONFIGS,
+                         BROKER_OP_ALTER_CONFIGS, BROKER_OP_DESCRIBE, BROKER_OP_DESCRIBE,
+                         BROKER_OP_DESCRIBE, BROKER_OP_DESCRIBE},
+    [BROKER_ON_CLUSTER] = {BROKER_OP_CREATE, BROKER_OP_ALTER, BROKER_OP_CLUSTER_ACTION,
+                           BROKER_OP_DESCRIBE_CONFIGS, BROKER_OP_ALTER_CONFIGS,
+                           BROKER_OP_IDEMPOTENT_WRITE, BROKER_OP_DESCRIBE, BROKER_OP_DESCRIBE}};
+
+int32_t kafka_authorized_operations(enum broker_resource resource,
+                                    const enum kafka_verdict *verdicts, size_t index) {
+    int32_t bits = 0;
+    verdicts += index * OPERATIONS;
+    for (size_t i = 0; i < OPERATIONS; i++) {
+        if (verdicts[i] == KAFKA_UNDECIDED) return INT32_MIN;
+        if (verdicts[i] == KAFKA_PERMITTED) bits |= 1 << operations_of[resource][i];
+    }
+    // Kafka shows the operations on the cluster only to a client that may describe it.
+    return resource != BROKER_ON_CLUSTER || bits & 1 << BROKER_OP_DESCRIBE ? bits : 0;
+}
+
 // WHAT A CONNECTION IS KNOWN TO BE PERMITTED
 
 struct known_accesses {
@@ -17,6 +103,10 @@ struct known_accesses {
     struct rt_charge charge;
     struct rt_buf key;
     struct broker_tenant_uses tenants;
+    // The connection's namespace was found while kafka_space_end_ms() had this value.
+    bool has_found_space;
+    uint64_t space_end_ms;
+    uint64_t generation;  // of the tables, when that value was last compared
 };
 
 struct known_access {
@@ -39,6 +129,11 @@ static bool access_is_known(struct known_accesses *all, const struct broker_acce
     rt_buf_clear(&all->key);
     rt_write_u8(&writer, (uint8_t)access->action);
     rt_write_u8(&writer, access->accepts_any_topic);
+    rt_write_u8(&writer, (uint8_t)access->question.resource);
+    rt_write_u8(&writer, (uint8_t)access->question.operation);
+    rt_write_u8(&writer, (uint8_t)access->question.or_cluster);
+    rt_write_varint(&writer, access->question.name.size);
+    rt_write_bytes(&writer, access->question.name);
     rt_write_varint(&writer, object.size);
     rt_write_bytes(&writer, object);
     rt_write_bytes(&writer, access->subscription);
@@ -78,7 +173,9 @@ static void access_remember(struct kafka_conn *conn, const struct broker_access 
     known->all = all;
     known->grant.revoked = on_revoked;
     HASH_ADD_KEYPTR(hh, all->items, known->key, all->key.size, known);
-    broker_grant_watch(&known->grant, &conn->principal, access);
+    struct broker_access watched = *access;
+    watched.is_quiet = true;  // forgetting it refuses no request
+    broker_grant_watch(&known->grant, &conn->principal, &watched);
 }
 
 static void conn_forget(struct kafka_conn *conn) {
@@ -110,11 +207,23 @@ struct access_check {
     struct kafka_request *request;
     const struct broker_access *accesses;
     enum kafka_verdict *verdicts;
-    size_t at, count;
+    size_t at, count;       // of the verdicts
+    bool lists_operations;  // each access has OPERATIONS verdicts
+    struct broker_defaults_query space;
     uint64_t deadline_ns;
     bool has_failed;  // the records could not be read, and are not asked for again
     kafka_verdicts_fn *done;
 };
+
+static struct broker_access next_access(const struct access_check *check) {
+    if (!check->lists_operations) return check->accesses[check->at];
+    struct broker_access access = check->accesses[check->at / OPERATIONS];
+    struct broker_question *question = &access.question;
+    question->operation = operations_of[question->resource][check->at % OPERATIONS];
+    access.action = action_of(question->resource, question->operation);
+    access.is_quiet = true;
+    return access;
+}
 
 static void check_continue(struct access_check *check);
 
@@ -128,15 +237,18 @@ static void check_end(struct kafka_request *request) {
 
 static void neighbours_decide(struct access_check *check) {
     struct kafka_conn *conn = check->request->conn;
-    struct rt_bytes space = broker_access_space(&check->accesses[check->at]);
+    struct broker_access access = next_access(check);
+    struct rt_bytes space = broker_access_space(&access);
     for (size_t left = KAFKA_ITEMS_PER_STEP; left && check->at < check->count;
          left--, check->at++) {
-        const struct broker_access *access = &check->accesses[check->at];
-        if (!rt_bytes_equal(broker_access_space(access), space)) return;
-        if (!broker_permission_also_allows(&check->permission, &conn->principal, access))
+        access = next_access(check);
+        if (!rt_bytes_equal(broker_access_space(&access), space)) return;
+        if (left < KAFKA_ITEMS_PER_STEP && !broker_permission_covers(&conn->principal, &access))
+            return;
+        if (!broker_permission_also_allows(&check->permission, &conn->principal, &access))
             check->verdicts[check->at] = KAFKA_DENIED;
-        else if (tenant_admits(conn, access))
-            access_remember(conn, access);
+        else if (tenant_admits(conn, &access))
+            access_remember(conn, &access);
         else
             check->verdicts[check->at] = KAFKA_UNDECIDED;
     }
@@ -154,11 +266,12 @@ static void check_continue(struct access_check *check) {
     bool may_read = !check->has_failed && !conn->server->is_stopping &&
                     rt_loop_now(conn->server->loop) < check->deadline_ns;
     for (size_t left = KAFKA_ITEMS_PER_STEP; check->at < check->count; check->at++) {
-        const struct broker_access *access = &check->accesses[check->at];
         if (!left--) return kafka_request_yield(check->request, check_resume);
-        if (access_is_known(known_accesses_of(conn), access)) continue;
+        struct broker_access access = next_access(check);
+        if (access_is_known(known_accesses_of(conn), &access)) continue;
+        access.is_quiet = true;  // neighbours_decide() asks again
         if (may_read)
-            return broker_permission_check(&check->permission, &conn->principal, access,
+            return broker_permission_check(&check->permission, &conn->principal, &access,
                                            on_permission);
         check->verdicts[check->at] = KAFKA_UNDECIDED;
     }
@@ -173,38 +286,113 @@ static void superuser_use_tenant(struct kafka_conn *conn, const struct broker_ac
         broker_principal_use_tenant(&conn->principal, access->topic->tenant);
 }
 
-void kafka_request_check_access(struct kafka_request *request, const struct broker_access *accesses,
-                                size_t count, kafka_verdicts_fn *done) {
-    if (count) superuser_use_tenant(request->conn, accesses);
-    enum kafka_verdict *verdicts = rt_arena_zero(&request->arena, count + 1, sizeof(*verdicts));
-    if (broker_principal_is_superuser(&request->conn->principal)) {
-        bool is_admitted = !count || tenant_admits(request->conn, accesses);
-        for (size_t i = 0; !is_admitted && i < count; i++) verdicts[i] = KAFKA_UNDECIDED;
-        return done(request, verdicts);
+static void check_begin(struct access_check *check) {
+    struct kafka_conn *conn = check->request->conn;
+    if (check->count) superuser_use_tenant(conn, check->accesses);
+    if (!broker_principal_is_superuser(&conn->principal)) {
+        check->deadline_ns = rt_loop_now(conn->server->loop) + CHECK_MAX_MS * RT_NS_PER_MS;
+        return check_continue(check);
     }
+    bool is_admitted = !check->count || tenant_admits(conn, check->accesses);
+    for (size_t i = 0; !is_admitted && i < check->count; i++) check->verdicts[i] = KAFKA_UNDECIDED;
+    check_end(check->request);
+}
+
+// THE NAMESPACE of groups and transactional ids. Coordinators go on serving while it cannot be
+// read, and a connection waits for that only once.
+
+static void on_space(struct broker_defaults_query *query, rt_err err) {
+    struct access_check *check = rt_container_of(query, struct access_check, space);
+    struct kafka_conn *conn = check->request->conn;
+    bool is_missing = err ? err == RT_ENOTFOUND : query->is_deleted;
+    known_accesses_of(conn)->has_found_space = !is_missing;
+    if (!is_missing) return check_begin(check);
+    if (rt_log_allows(&conn->server->log_limit, KAFKA_LISTENER))
+        rt_log_warn(KAFKA_LISTENER,
+                    "refused a group or a transactional id, because the namespace does not exist "
+                    "namespace=%s",
+                    conn->space);
+    for (size_t i = 0; i < check->count; i++) check->verdicts[i] = KAFKA_DENIED;
+    check_end(check->request);
+}
+
+static void space_find(struct access_check *check) {
+    struct kafka_conn *conn = check->request->conn;
+    struct known_accesses *all = known_accesses_of(conn);
+    uint64_t generation = broker_rules_generation(conn->server->service);
+    struct broker_name name;
+    if (generation != all->generation) {
+        uint64_t end_ms = kafka_space_end_ms(conn->server, conn->space);
+        all->has_found_space &= end_ms == all->space_end_ms;
+        all->space_end_ms = end_ms;
+        all->generation = generation;
+    }
+    if (all->has_found_space || conn->server->is_stopping ||
+        broker_service_lacks_metadata(conn->server->service) ||
+        !kafka_topic_name_resolve(conn->space, RT_BYTES_LITERAL("any"), &check->request->arena,
+                                  &name))
+        return check_begin(check);
+    check->space.done = on_space;
+    broker_survey_defaults(conn->server->service, &name, &check->space);
+}
+
+// STARTING
+
+// A request asks for groups and transactional ids apart from its topics.
+static void check_start(struct kafka_request *request, const struct broker_access *accesses,
+                        size_t count, bool lists_operations, kafka_verdicts_fn *done) {
     struct access_check *check = request->check = rt_arena_alloc(&request->arena, sizeof(*check));
+    enum broker_resource resource = count ? accesses->question.resource : BROKER_ON_DEFAULT;
+    if (lists_operations) count *= OPERATIONS;
     *check = (struct access_check){
         .request = request,
         .accesses = accesses,
-        .verdicts = verdicts,
+        .verdicts = rt_arena_zero(&request->arena, count + 1, sizeof(*check->verdicts)),
         .count = count,
-        .deadline_ns = rt_loop_now(request->server->loop) + CHECK_MAX_MS * RT_NS_PER_MS,
+        .lists_operations = lists_operations,
         .done = done};
-    check_continue(check);
+    if (resource == BROKER_ON_GROUP || resource == BROKER_ON_TRANSACTIONAL_ID)
+        return space_find(check);
+    check_begin(check);
 }
 
-struct broker_access kafka_group_access(const struct kafka_conn *conn, struct rt_bytes group) {
-    return (struct broker_access){.action = BROKER_CONSUME,
-                                  .space = rt_bytes_of(conn->space),
-                                  .subscription = group,
-                                  .accepts_any_topic = true};
+void kafka_request_check_access(struct kafka_request *request, const struct broker_access *accesses,
+                                size_t count, kafka_verdicts_fn *done) {
+    check_start(request, accesses, count, false, done);
 }
 
-struct broker_access kafka_producer_access(const struct kafka_conn *conn) {
-    return (struct broker_access){
-        .action = BROKER_PRODUCE, .space = rt_bytes_of(conn->space), .accepts_any_topic = true};
+void kafka_request_check_one(struct kafka_request *request, struct broker_access access,
+                             kafka_verdicts_fn *done) {
+    struct broker_access *kept = rt_arena_alloc(&request->arena, sizeof(*kept));
+    *kept = access;
+    check_start(request, kept, 1, false, done);
 }
 
-struct broker_access kafka_admin_access(const struct kafka_conn *conn) {
-    return (struct broker_access){.action = BROKER_MANAGE, .space = rt_bytes_of(conn->space)};
+void kafka_request_check_operations(struct kafka_request *request,
+                                    const struct broker_access *accesses, size_t count,
+                                    kafka_verdicts_fn *done) {
+    check_start(request, accesses, count, true, done);
+}
+
+// THE AUDIT LOG
+
+void kafka_change_audit(struct kafka_request *request, const char *kind, struct rt_bytes name,
+                        const char *detail, int16_t error) {
+    const struct kafka_conn *conn = request->conn;
+    struct rt_buf resource = {0};
+    rt_buf_print(&resource, "%s ", kind);
+    rt_buf_append(&resource, name);
+    rt_buf_print(&resource, " in %s", conn->space);
+    broker_service_audit(
+        request->server->service,
+        &(struct broker_audit_event){.kind = BROKER_AUDIT_CHANGED,
+                                     .user = conn->principal.role,
+                                     .peer = rt_conn_peer(&conn->net.stream),
+                                     .protocol = KAFKA_LISTENER,
+                                     .action = request->handler->api->name,
+                                     .tenant = RT_BYTES(conn->space, strcspn(conn->space, "/")),
+                                     .resource = rt_buf_bytes(&resource),
+                                     .detail = detail,
+                                     .failure = error ? proto_kafka_error_name(error) : NULL});
+    rt_buf_fini(&resource);
 }

@@ -18,13 +18,49 @@ typedef void kafka_verdicts_fn(struct kafka_request *request, const enum kafka_v
 void kafka_request_check_access(struct kafka_request *request, const struct broker_access *accesses,
                                 size_t count, kafka_verdicts_fn *done);
 
-// Using a group needs the permission to consume in the connection's namespace, or on any of its
-// topics, with the group as the name of the subscription. "": any group.
-struct broker_access kafka_group_access(const struct kafka_conn *conn, struct rt_bytes group);
-// Using producer ids and transactional ids needs the permission to produce, likewise.
-struct broker_access kafka_producer_access(const struct kafka_conn *conn);
-// Changing the namespace needs an administrator of its tenant.
-struct broker_access kafka_admin_access(const struct kafka_conn *conn);
+void kafka_request_check_one(struct kafka_request *request, struct broker_access access,
+                             kafka_verdicts_fn *done);
+static inline int16_t kafka_verdict_error(enum kafka_verdict verdict, int16_t denial,
+                                          int16_t doubt) {
+    if (verdict == KAFKA_PERMITTED) return 0;
+    return verdict == KAFKA_DENIED ? denial : doubt;
+}
+
+// ACCESSES. Each asks the ACLs for Kafka's operation, and names the grant that permits it, too.
+
+// The grant is `consume` for Read, `produce` for Write, and either for describing. The other
+// operations are for administrators of the tenant.
+struct broker_access kafka_topic_access(const struct broker_name *topic,
+                                        enum broker_operation operation);
+// For a topic of a group. The grant is `consume`, with the group as the name of the subscription.
+struct broker_access kafka_consumed_topic_access(const struct broker_name *topic,
+                                                 struct rt_bytes group,
+                                                 enum broker_operation operation);
+// The grant is `consume` on the connection's namespace or on any of its topics, likewise. A
+// namespace that does not exist permits no group.
+struct broker_access kafka_group_access(const struct kafka_conn *conn, struct rt_bytes group,
+                                        enum broker_operation operation);
+// The same with `produce`.
+struct broker_access kafka_txn_access(const struct kafka_conn *conn, struct rt_bytes id,
+                                      enum broker_operation operation);
+// Kafka's cluster is the connection's namespace. The grants are as for a topic, on any one.
+struct broker_access kafka_cluster_access(const struct kafka_conn *conn,
+                                          enum broker_operation operation);
+
+// AUTHORIZED OPERATIONS
+
+// Checks all operations of each access's resource, whatever operation the access names.
+void kafka_request_check_operations(struct kafka_request *request,
+                                    const struct broker_access *accesses, size_t count,
+                                    kafka_verdicts_fn *done);
+// Returns the bits for the access with this index. INT32_MIN: they are not known.
+int32_t kafka_authorized_operations(enum broker_resource resource,
+                                    const enum kafka_verdict *verdicts, size_t index);
+
+// Writes an administrative change to the audit log. `kind` is "topic", "group" or the like, and
+// `error` is Kafka's. `detail` may be NULL.
+void kafka_change_audit(struct kafka_request *request, const char *kind, struct rt_bytes name,
+                        const char *detail, int16_t error);
 
 extern const struct kafka_module kafka_access_module;
 

@@ -68,13 +68,27 @@ static int16_t errand_begin(struct errand *errand) {
     return PROTO_KAFKA_NONE;
 }
 
+static void deletions_audit(const struct errands *all) {
+    struct kafka_request *request = all->targets.request;
+    for (const struct errand *errand = all->items; errand < all->items + all->count; errand++) {
+        const struct broker_offset_question *question = &errand->lookup.question;
+        if (question->subject == BROKER_OFFSET_DELETE_BELOW && errand->lookup.done)
+            kafka_change_audit(
+                request, "topic", errand->name.full,
+                rt_arena_print(&request->arena, "below offset %lld", (long long)question->value),
+                *errand->error);
+    }
+}
+
 static void errands_continue(struct kafka_epoch_check *epochs) {
     struct errands *all = rt_container_of(epochs, struct errands, epochs);
     while (all->begun < all->count && all->under_way < LOOKUPS_MAX) {
         struct errand *errand = &all->items[all->begun++];
         *errand->error = errand_begin(errand);
     }
-    if (!all->under_way) kafka_request_answer(epochs->request);
+    if (all->under_way) return;
+    deletions_audit(all);
+    kafka_request_answer(epochs->request);
 }
 
 static void on_targets(struct kafka_targets *targets) {
@@ -164,7 +178,7 @@ void kafka_list_offsets_handle(struct kafka_request *request) {
     response->topics =
         PROTO_KAFKA_NEW(&request->arena, list_offsets_response_topic, body->topics_count);
     for (size_t i = 0; i < body->topics_count; i++) listed_topic_add(all, i, &response->topics[i]);
-    kafka_targets_find(&all->targets, BROKER_LOOKUP, on_targets);
+    kafka_targets_find(&all->targets, kafka_topic_access(NULL, BROKER_OP_DESCRIBE), on_targets);
 }
 
 // OFFSET FOR LEADER EPOCH. No new owner truncates a log, so each epoch lasts to the log's end. A
@@ -202,7 +216,9 @@ void kafka_offset_for_leader_epoch_handle(struct kafka_request *request) {
     response->topics = PROTO_KAFKA_NEW(&request->arena, offset_for_leader_epoch_response_topic,
                                        body->topics_count);
     for (size_t i = 0; i < body->topics_count; i++) epoch_topic_add(all, i, &response->topics[i]);
-    kafka_targets_find(&all->targets, BROKER_LOOKUP, on_targets);
+    struct broker_access access = kafka_topic_access(NULL, BROKER_OP_DESCRIBE);
+    access.question.or_cluster = BROKER_OP_CLUSTER_ACTION;
+    kafka_targets_find(&all->targets, access, on_targets);
 }
 
 // DELETE RECORDS
@@ -239,5 +255,5 @@ void kafka_delete_records_handle(struct kafka_request *request) {
     response->topics =
         PROTO_KAFKA_NEW(&request->arena, delete_records_response_topic, body->topics_count);
     for (size_t i = 0; i < body->topics_count; i++) cut_topic_add(all, i, &response->topics[i]);
-    kafka_targets_find(&all->targets, BROKER_MANAGE, on_targets);
+    kafka_targets_find(&all->targets, kafka_topic_access(NULL, BROKER_OP_DELETE), on_targets);
 }

@@ -45,17 +45,18 @@ static void on_topics(struct kafka_lookup *lookup) {
     size_t count = 0;
     for (size_t i = 0; i < targets->count; i++) {
         const struct broker_name *name = &lookup->topics[i].name;
-        if (name->full.size)
-            accesses[count++] = (struct broker_access){.action = targets->action, .topic = name};
+        if (!name->full.size) continue;
+        accesses[count] = targets->access;
+        accesses[count++].topic = name;
     }
     kafka_request_check_access(targets->request, accesses, count, on_verdicts);
 }
 
-void kafka_targets_find(struct kafka_targets *targets, enum broker_action action,
+void kafka_targets_find(struct kafka_targets *targets, struct broker_access access,
                         void (*done)(struct kafka_targets *targets)) {
     struct kafka_request *request = targets->request;
     request->state = targets;
-    targets->action = action;
+    targets->access = access;
     targets->done = done;
     targets->lookup = (struct kafka_lookup){.space = request->conn->space,
                                             .keys = targets->keys,
@@ -75,17 +76,17 @@ static bool topic_copy_cached(struct kafka_request *request, const struct kafka_
     return kafka_topic_name_resolve(space, key->name, &request->arena, &topic->name);
 }
 
-void kafka_targets_find_at_once(struct kafka_targets *targets, enum broker_action action,
+void kafka_targets_find_at_once(struct kafka_targets *targets, struct broker_access access,
                                 void (*done)(struct kafka_targets *targets)) {
     struct kafka_request *request = targets->request;
     struct kafka_topic *topics =
         rt_arena_zero(&request->arena, targets->count + 1, sizeof(*topics));
     for (size_t i = 0; i < targets->count; i++) {
         if (!topic_copy_cached(request, &targets->keys[i], &topics[i]))
-            return kafka_targets_find(targets, action, done);
+            return kafka_targets_find(targets, access, done);
     }
     request->state = targets;
-    targets->action = action;
+    targets->access = access;
     targets->done = done;
     targets->lookup = (struct kafka_lookup){.arena = &request->arena, .topics = topics};
     on_topics(&targets->lookup);

@@ -16,18 +16,18 @@ struct kafka_targets {
     struct kafka_lookup lookup;  // result: `topics`
     int16_t *errors;             // result, for each topic
 
-    enum broker_action action;  // private from here
+    struct broker_access access;  // private from here
     void (*done)(struct kafka_targets *targets);
 };
 
 void kafka_targets_init(struct kafka_targets *targets, struct kafka_request *request, size_t count);
 // The topic with this index is expected to have the partition.
 void kafka_targets_expect(struct kafka_targets *targets, size_t index, int32_t partition);
-// `done` runs in a later turn.
-void kafka_targets_find(struct kafka_targets *targets, enum broker_action action,
+// `access` is that of each topic, without the topic. `done` runs in a later turn.
+void kafka_targets_find(struct kafka_targets *targets, struct broker_access access,
                         void (*done)(struct kafka_targets *targets));
 // The same for topics by name, but `done` runs before the call returns if nothing has to be read.
-void kafka_targets_find_at_once(struct kafka_targets *targets, enum broker_action action,
+void kafka_targets_find_at_once(struct kafka_targets *targets, struct broker_access access,
                                 void (*done)(struct kafka_targets *targets));
 // Returns the error of a partition, or else sets its name. `name` may be NULL.
 int16_t kafka_targets_partition(const struct kafka_targets *targets, size_t index,

@@ -1,4 +1,4 @@
-// DescribeGroups, ListGroups and DeleteGroups.
+// DescribeGroups and ListGroups.
 #include <string.h>
 
 #include "broker/listeners/kafka/core/access.h"
@@ -8,12 +8,7 @@
 #include "broker/listeners/kafka/groups/handlers.h"
 #include "proto/kafka/groups.h"
 
-enum {
-    GROUP_NOT_FOUND_SINCE = 6,
-    FILTER_ITEMS_MAX = 64,
-    // The bits of READ, DELETE, DESCRIBE, DESCRIBE_CONFIGS and ALTER_CONFIGS.
-    GROUP_OPERATIONS = 1 << 3 | 1 << 6 | 1 << 8 | 1 << 10 | 1 << 11
-};
+enum { GROUP_NOT_FOUND_SINCE = 6, FILTER_ITEMS_MAX = 64 };
 
 // A group that has only offsets counts as an empty classic one.
 static struct kafka_group_summary summary_of(const struct kafka_group *group) {
@@ -44,12 +39,10 @@ static void members_describe(const struct kafka_classic *classic,
 }
 
 static void describe_run(struct kafka_group_call *call) {
-    const struct proto_kafka_describe_groups_request *body = call->request->body;
     const struct proto_kafka_describe_groups_response *response = call->request->response;
     struct proto_kafka_describe_groups_response_group *answer = &response->groups[call->index];
     const struct kafka_classic *classic = kafka_classic_of(call->group);
     struct rt_arena *arena = &call->request->arena;
-    if (body->include_authorized_operations) answer->authorized_operations = GROUP_OPERATIONS;
     if (!kafka_group_exists(call->group) || (call->group->kind && !classic)) {
         answer->group_state = RT_BYTES_LITERAL("Dead");
         answer->error_message = rt_bytes_of(
@@ -74,9 +67,28 @@ static void describe_fail(struct kafka_request *request, size_t index, int16_t e
     response->groups[index].error_code = error;
 }
 
+static void on_operations(struct kafka_request *request, const enum kafka_verdict *verdicts) {
+    const struct proto_kafka_describe_groups_response *response = request->response;
+    for (size_t i = 0; i < response->groups_count; i++) {
+        if (!response->groups[i].error_code)
+            response->groups[i].authorized_operations =
+                kafka_authorized_operations(BROKER_ON_GROUP, verdicts, i);
+    }
+    kafka_request_answer(request);
+}
+
+static void describe_finish(struct kafka_request *request) {
+    const struct proto_kafka_describe_groups_request *body = request->body;
+    if (!body->include_authorized_operations) return kafka_request_answer(request);
+    kafka_groups_check_operations(request, body->groups, body->groups_count, on_operations);
+}
+
 void kafka_describe_groups_handle(struct kafka_request *request) {
-    static const struct kafka_group_api api = {
-        .run = describe_run, .fail = describe_fail, .takes_empty_name = true};
+    static const struct kafka_group_api api = {.operation = BROKER_OP_DESCRIBE,
+                                               .run = describe_run,
+                                               .fail = describe_fail,
+                                               .finish = describe_finish,
+                                               .takes_empty_name = true};
     const struct proto_kafka_describe_groups_request *body = request->body;
     struct proto_kafka_describe_groups_response *response = request->response;
     response->groups =
@@ -107,7 +119,7 @@ static void coordinator_list(struct kafka_request *request, void *state) {
     for (struct kafka_group *group = space->groups; group; group = group->hh.next) {
         const struct kafka_group_summary summary = summary_of(group);
         const char *type = group->kind ? group->kind->name : kafka_classic_kind.name;
-        if (!kafka_group_exists(group) ||
+        if (!kafka_group_exists(group) || kafka_group_is_former(group) ||
             !filter_admits(body->states_filter, body->states_filter_count, summary.state) ||
             !filter_admits(body->types_filter, body->types_filter_count, type))
             continue;
@@ -147,8 +159,12 @@ static void on_listed(struct kafka_request *request, int16_t error) {
     rt_buf_fini(found);
     if (error) return list_answer(request, error, 0);
     struct broker_access *accesses = rt_arena_zero(&request->arena, count + 1, sizeof(*accesses));
-    for (size_t i = 0; i < count; i++)
-        accesses[i] = kafka_group_access(request->conn, response->groups[i].group_id);
+    for (size_t i = 0; i < count; i++) {
+        accesses[i] =
+            kafka_group_access(request->conn, response->groups[i].group_id, BROKER_OP_DESCRIBE);
+        accesses[i].question.or_cluster = BROKER_OP_DESCRIBE;
+        accesses[i].is_quiet = true;
+    }
     kafka_request_check_access(request, accesses, count, on_list_verdicts);
 }
 
@@ -159,33 +175,4 @@ void kafka_list_groups_handle(struct kafka_request *request) {
     request->state = rt_arena_zero(&request->arena, 1, sizeof(struct rt_buf));
     kafka_machines_visit(request, kafka_group_machines(request->server), coordinator_list,
                          on_listed);
-}
-
-// DELETEGROUPS
-
-static void delete_run(struct kafka_group_call *call) {
-    struct kafka_group *group = call->group;
-    if (!kafka_group_exists(group))
-        return kafka_group_call_fail(call, PROTO_KAFKA_GROUP_ID_NOT_FOUND);
-    if (group->kind && group->kind->prepare_deletion && !kafka_group_has_members(group))
-        return group->kind->prepare_deletion(group, call);
-    kafka_group_call_delete(call);
-}
-
-static void delete_fail(struct kafka_request *request, size_t index, int16_t error) {
-    const struct proto_kafka_delete_groups_response *response = request->response;
-    response->results[index].error_code = error;
-}
-
-void kafka_delete_groups_handle(struct kafka_request *request) {
-    static const struct kafka_group_api api = {
-        .run = delete_run, .fail = delete_fail, .takes_empty_name = true};
-    const struct proto_kafka_delete_groups_request *body = request->body;
-    struct proto_kafka_delete_groups_response *response = request->response;
-    response->results =
-        PROTO_KAFKA_NEW(&request->arena, delete_groups_response_result, body->groups_names_count);
-    response->results_count = body->groups_names_count;
-    for (size_t i = 0; i < body->groups_names_count; i++)
-        response->results[i].group_id = body->groups_names[i];
-    kafka_group_request_run(request, body->groups_names, body->groups_names_count, &api);
 }

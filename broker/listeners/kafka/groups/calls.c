@@ -2,8 +2,8 @@
 
 #include <assert.h>
 
-#include "broker/listeners/kafka/core/access.h"
 #include "broker/listeners/kafka/core/memory.h"
+#include "broker/listeners/kafka/core/space_end.h"
 #include "broker/listeners/kafka/groups/changes.h"
 #include "proto/kafka/errors.h"
 
@@ -60,14 +60,32 @@ void kafka_group_call_delete(struct kafka_group_call *call) {
     if (err) kafka_group_call_fail(call, kafka_append_error(err));
 }
 
+// Records that are newer than the deletion belong to the next namespace of that name. Members
+// cannot be told apart, and join again. Mirrors in other namespaces are removed like any others.
+void kafka_group_end_former(struct kafka_group *group) {
+    if (group->appends || group->holds) return;
+    uint64_t end_ms = kafka_space_end_ms(group->server, group->space);
+    kafka_group_set_kind(group, NULL);
+    while (!rt_list_is_empty(&group->calls))
+        kafka_group_call_fail(rt_container_of(group->calls.next, struct kafka_group_call, link),
+                              PROTO_KAFKA_NOT_COORDINATOR);
+    struct kafka_changes *changes = kafka_changes_begin(group, KAFKA_CHANGES_EXCLUSIVE);
+    kafka_changes_remove_former(changes, end_ms);
+    RT_IGNORE(kafka_changes_store(changes, NULL));  // the next call or review repeats it
+}
+
 static void call_run(struct broker_machine_call *machine_call, struct broker_machine *machine,
                      void *state) {
     struct round *round = rt_container_of(machine_call, struct round, machine_call);
     (void)machine;
     round->call.group = kafka_group_open(state, machine_call->key);
     assert(round->call.group);
+    bool is_former = kafka_group_is_former(round->call.group);
+    if (is_former) kafka_group_end_former(round->call.group);
     round->call.write.done = on_written;
     rt_list_push_back(&round->call.group->calls, &round->call.link);
+    if (is_former)
+        return kafka_group_call_fail(&round->call, PROTO_KAFKA_COORDINATOR_LOAD_IN_PROGRESS);
     round->api->run(&round->call);
 }
 
@@ -169,10 +187,25 @@ static const char *client_host_of(struct kafka_request *request) {
                           peer);
 }
 
+static const struct broker_access *accesses_of(struct kafka_request *request,
+                                               const struct rt_bytes *names, size_t count,
+                                               enum broker_operation operation) {
+    struct broker_access *accesses = rt_arena_zero(&request->arena, count + 1, sizeof(*accesses));
+    for (size_t i = 0; i < count; i++)
+        accesses[i] = kafka_group_access(request->conn, names[i], operation);
+    return accesses;
+}
+
+void kafka_groups_check_operations(struct kafka_request *request, const struct rt_bytes *names,
+                                   size_t count, kafka_verdicts_fn *done) {
+    kafka_request_check_operations(request, accesses_of(request, names, count, BROKER_OP_DESCRIBE),
+                                   count, done);
+}
+
 void kafka_group_request_run(struct kafka_request *request, const struct rt_bytes *names,
                              size_t count, const struct kafka_group_api *api) {
     struct round *round = rt_arena_alloc(&request->arena, sizeof(*round));
-    struct broker_access *accesses = rt_arena_zero(&request->arena, count + 1, sizeof(*accesses));
+    assert(api->operation);
     assert(!api->withdraw || (count == 1 && !request->state));
     *round = (struct round){.call = {.request = request, .client_host = client_host_of(request)},
                             .api = api,
@@ -180,9 +213,9 @@ void kafka_group_request_run(struct kafka_request *request, const struct rt_byte
                             .count = count,
                             .handler_state = request->state};
     rt_list_init(&round->call.link);
-    for (size_t i = 0; i < count; i++) accesses[i] = kafka_group_access(request->conn, names[i]);
     request->state = round;
-    kafka_request_check_access(request, accesses, count, on_verdicts);
+    kafka_request_check_access(request, accesses_of(request, names, count, api->operation), count,
+                               on_verdicts);
 }
 
 // ALL MACHINES OF THIS BROKER

@@ -2,7 +2,7 @@
 #ifndef GEMINGA_BROKER_LISTENERS_KAFKA_GROUPS_CALLS_H
 #define GEMINGA_BROKER_LISTENERS_KAFKA_GROUPS_CALLS_H
 
-#include "broker/listeners/kafka/core/request.h"
+#include "broker/listeners/kafka/core/access.h"
 #include "broker/listeners/kafka/groups/group.h"
 
 // Returns Kafka's error for the end of a machine's call or append: 0, COORDINATOR_LOAD_IN_PROGRESS,
@@ -26,6 +26,7 @@ struct kafka_group_call {
 };
 
 struct kafka_group_api {
+    enum broker_operation operation;  // that the client needs on each group
     // On the coordinator's loop, while no append of the group's kind is under way. Ends the call
     // now or later.
     void (*run)(struct kafka_group_call *call);
@@ -44,10 +45,16 @@ struct kafka_group_api {
 // The request's `state` stays the handler's, unless the API has `withdraw`.
 void kafka_group_request_run(struct kafka_request *request, const struct rt_bytes *names,
                              size_t count, const struct kafka_group_api *api);
+// As kafka_request_check_operations(), for these groups.
+void kafka_groups_check_operations(struct kafka_request *request, const struct rt_bytes *names,
+                                   size_t count, kafka_verdicts_fn *done);
 // Each of these ends the call, on the coordinator's loop.
 void kafka_group_call_end(struct kafka_group_call *call);
 void kafka_group_call_fail(struct kafka_group_call *call, int16_t error);  // 0: as the former
 void kafka_group_call_delete(struct kafka_group_call *call);  // after `prepare_deletion`
+
+// Begins to remove a group for which kafka_group_is_former() holds, unless it is busy.
+void kafka_group_end_former(struct kafka_group *group);
 
 // ALL MACHINES OF THIS BROKER
 

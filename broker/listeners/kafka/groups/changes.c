@@ -131,27 +131,39 @@ void kafka_changes_remove_offset(struct kafka_changes *changes, const struct kaf
     kafka_changes_divide(changes);
 }
 
-static void section_remove(struct kafka_changes *changes, enum kafka_section section) {
+static void section_remove(struct kafka_changes *changes, enum kafka_section section,
+                           uint64_t until_ms) {
     for (struct kafka_stored *each = changes->group->records[section]; each; each = each->hh.next) {
-        kafka_changes_remove(changes, section, each->name);
-        kafka_changes_divide(changes);
+        if (each->stored_ms > until_ms) continue;
+        if (section == KAFKA_SECTION_OFFSETS) {
+            const struct kafka_offset offset = kafka_stored_offset(each, section);
+            kafka_changes_remove_offset(changes, &offset);
+        } else {
+            kafka_changes_remove(changes, section, each->name);
+            kafka_changes_divide(changes);
+        }
     }
 }
 
 static void kinds_remove(struct kafka_changes *changes) {
     for (enum kafka_section section = KAFKA_SECTION_KINDS; section < KAFKA_SECTIONS; section++)
-        section_remove(changes, section);
+        section_remove(changes, section, UINT64_MAX);
+}
+
+static void group_remove(struct kafka_changes *changes, uint64_t until_ms) {
+    section_remove(changes, KAFKA_SECTION_OFFSETS, until_ms);
+    section_remove(changes, KAFKA_SECTION_PENDING, until_ms);
+    kinds_remove(changes);
+    section_remove(changes, KAFKA_SECTION_EMPTINESS, UINT64_MAX);
 }
 
 void kafka_changes_remove_group(struct kafka_changes *changes) {
-    for (struct kafka_stored *each = changes->group->records[KAFKA_SECTION_OFFSETS]; each;
-         each = each->hh.next) {
-        const struct kafka_offset offset = kafka_stored_offset(each, KAFKA_SECTION_OFFSETS);
-        kafka_changes_remove_offset(changes, &offset);
-    }
-    section_remove(changes, KAFKA_SECTION_PENDING);
-    kinds_remove(changes);
-    section_remove(changes, KAFKA_SECTION_EMPTINESS);
+    group_remove(changes, UINT64_MAX);
+}
+
+void kafka_changes_remove_former(struct kafka_changes *changes, uint64_t end_ms) {
+    group_remove(changes, end_ms);
+    section_remove(changes, KAFKA_SECTION_CONFIGS, end_ms);
 }
 
 // FOR KINDS

@@ -27,6 +27,8 @@ void kafka_changes_divide(struct kafka_changes *changes);
 // These two divide after each offset or record.
 void kafka_changes_remove_offset(struct kafka_changes *changes, const struct kafka_offset *offset);
 void kafka_changes_remove_group(struct kafka_changes *changes);  // all but its configs
+// The records of its kind, and the others that were stored until this time.
+void kafka_changes_remove_former(struct kafka_changes *changes, uint64_t end_ms);
 // Appends the rest and gives up the changes, as broker_machine_append(). `write` may be NULL.
 RT_CHECK
 rt_err kafka_changes_store(struct kafka_changes *changes, struct broker_machine_write *write);

@@ -2,6 +2,7 @@
 
 #include <assert.h>
 
+#include "broker/listeners/kafka/core/space_end.h"
 #include "broker/service/identity/space_account.h"
 
 enum { GROUP_BYTES = 1024 };  // what a group and its tables count for in the budget
@@ -117,6 +118,7 @@ static struct kafka_stored *record_add(struct kafka_group *group,
     if (key->name.size) memcpy(stored->bytes, key->name.data, key->name.size);
     if (kept) memcpy(stored->bytes + key->name.size, value.data, kept);
     stored->group = group;
+    stored->stored_ms = broker_machine_record_ms(group->coordinator->machine);
     rt_list_init(&stored->mirror_link);
     stored->name = RT_BYTES(stored->bytes, key->name.size);
     stored->value = RT_BYTES(kept ? stored->bytes + key->name.size : NULL, value.size);
@@ -277,6 +279,27 @@ struct kafka_group *kafka_group_open(struct kafka_coordinator *coordinator, stru
 bool kafka_group_exists(const struct kafka_group *group) {
     return group->kind || group->records[KAFKA_SECTION_OFFSETS] ||
            group->records[KAFKA_SECTION_PENDING];
+}
+
+bool kafka_group_is_former(struct kafka_group *group) {
+    uint64_t end_ms = kafka_space_end_ms(group->server, group->space);
+    if (end_ms <= group->outlived_ms) return false;
+    if (kafka_server_wall_ms(group->server) <= end_ms) {
+        if (rt_log_allows(&group->server->log_limit, "kafka"))
+            rt_log_warn("kafka",
+                        "groups wait, because the clock is behind the last deletion of their "
+                        "namespace namespace=%s",
+                        group->space);
+        return true;
+    }
+    for (enum kafka_section section = 0; section < KAFKA_SECTIONS; section++) {
+        if (section == KAFKA_SECTION_UNMIRRORED) continue;
+        for (struct kafka_stored *each = group->records[section]; each; each = each->hh.next) {
+            if (each->stored_ms <= end_ms) return true;
+        }
+    }
+    group->outlived_ms = end_ms;
+    return false;
 }
 
 void kafka_group_hold(struct kafka_group *group) {

@@ -45,6 +45,7 @@ struct kafka_stored {
     struct kafka_group *group;
     struct rt_bytes name;
     struct rt_bytes value;  // of a kind's record only the size is kept
+    uint64_t stored_ms;     // since 1970
     struct rt_list mirror_link;
     UT_hash_handle hh;
     uint8_t bytes[];

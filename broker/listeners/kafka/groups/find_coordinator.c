@@ -109,8 +109,8 @@ void kafka_find_coordinator_handle(struct kafka_request *request) {
         const struct rt_bytes key = has_several ? body->coordinator_keys[i] : body->key;
         response->coordinators[i].key = key;
         response->coordinators[i].node_id = response->coordinators[i].port = -1;
-        accesses[i] = is_for_groups ? kafka_group_access(request->conn, key)
-                                    : kafka_producer_access(request->conn);
+        accesses[i] = is_for_groups ? kafka_group_access(request->conn, key, BROKER_OP_DESCRIBE)
+                                    : kafka_txn_access(request->conn, key, BROKER_OP_DESCRIBE);
     }
     if (!is_for_groups && body->key_type != KEY_TRANSACTION)
         return search_refuse(request, PROTO_KAFKA_INVALID_REQUEST,

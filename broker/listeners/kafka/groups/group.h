@@ -66,6 +66,9 @@ struct kafka_group_kind {
     int16_t (*check_member)(struct kafka_group *group, const struct kafka_member_claim *claim);
     // Asked only if the group has members. True if it is not known.
     bool (*subscribes_to)(struct kafka_group *group, struct rt_bytes topic);
+    // Appends a struct rt_bytes for each topic on which a deletion drops a backlog. May be NULL.
+    void (*list_topics)(const struct kafka_group *group, struct rt_buf *names,
+                        struct rt_arena *arena);
     // DeleteGroups, for a group without members: removes what the group has elsewhere, then calls
     // kafka_group_call_delete() or kafka_group_call_fail(). May be NULL.
     void (*prepare_deletion)(struct kafka_group *group, struct kafka_group_call *call);
@@ -103,6 +106,7 @@ struct kafka_group {
     struct rt_list review_link, unsettled_link;
     uint64_t review_ms, expiry_ms;  // when they are due
     uint64_t commits;               // the highest `order` of an offset
+    uint64_t outlived_ms;           // this deletion of its namespace has left no record
     size_t kind_bytes;
     unsigned appends, holds;
     unsigned removals;  // of offsets, among the appends
@@ -116,6 +120,9 @@ struct rt_bytes kafka_group_key(const char *space, struct rt_bytes name, struct 
 struct kafka_group *kafka_group_open(struct kafka_coordinator *coordinator, struct rt_bytes key);
 // Whether clients know of it: it has a kind or offsets.
 bool kafka_group_exists(const struct kafka_group *group);
+// Whether it has records of a namespace that was deleted (core/space_end.h). No client may see it
+// until they are removed. Also true while new records would be dated before the deletion.
+bool kafka_group_is_former(struct kafka_group *group);
 // Gives the group this kind unless it has it, and deletes the records of the former. Called only
 // within the `run` of a call. Returns Kafka's error or 0: GROUP_ID_NOT_FOUND if the group cannot
 // change its kind, POLICY_VIOLATION if the namespace has no room, or a coordinator's error.

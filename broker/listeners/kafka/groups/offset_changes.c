@@ -51,8 +51,8 @@ static struct change *change_new(struct kafka_request *request, const struct kaf
 }
 
 static void topic_add(struct change *change, struct rt_bytes name) {
-    change->checks[change->check_count++] =
-        (struct kafka_topic_check){.key.name = name, .group = change->group};
+    change->checks[change->check_count++] = (struct kafka_topic_check){
+        .key.name = name, .group = change->group, .operation = BROKER_OP_READ};
 }
 
 // Adds a partition of the last topic.
@@ -97,6 +97,7 @@ static void on_topics_checked(struct kafka_request *request) {
         if (*item->error == PROTO_KAFKA_COORDINATOR_LOAD_IN_PROGRESS)
             return change_refuse(change, *item->error);
     }
+    if (change->txn.done) return kafka_txn_check_start(request->server->service, &change->txn);
     kafka_group_request_run(request, &change->group, 1, change->api);
 }
 
@@ -194,7 +195,7 @@ static void commit_fail(struct kafka_request *request, size_t index, int16_t err
 }
 
 static const struct kafka_group_api commit_api = {
-    .run = commit_run, .fail = commit_fail, .takes_empty_name = true};
+    .operation = BROKER_OP_READ, .run = commit_run, .fail = commit_fail, .takes_empty_name = true};
 
 #define COMMIT_ITEM(given, answer)                                 \
     ((struct item){.partition = (given).partition_index,           \
@@ -241,7 +242,7 @@ static void on_txn_verdict(struct kafka_txn_check *check, enum kafka_txn_verdict
                                      [KAFKA_TXN_OVER_LIMIT] = PROTO_KAFKA_POLICY_VIOLATION};
     struct change *change = rt_container_of(check, struct change, txn);
     if (verdict != KAFKA_TXN_OPEN) return change_refuse(change, errors[verdict]);
-    change_start(change);
+    kafka_group_request_run(change->request, &change->group, 1, change->api);
 }
 
 static void on_producer_verdicts(struct kafka_request *request,
@@ -268,7 +269,7 @@ static void on_producer_verdicts(struct kafka_request *request,
                                  .role = rt_bytes_of(principal->role ? principal->role : ""),
                                  .is_limited = !broker_principal_is_superuser(principal),
                                  .done = on_txn_verdict};
-    kafka_txn_check_start(request->server->service, &change->txn);
+    change_start(change);
 }
 
 void kafka_txn_offset_commit_handle(struct kafka_request *request) {
@@ -295,8 +296,8 @@ void kafka_txn_offset_commit_handle(struct kafka_request *request) {
         }
     }
     struct broker_access *accesses = rt_arena_zero(&request->arena, 2, sizeof(*accesses));
-    accesses[0] = kafka_producer_access(request->conn);
-    accesses[1] = kafka_group_access(request->conn, body->group_id);
+    accesses[0] = kafka_txn_access(request->conn, body->transactional_id, BROKER_OP_WRITE);
+    accesses[1] = kafka_group_access(request->conn, body->group_id, BROKER_OP_READ);
     kafka_request_check_access(request, accesses, 2, on_producer_verdicts);
 }
 
@@ -341,8 +342,21 @@ static void deletion_fail(struct kafka_request *request, size_t index, int16_t e
     response->topics_count = 0;
 }
 
+static void deletion_finish(struct kafka_request *request) {
+    const struct proto_kafka_offset_delete_response *response = request->response;
+    const struct change *change = request->state;
+    const struct item *item = change->items;
+    while (item && *item->error) item = item->next;
+    if (item && response->error_code != PROTO_KAFKA_GROUP_AUTHORIZATION_FAILED)
+        kafka_change_audit(request, "group", change->group, NULL, response->error_code);
+    kafka_request_answer(request);
+}
+
 void kafka_offset_delete_handle(struct kafka_request *request) {
-    static const struct kafka_group_api api = {.run = deletion_run, .fail = deletion_fail};
+    static const struct kafka_group_api api = {.operation = BROKER_OP_DELETE,
+                                               .run = deletion_run,
+                                               .fail = deletion_fail,
+                                               .finish = deletion_finish};
     const struct proto_kafka_offset_delete_request *body = request->body;
     struct proto_kafka_offset_delete_response *response = request->response;
     struct change *change = change_new(request, &api, body->group_id, body->topics_count);

@@ -264,6 +264,8 @@ static void fetch_finish(struct kafka_request *request) {
             *check++ = (struct kafka_topic_check){
                 .key = {.name = answer->topics[j].name, .id = origins->newest},
                 .group = answer->group_id,
+                .operation = BROKER_OP_DESCRIBE,
+                .is_quiet = !fetch->groups[i].topics,
                 .needs_only_permission = !origins->newest_order};
         }
     }
@@ -271,8 +273,11 @@ static void fetch_finish(struct kafka_request *request) {
 }
 
 void kafka_offset_fetch_handle(struct kafka_request *request) {
-    static const struct kafka_group_api api = {
-        .run = fetch_run, .fail = fetch_fail, .finish = fetch_finish, .takes_empty_name = true};
+    static const struct kafka_group_api api = {.operation = BROKER_OP_DESCRIBE,
+                                               .run = fetch_run,
+                                               .fail = fetch_fail,
+                                               .finish = fetch_finish,
+                                               .takes_empty_name = true};
     const struct proto_kafka_offset_fetch_request *body = request->body;
     struct proto_kafka_offset_fetch_response *response = request->response;
     bool has_several = request->header.api_version >= SEVERAL_GROUPS_SINCE;

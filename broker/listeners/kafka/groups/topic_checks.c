@@ -78,11 +78,14 @@ static void names_resolve(struct kafka_request *request) {
         struct kafka_topic_check *check = &self->checks[self->resolved];
         struct broker_name *name = &self->names[self->resolved];
         if (!left--) return kafka_request_yield(request, names_resolve);
-        if (kafka_topic_name_resolve(request->conn->space, check->key.name, &request->arena, name))
-            self->accesses[self->legal++] = (struct broker_access){
-                .action = BROKER_CONSUME, .topic = name, .subscription = check->group};
-        else
+        if (!kafka_topic_name_resolve(request->conn->space, check->key.name, &request->arena,
+                                      name)) {
             check->error = PROTO_KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
+            continue;
+        }
+        self->accesses[self->legal] =
+            kafka_consumed_topic_access(name, check->group, check->operation);
+        self->accesses[self->legal++].is_quiet = check->is_quiet;
     }
     kafka_request_check_access(request, self->accesses, self->legal, on_verdicts);
 }

@@ -1,4 +1,4 @@
-// Checks the topics of a request about offsets: whether the group may consume them, and which
+// Checks the topics of a request about offsets: whether the client may use them, and which
 // topics have these names now.
 //
 // Loop: that of the connection.
@@ -11,6 +11,8 @@
 struct kafka_topic_check {
     struct kafka_topic_key key;
     struct rt_bytes group;
+    enum broker_operation operation;
+    bool is_quiet;  // the request does not name the topic
     bool needs_only_permission;
 
     // Results. The error is 0, TOPIC_AUTHORIZATION_FAILED, UNKNOWN_TOPIC_OR_PARTITION, or

@@ -3,6 +3,7 @@
 #include <inttypes.h>
 
 #include "broker/config/log_configs.h"
+#include "broker/listeners/kafka/groups/calls.h"
 #include "broker/listeners/kafka/groups/pending.h"
 
 enum {
@@ -133,6 +134,7 @@ static void group_expire(struct kafka_group *group) {
 static size_t group_review(struct kafka_group *group, uint64_t now_ms) {
     group->was_refused = false;
     kafka_group_settle_later(group);
+    if (kafka_group_is_former(group)) kafka_group_end_former(group);
     kafka_pending_review(group);
     size_t pending = HASH_COUNT(group->records[KAFKA_SECTION_PENDING]);
     if (now_ms < group->expiry_ms) return 1 + pending;

@@ -24,8 +24,8 @@ struct listing {
     size_t room;
 };
 
-static bool is_wanted(const struct listing *self, const struct kafka_group *group) {
-    if (!kafka_group_exists(group)) return false;
+static bool is_wanted(const struct listing *self, struct kafka_group *group) {
+    if (!kafka_group_exists(group) || kafka_group_is_former(group)) return false;
     if (self->is_exact) return rt_bytes_equal(group->name, rt_bytes_of(self->search));
     return memmem(group->name.data, group->name.size, self->search, strlen(self->search)) != NULL;
 }

@@ -36,8 +36,7 @@ struct production {
     struct kafka_batch_check check;
     struct shipment **shipments;  // by loop; NULL: it gets no batch
     unsigned shipments_away;
-    struct broker_access id_access;
-    enum kafka_verdict id_verdict;  // about the transactional id, if the request adds partitions
+    bool is_id_undecided;  // the permission for the transactional id
     size_t bad_records, growth;
     uint64_t throttled_until_ns;
 };
@@ -208,9 +207,7 @@ static struct kafka_outcome check_outcome(struct production *self, struct kafka_
     if (!self->body->transactional_id.data)
         return (struct kafka_outcome){PROTO_KAFKA_TRANSACTIONAL_ID_AUTHORIZATION_FAILED,
                                       "A transactional batch needs a transactional id"};
-    if (self->id_verdict == KAFKA_DENIED)
-        return (struct kafka_outcome){PROTO_KAFKA_TRANSACTIONAL_ID_AUTHORIZATION_FAILED, NULL};
-    if (self->id_verdict == KAFKA_UNDECIDED) return kafka_outcome_of_txn(KAFKA_TXN_UNDECIDED);
+    if (self->is_id_undecided) return kafka_outcome_of_txn(KAFKA_TXN_UNDECIDED);
     if (!server->transaction_machines)
         return (struct kafka_outcome){PROTO_KAFKA_INVALID_TXN_STATE, "Transactions are off"};
     return (struct kafka_outcome){0};
@@ -253,7 +250,8 @@ static void batch_route(struct production *self, int16_t error) {
     else if (proto_kafka_batch_decode(&sent, &batch->head))
         batch->head.count = 0;
     bool has_route = batch->head.count > 0 && topic->name.full.size &&
-                     outcome.error != PROTO_KAFKA_TOPIC_AUTHORIZATION_FAILED;
+                     error != PROTO_KAFKA_TOPIC_AUTHORIZATION_FAILED &&
+                     error != PROTO_KAFKA_TRANSACTIONAL_ID_AUTHORIZATION_FAILED;
     struct kafka_route *route =
         has_route ? kafka_route_get(self->routes, topic, batch->answer->index) : NULL;
     if (!outcome.error && !route) outcome = kafka_outcome_of_reason(BROKER_REASON_NOT_READY);
@@ -328,16 +326,20 @@ static void batches_begin(struct kafka_request *request) {
 // THE REQUEST
 
 static void on_id_verdict(struct kafka_request *request, const enum kafka_verdict *verdict) {
-    production_of(request)->id_verdict = *verdict;
+    struct production *self = production_of(request);
+    self->is_id_undecided = *verdict == KAFKA_UNDECIDED;
+    for (size_t i = 0; *verdict == KAFKA_DENIED && i < self->targets.count; i++)
+        self->targets.errors[i] = PROTO_KAFKA_TRANSACTIONAL_ID_AUTHORIZATION_FAILED;
     batches_begin(request);
 }
 
 // The topics may be of another namespace than the transactional id.
 static void on_targets(struct kafka_targets *targets) {
     struct production *self = rt_container_of(targets, struct production, targets);
-    if (!adds_partitions(self)) return batches_begin(self->request);
-    self->id_access = kafka_producer_access(self->request->conn);
-    kafka_request_check_access(self->request, &self->id_access, 1, on_id_verdict);
+    const struct rt_bytes id = self->body->transactional_id;
+    if (!id.data) return batches_begin(self->request);
+    kafka_request_check_one(
+        self->request, kafka_txn_access(self->request->conn, id, BROKER_OP_WRITE), on_id_verdict);
 }
 
 static void targets_find(struct kafka_request *request) {
@@ -350,7 +352,8 @@ static void targets_find(struct kafka_request *request) {
         for (size_t k = 0; k < topic->partition_data_count; k++)
             kafka_targets_expect(&self->targets, i, topic->partition_data[k].index);
     }
-    kafka_targets_find_at_once(&self->targets, BROKER_PRODUCE, on_targets);
+    kafka_targets_find_at_once(&self->targets, kafka_topic_access(NULL, BROKER_OP_WRITE),
+                               on_targets);
 }
 
 static enum proto_kafka_error request_error(const struct production *self) {

@@ -1,11 +1,11 @@
-// Kafka's ACLs, and the permissions of a namespace that they stand for. A permission is a JSON
-// object of BROKER_MANAGE_LIST_GRANTS. Pure.
+// ACLs as Kafka's protocol has them, and the rules and grants that they stand for. A grant is a
+// JSON object of BROKER_MANAGE_LIST_GRANTS. Pure.
 #ifndef GEMINGA_BROKER_LISTENERS_KAFKA_SECURITY_ACL_RULES_H
 #define GEMINGA_BROKER_LISTENERS_KAFKA_SECURITY_ACL_RULES_H
 
-#include <jansson.h>
+#include "broker/service/identity.h"
 
-#include "runtime/arena.h"
+enum { KAFKA_ACL_ANY = 1 };  // in each number of a filter
 
 // An ACL or a filter, with the numbers of Kafka's protocol. A null text of a filter matches all.
 struct kafka_acl {
@@ -13,15 +13,18 @@ struct kafka_acl {
     struct rt_bytes name, principal, host;
 };
 
-// Returns why no permission can stand for the ACL; NULL: it is accepted. Then `grants` has one more
-// permission, unless the ACL's right comes with that to produce or to consume.
-const char *kafka_acl_to_grant(const struct kafka_acl *acl, const char *space,
-                               struct rt_arena *arena, json_t *grants);
-// Whether an accepted ACL on a topic has its effect with these permissions.
-bool kafka_acl_is_effective(const struct kafka_acl *acl, const struct kafka_acl *existing,
-                            size_t count);
-// Returns the ACLs that stand for these permissions, in the arena.
-struct kafka_acl *kafka_acls_of_grants(const json_t *grants, struct rt_arena *arena, size_t *count);
+// Both results borrow their texts. RT_EINVAL: the ACL cannot be stored.
+RT_CHECK
+rt_err kafka_acl_to_rule(const struct kafka_acl *acl, struct broker_rule *rule, struct rt_why *why);
+struct kafka_acl kafka_acl_of_rule(struct rt_bytes principal, const struct broker_acl *rule);
+// Returns an edit of BROKER_MANAGE_EDIT_RULES. `verb` is "add" or "remove".
+json_t *kafka_acl_edit(const char *verb, struct rt_bytes principal, const struct broker_rule *rule);
+// Returns false for a grant that means nothing to Kafka's clients. The ACL borrows from the grant
+// and the arena.
+bool kafka_acl_of_grant(const json_t *grant, struct rt_arena *arena, struct kafka_acl *acl);
+
 bool kafka_acl_matches(const struct kafka_acl *acl, const struct kafka_acl *filter);
+// The ACLs of one resource follow each other in this order.
+int kafka_acls_compare(const struct kafka_acl *a, const struct kafka_acl *b);
 
 #endif

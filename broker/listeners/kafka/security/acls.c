@@ -1,31 +1,71 @@
 #include "broker/listeners/kafka/security/acls.h"
 
-#include <assert.h>
-
-#include "broker/listeners/kafka/security/acl_rules.h"
-#include "broker/listeners/kafka/security/managing.h"
+#include "broker/listeners/kafka/core/access.h"
+#include "broker/listeners/kafka/security/acl_search.h"
+#include "broker/service/manage/table_edits.h"
 #include "proto/kafka/errors.h"
 #include "proto/kafka/security.h"
 
-// DescribeAcls and DeleteAcls have the same fields in different structs.
-#define FILTER_OF(from)                                                \
-    ((struct kafka_acl){.resource_type = (from)->resource_type_filter, \
-                        .pattern_type = (from)->pattern_type_filter,   \
-                        .operation = (from)->operation,                \
-                        .permission_type = (from)->permission_type,    \
-                        .name = (from)->resource_name_filter,          \
-                        .principal = (from)->principal_filter,         \
-                        .host = (from)->host_filter})
+struct acl_call {
+    struct kafka_acl_search search;  // first: both are the request's state
+    kafka_step_fn *permitted;        // runs if the client has the right on the cluster
+    kafka_security_done_fn *answer;  // ends the request
+};
 
-static void grants_manage(struct kafka_request *request, enum broker_manage_action action,
-                          json_t *grants, kafka_security_done_fn *done) {
-    const struct kafka_security_result disabled = {
-        .error = PROTO_KAFKA_SECURITY_DISABLED,
-        .message = RT_BYTES_LITERAL("The broker has authorizationEnabled=false")};
-    if (broker_service_authorizes(request->server->service))
-        return kafka_security_manage(request, action, NULL, grants, done);
-    json_decref(grants);
-    done(request, &disabled);
+static void call_refuse(struct kafka_request *request, int16_t error, const char *message) {
+    const struct acl_call *self = request->state;
+    self->answer(request,
+                 &(struct kafka_security_result){.error = error, .message = rt_bytes_of(message)});
+}
+
+static void on_verdict(struct kafka_request *request, const enum kafka_verdict *verdict) {
+    const struct acl_call *self = request->state;
+    if (*verdict == KAFKA_DENIED)
+        return call_refuse(request, PROTO_KAFKA_CLUSTER_AUTHORIZATION_FAILED,
+                           "The role has no ACL for this, and is no administrator of the tenant");
+    if (*verdict == KAFKA_UNDECIDED)
+        return call_refuse(request, PROTO_KAFKA_REQUEST_TIMED_OUT, broker_no_metadata);
+    self->permitted(request);
+}
+
+// No grant permits these calls.
+static void call_start(struct kafka_request *request, enum broker_operation operation,
+                       kafka_step_fn *permitted, kafka_security_done_fn *answer) {
+    struct acl_call *self = request->state = rt_arena_alloc(&request->arena, sizeof(*self));
+    struct broker_access access = kafka_cluster_access(request->conn, operation);
+    access.action = BROKER_MANAGE;
+    *self = (struct acl_call){.permitted = permitted, .answer = answer};
+    if (!broker_service_authorizes(request->server->service))
+        return call_refuse(request, PROTO_KAFKA_SECURITY_DISABLED,
+                           "The broker has authorizationEnabled=false");
+    kafka_request_check_one(request, access, on_verdict);
+}
+
+static void search_start(struct kafka_request *request,
+                         const struct proto_kafka_describe_acls_request *given, size_t count,
+                         kafka_security_done_fn *done) {
+    struct kafka_acl *filters = rt_arena_zero(&request->arena, count + 1, sizeof(*filters));
+    for (size_t i = 0; i < count; i++)
+        filters[i] = (struct kafka_acl){.resource_type = given[i].resource_type_filter,
+                                        .pattern_type = given[i].pattern_type_filter,
+                                        .operation = given[i].operation,
+                                        .permission_type = given[i].permission_type,
+                                        .name = given[i].resource_name_filter,
+                                        .principal = given[i].principal_filter,
+                                        .host = given[i].host_filter};
+    ((struct acl_call *)request->state)->search =
+        (struct kafka_acl_search){.filters = filters, .filter_count = count, .done = done};
+    kafka_acl_search_start(request);
+}
+
+static void acl_audit(struct kafka_request *request, const struct kafka_acl *acl, int16_t error) {
+    struct broker_rule rule;
+    struct rt_buf text = {0};
+    if (!kafka_acl_to_rule(acl, &rule, NULL))
+        broker_rule_print(rt_arena_text(&request->arena, acl->principal), &rule, &text);
+    rt_buf_append(&text, RT_BYTES("", 1));
+    kafka_change_audit(request, "ACL of", acl->principal, (const char *)text.data, error);
+    rt_buf_fini(&text);
 }
 
 // DESCRIBING
@@ -37,6 +77,7 @@ static void acl_describe(struct proto_kafka_describe_acls_response *response,
     struct proto_kafka_describe_acls_response_resource *last =
         response->resources_count ? &response->resources[response->resources_count - 1] : NULL;
     if (!last || last->resource_type != acl->resource_type ||
+        last->pattern_type != acl->pattern_type ||
         !rt_bytes_equal(last->resource_name, acl->name)) {
         last = &response->resources[response->resources_count++];
         last->resource_type = acl->resource_type;
@@ -51,30 +92,31 @@ static void acl_describe(struct proto_kafka_describe_acls_response *response,
     entry->permission_type = acl->permission_type;
 }
 
-static void on_listed_for_description(struct kafka_request *request,
-                                      const struct kafka_security_result *result) {
-    const struct proto_kafka_describe_acls_request *body = request->body;
+static void description_answer(struct kafka_request *request,
+                               const struct kafka_security_result *result) {
     struct proto_kafka_describe_acls_response *response = request->response;
-    size_t count;
-    const struct kafka_acl *acls = kafka_acls_of_grants(result->value, &request->arena, &count);
-    struct proto_kafka_describe_acls_response_acl *entry =
-        PROTO_KAFKA_NEW(&request->arena, describe_acls_response_acl, count);
+    struct kafka_acl_search *search = request->state;
+    struct proto_kafka_describe_acls_response_acl *entries =
+        PROTO_KAFKA_NEW(&request->arena, describe_acls_response_acl, search->count);
     response->error_code = result->error;
     response->error_message = result->message;
-    response->resources = PROTO_KAFKA_NEW(&request->arena, describe_acls_response_resource, count);
-    for (size_t i = 0; i < count; i++) {
-        if (kafka_acl_matches(&acls[i], &FILTER_OF(body)))
-            acl_describe(response, &acls[i], entry++);
-    }
+    response->resources =
+        PROTO_KAFKA_NEW(&request->arena, describe_acls_response_resource, search->count);
+    for (size_t i = 0; i < search->count; i++)
+        acl_describe(response, &search->matches[i].acl, &entries[i]);
+    kafka_acl_search_fini(search);
     kafka_request_answer(request);
 }
 
-void kafka_describe_acls_handle(struct kafka_request *request) {
-    grants_manage(request, BROKER_MANAGE_LIST_GRANTS, NULL, on_listed_for_description);
+static void description_start(struct kafka_request *request) {
+    search_start(request, request->body, 1, description_answer);
 }
 
-// CREATING. A request with an ACL that is refused grants nothing: its other ACLs may have been
-// meant only together with that one, which may deny something.
+void kafka_describe_acls_handle(struct kafka_request *request) {
+    call_start(request, BROKER_OP_DESCRIBE, description_start, description_answer);
+}
+
+// CREATING. As in Kafka, each ACL has a result of its own.
 
 static struct kafka_acl acl_to_create(const struct kafka_request *request, size_t at) {
     const struct proto_kafka_create_acls_request *body = request->body;
@@ -88,98 +130,150 @@ static struct kafka_acl acl_to_create(const struct kafka_request *request, size_
                               .host = from->host};
 }
 
-static void on_granted(struct kafka_request *request, const struct kafka_security_result *result) {
-    const struct proto_kafka_create_acls_request *body = request->body;
-    struct proto_kafka_create_acls_response *response = request->response;
-    size_t count;
-    const struct kafka_acl *existing = kafka_acls_of_grants(result->value, &request->arena, &count);
-    response->results_count = body->creations_count;
-    response->results =
-        rt_arena_zero(&request->arena, body->creations_count + 1, sizeof(*response->results));
-    for (size_t i = 0; i < body->creations_count; i++) {
-        const struct kafka_acl acl = acl_to_create(request, i);
+static void creation_answer(struct kafka_request *request,
+                            const struct kafka_security_result *result) {
+    const struct proto_kafka_create_acls_response *response = request->response;
+    for (size_t i = 0; i < response->results_count; i++) {
         response->results[i].error_code = result->error;
         response->results[i].error_message = result->message;
-        if (result->error || kafka_acl_is_effective(&acl, existing, count)) continue;
-        response->results[i].error_code = PROTO_KAFKA_INVALID_REQUEST;
-        response->results[i].error_message =
-            RT_BYTES_LITERAL("This right comes only with Read or Write on the topic");
     }
     kafka_request_answer(request);
+}
+
+static void on_added(struct kafka_request *request, const struct kafka_security_result *result) {
+    const struct proto_kafka_create_acls_response *response = request->response;
+    for (size_t i = 0, edit = 0; i < response->results_count; i++) {
+        struct proto_kafka_create_acls_response_result *own = &response->results[i];
+        const struct kafka_acl acl = acl_to_create(request, i);
+        const char *reason;
+        if (own->error_code) continue;
+        own->error_code = result->error;
+        own->error_message = result->message;
+        if (!result->error && broker_edit_error(json_array_get(result->value, edit++), &reason)) {
+            own->error_code = PROTO_KAFKA_POLICY_VIOLATION;
+            own->error_message = rt_bytes_of(reason);
+        }
+        acl_audit(request, &acl, own->error_code);
+    }
+    kafka_request_answer(request);
+}
+
+static void creation_start(struct kafka_request *request) {
+    const struct proto_kafka_create_acls_response *response = request->response;
+    if (response->results_count > BROKER_EDITS_MAX)
+        return call_refuse(request, PROTO_KAFKA_INVALID_REQUEST, "The request has too many ACLs");
+    json_t *edits = json_array();
+    for (size_t i = 0; i < response->results_count; i++) {
+        const struct kafka_acl acl = acl_to_create(request, i);
+        struct broker_rule rule;
+        struct rt_why why;
+        if (!kafka_acl_to_rule(&acl, &rule, &why)) {
+            json_array_append_new(edits, kafka_acl_edit("add", acl.principal, &rule));
+            continue;
+        }
+        response->results[i].error_code = PROTO_KAFKA_INVALID_REQUEST;
+        response->results[i].error_message = rt_arena_copy(&request->arena, rt_bytes_of(why.text));
+    }
+    kafka_security_manage(request, BROKER_MANAGE_EDIT_RULES, NULL, edits, on_added);
 }
 
 void kafka_create_acls_handle(struct kafka_request *request) {
     const struct proto_kafka_create_acls_request *body = request->body;
-    const char *fault =
-        body->creations_count > KAFKA_SECURITY_ITEMS_MAX ? "The request has too many ACLs" : NULL;
-    json_t *grants = json_array();
-    for (size_t i = 0; !fault && i < body->creations_count; i++) {
-        const struct kafka_acl acl = acl_to_create(request, i);
-        fault = kafka_acl_to_grant(&acl, request->conn->space, &request->arena, grants);
-        if (rt_bytes_equal(acl.principal, RT_BYTES_LITERAL("User:*")))
-            fault = "An ACL must name one role";
-    }
-    if (!fault) return grants_manage(request, BROKER_MANAGE_GRANT, grants, on_granted);
-    json_decref(grants);
-    on_granted(request, &(struct kafka_security_result){.error = PROTO_KAFKA_INVALID_REQUEST,
-                                                        .message = rt_bytes_of(fault)});
+    struct proto_kafka_create_acls_response *response = request->response;
+    response->results_count = body->creations_count;
+    response->results =
+        PROTO_KAFKA_NEW(&request->arena, create_acls_response_result, body->creations_count);
+    call_start(request, BROKER_OP_ALTER, creation_start, creation_answer);
 }
 
-// DELETING
+// DELETING. Grants go first, so that a failure in between leaves none without its Deny.
 
-static void on_revoked(struct kafka_request *request, const struct kafka_security_result *result) {
+static void deletion_answer(struct kafka_request *request,
+                            const struct kafka_security_result *result) {
     const struct proto_kafka_delete_acls_response *response = request->response;
-    for (size_t i = 0; result->error && i < response->filter_results_count; i++) {
+    struct kafka_acl_search *search = request->state;
+    struct proto_kafka_delete_acls_response_acl *entries =
+        PROTO_KAFKA_NEW(&request->arena, delete_acls_response_acl, search->count);
+    for (size_t i = 0; i < response->filter_results_count; i++) {
         response->filter_results[i].error_code = result->error;
         response->filter_results[i].error_message = result->message;
-        response->filter_results[i].matching_acls_count = 0;
     }
+    for (size_t i = 0; i < search->count; i++) {
+        const struct kafka_acl *acl = &search->matches[i].acl;
+        struct proto_kafka_delete_acls_response_result *own =
+            &response->filter_results[search->matches[i].filter];
+        acl_audit(request, acl, result->error);
+        if (result->error) continue;
+        if (!own->matching_acls_count++) own->matching_acls = &entries[i];
+        entries[i] =
+            (struct proto_kafka_delete_acls_response_acl){.resource_type = acl->resource_type,
+                                                          .resource_name = acl->name,
+                                                          .pattern_type = acl->pattern_type,
+                                                          .principal = acl->principal,
+                                                          .host = acl->host,
+                                                          .operation = acl->operation,
+                                                          .permission_type = acl->permission_type};
+    }
+    kafka_acl_search_fini(search);
     kafka_request_answer(request);
 }
 
-// An ACL is reported for the first filter that matches it.
-static void on_listed_for_deletion(struct kafka_request *request,
-                                   const struct kafka_security_result *result) {
-    const struct proto_kafka_delete_acls_request *body = request->body;
-    const struct proto_kafka_delete_acls_response *response = request->response;
-    if (result->error) return on_revoked(request, result);
-    size_t count;
-    struct kafka_acl *acls = kafka_acls_of_grants(result->value, &request->arena, &count);
-    struct proto_kafka_delete_acls_response_acl *entry =
-        PROTO_KAFKA_NEW(&request->arena, delete_acls_response_acl, count);
-    json_t *grants = json_array();
-    for (size_t i = 0; i < body->filters_count; i++) {
-        response->filter_results[i].matching_acls = entry;
-        for (size_t at = count; at-- > 0;) {
-            const struct kafka_acl acl = acls[at];
-            if (!kafka_acl_matches(&acl, &FILTER_OF(&body->filters[i]))) continue;
-            const char *fault =
-                kafka_acl_to_grant(&acl, request->conn->space, &request->arena, grants);
-            assert(!fault);
-            acls[at] = acls[--count];
-            response->filter_results[i].matching_acls_count++;
-            *entry++ = (struct proto_kafka_delete_acls_response_acl){
-                .resource_type = acl.resource_type,
-                .resource_name = acl.name,
-                .pattern_type = acl.pattern_type,
-                .principal = acl.principal,
-                .host = acl.host,
-                .operation = acl.operation,
-                .permission_type = acl.permission_type};
-        }
+static void on_removed(struct kafka_request *request, const struct kafka_security_result *result) {
+    const char *reason;
+    for (size_t i = 0; i < json_array_size(result->value); i++) {
+        if (broker_edit_error(json_array_get(result->value, i), &reason))
+            return call_refuse(request, PROTO_KAFKA_POLICY_VIOLATION, reason);
     }
-    grants_manage(request, BROKER_MANAGE_REVOKE, grants, on_revoked);
+    deletion_answer(request, result);
+}
+
+static void rules_remove(struct kafka_request *request,
+                         const struct kafka_security_result *result) {
+    const struct kafka_acl_search *search = request->state;
+    if (result->error) return deletion_answer(request, result);
+    json_t *edits = json_array();
+    for (size_t i = 0; i < search->count; i++) {
+        const struct kafka_acl *acl = &search->matches[i].acl;
+        struct broker_rule rule;
+        if (search->matches[i].is_rule && !kafka_acl_to_rule(acl, &rule, NULL))
+            json_array_append_new(edits, kafka_acl_edit("remove", acl->principal, &rule));
+    }
+    kafka_security_manage(request, BROKER_MANAGE_EDIT_RULES, NULL, edits, on_removed);
+}
+
+static void grants_revoke(struct kafka_request *request,
+                          const struct kafka_security_result *result) {
+    struct kafka_acl_search *search = request->state;
+    if (result->error) return deletion_answer(request, result);
+    if (search->count > BROKER_EDITS_MAX) {
+        search->count = 0;
+        return call_refuse(request, PROTO_KAFKA_POLICY_VIOLATION,
+                           "The filters match more than 10000 ACLs: narrow them");
+    }
+    json_t *grants = json_array();
+    for (size_t i = 0; i < search->count; i++) {
+        if (search->matches[i].grant)
+            json_array_append_new(grants, json_deep_copy(search->matches[i].grant));
+    }
+    if (json_array_size(grants))
+        return kafka_security_manage(request, BROKER_MANAGE_REVOKE, NULL, grants, rules_remove);
+    json_decref(grants);
+    rules_remove(request, result);
+}
+
+static void deletion_start(struct kafka_request *request) {
+    const struct proto_kafka_delete_acls_request *body = request->body;
+    if (body->filters_count > KAFKA_SECURITY_ITEMS_MAX)
+        return call_refuse(request, PROTO_KAFKA_INVALID_REQUEST,
+                           "The request has too many filters");
+    search_start(request, body->filters, body->filters_count, grants_revoke);
 }
 
 void kafka_delete_acls_handle(struct kafka_request *request) {
     const struct proto_kafka_delete_acls_request *body = request->body;
     struct proto_kafka_delete_acls_response *response = request->response;
-    const struct kafka_security_result too_many = {
-        .error = PROTO_KAFKA_INVALID_REQUEST,
-        .message = RT_BYTES_LITERAL("The request has too many filters")};
     response->filter_results_count = body->filters_count;
     response->filter_results =
-        rt_arena_zero(&request->arena, body->filters_count + 1, sizeof(*response->filter_results));
-    if (body->filters_count > KAFKA_SECURITY_ITEMS_MAX) return on_revoked(request, &too_many);
-    grants_manage(request, BROKER_MANAGE_LIST_GRANTS, NULL, on_listed_for_deletion);
+        PROTO_KAFKA_NEW(&request->arena, delete_acls_response_result, body->filters_count);
+    call_start(request, BROKER_OP_ALTER, deletion_start, deletion_answer);
 }

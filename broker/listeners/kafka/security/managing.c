@@ -41,6 +41,10 @@ void kafka_security_manage(struct kafka_request *request, enum broker_manage_act
                                              .key = key,
                                              .value = value,
                                              .done = on_managed}};
+    managing->manage.is_vouched = action == BROKER_MANAGE_EDIT_RULES ||
+                                  action == BROKER_MANAGE_LIST_GRANTS ||
+                                  action == BROKER_MANAGE_REVOKE;
+    managing->manage.is_dry_run = action == BROKER_MANAGE_EDIT_RULES && !json_array_size(value);
     broker_manage_start(&managing->manage, &request->conn->principal);
 }
 

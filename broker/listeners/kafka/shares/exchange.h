@@ -23,7 +23,6 @@ struct kafka_share_part {
 struct kafka_share_exchange {
     struct kafka_request *request;
     struct proto_kafka_share_fetch_request body;
-    struct broker_access access;
     struct kafka_partition_set asked;
     struct kafka_share_step step;
     struct kafka_lookup lookup;

@@ -188,7 +188,8 @@ static void on_terms_found(struct kafka_request *request, const struct kafka_sha
             .appetite = {.messages = body->max_records,
                          .bytes = body->max_bytes < bytes_max ? body->max_bytes : bytes_max,
                          .is_exact = body->share_acquire_mode == MODE_RECORD_LIMIT}};
-    kafka_group_topics_check(request, body->group_id, self->query.topics, on_topics_checked);
+    kafka_group_topics_check(request, body->group_id, self->query.topics, KAFKA_TOPICS_READ,
+                             on_topics_checked);
 }
 
 static void on_topics_found(struct kafka_lookup *lookup) {
@@ -315,8 +316,9 @@ static void exchange_start(struct kafka_request *request,
     if (!body->group_id.size || !kafka_group_name_is_valid(body->group_id) ||
         !body->member_id.size || body->member_id.size > MEMBER_ID_MAX || !asked_list(self))
         return exchange_refuse(request, PROTO_KAFKA_INVALID_REQUEST);
-    self->access = kafka_group_access(request->conn, body->group_id);
-    kafka_request_check_access(request, &self->access, 1, on_group_checked);
+    kafka_request_check_one(request,
+                            kafka_group_access(request->conn, body->group_id, BROKER_OP_READ),
+                            on_group_checked);
 }
 
 void kafka_share_fetch_handle(struct kafka_request *request) {

@@ -121,6 +121,13 @@ static void group_close(struct kafka_group *group) {
     kafka_keeper_close(group);
 }
 
+static void topics_list(const struct kafka_group *group, struct rt_buf *names,
+                        struct rt_arena *arena) {
+    const struct kafka_keeper *keeper = group->state;
+    struct kafka_name_set used = kafka_roster_used_topics(&keeper->roster, arena);
+    rt_buf_append(names, RT_BYTES(used.items, used.items_count * sizeof(*used.items)));
+}
+
 static void deletion_prepare(struct kafka_group *group, struct kafka_group_call *call) {
     size_t count;
     struct kafka_tour_topic *topics =
@@ -135,4 +142,5 @@ const struct kafka_group_kind kafka_share_group_kind = {.type = KAFKA_GROUP_SHAR
                                                         .start = kafka_keeper_start,
                                                         .close = group_close,
                                                         .summarize = kafka_keeper_summarize,
+                                                        .list_topics = topics_list,
                                                         .prepare_deletion = deletion_prepare};

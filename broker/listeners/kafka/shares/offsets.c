@@ -56,14 +56,16 @@ static void on_topics_checked(struct kafka_request *request, const enum kafka_ve
     self->checked(request);
 }
 
-static void topics_check(struct errand *self, void (*checked)(struct kafka_request *request)) {
+static void topics_check(struct errand *self, enum kafka_topic_use use,
+                         void (*checked)(struct kafka_request *request)) {
     if (self->error) return checked(self->request);
     struct rt_bytes *names =
         rt_arena_zero(&self->request->arena, self->topic_count, sizeof(*names));
     for (size_t i = 0; i < self->topic_count; i++) names[i] = self->topics[i].name;
     self->checked = checked;
     kafka_group_topics_check(self->request, self->group,
-                             (struct kafka_name_set){names, self->topic_count}, on_topics_checked);
+                             (struct kafka_name_set){names, self->topic_count}, use,
+                             on_topics_checked);
 }
 
 // DESCRIBING, one group after the other
@@ -131,7 +133,9 @@ static void description_tour(struct kafka_request *request) {
 }
 
 static void description_check(struct kafka_request *request) {
-    topics_check(request->state, description_tour);
+    topics_check(request->state,
+                 asked_group(request)->topics ? KAFKA_TOPICS_DESCRIBED : KAFKA_TOPICS_FILTERED,
+                 description_tour);
 }
 
 static void group_topics_list(struct kafka_group_call *call) {
@@ -143,8 +147,10 @@ static void group_topics_list(struct kafka_group_call *call) {
 }
 
 static void description_continue(struct rt_task *task) {
-    static const struct kafka_group_api api = {
-        .run = group_topics_list, .fail = errand_fail, .finish = description_check};
+    static const struct kafka_group_api api = {.operation = BROKER_OP_DESCRIBE,
+                                               .run = group_topics_list,
+                                               .fail = errand_fail,
+                                               .finish = description_check};
     struct errand *self = rt_container_of(task, struct errand, next_group);
     const struct proto_kafka_describe_share_group_offsets_request_group *asked =
         asked_group(self->request);
@@ -207,6 +213,8 @@ static void deletion_report(const struct errand *self,
 
 static void change_answer(struct kafka_request *request) {
     const struct errand *self = request->state;
+    if (self->error != PROTO_KAFKA_GROUP_AUTHORIZATION_FAILED)
+        kafka_change_audit(request, "group", self->group, NULL, self->error);
     if (self->act == BROKER_LEASE_RESET)
         alteration_report(self, request->response);
     else
@@ -220,11 +228,18 @@ static void change_run(struct kafka_group_call *call) {
 }
 
 static void change_start(struct kafka_request *request) {
-    static const struct kafka_group_api api = {
-        .run = change_run, .fail = errand_fail, .finish = change_answer};
+    static const struct kafka_group_api resets = {.operation = BROKER_OP_READ,
+                                                  .run = change_run,
+                                                  .fail = errand_fail,
+                                                  .finish = change_answer},
+                                        deletes = {.operation = BROKER_OP_DELETE,
+                                                   .run = change_run,
+                                                   .fail = errand_fail,
+                                                   .finish = change_answer};
     struct errand *self = request->state;
     if (self->error) return change_answer(request);
-    kafka_group_request_run(request, &self->group, 1, &api);
+    kafka_group_request_run(request, &self->group, 1,
+                            self->act == BROKER_LEASE_RESET ? &resets : &deletes);
 }
 
 void kafka_share_offsets_alter_handle(struct kafka_request *request) {
@@ -241,7 +256,7 @@ void kafka_share_offsets_alter_handle(struct kafka_request *request) {
             if (topic->stops[i].offset < 0) topic->stops[i].error = PROTO_KAFKA_INVALID_REQUEST;
         }
     }
-    topics_check(self, change_start);
+    topics_check(self, KAFKA_TOPICS_READ, change_start);
 }
 
 void kafka_share_offsets_delete_handle(struct kafka_request *request) {
@@ -252,5 +267,5 @@ void kafka_share_offsets_delete_handle(struct kafka_request *request) {
     struct kafka_name_set names = kafka_name_set_from(given, body->topics_count, &request->arena);
     errand_begin_group(self, body->group_id, names.items_count);
     for (size_t t = 0; t < names.items_count; t++) self->topics[t].name = names.items[t];
-    topics_check(self, change_start);
+    topics_check(self, KAFKA_TOPICS_READ, change_start);
 }

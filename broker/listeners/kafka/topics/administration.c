@@ -36,15 +36,19 @@ static void on_ended(struct kafka_subject *subject, int16_t error, const char *m
 static void item_find(struct kafka_request *request, size_t at) {
     struct administration *self = request->state;
     if (*self->items[at].error) return kafka_sequence_next(&self->sequence);
-    kafka_subject_find(&self->subject, self->items[at].name, BROKER_MANAGE, self->found);
+    kafka_subject_find(&self->subject, self->items[at].name, self->found);
 }
 
 // Returns NULL after ending the request.
 static struct administration *administration_new(struct kafka_request *request, size_t count,
+                                                 enum broker_operation operation,
                                                  kafka_subject_fn *found) {
     if (!kafka_sequence_admit(request, count)) return NULL;
     struct administration *self = request->state = rt_arena_zero(&request->arena, 1, sizeof(*self));
-    self->subject = (struct kafka_subject){.request = request, .ended = on_ended};
+    self->subject = (struct kafka_subject){.request = request,
+                                           .ended = on_ended,
+                                           .access = kafka_topic_access(NULL, operation),
+                                           .audits = true};
     self->items = rt_arena_zero(&request->arena, count + 1, sizeof(*self->items));
     self->found = found;
     return self;
@@ -127,6 +131,10 @@ static void on_created(struct kafka_subject *subject) {
     struct proto_kafka_create_topics_response_topic *result = &response->topics[index_of(subject)];
     const struct kafka_config *configs = kafka_subject_configs(subject);
     result->topic_id = subject->topic.id;
+    if (!subject->is_also_permitted) {
+        result->topic_config_error_code = PROTO_KAFKA_TOPIC_AUTHORIZATION_FAILED;
+        return kafka_subject_succeed(subject);
+    }
     result->num_partitions = (int32_t)subject->topic.partitions;
     result->replication_factor = (int16_t)subject->topic.configs.replicas;
     result->configs =
@@ -168,8 +176,12 @@ static void topic_create(struct kafka_subject *subject) {
 void kafka_create_topics_handle(struct kafka_request *request) {
     const struct proto_kafka_create_topics_request *body = request->body;
     struct proto_kafka_create_topics_response *response = request->response;
-    struct administration *self = administration_new(request, body->topics_count, topic_create);
+    struct administration *self =
+        administration_new(request, body->topics_count, BROKER_OP_CREATE, topic_create);
     if (!self) return;
+    self->subject.access.question.or_cluster = BROKER_OP_CREATE;
+    self->subject.also = kafka_topic_access(NULL, BROKER_OP_DESCRIBE_CONFIGS);
+    self->subject.also.is_quiet = true;
     response->topics =
         PROTO_KAFKA_NEW(&request->arena, create_topics_response_topic, body->topics_count);
     response->topics_count = body->topics_count;
@@ -210,7 +222,8 @@ static void topic_grow(struct kafka_subject *subject) {
 void kafka_create_partitions_handle(struct kafka_request *request) {
     const struct proto_kafka_create_partitions_request *body = request->body;
     struct proto_kafka_create_partitions_response *response = request->response;
-    struct administration *self = administration_new(request, body->topics_count, topic_grow);
+    struct administration *self =
+        administration_new(request, body->topics_count, BROKER_OP_ALTER, topic_grow);
     if (!self) return;
     response->results =
         PROTO_KAFKA_NEW(&request->arena, create_partitions_response_result, body->topics_count);
@@ -224,7 +237,8 @@ void kafka_create_partitions_handle(struct kafka_request *request) {
 }
 
 // DELETE TOPICS. As in Kafka, connected clients do not prevent it. An absent topic is deleted, too,
-// which completes a deletion that was interrupted.
+// which completes a deletion that was interrupted. A client that may only describe a topic learns
+// whether it exists.
 
 static void topic_delete(struct kafka_subject *subject) {
     static const struct broker_manage_request deletion = {.action = BROKER_MANAGE_DELETE,
@@ -233,6 +247,10 @@ static void topic_delete(struct kafka_subject *subject) {
     struct proto_kafka_uuid *id = &response->responses[index_of(subject)].topic_id;
     if (!kafka_topic_id_is_zero(id) && memcmp(id, &subject->topic.id, sizeof(*id)) != 0)
         return kafka_subject_end(subject, PROTO_KAFKA_UNKNOWN_TOPIC_ID, NULL);
+    if (!subject->is_also_permitted) {
+        if (kafka_subject_require(subject)) kafka_subject_deny(subject);
+        return;
+    }
     *id = subject->topic.id;
     const char *refusal = broker_queue_deletion_refusal(subject->properties);
     if (refusal) return kafka_subject_end(subject, PROTO_KAFKA_POLICY_VIOLATION, refusal);
@@ -260,12 +278,17 @@ void kafka_delete_topics_handle(struct kafka_request *request) {
     const struct proto_kafka_delete_topics_request *body = request->body;
     struct proto_kafka_delete_topics_response *response = request->response;
     size_t count = body->topics_count + body->topic_names_count;  // a version has only one of them
-    struct administration *self = administration_new(request, count, topic_delete);
+    struct administration *self =
+        administration_new(request, count, BROKER_OP_DESCRIBE, topic_delete);
     if (!self) return;
+    self->subject.also = kafka_topic_access(NULL, BROKER_OP_DELETE);
+    self->subject.access.question.or_cluster = BROKER_OP_DELETE;
+    self->subject.also.question.or_cluster = BROKER_OP_DELETE;
     struct kafka_topic_key *keys = rt_arena_zero(&request->arena, count + 1, sizeof(*keys));
     response->responses = PROTO_KAFKA_NEW(&request->arena, delete_topics_response_topic, count);
     response->responses_count = count;
-    self->view = (struct kafka_view){.request = request, .lookup.keys = keys};
+    self->view = (struct kafka_view){
+        .request = request, .lookup.keys = keys, .or_cluster = BROKER_OP_DELETE};
     for (size_t i = 0; i < count; i++) {
         struct proto_kafka_delete_topics_response_topic *result = &response->responses[i];
         result->name = body->topics_count ? body->topics[i].name : body->topic_names[i];

@@ -100,22 +100,17 @@ static void on_verdict(struct kafka_request *request, const enum kafka_verdict *
         return call->done(call, PROTO_KAFKA_CLUSTER_AUTHORIZATION_FAILED, NULL);
     if (*verdict == KAFKA_UNDECIDED)
         return call->done(call, PROTO_KAFKA_REQUEST_TIMED_OUT, broker_no_metadata);
+    if (call->operation == BROKER_OP_ALTER_CONFIGS)
+        return call->done(call, PROTO_KAFKA_INVALID_REQUEST,
+                          "The configs of brokers are read-only: change broker.conf, or the "
+                          "policies of the namespace");
     if (!call->name.size) return call->done(call, PROTO_KAFKA_NONE, NULL);
     kafka_request_find_nodes(request, on_nodes);
 }
 
-static void broker_describe(struct kafka_config_call *call) {
-    struct broker_access *access = rt_arena_alloc(&call->request->arena, sizeof(*access));
-    *access = (struct broker_access){.action = BROKER_LOOKUP,
-                                     .space = rt_bytes_of(call->request->conn->space),
-                                     .accepts_any_topic = true};
-    kafka_request_check_access(call->request, access, 1, on_verdict);
+static void call_start(struct kafka_config_call *call) {
+    kafka_request_check_one(call->request,
+                            kafka_cluster_access(call->request->conn, call->operation), on_verdict);
 }
 
-static void broker_alter(struct kafka_config_call *call) {
-    call->done(call, PROTO_KAFKA_INVALID_REQUEST,
-               "The configs of brokers are read-only: change broker.conf, or the policies of the "
-               "namespace");
-}
-
-const struct kafka_config_kind kafka_broker_config_kind = {broker_describe, broker_alter};
+const struct kafka_config_kind kafka_broker_config_kind = {call_start, call_start};

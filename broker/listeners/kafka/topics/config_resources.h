@@ -44,13 +44,15 @@ struct kafka_config {
 
 // One resource of a request. A request has one call under way at a time, and its `state` is taken.
 struct kafka_config_call {
-    struct kafka_request *request;  // its arena holds the results
+    struct kafka_request *request;    // its arena holds the results
+    enum broker_operation operation;  // DescribeConfigs or AlterConfigs
     struct rt_bytes name;
     const struct kafka_config_change *changes;  // their names differ
     size_t change_count;
     bool replaces;        // configs that `changes` does not name return to their defaults
     bool only_validates;  // nothing is stored
     void *state;          // the kind's
+    bool was_tried;       // set by the kind when it begins to store the changes
 
     const struct kafka_config *configs;  // result of `describe`: all configs of the resource
     size_t config_count;

@@ -102,6 +102,7 @@ static void describing_start(struct kafka_request *request) {
     const struct proto_kafka_describe_configs_request *body = request->body;
     struct proto_kafka_describe_configs_response *response = request->response;
     struct configs_request *self = configs_request_new(request);
+    self->call.operation = BROKER_OP_DESCRIBE_CONFIGS;
     self->call.done = on_described;
     response->results_count = body->resources_count;
     response->results =
@@ -119,9 +120,22 @@ void kafka_describe_configs_handle(struct kafka_request *request) {
 
 // ALTERING
 
+static void change_audit(struct kafka_config_call *call, int8_t type, int16_t error) {
+    struct rt_buf names = {0};
+    for (size_t i = 0; i < call->change_count; i++) {
+        if (i) rt_buf_print(&names, ", ");
+        rt_buf_append(&names, call->changes[i].name);
+    }
+    kafka_change_audit(call->request, type == RESOURCE_TOPIC ? "topic" : "group", call->name,
+                       rt_arena_text(&call->request->arena, rt_buf_bytes(&names)), error);
+    rt_buf_fini(&names);
+    call->was_tried = false;
+}
+
 static void on_altered(struct kafka_config_call *call, int16_t error, const char *message) {
     struct configs_request *self = call->request->state;
     size_t at = self->sequence.at;
+    if (call->was_tried) change_audit(call, self->resources[at].resource_type, error);
     self->results[at] = (struct proto_kafka_alter_configs_response_resource){
         .error_code = error,
         .error_message = kafka_message_copy(call->request, message),
@@ -179,6 +193,7 @@ static struct proto_kafka_alter_configs_response_resource *altering_start(
             rt_bytes_of(rt_arena_print(&request->arena, "%d %.*s", body->resources[i].resource_type,
                                        (int)name.size, (const char *)name.data));
     }
+    self->call.operation = BROKER_OP_ALTER_CONFIGS;
     self->call.replaces = replaces;
     self->call.only_validates = body->validate_only;
     self->call.done = on_altered;

@@ -25,6 +25,7 @@ extern const struct kafka_config_kind kafka_topic_config_kind, kafka_broker_conf
 struct kafka_view {
     struct kafka_request *request;
     struct kafka_lookup lookup;
+    enum broker_operation or_cluster;  // with this one on the cluster, the client sees all topics
     // Result for each topic of the lookup: the error that Metadata has for it, or 0.
     int16_t *errors;
     struct broker_owners_query owners;  // of the topics without an error, in their order
@@ -65,13 +66,5 @@ bool kafka_sequence_admit(struct kafka_request *request, size_t count);
 void kafka_sequence_start(struct kafka_sequence *sequence, struct kafka_request *request,
                           size_t count, void (*each)(struct kafka_request *request, size_t at));
 void kafka_sequence_next(struct kafka_sequence *sequence);
-
-// AUTHORIZED OPERATIONS (cluster.c), as sets of bits
-
-enum { KAFKA_TOPIC_ACCESSES = 3, KAFKA_CLUSTER_ACCESSES = 2 };
-void kafka_topic_accesses(const struct broker_name *topic, struct broker_access *accesses);
-int32_t kafka_topic_operations(const enum kafka_verdict *verdicts);
-void kafka_cluster_accesses(const struct kafka_conn *conn, struct broker_access *accesses);
-int32_t kafka_cluster_operations(const enum kafka_verdict *verdicts);
 
 #endif

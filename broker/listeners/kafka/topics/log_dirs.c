@@ -1,5 +1,5 @@
 // DescribeLogDirs. A broker has one directory, with the partitions that it leads and that the
-// client may look up.
+// client may see.
 #include "broker/listeners/kafka/topics/handlers.h"
 #include "proto/kafka/metadata.h"
 
@@ -72,9 +72,15 @@ static void on_found(struct kafka_view *view) {
     kafka_view_find_owners(view, on_owners);
 }
 
-void kafka_describe_log_dirs_handle(struct kafka_request *request) {
+static void on_verdict(struct kafka_request *request, const enum kafka_verdict *verdict) {
     const struct proto_kafka_describe_log_dirs_request *body = request->body;
     struct proto_kafka_describe_log_dirs_response *response = request->response;
+    if (*verdict == KAFKA_UNDECIDED)
+        return kafka_request_disconnect(request, "the permissions cannot be read now");
+    if (*verdict == KAFKA_DENIED) {
+        response->error_code = PROTO_KAFKA_CLUSTER_AUTHORIZATION_FAILED;
+        return kafka_request_answer(request);
+    }
     struct log_dirs_call *call = request->state = rt_arena_zero(&request->arena, 1, sizeof(*call));
     struct kafka_topic_key *keys =
         rt_arena_zero(&request->arena, body->topics_count + 1, sizeof(*keys));
@@ -84,7 +90,13 @@ void kafka_describe_log_dirs_handle(struct kafka_request *request) {
     response->results = &call->dir;
     response->results_count = 1;
     call->view.request = request;
+    call->view.or_cluster = BROKER_OP_DESCRIBE;
     call->view.lookup =
         (struct kafka_lookup){.keys = keys, .count = body->topics_count, .lists = !body->topics};
     kafka_view_find(&call->view, on_found);
+}
+
+void kafka_describe_log_dirs_handle(struct kafka_request *request) {
+    kafka_request_check_one(request, kafka_cluster_access(request->conn, BROKER_OP_DESCRIBE),
+                            on_verdict);
 }

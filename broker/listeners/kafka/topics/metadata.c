@@ -16,7 +16,8 @@ struct metadata_call {
     struct kafka_view view;
     const struct kafka_nodes *nodes;
     bool withholds_epochs;
-    // For each topic without an error, if the client has asked for its operations.
+    // Of the operations that the client has asked for: the cluster's, then those of each topic
+    // without an error.
     const enum kafka_verdict *verdicts;
     size_t at, creations;  // the topic that is being created, and how many were
     struct broker_defaults_query defaults;
@@ -88,7 +89,8 @@ static void on_owners(struct broker_owners_query *query) {
         topic->partitions_count = lookup->topics[i].partitions;
         if (body->include_topic_authorized_operations)
             topic->topic_authorized_operations =
-                kafka_topic_operations(&call->verdicts[found * KAFKA_TOPIC_ACCESSES]);
+                kafka_authorized_operations(BROKER_ON_TOPIC, call->verdicts,
+                                            body->include_cluster_authorized_operations + found);
         partitions_describe(call, query->topics[found++].locations,
                             (size_t)lookup->topics[i].configs.replicas, topic);
     }
@@ -121,10 +123,9 @@ static void on_verdicts(struct kafka_request *request, const enum kafka_verdict 
     const struct proto_kafka_metadata_request *body = request->body;
     struct proto_kafka_metadata_response *response = request->response;
     call->verdicts = verdicts;
-    if (body->include_cluster_authorized_operations) {
-        response->cluster_authorized_operations = kafka_cluster_operations(verdicts);
-        call->verdicts += KAFKA_CLUSTER_ACCESSES;
-    }
+    if (body->include_cluster_authorized_operations)
+        response->cluster_authorized_operations =
+            kafka_authorized_operations(BROKER_ON_CLUSTER, verdicts, 0);
     kafka_request_find_nodes(request, on_nodes);
 }
 
@@ -132,19 +133,19 @@ static void operations_check(struct kafka_view *view) {
     struct kafka_request *request = view->request;
     const struct proto_kafka_metadata_request *body = request->body;
     size_t topics = body->include_topic_authorized_operations ? view->lookup.count : 0;
-    size_t count = body->include_cluster_authorized_operations ? KAFKA_CLUSTER_ACCESSES : 0;
-    struct broker_access *accesses = rt_arena_zero(
-        &request->arena, count + topics * KAFKA_TOPIC_ACCESSES + 1, sizeof(*accesses));
-    if (count) kafka_cluster_accesses(request->conn, accesses);
+    size_t count = 0;
+    struct broker_access *accesses = rt_arena_zero(&request->arena, topics + 1, sizeof(*accesses));
+    if (body->include_cluster_authorized_operations)
+        accesses[count++] = kafka_cluster_access(request->conn, BROKER_OP_DESCRIBE);
     for (size_t i = 0; i < topics; i++) {
-        if (view->errors[i]) continue;
-        kafka_topic_accesses(&view->lookup.topics[i].name, &accesses[count]);
-        count += KAFKA_TOPIC_ACCESSES;
+        if (!view->errors[i])
+            accesses[count++] =
+                kafka_topic_access(&view->lookup.topics[i].name, BROKER_OP_DESCRIBE);
     }
-    kafka_request_check_access(request, accesses, count, on_verdicts);
+    kafka_request_check_operations(request, accesses, count, on_verdicts);
 }
 
-// CREATION ON FIRST USE. As with Pulsar's clients, the permission to use the topic is enough.
+// CREATION ON FIRST USE. As with Pulsar's clients, a grant to use the topic is enough.
 
 static void next_topic_create(struct metadata_call *call);
 
@@ -169,6 +170,9 @@ static void on_created(struct broker_manage_request *creation) {
     const struct kafka_lookup *lookup = &call->view.lookup;
     int16_t error = kafka_error_of_manage(creation->result.error);
     broker_manage_fini(creation);
+    if (error != PROTO_KAFKA_TOPIC_ALREADY_EXISTS)
+        kafka_change_audit(call->view.request, "topic", lookup->keys[call->at].name,
+                           "created on first use", error);
     if (error == PROTO_KAFKA_REQUEST_TIMED_OUT) error = PROTO_KAFKA_LEADER_NOT_AVAILABLE;
     if (error && error != PROTO_KAFKA_TOPIC_ALREADY_EXISTS) return creation_end(call, error);
     call->created = (struct kafka_lookup){.space = lookup->space,
@@ -179,23 +183,34 @@ static void on_created(struct broker_manage_request *creation) {
     kafka_lookup_start(call->view.request->server, &call->created);
 }
 
-static void on_defaults(struct broker_defaults_query *defaults, rt_err err) {
-    struct metadata_call *call = rt_container_of(defaults, struct metadata_call, defaults);
-    struct kafka_request *request = call->view.request;
-    if (err && err != RT_ENOTFOUND) return creation_end(call, PROTO_KAFKA_LEADER_NOT_AVAILABLE);
-    if (err || !defaults->creates_topics)
-        return creation_end(call, PROTO_KAFKA_UNKNOWN_TOPIC_OR_PARTITION);
+static void on_creation_verdict(struct kafka_request *request, const enum kafka_verdict *verdict) {
+    struct metadata_call *call = request->state;
+    int16_t error = kafka_verdict_error(*verdict, PROTO_KAFKA_TOPIC_AUTHORIZATION_FAILED,
+                                        PROTO_KAFKA_LEADER_NOT_AVAILABLE);
+    if (error) return creation_end(call, error);
     const struct broker_name *name = &call->view.lookup.topics[call->at].name;
     bool is_plain = broker_name_may_get_queue(request->server->service, name);
     call->creations++;
     call->creation = (struct broker_manage_request){
         .action = is_plain ? BROKER_MANAGE_CREATE : BROKER_MANAGE_CREATE_PARTITIONED,
         .topic = name->full,
-        .partitions = kafka_default_partitions(request->server, defaults),
+        .partitions = kafka_default_partitions(request->server, &call->defaults),
         .value = kafka_new_topic_properties(request->server),
         .is_permitted = true,
         .done = on_created};
     broker_manage_start(&call->creation, &request->conn->principal);
+}
+
+static void on_defaults(struct broker_defaults_query *defaults, rt_err err) {
+    struct metadata_call *call = rt_container_of(defaults, struct metadata_call, defaults);
+    if (err && err != RT_ENOTFOUND) return creation_end(call, PROTO_KAFKA_LEADER_NOT_AVAILABLE);
+    if (err || !defaults->creates_topics)
+        return creation_end(call, PROTO_KAFKA_UNKNOWN_TOPIC_OR_PARTITION);
+    struct broker_access access =
+        kafka_topic_access(&call->view.lookup.topics[call->at].name, BROKER_OP_CREATE);
+    access.action = BROKER_LOOKUP;
+    access.question.or_cluster = BROKER_OP_CREATE;
+    kafka_request_check_one(call->view.request, access, on_creation_verdict);
 }
 
 static void next_topic_create(struct metadata_call *call) {

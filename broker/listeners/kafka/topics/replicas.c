@@ -108,15 +108,27 @@ static void factor_change(struct kafka_subject *subject) {
 static void topic_reassign(struct kafka_request *request, size_t at) {
     const struct proto_kafka_alter_partition_reassignments_request *body = request->body;
     struct reassignment *self = request->state;
-    kafka_subject_find(&self->subject, body->topics[at].name, BROKER_MANAGE, factor_change);
+    kafka_subject_find(&self->subject, body->topics[at].name, factor_change);
 }
 
-void kafka_alter_reassignments_handle(struct kafka_request *request) {
+static int16_t cluster_error(enum kafka_verdict verdict) {
+    return kafka_verdict_error(verdict, PROTO_KAFKA_CLUSTER_AUTHORIZATION_FAILED,
+                               PROTO_KAFKA_REQUEST_TIMED_OUT);
+}
+
+// A topic of another namespace needs the right there, too.
+static void on_altering_verdict(struct kafka_request *request, const enum kafka_verdict *verdict) {
     const struct proto_kafka_alter_partition_reassignments_request *body = request->body;
     struct proto_kafka_alter_partition_reassignments_response *response = request->response;
+    response->error_code = cluster_error(*verdict);
+    if (response->error_code) return kafka_request_answer(request);
     if (!kafka_sequence_admit(request, body->topics_count)) return;
     struct reassignment *self = request->state = rt_arena_zero(&request->arena, 1, sizeof(*self));
-    self->subject = (struct kafka_subject){.request = request, .ended = on_ended};
+    self->subject = (struct kafka_subject){.request = request,
+                                           .ended = on_ended,
+                                           .access = kafka_topic_access(NULL, BROKER_OP_ALTER),
+                                           .audits = true};
+    self->subject.access.question.or_cluster = BROKER_OP_ALTER;
     response->allow_replication_factor_change = body->allow_replication_factor_change;
     response->responses_count = body->topics_count;
     response->responses = PROTO_KAFKA_NEW(
@@ -124,7 +136,19 @@ void kafka_alter_reassignments_handle(struct kafka_request *request) {
     kafka_sequence_start(&self->sequence, request, body->topics_count, topic_reassign);
 }
 
+void kafka_alter_reassignments_handle(struct kafka_request *request) {
+    kafka_request_check_one(request, kafka_cluster_access(request->conn, BROKER_OP_ALTER),
+                            on_altering_verdict);
+}
+
 // A new factor holds for new ledgers, so no partition is ever being copied.
-void kafka_list_reassignments_handle(struct kafka_request *request) {
+static void on_listing_verdict(struct kafka_request *request, const enum kafka_verdict *verdict) {
+    struct proto_kafka_list_partition_reassignments_response *response = request->response;
+    response->error_code = cluster_error(*verdict);
     kafka_request_answer(request);
+}
+
+void kafka_list_reassignments_handle(struct kafka_request *request) {
+    kafka_request_check_one(request, kafka_cluster_access(request->conn, BROKER_OP_DESCRIBE),
+                            on_listing_verdict);
 }

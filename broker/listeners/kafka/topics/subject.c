@@ -18,6 +18,11 @@ void kafka_subject_succeed(struct kafka_subject *subject) {
     kafka_subject_end(subject, PROTO_KAFKA_NONE, NULL);
 }
 
+void kafka_subject_deny(struct kafka_subject *subject) {
+    kafka_subject_end(subject, PROTO_KAFKA_TOPIC_AUTHORIZATION_FAILED,
+                      "The role has no ACL for this, and is no administrator of the tenant");
+}
+
 static void end_undecided(struct kafka_subject *subject) {
     kafka_subject_end(subject, PROTO_KAFKA_REQUEST_TIMED_OUT,
                       "The records of the topic cannot be read from the metadata service now");
@@ -56,20 +61,22 @@ static void on_defaults(struct broker_defaults_query *defaults, rt_err err) {
 
 static void on_permission(struct broker_permission *permission, rt_err err) {
     struct kafka_subject *subject = rt_container_of(permission, struct kafka_subject, permission);
-    if (err == RT_EACCESS || err == RT_ENOTFOUND)
-        return kafka_subject_end(
-            subject, PROTO_KAFKA_TOPIC_AUTHORIZATION_FAILED,
-            "The role lacks the permission. Only administrators of the tenant change topics");
+    if (err == RT_EACCESS || err == RT_ENOTFOUND) return kafka_subject_deny(subject);
     if (err || subject->request->server->is_stopping) return end_undecided(subject);
+    subject->also.topic = &subject->topic.name;
+    subject->is_also_permitted =
+        subject->also.question.operation &&
+        broker_permission_also_allows(permission, &subject->request->conn->principal,
+                                      &subject->also);
     subject->defaults.done = on_defaults;
     broker_survey_defaults(subject->request->server->service, &subject->topic.name,
                            &subject->defaults);
 }
 
 void kafka_subject_find(struct kafka_subject *subject, struct rt_bytes name,
-                        enum broker_action action, kafka_subject_fn *next) {
+                        kafka_subject_fn *next) {
     struct kafka_request *request = subject->request;
-    const struct broker_access access = {.action = action, .topic = &subject->topic.name};
+    subject->access.topic = &subject->topic.name;
     subject->topic = (struct kafka_topic){0};
     subject->next = next;
     if (!kafka_topic_name_resolve(request->conn->space, name, &request->arena,
@@ -78,7 +85,7 @@ void kafka_subject_find(struct kafka_subject *subject, struct rt_bytes name,
                                  "A topic's name has 1 to 249 letters, digits, '.', '_' and '-'. "
                                  "It cannot end in -partition-N, or be that of a system topic");
     if (broker_service_lacks_metadata(request->server->service)) return end_undecided(subject);
-    broker_permission_check(&subject->permission, &request->conn->principal, &access,
+    broker_permission_check(&subject->permission, &request->conn->principal, &subject->access,
                             on_permission);
 }
 
@@ -114,8 +121,11 @@ static void on_managed(struct broker_manage_request *managing) {
     struct kafka_subject *subject = rt_container_of(managing, struct kafka_subject, managing);
     if (managing->action != BROKER_MANAGE_READ_POLICIES)
         kafka_cache_forget(kafka_directory_of(subject->request->server), subject->topic.name.full);
-    if (!managing->result.error) return subject->next(subject);
-    kafka_subject_end(subject, kafka_error_of_manage(managing->result.error), managing->result.why);
+    int16_t error = kafka_error_of_manage(managing->result.error);
+    if (subject->audits)
+        kafka_change_audit(subject->request, "topic", subject->topic.name.full, NULL, error);
+    if (!error) return subject->next(subject);
+    kafka_subject_end(subject, error, managing->result.why);
 }
 
 void kafka_subject_manage(struct kafka_subject *subject,
@@ -123,6 +133,7 @@ void kafka_subject_manage(struct kafka_subject *subject,
     broker_manage_fini(&subject->managing);
     subject->managing = *managing;
     subject->managing.topic = subject->topic.name.full;
+    subject->managing.is_vouched = true;
     subject->managing.done = on_managed;
     subject->next = next;
     broker_manage_start(&subject->managing, &subject->request->conn->principal);

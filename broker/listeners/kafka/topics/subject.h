@@ -18,8 +18,14 @@ struct kafka_subject {
     // later.
     void (*ended)(struct kafka_subject *subject, int16_t error, const char *message);
 
+    struct broker_access access;  // for each topic, without the topic
+    // Checked with it unless it is zeroed, for `is_also_permitted`.
+    struct broker_access also;
+    bool audits;  // a change goes to the audit log
+
     struct kafka_topic topic;  // results of kafka_subject_find
-    json_t *properties;        // an object, which the caller may change
+    bool is_also_permitted;
+    json_t *properties;  // an object, which the caller may change
     struct broker_defaults_query defaults;
     struct broker_manage_request managing;  // has the result of kafka_subject_manage
 
@@ -30,7 +36,7 @@ struct kafka_subject {
 
 // Checks the name and the permission, and reads the namespace and the topic, which may be absent.
 void kafka_subject_find(struct kafka_subject *subject, struct rt_bytes name,
-                        enum broker_action action, kafka_subject_fn *next);
+                        kafka_subject_fn *next);
 // Returns false after ending the work, if the topic is absent.
 bool kafka_subject_require(struct kafka_subject *subject);
 // `managing` needs neither its topic nor its `done`.
@@ -43,6 +49,7 @@ struct kafka_config *kafka_subject_configs(const struct kafka_subject *subject);
 bool kafka_subject_size_check(struct kafka_subject *subject, const json_t *patch,
                               const json_t *present);
 void kafka_subject_end(struct kafka_subject *subject, int16_t error, const char *message);
+void kafka_subject_deny(struct kafka_subject *subject);
 void kafka_subject_succeed(struct kafka_subject *subject);
 
 #endif

@@ -61,13 +61,14 @@ static void on_found(struct kafka_subject *subject) {
     if (kafka_subject_require(subject)) policies_read(subject, false);
 }
 
-static void call_start(struct kafka_config_call *call, enum broker_action action,
-                       void (*then)(struct topic_call *self)) {
+static void call_start(struct kafka_config_call *call, void (*then)(struct topic_call *self)) {
     struct topic_call *self = rt_arena_zero(&call->request->arena, 1, sizeof(*self));
     self->call = call;
     self->then = then;
-    self->subject = (struct kafka_subject){.request = call->request, .ended = on_ended};
-    kafka_subject_find(&self->subject, call->name, action, on_found);
+    self->subject = (struct kafka_subject){.request = call->request,
+                                           .ended = on_ended,
+                                           .access = kafka_topic_access(NULL, call->operation)};
+    kafka_subject_find(&self->subject, call->name, on_found);
 }
 
 // DESCRIBING
@@ -79,7 +80,7 @@ static void configs_describe(struct topic_call *self) {
 }
 
 static void topic_describe(struct kafka_config_call *call) {
-    call_start(call, BROKER_LOOKUP, configs_describe);
+    call_start(call, configs_describe);
 }
 
 // ALTERING
@@ -100,6 +101,7 @@ static void patch_store(struct topic_call *self, json_t *patch) {
     if (self->call->only_validates) return kafka_subject_succeed(subject);
     const struct broker_manage_request storing = {.action = BROKER_MANAGE_SET_PROPERTIES,
                                                   .value = json_deep_copy(patch)};
+    self->call->was_tried = true;
     kafka_subject_manage(subject, &storing, kafka_subject_succeed);
 }
 
@@ -117,7 +119,7 @@ static void configs_alter(struct topic_call *self) {
 }
 
 static void topic_alter(struct kafka_config_call *call) {
-    call_start(call, BROKER_MANAGE, configs_alter);
+    call_start(call, configs_alter);
 }
 
 const struct kafka_config_kind kafka_topic_config_kind = {topic_describe, topic_alter};

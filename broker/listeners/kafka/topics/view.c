@@ -56,8 +56,10 @@ static void on_topics(struct kafka_lookup *lookup) {
     size_t count = 0;
     for (size_t i = 0; i < lookup->count; i++) {
         const struct broker_name *name = &lookup->topics[i].name;
-        if (name->full.size)
-            accesses[count++] = (struct broker_access){.action = BROKER_LOOKUP, .topic = name};
+        if (!name->full.size) continue;
+        accesses[count] = kafka_topic_access(name, BROKER_OP_DESCRIBE);
+        accesses[count].question.or_cluster = view->or_cluster;
+        accesses[count++].is_quiet = lookup->lists;
     }
     kafka_request_check_access(view->request, accesses, count, on_verdicts);
 }

@@ -92,11 +92,29 @@ static void unused_expire(struct kafka_txn_ids *ids) {
     }
 }
 
+// An id with an open transaction expires after the time-out.
+static void former_expire(struct kafka_txn_ids *ids, struct kafka_txn_space *space) {
+    uint64_t end_ms = kafka_space_end_ms(ids->server, space->name);
+    unsigned count = 0;
+    if (end_ms <= space->outlived_ms) return;
+    for (struct kafka_txn_id *id = space->ids; id && count < SWEEP_EXPIRIES_MAX; id = id->hh.next) {
+        const struct kafka_txn_job job = {
+            .input = {.verb = KAFKA_VERB_EXPIRE,
+                      .unchanged_since_ms = id->state.record.changed_ms}};
+        if (!id->state.exists || !kafka_txn_id_is_former(id, end_ms)) continue;
+        if (!id->work) kafka_txn_job_start(ids, kafka_txn_id_key(id), &job);
+        count++;
+    }
+    if (!count) space->outlived_ms = end_ms;
+}
+
 static void sweep_fire(struct rt_timer *timer) {
     struct kafka_txn_ids *ids = rt_container_of(timer, struct kafka_txn_ids, sweep);
     rt_list_each (node, &ids->open)
         kafka_txn_jobs_resume(ids, rt_container_of(node, struct kafka_txn_id, link));
     unused_expire(ids);
+    for (struct kafka_txn_space *space = ids->spaces; space; space = space->hh.next)
+        former_expire(ids, space);
     rt_timer_after(timer, SWEEP_MS * RT_NS_PER_MS);
 }
 

@@ -7,8 +7,7 @@
 
 // Returns the error for a verdict, with `denial` for KAFKA_DENIED.
 static inline int16_t kafka_txn_access_error(enum kafka_verdict verdict, int16_t denial) {
-    if (verdict == KAFKA_UNDECIDED) return PROTO_KAFKA_COORDINATOR_LOAD_IN_PROGRESS;
-    return verdict == KAFKA_DENIED ? denial : 0;
+    return kafka_verdict_error(verdict, denial, PROTO_KAFKA_COORDINATOR_LOAD_IN_PROGRESS);
 }
 
 // requests.c

@@ -2,7 +2,7 @@
 #ifndef GEMINGA_BROKER_LISTENERS_KAFKA_TRANSACTIONS_IDS_H
 #define GEMINGA_BROKER_LISTENERS_KAFKA_TRANSACTIONS_IDS_H
 
-#include "broker/listeners/kafka/core/server.h"
+#include "broker/listeners/kafka/core/space_end.h"
 #include "broker/listeners/kafka/transactions/rules.h"
 #include "runtime/account.h"
 #include "runtime/hash.h"
@@ -18,6 +18,7 @@ struct kafka_txn_space {
     struct rt_account *account;  // of its tenant; held
     struct rt_budget *budget;
     struct rt_charge charge;
+    uint64_t outlived_ms;  // this deletion of the namespace has left no id
     char name[];
 };
 
@@ -45,6 +46,12 @@ static inline struct rt_bytes kafka_txn_id_key(const struct kafka_txn_id *id) {
     return RT_BYTES(id->key, id->hh.keylen);
 }
 struct rt_bytes kafka_txn_id_name(const struct kafka_txn_id *id);
+// Whether its producer is of a namespace that was deleted at this time (core/space_end.h). A
+// transaction that times out afterwards changes the record, but not its beginning.
+static inline bool kafka_txn_id_is_former(const struct kafka_txn_id *id, uint64_t end_ms) {
+    const struct kafka_txn_record *record = &id->state.record;
+    return end_ms && (record->began_ms ? record->began_ms : record->changed_ms) <= end_ms;
+}
 // Whether a client may use this transactional id.
 bool kafka_txn_name_is_valid(struct rt_bytes name);
 

@@ -2,6 +2,7 @@
 #include <stdlib.h>
 
 #include "broker/listeners/kafka/core/memory.h"
+#include "broker/listeners/kafka/core/names.h"
 #include "broker/listeners/kafka/core/txn_check.h"
 #include "broker/listeners/kafka/groups/calls.h"
 #include "broker/listeners/kafka/transactions/handlers.h"
@@ -17,12 +18,14 @@ static unsigned state_of(const struct kafka_txn_id *id) {
     return id->state.is_committing ? PREPARE_COMMIT : (unsigned)id->state.record.status;
 }
 
+static uint64_t end_ms_of(const struct kafka_txn_ids *ids, const struct kafka_txn_space *space) {
+    return kafka_space_end_ms(ids->server, space->name);
+}
+
 // DESCRIBING, one id after the other
 
 struct describing {
     struct kafka_request *request;
-    struct broker_access access;
-    int16_t access_error;
     struct proto_kafka_describe_transactions_response_state *item, *end;
     struct broker_machine_call call;
 };
@@ -64,7 +67,7 @@ static void id_describe(struct broker_machine_call *call, struct broker_machine 
     struct proto_kafka_describe_transactions_response_state *item = self->item;
     const struct kafka_txn_id *id = kafka_txn_id_find(ids, call->key);
     (void)machine;
-    if (id && id->state.exists) {
+    if (id && id->state.exists && !kafka_txn_id_is_former(id, end_ms_of(ids, id->space))) {
         const struct kafka_txn_record *record = &id->state.record;
         item->transaction_state = rt_bytes_of(state_names[state_of(id)]);
         item->transaction_timeout_ms = record->timeout_ms;
@@ -79,16 +82,52 @@ static void id_describe(struct broker_machine_call *call, struct broker_machine 
 }
 
 static int16_t item_error(const struct describing *self) {
-    if (self->access_error) return self->access_error;
+    if (self->item->error_code) return self->item->error_code;
     if (!kafka_txn_name_is_valid(self->item->transactional_id)) return PROTO_KAFKA_INVALID_REQUEST;
     if (self->request->conn->is_closed) return PROTO_KAFKA_COORDINATOR_NOT_AVAILABLE;
     return kafka_request_grow(self->request, 0);
 }
 
+static void on_topic_verdicts(struct kafka_request *request, const enum kafka_verdict *verdict) {
+    const struct proto_kafka_describe_transactions_response *response = request->response;
+    for (size_t i = 0; i < response->transaction_states_count; i++) {
+        struct proto_kafka_describe_transactions_response_state *item =
+            &response->transaction_states[i];
+        size_t kept = 0;
+        for (size_t k = 0; k < item->topics_count; k++, verdict++) {
+            if (*verdict == KAFKA_PERMITTED) item->topics[kept++] = item->topics[k];
+            if (*verdict == KAFKA_UNDECIDED) item->error_code = kafka_txn_access_error(*verdict, 0);
+        }
+        item->topics_count = kept;
+    }
+    kafka_request_answer(request);
+}
+
+// Leaves out the topics that the client may not describe.
+static void topics_filter(struct kafka_request *request) {
+    const struct proto_kafka_describe_transactions_response *response = request->response;
+    const struct proto_kafka_describe_transactions_response_state *items =
+        response->transaction_states;
+    size_t count = 0, at = 0;
+    for (size_t i = 0; i < response->transaction_states_count; i++) count += items[i].topics_count;
+    struct broker_access *accesses = rt_arena_zero(&request->arena, count + 1, sizeof(*accesses));
+    struct broker_name *names = rt_arena_zero(&request->arena, count + 1, sizeof(*names));
+    for (size_t i = 0; i < response->transaction_states_count; i++) {
+        for (size_t k = 0; k < items[i].topics_count; k++, at++) {
+            bool is_legal = kafka_topic_name_resolve(request->conn->space, items[i].topics[k].topic,
+                                                     &request->arena, &names[at]);
+            accesses[at] = is_legal ? kafka_topic_access(&names[at], BROKER_OP_DESCRIBE)
+                                    : kafka_cluster_access(request->conn, BROKER_OP_DESCRIBE);
+            accesses[at].is_quiet = true;
+        }
+    }
+    kafka_request_check_access(request, accesses, count, on_topic_verdicts);
+}
+
 static void describing_continue(struct describing *self) {
     struct kafka_request *request = self->request;
     while (self->item < self->end && (self->item->error_code = item_error(self))) self->item++;
-    if (self->item == self->end) return kafka_request_answer(request);
+    if (self->item == self->end) return topics_filter(request);
     self->call.key =
         kafka_txn_key(request->conn->space, self->item->transactional_id, &request->arena);
     broker_machine_call_start(request->server->transaction_machines, &self->call);
@@ -105,8 +144,9 @@ static void on_described(struct broker_machine_call *call, const struct broker_r
 static void on_describing_verdict(struct kafka_request *request,
                                   const enum kafka_verdict *verdict) {
     struct describing *self = request->state;
-    self->access_error =
-        kafka_txn_access_error(*verdict, PROTO_KAFKA_TRANSACTIONAL_ID_AUTHORIZATION_FAILED);
+    for (size_t i = 0; self->item + i < self->end; i++)
+        self->item[i].error_code =
+            kafka_txn_access_error(verdict[i], PROTO_KAFKA_TRANSACTIONAL_ID_AUTHORIZATION_FAILED);
     describing_continue(self);
 }
 
@@ -118,19 +158,22 @@ void kafka_describe_transactions_handle(struct kafka_request *request) {
         PROTO_KAFKA_NEW(&request->arena, describe_transactions_response_state, count);
     struct describing *self = request->state = rt_arena_alloc(&request->arena, sizeof(*self));
     response->transaction_states = items;
-    for (size_t i = 0; i < count; i++) items[i].transactional_id = body->transactional_ids[i];
+    struct broker_access *accesses = rt_arena_zero(&request->arena, count + 1, sizeof(*accesses));
+    for (size_t i = 0; i < count; i++) {
+        items[i].transactional_id = body->transactional_ids[i];
+        accesses[i] =
+            kafka_txn_access(request->conn, items[i].transactional_id, BROKER_OP_DESCRIBE);
+    }
     *self = (struct describing){.request = request,
-                                .access = kafka_producer_access(request->conn),
                                 .item = items,
                                 .end = items + count,
                                 .call = {.run = id_describe, .done = on_described}};
-    kafka_request_check_access(request, &self->access, 1, on_describing_verdict);
+    kafka_request_check_access(request, accesses, count, on_describing_verdict);
 }
 
 // LISTING
 
 struct listing {
-    struct broker_access access;
     bool states[STATES];    // that the filter names
     int64_t *producer_ids;  // of the filter, ascending
     struct rt_buf items;
@@ -161,8 +204,9 @@ static void ids_list(struct kafka_request *request, void *ids) {
         kafka_txn_space_find(ids, rt_bytes_of(request->conn->space));
     uint64_t now_ms = kafka_txn_now_ms(ids);
     if (!space || kafka_request_grow(request, space->charge.bytes)) return;
+    uint64_t end_ms = end_ms_of(ids, space);
     for (const struct kafka_txn_id *id = space->ids; id; id = id->hh.next) {
-        if (!is_listed(request, id, now_ms)) continue;
+        if (!is_listed(request, id, now_ms) || kafka_txn_id_is_former(id, end_ms)) continue;
         const struct proto_kafka_list_transactions_response_state item = {
             .transactional_id = rt_arena_copy(&request->arena, kafka_txn_id_name(id)),
             .producer_id = id->state.record.producer.id,
@@ -172,24 +216,41 @@ static void ids_list(struct kafka_request *request, void *ids) {
 }
 
 // Clients repeat this request only after COORDINATOR_LOAD_IN_PROGRESS.
-static void listing_end(struct kafka_request *request, int16_t error) {
+static void listing_answer(struct kafka_request *request, bool is_complete, size_t count) {
     struct proto_kafka_list_transactions_response *response = request->response;
-    struct listing *self = request->state;
-    if (error) response->error_code = PROTO_KAFKA_COORDINATOR_LOAD_IN_PROGRESS;
-    if (!error && self->items.size) {
-        response->transaction_states = rt_arena_alloc(&request->arena, self->items.size);
-        response->transaction_states_count =
-            self->items.size / sizeof(*response->transaction_states);
-        memcpy(response->transaction_states, self->items.data, self->items.size);
-    }
-    rt_buf_fini(&self->items);
+    response->error_code = is_complete ? 0 : PROTO_KAFKA_COORDINATOR_LOAD_IN_PROGRESS;
+    response->transaction_states_count = count;
     kafka_request_answer(request);
 }
 
-static void on_listing_verdict(struct kafka_request *request, const enum kafka_verdict *verdict) {
-    if (*verdict != KAFKA_PERMITTED)
-        return listing_end(request, kafka_txn_access_error(*verdict, 0));
-    kafka_machines_visit(request, request->server->transaction_machines, ids_list, listing_end);
+static void on_listing_verdicts(struct kafka_request *request, const enum kafka_verdict *verdicts) {
+    const struct proto_kafka_list_transactions_response *response = request->response;
+    size_t kept = 0;
+    for (size_t i = 0; i < response->transaction_states_count; i++) {
+        if (verdicts[i] == KAFKA_UNDECIDED) return listing_answer(request, false, 0);
+        if (verdicts[i] == KAFKA_PERMITTED)
+            response->transaction_states[kept++] = response->transaction_states[i];
+    }
+    listing_answer(request, true, kept);
+}
+
+static void on_listed(struct kafka_request *request, int16_t error) {
+    struct proto_kafka_list_transactions_response *response = request->response;
+    struct listing *self = request->state;
+    size_t count = self->items.size / sizeof(*response->transaction_states);
+    response->transaction_states_count = count;
+    response->transaction_states =
+        PROTO_KAFKA_NEW(&request->arena, list_transactions_response_state, count);
+    if (count) memcpy(response->transaction_states, self->items.data, self->items.size);
+    rt_buf_fini(&self->items);
+    if (error) return listing_answer(request, false, 0);
+    struct broker_access *accesses = rt_arena_zero(&request->arena, count + 1, sizeof(*accesses));
+    for (size_t i = 0; i < count; i++) {
+        accesses[i] = kafka_txn_access(
+            request->conn, response->transaction_states[i].transactional_id, BROKER_OP_DESCRIBE);
+        accesses[i].is_quiet = true;
+    }
+    kafka_request_check_access(request, accesses, count, on_listing_verdicts);
 }
 
 static void state_filters_read(struct kafka_request *request, struct listing *self) {
@@ -216,6 +277,5 @@ void kafka_list_transactions_handle(struct kafka_request *request) {
     for (size_t i = 0; i < count; i++) self->producer_ids[i] = body->producer_id_filters[i];
     qsort(self->producer_ids, count, sizeof(int64_t), number_compare);
     state_filters_read(request, self);
-    self->access = kafka_producer_access(request->conn);
-    kafka_request_check_access(request, &self->access, 1, on_listing_verdict);
+    kafka_machines_visit(request, request->server->transaction_machines, ids_list, on_listed);
 }

@@ -89,13 +89,23 @@ static void on_id_verdict(struct kafka_request *request, const enum kafka_verdic
     self->kind->permitted(self);
 }
 
+// A producer without a transactional id needs IdempotentWrite, or Write on any topic.
+static struct broker_access producer_access(const struct kafka_conn *conn, struct rt_bytes name) {
+    if (name.data) return kafka_txn_access(conn, name, BROKER_OP_WRITE);
+    struct broker_access access = kafka_topic_access(NULL, BROKER_OP_WRITE);
+    access.space = rt_bytes_of(conn->space);
+    access.accepts_any_topic = true;
+    access.question.or_cluster = BROKER_OP_IDEMPOTENT_WRITE;
+    return access;
+}
+
 static void exchange_start(struct kafka_request *request, const struct exchange_kind *kind,
                            struct rt_bytes name, const struct kafka_txn_input *input) {
     struct exchange *self = request->state = rt_arena_alloc(&request->arena, sizeof(*self));
     *self = (struct exchange){.request = request,
                               .kind = kind,
                               .name = name,
-                              .access = kafka_producer_access(request->conn),
+                              .access = producer_access(request->conn, name),
                               .job.input = *input};
     kafka_request_check_access(request, &self->access, 1, on_id_verdict);
 }
@@ -240,7 +250,7 @@ static void partitions_permitted(struct exchange *self) {
     for (size_t i = 0; i < body->topics_count; i++) {
         accesses[i] = self->access;  // the lookup refuses an illegal name
         if (kafka_topic_name_resolve(request->conn->space, body->topics[i].name, arena, &names[i]))
-            accesses[i] = (struct broker_access){.action = BROKER_PRODUCE, .topic = &names[i]};
+            accesses[i] = kafka_topic_access(&names[i], BROKER_OP_WRITE);
     }
     kafka_request_check_access(request, accesses, body->topics_count, on_topic_verdicts);
 }
@@ -275,7 +285,7 @@ static void offsets_permitted(struct exchange *self) {
         return exchange_end(self, PROTO_KAFKA_INVALID_GROUP_ID);
     self->group = kafka_txn_group_member(body->group_id, &request->arena);
     self->job.input.members = (struct kafka_txn_members){&self->group, 1};
-    self->access = kafka_group_access(request->conn, body->group_id);
+    self->access = kafka_group_access(request->conn, body->group_id, BROKER_OP_READ);
     kafka_request_check_access(request, &self->access, 1, on_group_verdict);
 }
 

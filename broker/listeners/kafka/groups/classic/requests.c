@@ -101,7 +101,7 @@ static void join_fail(struct kafka_request *request, size_t index, int16_t error
 
 void kafka_join_group_handle(struct kafka_request *request) {
     static const struct kafka_group_api api = {
-        .run = join_run, .fail = join_fail, .withdraw = join_withdraw};
+        .operation = BROKER_OP_READ, .run = join_run, .fail = join_fail, .withdraw = join_withdraw};
     const struct proto_kafka_join_group_request *body = request->body;
     kafka_group_request_run(request, &body->group_id, 1, &api);
 }
@@ -148,7 +148,7 @@ static void sync_fail(struct kafka_request *request, size_t index, int16_t error
 
 void kafka_sync_group_handle(struct kafka_request *request) {
     static const struct kafka_group_api api = {
-        .run = sync_run, .fail = sync_fail, .withdraw = sync_withdraw};
+        .operation = BROKER_OP_READ, .run = sync_run, .fail = sync_fail, .withdraw = sync_withdraw};
     const struct proto_kafka_sync_group_request *body = request->body;
     kafka_group_request_run(request, &body->group_id, 1, &api);
 }
@@ -172,7 +172,8 @@ static void heartbeat_fail(struct kafka_request *request, size_t index, int16_t 
 }
 
 void kafka_heartbeat_handle(struct kafka_request *request) {
-    static const struct kafka_group_api api = {.run = heartbeat_run, .fail = heartbeat_fail};
+    static const struct kafka_group_api api = {
+        .operation = BROKER_OP_READ, .run = heartbeat_run, .fail = heartbeat_fail};
     const struct proto_kafka_heartbeat_request *body = request->body;
     kafka_group_request_run(request, &body->group_id, 1, &api);
 }
@@ -221,7 +222,8 @@ static void leave_fail(struct kafka_request *request, size_t index, int16_t erro
 }
 
 void kafka_leave_group_handle(struct kafka_request *request) {
-    static const struct kafka_group_api api = {.run = leave_run, .fail = leave_fail};
+    static const struct kafka_group_api api = {
+        .operation = BROKER_OP_READ, .run = leave_run, .fail = leave_fail};
     const struct proto_kafka_leave_group_request *body = request->body;
     kafka_group_request_run(request, &body->group_id, 1, &api);
 }
