@@ -42,6 +42,7 @@ gem_program(geminga ""
     shared/password.c users/cmd_import.c users/cmd_rules.c users/cmd_users.c users/import.c users/users.c
     users/import_rabbitmq.c
     users/import_mosquitto.c users/mosquitto_conf.c
+    users/import_kafka.c users/kafka_source.c
     zk/cmd_zk.c zk/zk_commands.c zk/zk_print.c zk/zk_session.c zk/zk_words.c)
 gem_ban_calls(geminga)
 # `geminga init --hosts` recognizes the package's sample files by their MD5 sums.

@@ -49,6 +49,7 @@ static const struct {
     {"htpasswd", htpasswd_import},
     {"rabbitmq", users_import_rabbitmq},
     {"mosquitto", users_import_mosquitto},
+    {"kafka", users_import_kafka},
 };
 enum { KIND_COUNT = sizeof(kinds) / sizeof(kinds[0]) };
 
@@ -70,6 +71,8 @@ static const struct rt_option options[] = {
      .max = UINT16_MAX,
      .help =
          "mosquitto: port of the listener whose files count, if listeners have different ones."},
+    FLAG("commandConfig", RT_OPTION_TEXT, command_config, "",
+         "Properties file of Kafka's tools, with the settings of TLS and SASL for the source."),
     ADMIN_ACCESS_OPTIONS};
 static const struct rt_option_table table = USERS_TABLE(options);
 
@@ -111,6 +114,7 @@ const struct cli_command users_command_import = {
         "  htpasswd FILE    users with their hashes, as in basicAuthConf\n"
         "  rabbitmq FILE    users and permissions of a definitions.json, each in its vhost\n"
         "  mosquitto FILE   the password file and ACL file that a mosquitto.conf names\n"
+        "  kafka HOST:PORT  the ACLs of a running Kafka; see --command-config\n"
         "The report has a line for each item. If one has to be left out, nothing is changed "
         "without\n"
         "--skip-invalid. An import can be repeated.",

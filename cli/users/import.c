@@ -140,6 +140,9 @@ static enum outcome outcome_of(const json_t *item) {
     static const char *const results[] = {"created", "changed", "removed", "unchanged"};
     const char *result = json_string_value(json_object_get(item, "result"));
     if (!result) return UNKNOWN;
+    // The broker answers for the principal, but an ACL replaces no other.
+    const json_t *added = json_object_get(json_object_get(item, "edit"), "add");
+    if (json_object_get(added, "kafka") && strcmp(result, "changed") == 0) return ADDED;
     enum outcome outcome = ADDED;
     while (outcome < LEFT_OUT && strcmp(results[outcome], result) != 0) outcome++;
     return outcome;

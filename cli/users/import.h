@@ -12,8 +12,9 @@
 
 struct users_import_flags {
     struct admin_access access;
-    char *space;       // --namespace, by default public/default
-    int64_t listener;  // Mosquitto's port; 0: not given
+    char *space;           // --namespace, by default public/default
+    int64_t listener;      // Mosquitto's port; 0: not given
+    char *command_config;  // for Kafka
     bool is_dry_run, skips_invalid;
 };
 
@@ -30,6 +31,7 @@ struct users_import {
 typedef bool users_importer(struct users_import *import);
 bool users_import_rabbitmq(struct users_import *import);
 bool users_import_mosquitto(struct users_import *import);
+bool users_import_kafka(struct users_import *import);
 // Returns the exit status.
 int users_import_run(const struct users_import_flags *flags, users_importer *importer,
                      const char *source);

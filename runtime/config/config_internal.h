@@ -3,6 +3,7 @@
 #define GEMINGA_RUNTIME_CONFIG_CONFIG_INTERNAL_H
 
 #include "runtime/config/config.h"
+#include "runtime/config/properties.h"
 
 enum { CONFIG_NAME_SIZE = 96, CONFIG_NONE = -1 };
 
@@ -102,30 +103,5 @@ bool rt_config_refuse_other_server(struct rt_config_report *report, const char *
 void rt_config_load_file(struct rt_config_loading *loading);
 void rt_config_load_environment(struct rt_config_loading *loading);
 void rt_config_load_flags(struct rt_config_loading *loading, const char **rest, size_t *rest_count);
-
-// PROPERTIES (config_parse.c): parses the Java properties format, one logical line at a time.
-
-struct rt_properties {
-    struct rt_bytes left;
-    unsigned line;        // line number of the first byte of left
-    unsigned entry_line;  // line where the entry (or the error) began
-    struct rt_buf logical, key, value;
-    size_t comment_at;  // where " #" begins in the value; its size if there is none
-    bool has_quote;     // the value begins with a quote that is not escaped
-    const char *error;
-};
-
-void rt_properties_init(struct rt_properties *properties, struct rt_bytes text);
-void rt_properties_fini(struct rt_properties *properties);
-// Reads the next key and value, NUL-terminated. RT_ENOTFOUND: end of the text. RT_EPROTO: `error`
-// says what is wrong with the entry, and the next call continues after it.
-RT_CHECK
-rt_err rt_properties_next(struct rt_properties *properties);
-// Rejects text that contains NUL bytes or is not UTF-8; every other text can be parsed. Sets `line`
-// and `problem` on failure.
-RT_CHECK
-rt_err rt_properties_check_text(struct rt_bytes text, unsigned *line, const char **problem);
-// Appends a value with the escapes of the properties format.
-void rt_properties_escape(struct rt_bytes value, struct rt_buf *out);
 
 #endif

@@ -12,13 +12,14 @@ import uuid
 from pathlib import Path
 
 import kafka
-from confluent_kafka import Consumer, KafkaError, KafkaException, Producer, TopicPartition, admin
+from confluent_kafka import (Consumer, ConsumerGroupTopicPartitions, KafkaError, KafkaException, Producer,
+                             TopicPartition, admin)
 
 from tests.interop.kafka.test_kafka_connections import METADATA, SASL_HANDSHAKE, Wire, framed, request
 from tests.interop.listeners.test_pulsar_access import SECRET, token
 from tests.interop.support.certificates import Certificates
 from tests.interop.support.kafka_servers import KafkaBrokers, KafkaStandalone
-from tests.interop.support.servers import START_TIMEOUT_S, free_ports, wait_until
+from tests.interop.support.servers import START_TIMEOUT_S, free_ports, program, wait_until
 
 ADMIN = token({"sub": "admin"})
 GUARDED = ("authenticationEnabled=true", "authorizationEnabled=true", "superUserRoles=admin",
@@ -33,8 +34,8 @@ def results(futures):
     return [future.result(START_TIMEOUT_S) for future in futures.values()]
 
 
-def acl(role, operation, name, kind=TOPIC, permission=ALLOW):
-    return admin.AclBinding(kind, name, admin.ResourcePatternType.LITERAL, f"User:{role}", "*", operation, permission)
+def acl(role, operation, name, kind=TOPIC, permission=ALLOW, pattern="LITERAL"):
+    return admin.AclBinding(kind, name, pattern, f"User:{role}", "*", operation, permission)
 
 
 def acls_of(role):
@@ -59,7 +60,10 @@ class GuardedCase(unittest.TestCase):
         return self.login("PLAIN", space, "token:" + token({"sub": role}))
 
     def allow(self, role, *operations):
-        results(self.admin.create_acls([acl(role, operation, self.topic) for operation in operations]))
+        """The group of `consumer` and the transactional id have the topic's name, too."""
+        kinds = {READ: (TOPIC, GROUP), WRITE: (TOPIC, "TRANSACTIONAL_ID")}
+        results(self.admin.create_acls([acl(role, operation, self.topic, kind) for operation in operations
+                                        for kind in kinds.get(operation, [TOPIC])]))
 
     def set_password(self, user, mechanism, password, client=None):
         info = admin.ScramCredentialInfo(admin.ScramMechanism[mechanism.replace("-", "_")], 4096)
@@ -73,9 +77,9 @@ class GuardedCase(unittest.TestCase):
         self.assertEqual(producer.flush(START_TIMEOUT_S), 0)
         return errors[0]
 
-    def consumer(self, login, group=None):
+    def consumer(self, login, group=None, wait_ms=20):
         consumer = Consumer(login | {"group.id": group or self.topic, "auto.offset.reset": "earliest",
-                                     "fetch.wait.max.ms": 20, "enable.auto.commit": False})
+                                     "fetch.wait.max.ms": wait_ms, "enable.auto.commit": False})
         self.addCleanup(consumer.close)
         consumer.subscribe([self.topic])
         return consumer
@@ -178,11 +182,14 @@ class StandaloneTest(GuardedCase):
                 wire.ask(request(SASL_HANDSHAKE, 0, body=b"\0\5PLAIN"))
                 self.assertEqual(wire.ask(framed(b"\0" + space + b"/ann\0secret")), answer)
 
-    def test_acls_are_the_permissions_and_end_on_open_connections(self):
-        self.allow(self.role, WRITE, READ, admin.AclOperation.DESCRIBE)
-        granted = self.ask("GET", f"persistent/public/default/{self.topic}/permissions")
-        self.assertCountEqual(granted[self.role], ["produce", "consume"])
-        stored = [acl(self.role, operation, self.topic) for operation in (WRITE, READ)]
+    def grant(self, role, *actions, topic=None):
+        self.ask("POST", f"persistent/public/default/{topic or self.topic}/permissions/{role}", actions)
+
+    def test_acls_and_grants_are_listed_once_and_end_on_open_connections(self):
+        self.grant(self.role, "produce", "consume")
+        self.allow(self.role, READ)
+        stored = [acl(self.role, WRITE, self.topic),
+                  *(acl(self.role, READ, self.topic, kind) for kind in (TOPIC, GROUP))]
         self.assertCountEqual(self.admin.describe_acls(acls_of(self.role)).result(START_TIMEOUT_S), stored)
         producer, consumer = Producer(self.as_role(self.role)), self.consumer(self.as_role(self.role))
         self.assertIsNone(self.send(producer))
@@ -193,16 +200,56 @@ class StandaloneTest(GuardedCase):
         wait_until("the producer is refused", lambda: self.send(producer) == KafkaError.TOPIC_AUTHORIZATION_FAILED)
 
     def test_an_acl_on_a_group_closes_it_to_others(self):
-        self.allow(self.role, READ)
+        self.grant(self.role, "consume")
         results(self.admin.create_acls([acl("owner", READ, self.topic, GROUP)]))
         refusal = self.consumer(self.as_role(self.role)).poll(START_TIMEOUT_S).error()
         self.assertEqual(refusal.code(), KafkaError.GROUP_AUTHORIZATION_FAILED)
 
-    def test_a_request_that_denies_something_grants_nothing(self):
-        both = [acl(self.role, READ, "*"), acl(self.role, READ, self.topic, permission=admin.AclPermissionType.DENY)]
-        self.assert_fails(KafkaError.INVALID_REQUEST, lambda: results(self.admin.create_acls(both)))
-        self.assert_fails(KafkaError.INVALID_REQUEST, lambda: self.allow(self.role, admin.AclOperation.DESCRIBE))
-        self.assertEqual(self.admin.describe_acls(acls_of(self.role)).result(START_TIMEOUT_S), [])
+    def test_a_prefix_permits_new_topics_and_a_denial_ends_a_waiting_fetch(self):
+        results(self.admin.create_acls([acl(self.role, "ALL", self.topic, kind, pattern="PREFIXED")
+                                        for kind in (TOPIC, GROUP)]))
+        own, denied = admin.AdminClient(self.as_role(self.role)), KafkaError.TOPIC_AUTHORIZATION_FAILED
+        results(own.create_topics([admin.NewTopic(self.topic + "-log", 1)]))
+        self.assert_fails(denied, lambda: results(own.create_topics([admin.NewTopic("other", 1)])))
+        self.assertCountEqual(own.list_topics(timeout=START_TIMEOUT_S).topics, [self.topic, self.topic + "-log"])
+        self.assertIsNone(self.send(Producer(self.as_role(self.role))))
+        consumer = self.consumer(self.as_role(self.role), wait_ms=50000)
+        self.assertEqual(consumer.poll(START_TIMEOUT_S).value(), b"v")
+        results(self.admin.create_acls([acl(self.role, READ, self.topic, permission="DENY")]))
+        self.assertEqual(consumer.poll(START_TIMEOUT_S).error().code(), denied)
+
+    def test_a_neighbour_can_neither_delete_offsets_nor_take_a_transactional_id(self):
+        self.allow("owner", READ, WRITE)
+        results(self.admin.create_topics([admin.NewTopic(self.role, 1)]))
+        self.grant(self.role, "produce", "consume", topic=self.role)
+        for group in (self.topic, self.role):
+            offsets = ConsumerGroupTopicPartitions(group, [TopicPartition(self.topic, 0, 0)])
+            results(self.admin.alter_consumer_group_offsets([offsets]))
+        neighbour = admin.AdminClient(self.as_role(self.role))
+        self.assert_fails(KafkaError.GROUP_AUTHORIZATION_FAILED,
+                          lambda: results(neighbour.delete_consumer_groups([self.topic])))
+        self.assert_fails(KafkaError.TOPIC_AUTHORIZATION_FAILED,
+                          lambda: results(neighbour.delete_consumer_groups([self.role])))
+        producer = Producer(self.as_role(self.role) | {"transactional.id": self.topic})
+        self.assert_fails(KafkaError.TRANSACTIONAL_ID_AUTHORIZATION_FAILED,
+                          lambda: producer.init_transactions(START_TIMEOUT_S))
+        self.grant(self.role, "consume")
+        results(neighbour.delete_consumer_groups([self.role]))
+
+    def test_acls_are_imported_over_tls_with_scram(self):
+        self.set_password(self.role, "SCRAM-SHA-256", "pw")
+        self.ask("PUT", f"namespaces/public/{self.role}")
+        properties = Path(self.files.path("client.properties"))
+        properties.write_text(f"security.protocol=SASL_SSL\nssl.truststore.location={self.files.path('ca.pem')}\n"
+                              f"sasl.mechanism=SCRAM-SHA-256\nsasl.username={self.role}\nsasl.password=pw\n")
+        command = [program(), "users", "import", "kafka", f"127.0.0.1:{self.both_port}", "--command-config", properties,
+                   "-n", f"public/{self.role}", "--url", self.server.http, "--token", ADMIN]
+        self.assertIn("CLUSTER_AUTHORIZATION_FAILED", subprocess.run(command, capture_output=True, text=True).stderr)
+        right = acl(self.role, "DESCRIBE", "kafka-cluster", "BROKER")
+        results(self.admin.create_acls([right]))
+        self.assertIn(self.role, subprocess.check_output(command, text=True))
+        copy = admin.AdminClient(self.as_role("admin", f"public/{self.role}"))
+        self.assertEqual(copy.describe_acls(acls_of(self.role)).result(START_TIMEOUT_S), [right])
 
     def test_the_administrator_of_a_tenant_stays_within_it(self):
         self.ask("PUT", "tenants/shop", {"adminRoles": [self.role], "allowedClusters": ["standalone"]})
@@ -228,12 +275,24 @@ class ClusterTest(GuardedCase):
             "brokerClientAuthenticationPlugin=org.apache.pulsar.client.impl.auth.AuthenticationToken",
             f"brokerClientAuthenticationParameters=token:{ADMIN}"), protocol="SASL_PLAINTEXT"))
 
+    def test_acls_permit_changes_of_a_topic_whose_partitions_other_brokers_own(self):
+        self.allow(self.role, "ALTER", "ALTER_CONFIGS", "DELETE", WRITE)
+        own, producer = admin.AdminClient(self.as_role(self.role)), Producer(self.as_role("admin"))
+        wait_until("both brokers have the ACLs", lambda: self.send(Producer(self.as_role(self.role))) is None)
+        results(own.create_partitions([admin.NewPartitions(self.topic, 8)]))
+        for partition in range(8):
+            producer.produce(self.topic, b"v", partition=partition)
+        self.assertEqual(producer.flush(START_TIMEOUT_S), 0)
+        entry = admin.ConfigEntry("retention.ms", "1000000", incremental_operation=admin.AlterConfigOpType.SET)
+        results(own.incremental_alter_configs([admin.ConfigResource(TOPIC, self.topic, incremental_configs=[entry])]))
+        results(own.delete_topics([self.topic]))
+
     def test_a_scram_user_with_one_topic_commits_a_transaction_across_brokers(self):
         results(self.admin.create_partitions([admin.NewPartitions(self.topic, 8)]))
         self.set_password(self.role, "SCRAM-SHA-512", "pw")
         self.allow(self.role, READ, WRITE)
         login = self.login("SCRAM-SHA-512", self.role, "pw")
-        producer, consumer = Producer(login | {"transactional.id": "x"}), self.consumer(login)
+        producer, consumer = Producer(login | {"transactional.id": self.topic}), self.consumer(login)
         producer.init_transactions(START_TIMEOUT_S)
         producer.begin_transaction()
         for partition in range(8):

@@ -7,6 +7,7 @@ import zipfile
 from pathlib import Path
 
 from tests.interop.support.kafka_java import jars, run
+from tests.interop.support.kafka_messages import covers
 from tests.interop.support.servers import program
 
 # Tagged fields that only Kafka's own brokers and controllers use. The codec skips them.
@@ -14,13 +15,6 @@ LEFT_OUT = {"ClusterId", "ReplicaState", "ReplicaDirectoryId", "HighWatermark", 
             "ZkMigrationReady"}
 # Only the responses of share groups lack these defaults in Kafka.
 LEADER_DEFAULTS = {"LeaderId": -1, "LeaderEpoch": -1}
-
-
-def covers(versions, version):
-    if versions == "none":
-        return False
-    low, _, high = versions.rstrip("+").partition("-")
-    return int(low) <= version and (versions.endswith("+") or version <= int(high or low))
 
 
 def member_name(field):
