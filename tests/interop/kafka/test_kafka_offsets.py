@@ -221,7 +221,7 @@ class PermissionTest(GuardedCase):
         cls.server.bootstrap = f"127.0.0.1:{port}"
 
     def test_a_revocation_ends_a_waiting_fetch(self):
-        self.allow(self.role, READ)
+        self.grant(self.role, "consume")
         self.assertIsNone(self.send(Producer(self.as_role("admin"))))
         consumer = Consumer(self.as_role(self.role) | {"group.id": "g", "enable.auto.commit": False,
                                                        "fetch.wait.max.ms": 280_000, "socket.timeout.ms": 300_000})

@@ -65,6 +65,15 @@ class GuardedCase(unittest.TestCase):
         results(self.admin.create_acls([acl(role, operation, self.topic, kind) for operation in operations
                                         for kind in kinds.get(operation, [TOPIC])]))
 
+    def ask(self, method, path, body=None):
+        asked = urllib.request.Request(f"{self.server.http}/admin/v2/{path}", body and json.dumps(body).encode(), {
+            "Content-Type": "application/json", "Authorization": f"Bearer {ADMIN}"}, method=method)
+        with urllib.request.urlopen(asked, timeout=START_TIMEOUT_S) as answer:
+            return json.loads(answer.read() or "null")
+
+    def grant(self, role, *actions, topic=None):
+        self.ask("POST", f"persistent/public/default/{topic or self.topic}/permissions/{role}", actions)
+
     def set_password(self, user, mechanism, password, client=None):
         info = admin.ScramCredentialInfo(admin.ScramMechanism[mechanism.replace("-", "_")], 4096)
         change = admin.UserScramCredentialUpsertion(user, info, password.encode())
@@ -105,12 +114,6 @@ class StandaloneTest(GuardedCase):
             f"kafkaListeners=SASL_PLAINTEXT://:{cls.port},SSL://:{cls.tls_port},OUTSIDE://:{cls.both_port}",
         ], listens=False))
         cls.server.bootstrap = f"127.0.0.1:{cls.port}"
-
-    def ask(self, method, path, body=None):
-        asked = urllib.request.Request(f"{self.server.http}/admin/v2/{path}", body and json.dumps(body).encode(), {
-            "Content-Type": "application/json", "Authorization": f"Bearer {ADMIN}"}, method=method)
-        with urllib.request.urlopen(asked, timeout=START_TIMEOUT_S) as answer:
-            return json.loads(answer.read() or "null")
 
     def assert_login_fails(self, login):
         codes = []
@@ -181,9 +184,6 @@ class StandaloneTest(GuardedCase):
                 wire = Wire(self, self.port)
                 wire.ask(request(SASL_HANDSHAKE, 0, body=b"\0\5PLAIN"))
                 self.assertEqual(wire.ask(framed(b"\0" + space + b"/ann\0secret")), answer)
-
-    def grant(self, role, *actions, topic=None):
-        self.ask("POST", f"persistent/public/default/{topic or self.topic}/permissions/{role}", actions)
 
     def test_acls_and_grants_are_listed_once_and_end_on_open_connections(self):
         self.grant(self.role, "produce", "consume")

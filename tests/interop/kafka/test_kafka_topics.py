@@ -286,10 +286,11 @@ class Permissions(TopicCase):
     def test_a_role_sees_its_topics_and_changes_none(self):
         self.create()
         self.create(name="hidden")
-        result(self.admin.create_acls([admin.AclBinding(
-            "topic", self.topic, "literal", "User:app", "*", "write", "allow")]))
+        for operation in ("write", "describe_configs"):
+            result(self.admin.create_acls([admin.AclBinding(
+                "topic", self.topic, "literal", "User:app", "*", operation, "allow")]))
         self.admin = admin.AdminClient(self.settings("app"))
-        self.assertEqual(list(wait_until("the grant counts", self.listed)), [self.topic])
+        self.assertEqual(list(wait_until("the ACL counts", self.listed)), [self.topic])
         self.assertEqual({operation.name for operation in self.describe().authorized_operations},
                          {"WRITE", "DESCRIBE", "DESCRIBE_CONFIGS"})
         self.assertEqual(self.own_configs(), {})

@@ -241,7 +241,7 @@ class PermissionsTest(GuardedCase):
         self.assertEqual(error_of(self.role, ADD_OFFSETS), KafkaError.GROUP_AUTHORIZATION_FAILED)
 
     def test_a_topic_needs_the_permission_and_counts_against_the_limit_of_the_role(self):
-        self.allow(self.role, WRITE)
+        self.grant(self.role, "produce")
         self.topic += "-other"
         results(self.admin.create_topics([admin.NewTopic(self.topic, 2)]))
         self.allow(self.role, READ)

@@ -30,6 +30,7 @@ struct change {
     struct rt_bytes group;
     struct kafka_member_claim claim;
     struct kafka_txn_check txn;
+    int16_t txn_error;     // for the partitions whose topics have no error
     int64_t retention_ms;  // of OffsetCommit before version 5
     struct kafka_topic_check *checks;
     size_t check_count;
@@ -97,7 +98,7 @@ static void on_topics_checked(struct kafka_request *request) {
         if (*item->error == PROTO_KAFKA_COORDINATOR_LOAD_IN_PROGRESS)
             return change_refuse(change, *item->error);
     }
-    if (change->txn.done) return kafka_txn_check_start(request->server->service, &change->txn);
+    if (change->txn_error) return change_refuse(change, change->txn_error);
     kafka_group_request_run(request, &change->group, 1, change->api);
 }
 
@@ -241,8 +242,8 @@ static void on_txn_verdict(struct kafka_txn_check *check, enum kafka_txn_verdict
                                          PROTO_KAFKA_INVALID_PRODUCER_ID_MAPPING,
                                      [KAFKA_TXN_OVER_LIMIT] = PROTO_KAFKA_POLICY_VIOLATION};
     struct change *change = rt_container_of(check, struct change, txn);
-    if (verdict != KAFKA_TXN_OPEN) return change_refuse(change, errors[verdict]);
-    kafka_group_request_run(change->request, &change->group, 1, change->api);
+    if (verdict != KAFKA_TXN_OPEN) change->txn_error = errors[verdict];
+    change_start(change);
 }
 
 static void on_producer_verdicts(struct kafka_request *request,
@@ -269,7 +270,7 @@ static void on_producer_verdicts(struct kafka_request *request,
                                  .role = rt_bytes_of(principal->role ? principal->role : ""),
                                  .is_limited = !broker_principal_is_superuser(principal),
                                  .done = on_txn_verdict};
-    change_start(change);
+    kafka_txn_check_start(request->server->service, &change->txn);
 }
 
 void kafka_txn_offset_commit_handle(struct kafka_request *request) {
