@@ -123,7 +123,7 @@ static void list_rules(struct admin_call *call) {
 
 // EDITING. The call's body has the edits.
 
-// Names the first entries that have changed, and which members their edits have.
+// Names the first entries that have changed, which members their edits have, and the rules.
 static void audit_note(struct admin_call *call, const json_t *results) {
     struct rt_buf text = {0};
     size_t count = 0;
@@ -141,6 +141,8 @@ static void audit_note(struct admin_call *call, const json_t *results) {
                 rt_buf_print(&text, " superuser=%s", json_is_true(value) ? "true" : "false");
             else if (!strstr("name principal action", member))
                 rt_buf_print(&text, " %s", member);
+            if (!key && (strcmp(member, "add") == 0 || strcmp(member, "remove") == 0))
+                broker_json_print(value, &text);
         }
     }
     if (count > AUDITED_NAMES_MAX) rt_buf_print(&text, "; %zu more", count - AUDITED_NAMES_MAX);

@@ -178,6 +178,7 @@ class Users(unittest.TestCase):
         self.run_words("users add audited", "hidden-1")
         self.run_words("admin namespaces set-property public/default --key k --value hidden-2")
         self.run_words("admin namespaces delete public/default --user audited --password-file -", "hidden-1", 1)
+        self.run_words("users add-rule audited mosquitto read audited/#")
         self.log_in("hidden-3", "hidden-4", 1)
         self.log_in("audited", "hidden-5", 1)
         for user, password in (("root", PASSWORD), ("audited", "hidden-1")):
@@ -189,6 +190,7 @@ class Users(unittest.TestCase):
         self.assertRegex(line["peer"], r"^127\.0\.0\.1:\d+$")
         self.audited(event="change", resource="/admin/v2/namespaces/public/default/property/k/***")
         self.assertEqual(len(self.audited(event="denied", user="audited", action="DELETE", tenant="public")), 1)
+        self.assertIn("audited/#", str(self.audited(resource="/admin/v2/namespaces/public/default/rules")))
         self.audited(event="login_failed", user="audited", protocol="http")
         self.assertNotRegex((self.folder / "audit.log").read_text(), "hidden-|pass,word")
 
