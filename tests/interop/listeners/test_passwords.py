@@ -83,13 +83,14 @@ class Passwords(unittest.TestCase):
     def setUpClass(cls):
         cls.folder = Path(cls.enterClassContext(tempfile.TemporaryDirectory(prefix="passwords-")))
         cls.file_replace("first", "")
-        config = [*teams.TOKENS, PROVIDERS, "proxyRoles=proxy"]
+        config = [*teams.TOKENS, PROVIDERS]
         cls.server = cls.enterClassContext(AllListeners(
             [*config, f"basicAuthConf={cls.folder}/users", "webSocketServiceEnabled=true",
              "tokenAllowedClockSkewSeconds=600",
-             f"geminga.auditLog={cls.folder}/audit", "superUserRoles=root,filed"], token=ROOT))
+             f"geminga.auditLog={cls.folder}/audit", "superUserRoles=root,filed", "proxyRoles=proxy"], token=ROOT))
         cls.proxy = started(cls, Proxy(cls.server.url, cls.server.http, [
-            *config, f"brokerClientAuthenticationParameters=token:{token({'sub': 'proxy'})}"]))
+            *config, "authorizationEnabled=false",
+            f"brokerClientAuthenticationParameters=token:{token({'sub': 'proxy'})}"]))
         cls.front = cls.enterClassContext(MqttFront(cls.server.url, config))
 
     @classmethod
