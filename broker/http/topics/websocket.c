@@ -28,6 +28,7 @@ static void serve(struct admin_call *call, struct broker_websocket_target *targe
                                                .lists.client = identity->role_list,
                                                .expires_s = identity->expires_s,
                                                .client = "WebSocket"};
+    if (identity->expires_s) target->user.expires_s += broker_auth_leeway_s(call->site->auth);
     target->password_id = identity->password_id;
     if (identity->data.size) {
         target->user.auth_method = rt_arena_text(call->arena, identity->method);

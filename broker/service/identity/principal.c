@@ -71,14 +71,19 @@ struct broker_login_attempt {
     struct rt_arena arena;
 };
 
+// A client that can be asked for new credentials is asked before the leeway begins.
 static void identity_accept(const struct broker_login_attempt *attempt,
                             const struct broker_identity *identity) {
     struct broker_principal *principal = attempt->principal;
+    const bool is_prompt = attempt->login.expires_promptly;
     principal->expires_s = identity->expires_s;
+    if (identity->expires_s) principal->expires_s += broker_auth_leeway_s(principal->service->auth);
     principal->is_renewing = false;
     if (!attempt->login.forgets_credentials)
         broker_principal_set_credentials(principal, identity->method, identity->data);
-    broker_expiry_set(&principal->expiry, identity->expires_s, attempt->login.expires_promptly);
+    broker_expiry_set(
+        &principal->expiry,
+        is_prompt || principal->can_renew ? identity->expires_s : principal->expires_s, is_prompt);
     broker_expiry_watch(&principal->expiry, BROKER_EXPIRY_CLIENT, principal->role,
                         identity->password_id);
 }

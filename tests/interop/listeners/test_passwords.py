@@ -83,6 +83,7 @@ class Passwords(unittest.TestCase):
     def setUpClass(cls):
         cls.folder = Path(cls.enterClassContext(tempfile.TemporaryDirectory(prefix="passwords-")))
         cls.file_replace("first", "")
+        (cls.folder / "audit").touch()
         config = [*teams.TOKENS, PROVIDERS]
         cls.server = cls.enterClassContext(AllListeners(
             [*config, f"basicAuthConf={cls.folder}/users", "webSocketServiceEnabled=true",
@@ -155,6 +156,7 @@ class Passwords(unittest.TestCase):
                                    "sasl.password": ROOT})
         info = admin.ScramCredentialInfo(admin.ScramMechanism.SCRAM_SHA_512, 4096)
         kafka.alter_user_scram_credentials([admin.UserScramCredentialUpsertion("bob", info, b"pw")])["bob"].result()
+        wait_until("the change is audited", lambda: '"resource":"user bob"' in (self.folder / "audit").read_text())
         self.server.ask("PUT", "users/bob", {"superuser": True})
         sockets = self.connect_all(BROKER_WAYS | GATEWAYS | {"SCRAM-SHA-512"}, "bob", "pw")
         self.server.ask("DELETE", "users/bob")
@@ -177,8 +179,12 @@ class Passwords(unittest.TestCase):
 
     def test_a_token_may_have_a_huge_number_and_expire_within_the_leeway(self):
         given = token({"sub": "root", "exp": int(time.time()) - 5, "huge": 2**63})
-        sockets = self.connect_all(BROKER_WAYS - {"websocket"}, "any", given)
+        sockets = self.connect_all(BROKER_WAYS, "any", given)
         self.assertFalse(self.connect("http", "any", "a refusal that lets some time pass"))
+        kafka = KafkaPeer(self.server.kafka_port, "PLAIN")
+        with kafka.sock:
+            answer = kafka.ask(36, struct.pack(">i", len(given) + 5) + f"\0any\0{given}".encode())
+        self.assertGreater(int.from_bytes(answer[-8:]), 60000, "the login's lifetime in ms")
         self.assertEqual([way for way, sock in sockets.items() if has_ended(sock)], [])
 
     def test_the_file_is_read_again(self):

@@ -1,6 +1,7 @@
 #include "broker/listeners/kafka/security/users.h"
 
 #include "broker/listeners/kafka/security/managing.h"
+#include "broker/service/audit.h"
 #include "broker/service/identity/scram.h"
 #include "broker/service/manage/table_edits.h"
 #include "proto/kafka/errors.h"
@@ -9,6 +10,23 @@
 // A slash would be read as the end of a namespace when the user logs in.
 static bool user_name_is_valid(struct rt_bytes name) {
     return kafka_security_name_is_valid(name) && !memchr(name.data, '/', name.size);
+}
+
+// `error` is Kafka's.
+static void request_audit(struct kafka_request *request, struct rt_bytes name, int16_t error) {
+    const bool is_denied = error == PROTO_KAFKA_CLUSTER_AUTHORIZATION_FAILED;
+    const char *resource =
+        rt_arena_print(&request->arena, "user %s", rt_arena_text(&request->arena, name));
+    broker_service_audit(
+        request->server->service,
+        &(struct broker_audit_event){.kind = is_denied ? BROKER_AUDIT_DENIED : BROKER_AUDIT_CHANGED,
+                                     .user = request->conn->principal.role,
+                                     .peer = rt_conn_peer(&request->conn->net.stream),
+                                     .protocol = "kafka",
+                                     .action = request->handler->api->name,
+                                     .resource = rt_bytes_of(resource),
+                                     .failure = error && !is_denied ? proto_kafka_error_name(error)
+                                                                    : NULL});
 }
 
 // DESCRIBING
@@ -72,6 +90,7 @@ void kafka_describe_users_handle(struct kafka_request *request) {
     if (!broker_principal_is_superuser(&request->conn->principal)) {
         response->error_code = PROTO_KAFKA_CLUSTER_AUTHORIZATION_FAILED;
         response->error_message = RT_BYTES_LITERAL("Only a superuser may read users");
+        request_audit(request, RT_BYTES_LITERAL("*"), response->error_code);
     } else if (users_describe(request) || response->error_code) {
         response->error_code = PROTO_KAFKA_REQUEST_TIMED_OUT;
         response->error_message = RT_BYTES_LITERAL("The users cannot be read now");
@@ -153,6 +172,8 @@ static void on_users_stored(struct kafka_request *request,
                         error == BROKER_MANAGE_NOT_FOUND ? PROTO_KAFKA_RESOURCE_NOT_FOUND
                                                          : PROTO_KAFKA_UNACCEPTABLE_CREDENTIAL,
                         rt_bytes_of(reason));
+        else
+            request_audit(request, response->results[at].user, result->error);
     }
     kafka_request_answer(request);
 }
