@@ -2,7 +2,8 @@
 include(Version)
 
 gem_program(geminga ""
-    cmd_config.c cmd_context.c cmd_init.c cmd_tokens.c cmd_version.c init_files.c main.c memory.c
+    cmd_config.c cmd_context.c cmd_init.c cmd_tokens.c cmd_version.c main.c memory.c
+    init_files.c init_secrets.c init_store.c init_texts.c
     admin/admin_commands.c admin/admin_complete.c admin/admin_deletions.c admin/admin_lookups.c
     admin/admin_messages.c admin/admin_offload.c admin/admin_offload_scan.c admin/admin_output.c
     admin/admin_policy_commands.c admin/admin_session.c admin/admin_topic_commands.c admin/admin_words.c
@@ -26,7 +27,7 @@ gem_program(geminga ""
     perf/mqtt_device.c perf/mqtt_fleet.c perf/mqtt_run.c perf/mqtt_traffic.c perf/perf_mqtt.c
     perf/amqp_client.c perf/amqp_replies.c perf/amqp_run.c perf/amqp_traffic.c perf/perf_amqp.c perf/perf_load.c
     perf/canary_brokers.c perf/canary_checks.c perf/canary_count.c perf/canary_lane.c perf/perf_canary.c
-    servers/broker_stores.c
+    servers/broker_login.c servers/broker_stores.c servers/open_ports.c
     servers/cmd_autorecovery.c servers/cmd_bookie.c servers/cmd_broker.c servers/cmd_meta.c
     servers/cmd_mqtt_front.c
     servers/cmd_proxy.c
@@ -38,7 +39,7 @@ gem_program(geminga ""
     shared/client_conf_file.c shared/pause.c shared/unknown_word.c
     status/cmd_doctor.c status/cmd_status.c status/doctor_host.c status/doctor_server.c status/status_advice.c
     status/status_brokers.c status/status_damage.c status/status_findings.c status/status_json.c
-    status/status_view.c status/status_memory.c status/status_reach.c
+    status/status_access.c status/status_view.c status/status_memory.c status/status_reach.c
     shared/password.c users/cmd_import.c users/cmd_rules.c users/cmd_users.c users/import.c users/users.c
     users/import_rabbitmq.c
     users/import_mosquitto.c users/mosquitto_conf.c
@@ -46,7 +47,7 @@ gem_program(geminga ""
     zk/cmd_zk.c zk/zk_commands.c zk/zk_print.c zk/zk_session.c zk/zk_words.c)
 gem_ban_calls(geminga)
 # `geminga init --hosts` recognizes the package's sample files by their MD5 sums.
-foreach(sample zoo.cfg bookkeeper.conf broker.conf)
+foreach(sample zoo.cfg bookkeeper.conf broker.conf standalone.conf)
     set(path "${PROJECT_SOURCE_DIR}/packaging/conf/${sample}")
     file(MD5 "${path}" sum)
     string(APPEND sample_sums "${sum},")

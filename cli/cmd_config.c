@@ -35,7 +35,8 @@ static const struct rt_config_subject broker_subjects[] = {
     {"TLS and logins between the tiers",
      "bookkeeperTLS|bookkeeper_tls|zookeeper.|java.security|metadataLogin|zkEnable|ConfigPath"},
     {"TLS", "tls|brokerClientTrust|brokerClientCert|brokerClientKey"},
-    {"Authentication and authorization", "auth|token|roles|userRole|AllowedOrigins"},
+    {"Authentication and authorization",
+     "auth|token|roles|userRole|AllowedOrigins|brokerSecret|firstUsers"},
     {"Networking", "address|listener|servicePort|proxy|Forwarded|keepAlive|connections"},
     {"Retention, backlog quotas and compaction",
      "defaultRetention|retentionCheck|backlogQuota|ttlDuration|compaction|inactiveTopics|"
@@ -198,7 +199,10 @@ static void all_settings_print(const struct cli_command *server, const struct cl
     if (server != &cli_command_standalone) return;
     source.argc = 0;
     settings_print(&broker_options, &source);
-    settings_print(&bookie_options, &source);
+    struct rt_option_table bookie_keys;
+    standalone_bookie_keys_open(&bookie_keys);
+    settings_print(&bookie_keys, &source);
+    standalone_bookie_keys_close(&bookie_keys);
 }
 
 // Runs the server's own start with `--config FILE [FLAGS]`, up to where it would open something.

@@ -21,9 +21,37 @@ struct init_config {
 
 #define OPTION_AT(field) .offset = offsetof(struct init_config, field)
 
-// The first FILE_OPTION_COUNT options are those of --hosts.
-enum { FILE_OPTION_COUNT = 6 };
+#define TEXT(label, field, preset, text)                                                 \
+    {                                                                                    \
+        .name = (label), .type = RT_OPTION_TEXT, OPTION_AT(field), .fallback = (preset), \
+        .help = (text)                                                                   \
+    }
+
+// The first FILE_OPTION_COUNT options write files, and the first SECURE_OPTION_COUNT need --secure.
+enum { SECURE_OPTION_COUNT = 6, FILE_OPTION_COUNT = 12 };
 static const struct rt_option options[] = {
+    {.name = "secure",
+     .type = RT_OPTION_BOOL,
+     OPTION_AT(files.is_secure),
+     .fallback = "false",
+     .help = "Make certificates and an administrator, and write files for servers that need TLS "
+             "and a login on every port. Without --hosts they are for a standalone."},
+    TEXT("user", files.user, "admin", "With --secure: name of the administrator."),
+    TEXT("passwordFile", files.password_file, "",
+         "With --secure: file with the administrator's password; - is stdin. Without it the "
+         "terminal asks. Without a terminal a password is generated into admin.password."),
+    TEXT("names", files.names, "",
+         "With --secure: further names and addresses by which clients reach this machine, with "
+         "commas."),
+    TEXT("authority", files.authority, "",
+         "With --secure: folder with the keys that sign certificates. Without it, authority in "
+         "--config-dir."),
+    {.name = "renew",
+     .type = RT_OPTION_BOOL,
+     OPTION_AT(files.renews),
+     .fallback = "false",
+     .help = "With --secure: only replace the certificates in --config-dir. Their keys and names "
+             "stay, and --names are added."},
     {.name = "hosts",
      .type = RT_OPTION_TEXT,
      OPTION_AT(files.hosts),
@@ -34,27 +62,30 @@ static const struct rt_option options[] = {
      .type = RT_OPTION_TEXT,
      OPTION_AT(files.host),
      .fallback = "",
-     .help = "The machine of --hosts whose files are written. Without it, this machine."},
+     .help = "The machine of --hosts whose files are written. Without it, this machine. For "
+             "a standalone: the name by which other computers connect."},
     {.name = "configDir",
      .type = RT_OPTION_TEXT,
      OPTION_AT(files.config_dir),
-     .fallback = "/etc/geminga",
-     .help = "With --hosts: directory that the files are written to."},
+     .fallback = "",
+     .help = "Directory that the files are written to. Without it /etc/geminga, or for a "
+             "standalone the working directory."},
     {.name = "dataDir",
      .type = RT_OPTION_TEXT,
      OPTION_AT(files.data_dir),
-     .fallback = "/var/lib/geminga",
-     .help = "With --hosts: absolute path of the directory that the servers keep their data in."},
+     .fallback = "",
+     .help = "Absolute path of the directory that the servers keep their data in. Without it "
+             "/var/lib/geminga, or for a standalone outside /etc/geminga, data in --config-dir."},
     {.name = "clusterName",
      .type = RT_OPTION_TEXT,
      OPTION_AT(files.cluster),
-     .fallback = "cluster-1",
-     .help = "With --hosts: name of the cluster."},
+     .fallback = "",
+     .help = "Name of the cluster. Without it cluster-1, or standalone."},
     {.name = "allProtocols",
      .type = RT_OPTION_BOOL,
      OPTION_AT(files.serves_all_protocols),
      .fallback = "false",
-     .help = "With --hosts: the brokers also serve Kafka (9092), MQTT (1883) and AMQP (5672)."},
+     .help = "With --hosts: the brokers also serve Kafka, MQTT and AMQP."},
     {.name = "config",
      .type = RT_OPTION_TEXT,
      OPTION_AT(file),
@@ -184,10 +215,16 @@ static bool has_flag(const struct cli_call *call, const struct rt_option *first,
 // Only flags choose the task: the environment may have these names for a server.
 static int task_run(const struct cli_call *call, const struct init_config *config) {
     if (!has_flag(call, options, FILE_OPTION_COUNT)) return metadata_create(call, config);
+    if (!config->files.is_secure && has_flag(call, options + 1, SECURE_OPTION_COUNT - 1)) {
+        fprintf(stderr,
+                "geminga init: --user, --password-file, --names, --authority and --renew "
+                "need --secure\n");
+        return CLI_USAGE;
+    }
     if (!has_flag(call, options + FILE_OPTION_COUNT, table.count - FILE_OPTION_COUNT))
         return init_files_write(&config->files);
     fprintf(stderr,
-            "geminga init: the flags of --hosts cannot be used with --config, "
+            "geminga init: the flags of --hosts and --secure cannot be used with --config, "
             "--metadata-service-uri, --timeout or --if-missing\n");
     return CLI_USAGE;
 }
@@ -208,15 +245,21 @@ static int run_init(const struct cli_call *call) {
 
 const struct cli_command cli_command_init = {
     .name = command_name,
-    .summary = "Write the configuration files of a new cluster, or create its metadata.",
-    .usage = "--hosts HOST,HOST,HOST [FLAGS] | [FLAGS]",
+    .summary = "Write the files of a secure server or a new cluster, or create its metadata.",
+    .usage = "--secure [FLAGS] | --hosts HOST,HOST,HOST [--secure] [FLAGS] | [FLAGS]",
     .about =
+        "With --secure, it makes certificates and an administrator, and writes standalone.conf\n"
+        "and client.conf. It prints how each kind of client connects, and never replaces a key:\n"
+        "  geminga init --secure --host broker.example.com\n"
+        "\n"
         "With --hosts, it writes zoo.cfg, bookkeeper.conf and broker.conf of one machine. It\n"
         "replaces only the unchanged samples of the package. Run the same command on each "
         "machine:\n"
         "  geminga init --hosts 10.0.0.1,10.0.0.2,10.0.0.3\n"
+        "With --secure too, run it on the first machine, and copy the folder authority from there\n"
+        "to the others before you run it on them.\n"
         "\n"
-        "Without --hosts, it creates the root path of the ledgers with available/, INSTANCEID and\n"
+        "Without either, it creates the root path of the ledgers with available/, INSTANCEID and\n"
         "LAYOUT, like BookKeeper's tools. Missing parts of an incomplete cluster are added; a\n"
         "complete cluster is not changed. Bookies that are already running wait for this command,\n"
         "then continue. The service geminga-bookie runs it by itself.",

@@ -158,7 +158,7 @@ static void connect_send(struct client_channel *channel, const char *method, str
             .auth_method_name = rt_bytes_of(method),
             .has_auth_method_name = true,
             .auth_data = data,
-            .has_auth_data = strcmp(method, "none") != 0,
+            .has_auth_data = data.size || strcmp(method, "none") != 0,
             .proxy_to_broker_url = rt_bytes_of(channel->target ? channel->target : ""),
             .has_proxy_to_broker_url = channel->target != NULL,
             .feature_flags = {.supports_auth_refresh = true,
@@ -493,6 +493,7 @@ static void channel_dial(struct client_channel *channel) {
         streams.tls = &channel->sni->tls;
         address = client->sni_proxy;
     }
+    if (client->options.only_address) address = client->options.only_address;
     rt_conn_dial(&channel->conn, client->loop, address, &events, &streams);
 }
 

@@ -22,7 +22,7 @@ gem_library(gem_runtime
         small_file.c text/base64.c text/form.c text/json_reader.c text/pattern.c text/search.c
         text/text_file.c text/time_text.c
         tls/tls_context.c tls/tls_jks.c tls/tls_jwk.c tls/tls_keys.c tls/tls_renew.c tls/tls_rules.c tls/tls_store.c
-        tls/tls_stream.c tls/tls_subject.c tls/tls_verify.c
+        tls/tls_issue.c tls/tls_stream.c tls/tls_subject.c tls/tls_verify.c
         compression/framing.c compression/gunzip.c
         damage/damage.c damage/damage_log.c
         login/login_budget.c

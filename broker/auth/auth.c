@@ -7,6 +7,7 @@
 #include "broker/auth/grant_records.h"
 #include "broker/auth/known_users.h"
 #include "broker/auth/openid.h"
+#include "broker/auth/own_login.h"
 #include "broker/auth/password_file.h"
 #include "broker/auth/rule_index.h"
 #include "broker/auth/user.h"
@@ -246,12 +247,11 @@ static const char *methods_named(const struct broker_auth *auth) {
     return auth->takes_certificates ? "; the server takes a client certificate" : "";
 }
 
-rt_err broker_auth_identify(const struct broker_auth *auth,
-                            const struct broker_credentials *credentials, struct rt_arena *arena,
-                            struct broker_identity *identity, struct rt_why *why) {
+static rt_err providers_identify(const struct broker_auth *auth,
+                                 const struct broker_credentials *credentials,
+                                 struct rt_arena *arena, struct broker_identity *identity,
+                                 struct rt_why *why) {
     struct rt_bytes method = credentials->method;
-    *identity = (struct broker_identity){0};
-    if (!auth->config->authenticates) return RT_OK;
     if (broker_auth_takes_tokens(auth) && is_method(method, "token"))
         return token_identify(auth, credentials, arena, identity, why);
     if (auth->takes_certificates && credentials->certificate[0] &&
@@ -285,6 +285,32 @@ static struct rt_bytes role_among(const char *configured, const char *role, cons
         if (rt_comma_list_has(configured, item)) return item;
     }
     return RT_BYTES("", 0);
+}
+
+// Takes the same time for all data of one size.
+static bool is_own_secret(const char *secrets, struct rt_bytes data) {
+    bool is_known = false;
+    for (struct rt_bytes secret; secrets && (secret = rt_comma_list_next(&secrets)).size;) {
+        uint8_t difference = secret.size != data.size;
+        for (size_t i = 0; i < secret.size && i < data.size; i++)
+            difference |= secret.data[i] ^ data.data[i];
+        is_known |= !difference;
+    }
+    return is_known;
+}
+
+rt_err broker_auth_identify(const struct broker_auth *auth,
+                            const struct broker_credentials *credentials, struct rt_arena *arena,
+                            struct broker_identity *identity, struct rt_why *why) {
+    *identity = (struct broker_identity){0};
+    if (!auth->config->authenticates) return RT_OK;
+    if (is_own_secret(auth->config->process.secrets, credentials->data)) {
+        identity->role = BROKER_OWN_ROLE;
+        return RT_OK;
+    }
+    rt_err err = providers_identify(auth, credentials, arena, identity, why);
+    if (err || !role_among(BROKER_OWN_ROLE, identity->role, identity->role_list).size) return err;
+    return rt_why_set(why, RT_EACCESS, "the role " BROKER_OWN_ROLE " is reserved for brokers");
 }
 
 static unsigned loop_number(void) {

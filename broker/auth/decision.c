@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "broker/auth/own_login.h"
 #include "broker/auth/rule_index.h"
 #include "broker/auth/user.h"
 #include "broker/config/config.h"
@@ -33,7 +34,9 @@ rt_err broker_superuser_find(const struct broker_authority *by, const char *role
                              bool counts_users, struct rt_bytes *found) {
     rt_err result = RT_ENOTFOUND;
     for (struct party rest = {.role = role, .list = list}; role_next(&rest, found);) {
-        if (rt_comma_list_has(by->config->superusers, *found)) return RT_OK;
+        if (rt_comma_list_has(by->config->superusers, *found) ||
+            rt_bytes_equal(*found, RT_BYTES_LITERAL(BROKER_OWN_ROLE)))
+            return RT_OK;
         if (!counts_users || !found->size) continue;
         const struct broker_user *user = NULL;
         rt_err err = broker_user_find(by->tables, *found, &user, NULL);

@@ -75,9 +75,15 @@
          "Verify the credentials of the client that a proxy forwards."),
     BOOL("authorizationAllowWildcardsMatching", authorizes_wildcards, "false", FIXED,
          "Let roles in permissions begin or end with *, which stands for any text."),
+    TEXT("geminga.brokerSecretFile", broker_secret_file, "",
+         "File with a secret of 32 or more letters and digits, by which the brokers of a cluster "
+         "log in to each other. The first line is shown, and every line is accepted."),
+    TEXT("geminga.firstUsersFile", first_users_file, "",
+         "File of 'geminga init --secure' with the first users. They are added once "
+         "in the life of a cluster."),
     TEXT("brokerClientAuthenticationPlugin", client_auth_plugin, "",
-         "Authentication plugin with which this broker connects to other brokers and to itself. "
-         "With authentication, policies of single topics reach Pulsar's brokers only with it."),
+         "Authentication plugin with which this broker connects to other clusters, and to the "
+         "brokers of its own in place of geminga.brokerSecretFile."),
     TEXT("brokerClientAuthenticationParameters", client_auth_params, "",
          "Parameters of brokerClientAuthenticationPlugin, such as token:..., file:///path, or "
          "JSON with issuerUrl and privateKey for AuthenticationOAuth2."),

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "broker/auth/own_login.h"
 #include "broker/cluster/unit_table/channel.h"
 #include "broker/cluster/unit_table/loads.h"
 #include "runtime/log.h"
@@ -27,17 +28,17 @@ static bool is_chosen(const struct broker_config *config) {
 }
 
 rt_err broker_extensible_check(const struct broker_config *config, struct rt_why *why) {
-    const char *plugin = config->client_auth_plugin;
     if (!is_chosen(config)) return RT_OK;
     if (strcmp(config->load.table, BROKER_TABLE_IN_TOPIC) != 0)
         return rt_why_set(why, RT_EINVAL,
                           "loadManagerServiceUnitStateTableViewClassName has to be %s on all "
                           "brokers: no other table of owners is supported",
                           BROKER_TABLE_IN_TOPIC);
-    if (config->authenticates && !(plugin && *plugin))
-        return rt_why_set(why, RT_EINVAL,
-                          "ExtensibleLoadManagerImpl needs brokerClientAuthenticationPlugin, since "
-                          "brokers talk to each other through topics");
+    if (config->authenticates && !broker_has_shared_login(config))
+        return rt_why_set(
+            why, RT_EINVAL,
+            "ExtensibleLoadManagerImpl needs geminga.brokerSecretFile or "
+            "brokerClientAuthenticationPlugin, since brokers talk to each other through topics");
     return RT_OK;
 }
 

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "broker/auth/own_login.h"
 #include "broker/coordinators/transactions/coordinators.h"
 #include "broker/node/node_internal.h"
 #include "broker/node/start_checks.h"
@@ -91,13 +92,13 @@ static void shard_listen(struct rt_task *task) {
     part_done(part);
 }
 
-// A broker that cannot connect to itself writes no snapshots, which only Apache's brokers need.
+// A broker that no other can know writes no snapshots, which only Apache's brokers need.
 static void transactions_start(struct broker_shard *shard, const struct broker_address *pulsar) {
-    const char *plugin = shard->config.client_auth_plugin,
-               *anonymous = shard->config.anonymous_role;
+    const char *anonymous = shard->config.anonymous_role;
     txn_coordinators_start(shard->topics.coordinators, pulsar->url, pulsar->url_tls);
     service_txn_calls_serve(&shard->service);
-    if (shard->config.authenticates && !(plugin && *plugin) && !(anonymous && *anonymous))
+    if (shard->config.authenticates && !broker_has_shared_login(&shard->config) &&
+        !(anonymous && *anonymous))
         service_txn_keep_in_process(&shard->service);
     else
         broker_txn_snapshots_start(&shard->topics, &shard->config, pulsar->url, pulsar->url_tls);
@@ -147,7 +148,7 @@ static void is_serving(struct broker_node *node) {
     if (node->extensible && !client)
         return node->options.failed(node, RT_EREFUSED,
                                     "ExtensibleLoadManagerImpl needs a broker that can connect to "
-                                    "itself: see brokerClientAuthenticationPlugin");
+                                    "itself: see geminga.brokerSecretFile");
     broker_resolve_set_client(node->services[0], client);
     broker_extensible_start(node->extensible, node->owners, client, &node->load_settings);
     rate_shares_open(node);
@@ -215,12 +216,29 @@ static void on_tables(struct broker_tables_sync *sync) {
     serve(rt_container_of(sync, struct broker_node, tables_sync));
 }
 
+static void tables_await(struct broker_node *node) {
+    node->tables_sync.done = on_tables;
+    broker_tables_sync(broker_auth_tables(node->auth), &node->tables_sync);
+}
+
+static void on_first_users(struct broker_first_users *users, rt_err err) {
+    struct broker_node *node = rt_container_of(users, struct broker_node, first_users);
+    if (node->closed) return broker_node_close(node, node->closed);
+    if (err)
+        node->options.failed(node, err, users->why.text);
+    else
+        tables_await(node);
+}
+
 static void tables_load(struct broker_node *node) {
     struct broker_tables *tables = broker_auth_tables(node->auth);
-    broker_tables_start(tables, node->parts[0].shard.storage.context.records,
-                        node->config->authenticates);
-    node->tables_sync.done = on_tables;
-    broker_tables_sync(tables, &node->tables_sync);
+    struct meta_records *records = node->parts[0].shard.storage.context.records;
+    const char *file = node->config->first_users_file;
+    broker_tables_start(tables, records, node->config->authenticates);
+    if (!file || !file[0]) return tables_await(node);
+    node->first_users = (struct broker_first_users){
+        .file = file, .tables = tables, .records = records, .done = on_first_users};
+    broker_first_users_begin(&node->first_users);
 }
 
 // COMPARING THE LOAD MANAGERS of this broker and the others
@@ -552,6 +570,7 @@ void broker_node_close(struct broker_node *node, struct rt_task *closed) {
     broker_tables_sync_cancel(&node->tables_sync);
     if (broker_founding_cancel(&node->founding)) return;  // on_founded calls this function again
     if (broker_manager_guard_cancel(&node->manager_guard)) return;  // so does on_managers
+    if (broker_first_users_cancel(&node->first_users)) return;      // and on_first_users
     if (node->busy) return;  // so does the step that is running
     rt_task_init(&node->closing, close_run, "broker.closing");
     rt_defer(node->loop, &node->closing);

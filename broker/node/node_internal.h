@@ -5,6 +5,7 @@
 #include "broker/auth/tables/edit.h"
 #include "broker/node/balance.h"
 #include "broker/node/extensible.h"
+#include "broker/node/first_users.h"
 #include "broker/node/founding.h"
 #include "broker/node/group_shares.h"
 #include "broker/node/listeners.h"
@@ -51,6 +52,7 @@ struct broker_node {
     struct broker_load_settings load_settings;
     struct broker_balance *balance;  // NULL: not serving yet
     struct broker_founding founding;
+    struct broker_first_users first_users;
     struct broker_manager_guard manager_guard;
     struct broker_scalable_guard scalable_guard;
     struct broker_tables_sync tables_sync;

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "broker/auth/own_login.h"
 #include "broker/catalog/topic_policies/migration.h"
 #include "broker/parts/replication/cluster_data.h"
 #include "runtime/log.h"
@@ -57,13 +58,9 @@ struct broker_policy_events *broker_policy_events_open(struct rt_loop *loop,
                                                        struct broker_topics *const *topics,
                                                        unsigned count,
                                                        const struct broker_config *config) {
-    bool is_known = config->client_auth_plugin && *config->client_auth_plugin;
-    if (config->authenticates && !is_known) {
-        rt_log_warn("broker",
-                    "policies of single topics stay in the metadata, where Pulsar's "
-                    "brokers do not see them: set brokerClientAuthenticationPlugin");
-        return NULL;
-    }
+    // Brokers that refuse each other cannot read a system topic, so the policies of single topics
+    // stay in the metadata. A standalone leaves them there too, where 0.3 looks for them.
+    if (config->authenticates && !broker_has_shared_login(config)) return NULL;
     struct broker_policy_events *events =
         rt_alloc_zero(1, sizeof(*events) + count * sizeof(events->topics[0]));
     events->owner.changed = on_changed;

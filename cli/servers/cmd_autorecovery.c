@@ -6,6 +6,7 @@
 #include "bookie/client/autorecovery/autorecovery.h"
 #include "bookie/server/node/bk_config.h"
 #include "cli/servers/cmd_autorecovery.h"
+#include "cli/servers/open_ports.h"
 #include "cli/servers/serving.h"
 #include "cli/shared/command.h"
 #include "runtime/address.h"
@@ -305,9 +306,12 @@ static void start(struct rt_task *task) {
 }
 
 static void ports_say(const struct process *p) {
-    const struct cli_port port = {"HTTP", p->recovery->settings.http_host,
-                                  p->http ? rt_http_server_port(p->http) : 0, false};
-    cli_log_open_ports(command_name, &port, 1, "set httpServerHost");
+    struct cli_open_ports ports = {0};
+    if (p->http)
+        cli_open_port_add(&ports, "HTTP", p->recovery->settings.http_host,
+                          rt_http_server_port(p->http));
+    cli_open_ports_log(&ports, command_name, "set httpServerHost");
+    cli_open_ports_fini(&ports);
 }
 
 static rt_err serve(struct process *p, const struct rt_config_source *source) {

@@ -9,6 +9,7 @@
 #include "cli/bookie/bookie_commands.h"
 #include "cli/servers/cmd_autorecovery.h"
 #include "cli/servers/loops.h"
+#include "cli/servers/open_ports.h"
 #include "cli/servers/serving.h"
 #include "cli/servers/sizing.h"
 #include "cli/shared/command.h"
@@ -26,6 +27,7 @@ enum { STOP_MS = 2000 };
 
 struct process {
     struct rt_config_report report;
+    struct cli_open_ports open_ports;
     struct bookie_config config;
     char host[RT_HOST_TEXT_SIZE];
     struct rt_log *log;
@@ -132,18 +134,17 @@ static void recovery_start(struct process *p) {
         rt_log_error("bookie", "auto-recovery does not run reason=\"%s\"", why.text);
 }
 
-// Warns about ports that other computers can use without authentication.
-static void log_open_ports(const struct process *p) {
+static void open_ports_list(struct process *p) {
     const struct bookie_values *values = &p->config.values;
-    const struct cli_port ports[] = {
-        {"bookiePort", values->listening_interface, bookie_node_port(p->node),
-         p->config.authorized_roles || (values->tls_client_auth && values->requires_tls)},
-        {"httpServerPort", values->http_address, bookie_node_http_port(p->node), false},
-    };
-    cli_log_open_ports(
-        command_name, ports, sizeof(ports) / sizeof(ports[0]),
-        "set listeningInterface and httpServerHost to an address of the cluster's own "
-        "network");
+    struct cli_open_ports *ports = &p->open_ports;
+    if (!p->config.authorized_roles && !(values->tls_client_auth && values->requires_tls))
+        cli_open_port_add(ports, "bookiePort", values->listening_interface, values->port);
+    if (values->http_enabled)
+        cli_open_port_add(ports, "httpServerPort", values->http_address, values->http_port);
+    if (values->statistics && values->stats_http &&
+        strstr(values->stats_provider, "PrometheusMetricsProvider"))
+        cli_open_port_add(ports, "prometheusStatsHttpPort", values->stats_address,
+                          values->stats_port);
 }
 
 // Errors of stdout (closed, disk full) are ignored: the line is only informative.
@@ -153,7 +154,9 @@ static void on_serving(struct bookie_node *node) {
            bookie_node_port(node), bookie_node_http_port(node), bookie_node_id(node),
            p->config.ledger_dirs[0], rt_process_id(), rt_process_age_ms());
     fflush(stdout);
-    log_open_ports(p);
+    cli_open_ports_log(&p->open_ports, command_name,
+                       "set listeningInterface and httpServerHost to an address of the cluster's "
+                       "own network");
     recovery_start(p);
 }
 
@@ -200,6 +203,7 @@ static rt_err node_run(struct process *p, struct rt_why *why) {
     const struct bookie_node_options options = {.config = &p->config,
                                                 .version = cli_version(),
                                                 .host = p->host,
+                                                .open_ports = cli_open_ports_text(&p->open_ports),
                                                 .shards_advised = shards,
                                                 .repairer = &p->repairer.base,
                                                 .failed = on_failed,
@@ -299,8 +303,10 @@ static int serve_with(const struct rt_config_source *source) {
     if (!err && p->config.values.auto_recovery) err = recovery_load(p, source, &why);
     if (!err) err = machine_open(p, source, &why);
     if (!err) err = bookie_config_server_check_now(&p->config, &why);
+    open_ports_list(p);
     if (!err && cli_is_rehearsal(source)) {
         cli_print_report(command_name, &p->report);
+        cli_open_ports_print(&p->open_ports);
         return CLI_OK;
     }
     if (!err) {
@@ -317,6 +323,7 @@ static int serve_with(const struct rt_config_source *source) {
     rt_real_close(p->machine);
     if (p->recovery) cli_recovery_free(p->recovery);
     bookie_config_fini(&p->config);
+    cli_open_ports_fini(&p->open_ports);
     rt_config_report_fini(&p->report);
     rt_log_close(p->log);
     rt_free(p);

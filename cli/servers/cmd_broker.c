@@ -8,8 +8,10 @@
 #include "broker/node/listener_table.h"
 #include "broker/node/node.h"
 #include "broker/node/start_checks.h"
+#include "cli/servers/broker_login.h"
 #include "cli/servers/broker_stores.h"
 #include "cli/servers/loops.h"
+#include "cli/servers/open_ports.h"
 #include "cli/servers/serving.h"
 #include "cli/servers/sizing.h"
 #include "cli/shared/command.h"
@@ -38,6 +40,7 @@ struct process {
     struct rt_config_report report;
     struct broker_config config;
     char host[RT_HOST_TEXT_SIZE];
+    struct cli_open_ports open_ports;
     struct rt_log *log;
     struct rt_machine *machine;
     struct broker_admin *admin;
@@ -154,25 +157,24 @@ static void on_failed(struct broker_node *node, rt_err err, const char *what) {
 
 // RUNNING
 
-static void log_open_ports(const struct process *p) {
-    const char *address = p->config.bind_address;
-    bool is_guarded = p->config.authenticates;
-    const struct cli_port ports[] = {
-        {"brokerServicePort", address, broker_node_port(p->node), is_guarded},
-        {"webServicePort", address, broker_admin_port(p->admin), is_guarded},
-    };
-    cli_log_open_ports(command_name, ports, 2, "set authenticationEnabled or bindAddress");
+static void open_ports_list(struct process *p, int64_t port, int64_t web_port) {
+    cli_broker_ports_add(&p->open_ports, &p->config,
+                         (struct cli_client_port){"brokerServicePort", port, false},
+                         (struct cli_client_port){"webServicePort", web_port, true});
 }
 
 static void on_serving(struct broker_node *node) {
-    const struct process *p = rt_container_of(broker_node_owner(node), struct process, owner);
+    struct process *p = rt_container_of(broker_node_owner(node), struct process, owner);
     char place[RT_ADDRESS_SIZE];
     if (broker_node_port(node))
         rt_address_print(place, sizeof(place), NULL, p->host, broker_node_port(node));
     else
         snprintf(place, sizeof(place), "%s",
                  strstr(broker_node_addresses(node)->url_tls, "://") + 3);
-    log_open_ports(p);
+    open_ports_list(p, p->config.port < 0 ? -1 : broker_node_port(node),
+                    p->config.web_port < 0 ? -1 : broker_admin_port(p->admin));
+    cli_open_ports_log(&p->open_ports, command_name,
+                       "set authenticationEnabled and authenticateMetricsEndpoint, or bindAddress");
     printf(
         "geminga broker is ready broker=%s http=%s cluster=%s metadata=%s pid=%d "
         "start_ms=%" PRIu64 "\n",
@@ -247,12 +249,10 @@ static rt_err serve(struct process *p) {
 // CONFIGURATION
 
 static rt_err ports_check(const struct broker_config *config, struct rt_why *why) {
-    const struct cli_port ports[] = {
-        {"brokerServicePort", .port = config->port > 0 ? (unsigned)config->port : 0},
-        {"webServicePort", .port = config->web_port > 0 ? (unsigned)config->web_port : 0},
-        {"brokerServicePortTls", .port = config->port_tls > 0 ? (unsigned)config->port_tls : 0},
-        {"webServicePortTls",
-         .port = config->web_port_tls > 0 ? (unsigned)config->web_port_tls : 0}};
+    const struct cli_port ports[] = {{"brokerServicePort", config->port},
+                                     {"webServicePort", config->web_port},
+                                     {"brokerServicePortTls", config->port_tls},
+                                     {"webServicePortTls", config->web_port_tls}};
     return cli_ports_check(ports, sizeof(ports) / sizeof(ports[0]), why);
 }
 
@@ -267,7 +267,9 @@ static rt_err config_settle(struct process *p, struct rt_why *why) {
     if (config->web_port < 0 && config->web_port_tls < 0) config->web_port = WEB_PORT_PLAIN;
     rt_err err = cli_broker_stores_settle(config, why);
     if (!err) err = ports_check(config, why);
+    if (!err) err = cli_broker_login_open(config, false, &p->report, why);
     if (err) return err;
+    config->process.open_ports = &p->open_ports.all;
     if (config->advertised_address[0])
         snprintf(p->host, sizeof(p->host), "%s", config->advertised_address);
     else if (rt_host_is_wildcard(bind))
@@ -291,7 +293,10 @@ static rt_err run(struct process *p, const struct rt_config_source *source) {
     if (cli_is_rehearsal(source)) {
         struct broker_auth *auth = NULL;
         cli_print_report(command_name, &p->report);
-        return broker_start_check_now(p->machine, &p->config, &auth, why);
+        err = broker_start_check_now(p->machine, &p->config, &auth, why);
+        open_ports_list(p, p->config.port, p->config.web_port);
+        if (!err) cli_open_ports_print(&p->open_ports);
+        return err;
     }
     cli_log_report(&p->report);
     return serve(p);
@@ -317,6 +322,8 @@ static int serve_with(const struct rt_config_source *source) {
     if (!p->is_closed) quick_exit(status);
     rt_real_close(p->machine);
     cli_broker_stores_free(&p->config);
+    cli_broker_login_close(&p->config);
+    cli_open_ports_fini(&p->open_ports);
     broker_node_config_fini(&p->config);
     rt_config_report_fini(&p->report);
     rt_log_close(p->log);

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "cli/servers/meta_commands.h"
+#include "cli/servers/open_ports.h"
 #include "cli/servers/serving.h"
 #include "cli/servers/sizing.h"
 #include "cli/shared/command.h"
@@ -22,6 +23,7 @@ static const char command_name[] = "meta";
 
 struct process {
     struct rt_config_report report;
+    struct cli_open_ports open_ports;
     struct meta_zoo_config config;
     struct rt_log *log;
     struct rt_machine *machine;
@@ -94,26 +96,52 @@ static void peer_host_choose(struct meta_zoo_config *config) {
     }
 }
 
+static bool demands_certificates(const struct rt_tls *tls) {
+    return tls->verify_peer && !tls->cert_optional;
+}
+
+static void open_ports_list(struct process *p) {
+    const struct meta_zoo_config *config = &p->config;
+    const struct meta_zoo_values *values = &config->values;
+    struct cli_open_ports *ports = &p->open_ports;
+    struct meta_server_line line;
+    if (!values->enforce_auth)
+        cli_open_port_add(ports, "clientPort", values->client_address, values->client_port);
+    if (!values->enforce_auth && !demands_certificates(&config->client_tls))
+        cli_open_port_add(ports, "secureClientPort", values->secure_client_address,
+                          values->secure_client_port);
+    bool guards_peers =
+        values->ssl_quorum && !values->unifies_peer_port && demands_certificates(&config->peer_tls);
+    for (size_t i = 0; i < config->member_count && !guards_peers; i++) {
+        if (config->members[i].id == config->node_id &&
+            !meta_server_line_parse(rt_bytes_of(config->members[i].address), &line, NULL))
+            cli_open_port_add(ports, "port for other servers", config->peer_host, line.peer_port);
+    }
+    if (values->admin_enabled)
+        cli_open_port_add(ports, "admin.serverPort", values->admin_address, values->admin_port);
+    if (strstr(values->metrics_class, "Prometheus"))
+        cli_open_port_add(ports, "metricsProvider.httpPort", values->metrics_address,
+                          values->metrics_port);
+}
+
 static void log_open_ports(const struct process *p) {
     const struct meta_zoo_values *values = &p->config.values;
-    bool has_certificates = strcmp(values->ssl_client_auth, "need") == 0;
-    const struct cli_port ports[] = {
-        {"clientPort", values->client_address, meta_node_client_port(p->node),
-         values->enforce_auth},
-        {"secureClientPort", values->secure_client_address, meta_node_secure_port(p->node),
-         values->enforce_auth || has_certificates},
-        {"port for other servers", p->config.peer_host, meta_node_peer_port(p->node),
-         values->ssl_quorum},
-        {"admin.serverPort", values->admin_address, meta_node_admin_port(p->node), false},
-        {"metricsProvider.httpPort", values->metrics_address, meta_node_metrics_port(p->node),
-         false},
+    const struct {
+        const char *name, *address;
+        unsigned port;
+    } ports[] = {
+        {"clientPort", values->client_address, meta_node_client_port(p->node)},
+        {"secureClientPort", values->secure_client_address, meta_node_secure_port(p->node)},
+        {"port for other servers", p->config.peer_host, meta_node_peer_port(p->node)},
+        {"admin.serverPort", values->admin_address, meta_node_admin_port(p->node)},
+        {"metricsProvider.httpPort", values->metrics_address, meta_node_metrics_port(p->node)},
     };
     const size_t count = sizeof(ports) / sizeof(ports[0]);
     for (size_t i = 0; i < count; i++)
         if (ports[i].port)
             rt_log_info(command_name, "port is open name=\"%s\" address=%s port=%u", ports[i].name,
                         ports[i].address[0] ? ports[i].address : "0.0.0.0", ports[i].port);
-    cli_log_open_ports(command_name, ports, count,
+    cli_open_ports_log(&p->open_ports, command_name,
                        "set clientPortAddress, secureClientPortAddress, admin.serverAddress, "
                        "metricsProvider.httpHost and the server lines to addresses of the "
                        "cluster's own network");
@@ -144,6 +172,7 @@ static void serve(struct process *p) {
 static rt_err node_run(struct process *p, struct rt_why *why) {
     const struct meta_node_options options = {.config = &p->config,
                                               .version = cli_version(),
+                                              .open_ports = cli_open_ports_text(&p->open_ports),
                                               .failed = on_failed,
                                               .serving = on_serving,
                                               .owner = &p->owner};
@@ -187,12 +216,14 @@ static int serve_once(const struct rt_config_source *source, bool *starts_again)
     }
     cli_size_meta(&p->config.values, source, &p->report);
     err = certificates_check(&p->config, &why);
+    peer_host_choose(&p->config);
+    open_ports_list(p);
     if (!err && cli_is_rehearsal(source)) {
         cli_print_report(command_name, &p->report);
+        cli_open_ports_print(&p->open_ports);
         return CLI_OK;
     }
     cli_log_report(&p->report);
-    peer_host_choose(&p->config);
     if (!err) err = node_run(p, &why);
     if (err) {
         fprintf(stderr, "geminga meta: %s\n", why.text);
@@ -202,6 +233,7 @@ static int serve_once(const struct rt_config_source *source, bool *starts_again)
     *starts_again = p->starts_again;
     rt_real_close(p->machine);
     meta_zoo_config_fini(&p->config);
+    cli_open_ports_fini(&p->open_ports);
     rt_config_report_fini(&p->report);
     rt_log_close(p->log);
     rt_free(p);

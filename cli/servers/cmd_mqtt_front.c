@@ -30,6 +30,18 @@ static rt_err server_open(void *state, struct rt_machine *machine, struct rt_why
     return mqtt_host_open(machine, &self->config, &self->host, why);
 }
 
+static void open_ports_list(const void *state, struct cli_open_ports *ports) {
+    const struct mqtt_host_config *config = &((const struct state *)state)->config;
+    struct rt_option_table keys = {0};
+    const struct rt_option *listeners =
+        rt_config_option(cli_keys_open(&mqtt_host_options, &keys), "mqttListeners");
+    cli_listener_ports_add(ports, &config->shared,
+                           &(struct rt_option_table){.options = listeners, .count = 1}, config);
+    cli_keys_close(&keys);
+    cli_client_port_add(ports, &config->shared,
+                        (struct cli_client_port){"webServicePort", config->shared.web_port, true});
+}
+
 static rt_err server_listen(void *state, const char *host, struct rt_buf *addresses,
                             struct rt_why *why) {
     const struct state *self = state;
@@ -58,6 +70,7 @@ static int serve_with(const struct rt_config_source *source) {
                                                        .load = config_load,
                                                        .settle = config_settle,
                                                        .open = server_open,
+                                                       .list_open_ports = open_ports_list,
                                                        .listen = server_listen,
                                                        .close = server_close,
                                                        .fini = config_fini};

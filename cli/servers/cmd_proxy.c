@@ -25,14 +25,13 @@ static rt_err server_open(void *state, struct rt_machine *machine, struct rt_why
     return proxy_open(machine, &self->config, cli_version(), &self->proxy, why);
 }
 
-static void open_ports_log(const struct state *self) {
-    struct cli_port ports[PROXY_PORTS];
+static void open_ports_list(const void *state, struct cli_open_ports *ports) {
+    const struct proxy_config *config = &((const struct state *)state)->config;
     for (enum proxy_port port = 0; port < PROXY_PORTS; port++)
-        ports[port] =
-            (struct cli_port){proxy_port_key(port), self->config.shared.bind_address,
-                              proxy_port(self->proxy, port), self->config.shared.authenticates};
-    cli_log_open_ports(command_name, ports, PROXY_PORTS,
-                       "set authenticationEnabled or bindAddress");
+        cli_client_port_add(ports, &config->shared,
+                            (struct cli_client_port){proxy_port_key(port),
+                                                     proxy_config_port(config, port),
+                                                     port >= PROXY_WEB});
 }
 
 static rt_err server_listen(void *state, const char *host, struct rt_buf *addresses,
@@ -42,7 +41,6 @@ static rt_err server_listen(void *state, const char *host, struct rt_buf *addres
     char address[RT_ADDRESS_SIZE];
     rt_err err = proxy_listen(self->proxy, why);
     if (err) return err;
-    open_ports_log(self);
     for (enum proxy_port port = 0; port < PROXY_PORTS; port++) {
         if (!proxy_port(self->proxy, port)) continue;
         rt_address_print(address, sizeof(address), port >= PROXY_WEB ? labels[port] : NULL, host,
@@ -66,6 +64,7 @@ static int serve_with(const struct rt_config_source *source) {
                                                        .load = config_load,
                                                        .settle = config_settle,
                                                        .open = server_open,
+                                                       .list_open_ports = open_ports_list,
                                                        .listen = server_listen,
                                                        .close = server_close,
                                                        .fini = config_fini};

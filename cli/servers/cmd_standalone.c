@@ -7,7 +7,9 @@
 
 #include "broker/config/listeners.h"
 #include "broker/node/listener_table.h"
+#include "cli/servers/broker_login.h"
 #include "cli/servers/loops.h"
+#include "cli/servers/open_ports.h"
 #include "cli/servers/serving.h"
 #include "cli/servers/sizing.h"
 #include "cli/servers/standalone.h"
@@ -40,6 +42,7 @@ struct process {
     struct broker_config broker;
     struct bookie_values bookie;
     struct rt_config_report report;
+    struct cli_open_ports open_ports;
     struct rt_log *log;
     struct rt_machine *machine;
     struct rt_machine_metrics *machine_metrics;
@@ -86,17 +89,43 @@ static rt_err config_load(const struct cli_call *call, const char *file,
     return err;
 }
 
+static bool is_secure_file(const char *path) {
+    char line[sizeof(STANDALONE_SECURE_HEADLINE)] = "";
+    FILE *file = fopen(path, "r");
+    if (!file) return false;
+    // Without the end of the line, which an editor may have changed.
+    bool is_secure = fgets(line, sizeof(line), file) &&
+                     strncmp(line, STANDALONE_SECURE_HEADLINE, sizeof(line) - 2) == 0;
+    fclose(file);
+    return is_secure;
+}
+
+// A forgotten --config must not serve the data of a secure standalone without a login.
+static void secure_file_find(struct standalone_config *config) {
+    struct rt_buf beside_data = {0};
+    rt_buf_print(&beside_data, "%s/../standalone.conf", config->data_dir);
+    const char *const paths[] = {(const char *)beside_data.data, "standalone.conf"};
+    for (size_t i = 0; i < 2 && !config->file[0]; i++) {
+        if (!is_secure_file(paths[i])) continue;
+        rt_free(config->file);
+        config->file = rt_strdup(paths[i]);
+    }
+    rt_buf_fini(&beside_data);
+}
+
 // Flags and environment may name the file, so they are read twice: once to find the file, and again
 // together with it. Returns an exit status.
 static int config_open(struct process *p) {
     rt_err err = config_load(p->call, NULL, &p->config, &p->report);
+    if (!err) secure_file_find(&p->config);
     bool has_file = !err && p->config.file[0] != '\0';
     if (err || !has_file) return err ? CLI_USAGE : CLI_OK;
     char *file = rt_strdup(p->config.file);
     rt_config_fini(&standalone_options, &p->config);
     rt_config_report_fini(&p->report);
     err = config_load(p->call, file, &p->config, &p->report);
-    rt_free(file);
+    rt_free(p->config.file);
+    p->config.file = file;
     return err ? CLI_FAILED : CLI_OK;
 }
 
@@ -113,14 +142,25 @@ static int tiers_config_open(struct process *p) {
     struct rt_config_source source = {
         .file = file, .environment = p->call->environment, .extra = &extra};
     rt_err err = broker_node_config_load(&p->broker, &source, &p->report);
-    rt_err bookie_err =
-        rt_config_load(&bookie_options, &p->bookie, &source, &p->report, NULL, NULL);
+    struct rt_option_table bookie_keys;
+    standalone_bookie_keys_open(&bookie_keys);
+    rt_err bookie_err = rt_config_load(&bookie_keys, &p->bookie, &source, &p->report, NULL, NULL);
+    standalone_bookie_keys_close(&bookie_keys);
     p->broker.serves_websockets = p->config.serves_websockets;
     if (err || bookie_err) return CLI_FAILED;
     source.argc = p->call->argc;
     source.argv = p->call->argv;
     if (standalone_listeners_configure(&p->config, &source, &p->broker, &p->report))
         return CLI_FAILED;
+    struct rt_why why = {{0}};
+    if (cli_broker_login_open(&p->broker, true, &p->report, &why)) {
+        rt_buf_print(&p->report.text, "%s\n", why.text);
+        p->report.errors++;
+        return CLI_FAILED;
+    }
+    rt_free(p->broker.bind_address);
+    p->broker.bind_address = rt_strdup(p->config.bind_address);
+    p->broker.process.open_ports = &p->open_ports.all;
     p->loaded_memory_bytes = p->config.memory_bytes;
     cli_size_standalone(&p->config, &p->broker, &p->bookie, &source, &p->report);
     return CLI_OK;
@@ -166,6 +206,8 @@ static void reload_done(struct rt_work *work) {
     if (!reload->err) {
         if (reload->fresh.memory_bytes == p->loaded_memory_bytes)
             reload->fresh.memory_bytes = p->config.memory_bytes;
+        rt_free(reload->fresh.file);
+        reload->fresh.file = rt_strdup(p->config.file);
         rt_config_reload(&standalone_options, &p->config, &reload->fresh, &reload->report);
         rt_log_set_level(p->log, (enum rt_log_level)p->config.log_level);
     }
@@ -204,18 +246,55 @@ static void announce_run(struct rt_task *task) {
                 p->machine->loop_count, p->config.memory_bytes);
 }
 
-static void log_open_ports(const struct process *p) {
+// A plain port closes only beside its twin with TLS.
+static int64_t plain_port(int64_t port, int64_t port_tls, int64_t usual) {
+    return port < 0 && port_tls < 0 ? usual : port;
+}
+
+static struct standalone_options node_options(struct process *p) {
+    const struct standalone_config *config = &p->config;
+    return (struct standalone_options){
+        .data_dir = config->data_dir,
+        .bind_address = config->bind_address,
+        .advertised_address = config->advertised_address,
+        .meta_address = config->meta_address,
+        .bookie_address = config->bookie_address,
+        .http_port = plain_port(config->http_port, p->broker.web_port_tls, 8080),
+        .broker_port = plain_port(config->broker_port, p->broker.port_tls, 6650),
+        .meta_port = config->meta_port,
+        .bookie_port = config->bookie_port,
+        .bookies = (unsigned)config->bookies,
+        .broker = &p->broker,
+        .bookie = &p->bookie,
+        .version = cli_version(),
+        .salvages = config->salvages};
+}
+
+// `ports` has the numbers of the four ports.
+static void open_ports_list(struct process *p, const struct standalone_options *ports) {
+    const struct bookie_values *bookie = &p->bookie;
+    const char *address = standalone_inner_address(ports->bookie_address, ports->bind_address);
+    cli_broker_ports_add(&p->open_ports, &p->broker,
+                         (struct cli_client_port){"broker", ports->broker_port, false},
+                         (struct cli_client_port){"HTTP", ports->http_port, true});
+    if (!bookie->authorized_roles[0] && !(bookie->tls_client_auth && bookie->requires_tls))
+        cli_open_port_add(&p->open_ports, ports->bookies > 1 ? "bookies from" : "bookie",
+                          strcmp(address, "lo") == 0 ? "127.0.0.1" : address, ports->bookie_port);
+    cli_open_port_add(&p->open_ports, "metadata",
+                      standalone_inner_address(ports->meta_address, ports->bind_address),
+                      ports->meta_port);
+}
+
+static void log_open_ports(struct process *p) {
     const char *address = p->config.bind_address;
     const struct standalone *node = &p->node;
-    bool is_guarded = p->broker.authenticates;
-    const struct cli_port ports[] = {
-        {"broker", address, broker_node_port(node->broker), is_guarded},
-        {"HTTP", address, broker_admin_port(node->admin), is_guarded},
-        {"bookie", address, standalone_bookie_port(&node->places[0].bookie), false},
-        {"metadata", address, meta_node_client_port(node->meta), false},
-    };
-    cli_log_open_ports(command_name, ports, sizeof(ports) / sizeof(ports[0]),
-                       "--bind-address 127.0.0.1 closes them");
+    struct standalone_options ports = node_options(p);
+    if (!ports.broker_port) ports.broker_port = broker_node_port(node->broker);
+    if (!ports.http_port) ports.http_port = broker_admin_port(node->admin);
+    if (!ports.bookie_port) ports.bookie_port = standalone_bookie_port(&node->places[0].bookie);
+    if (!ports.meta_port) ports.meta_port = meta_node_client_port(node->meta);
+    open_ports_list(p, &ports);
+    cli_open_ports_log(&p->open_ports, command_name, "see 'geminga init --secure'");
     if (cli_is_loopback(address))
         rt_log_info(command_name,
                     "only this computer can connect: --bind-address 0.0.0.0 lets others");
@@ -232,7 +311,7 @@ static void print_other_listeners(const struct standalone *node) {
 
 // Errors of stdout (closed, disk full) are ignored: the log contains the same information.
 static void on_serving(struct standalone *node) {
-    const struct process *p = rt_container_of(node, struct process, node);
+    struct process *p = rt_container_of(node, struct process, node);
     log_open_ports(p);
     printf(
         "geminga standalone is ready broker=%s meta=%s bookie=%s http=%s data=%s pid=%d "
@@ -301,22 +380,14 @@ static void serve(struct process *p) {
 // OPENING log, machine and node, in this order
 
 static rt_err node_open(struct process *p, struct rt_why *why) {
-    struct standalone_options options = {.data_dir = p->config.data_dir,
-                                         .bind_address = p->config.bind_address,
-                                         .advertised_address = p->config.advertised_address,
-                                         .http_port = (uint16_t)p->config.http_port,
-                                         .meta_port = (uint16_t)p->config.meta_port,
-                                         .bookie_port = (uint16_t)p->config.bookie_port,
-                                         .bookies = (unsigned)p->config.bookies,
-                                         .broker_port = (uint16_t)p->config.broker_port,
-                                         .broker = &p->broker,
-                                         .bookie = &p->bookie,
-                                         .version = cli_version(),
-                                         .salvages = p->config.salvages,
-                                         .serving = p->config.salvages ? on_salvaged : on_serving,
-                                         .failed = on_failed};
-    if (p->call->is_rehearsal) return standalone_rehearse_now(p->machine, &options, why);
-    return standalone_open_now(&p->node, p->machine, &options, why);
+    struct standalone_options options = node_options(p);
+    options.serving = p->config.salvages ? on_salvaged : on_serving;
+    options.failed = on_failed;
+    if (!p->call->is_rehearsal) return standalone_open_now(&p->node, p->machine, &options, why);
+    rt_err err = standalone_rehearse_now(p->machine, &options, why);
+    open_ports_list(p, &options);
+    if (!err) cli_open_ports_print(&p->open_ports);
+    return err;
 }
 
 static rt_err machine_run(struct process *p, struct rt_why *why) {
@@ -379,6 +450,8 @@ static int run_standalone(const struct cli_call *call) {
     }
     rt_config_report_fini(&p->report);
     rt_config_fini(&standalone_options, &p->config);
+    cli_open_ports_fini(&p->open_ports);
+    cli_broker_login_close(&p->broker);
     broker_node_config_fini(&p->broker);
     rt_config_fini(&bookie_options, &p->bookie);
     rt_free(p);

@@ -130,26 +130,12 @@ bool cli_is_loopback(const char *address) {
 rt_err cli_ports_check(const struct cli_port *ports, size_t count, struct rt_why *why) {
     for (size_t i = 0; i < count; i++) {
         for (size_t j = 0; j < i; j++) {
-            if (ports[i].port && ports[i].port == ports[j].port)
+            if (ports[i].port > 0 && ports[i].port == ports[j].port)
                 return rt_why_set(why, RT_EINVAL, "%s and %s are both %u", ports[j].name,
-                                  ports[i].name, ports[i].port);
+                                  ports[i].name, (unsigned)ports[i].port);
         }
     }
     return RT_OK;
-}
-
-void cli_log_open_ports(const char *command, const struct cli_port *ports, size_t count,
-                        const char *advice) {
-    struct rt_buf list = {0};
-    for (size_t i = 0; i < count; i++) {
-        const struct cli_port *port = &ports[i];
-        if (!port->port || port->is_guarded || cli_is_loopback(port->address)) continue;
-        rt_buf_print(&list, "%s%s %u", list.size ? ", " : "", port->name, port->port);
-    }
-    if (list.size)
-        rt_log_warn(command, "other computers can use these ports without authentication: %.*s; %s",
-                    (int)list.size, (const char *)list.data, advice);
-    rt_buf_fini(&list);
 }
 
 const struct rt_option_table *cli_keys_open(const struct rt_option_table *table,

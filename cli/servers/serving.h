@@ -26,17 +26,10 @@ void cli_failure_deadline_start(void);
 // Logs each line of a report with its severity.
 void cli_log_report(const struct rt_config_report *report);
 
-// A listening port of a server.
 struct cli_port {
-    const char *name;     // "broker"
-    const char *address;  // the listen address: "0.0.0.0"; "" means all addresses
-    unsigned port;        // 0: not open
-    bool is_guarded;      // clients must authenticate
+    const char *name;
+    int64_t port;  // 0 or less: a free one, or none
 };
-// Logs a warning about ports that other computers can use without authentication. `advice` says how
-// to close them.
-void cli_log_open_ports(const char *command, const struct cli_port *ports, size_t count,
-                        const char *advice);
 // Refuses two open ports with one number.
 RT_CHECK
 rt_err cli_ports_check(const struct cli_port *ports, size_t count, struct rt_why *why);

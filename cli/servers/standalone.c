@@ -7,6 +7,7 @@
 #include "broker/node/start_checks.h"
 #include "cli/servers/serving.h"
 #include "cli/servers/sizing.h"
+#include "meta/client/servers.h"
 #include "meta/server/replica/identity.h"
 #include "runtime/address.h"
 #include "runtime/log.h"
@@ -20,6 +21,11 @@ static void url_print(char url[STANDALONE_ADDRESS_SIZE], const char *scheme, con
 static const char *reachable_host(const char *bind_address) {
     if (!rt_host_is_wildcard(bind_address)) return bind_address;
     return strchr(bind_address, ':') ? "::1" : "127.0.0.1";
+}
+
+const char *standalone_inner_address(const char *given, const char *bind_address) {
+    if (given[0]) return given;
+    return rt_host_is_loopback(bind_address) ? bind_address : "127.0.0.1";
 }
 
 // The host name or address that Pulsar clients use.
@@ -68,13 +74,13 @@ static void bookie_answer(struct broker_admin_guest *guest, struct rt_http_reque
 static rt_err http_open(struct standalone *node, const struct standalone_options *options,
                         struct rt_why *why) {
     char address[STANDALONE_ADDRESS_SIZE];
-    url_print(address, "tcp", options->bind_address, options->http_port);
+    url_print(address, "tcp", options->bind_address, (uint16_t)options->http_port);
     const struct broker_config *config = node->config;
     char secure[STANDALONE_ADDRESS_SIZE];
     url_print(secure, "tls+tcp", options->bind_address, (uint16_t)config->web_port_tls);
     broker_config_web_tls(config, &node->tls);
     node->guest.answer = bookie_answer;
-    const struct broker_admin_options admin = {.listen = address,
+    const struct broker_admin_options admin = {.listen = options->http_port < 0 ? NULL : address,
                                                .host = client_host(node),
                                                .version = options->version,
                                                .listen_tls =
@@ -83,11 +89,14 @@ static rt_err http_open(struct standalone *node, const struct standalone_options
                                                .guest = &node->guest,
                                                .config = config};
     rt_err err = broker_admin_open(node->loop, &admin, &node->admin, why);
-    if (err && node->admin)  // the HTTP port is open
+    if (err && (node->admin || options->http_port < 0))  // the HTTP port is not the cause
         return with_advice(why, err, "HTTPS", "check webServicePortTls and the certificate");
     if (err) return with_advice(why, err, "HTTP", address_advice(err));
-    url_print(node->http_url, "http", reachable_host(options->bind_address),
-              broker_admin_port(node->admin));
+    if (options->http_port < 0)
+        snprintf(node->http_url, sizeof(node->http_url), "%s", admin_any_web_url(node->admin));
+    else
+        url_print(node->http_url, "http", reachable_host(options->bind_address),
+                  broker_admin_port(node->admin));
     return RT_OK;
 }
 
@@ -102,8 +111,12 @@ static struct standalone *standalone_of(const struct meta_node *meta) {
 static void broker_serving(struct broker_node *broker) {
     struct standalone *node =
         rt_container_of(broker_node_owner(broker), struct standalone, broker_owner);
-    url_print(node->broker_address, NULL, reachable_host(node->bind_address),
-              broker_node_port(broker));
+    if (node->broker_port < 0)
+        snprintf(node->broker_address, sizeof(node->broker_address), "%s",
+                 strstr(broker_node_addresses(broker)->url_tls, "://") + 3);
+    else
+        url_print(node->broker_address, NULL, reachable_host(node->bind_address),
+                  broker_node_port(broker));
     node->serving(node);
 }
 
@@ -129,14 +142,18 @@ static void broker_config_fill(struct broker_config *config, unsigned bookies) {
     config->ack_quorum = at_most(config->ack_quorum, bookies);
 }
 
+static const char *meta_server(const struct standalone *node) {
+    return node->meta_config.values.client_port < 0 ? META_IN_PROCESS_SERVER : node->meta_address;
+}
+
 static void broker_open(struct standalone *node) {
     char listen[STANDALONE_ADDRESS_SIZE];
     struct rt_why why = {{0}};
-    text_set(&node->config->metadata, node->meta_address);
+    text_set(&node->config->metadata, meta_server(node));
     char secure[STANDALONE_ADDRESS_SIZE];
-    url_print(listen, "tcp", node->bind_address, node->broker_port);
+    url_print(listen, "tcp", node->bind_address, (uint16_t)node->broker_port);
     url_print(secure, "tls+tcp", node->bind_address, (uint16_t)node->config->port_tls);
-    const struct broker_node_options options = {.listen = listen,
+    const struct broker_node_options options = {.listen = node->broker_port < 0 ? NULL : listen,
                                                 .listen_tls =
                                                     node->config->port_tls < 0 ? NULL : secure,
                                                 .host = client_host(node),
@@ -158,8 +175,8 @@ static void bookie_start(struct standalone *node);
 
 static void bookie_serving(struct standalone_bookie *bookie) {
     struct standalone *node = rt_container_of(bookie, struct standalone_place, bookie)->node;
-    if (bookie == &node->places[0].bookie)
-        url_print(node->bookie_address, NULL, reachable_host(node->bind_address),
+    if (bookie == &node->places[0].bookie && node->bookie_port >= 0)
+        url_print(node->bookie_address, NULL, reachable_host(node->bookie_bind_address),
                   standalone_bookie_port(bookie));
     if (node->closed) return;
     if (node->started < node->place_count)
@@ -177,14 +194,21 @@ static void bookie_failed(struct standalone_bookie *bookie, rt_err err, const ch
 
 static void bookie_start(struct standalone *node) {
     unsigned place = node->started++;
-    uint16_t port = node->bookie_port ? (uint16_t)(node->bookie_port + place) : 0;
+    uint16_t port = node->bookie_port > 0 ? (uint16_t)(node->bookie_port + place) : 0;
+    // Bookies without ports differ by their hosts. No connection to port 0 leaves the process.
+    char host[RT_HOST_TEXT_SIZE];
+    if (node->bookie_port < 0)
+        snprintf(host, sizeof(host), "127.0.0.%u", place + 1);
+    else
+        snprintf(host, sizeof(host), "%s", reachable_host(node->bookie_bind_address));
     const struct standalone_bookie_options options = {.data_dir = node->data_dir,
-                                                      .bind_address = node->bind_address,
-                                                      .host = reachable_host(node->bind_address),
+                                                      .bind_address = node->bookie_bind_address,
+                                                      .host = host,
+                                                      .has_no_port = node->bookie_port < 0,
                                                       .values = node->bookie_values,
                                                       .port = port,
                                                       .number = place + 1,
-                                                      .meta = node->meta_address,
+                                                      .meta = meta_server(node),
                                                       .version = node->version,
                                                       .is_alone = node->place_count == 1,
                                                       .salvages = node->salvages,
@@ -212,7 +236,8 @@ static void meta_config_fill(struct standalone *node, const struct standalone_op
     rt_buf_print(&directory, "%s/meta%c", options->data_dir, 0);
     text_set(&values->data_dir, (const char *)directory.data);
     rt_buf_fini(&directory);
-    text_set(&values->client_address, options->bind_address);
+    text_set(&values->client_address,
+             standalone_inner_address(options->meta_address, options->bind_address));
     text_set(&values->words, "*");
     values->client_port = options->meta_port;
     values->tick_ms = 2000;
@@ -238,6 +263,7 @@ static rt_err meta_open(struct standalone *node, const struct standalone_options
     const struct meta_node_options meta = {.config = &node->meta_config,
                                            .version = options->version,
                                            .no_admin = true,
+                                           .listen = META_IN_PROCESS_ADDRESS,
                                            .failed = meta_failed,
                                            .serving = meta_serving,
                                            .owner = &node->meta_owner};
@@ -253,17 +279,29 @@ static rt_err meta_open(struct standalone *node, const struct standalone_options
                                                   : "choose another --data-dir or --meta-port";
         return with_advice(why, err, "meta", advice);
     }
-    url_print(node->meta_address, NULL, reachable_host(options->bind_address),
-              meta_node_client_port(node->meta));
+    if (options->meta_port >= 0)
+        url_print(node->meta_address, NULL, reachable_host(node->meta_config.values.client_address),
+                  meta_node_client_port(node->meta));
     return RT_OK;
 }
 
-static rt_err config_settle(const struct standalone_options *options, struct rt_why *why) {
-    const struct cli_port ports[] = {{"brokerServicePort", .port = options->broker_port},
-                                     {"webServicePort", .port = options->http_port},
-                                     {"bookiePort", .port = options->bookie_port},
-                                     {"metaPort", .port = options->meta_port}};
-    if (options->bookie_port && options->bookie_port + options->bookies - 1 > UINT16_MAX)
+static rt_err config_settle(const struct standalone_options *options,
+                            char bookie_address[RT_HOST_TEXT_SIZE], struct rt_why *why) {
+    const struct cli_port ports[] = {{"brokerServicePort", options->broker_port},
+                                     {"webServicePort", options->http_port},
+                                     {"brokerServicePortTls", options->broker->port_tls},
+                                     {"webServicePortTls", options->broker->web_port_tls},
+                                     {"bookiePort", options->bookie_port},
+                                     {"metaPort", options->meta_port}};
+    const char *given = standalone_inner_address(options->bookie_address, options->bind_address);
+    snprintf(bookie_address, RT_HOST_TEXT_SIZE, "%s", given);
+    if (options->bookie_address[0] && !rt_host_is_wildcard(given) &&
+        rt_host_listen_address(given, bookie_address, why))
+        return rt_why_prefix(why, RT_EADDRESS, "listeningInterface");
+    // The advertised address may be unreachable from here, or want a certificate.
+    if (options->broker->authenticates || options->broker_port < 0)
+        options->broker->process.own_address = "inproc://broker.own";
+    if (options->bookie_port + options->bookies - 1 > UINT16_MAX)
         return rt_why_set(why, RT_EADDRESS,
                           "no port is left for the last bookie; choose a lower --bookie-port");
     if (options->broker->zookeeper.is_secure || options->broker->metadata_file[0])
@@ -278,7 +316,8 @@ static rt_err config_settle(const struct standalone_options *options, struct rt_
 rt_err standalone_rehearse_now(struct rt_machine *machine, const struct standalone_options *options,
                                struct rt_why *why) {
     struct broker_auth *auth = NULL;
-    rt_err err = config_settle(options, why);
+    char bookie_address[RT_HOST_TEXT_SIZE];
+    rt_err err = config_settle(options, bookie_address, why);
     if (!err) err = broker_start_check_now(machine, options->broker, &auth, why);
     if (!err) broker_auth_close(auth);
     return err;
@@ -297,8 +336,10 @@ rt_err standalone_open_now(struct standalone *node, struct rt_machine *machine,
                                 .bookie_port = options->bookie_port,
                                 .broker_port = options->broker_port,
                                 .serving = options->serving,
-                                .failed = options->failed};
-    rt_err err = config_settle(options, why);
+                                .failed = options->failed,
+                                .meta_address = "none",
+                                .bookie_address = "none"};
+    rt_err err = config_settle(options, node->bookie_bind_address, why);
     if (err) return err;
     node->place_count = options->bookies;
     node->loop = rt_machine_loop(machine, 0);

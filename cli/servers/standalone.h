@@ -11,15 +11,17 @@
 #include "cli/servers/standalone_bookie.h"
 #include "meta/server/node/node.h"
 #include "runtime/file.h"
+#include "runtime/host.h"
 
 struct standalone;
 
 struct standalone_options {
     const char *data_dir;  // the first three are borrowed while the node lives
     const char *bind_address;
-    const char *advertised_address;                           // "": same as bind_address
-    uint16_t http_port, meta_port, bookie_port, broker_port;  // 0: a free port
-    unsigned bookies;                                         // at least 1
+    const char *advertised_address;             // "": same as bind_address
+    const char *meta_address, *bookie_address;  // to listen on; borrowed too; "": loopback
+    int64_t http_port, meta_port, bookie_port, broker_port;  // 0: a free port; -1: none
+    unsigned bookies;                                        // at least 1
     bool salvages;  // `serving` is called when the bookies have started; no broker is
     // From broker.conf; cluster and metadata are set by standalone.c.
     struct broker_config *broker;
@@ -60,11 +62,12 @@ struct standalone {
     void (*failed)(struct standalone *node, rt_err err, const char *what);
     void (*closed)(struct standalone *node);
     const char *data_dir, *bind_address, *advertised_address;  // borrowed from the options
-    uint16_t bookie_port, broker_port;
+    char bookie_bind_address[RT_HOST_TEXT_SIZE];
+    int64_t bookie_port, broker_port;
     bool salvages;
     uint64_t opened_ns;
     char http_url[STANDALONE_ADDRESS_SIZE];  // URL for clients on this computer
-    // host:port for clients on this computer; the next two likewise.
+    // host:port for clients on this computer; the next two likewise. "none": the port is closed.
     char meta_address[STANDALONE_ADDRESS_SIZE];
     char bookie_address[STANDALONE_ADDRESS_SIZE];
     char broker_address[STANDALONE_ADDRESS_SIZE];
@@ -80,6 +83,8 @@ rt_err standalone_open_now(struct standalone *node, struct rt_machine *machine,
 RT_CHECK
 rt_err standalone_rehearse_now(struct rt_machine *machine, const struct standalone_options *options,
                                struct rt_why *why);
+// Returns the address on which the metadata server or the bookies listen, for their key's value.
+const char *standalone_inner_address(const char *given, const char *bind_address);
 uint64_t standalone_uptime_ns(const struct standalone *node);
 
 // Called on the loop. `closed` runs there when everything is closed and the data directory is

@@ -46,6 +46,7 @@ static rt_err config_fill(struct standalone_bookie *bookie,
     rt_config_copy(&bookie_options, values, options->values);
     smaller_defaults(values);
     values->port = options->port;
+    bookie->has_no_port = options->has_no_port;
     char id[32] = "standalone";
     if (options->number > 1) {
         snprintf(id, sizeof(id), "standalone-%u", options->number);
@@ -190,6 +191,7 @@ static void node_open(struct standalone_bookie *bookie) {
                                                 .shards_advised = shards,
                                                 .metric_labels = (const char *)bookie->labels.data,
                                                 .host = bookie->config.values.advertised_address,
+                                                .has_no_port = bookie->has_no_port,
                                                 .failed = node_failed,
                                                 .serving = node_serving,
                                                 .lost = bookie->config.salvages ? node_lost : NULL,

@@ -16,7 +16,7 @@ struct standalone_bookie {
     struct meta_client *client;
     struct meta_client_owner client_owner;
     struct bookie_layout layout;
-    bool is_making;
+    bool is_making, has_no_port;
     struct bookie_node *node;
     struct ledger_repairer repairer;
     struct rt_http_owner owner;
@@ -35,7 +35,7 @@ struct standalone_bookie_options {
     const struct bookie_values *values;          // keys of bookkeeper.conf; copied
     uint16_t port;
     unsigned number;  // starts at 1; determines its id and directories
-    bool is_alone, salvages;
+    bool is_alone, salvages, has_no_port;
     const char *meta;  // address of the metadata service, "host:port"
     const char *version;
     void (*serving)(struct standalone_bookie *bookie);

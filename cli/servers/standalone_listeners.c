@@ -7,12 +7,15 @@
 #include "runtime/address.h"
 #include "runtime/mem.h"
 
-enum { NNG_REQUEST_PORT = 5555, NNG_PUSH_PORT = 5556, NNG_SUB_PORT = 5557 };
+// The TLS ports of nng follow its plain ports.
+enum { NNG_REQUEST_PORT = 5555, NNG_PUSH_PORT = 5556, NNG_SUB_PORT = 5557, NNG_TLS_OFFSET = 3 };
 
 struct setup {
     const struct standalone_config *given;
     // Like `given`, but with --all-protocols each port that was not given has its usual number.
     const struct standalone_config *usual;
+    bool adds_tls;     // --all-protocols opens TLS ports, since there is a certificate
+    bool omits_plain;  // and no others, since the plain port for Pulsar is closed
     struct rt_option_table keys;
     struct broker_config *broker;
     struct rt_config_report *report;
@@ -73,52 +76,89 @@ static void key_override(struct setup *setup, const char *key, const char *flag,
     setup->report->errors++;
 }
 
+// A port that --all-protocols has chosen, and not a flag, gets a twin with TLS. `plain` is empty
+// for a closed port.
+static void urls_add(const struct setup *setup, bool is_usual, const char *plain,
+                     const char *secure, struct rt_buf *list) {
+    if (!plain[0]) return;
+    if (!is_usual || !setup->omits_plain) rt_buf_print(list, "%s%s", list->size ? "," : "", plain);
+    if (is_usual && setup->adds_tls) rt_buf_print(list, "%s%s", list->size ? "," : "", secure);
+}
+
+static void port_add(const struct setup *setup, int64_t given, int64_t port, const char *scheme,
+                     const char *secure, struct rt_buf *list) {
+    char plain[sizeof("SASL_PLAINTEXT://:65535")] = "";
+    if (port >= 0) snprintf(plain, sizeof(plain), "%s://:%hu", scheme, (uint16_t)port);
+    urls_add(setup, given < 0, plain, secure, list);
+}
+
+static void list_override(struct setup *setup, const char *key, const char *flag,
+                          struct rt_buf *list) {
+    if (list->size) key_override(setup, key, flag, (const char *)list->data);
+    rt_buf_fini(list);
+}
+
+static void nng_override(struct setup *setup, const char *key, const char *flag, const char *given,
+                         const char *url, unsigned usual_port) {
+    char secure[RT_ADDRESS_SIZE];
+    struct rt_buf list = {0};
+    rt_address_print(secure, sizeof(secure), "tls+tcp", setup->given->bind_address,
+                     usual_port + NNG_TLS_OFFSET);
+    urls_add(setup, !given[0], url, secure, &list);
+    list_override(setup, key, flag, &list);
+}
+
 static void nng_configure(struct setup *setup) {
+    const struct standalone_config *given = setup->given;
     const char *url = flags_for_key(setup, "geminga.nngUrl")->nng_url;
     // A chosen URL may be a socket file or have TLS, so no plain TCP port is added to it.
-    bool is_usual = url[0] && !setup->given->nng_url[0];
+    bool is_usual = url[0] && !given->nng_url[0];
     const struct standalone_config *push =
-        is_usual ? flags_for_key(setup, "geminga.nngPushUrl") : setup->given;
+        is_usual ? flags_for_key(setup, "geminga.nngPushUrl") : given;
     // SUB sockets cannot authenticate.
     const struct standalone_config *sub = is_usual && !setup->broker->authenticates
                                               ? flags_for_key(setup, "geminga.nngSubUrl")
-                                              : setup->given;
-    key_override(setup, "geminga.nngUrl", "--nng-url", url);
-    key_override(setup, "geminga.nngPushUrl", "--nng-push-url", push->nng_push_url);
-    key_override(setup, "geminga.nngSubUrl", "--nng-sub-url", sub->nng_sub_url);
+                                              : given;
+    nng_override(setup, "geminga.nngUrl", "--nng-url", given->nng_url, url, NNG_REQUEST_PORT);
+    nng_override(setup, "geminga.nngPushUrl", "--nng-push-url", given->nng_push_url,
+                 push->nng_push_url, NNG_PUSH_PORT);
+    nng_override(setup, "geminga.nngSubUrl", "--nng-sub-url", given->nng_sub_url, sub->nng_sub_url,
+                 NNG_SUB_PORT);
 }
 
 static void kafka_configure(struct setup *setup) {
-    const int64_t port = flags_for_key(setup, "kafkaListeners")->kafka_port;
-    char listeners[sizeof("SASL_PLAINTEXT://:65535")];
-    if (port < 0) return;
-    snprintf(listeners, sizeof(listeners), "%sPLAINTEXT://:%hu",
-             setup->broker->authenticates ? "SASL_" : "", (uint16_t)port);
-    key_override(setup, "kafkaListeners", "--kafka-port", listeners);
+    const bool has_sasl = setup->broker->authenticates;
+    struct rt_buf list = {0};
+    port_add(setup, setup->given->kafka_port, flags_for_key(setup, "kafkaListeners")->kafka_port,
+             has_sasl ? "SASL_PLAINTEXT" : "PLAINTEXT",
+             has_sasl ? "SASL_SSL://:9093" : "SSL://:9093", &list);
+    list_override(setup, "kafkaListeners", "--kafka-port", &list);
 }
 
 static void mqtt_configure(struct setup *setup) {
     const struct standalone_config *flags = flags_for_key(setup, "mqttListeners");
-    char listeners[sizeof("mqtt://:65535,ws://:65535")] = "";
-    if (flags->mqtt_port >= 0)
-        snprintf(listeners, sizeof(listeners), "mqtt://:%hu", (uint16_t)flags->mqtt_port);
-    size_t used = strlen(listeners);
-    if (flags->mqtt_websocket_port >= 0)
-        snprintf(listeners + used, sizeof(listeners) - used, "%sws://:%hu", used ? "," : "",
-                 (uint16_t)flags->mqtt_websocket_port);
-    key_override(setup, "mqttListeners", "--mqtt-port", listeners);
+    struct rt_buf list = {0};
+    port_add(setup, setup->given->mqtt_port, flags->mqtt_port, "mqtt", "mqtt+ssl://:8883", &list);
+    port_add(setup, setup->given->mqtt_websocket_port, flags->mqtt_websocket_port, "ws",
+             "ws+ssl://:8084", &list);
+    list_override(setup, "mqttListeners", "--mqtt-port", &list);
 }
 
 static void amqp_configure(struct setup *setup) {
+    static const char key_tls[] = "geminga.amqpAdminPortTls", flag[] = "--amqp-management-port";
     const int64_t port = flags_for_key(setup, "amqpListeners")->amqp_port;
     const int64_t management_port =
         (port >= 0 ? flags_for_key(setup, "amqpAdminPort") : setup->given)->amqp_management_port;
-    char listeners[sizeof("amqp://:65535")] = "", management[sizeof("65535")] = "";
-    if (port >= 0) snprintf(listeners, sizeof(listeners), "amqp://:%hu", (uint16_t)port);
-    if (management_port >= 0)
-        snprintf(management, sizeof(management), "%hu", (uint16_t)management_port);
-    key_override(setup, "amqpListeners", "--amqp-port", listeners);
-    key_override(setup, "amqpAdminPort", "--amqp-management-port", management);
+    const bool is_usual = setup->given->amqp_management_port < 0;
+    char management[sizeof("65535")];
+    struct rt_buf list = {0};
+    port_add(setup, setup->given->amqp_port, port, "amqp", "amqps://:5671", &list);
+    list_override(setup, "amqpListeners", "--amqp-port", &list);
+    if (management_port < 0) return;
+    snprintf(management, sizeof(management), "%hu", (uint16_t)management_port);
+    if (!is_usual || !setup->omits_plain) key_override(setup, "amqpAdminPort", flag, management);
+    if (is_usual && setup->adds_tls && flags_for_key(setup, key_tls) == setup->usual)
+        key_override(setup, key_tls, flag, "15671");
 }
 
 rt_err standalone_listeners_configure(const struct standalone_config *config,
@@ -130,6 +170,8 @@ rt_err standalone_listeners_configure(const struct standalone_config *config,
     if (config->serves_all_protocols) {
         setup.err = usual_ports_load(config->bind_address, source, &usual, report);
         if (!setup.err) setup.usual = &usual;
+        setup.adds_tls = broker_config_has_certificate(broker);
+        setup.omits_plain = setup.adds_tls && config->broker_port < 0 && broker->port_tls >= 0;
     }
     broker_node_keys_open(&setup.keys);
     nng_configure(&setup);

@@ -1,5 +1,7 @@
 #include "cli/servers/standalone_options.h"
 
+#include <string.h>
+
 #include "cli/servers/standalone.h"
 #include "cli/shared/log_options.h"
 
@@ -16,21 +18,35 @@ static const struct rt_option options[] = {
      .type = RT_OPTION_INT,
      OPTION_AT(http_port),
      .fallback = "8080",
+     .min = -1,
      .max = 65535,
      .also = "httpPort",
-     .help = "Port for HTTP: admin API, metrics and health. 0 takes a free port."},
+     .help = "Port for HTTP: admin API, metrics and health. 0 takes a free port. -1 or an "
+             "empty value closes it if webServicePortTls is set."},
     {.name = "metaPort",
      .type = RT_OPTION_INT,
      OPTION_AT(meta_port),
      .fallback = "2181",
+     .min = -1,
      .max = 65535,
-     .help = "Port for ZooKeeper clients. 0 takes a free port."},
+     .help = "Port for ZooKeeper clients. 0 takes a free port, -1 none."},
+    {.name = "clientPortAddress",
+     .type = RT_OPTION_TEXT,
+     OPTION_AT(meta_address),
+     .fallback = "",
+     .help = "Address of metaPort, which needs no login. Without it the port is on loopback."},
     {.name = "bookiePort",
      .type = RT_OPTION_INT,
      OPTION_AT(bookie_port),
      .fallback = "3181",
+     .min = -1,
      .max = 65535,
-     .help = "Port for BookKeeper clients. 0 takes a free port."},
+     .help = "Port for BookKeeper clients. 0 takes a free port, -1 none."},
+    {.name = "listeningInterface",
+     .type = RT_OPTION_TEXT,
+     OPTION_AT(bookie_address),
+     .fallback = "",
+     .help = "Address or network interface of bookiePort. Without it the port is on loopback."},
     {.name = "numBookies",
      .type = RT_OPTION_INT,
      OPTION_AT(bookies),
@@ -44,14 +60,16 @@ static const struct rt_option options[] = {
      .type = RT_OPTION_INT,
      OPTION_AT(broker_port),
      .fallback = "6650",
+     .min = -1,
      .max = 65535,
      .also = "brokerPort",
-     .help = "Port for Pulsar clients. 0 takes a free port."},
+     .help = "Port for Pulsar clients. 0 takes a free port. -1 or an empty value closes it "
+             "if brokerServicePortTls is set."},
     {.name = "bindAddress",
      .type = RT_OPTION_TEXT,
      OPTION_AT(bind_address),
      .fallback = "127.0.0.1",
-     .help = "Address that all ports listen on. 0.0.0.0 lets other computers connect."},
+     .help = "Address of the ports for clients. 0.0.0.0 lets other computers connect."},
     {.name = "advertisedAddress",
      .type = RT_OPTION_TEXT,
      OPTION_AT(advertised_address),
@@ -67,7 +85,8 @@ static const struct rt_option options[] = {
      OPTION_AT(serves_all_protocols),
      .fallback = "false",
      .help = "Also serve Kafka (9092), MQTT (1883, WebSocket 8083), AMQP (5672, management 15672) "
-             "and nng (5555 to 5557) on bindAddress. The flags and keys of single ports win."},
+             "and nng (5555 to 5557) on bindAddress, and with a certificate their TLS ports. The "
+             "flags and keys of single ports win."},
     {.name = "kafkaPort",
      .type = RT_OPTION_INT,
      OPTION_AT(kafka_port),
@@ -170,3 +189,15 @@ const struct rt_option_table standalone_options = {.name = "standalone",
                                                    .options = options,
                                                    .count = sizeof(options) / sizeof(options[0]),
                                                    .env_bare = true};
+
+void standalone_bookie_keys_open(struct rt_option_table *keys) {
+    const size_t size = bookie_options.count * sizeof(struct rt_option);
+    struct rt_option *copy = memcpy(rt_alloc(size), bookie_options.options, size);
+    *keys = bookie_options;
+    keys->options = copy;
+    copy[rt_config_option(keys, "bookiePort") - copy].min = -1;
+}
+
+void standalone_bookie_keys_close(struct rt_option_table *keys) {
+    rt_free((void *)keys->options);
+}

@@ -4,7 +4,13 @@
 
 #include "runtime/config/config.h"
 
+// The first line of the standalone.conf of `geminga init --secure`.
+#define STANDALONE_SECURE_HEADLINE                                                                \
+    "# Written by 'geminga init --secure'. With this line, a standalone in this folder needs no " \
+    "--config.\n"
+
 struct standalone_config {
+    char *meta_address, *bookie_address;
     char *data_dir;
     char *bind_address, *advertised_address;
     int64_t http_port;
@@ -27,5 +33,9 @@ struct standalone_config {
 };
 
 extern const struct rt_option_table standalone_options;
+
+// The keys of bookkeeper.conf as a standalone reads them: its bookiePort may be -1.
+void standalone_bookie_keys_open(struct rt_option_table *keys);
+void standalone_bookie_keys_close(struct rt_option_table *keys);
 
 #endif

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "broker/config/config.h"
+#include "cli/servers/broker_login.h"
 #include "cli/servers/sizing.h"
 #include "runtime/address.h"
 #include "runtime/host.h"
@@ -111,6 +112,18 @@ static rt_err serve(struct process *p) {
     return RT_OK;
 }
 
+static void open_ports_tell(const struct process *p, bool is_rehearsal) {
+    struct cli_open_ports ports = {0};
+    p->server->list_open_ports(p->state, &ports);
+    if (is_rehearsal)
+        cli_open_ports_print(&ports);
+    else
+        cli_open_ports_log(&ports, p->server->name,
+                           "set authenticationEnabled and authenticateMetricsEndpoint, or "
+                           "bindAddress");
+    cli_open_ports_fini(&ports);
+}
+
 static rt_err run(struct process *p, const struct rt_config_source *source) {
     rt_err err = p->server->settle(p->state, &p->config, &p->why);
     if (!err) err = cli_log_open(source, &p->log, &p->why);
@@ -120,11 +133,13 @@ static rt_err run(struct process *p, const struct rt_config_source *source) {
     err = rt_real_open(&machine, &p->machine, &p->why);
     if (err) return err;
     cli_size_state(p->machine, p->config, false);
+    cli_unused_logins_report(p->config, &p->report);
     if (cli_is_rehearsal(source))
         cli_print_report(p->server->name, &p->report);
     else
         cli_log_report(&p->report);
     err = p->server->open(p->state, p->machine, &p->why);
+    if (!err) open_ports_tell(p, cli_is_rehearsal(source));
     return err || cli_is_rehearsal(source) ? err : serve(p);
 }
 

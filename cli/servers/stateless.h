@@ -2,6 +2,7 @@
 #ifndef GEMINGA_CLI_SERVERS_STATELESS_H
 #define GEMINGA_CLI_SERVERS_STATELESS_H
 
+#include "cli/servers/open_ports.h"
 #include "cli/servers/serving.h"
 #include "runtime/machine.h"
 
@@ -16,6 +17,7 @@ struct cli_stateless_server {
     // `shared` gives the number of loops and the time for the stop.
     rt_err (*settle)(void *state, const struct broker_config **shared, struct rt_why *why);
     rt_err (*open)(void *state, struct rt_machine *machine, struct rt_why *why);  // opens no port
+    void (*list_open_ports)(const void *state, struct cli_open_ports *ports);
     // Runs on the first loop, and appends " NAME=ADDRESS" for each port. Clients know this computer
     // as `host`.
     rt_err (*listen)(void *state, const char *host, struct rt_buf *addresses, struct rt_why *why);

@@ -4,7 +4,8 @@
 
 #include "broker/json.h"
 
-enum { STATUS_TOPICS = 5 };  // in each list
+enum { STATUS_TOPICS = 5 };                 // in each list
+#define STATUS_LOOPBACK_MARK " (loopback)"  // follows a port in a server's "openPorts"
 
 // Answers of the admin API; NULL: there was none.
 struct status_facts {

@@ -28,5 +28,7 @@ void status_views_check(const struct status_facts *facts, json_t *problems);   /
 void status_damage_check(const struct status_facts *facts, json_t *problems);  // status_damage.c
 
 void status_memory_check(const struct status_facts *facts, json_t *notes);  // status_memory.c
+// status_access.c
+void status_access_check(const struct status_facts *facts, struct status_findings *findings);
 
 #endif

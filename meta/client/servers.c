@@ -17,6 +17,10 @@ static bool has_port(struct rt_bytes server) {
 
 static rt_err address_add(struct meta_client_servers *servers, struct rt_bytes server, bool tls,
                           struct rt_why *why) {
+    if (rt_bytes_equal(server, RT_BYTES_LITERAL(META_IN_PROCESS_SERVER))) {
+        servers->addresses[servers->count++] = META_IN_PROCESS_ADDRESS;
+        return RT_OK;
+    }
     char *text = rt_arena_print(&servers->arena, "%s%.*s%s%s", tls ? "tls+tcp://" : "tcp://",
                                 (int)server.size, (const char *)server.data,
                                 has_port(server) ? "" : ":", has_port(server) ? "" : default_port);

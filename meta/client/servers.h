@@ -1,12 +1,15 @@
 // The server list of a client and its chroot: "h1:2181,[::1]:2182/chroot".
 //
 // The port defaults to 2181. The order is shuffled once, to spread clients over the servers, and
-// then used round-robin.
+// then used round-robin. A standalone without a port for its metadata has META_IN_PROCESS_SERVER.
 #ifndef GEMINGA_META_CLIENT_SERVERS_H
 #define GEMINGA_META_CLIENT_SERVERS_H
 
 #include "runtime/arena.h"
 #include "runtime/random.h"
+
+#define META_IN_PROCESS_SERVER "(in-process)"
+#define META_IN_PROCESS_ADDRESS "inproc://" META_IN_PROCESS_SERVER
 
 struct meta_client_servers {
     struct rt_arena arena;   // holds everything below

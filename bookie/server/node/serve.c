@@ -55,7 +55,7 @@ static rt_err server_open(struct bookie_node *node, struct rt_why *why) {
     struct bookie_backend *backends[BOOKIE_SHARDS_MAX];
     for (unsigned i = 0; i < node->shard_count; i++) backends[i] = &node->shards[i]->backend;
     node->server = bookie_server_new(node->loop, &options, &node->cookies.rule, backends);
-    err = bookie_server_listen(node->server, why);
+    if (!node->options.has_no_port) err = bookie_server_listen(node->server, why);
     if (err) return rt_why_prefix(why, err, "bookiePort");
     local_listen(node);
     return RT_OK;
@@ -109,12 +109,17 @@ static void info_make(const struct bookie_node *node, struct rt_buf *out) {
     char frame_size[sizeof("-9223372036854775808")];
     snprintf(frame_size, sizeof(frame_size), "%lld",
              (long long)node->options.config->values.frame_size_max);
-    const struct proto_ledger_custom properties[] = {
+    struct proto_ledger_custom properties[4] = {
         {.key = RT_BYTES_LITERAL(PROTO_BOOKIE_FRAME_SIZE), .value = rt_bytes_of(frame_size)},
-        {.key = RT_BYTES_LITERAL(PROTO_BOOKIE_LISTS_ENTRIES)},
-        {.key = RT_BYTES_LITERAL(PROTO_BOOKIE_IN_DOUBT)}};
+        {.key = RT_BYTES_LITERAL(PROTO_BOOKIE_LISTS_ENTRIES)}};
+    size_t count = 2;
+    if (node->is_in_doubt) properties[count++].key = RT_BYTES_LITERAL(PROTO_BOOKIE_IN_DOUBT);
+    if (node->options.open_ports)
+        properties[count++] =
+            (struct proto_ledger_custom){.key = RT_BYTES_LITERAL(PROTO_BOOKIE_OPEN_PORTS),
+                                         .value = rt_bytes_of(node->options.open_ports)};
     const struct proto_bookie_info info = {.properties = properties,
-                                           .property_count = node->is_in_doubt ? 3 : 2,
+                                           .property_count = count,
                                            .endpoints = endpoints,
                                            .endpoint_count =
                                                node->options.config->values.http_enabled ? 2 : 1};

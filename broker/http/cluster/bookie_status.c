@@ -68,10 +68,15 @@ static void marks_find(struct status *self) {
 
 // DISKS AND DOUBT
 
-static bool shows_doubt(struct rt_bytes registration, struct rt_arena *arena) {
+static void registration_read(struct bookie *bookie, struct rt_bytes data) {
     struct proto_bookie_info info;
-    return registration.size > 0 && !proto_bookie_info_decode(registration, arena, &info) &&
-           proto_bookie_info_has(&info, PROTO_BOOKIE_IN_DOUBT);
+    if (!data.size || proto_bookie_info_decode(data, bookie->status->call.arena, &info))
+        info = (struct proto_bookie_info){0};
+    field_bool(bookie->json, "inDoubt", proto_bookie_info_has(&info, PROTO_BOOKIE_IN_DOUBT));
+    for (size_t i = 0; i < info.property_count; i++) {
+        if (rt_bytes_equal(info.properties[i].key, RT_BYTES_LITERAL(PROTO_BOOKIE_OPEN_PORTS)))
+            field_text(bookie->json, "openPorts", info.properties[i].value);
+    }
 }
 
 static void on_registration(struct meta_record_op *op, rt_err err) {
@@ -79,8 +84,7 @@ static void on_registration(struct meta_record_op *op, rt_err err) {
     if (err)
         field_text(bookie->json, "fault", RT_BYTES_LITERAL("its registration cannot be read"));
     else
-        json_object_set_new(bookie->json, "inDoubt",
-                            json_boolean(shows_doubt(op->data, bookie->status->call.arena)));
+        registration_read(bookie, op->data);
     part_end(bookie->status);
 }
 

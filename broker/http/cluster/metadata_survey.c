@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "broker/http/call/fields.h"
+#include "meta/client/servers.h"
 #include "runtime/stream.h"
 
 enum { PATIENCE_MS = 3000, SERVERS_MAX = 32, ANSWER_SIZE_MAX = 128 << 10 };
@@ -73,6 +74,7 @@ static json_t *server_json(const struct server *server) {
     number_put(hlth, "disk_bytes ", out, "totalBytes");
     number_put(hlth, "disk_free_bytes ", out, "freeBytes");
     line_put(hlth, "problem ", out, "problem");
+    line_put(hlth, "open_ports ", out, "openPorts");
     line_put(hlth, "unreachable ", out, "unreachablePeers");
     return out;
 }
@@ -145,10 +147,11 @@ static void question_ask(struct server *server, struct question *question, const
                                               .open_timeout_ms = PATIENCE_MS,
                                               .tls = security ? security->tls : NULL};
     *question = (struct question){.server = server, .word = word, .is_open = true};
+    const char *scheme = streams.tls ? "tls+tcp" : "tcp";
+    if (strcmp(server->address, META_IN_PROCESS_SERVER) == 0) scheme = "inproc";
     rt_conn_dial(&question->conn, topics->loop,
-                 rt_arena_print(&server->run->arena, "%s://%s", streams.tls ? "tls+tcp" : "tcp",
-                                server->address),
-                 &events, &streams);
+                 rt_arena_print(&server->run->arena, "%s://%s", scheme, server->address), &events,
+                 &streams);
 }
 
 static void on_patience(struct rt_timer *timer) {

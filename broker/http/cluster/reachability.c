@@ -123,6 +123,9 @@ static void get_reachability(struct admin_call *call) {
     if (!admin_is_for_this_broker(call)) return;
     self->answer = broker_reach_describe(call->site->service);
     field_text(self->answer, "brokerId", rt_bytes_of(admin_broker_id(call->admin)));
+    const struct rt_buf *open_ports = call->site->config->process.open_ports;
+    if (open_ports && open_ports->size)
+        field_text(self->answer, "openPorts", rt_buf_bytes(open_ports));
     json_object_set_new(self->answer, "metadataServers", json_object());
     json_object_set_new(self->answer, "bookies", json_object());
     self->left = 1;

@@ -38,7 +38,8 @@ rt_err broker_client_port_open(const struct broker_listener *listener,
     rt_err err = rt_listener_open(port, listener->service->loop, plan->address, events, spreads,
                                   plan->uses_tls ? listener->tls : NULL, why);
     if (err) return rt_why_prefix(why, err, "listening for clients");
-    if (config->reads_proxy_header) rt_listener_read_proxy_headers(port, config->trusted_proxies);
+    if (config->reads_proxy_header && plan->address != config->process.own_address)
+        rt_listener_read_proxy_headers(port, config->trusted_proxies);
     return RT_OK;
 }
 

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "broker/auth/own_login.h"
 #include "broker/json.h"
 #include "client/auth_params.h"
 #include "client/credentials.h"
@@ -120,6 +121,15 @@ rt_err replication_cluster_data_read(struct rt_bytes record, const struct broker
 // send again within the 30 s that a publish or a request may take.
 enum { OWN_KEEP_ALIVE_MS = 10000 };
 
+void replication_cluster_data_log_in(struct replication_cluster_data *data,
+                                     const struct broker_config *config, struct rt_arena *arena) {
+    const struct rt_bytes secret = config ? broker_own_secret(config) : RT_BYTES("", 0);
+    data->only_address = config ? config->process.own_address : NULL;
+    if (!secret.size) return;
+    data->secret = rt_arena_text(arena, secret);
+    data->auth_plugin = data->auth_params = NULL;
+}
+
 rt_err replication_cluster_data_own(const char *url, const char *url_tls,
                                     const struct broker_config *config, struct rt_arena *arena,
                                     struct replication_cluster_data *data, struct rt_why *why) {
@@ -129,12 +139,18 @@ rt_err replication_cluster_data_own(const char *url, const char *url_tls,
     broker_json_print(urls, &record);
     json_decref(urls);
     rt_err err = replication_cluster_data_read(rt_buf_bytes(&record), config, arena, data, why);
+    replication_cluster_data_log_in(data, config, arena);
     rt_buf_fini(&record);
     return err;
 }
 
+// By the method "none", a broker that does not know the secret still takes the certificate or gives
+// the anonymous role.
 struct client_options replication_own_client_options(const struct replication_cluster_data *data) {
     return (struct client_options){.service_url = data->service_url,
+                                   .only_address = data->only_address,
+                                   .token = data->secret,
+                                   .auth_method = "none",
                                    .auth_plugin = data->auth_plugin,
                                    .auth_params = data->auth_params,
                                    .tls = &data->tls,

@@ -124,13 +124,11 @@ static void peer_open(struct replication_peer *peer) {
     struct replication_remote *remote = peer->remote;
     const struct replication_cluster_data *data = &peer->data;
     struct rt_why why = {{0}};
-    const struct client_options options = {.service_url = data->service_url,
-                                           .sni_proxy_url = data->sni_proxy_url,
-                                           .auth_plugin = data->auth_plugin,
-                                           .auth_params = data->auth_params,
-                                           .listener_name = data->listener,
-                                           .tls = &data->tls,
-                                           .is_replicator = true};
+    struct client_options options = replication_own_client_options(data);
+    options.sni_proxy_url = data->sni_proxy_url;
+    options.listener_name = data->listener;
+    options.keep_alive_ms = 0;
+    options.is_replicator = true;
     rt_err err = remote->remotes->is_closing ? RT_ECANCELED : RT_OK;
     if (!err) err = client_open(remote->remotes->loop, &options, &peer->client, &why);
     if (!err) {
@@ -153,6 +151,8 @@ static void peer_new(struct replication_remote *remote) {
         trouble_set(remote, why.text);
         return peer_free(peer);
     }
+    if (remote->remotes->own.size)
+        replication_cluster_data_log_in(&peer->data, remote->remotes->config, &peer->arena);
     peer_open(peer);
 }
 

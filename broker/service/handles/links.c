@@ -135,6 +135,7 @@ static rt_err access_read(struct broker_link *link, const struct broker_handle_u
         return replication_cluster_data_own(own->url, own->url_tls, service->config, &link->arena,
                                             &link->access, why);
     link->access.tls = broker_client_trust(service->config);
+    link->access.only_address = service->config->process.own_address;
     return RT_OK;
 }
 
@@ -145,8 +146,10 @@ static rt_err link_client_open(struct broker_link *link, const struct broker_han
     struct client_options options = replication_own_client_options(&link->access);
     options.service_url = url;
     options.version = BROKER_LINK_CLIENT;
-    options.token = user->auth_data;
-    options.auth_method = user->auth_method;
+    if (!user->is_broker) {
+        options.token = user->auth_data;
+        options.auth_method = user->auth_method;
+    }
     options.backoff_max_ms = user->is_broker ? OWN_BACKOFF_MAX_MS : BACKOFF_MAX_MS;
     options.ends_when_denied = true;
     options.local = link->local ? broker_local_interface(link->local) : NULL;

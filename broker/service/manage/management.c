@@ -2,6 +2,7 @@
 
 #include <assert.h>
 
+#include "broker/auth/own_login.h"
 #include "broker/service/manage/job.h"
 #include "client/auth_params.h"
 
@@ -13,11 +14,17 @@ void broker_management_init(struct broker_management *management) {
 void broker_management_start(struct broker_management *management, struct broker_service *first) {
     assert(first->index == 0 && !management->service);
     management->service = first;
-    broker_peer_credentials_open(first->config, &management->peers.credentials);
-    if (client_auth_kind_of(first->config->client_auth_plugin) == CLIENT_AUTH_NONE) return;
-    rt_err err =
-        client_credentials_open(first->loop, first->config->client_auth_plugin,
-                                first->config->client_auth_params, &management->peers.source, NULL);
+    const struct broker_config *config = first->config;
+    struct broker_peer_client *peers = &management->peers;
+    const char *plugin = config->client_auth_plugin, *params = config->client_auth_params;
+    broker_peer_credentials_open(config, &peers->credentials);
+    // A secret that only this process knows would displace the credentials of the client.
+    if (config->process.shares_secrets && !broker_has_client_plugin(config)) {
+        plugin = "token";
+        params = rt_arena_text(&peers->credentials.arena, broker_own_secret(config));
+    }
+    if (client_auth_kind_of(plugin) == CLIENT_AUTH_NONE) return;
+    rt_err err = client_credentials_open(first->loop, plugin, params, &peers->source, NULL);
     assert(!err);  // the start has checked them
 }
 

@@ -41,6 +41,7 @@ static void on_answer(struct broker_remote_call *call, const struct broker_refus
     struct reach_peer *peer = rt_container_of(call, struct reach_peer, call);
     reach_probe_end(&peer->probe, peer->was_reached ? !call->is_unanswered : !refusal);
     peer->was_reached |= !refusal;
+    peer->refuses = refusal && call->is_denied;
     peer->is_sound = !refusal && answer.size && answer.data[0] == 1;
 }
 
@@ -53,7 +54,7 @@ static bool is_due(const struct reach_peer *peer) {
 static void peer_probe(struct broker_service *service, struct reach_peer *peer) {
     const char *name = json_string_value(json_object_get(peer->record, "name"));
     if (!reach_probe_tick(&peer->probe)) return;
-    if (!name || !service->own_client || !is_due(peer)) return reach_probe_end(&peer->probe, false);
+    if (!name || !is_due(peer)) return reach_probe_end(&peer->probe, false);
     peer->call = (struct broker_remote_call){
         .handler = REACH_HANDLER, .broker = rt_bytes_of(name), .done = on_answer};
     broker_remote_call_start(service, &peer->call);

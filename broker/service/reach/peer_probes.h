@@ -25,6 +25,7 @@ struct reach_peer {
     struct broker_remote_call call;
     bool was_reached;  // at any time, unless that was forgotten
     bool is_sound;     // by its last answer
+    bool refuses;      // the credentials of this broker, by its last answer
     UT_hash_handle hh;
     char id[];
 };

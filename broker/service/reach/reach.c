@@ -249,9 +249,10 @@ json_t *broker_reach_describe(const struct broker_service *first) {
     json_t *brokers = json_array();
     for (const struct reach_peer *peer = peers->items; peer; peer = peer->hh.next) {
         if (!peer->record) continue;
-        json_array_append_new(brokers, json_pack("{s:s, s:O?, s:b}", "id", peer->id, "webUrl",
+        json_array_append_new(brokers, json_pack("{s:s, s:O?, s:b, s:b}", "id", peer->id, "webUrl",
                                                  json_object_get(peer->record, "webUrl"),
-                                                 "steppedAside", reach_report_of(peer).is_aside));
+                                                 "steppedAside", reach_report_of(peer).is_aside,
+                                                 "refusesLogin", peer->refuses));
     }
     return json_pack("{s:s?, s:o, s:o}", "steppedAside", broker_reach_problem(first),
                      "unreachableBrokers", reach_peers_unreachable(peers), "brokers", brokers);

@@ -28,7 +28,8 @@ const char *broker_reach_problem(const struct broker_service *first);
 // Returns a new object. `brokers` are the others that take part, as they were last known:
 //
 //   {"steppedAside": null, "unreachableBrokers": ["b:8080"],
-//    "brokers": [{"id": "b:8080", "webUrl": "http://b:8080", "steppedAside": true}]}
+//    "brokers": [{"id": "b:8080", "webUrl": "http://b:8080", "steppedAside": true,
+//                 "refusesLogin": false}]}
 json_t *broker_reach_describe(const struct broker_service *first);
 
 #endif

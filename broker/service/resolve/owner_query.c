@@ -111,7 +111,7 @@ static void owner_answer(struct broker_owner_search *search, rt_err err) {
         return query_answer(
             search, err,
             "The topic has no owner, and the broker cannot connect to other brokers: "
-            "see brokerClientAuthenticationPlugin");
+            "see geminga.brokerSecretFile");
     default: return query_answer(search, RT_EIO, "Failed to look up the owner broker of the topic");
     }
 }

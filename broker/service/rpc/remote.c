@@ -169,11 +169,15 @@ static void on_response(void *owner, client_result result, const char *why,
     bool is_denied = result == CLIENT_REFUSED + (int)PROTO_PULSAR_ERR_AUTHORIZATION_ERROR ||
                      result == CLIENT_REFUSED + (int)PROTO_PULSAR_ERR_AUTHENTICATION_ERROR;
     rt_list_remove(&route->link);
-    if (route->caller) route->caller->is_unanswered = result && result < CLIENT_REFUSED;
+    if (route->caller) {
+        route->caller->is_unanswered = result && result < CLIENT_REFUSED;
+        route->caller->is_denied = is_denied;
+    }
     if (is_denied && rt_log_allows(&route->origin->log_limit, "broker"))
         rt_log_error("broker",
-                     "another broker has refused a call handler=%s: the role of "
-                     "brokerClientAuthenticationPlugin must be in superUserRoles",
+                     "another broker has refused a call handler=%s: give all brokers one "
+                     "geminga.brokerSecretFile, or a brokerClientAuthenticationPlugin whose role "
+                     "is in superUserRoles",
                      route->handler);
     if (result) return route_fail(route, why);
     if (!response || response->type != PROTO_PULSAR_GET_SCHEMA_RESPONSE ||

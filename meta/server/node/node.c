@@ -143,7 +143,8 @@ static rt_err server_open(struct meta_node *node, struct rt_why *why) {
     address_print(client, "tcp", values->client_address, values->client_port);
     address_print(secure, "tls+tcp", values->secure_client_address, values->secure_client_port);
     struct meta_server_options options = {
-        .client_listen = values->client_port >= 0 ? client : NULL,
+        .client_listen = values->client_port >= 0 ? client : node->options.listen,
+        .open_ports = node->options.open_ports,
         .secure_listen = values->secure_client_port >= 0 ? secure : NULL,
         .secure_tls = config->has_client_tls ? &config->client_tls : NULL,
         .tick_ms = (uint32_t)values->tick_ms,

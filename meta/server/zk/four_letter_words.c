@@ -265,6 +265,8 @@ static void word_hlth(struct meta_server *server, struct rt_buf *out) {
         rt_buf_print(out, "disk_bytes %llu\ndisk_free_bytes %llu\n",
                      (unsigned long long)space.total_bytes, (unsigned long long)space.free_bytes);
     if (problem) rt_buf_print(out, "problem %s\n", problem);
+    if (server->options.open_ports)
+        rt_buf_print(out, "open_ports %s\n", server->options.open_ports);
     unreachable_print(server, out);
     if (server->options.damage) rt_damage_log_print(server->options.damage, out);
 }

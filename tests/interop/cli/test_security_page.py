@@ -1,6 +1,5 @@
 """Follows docs/security.md and docs/tls.md: runs their commands, and restarts a standalone with their settings."""
 
-import base64
 import os
 import re
 import signal
@@ -24,6 +23,7 @@ class SecurityPage(unittest.TestCase):
         for standard, port in zip((6651, 8443), free_ports(2), strict=True):
             page = page.replace(str(standard), str(port))
         blocks = re.findall(r"^```(\w*)\n(.*?)^```$", page, re.M | re.S)
+        blocks = [(kind, text) for kind, text in blocks if kind]  # test_init_secure.py has the commands of the others
         self.assertEqual({kind for kind, _ in blocks}, {"sh", "properties"})
         server.start()
         self.addCleanup(server.end, signal.SIGTERM)
@@ -35,9 +35,11 @@ class SecurityPage(unittest.TestCase):
                 settings.write(text)
             self.assertEqual(server.end(signal.SIGTERM), 0)
             server.start()
+        subprocess.run(["openssl", "verify", "-x509_strict", "-CAfile", "ca.pem", "broker.pem"], cwd=folder, check=True,
+                       capture_output=True)
         stats = "/admin/v2/persistent/shop/orders/new/stats"
-        for password, status in ((b"billing:typed", 200), (b"billing:guessed", 401)):
-            header = {"Authorization": f"Basic {base64.b64encode(password).decode()}"}
+        for token, status in (((folder / "billing.token").read_text().strip(), 200), ("guessed", 401)):
+            header = {"Authorization": f"Bearer {token}"}
             self.assertEqual(request(server.http_port, "GET", stats, headers=header)[0], status)
         self.assertEqual(request(server.http_port, "GET", stats)[0], 401)
         self.assertEqual(request(server.http_port, "GET", "/metrics")[0], 200)
@@ -49,7 +51,7 @@ class SecurityPage(unittest.TestCase):
         variables = os.environ | {"PATH": f"{Path(program()).parent}:{os.environ['PATH']}", "HOME": server.folder.name,
                                   "XDG_CONFIG_HOME": server.folder.name}
         done = subprocess.run(["bash", "-euo", "pipefail", "-c", script], cwd=server.folder.name, env=variables,
-                              input="typed\n", capture_output=True, text=True, timeout=TIMEOUT_S)
+                              stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=TIMEOUT_S)
         self.assertEqual(done.returncode, 0, text + done.stderr)
 
 

@@ -23,13 +23,14 @@ class HostCluster(contextlib.ExitStack):
         self.folder = Path(self.enter_context(tempfile.TemporaryDirectory()))
         self.processes = {}
 
-    def start(self):
+    def start(self, *flags):
         for host in HOSTS:
             done = geminga("init", "--hosts", ",".join(HOSTS), "--host", host, "--all-protocols",
-                           "--config-dir", self.folder / host, "--data-dir", self.folder / host / "data")
+                           "--config-dir", self.folder / host, "--data-dir", self.folder / host / "data", *flags)
             assert done.returncode == 0, done.stderr
             for server in FILES:
                 self._launch(host, server)
+        wait_until("the metadata service has a leader", lambda: self._is_ready(HOSTS[0], "meta"))
         done = geminga("init", "--if-missing", "--config", self.folder / HOSTS[0] / FILES["bookie"],
                        f"--timeout={START_TIMEOUT_S}s")
         assert done.returncode == 0, done.stderr
@@ -47,6 +48,12 @@ class HostCluster(contextlib.ExitStack):
         log = (self.folder / host / f"{server}.log").read_text()
         assert self.processes[host, server].poll() is None, log
         return f"geminga {server} is ready" in log
+
+    def restart(self, host, server):
+        self.processes[host, server].terminate()
+        self.processes[host, server].wait(START_TIMEOUT_S)
+        self._launch(host, server)
+        wait_until(f"{server} on {host} is ready", lambda: self._is_ready(host, server))
 
     def kill(self, host):
         for server in FILES:

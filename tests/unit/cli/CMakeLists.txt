@@ -18,5 +18,6 @@ gem_unit_test(cli
         ${PROJECT_SOURCE_DIR}/cli/shared/client_conf.c ${PROJECT_SOURCE_DIR}/cli/shared/client_conf_file.c
         ${PROJECT_SOURCE_DIR}/cli/shared/print_report.c ${PROJECT_SOURCE_DIR}/cli/status/status_json.c
         ${PROJECT_SOURCE_DIR}/cli/status/status_damage.c ${PROJECT_SOURCE_DIR}/cli/status/status_findings.c
+        ${PROJECT_SOURCE_DIR}/cli/status/status_access.c
         ${PROJECT_SOURCE_DIR}/cli/status/status_memory.c ${PROJECT_SOURCE_DIR}/cli/status/status_reach.c
     DEPENDS gem_broker_topic gem_client gem_proto gem_runtime)

@@ -57,6 +57,8 @@ static rt_err ports_open(struct broker_listener *listener, struct broker_address
     bool has_front = listener->service->count > 1;
     broker_ports_plan(listener->service->config, false, listener->pulsar_listen,
                       listener->pulsar_listen_tls, &self->arena, &plans);
+    const char *own = listener->service->config->process.own_address;
+    if (own) plans.at[plans.count++] = (struct broker_port_plan){own, "", false};
     rt_err err = has_front ? broker_front_open(listener, &plans, &self->front, why) : RT_OK;
     for (size_t i = 0; !has_front && !err && i < plans.count; i++)
         err = broker_server_listen(self->servers[0], &plans.at[i], why);

@@ -1,0 +1,43 @@
+// The ports of a server that clients can use without a login, for its log, `geminga config check`
+// and `geminga status`.
+#ifndef GEMINGA_CLI_SERVERS_OPEN_PORTS_H
+#define GEMINGA_CLI_SERVERS_OPEN_PORTS_H
+
+#include "runtime/config/config.h"
+
+struct broker_config;
+
+// Texts such as "bookiePort 3181, httpServerPort 8082 (loopback)". Zeroed at first.
+struct cli_open_ports {
+    struct rt_buf all;
+    struct rt_buf reachable;  // without the ports on loopback addresses
+};
+void cli_open_ports_fini(struct cli_open_ports *ports);
+
+// `address` "": all addresses. A negative port is closed, and is left out.
+void cli_open_port_add(struct cli_open_ports *ports, const char *name, const char *address,
+                       int64_t port);
+
+// A port of a broker, proxy or gateway. It is added if clients need no login, or /metrics does not.
+struct cli_client_port {
+    const char *name;
+    int64_t port;
+    bool has_metrics;
+};
+void cli_client_port_add(struct cli_open_ports *ports, const struct broker_config *config,
+                         struct cli_client_port port);
+// Adds the ports of listeners and of bindAddresses. `keys` describes `values`, which has `config`.
+void cli_listener_ports_add(struct cli_open_ports *ports, const struct broker_config *config,
+                            const struct rt_option_table *keys, const void *values);
+// Adds all ports of a broker but those two, whose names and numbers the caller knows.
+void cli_broker_ports_add(struct cli_open_ports *ports, const struct broker_config *config,
+                          struct cli_client_port pulsar, struct cli_client_port http);
+
+const char *cli_open_ports_text(const struct cli_open_ports *ports);  // of `all`; NULL: none
+// For `geminga config check`: prints a comment to stdout.
+void cli_open_ports_print(const struct cli_open_ports *ports);
+// Warns of the ports that other computers reach. `advice` says how to close them.
+void cli_open_ports_log(const struct cli_open_ports *ports, const char *command,
+                        const char *advice);
+
+#endif
