@@ -16,6 +16,9 @@ labels: {}
 # For tools that apply the output of 'helm template', such as Argo CD. The chart then looks nothing up in the cluster, and the same
 # values always give the same objects. It needs the keeper.
 renderedManifests: false
+# For a new release: certificates, TLS between clients and all tiers, an administrator with a password, tokens, permissions and a
+# network policy. It sets the switches below tls, auth and networkPolicy. See docs/kubernetes-security.md.
+secure: false
 
 defaultPulsarImageRepository: geminga
 # Without it, the version of the chart

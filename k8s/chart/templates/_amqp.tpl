@@ -17,7 +17,7 @@
 {{- end }}
 amqpListeners: {{ join "," $urls }}
 {{- with (.Values.broker.amqp.ports).management }}
-amqpAdminPort: {{ . }}
+{{ ternary "geminga.amqpAdminPortTls" "amqpAdminPort" (not (empty $.Values.secure)) }}: {{ . }}
 {{- end }}
 {{- end }}
 {{- end }}

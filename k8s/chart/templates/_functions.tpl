@@ -67,7 +67,7 @@ tlsCertificateFilePath: /certificates/function_worker/tls.crt
 tlsKeyFilePath: /certificates/function_worker/tls.key
 {{- end }}
 {{- /* The providers of authentication find their keys below properties. */}}
-{{- range $key, $value := include "geminga.authenticationSettings" . | fromYaml }}
+{{- range $key, $value := include "geminga.authenticationSettings" . | replace ",org.apache.pulsar.broker.authentication.AuthenticationProviderBasic" "" | fromYaml }}
 {{ if regexMatch "^(token|openID)" $key }}properties_{{ end }}{{ $key }}: {{ toJson $value }}
 {{- end }}
 {{- if $v.auth.authentication.enabled }}

@@ -23,6 +23,9 @@ brokerClientAuthenticationPlugin: org.apache.pulsar.client.impl.auth.Authenticat
 brokerClientAuthenticationParameters: file:///tokens/own/token
 {{ ternary "tokenSecretKey" "tokenPublicKey" .Values.auth.authentication.jwt.usingSecretKey }}: file:///tokens/key/key
 {{- end }}
+{{- if .Values.secure }}
+{{- $providers = append $providers "org.apache.pulsar.broker.authentication.AuthenticationProviderBasic" }}
+{{- end }}
 {{- if include "geminga.hasOpenId" . }}
 {{- $providers = append $providers "org.apache.pulsar.broker.authentication.oidc.AuthenticationProviderOpenID" }}
 {{- range $key, $value := omit .Values.auth.authentication.openid "enabled" }}

@@ -1,5 +1,7 @@
 {{- define "geminga.brokerPorts" -}}
+{{- if not .Values.secure -}}
 - {name: http, port: {{ .Values.broker.ports.http }}}
+{{- end }}
 {{- if include "geminga.offersPlain" (list . "broker") }}
 - {name: pulsar, port: {{ .Values.broker.ports.pulsar }}}
 {{- end }}
@@ -33,6 +35,12 @@
 {{- $_ := mergeOverwrite $own (include (printf "geminga.%s" .) $ | fromYaml) }}
 {{- end }}
 {{- if not (include "geminga.offersPlain" (list . "broker")) }}{{ $_ := set $own "brokerServicePort" "" }}{{ end }}
+{{- $probed := dict "port" "http" }}
+{{- if .Values.secure }}
+{{- $probed = dict "port" "https" "scheme" "HTTPS" }}
+{{- $_ := mergeOverwrite $own (dict "authenticateMetricsEndpoint" true "tlsHostnameVerificationEnabled" true "geminga.firstUsersFile" "/administrator/first-users.json") }}
+{{- $_ := set $own "webServicePort" "" }}
+{{- end }}
 {{- with include "geminga.configurationStoreUrl" . }}{{ $_ := set $own "configurationMetadataStoreUrl" . }}{{ end }}
 {{- if ($tier.nng).enabled }}
 {{- $scheme := ternary "tls+tcp" "tcp" (eq (include "geminga.offersTls" (list . "broker")) "yes") }}
@@ -141,13 +149,16 @@ spec:
           ports:
             {{- include "geminga.brokerPorts" . | replace " port:" " containerPort:" | nindent 12 }}
           {{- include "geminga.probes" (dict "tier" $tier "probes" (dict
-                "liveness" (dict "httpGet" (dict "path" "/" "port" "http"))
-                "startup" (dict "httpGet" (dict "path" "/" "port" "http"))
-                "readiness" (dict "httpGet" (dict "path" "/status.html" "port" "http")))) | nindent 10 }}
+                "liveness" (dict "httpGet" (merge (dict "path" "/") $probed))
+                "startup" (dict "httpGet" (merge (dict "path" "/") $probed))
+                "readiness" (dict "httpGet" (merge (dict "path" "/status.html") $probed)))) | nindent 10 }}
           volumeMounts:
             {{- include "geminga.mounts" $call | nindent 12 }}
             {{- if include "geminga.hasPackages" . }}
             - {name: packages, mountPath: {{ $tier.packageManagement.fileSystemStorage.storagePath | quote }}}
+            {{- end }}
+            {{- if .Values.secure }}
+            - {name: administrator, mountPath: /administrator, readOnly: true}
             {{- end }}
             {{- if $googleSecret }}
             - {name: offload, mountPath: /offload, readOnly: true}
@@ -156,6 +167,9 @@ spec:
         {{- include "geminga.volumes" $call | nindent 8 }}
         {{- if include "geminga.hasPackages" . }}
         - {name: packages, persistentVolumeClaim: {claimName: {{ $tier.packageManagement.fileSystemStorage.claimName | quote }}}}
+        {{- end }}
+        {{- if .Values.secure }}
+        - {name: administrator, secret: {secretName: "{{ .Release.Name }}-administrator", defaultMode: 0440}}
         {{- end }}
         {{- with $googleSecret }}
         - {name: offload, secret: {secretName: {{ . }}, defaultMode: 0440}}

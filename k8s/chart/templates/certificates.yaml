@@ -1,4 +1,7 @@
-{{- /* With an issuer of its own, or with the one that certs.issuers.ca names. Without either, the secrets exist already. */}}
+{{- /*
+With an issuer of its own, or with the one that certs.issuers.ca names. Without either, Helm makes the secrets of a secure release
+and keeps those that exist, and those of any other release exist already.
+*/}}
 {{- $issuer := .Values.certs.internal_issuer }}
 {{- $ca := .Values.certs.issuers.ca }}
 {{- $v := .Values }}
@@ -8,7 +11,8 @@
 {{- range $key, $does := $runs }}
 {{- if and $does (include "geminga.hasCertificate" (list $ $key)) (dig $key "createCert" true $v.tls) }}{{ $holders = append $holders $key }}{{ end }}
 {{- end }}
-{{- if and $holders (or $issuer.enabled $ca.name) }}
+{{- $hasManager := or $issuer.enabled $ca.name }}
+{{- if and $holders (or $hasManager $v.secure) }}
 {{- $call := dict "root" . "tier" (dict "component" $issuer.component) }}
 {{- $name := include "geminga.tierName" $call }}
 {{- $domain := include "geminga.domain" . }}
@@ -44,6 +48,23 @@ metadata:
 spec:
   ca: {secretName: {{ include "geminga.caSecret" . }}}
 {{- end }}
+{{- $authority := "" }}
+{{- if not $hasManager }}
+{{- $known := include "geminga.found" (list . "v1" "Secret" (include "geminga.caSecret" .)) | fromJson | dig "data" dict }}
+{{- if and $known (not (get $known "tls.key")) }}
+{{- fail (printf "\n\nThe secret %s has no tls.key, so the chart cannot sign certificates. Set createCert=false for each tier below tls.\n" (include "geminga.caSecret" .)) }}
+{{- end }}
+{{- if $known }}{{ $authority = buildCustomCert (get $known "ca.crt") (get $known "tls.key") }}{{ else }}{{ $authority = genCA $name 3650 }}{{ end }}
+apiVersion: v1
+kind: Secret
+metadata:
+  {{- include "geminga.metadata" (merge (dict "name" (include "geminga.caSecret" .)) $call) | nindent 2 }}
+  annotations:
+    helm.sh/resource-policy: keep
+data:
+  ca.crt: {{ b64enc $authority.Cert }}
+  tls.key: {{ b64enc $authority.Key }}
+{{- end }}
 {{- range $key := $holders }}
 {{- $given := index $v.tls $key }}
 {{- $secret := include "geminga.certificateSecret" (list $ $key) }}
@@ -56,7 +77,30 @@ spec:
 {{- $services = append $services (include "geminga.tierName" (dict "root" $ "tier" $v.proxy)) }}
 {{- $served = $v.tls.proxy }}
 {{- end }}
+{{- $names := list (printf "*.%s%s.%s" $service (ternary "-headless" "" (has $key (list "broker" "zookeeper" "function_worker"))) $domain) }}
+{{- range $services }}{{ $names = concat $names (list . (printf "%s.%s" . (include "geminga.namespace" $)) (printf "%s.%s" . $domain)) }}{{ end }}
+{{- $names = concat $names ($given.dnsNames | default list) ($served.dnsNames | default list) | uniq }}
+{{- $addresses := concat ($given.ipAddresses | default list) ($served.ipAddresses | default list) | uniq }}
 ---
+{{- if not $hasManager }}
+{{- /* A certificate is made anew when its names change, and by the first upgrade of each year. */}}
+{{- $known := include "geminga.found" (list $ "v1" "Secret" $secret) | fromJson }}
+{{- $sum := list $names $addresses $authority.Cert (now | date "2006") | toJson | sha256sum }}
+{{- $data := dig "data" dict $known }}
+{{- if ne (dig "metadata" "annotations" "geminga.io/names" "" $known) $sum }}
+{{- $made := genSignedCert $secret $addresses $names 820 $authority }}
+{{- $data = dict "tls.crt" (b64enc $made.Cert) "tls.key" (b64enc $made.Key) }}
+{{- end }}
+apiVersion: v1
+kind: Secret
+type: kubernetes.io/tls
+metadata:
+  {{- include "geminga.metadata" (merge (dict "name" $secret) $call) | nindent 2 }}
+  annotations:
+    {{- merge (dict "geminga.io/names" $sum) ($given.secretAnnotations | default dict) | toYaml | nindent 4 }}
+data:
+  {{- toYaml $data | nindent 2 }}
+{{- else }}
 apiVersion: {{ $issuer.apiVersion }}
 kind: Certificate
 metadata:
@@ -72,16 +116,8 @@ spec:
     encoding: {{ $v.tls.common.keyEncoding }}
   usages: [server auth, client auth]
   dnsNames:
-    - "*.{{ $service }}{{ if has $key (list "broker" "zookeeper" "function_worker") }}-headless{{ end }}.{{ $domain }}"
-    {{- range $services }}
-    - {{ . }}
-    - {{ . }}.{{ include "geminga.namespace" $ }}
-    - {{ . }}.{{ $domain }}
-    {{- end }}
-    {{- range concat ($given.dnsNames | default list) ($served.dnsNames | default list) | uniq }}
-    - {{ . | quote }}
-    {{- end }}
-  {{- with concat ($given.ipAddresses | default list) ($served.ipAddresses | default list) | uniq }}
+    {{- toYaml $names | nindent 4 }}
+  {{- with $addresses }}
   ipAddresses:
     {{- toYaml . | nindent 4 }}
   {{- end }}
@@ -95,5 +131,6 @@ spec:
     annotations:
       {{- toYaml . | nindent 6 }}
   {{- end }}
+{{- end }}
 {{- end }}
 {{- end }}

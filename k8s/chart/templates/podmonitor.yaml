@@ -25,7 +25,17 @@ spec:
     matchLabels:
       {{- include "geminga.selector" $call | nindent 6 }}
   podMetricsEndpoints:
+    {{- if and $.Values.secure (has $component (list "broker" "proxy")) }}
+    - port: https
+      scheme: https
+      tlsConfig:
+        ca: {secret: {name: {{ include "geminga.caSecret" $ }}, key: ca.crt}}
+        serverName: {{ include "geminga.tierName" $call }}
+      authorization:
+        credentials: {name: "{{ $.Release.Name }}-token-metrics", key: TOKEN}
+    {{- else }}
     - port: http
+    {{- end }}
       path: /metrics
       interval: {{ $tier.podMonitor.interval }}
       scrapeTimeout: {{ $tier.podMonitor.scrapeTimeout }}

@@ -19,9 +19,11 @@
 {{- end }}
 {{- if .Values.auth.authentication.enabled }}
 {{- $_ := set $own "forwardAuthorizationCredentials" true }}
-{{- $_ := set $own "authenticateMetricsEndpoint" (not $tier.podMonitor.enabled) }}
+{{- $_ := set $own "authenticateMetricsEndpoint" (or (not $tier.podMonitor.enabled) (not (empty .Values.secure))) }}
 {{- end }}
+{{- $probed := ternary (dict "port" "https" "scheme" "HTTPS") (dict "port" "http") (not (empty .Values.secure)) }}
 {{- $own = merge $own (include "geminga.authenticationSettings" . | fromYaml) (include "geminga.workerAddress" . | fromYaml) }}
+{{- if .Values.secure }}{{ $_ := set $own "webServicePort" "" }}{{ end }}
 {{- $_ := set $call "own" $own }}
 {{- $_ := set $call "replicas" (include "geminga.statelessReplicas" $call) }}
 {{ include "geminga.companions" $call }}
@@ -137,7 +139,9 @@ spec:
           env:
             {{- include "geminga.env" $call | nindent 12 }}
           ports:
+            {{- if not .Values.secure }}
             - {name: http, containerPort: {{ $inner.http }}}
+            {{- end }}
             {{- if $hasPlain }}
             - {name: pulsar, containerPort: {{ $tier.ports.pulsar }}}
             {{- end }}
@@ -145,7 +149,7 @@ spec:
             - {name: https, containerPort: {{ $inner.https }}}
             - {name: pulsarssl, containerPort: {{ $tier.ports.pulsarssl }}}
             {{- end }}
-          {{- $status := dict "httpGet" (dict "path" "/status.html" "port" "http") }}
+          {{- $status := dict "httpGet" (merge (dict "path" "/status.html") $probed) }}
           {{- include "geminga.probes" (dict "tier" $tier "probes" (dict "liveness" $status "startup" $status "readiness" $status)) | nindent 10 }}
           volumeMounts:
             {{- include "geminga.mounts" $call | nindent 12 }}

@@ -51,6 +51,9 @@ anything is changed. Misspelt values are found by values.schema.json.
 {{- end }}
 
 {{- /* SECURITY */}}
+{{- if and $v.secure $v.renderedManifests }}
+{{- $why = append $why "secure: each rendering would make other keys and another password. With renderedManifests, use k8s/examples/tls-everywhere.yaml and generated-key-pair.yaml." }}
+{{- end }}
 {{- range $key, $tier := dict "zookeeper" $v.zookeeper "bookie" $v.bookkeeper }}
 {{- with include "geminga.running" (dict "root" $ "tier" $tier) | fromJson }}
 {{- $now := dig "metadata" "annotations" "geminga.io/tls-step" "0" . | atoi }}
@@ -66,7 +69,7 @@ anything is changed. Misspelt values are found by values.schema.json.
 {{- if not $v.tls.broker.enabled }}
 {{- $why = append $why "tls.proxy: until now it gave the brokers TLS, as there were no proxies. Set tls.broker.enabled=true to keep that." }}
 {{- end }}
-{{- if not (or $v.certs.internal_issuer.enabled $v.certs.issuers.ca.name (include "geminga.found" (list . "v1" "Secret" $secret) | fromJson)) }}
+{{- if not (or $v.secure $v.certs.internal_issuer.enabled $v.certs.issuers.ca.name (include "geminga.found" (list . "v1" "Secret" $secret) | fromJson)) }}
 {{- $why = append $why (printf "tls.proxy: the new proxies need the secret %s. Make it, or set tls.proxy.cert_name=%s." $secret $v.tls.broker.cert_name) }}
 {{- end }}
 {{- end }}

@@ -19,7 +19,8 @@ metadata:
     {{- end }}
 data:
   SECRETKEY: {{ b64enc $key }}
-{{- range $user, $role := .Values.auth.superUsers }}
+{{- /* Prometheus gets a role without permissions. */}}
+{{- range $user, $role := merge (ternary (dict "metrics" "metrics") dict (not (empty .Values.secure))) .Values.auth.superUsers }}
 {{- if $role }}
 ---
 apiVersion: v1

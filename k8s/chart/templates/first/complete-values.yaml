@@ -7,3 +7,17 @@ chart lacks. Helm renders files in deeper folders first, so all other templates 
 {{- $_ := set $.Values $key (mergeOverwrite $value (index $.Values $key | default dict)) }}
 {{- end }}
 {{- end }}
+{{- if .Values.secure }}
+{{- $on := dict "enabled" true }}
+{{- $tls := dict "enabled" true "stage" "require" }}
+{{- range list "proxy" "broker" "mqtt_front" "bookie" "zookeeper" "function_worker" }}{{ $_ := set $tls . (deepCopy $on) }}{{ end }}
+{{- $authentication := deepCopy $on }}
+{{- /* Tokens that the release has already stay as they are. */}}
+{{- if not (include "geminga.hasTokens" .) }}
+{{- $_ := set $authentication "jwt" (dict "enabled" true "usingSecretKey" true "generateSecrets" (deepCopy $on)) }}
+{{- end }}
+{{- $auth := dict "authentication" $authentication "authorization" (deepCopy $on) }}
+{{- range $key, $value := dict "tls" $tls "auth" $auth "networkPolicy" (deepCopy $on) }}
+{{- $_ := set $.Values $key (mergeOverwrite (index $.Values $key | default dict) $value) }}
+{{- end }}
+{{- end }}
