@@ -172,8 +172,8 @@ static int rules_show(struct users_run *run) {
 static void resource_parse(struct users_run *run, const char **space, const char **kind,
                            const char **name) {
     const char *given = run->words[2], *colon = strchr(given, ':');
-    bool is_whole =
-        !strcmp(given, "cluster") || !strcmp(given, "namespace") || !strcmp(given, "vhost");
+    bool is_whole = strcmp(given, "cluster") == 0 || strcmp(given, "namespace") == 0 ||
+                    strcmp(given, "vhost") == 0;
     *space = run->flags.space;
     *kind = is_whole ? given : "topic";
     *name = is_whole ? "" : given;
