@@ -406,7 +406,7 @@ static void on_namespace(struct meta_record_op *op, rt_err err) {
     if (!err) broker_namespace_id(op, record, self->id);
     if (err)
         editor_fail(self, err);
-    else if (self->edit->is_dry_run || !json_is_object(record) ||
+    else if (self->edit->is_dry_run || !self->batch_count || !json_is_object(record) ||
              json_object_get(record, BROKER_NAMESPACE_ID))
         attempt_start(self);
     else
@@ -429,6 +429,8 @@ static void editor_begin(struct table_editor *self) {
     if (!bucket_kind_has_spaces(self->edit->kind)) return attempt_start(self);
     self->space_path = rt_arena_print(&self->arena, "/admin/policies/%.*s", (int)space.size,
                                       (const char *)space.data);
+    // An edit without items only waits for the copy, which frozen policies do not forbid.
+    if (!self->batch_count) return on_flag(&self->op, RT_ENOTFOUND);
     self->is_asking = true;
     meta_record_stat(self->tables->records, &self->op,
                      RT_BYTES_LITERAL("/admin/flags/policies-readonly"), on_flag);

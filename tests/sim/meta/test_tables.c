@@ -353,6 +353,15 @@ Test(sim_tables, dry_run_and_oversized_entry_change_nothing) {
     stage_close();
 }
 
+Test(sim_tables, frozen_policies_refuse_changes_of_rules) {
+    stage_open(10, 1, false);
+    cr_assert(!record_run(META_RECORD_CREATE, "/admin/flags/policies-readonly", ""));
+    cr_expect_eq(edit(first, BROKER_TABLE_RULES, 1, 1), RT_EREADONLY);
+    cr_expect(!edit(first, BROKER_TABLE_RULES, 0, 1));
+    cr_expect(!edit(first, BROKER_TABLE_USERS, 1, 1));
+    stage_close();
+}
+
 Test(sim_tables, last_state_holds_while_the_metadata_is_away) {
     stage_open(3, 1, false);
     cr_assert(!edit(second, BROKER_TABLE_RULES, 3, 1));
