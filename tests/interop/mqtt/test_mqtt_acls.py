@@ -5,6 +5,8 @@ import tempfile
 import unittest
 from pathlib import Path
 
+from kazoo.client import KazooClient
+
 from tests.interop.listeners.test_pulsar_access import token
 from tests.interop.support.mosquitto_files import WITH_USERS, password_line, password_login
 from tests.interop.support.mqtt_admin import GUARDED, Operator, login
@@ -13,7 +15,7 @@ from tests.interop.support.mqtt_servers import MqttStandalone, connect_patiently
 from tests.interop.support.mqtt_wire import PUBLISH, Refused, Will
 from tests.interop.support.servers import free_ports, program, wait_until
 
-NOT_AUTHORIZED = 0x87
+UNSPECIFIED, NOT_AUTHORIZED = 0x80, 0x87
 LASTING = {"clean": False, "session_expiry": 3600}
 
 
@@ -137,6 +139,28 @@ class Acls(unittest.TestCase):
         self.assertEqual([self.root.pulsar("GET", can)[key] for key in ("allowed", "kind")], [False, "kafka"])
         self.assertEqual(device.publish("a", qos=1), NOT_AUTHORIZED)
         wait_until("the audit log names the rule", lambda: "Deny User:d Write" in self.server.whole_log())
+
+    def test_messages_and_wills_wait_for_rules_that_cannot_be_read(self):
+        self.set_lines("d", "readwrite a/#")
+        device = self.connect(**login("d"))
+        dying = self.connect("dying", will=Will("a/will", qos=1), **login("d"))
+        device.subscribe("#", 1)
+        meta, folder = KazooClient(self.server.meta), f"/admin/access/{self.root.space.replace('/', '%2F')}"
+        meta.start()
+        self.addCleanup(meta.close)
+        self.addCleanup(meta.stop)
+        bucket, = (f"{folder}/{name}" for name in meta.get_children(folder))
+        rules, _ = meta.get(bucket)
+        meta.set(bucket, b"damaged")
+        for client in (device, dying):
+            wait_until("the rules are unknown", lambda client=client: client.publish("b", qos=1) == UNSPECIFIED)
+        dying.close()
+        for name, qos in (("a/0", 0), ("closed", 0), ("closed", 1), ("a/1", 1)):
+            self.admin.publish(name, qos=qos)
+        self.assertEqual(topics_of(device), [])
+        meta.set(bucket, rules)
+        self.assertEqual(sorted(device.receive().topic for _ in range(3)), ["a/0", "a/1", "a/will"])
+        self.assertEqual(topics_of(device), [])
 
     def test_a_stored_copy_is_judged_by_the_topic_that_it_came_from(self):
         self.root.mqtt("PUT", "rules", [{"filter": "s/#", "topic": "secrets"}])
