@@ -126,7 +126,8 @@ void tables_reset(struct broker_tables *tables, struct rt_bytes space, bool is_d
 
 void tables_set_secret(struct broker_tables *tables, const uint8_t secret[TABLES_SECRET_SIZE]) {
     const struct tables_copy *latest = tables_latest(tables);
-    if (latest && latest->has_secret && !memcmp(latest->secret, secret, TABLES_SECRET_SIZE)) return;
+    if (latest && latest->has_secret && memcmp(latest->secret, secret, TABLES_SECRET_SIZE) == 0)
+        return;
     memcpy(draft_of(tables)->secret, secret, TABLES_SECRET_SIZE);
     tables->draft->has_secret = true;
 }

@@ -75,7 +75,7 @@ struct rt_budget *tables_budget(const struct broker_tables *tables, struct rt_by
                                 struct rt_account **account);
 struct rt_bytes tables_tenant(struct rt_bytes space);
 
-// follow.c. Whether this user has a record below TABLES_FORMER_USERS_PATH.
+// readings.c. Whether this user has a record below TABLES_FORMER_USERS_PATH.
 bool tables_has_former(const struct broker_tables *tables, struct rt_bytes name);
 
 #endif

@@ -1,0 +1,426 @@
+// The nodes of follow.c, and what a read of each type does. A list only adds nodes. A node ends
+// when its own read finds no record.
+#include <stdio.h>
+#include <string.h>
+
+#include "broker/auth/hashes.h"
+#include "broker/auth/tables/follow_internal.h"
+#include "broker/json.h"
+#include "broker/names.h"
+#include "proto/zookeeper/zookeeper_path.h"
+#include "runtime/log.h"
+
+enum {
+    RETRY_S = 5,
+    // Buckets of an ended namespace are deleted when they have been seen for so long. A copy of a
+    // shared configuration store may lack a new namespace for a moment.
+    SWEEP_AFTER_S = 600
+};
+
+static const unsigned levels[] = {
+    [NODE_ROOT] = 0, [NODE_FORMERS] = 0, [NODE_FOLDER] = 1, [NODE_FORMER] = 1, [NODE_BUCKET] = 2};
+
+// NODES
+
+struct node *follower_find(const struct tables_follower *self, struct rt_bytes path) {
+    struct node *node = NULL;
+    HASH_FIND(hh, self->nodes, path.data, path.size, node);
+    return node;
+}
+
+void follower_ask_round(struct tables_follower *self) {
+    if (!self->is_running && !self->stopped) rt_timer_after(&self->next_round, 0);
+}
+
+void follower_mark(struct tables_follower *self, struct node *node) {
+    if (!node) return;
+    if (!rt_list_is_linked(&node->due))
+        rt_list_push_back(&self->due[levels[node->type]], &node->due);
+    follower_ask_round(self);
+}
+
+struct node *follower_add(struct tables_follower *self, enum node_type type, struct rt_bytes path,
+                          bool rereads) {
+    struct node *node = follower_find(self, path);
+    if (node && !rereads) return node;
+    if (!node) {
+        node = rt_alloc_zero(1, sizeof(*node) + path.size + 1);
+        node->type = type;
+        rt_list_init(&node->due);
+        memcpy(node->path, path.data, path.size);
+        HASH_ADD_KEYPTR(hh, self->nodes, node->path, path.size, node);
+    }
+    follower_mark(self, node);
+    return node;
+}
+
+void follower_forget(struct tables_follower *self, struct node *node) {
+    HASH_DEL(self->nodes, node);
+    rt_list_remove(&node->due);
+    rt_buf_fini(&node->space);
+    rt_free(node);
+}
+
+static struct rt_bytes name_of(const struct node *node) {
+    return proto_zk_path_name(rt_bytes_of(node->path));
+}
+
+// READINGS
+
+static void reading_end(struct reading *reading, bool ends_node) {
+    struct tables_follower *self = reading->follower;
+    if (ends_node) follower_forget(self, reading->node);
+    rt_arena_fini(&reading->arena);
+    json_decref(reading->formers);
+    *reading = (struct reading){0};
+    self->reading_count--;
+    self->reading_ended(self);
+}
+
+// Returns whether the reading has ended because of the stop.
+static bool reading_is_over(struct reading *reading) {
+    if (!reading->follower->stopped) return false;
+    reading_end(reading, false);
+    return true;
+}
+
+// Returns whether `err` leaves open what the record has.
+static bool failure_note(struct reading *reading, rt_err err) {
+    struct tables_follower *self = reading->follower;
+    bool has_failed = err && err != RT_ENOTFOUND;
+    if (has_failed && !reading->node->has_failed)
+        rt_log_error("tables", "users or rules cannot be read; trying again path=%s err=%s",
+                     reading->node->path, rt_err_name(err));
+    reading->node->has_failed = has_failed;
+    if (has_failed && !rt_timer_is_armed(&self->retry))
+        rt_timer_after(&self->retry, RETRY_S * RT_NS_PER_S);
+    return has_failed;
+}
+
+// After other errors the last state holds.
+static bool is_unreadable(rt_err err) {
+    return err == RT_ECORRUPT || err == RT_EACCESS || err == RT_ETOOBIG;
+}
+
+static void record_read(struct reading *reading, meta_record_done_fn *done) {
+    meta_record_read(reading->follower->records, &reading->op, rt_bytes_of(reading->node->path),
+                     &reading->arena, &reading->follower->watch, done);
+}
+
+static void record_follow(struct reading *reading, const char *path, meta_record_done_fn *done) {
+    meta_record_follow(reading->follower->records, &reading->op, rt_bytes_of(path), &reading->arena,
+                       &reading->follower->watch, done);
+}
+
+static void record_list(struct reading *reading, meta_record_done_fn *done) {
+    meta_record_list(reading->follower->records, &reading->op, rt_bytes_of(reading->node->path),
+                     &reading->arena, &reading->follower->watch, done);
+}
+
+static struct rt_bytes child_path(struct reading *reading, struct rt_bytes name) {
+    return rt_bytes_of(rt_arena_print(&reading->arena, "%s/%.*s", reading->node->path,
+                                      (int)name.size, (const char *)name.data));
+}
+
+// BUCKETS
+
+static void bucket_parse_run(struct rt_work *work) {
+    struct reading *reading = rt_container_of(work, struct reading, work);
+    reading->bucket = bucket_parse(reading->kind, reading->number,
+                                   reading->follower->tables->forms[reading->kind],
+                                   reading->op.data, reading->formers);
+}
+
+static void damage_log(const struct reading *reading) {
+    bool is_damaged = reading->bucket->is_damaged;
+    for (size_t i = 0; i < reading->bucket->count; i++)
+        is_damaged |= reading->bucket->entries[i].is_damaged;
+    if (is_damaged && !reading->node->has_failed)
+        rt_log_error("tables",
+                     "a record of users or rules is damaged; requests that depend on it fail "
+                     "path=%s",
+                     reading->node->path);
+}
+
+static void bucket_end(struct reading *reading, struct bucket *bucket) {
+    if (bucket) bucket->version = reading->op.version;
+    if (bucket) bucket->made_zxid = reading->op.made_zxid;
+    reading_end(reading, reading->op.version < 0 && !reading->formers);
+}
+
+static void bucket_put(struct reading *reading) {
+    tables_put(reading->follower->tables, reading->kind, rt_buf_bytes(&reading->folder->space),
+               reading->folder->id, reading->number, reading->bucket);
+    bucket_end(reading, reading->bucket);
+}
+
+static void on_bucket_parsed(struct rt_work *work) {
+    struct reading *reading = rt_container_of(work, struct reading, work);
+    damage_log(reading);
+    bucket_put(reading);
+}
+
+static void on_bucket(struct meta_record_op *op, rt_err err) {
+    struct reading *reading = rt_container_of(op, struct reading, op);
+    struct tables_follower *self = reading->follower;
+    if (reading_is_over(reading)) return;
+    const struct broker_table *table = tables_lookup(tables_latest(self->tables), reading->kind,
+                                                     rt_buf_bytes(&reading->folder->space));
+    struct bucket *known = table ? table->buckets[reading->number] : NULL;
+    if (reading->kind == BROKER_TABLE_USERS && json_object_size(self->formers[reading->number]))
+        reading->formers = json_deep_copy(self->formers[reading->number]);
+    if (failure_note(reading, err)) {
+        if (known && !is_unreadable(err)) return reading_end(reading, false);
+        op->data = RT_BYTES("", 0);
+        op->version = 0;
+    } else if (err) {
+        op->data = RT_BYTES_LITERAL("{}");
+        op->version = -1;
+        if (!reading->formers) return known ? bucket_put(reading) : bucket_end(reading, NULL);
+    }
+    if (known && known->digest == bucket_digest(op->data, reading->formers))
+        return bucket_end(reading, known);
+    rt_work_submit(&reading->work, self->loop, bucket_parse_run, on_bucket_parsed, "tables.parse");
+}
+
+// A known bucket is read again if the table has been reset, or if it had no record to watch.
+static void buckets_add(struct reading *reading) {
+    struct node *folder = reading->node;
+    for (size_t i = 0; i < reading->op.name_count; i++) {
+        struct rt_bytes name = reading->op.names[i];
+        enum broker_table_kind kind;
+        unsigned number;
+        if (!bucket_name_parse(name, folder->id, &kind, &number)) continue;
+        const struct broker_table *table = tables_lookup(tables_latest(reading->follower->tables),
+                                                         kind, rt_buf_bytes(&folder->space));
+        const struct bucket *known = table ? table->buckets[number] : NULL;
+        follower_add(reading->follower, NODE_BUCKET, child_path(reading, name),
+                     !known || known->version < 0);
+    }
+}
+
+// THE USERS OF 0.3
+
+static void former_set(struct tables_follower *self, struct rt_bytes name, json_t *user) {
+    unsigned number = bucket_number(BROKER_TABLE_USERS, name);
+    struct rt_buf path = {0};
+    if (!self->formers[number]) self->formers[number] = json_object();
+    if (user)
+        json_object_setn_new(self->formers[number], (const char *)name.data, name.size, user);
+    else
+        json_object_deln(self->formers[number], (const char *)name.data, name.size);
+    bucket_path(BROKER_TABLE_USERS, RT_BYTES("", 0), "", number, &path);
+    follower_add(self, NODE_BUCKET, rt_buf_bytes(&path), true);
+    rt_buf_fini(&path);
+}
+
+// Returns null, which is a damaged entry, if the record is not valid. NULL: it has no user.
+static json_t *former_parse(struct rt_bytes data) {
+    struct rt_why why = {{0}};
+    json_t *record = NULL;
+    if (broker_json_parse(data, &record, &why)) return json_null();
+    json_t *password = broker_password_of_verifiers(record);
+    bool is_empty = !record || (json_is_object(record) && !json_object_size(record));
+    json_decref(record);
+    if (password) return json_pack("{so}", "password", password);
+    return is_empty ? NULL : json_null();
+}
+
+static void on_former(struct meta_record_op *op, rt_err err) {
+    struct reading *reading = rt_container_of(op, struct reading, op);
+    struct rt_buf name = {0};
+    if (reading_is_over(reading)) return;
+    json_t *user = failure_note(reading, err) ? json_null() : err ? NULL : former_parse(op->data);
+    if (!broker_name_decode(name_of(reading->node), &name) && !memchr(name.data, 0, name.size))
+        former_set(reading->follower, rt_buf_bytes(&name), user);
+    else
+        json_decref(user);
+    rt_buf_fini(&name);
+    reading_end(reading, err == RT_ENOTFOUND);
+}
+
+bool tables_has_former(const struct broker_tables *tables, struct rt_bytes name) {
+    const json_t *users = tables->follower->formers[bucket_number(BROKER_TABLE_USERS, name)];
+    return json_object_getn(users, (const char *)name.data, name.size) != NULL;
+}
+
+// DELETING THE BUCKETS OF ENDED NAMESPACES. A failure is repeated with the next sweep.
+
+// Records of unknown kinds in a living namespace belong to a later release.
+static bool is_stale(const struct node *folder, struct rt_bytes name) {
+    struct rt_bytes id = rt_bytes_of(folder->id);
+    return !id.size || name.size <= id.size || name.data[name.size - id.size - 1] != '.' ||
+           !rt_bytes_equal(rt_bytes_skip(name, name.size - id.size), id);
+}
+
+static void on_folder_deleted(struct meta_record_op *op, rt_err err) {
+    (void)err;
+    reading_end(rt_container_of(op, struct reading, op), false);
+}
+
+static void stale_delete_next(struct meta_record_op *op, rt_err err) {
+    struct reading *reading = rt_container_of(op, struct reading, op);
+    struct meta_records *records = reading->follower->records;
+    (void)err;
+    if (reading_is_over(reading)) return;
+    while (reading->name_count) {
+        struct rt_bytes name = reading->names[--reading->name_count];
+        if (is_stale(reading->node, name))
+            return meta_record_delete(records, op, child_path(reading, name), -1,
+                                      stale_delete_next);
+    }
+    if (reading->node->id[0]) return reading_end(reading, false);
+    meta_record_delete(records, op, rt_bytes_of(reading->node->path), -1, on_folder_deleted);
+}
+
+static void stale_sweep(struct reading *reading) {
+    struct tables_follower *self = reading->follower;
+    struct node *folder = reading->node;
+    uint64_t now_ns = rt_loop_now(self->loop), wait_ns = SWEEP_AFTER_S * RT_NS_PER_S;
+    size_t count = !folder->id[0];
+    for (size_t i = 0; i < reading->op.name_count; i++)
+        count += is_stale(folder, reading->op.names[i]);
+    bool is_certain = meta_records_are_current(self->records, RT_BYTES_LITERAL(POLICIES_PATH "-"));
+    if (!count || !folder->stale_ns || !is_certain) folder->stale_ns = count ? now_ns + 1 : 0;
+    if (count && !rt_timer_is_armed(&self->sweep)) rt_timer_after(&self->sweep, wait_ns + 1);
+    if (!count || now_ns < folder->stale_ns + wait_ns) return reading_end(reading, false);
+    rt_log_info("tables", "deletes the rules of a namespace that has ended path=%s", folder->path);
+    folder->stale_ns = now_ns;
+    reading->names = reading->op.names;
+    reading->name_count = reading->op.name_count;
+    stale_delete_next(&reading->op, RT_OK);
+}
+
+// FOLDERS
+
+static void folder_reset(struct reading *reading, const char *id, bool is_damaged) {
+    struct node *folder = reading->node;
+    tables_reset(reading->follower->tables, rt_buf_bytes(&folder->space), is_damaged);
+    snprintf(folder->id, sizeof(folder->id), "%s", id);
+    folder->is_listed = false;
+    folder->stale_ns = 0;
+}
+
+static void on_folder_listed(struct meta_record_op *op, rt_err err) {
+    struct reading *reading = rt_container_of(op, struct reading, op);
+    if (reading_is_over(reading)) return;
+    bool has_failed = failure_note(reading, err);
+    if (has_failed && !is_unreadable(err) && reading->node->is_listed)
+        return reading_end(reading, false);
+    if (err) {
+        folder_reset(reading, "", has_failed);
+        return reading_end(reading, !has_failed);
+    }
+    reading->node->is_listed = true;
+    buckets_add(reading);
+    stale_sweep(reading);
+}
+
+static void on_namespace(struct meta_record_op *op, rt_err err) {
+    struct reading *reading = rt_container_of(op, struct reading, op);
+    char id[BROKER_NAMESPACE_ID_SIZE] = "";
+    struct rt_why why = {{0}};
+    json_t *record = NULL;
+    if (reading_is_over(reading)) return;
+    if (!err && broker_json_parse(op->data, &record, &why)) err = RT_ECORRUPT;
+    if (!err) broker_namespace_id(op, record, id);
+    json_decref(record);
+    if (err && err != RT_ENOTFOUND) return on_folder_listed(op, err);
+    if (!reading->node->is_listed || strcmp(id, reading->node->id) != 0)
+        folder_reset(reading, id, false);
+    record_list(reading, on_folder_listed);
+}
+
+static void folders_add(struct reading *reading) {
+    for (size_t i = 0; i < reading->op.name_count; i++) {
+        struct rt_bytes path = child_path(reading, reading->op.names[i]);
+        struct rt_buf space = {0};
+        if (follower_find(reading->follower, path)) continue;
+        if (!broker_name_decode(reading->op.names[i], &space) &&
+            memchr(space.data, '/', space.size))
+            follower_add(reading->follower, NODE_FOLDER, path, false)->space = space;
+        else
+            rt_buf_fini(&space);
+    }
+}
+
+// THE TWO TOPS, which need not exist
+
+static void top_end(struct reading *reading, rt_err err) {
+    failure_note(reading, err);
+    reading_end(reading, false);
+}
+
+static void on_top_listed(struct meta_record_op *op, rt_err err) {
+    struct reading *reading = rt_container_of(op, struct reading, op);
+    if (reading_is_over(reading)) return;
+    if (!err && reading->node->type == NODE_ROOT) {
+        buckets_add(reading);
+        folders_add(reading);
+    }
+    for (size_t i = 0; !err && reading->node->type == NODE_FORMERS && i < op->name_count; i++)
+        follower_add(reading->follower, NODE_FORMER, child_path(reading, op->names[i]), false);
+    top_end(reading, err);
+}
+
+static void on_top(struct meta_record_op *op, rt_err err);
+
+static void on_secret_offered(struct meta_record_op *op, rt_err err) {
+    struct reading *reading = rt_container_of(op, struct reading, op);
+    if (reading_is_over(reading)) return;
+    if (err && err != RT_EEXIST && err != RT_EAGAIN) return top_end(reading, err);
+    record_follow(reading, TABLES_PATH, on_top);
+}
+
+static void secret_offer(struct reading *reading, bool root_exists) {
+    struct tables_follower *self = reading->follower;
+    uint8_t random[TABLES_SECRET_SIZE / 2];
+    char text[TABLES_SECRET_SIZE + 1];
+    rt_machine_entropy(rt_loop_machine(self->loop), random, sizeof(random));
+    for (size_t i = 0; i < sizeof(random); i++) snprintf(text + 2 * i, 3, "%02x", random[i]);
+    reading->has_offered_secret = true;
+    if (root_exists)
+        meta_record_write(self->records, &reading->op, RT_BYTES_LITERAL(TABLES_PATH),
+                          rt_bytes_of(text), reading->op.version, on_secret_offered);
+    else
+        meta_record_create(self->records, &reading->op, RT_BYTES_LITERAL(TABLES_PATH),
+                           rt_bytes_of(text), on_secret_offered);
+}
+
+static void on_top(struct meta_record_op *op, rt_err err) {
+    struct reading *reading = rt_container_of(op, struct reading, op);
+    struct tables_follower *self = reading->follower;
+    if (reading_is_over(reading)) return;
+    if (reading->node == self->root && self->needs_secret && (!err || err == RT_ENOTFOUND)) {
+        if (!err && op->data.size == TABLES_SECRET_SIZE)
+            tables_set_secret(self->tables, op->data.data);
+        else if (!reading->has_offered_secret)
+            return secret_offer(reading, !err);
+    }
+    if (err) return top_end(reading, err);
+    record_list(reading, on_top_listed);
+}
+
+// STARTING
+
+bool follower_read(struct reading *reading) {
+    const struct node *node = reading->node;
+    if (node->type == NODE_BUCKET) {
+        reading->folder =
+            follower_find(reading->follower, proto_zk_path_parent(rt_bytes_of(node->path)));
+        if (!reading->folder || !bucket_name_parse(name_of(node), reading->folder->id,
+                                                   &reading->kind, &reading->number))
+            return false;
+        record_read(reading, on_bucket);
+    } else if (node->type == NODE_FORMER) {
+        record_read(reading, on_former);
+    } else if (node->type == NODE_FOLDER) {
+        record_follow(reading,
+                      rt_arena_print(&reading->arena, POLICIES_PATH "%.*s", (int)node->space.size,
+                                     (const char *)node->space.data),
+                      on_namespace);
+    } else {
+        record_follow(reading, node->path, on_top);
+    }
+    return true;
+}
