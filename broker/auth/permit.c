@@ -108,6 +108,7 @@ static void permit_decide(struct broker_permit *permit, bool may_have_source) {
 }
 
 // THE SOURCE OF A SHADOW is in the record of its partitioned topic, or else in that of its log.
+// The topic of a queue with x-pulsar-topic counts as a shadow of that topic.
 
 static void source_take(struct broker_permit *permit, struct rt_bytes given) {
     struct rt_buf full = {0};
@@ -127,7 +128,7 @@ static void on_log(struct meta_record_op *op, rt_err err) {
     struct broker_permit *permit = rt_container_of(op, struct broker_permit, record);
     struct rt_bytes source = RT_BYTES("", 0);
     if (permit->is_canceled) return permit_end(permit, RT_ECANCELED);
-    if (!err) err = shadow_source_of_log(op->data, &permit->arena, &source);
+    if (!err) err = shadow_origin_of_log(op->data, &permit->arena, &source);
     if (err && err != RT_ENOTFOUND) return permit_end(permit, err);
     source_take(permit, source);
 }

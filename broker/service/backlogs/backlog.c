@@ -177,6 +177,7 @@ struct broker_backlog *broker_backlog_open(struct broker_service *service,
     backlog_appends_init(self);
     self->placing->queue_id = options->queue_id;
     self->placing->priority_max = options->priority_max;
+    rt_buf_append(&self->placing->source, options->source);
     self->placing->done = on_placed;
     self->placing->context = self;
     placing_start(self);

@@ -65,7 +65,8 @@ struct broker_backlog_cache {  // private
 void broker_backlog_cache_init(struct broker_backlog_cache *cache, struct rt_loop *loop);
 
 struct broker_backlog_options {
-    struct rt_bytes topic;  // a valid full name; copied
+    struct rt_bytes topic;   // a valid full name; copied
+    struct rt_bytes source;  // the topic whose messages are copied into it, or empty; copied
     uint64_t queue_id;
     uint8_t priority_max;  // for a new topic, whose entries name theirs in `queue.priority`
     bool needs_bytes;      // see struct broker_backlog_counts

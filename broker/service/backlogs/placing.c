@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "broker/parts/queues/shared/queue_settings.h"
+#include "broker/storage/log/shadow_record.h"
 
 enum { LOADS_MAX = 7 };
 
@@ -128,6 +129,14 @@ static void mark_store(struct backlog_placing *self, uint64_t id) {
     managed_ledger_change(topic->log, &self->op, mark_edit, on_marked);
 }
 
+// It outlasts the mark, as the copied messages may.
+static void source_store(struct backlog_placing *self) {
+    for (size_t i = 0; i < BACKLOG_PLACING_PROPERTIES; i++)
+        self->properties[i] = property_if(false, BROKER_QUEUE_SOURCE_PROPERTY, "");
+    self->properties[0].value = rt_buf_bytes(&self->source);
+    managed_ledger_change(self->topic->log, &self->op, mark_edit, on_marked);
+}
+
 // CREATING AND DELETING
 
 static void on_subscribed(struct broker_wait *wait, rt_err err) {
@@ -216,6 +225,10 @@ static void placing_step(struct backlog_placing *self, rt_err err) {
     if (managed_ledger_is_shadow(topic->log)) return placing_end(self, RT_EUNSUPPORTED);
     if (!self->found_id) return mark_store(self, self->queue_id);
     if (self->found_id != self->queue_id) return placing_end(self, RT_EEXIST);
+    if (self->source.size &&
+        !rt_bytes_equal(rt_buf_bytes(&self->source),
+                        managed_ledger_property(topic->log, BROKER_QUEUE_SOURCE_PROPERTY)))
+        return source_store(self);
     if (!self->subscription) return subscription_create(self);
     if (!self->subscription->cursor) return subscription_delete(self);
     placing_end(self, RT_OK);
@@ -230,5 +243,6 @@ struct backlog_placing *backlog_placing_new(struct broker_service *service, stru
 
 void backlog_placing_free(struct backlog_placing *self) {
     if (self) rt_buf_fini(&self->full);
+    if (self) rt_buf_fini(&self->source);
     rt_free(self);
 }

@@ -14,6 +14,7 @@ struct backlog_placing {
     uint64_t queue_id;  // the queue that is to get the topic; 0: none
     uint64_t dead_id;   // the queue whose messages are to be deleted; 0: none
     uint8_t priority_max;
+    struct rt_buf source;  // as in struct broker_backlog_options
     // Runs in a later turn. RT_EEXIST: the topic belongs to the queue `found_id`.
     void (*done)(struct backlog_placing *placing, rt_err err);
     void *context;

@@ -10,8 +10,8 @@ bool shadow_source_is(struct rt_bytes source, struct rt_bytes full) {
     return is_equal;
 }
 
-rt_err shadow_source_of_log(struct rt_bytes stored, struct rt_arena *arena,
-                            struct rt_bytes *source) {
+static rt_err source_find(struct rt_bytes stored, bool takes_queues, struct rt_arena *arena,
+                          struct rt_bytes *source) {
     struct proto_ml_info info = {0};
     enum proto_ml_compression compression;
     struct rt_bytes record;
@@ -21,8 +21,20 @@ rt_err shadow_source_of_log(struct rt_bytes stored, struct rt_arena *arena,
         proto_pb_decode(&proto_ml_info_message, record, arena, &info))
         return RT_ECORRUPT;
     for (size_t i = 0; i < info.property_count && !source->size; i++) {
-        if (rt_bytes_equal(info.properties[i].key, RT_BYTES_LITERAL(BROKER_SHADOW_SOURCE)))
+        const struct rt_bytes key = info.properties[i].key;
+        if (rt_bytes_equal(key, RT_BYTES_LITERAL(BROKER_SHADOW_SOURCE)) ||
+            (takes_queues && rt_bytes_equal(key, RT_BYTES_LITERAL(BROKER_QUEUE_SOURCE_PROPERTY))))
             *source = info.properties[i].value;
     }
     return RT_OK;
+}
+
+rt_err shadow_source_of_log(struct rt_bytes stored, struct rt_arena *arena,
+                            struct rt_bytes *source) {
+    return source_find(stored, false, arena, source);
+}
+
+rt_err shadow_origin_of_log(struct rt_bytes stored, struct rt_arena *arena,
+                            struct rt_bytes *source) {
+    return source_find(stored, true, arena, source);
 }

@@ -39,10 +39,11 @@ class UsersTest(AmqpCase):
         return 200
 
     def administer(self, method, path, body=None):
-        urllib.request.urlopen(urllib.request.Request(
+        with urllib.request.urlopen(urllib.request.Request(
             f"{self.server.http}/admin/v2/{path}", method=method, data=body and json.dumps(body).encode(),
             headers={"Content-Type": "application/json", "Authorization": GUEST}),
-            timeout=PATIENCE_S).close()
+                timeout=PATIENCE_S) as answer:
+            return answer.read()
 
     def permit(self, **patterns):
         self.server.manage("PUT", f"permissions/{self.vhost}/{self.name}", ALL | patterns)
@@ -120,6 +121,18 @@ class UsersTest(AmqpCase):
                         ["produce", "consume"])
         for attempt in attempts:
             attempt(client.channel())
+
+    def test_a_denial_holds_for_the_copies_in_the_topic_of_a_tied_queue(self):
+        space = f"public/{self.vhost}"
+        self.administer("PUT", f"persistent/{space}/orders")
+        self.owner.declare("tied", {"x-pulsar-topic": "orders"})
+        self.owner.declare("plain")
+        self.administer("POST", f"namespaces/{space}/permissions/{self.name}", ["consume"])
+        self.deny("Read", "orders")
+        question = f"namespaces/{space}/can?role={self.name}&action=read&resource="
+        for resource in ("topic&name=amqp.", "queue&name="):
+            self.assertEqual([json.loads(self.administer("GET", question + resource + queue))["allowed"]
+                              for queue in ("tied", "plain")], [False, True])
 
     def test_administrators_of_vhosts_and_tenants_cannot_change_users(self):
         self.member("administrator")

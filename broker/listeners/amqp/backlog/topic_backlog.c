@@ -412,6 +412,7 @@ struct amqp_backlog *amqp_topic_backlog_open(const struct amqp_backlog_options *
     rt_flush_init(&self->head_release, head_release_run, "amqp.backlog_head");
     const struct broker_backlog_options inner = {
         .topic = self->store.topic,
+        .source = self->store.pulsar_topic,
         .queue_id = options->address.id,
         .priority_max = amqp_priority_level(terms->priority_max, terms->priority_max),
         .needs_bytes = terms->bytes_max != AMQP_NO_LIMIT,
