@@ -447,15 +447,15 @@ static rt_err pattern_open(const char *text, bool is_pcre, struct rt_pattern **o
     struct rt_pattern *pattern = RT_NEW(struct rt_pattern);
     pattern->is_pcre = is_pcre;
     struct parser p = {.pattern = pattern, .rest = rt_bytes_of(text)};
-    pattern->steps = rt_alloc_zero(STEPS_MAX + 1, sizeof(struct step));
-    pattern->ranges = rt_alloc_zero(RANGES_MAX, sizeof(struct range));
+    pattern->steps = rt_alloc((STEPS_MAX + 1) * sizeof(struct step));
+    pattern->ranges = rt_alloc(RANGES_MAX * sizeof(struct range));
     choices_take(&p);
     if (p.rest.size) fail(&p, RT_EINVAL);  // unmatched closing bracket
     if (p.err) {
         rt_pattern_free(pattern);
         return rt_why_set(why, RT_EINVAL, "the expression '%s': %s", text, fault_of(p.err));
     }
-    pattern->steps[pattern->step_count++].kind = STEP_MATCH;
+    pattern->steps[pattern->step_count++] = (struct step){.kind = STEP_MATCH};
     pattern->steps = rt_realloc(pattern->steps, pattern->step_count * sizeof(struct step));
     pattern->ranges =
         rt_realloc(pattern->ranges, (pattern->range_count + 1) * sizeof(struct range));

@@ -14,6 +14,7 @@ enum { CONFIGURE, WRITE, READ, RIGHTS };
 
 struct broker_rabbitmq_expressions {
     // NULL: the expression is ".*", or has {vhost} and so is compiled for each question.
+    // Neighbours with the same expression share one.
     struct rt_search *searches[RIGHTS];
 };
 
@@ -70,9 +71,12 @@ rt_err broker_rabbitmq_compile(struct rt_bytes principal,
                                struct broker_rabbitmq_permission *permission, struct rt_why *why) {
     static const char *const names[] = {"configure", "write", "read"};
     permission->compiled = RT_NEW(struct broker_rabbitmq_expressions);
+    struct rt_search **searches = permission->compiled->searches;
     for (size_t right = permission->is_of_topics ? WRITE : CONFIGURE; right < RIGHTS; right++) {
         const struct rt_bytes expression = expression_of(permission, right);
-        if (is_everything(expression)) continue;
+        if (right && rt_bytes_equal(expression, expression_of(permission, right - 1)))
+            searches[right] = searches[right - 1];
+        if (searches[right] || is_everything(expression)) continue;
         struct rt_search *search =
             search_new(permission, right, principal, RT_BYTES_LITERAL("v"), why);
         if (!search) {
@@ -84,14 +88,16 @@ rt_err broker_rabbitmq_compile(struct rt_bytes principal,
             memmem(expression.data, expression.size, VHOST_VARIABLE, strlen(VHOST_VARIABLE)))
             rt_search_free(search);
         else
-            permission->compiled->searches[right] = search;
+            searches[right] = search;
     }
     return RT_OK;
 }
 
 void broker_rabbitmq_free(struct broker_rabbitmq_permission *permission) {
-    for (size_t right = 0; permission->compiled && right < RIGHTS; right++)
-        rt_search_free(permission->compiled->searches[right]);
+    for (size_t right = 0; permission->compiled && right < RIGHTS; right++) {
+        struct rt_search *const *search = &permission->compiled->searches[right];
+        if (right + 1 == RIGHTS || search[0] != search[1]) rt_search_free(*search);
+    }
     rt_free(permission->compiled);
     permission->compiled = NULL;
 }
