@@ -3,17 +3,19 @@
 import io
 import struct
 import unittest
+import urllib.request
 import uuid
 
 from confluent_kafka import Consumer, Producer, TopicPartition
 
+from tests.interop.amqp.test_amqp_access import ADMIN, SECRET, inline, token
 from tests.interop.kafka.test_kafka_connections import Wire, framed
 from tests.interop.support.kafka_servers import KafkaStandalone
 from tests.interop.support.servers import START_TIMEOUT_S, wait_until
 
 PRODUCE, DESCRIBE_QUOTAS, ALTER_QUOTAS = 0, 48, 49
 EXACT, DEFAULT, ANY = range(3)
-INVALID_REQUEST = 42
+CLUSTER_AUTHORIZATION_FAILED, INVALID_REQUEST = 31, 42
 USER, CLIENT, WRITES, READS = "user", "client-id", "producer_byte_rate", "consumer_byte_rate"
 
 
@@ -41,21 +43,15 @@ class Server(KafkaStandalone):
         return [*super().command(), "--loops=2"]
 
 
-class QuotasTest(unittest.TestCase):
-    @classmethod
-    def setUpClass(cls):
-        cls.server = cls.enterClassContext(Server(["numIOThreads=2"]))
-
-    def setUp(self):
-        self.client = uuid.uuid4().hex
-
-    def tearDown(self):
-        for entity, values in self.describe():
-            self.alter(entity, dict.fromkeys(values))
+class QuotasCase(unittest.TestCase):
+    role = None
 
     def ask(self, key, version, body, client=None):
         frame = framed(struct.pack(">hhi", key, version, 1) + text(client) + body)
-        return Answer(Wire(self, self.server.kafka_port).ask(frame)[4:])
+        wire = Wire(self, self.server.kafka_port)
+        if self.role:
+            wire.log_in(self.role, token({"sub": self.role}))
+        return Answer(wire.ask(frame)[4:])
 
     def alter(self, entity, values, validates=False):
         entry = array([text(kind) + text(name) for kind, name in entity.items()]) + array(
@@ -75,6 +71,33 @@ class QuotasTest(unittest.TestCase):
         answer = self.ask(PRODUCE, 3, text(None) + struct.pack(">hi", 1, 1000) + array([]) + bytes(size), client)
         answer.seek(4)
         return answer.take("i")
+
+
+class RightsTest(QuotasCase):
+    role = "app"
+
+    def test_a_client_with_grants_cannot_see_or_lift_its_quota(self):
+        self.server = self.enterContext(KafkaStandalone([
+            "authenticationEnabled=true", "authorizationEnabled=true", "superUserRoles=admin",
+            "authenticationProviders=AuthenticationProviderToken", f"tokenSecretKey={inline(SECRET)}"]))
+        urllib.request.urlopen(urllib.request.Request(
+            f"{self.server.http}/admin/v2/namespaces/public/default/permissions/app", b'["produce", "consume"]',
+            {"Content-Type": "application/json", "Authorization": f"Bearer {ADMIN}"}), timeout=START_TIMEOUT_S).close()
+        self.assertEqual(self.alter({USER: "app"}, {WRITES: None}), CLUSTER_AUTHORIZATION_FAILED)
+        self.assertEqual(self.ask(DESCRIBE_QUOTAS, 0, array([]) + b"\0").read(6)[5], CLUSTER_AUTHORIZATION_FAILED)
+
+
+class QuotasTest(QuotasCase):
+    @classmethod
+    def setUpClass(cls):
+        cls.server = cls.enterClassContext(Server(["numIOThreads=2"]))
+
+    def setUp(self):
+        self.client = uuid.uuid4().hex
+
+    def tearDown(self):
+        for entity, values in self.describe():
+            self.alter(entity, dict.fromkeys(values))
 
     def test_filters_find_their_entities(self):
         entities = [{USER: "ann"}, {USER: None}, {USER: "ann", CLIENT: "*"}, {CLIENT: None}]

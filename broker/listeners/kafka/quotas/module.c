@@ -3,7 +3,6 @@
 #include "broker/listeners/kafka/core/access.h"
 #include "broker/listeners/kafka/core/memory.h"
 #include "broker/listeners/kafka/quotas/limits.h"
-#include "broker/service/audit.h"
 #include "broker/service/identity/sasl.h"
 #include "broker/service/manage/table_edits.h"
 #include "proto/kafka/errors.h"
@@ -17,19 +16,14 @@ static const char unknown_now[] = "The quotas cannot be read now";
 
 static void cluster_check(struct kafka_request *request, enum broker_operation operation,
                           kafka_verdicts_fn *done) {
-    struct broker_access *access = rt_arena_alloc(&request->arena, sizeof(*access));
-    *access =
-        (struct broker_access){.action = BROKER_MANAGE, .space = rt_bytes_of(request->conn->space)};
-    access->question = (struct broker_question){.resource = BROKER_ON_CLUSTER,
-                                                .operation = operation,
-                                                .name = RT_BYTES_LITERAL(BROKER_ACL_CLUSTER_NAME)};
-    kafka_request_check_access(request, access, 1, done);
+    struct broker_access access = kafka_cluster_access(request->conn, operation);
+    access.action = BROKER_MANAGE;
+    kafka_request_check_one(request, access, done);
 }
 
 static int16_t verdict_error(enum kafka_verdict verdict) {
-    if (verdict == KAFKA_PERMITTED) return PROTO_KAFKA_NONE;
-    return verdict == KAFKA_DENIED ? PROTO_KAFKA_CLUSTER_AUTHORIZATION_FAILED
-                                   : PROTO_KAFKA_REQUEST_TIMED_OUT;
+    return kafka_verdict_error(verdict, PROTO_KAFKA_CLUSTER_AUTHORIZATION_FAILED,
+                               PROTO_KAFKA_REQUEST_TIMED_OUT);
 }
 
 // Returns `count` if the word is not among the names.
@@ -196,21 +190,12 @@ struct altering {
     struct kafka_request *request;
 };
 
-static void change_audit(const struct altering *self, const json_t *edit, const char *failure) {
-    const struct kafka_conn *conn = self->request->conn;
+static void change_audit(struct kafka_request *request, const json_t *edit, int16_t error) {
     struct rt_buf detail = {0};
-    broker_json_print(edit, &detail);
-    broker_service_audit(conn->server->service,
-                         &(struct broker_audit_event){
-                             .kind = BROKER_AUDIT_CHANGED,
-                             .user = conn->principal.role,
-                             .peer = rt_conn_peer(&conn->net.stream),
-                             .protocol = KAFKA_LISTENER,
-                             .action = "AlterClientQuotas",
-                             .tenant = rt_bytes_of(self->manage.tenant),
-                             .resource = rt_bytes_of(conn->space),
-                             .detail = rt_arena_text(&self->request->arena, rt_buf_bytes(&detail)),
-                             .failure = failure});
+    broker_json_print(json_object_get(edit, "set"), &detail);
+    kafka_change_audit(request, "quota",
+                       rt_bytes_of(json_string_value(json_object_get(edit, "key"))),
+                       rt_arena_text(&request->arena, rt_buf_bytes(&detail)), error);
     rt_buf_fini(&detail);
 }
 
@@ -224,13 +209,15 @@ static void on_altered(struct broker_manage_request *manage) {
         const char *reason = error ? manage->result.why : NULL;
         if (entry->error_code) continue;
         if (!error) error = broker_edit_error(json_array_get(manage->result.value, next), &reason);
-        if (!manage->is_dry_run) change_audit(self, json_array_get(edits, next), reason);
+        if (error) {
+            entry->error_code = manage->result.error >= BROKER_MANAGE_CONFLICT
+                                    ? PROTO_KAFKA_REQUEST_TIMED_OUT
+                                    : PROTO_KAFKA_INVALID_REQUEST;
+            entry->error_message = rt_bytes_of(reason);
+        }
+        if (!manage->is_dry_run)
+            change_audit(self->request, json_array_get(edits, next), entry->error_code);
         next++;
-        if (!error) continue;
-        entry->error_code = manage->result.error >= BROKER_MANAGE_CONFLICT
-                                ? PROTO_KAFKA_REQUEST_TIMED_OUT
-                                : PROTO_KAFKA_INVALID_REQUEST;
-        entry->error_message = rt_bytes_of(reason);
     }
     kafka_request_answer(self->request);
     json_decref(edits);
