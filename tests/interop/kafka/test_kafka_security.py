@@ -110,6 +110,7 @@ class StandaloneTest(GuardedCase):
         cls.server = cls.enterClassContext(KafkaStandalone([
             *GUARDED, f"authenticationProviders={providers}", f"basicAuthConf={cls.files.path('users')}",
             f"tlsCertificateFilePath={cls.files.path('server.pem')}", f"tlsKeyFilePath={cls.files.path('server.key')}",
+            f"geminga.auditLog={cls.files.path('audit')}",
             f"tlsTrustCertsFilePath={cls.files.path('ca.pem')}", "kafkaProtocolMap=OUTSIDE:SASL_SSL",
             f"kafkaListeners=SASL_PLAINTEXT://:{cls.port},SSL://:{cls.tls_port},OUTSIDE://:{cls.both_port}",
         ], listens=False))
@@ -217,6 +218,26 @@ class StandaloneTest(GuardedCase):
         self.assertEqual(consumer.poll(START_TIMEOUT_S).value(), b"v")
         results(self.admin.create_acls([acl(self.role, READ, self.topic, permission="DENY")]))
         self.assertEqual(consumer.poll(START_TIMEOUT_S).error().code(), denied)
+
+    def test_a_pattern_leaves_out_a_denied_topic_and_the_audit_log_has_changes_and_denials(self):
+        hidden = self.topic + "-hidden"
+        results(self.admin.create_topics([admin.NewTopic(hidden, 1)]))
+        self.allow(self.role, READ)
+        consumer = Consumer(self.as_role(self.role) | {"group.id": self.topic, "group.protocol": "consumer"})
+        self.addCleanup(consumer.close)
+        consumer.subscribe([f"^{self.topic}.*"])
+        assigned = wait_until("it has partitions", lambda: consumer.poll(0) or consumer.assignment())
+        self.assertEqual([partition.topic for partition in assigned], [self.topic])
+        own = admin.AdminClient(self.as_role(self.role))
+        self.assert_fails(KafkaError.TOPIC_AUTHORIZATION_FAILED, lambda: results(own.delete_topics([self.topic])))
+
+        def events():
+            lines = Path(self.files.path("audit")).read_text().split("\n")[:-1]
+            found = [(event["event"], event["action"]) for event in map(json.loads, lines) if self.topic in str(event)]
+            return found if found and found[-1][0] == "denied" else None
+
+        self.assertEqual(wait_until("the denial is written", events), [
+            *[("change", "CreateTopics")] * 2, *[("change", "CreateAcls")] * 2, ("denied", "Delete")])
 
     def test_a_neighbour_can_neither_delete_offsets_nor_take_a_transactional_id(self):
         self.allow("owner", READ, WRITE)

@@ -94,9 +94,10 @@ class Side:
             self.ask("admin", "InitProducerId", 4, TransactionalId=name, TransactionTimeoutMs=60000)
 
     def ask(self, user, api, version, **body):
-        answers = []
+        """Geminga takes a ShareFetch of no member for one that is ahead of its group."""
+        answers, temporary = [], TEMPORARY - {6} if api == "ShareFetch" else TEMPORARY
         wait_until(f"{api} has no temporary error", lambda: answers.append(self.wires[user].ask(api, version, **body))
-                   or not TEMPORARY & set(members(answers[-1], "ErrorCode")))
+                   or not temporary & set(members(answers[-1], "ErrorCode")))
         return answers[-1]
 
     def create(self, topic):
@@ -225,6 +226,10 @@ def requests(chance, side):
         ("EndTxn", 3, producer),
         ("DescribeTransactions", 0, {"TransactionalIds": [name]}),
         ("ListTransactions", 0, {}),
+        ("DescribeClientQuotas", 1, {}),
+        ("AlterClientQuotas", 1, {"ValidateOnly": True, "Entries": [{
+            "Entity": [{"EntityType": "user", "EntityName": "ann"}],
+            "Ops": [{"Key": "producer_byte_rate", "Value": 1000}]}]}),
         ("DescribeAcls", 3, EVERYTHING),
         ("CreateAcls", 3, {"Creations": [random_acl(chance) | {"ResourceType": CLUSTER,
                                                                "ResourceName": "no-cluster"}]}),
@@ -292,7 +297,7 @@ class AclsTest(unittest.TestCase):
                 outcomes.add((api, bool(theirs[0])))
                 if theirs != ours:
                     differences.append(f"seed {seed}: {user} {api} {body}: Kafka {theirs}, Geminga {ours}")
-        self.assertFalse(differences, "\n".join(differences[:30]))
+        self.assertEqual(len(differences), 0, "\n".join(differences[:30]))
         self.assertGreater(len(outcomes), 70)
 
     def test_the_acls_of_kafka_are_imported_with_plain_and_with_scram(self):
