@@ -15,7 +15,8 @@
         "tokenSecretKey", token_secret, "",
         "Secret key of tokens signed with HS256, HS384 or HS512: file:///path or data:;base64,..."),
     TEXT("basicAuthConf", passwords, "",
-         "Users and passwords in the format of htpasswd: a path, file:///path or data:;base64,..."),
+         "Users beside those of the cluster, as lines of htpasswd or mosquitto_passwd: a path, "
+         "file:///path or data:;base64,..."),
     TEXT("tokenPublicKey", token_public_key, "",
          "Public key of tokens signed with RS256, ES256 and the like: file:///path or "
          "data:;base64,..."),
