@@ -47,7 +47,7 @@ class IdleStandalone(CommandsCase):
         # The disk of the machine that runs this test may really be full.
         self.assertEqual([found for found in state["problems"] if found["kind"] != "diskFull"], [])
         self.assertEqual((status == 0, state["healthy"]), (not state["problems"],) * 2)
-        self.assertEqual([found["kind"] for found in state["notes"]], ["noConsumers"])
+        self.assertEqual([found["kind"] for found in state["notes"]], ["openPorts", "noConsumers"])
         self.assertEqual((state["cluster"], state["bookies"][0]["state"]), ("standalone", "writable"))
 
 

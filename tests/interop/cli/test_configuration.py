@@ -83,7 +83,8 @@ class Checking(unittest.TestCase):
         result = self.check("broker", "clusterName=a\nbrokerServicePort=6650\nmanagedLedgerPassword=x\n"
                             "defaultRetentionSizeInMB=2G\nnumHttpServerThreads=3\nmetadataStoreUrl=zk:127.0.0.1:1\n")
         self.assertEqual((result.returncode, result.stderr), (0, ""))
-        *settings, verdict = result.stdout.splitlines()
+        ports, *settings, verdict = result.stdout.splitlines()
+        self.assertEqual(ports, "# Ports that need no login: brokerServicePort 6650, webServicePort 8080")
         self.assertEqual(sorted(settings), ["clusterName=a", "defaultRetentionSizeInMB=2048",
                                             "managedLedgerPassword=***", "metadataStoreUrl=zk:127.0.0.1:1"])
         self.assertEqual(verdict, "# OK: geminga broker can start with this configuration")
