@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "broker/http/namespaces/namespace_call.h"
+#include "broker/service/manage/table_edits.h"
 
 void __wrap_admin_list(struct admin_call *call, admin_step *next);
 void __real_admin_list(struct admin_call *call, admin_step *next);
@@ -11,9 +12,13 @@ void __wrap_admin_delete(struct admin_call *call, admin_step *next);
 void __real_admin_delete(struct admin_call *call, admin_step *next);
 void __wrap_admin_update(struct admin_call *call, admin_change *change, admin_step *next);
 void __real_admin_update(struct admin_call *call, admin_change *change, admin_step *next);
+struct broker_tables *__wrap_broker_service_tables(const struct broker_service *service);
+struct broker_tables *__real_broker_service_tables(const struct broker_service *service);
+void __wrap_broker_table_edit_start(struct broker_table_edit *edit, struct broker_tables *tables);
+void __real_broker_table_edit_start(struct broker_table_edit *edit, struct broker_tables *tables);
 
 static struct namespace_call self;
-static bool is_marked, has_topic;
+static bool is_marked, has_topic, is_end_stored;
 static unsigned busy, ended;  // refused deletions that are left; calls of on_removed
 static rt_err result;
 
@@ -45,6 +50,16 @@ void __wrap_admin_update(struct admin_call *call, admin_change *change, admin_st
     next(call, RT_OK);
 }
 
+struct broker_tables *__wrap_broker_service_tables(const struct broker_service *service) {
+    return service ? __real_broker_service_tables(service) : NULL;
+}
+
+void __wrap_broker_table_edit_start(struct broker_table_edit *edit, struct broker_tables *tables) {
+    if (edit != &self.end_edit) return __real_broker_table_edit_start(edit, tables);
+    is_end_stored = true;
+    edit->done(edit, RT_OK);
+}
+
 static void on_removed(struct admin_call *call, rt_err err) {
     (void)call;
     ended++;
@@ -60,7 +75,7 @@ static rt_err removal(unsigned refusals, bool is_used) {
         .space = "n"};
     busy = refusals;
     has_topic = is_used;
-    is_marked = false;
+    is_marked = is_end_stored = false;
     ended = 0;
     space_remove(&self, false, on_removed);
     cr_expect_eq(ended, 1);
@@ -72,11 +87,13 @@ Test(broker_namespace_removal, begins_again_if_a_record_has_new_children) {
     cr_expect_eq(removal(0, false), RT_OK);
     cr_expect_eq(removal(3, false), RT_OK);
     cr_expect(is_marked);
+    cr_expect(is_end_stored);
 }
 
 Test(broker_namespace_removal, does_not_mark_a_namespace_with_topics) {
     cr_expect_eq(removal(0, true), RT_EBUSY);
     cr_expect_not(is_marked);
+    cr_expect_not(is_end_stored);
 }
 
 Test(broker_namespace_removal, removes_the_mark_when_it_gives_up) {
