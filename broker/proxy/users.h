@@ -19,7 +19,7 @@ struct proxy_users {  // private; zeroed at first
 };
 
 // Holds the shard until the stop has ended.
-void proxy_users_start(struct proxy_users *users, struct proxy_shard *first);
-void proxy_users_stop(struct proxy_users *users);  // harmless without a start
+void proxy_users_start(struct proxy_users *self, struct proxy_shard *first);
+void proxy_users_stop(struct proxy_users *self);  // harmless without a start
 
 #endif

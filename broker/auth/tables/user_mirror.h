@@ -36,11 +36,11 @@ struct broker_user_mirror {
     bool is_asking;
 };
 // Takes the place of broker_tables_start.
-void broker_user_mirror_start(struct broker_user_mirror *mirror, struct broker_tables *tables);
+void broker_user_mirror_start(struct broker_user_mirror *self, struct broker_tables *tables);
 // RT_EACCESS: the brokers are of a release without users, or refuse this server; without an earlier
 // copy there are no users then. `why` explains an error.
-void broker_user_mirror_answer(struct broker_user_mirror *mirror, rt_err err, const char *why,
+void broker_user_mirror_answer(struct broker_user_mirror *self, rt_err err, const char *why,
                                struct rt_bytes answer);
-void broker_user_mirror_stop(struct broker_user_mirror *mirror, struct rt_task *stopped);
+void broker_user_mirror_stop(struct broker_user_mirror *self, struct rt_task *stopped);
 
 #endif
