@@ -378,9 +378,11 @@ static bool answer_take(struct table_editor *self) {
     return !self->err;
 }
 
+static void on_flag(struct meta_record_op *op, rt_err err);
+
 static void on_stamped(struct meta_record_op *op, rt_err err) {
     struct table_editor *self = rt_container_of(op, struct table_editor, op);
-    (void)err;
+    if (err == RT_EAGAIN && ++self->tries < TRIES_MAX / 2) return on_flag(op, RT_ENOTFOUND);
     if (answer_take(self)) attempt_start(self);
 }
 

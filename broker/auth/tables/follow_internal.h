@@ -29,6 +29,7 @@ struct node {
     struct rt_buf space;
     char id[BROKER_NAMESPACE_ID_SIZE];
     bool is_listed;     // with this id
+    bool has_warned;    // of records of other namespaces that are kept
     uint64_t stale_ns;  // since when it has records of other namespaces; 0: it has none
     char path[];
 };

@@ -1,6 +1,7 @@
 // The nodes of follow.c, and what a read of each type does. A list only adds nodes. A node ends
 // when its own read finds no record.
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "broker/auth/hashes.h"
@@ -253,6 +254,30 @@ static bool is_stale(const struct node *folder, struct rt_bytes name) {
            !rt_bytes_equal(rt_bytes_skip(name, name.size - id.size), id);
 }
 
+// When a broker of this cluster has last deleted a namespace of this name. 0: that is not known.
+static uint64_t end_ms_of(const struct reading *reading) {
+    const struct broker_table *ends =
+        tables_lookup(tables_latest(reading->follower->tables), BROKER_TABLE_ENDS, RT_BYTES("", 0));
+    const struct broker_entry *entry;
+    json_t *value = NULL;
+    if (broker_table_find(ends, rt_buf_bytes(&reading->node->space), &entry) ||
+        broker_json_parse(entry->text, &value, NULL))
+        return 0;
+    const json_int_t ms = json_integer_value(json_object_get(value, "ms"));
+    json_decref(value);
+    return ms > 0 ? (uint64_t)ms : 0;
+}
+
+// A namespace's record may be missing or have another id only until it is restored. So a bucket is
+// deleted only after a deletion that followed the creation time with which its id begins.
+static bool has_ended(const struct node *folder, struct rt_bytes name, uint64_t end_ms) {
+    const uint8_t *dot = memrchr(name.data, '.', name.size);
+    char id[BROKER_NAMESPACE_ID_SIZE];
+    if (!end_ms || !dot || !is_stale(folder, name)) return false;
+    snprintf(id, sizeof(id), "%.*s", (int)(name.data + name.size - dot - 1), (const char *)dot + 1);
+    return strtoull(id, NULL, 16) <= end_ms;
+}
+
 static void on_folder_deleted(struct meta_record_op *op, rt_err err) {
     (void)err;
     reading_end(rt_container_of(op, struct reading, op), false);
@@ -265,7 +290,7 @@ static void stale_delete_next(struct meta_record_op *op, rt_err err) {
     if (reading_is_over(reading)) return;
     while (reading->name_count) {
         struct rt_bytes name = reading->names[--reading->name_count];
-        if (is_stale(reading->node, name))
+        if (has_ended(reading->node, name, end_ms_of(reading)))
             return meta_record_delete(records, op, child_path(reading, name), -1,
                                       stale_delete_next);
     }
@@ -277,15 +302,26 @@ static void stale_sweep(struct reading *reading) {
     struct tables_follower *self = reading->follower;
     struct node *folder = reading->node;
     uint64_t now_ns = rt_loop_now(self->loop), wait_ns = SWEEP_AFTER_S * RT_NS_PER_S;
-    size_t count = !folder->id[0];
-    for (size_t i = 0; i < reading->op.name_count; i++)
+    const uint64_t end_ms = end_ms_of(reading);
+    const bool is_unused = !folder->id[0] && !reading->op.name_count;
+    size_t count = is_unused, ended = is_unused;
+    for (size_t i = 0; i < reading->op.name_count; i++) {
         count += is_stale(folder, reading->op.names[i]);
+        ended += has_ended(folder, reading->op.names[i], end_ms);
+    }
     bool is_certain = meta_records_are_current(self->records, RT_BYTES_LITERAL(POLICIES_PATH "-"));
     if (!count || !folder->stale_ns || !is_certain) folder->stale_ns = count ? now_ns + 1 : 0;
     if (count && !rt_timer_is_armed(&self->sweep)) rt_timer_after(&self->sweep, wait_ns + 1);
     if (!count || now_ns < folder->stale_ns + wait_ns) return reading_end(reading, false);
-    rt_log_info("tables", "deletes the rules of a namespace that has ended path=%s", folder->path);
     folder->stale_ns = now_ns;
+    if (ended < count && !folder->has_warned)
+        rt_log_warn("tables",
+                    "keeps rules that do not count, since their namespace is missing or new, and "
+                    "no deletion is known path=%s",
+                    folder->path);
+    folder->has_warned = ended < count;
+    if (!ended) return reading_end(reading, false);
+    rt_log_info("tables", "deletes the rules of a namespace that has ended path=%s", folder->path);
     reading->names = reading->op.names;
     reading->name_count = reading->op.name_count;
     stale_delete_next(&reading->op, RT_OK);

@@ -419,9 +419,22 @@ Test(sim_tables, restore_of_the_metadata_takes_changes_back) {
     stage_close();
 }
 
+// As the deletion of a namespace does.
+static void end_note(void) {
+    char path[TEXT_SIZE], record[TEXT_SIZE];
+    cr_assert(!record_run(META_RECORD_READ, SPACE_PATH, ""));
+    snprintf(path, sizeof(path), TABLES_PATH "/ends.%03x",
+             bucket_number(BROKER_TABLE_ENDS, RT_BYTES_LITERAL(SPACE)));
+    snprintf(record, sizeof(record), "{\"" SPACE "\":{\"ms\":%lld}}",
+             (long long)first->op.made_ms + 1);
+    if (record_run(META_RECORD_CREATE, path, record))
+        cr_assert(!record_run(META_RECORD_WRITE, path, record));
+}
+
 static void namespace_ends_check(bool shares_policies) {
     stage_open(6, 1, shares_policies);
     cr_assert(!edit(first, BROKER_TABLE_RULES, 3, 1));
+    end_note();
     cr_assert(!record_run(META_RECORD_DELETE, SPACE_PATH, ""));
     cr_expect_str_eq(text_of(second, BROKER_TABLE_RULES, 0), "");
     cr_expect_eq(edit(first, BROKER_TABLE_RULES, 1, 2), RT_ENOTFOUND);
@@ -434,6 +447,7 @@ static void namespace_ends_check(bool shares_policies) {
     cr_expect_eq(first->op.child_count, 1);
     cr_assert(!record_run(META_RECORD_WRITE, SPACE_PATH, "{\"deleted\":true}"));
     cr_expect_eq(edit(first, BROKER_TABLE_RULES, 1, 4), RT_ENOTFOUND);
+    end_note();
     cr_assert(!record_run(META_RECORD_DELETE, SPACE_PATH, ""));
     time_pass(1300000);
     cr_expect_eq(record_run(META_RECORD_READ, FOLDER_PATH, ""), RT_ENOTFOUND);
@@ -461,6 +475,26 @@ Test(sim_tables, rules_outlast_a_rewritten_or_copied_namespace_record) {
     cr_assert(!record_run(META_RECORD_WRITE, SPACE_PATH, "{\"prop"));
     time_pass(1300000);
     cr_expect_str_eq(text_of(second, BROKER_TABLE_RULES, 1), "?");
+    cr_assert(!record_run(META_RECORD_WRITE, SPACE_PATH, record));
+    cr_expect_str_eq(text_of(second, BROKER_TABLE_RULES, 0), "{\"m1\":true}");
+    stage_close();
+}
+
+Test(sim_tables, rules_outlast_a_namespace_record_that_is_missing_until_a_restore) {
+    char record[TEXT_SIZE];
+    stage_open(11, 1, true);
+    end_note();  // of an earlier namespace
+    cr_assert(!record_run(META_RECORD_DELETE, SPACE_PATH, ""));
+    cr_assert(!record_run(META_RECORD_CREATE, SPACE_PATH, "{}"));
+    cr_assert(!edit(first, BROKER_TABLE_RULES, 1, 1));
+    cr_assert(!record_run(META_RECORD_READ, SPACE_PATH, ""));
+    snprintf(record, sizeof(record), "%.*s", (int)first->op.data.size,
+             (const char *)first->op.data.data);
+    cr_assert(!record_run(META_RECORD_DELETE, SPACE_PATH, ""));
+    time_pass(1300000);
+    cr_assert(!record_run(META_RECORD_CREATE, SPACE_PATH, "{}"));
+    time_pass(1300000);
+    cr_expect_str_eq(text_of(second, BROKER_TABLE_RULES, 0), "");
     cr_assert(!record_run(META_RECORD_WRITE, SPACE_PATH, record));
     cr_expect_str_eq(text_of(second, BROKER_TABLE_RULES, 0), "{\"m1\":true}");
     stage_close();
