@@ -20,6 +20,8 @@ static bool original_take(struct admin_call *call) {
     const char *header = rt_http_header(call->http, "x-original-principal");
     struct rt_bytes original = rt_bytes_of(header ? header : "");
     if (broker_auth_original_fault(auth, call->role, original, true)) return false;
+    // A proxy also sends the header with its client's own credentials, and hides the address then.
+    if (original.size) call->lists.host = (struct rt_ip){0};
     if (!broker_auth_is_proxy(auth, call->role) || broker_auth_is_websocket(original)) return true;
     call->proxy = call->role;
     call->role = header;

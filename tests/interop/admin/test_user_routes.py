@@ -90,6 +90,14 @@ class UserRoutes(unittest.TestCase):
         self.assertEqual(self.results(rules, []), [])  # waits until the broker's copy is current
         self.assertEqual(self.rules_of("ann", rules), [])
 
+    def test_the_host_is_unknown_when_a_proxy_passes_the_credentials_of_its_client_on(self):
+        topic, describe = "persistent/red/space/hosts", {"operation": "Describe"}
+        self.ask("PUT", f"{topic}/partitions", 1, status=204)
+        self.results(RULES, [adding("far", acl("hosts") | describe,
+                                    acl("hosts", "Deny") | describe | {"host": "192.0.2.7"})])
+        self.ask("GET", f"{topic}/partitions", role="far")
+        self.ask("GET", f"{topic}/partitions", None, "far", 401, **{"X-Original-Principal": "far"})
+
     def test_many_edits_of_one_principal_have_their_own_results(self):
         edits = [adding("many", acl(f"t{number}")) for number in range(1500)]
         self.assertEqual(self.results(RULES, [*edits, edits[0], adding("many", {})]),
