@@ -1,5 +1,6 @@
 #include "broker/service/documents/snapshot.h"
 
+#include "broker/auth/own_login.h"
 #include "broker/service/manage/table_edits.h"
 #include "runtime/mem.h"
 #include "runtime/text/comma_list.h"
@@ -43,6 +44,7 @@ bool broker_document_snapshot_is_superuser(const struct broker_document_snapshot
                                            struct broker_role_names names) {
     struct rt_bytes role;
     if (!snapshot->authorizes || rt_comma_list_has(snapshot->superusers, names.role)) return true;
+    if (rt_bytes_equal(names.role, RT_BYTES_LITERAL(BROKER_OWN_ROLE))) return true;
     while (names.list.size && broker_role_names_next(&names, &role)) {
         if (rt_comma_list_has(snapshot->superusers, role)) return true;
     }
