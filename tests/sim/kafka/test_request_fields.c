@@ -346,16 +346,17 @@ static bool transaction_duration(bool is_set) {
 // Without these a request has no subject or no content, so each test of their API depends on them.
 static const char operands[] =
     "acknowledge_types acknowledgement_batches assignment assignments auth_bytes broker_ids "
-    "committed committed_metadata committed_offset config_operation configs coordinator_keys count "
-    "creations deletions fetch_offset filters first_offset forgotten_topics_data generation_id "
+    "committed committed_metadata committed_offset components config_operation configs "
+    "coordinator_keys count creations deletions entity entity_name entity_type entries "
+    "fetch_offset filters first_offset forgotten_topics_data generation_id "
     "generation_id_or_member_epoch group_id group_ids group_instance_id groups groups_names host "
-    "host_filter index instance_id iterations key key_type last_offset leader_epoch mechanism "
-    "member_epoch member_id members metadata name num_partitions offset operation partition "
-    "partition_data partition_index partition_indexes partitions pattern_type_filter "
-    "permission_type principal principal_filter producer_epoch producer_id protocol_name "
-    "protocol_type protocols records replicas replication_factor resource_name "
-    "resource_name_filter resource_pattern_type resource_type resource_type_filter resources salt "
-    "salted_password session_epoch session_id share_session_epoch start_offset "
+    "host_filter index instance_id iterations key key_type last_offset leader_epoch match "
+    "match_type mechanism member_epoch member_id members metadata name num_partitions offset "
+    "operation ops partition partition_data partition_index partition_indexes partitions "
+    "pattern_type_filter permission_type principal principal_filter producer_epoch producer_id "
+    "protocol_name protocol_type protocols records remove replicas replication_factor "
+    "resource_name resource_name_filter resource_pattern_type resource_type resource_type_filter "
+    "resources salt salted_password session_epoch session_id share_session_epoch start_offset "
     "subscribed_topic_names subscribed_topic_regex timestamp topic topic_data topic_id topic_name "
     "topic_names topic_partitions topics transactional_id transactional_ids upsertions users value";
 
@@ -410,6 +411,8 @@ static const struct row {
     {"ConsumerGroupHeartbeat", "rebalance_timeout_ms", .test = "test_assigned.c"},
     {"ShareFetch ShareAcknowledge", "is_renew_ack", .test = "test_assigned.c"},
     {"InitProducerId", "transaction_timeout_ms", .test = "test_transactions.c"},
+    {"DescribeClientQuotas", "strict", .test = "tests/interop/kafka/test_kafka_quotas.py"},
+    {"AlterClientQuotas", "validate_only", .test = "tests/interop/kafka/test_kafka_quotas.py"},
 
     {"Produce ListOffsets DeleteRecords CreateTopics CreatePartitions DeleteTopics "
      "AlterPartitionReassignments ListPartitionReassignments",
