@@ -243,6 +243,22 @@ const struct feature_row feature_rows[FEATURES] = {
     [TOGETHER] = {"all protocols", .check_end = search_check_end},
 };
 
+// In half of the runs ACLs take the place of the grant, so they have to outlast every fault. Their
+// Deny has each reader's topic checked for a source. MQTT's devices keep the grant.
+static void rights_give(unsigned region) {
+#define ACL(permission, name)                              \
+    "{\"permission\":\"" permission                        \
+    "\",\"operation\":\"All\",\"resourceType\":\"Topic\"," \
+    "\"name\":\"" name "\"}"
+    static const char acls[] = "[{\"principal\":\"User:application\",\"add\":{\"kafka\":[" ACL(
+        "Allow", "*") "," ACL("Deny", "salaries") "]}}]";
+    if (run.plan->seed % 2 && !uses(MQTT))
+        rest_insist(region, "POST", acls, SPACE_PATH "/rules");
+    else
+        rest_insist(region, "POST", "[\"produce\",\"consume\"]",
+                    SPACE_PATH "/permissions/application");
+}
+
 void space_prepare(unsigned region) {
     const char *other = region_names[!region];
     char body[200];
@@ -256,9 +272,7 @@ void space_prepare(unsigned region) {
              uses(REPLICATION) ? ",\"west\"" : "", administers ? "\"application\"" : "");
     rest_insist(region, "PUT", body, "/admin/v2/tenants/shop");
     rest_insist(region, "PUT", NULL, SPACE_PATH);
-    if (has_trait(AUTHORIZATION))
-        rest_insist(region, "POST", "[\"produce\",\"consume\"]",
-                    SPACE_PATH "/permissions/application");
+    if (has_trait(AUTHORIZATION)) rights_give(region);
     if (has_trait(AUTHORIZATION) && uses(TRANSACTIONS))  // to find the coordinators, as in Pulsar
         rest_insist(region, "POST", "[\"produce\"]",
                     "/admin/v2/namespaces/pulsar/system/permissions/application");

@@ -140,8 +140,10 @@ static void walk_next(void) {
                           contains(path, "/loadbalance/");
     process.record_count += tool.counted && contains(path, tool.counted) && !comes_and_goes &&
                             is_intent == is_of_intents;
-    if (!tool.counted && (is_intent || contains(path, SPACE) || contains(path, "shop%2Fmain")))
-        return leftover_report(RT_BYTES("", 0));
+    // Brokers delete the rules of a namespace ten minutes after its end.
+    bool is_of_space = (contains(path, SPACE) || contains(path, "shop%2Fmain")) &&
+                       !contains(path, "/admin/access/");
+    if (!tool.counted && (is_intent || is_of_space)) return leftover_report(RT_BYTES("", 0));
     if (!tool.counted && contains(path, "/ledgers/0") && contains(path, "/L"))
         meta_record_read(process.access.records, &process.op, path, &process.arena, NULL,
                          on_ledger);
