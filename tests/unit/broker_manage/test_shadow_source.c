@@ -2,8 +2,8 @@
 // instead of the metadata service.
 #include <criterion/criterion.h>
 
+#include "broker/auth/tables/tables.h"
 #include "broker/service/manage/shadow_source.h"
-#include "runtime/machine.h"
 
 static unsigned allowed;
 static int refusal;
@@ -65,13 +65,13 @@ Test(broker_shadow_source, needs_the_permission_to_consume) {
                                         "--authorizationEnabled=true", "--superUserRoles=admin"};
     const struct rt_config_source given = {.argc = 3, .argv = flags};
     struct rt_config_report report = {0};
-    struct rt_machine machine = {.loop_count = 1};
     struct broker_config config;
     struct broker_auth *auth;
     struct rt_why why = {{0}};
     cr_assert_eq(rt_config_load(&broker_options, &config, &given, &report, NULL, NULL), RT_OK);
     rt_config_report_fini(&report);
-    cr_assert_eq(broker_auth_open(&machine, &config, &auth, &why), RT_OK, "%s", why.text);
+    cr_assert_eq(broker_auth_open(NULL, &config, &auth, &why), RT_OK, "%s", why.text);
+    broker_tables_start_empty(broker_auth_tables(auth));
     cr_expect_eq(ask(auth, "reader", "persistent://t/n/x"), 0);
     cr_expect_eq(ask(auth, "lead", "persistent://t/n/x"), 0);
     cr_expect_eq(ask(auth, "admin", "persistent://other/n/x"), 0);
