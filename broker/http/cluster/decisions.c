@@ -163,6 +163,8 @@ static void on_space(struct admin_call *call, rt_err err) {
         .tenant = rt_bytes_of(admin_param(call, "tenant")),
         .space = rt_bytes_of(admin_param(call, "namespace")),
         .reason = &self->reason};
+    // Without anonymousUserRole, a client without a role cannot log in.
+    if (!*permit.roles[0] && call->site->config->authorizes) permit.roles[0] = NULL;
     if (host && *host && !broker_host_is_known(&permit.lists.host))
         return admin_refuse(call, 400, "The host is an IP address");
     if (!question_read(self, &permit.wish)) return;

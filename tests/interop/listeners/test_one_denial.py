@@ -107,6 +107,8 @@ class OneDenial(unittest.TestCase):
                          (True, f"Pulsar grant: asked may produce on the namespace {SPACE}"))
         self.assertEqual(self.can("asked", "alter", "cluster", ""), (False, "No rule or grant permits it"))
         self.assertEqual(self.can("root", "manage", "namespace", ""), (True, "root is a superuser"))
+        self.acl("*", "Allow", "Read", "public")
+        self.assertEqual([self.can(role, "consume", "topic", "public")[0] for role in ("any", "")], [True, False])
         path = f"/admin/v2/namespaces/{SPACE}/can?role=a&resource=group&name=g&action="
         self.assertEqual(teams.request(self.server.http_port, "GET", path + "read", role="asked")[0], 403)
         status, text = teams.request(self.server.http_port, "GET", path + "configure", role="root")

@@ -17,15 +17,15 @@ void __wrap_manage_permit(struct manage_job *job, enum broker_action action,
         return next(&job->steps, RT_ENOTFOUND);
     cr_expect(rt_bytes_equal(topic->space, RT_BYTES_LITERAL("n")));
     const struct broker_access_request request = {.action = action, .topic = topic};
-    const char *const roles[2] = {job->role, job->proxy};
+    const struct broker_authority by = broker_auth_authority(job->service->auth);
     json_t *admins = json_pack("{s:[s]}", "adminRoles", "lead");
     json_t *grants = json_pack("{s:{s:{s:[s], s:[s]}}}", "auth_policies", "namespace_auth",
                                "reader", "consume", "writer", "produce");
-    bool may = broker_auth_allows(job->service->auth, roles, job->lists, admins, grants, &request);
+    const struct broker_asking asking = {{job->role}, job->lists, admins, grants, &request};
+    job->steps.decision = broker_decide(&by, &asking);
     json_decref(admins);
     json_decref(grants);
-    job->steps.decision.role = rt_bytes_of(job->role);
-    next(&job->steps, may ? RT_OK : RT_EACCESS);
+    next(&job->steps, job->steps.decision.err);
 }
 
 static void on_refused(struct broker_steps *steps, enum broker_manage_error error,
