@@ -4,6 +4,7 @@
 #include "broker/auth/grant_records.h"
 #include "broker/partitions.h"
 #include "broker/storage/log/shadow_record.h"
+#include "broker/tenant_name.h"
 #include "runtime/log.h"
 
 enum { SOURCES_MAX = 8 };  // of a shadow of a shadow, and so on
@@ -44,11 +45,10 @@ void broker_auth_audit_denial(const struct broker_auth *auth, const struct broke
     const struct broker_authority by = broker_auth_authority(auth);
     const struct broker_access_request *wish = asking->wish;
     const enum broker_operation operation = wish->question.operation;
-    struct rt_bytes tenant = wish->topic ? wish->topic->tenant : wish->space;
-    const uint8_t *slash = tenant.size ? memchr(tenant.data, '/', tenant.size) : NULL;
+    const struct rt_bytes tenant =
+        wish->topic ? wish->topic->tenant : broker_tenant_of(wish->space);
     struct rt_buf resource = {0}, detail = {0};
     char host[RT_IP_TEXT_SIZE];
-    if (slash) tenant.size = (size_t)(slash - tenant.data);
     rt_ip_print(&asking->lists.host, host);
     resource_print(wish, &resource);
     broker_decision_print(&by, asking, decision, &detail);

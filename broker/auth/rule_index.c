@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 
+#include "broker/tenant_name.h"
 #include "runtime/digest/crc32c.h"
 #include "runtime/mem.h"
 
@@ -17,9 +18,8 @@ static json_t *member(const json_t *object, struct rt_bytes name) {
 }
 
 static void tenant_note(json_t *deniers, struct rt_bytes space) {
-    const uint8_t *slash = memchr(space.data, '/', space.size);
-    json_object_setn_nocheck(deniers, (const char *)space.data,
-                             slash ? (size_t)(slash - space.data) : space.size, json_true());
+    const struct rt_bytes tenant = broker_tenant_of(space);
+    json_object_setn_nocheck(deniers, (const char *)tenant.data, tenant.size, json_true());
 }
 
 static const char *key_of(struct rt_bytes name, char key[KEY_SIZE]) {

@@ -6,9 +6,9 @@
 #include "runtime/accounts/turns.h"
 
 #include <assert.h>
-#include <string.h>
 
 #include "runtime/accounts/accounts_private.h"
+#include "runtime/accounts/roles.h"
 #include "runtime/log.h"
 
 static const uint64_t slice_ns = 250 * RT_NS_PER_US, lone_slice_ns = 10 * RT_NS_PER_MS;
@@ -35,10 +35,10 @@ static void count(atomic_uint_fast64_t *counter, uint64_t more) {
     atomic_store_explicit(counter, value + more, memory_order_relaxed);
 }
 
-// A name with a slash is that of a role, which each connection has for its first commands and a
-// monitor for its polls. So little work must not shorten the slices of a tenant that is alone.
+// Each connection has the account of a role for its first commands, and a monitor for its polls.
+// So little work must not shorten the slices of a tenant that is alone.
 static bool is_negligible(struct rt_account_loop *place, uint64_t now_ns) {
-    if (!strchr(place->account->name, '/')) return false;
+    if (!rt_account_name_is_role(place->account->name)) return false;
     uint64_t busy_ns = atomic_load_explicit(&place->busy_ns, memory_order_relaxed);
     bool is_little = busy_ns - place->period_busy_ns < long_work_ns;
     if (now_ns - place->period_ns >= use_lasts_ns) {

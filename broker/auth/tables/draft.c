@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "broker/auth/tables/tables_private.h"
+#include "broker/tenant_name.h"
 
 // THE DRAFT
 
@@ -65,15 +66,10 @@ static struct broker_table *table_draft(struct broker_tables *tables, enum broke
     return draft->tables[at] = table;
 }
 
-struct rt_bytes tables_tenant(struct rt_bytes space) {
-    const uint8_t *slash = space.size ? memchr(space.data, '/', space.size) : NULL;
-    return slash ? RT_BYTES(space.data, (size_t)(slash - space.data)) : space;
-}
-
 struct rt_budget *tables_budget(const struct broker_tables *tables, struct rt_bytes space,
                                 struct rt_account **account) {
     struct rt_loop *loop = tables->loops[0].loop;
-    *account = space.size ? rt_account_get(rt_loop_machine(loop), tables_tenant(space)) : NULL;
+    *account = space.size ? rt_account_get(rt_loop_machine(loop), broker_tenant_of(space)) : NULL;
     return rt_state_budget(loop, *account);
 }
 

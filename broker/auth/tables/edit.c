@@ -7,6 +7,7 @@
 #include "broker/auth/tables/tables_private.h"
 #include "broker/json.h"
 #include "broker/names.h"
+#include "broker/tenant_name.h"
 #include "meta/client/records_mount.h"
 #include "runtime/utf8.h"
 
@@ -71,7 +72,7 @@ struct table_editor {
 // ENDING
 
 static bool have_same_tenant(const struct table_editor *a, const struct table_editor *b) {
-    return rt_bytes_equal(tables_tenant(a->edit->space), tables_tenant(b->edit->space));
+    return rt_bytes_equal(broker_tenant_of(a->edit->space), broker_tenant_of(b->edit->space));
 }
 
 static void editor_end(struct table_editor *self) {
@@ -341,14 +342,14 @@ static void batch_start(struct table_editor *self, struct batch *batch) {
 
 static size_t room_of(const struct table_editor *self) {
     const struct tables_copy *copy = self->tables->published;
-    struct rt_bytes tenant = tables_tenant(self->edit->space);
+    struct rt_bytes tenant = broker_tenant_of(self->edit->space);
     struct rt_account *account;
     size_t room = rt_budget_room(tables_budget(self->tables, self->edit->space, &account));
     size_t left = (size_t)TENANT_MIB_MAX << 20;
     rt_account_drop(account);
     for (size_t i = 0; i < copy->count; i++) {
         const struct broker_table *table = copy->tables[i];
-        if (rt_bytes_equal(tables_tenant(table->space), tenant))
+        if (rt_bytes_equal(broker_tenant_of(table->space), tenant))
             left -= table->bytes < left ? table->bytes : left;
     }
     return tenant.size && left < room ? left : room;

@@ -73,7 +73,6 @@ void tables_publish(struct broker_tables *tables, struct rt_task *published);
 // The budget that the tables of this namespace are charged to. The account has to be dropped.
 struct rt_budget *tables_budget(const struct broker_tables *tables, struct rt_bytes space,
                                 struct rt_account **account);
-struct rt_bytes tables_tenant(struct rt_bytes space);
 
 // readings.c. Whether this user has a record below TABLES_FORMER_USERS_PATH.
 bool tables_has_former(const struct broker_tables *tables, struct rt_bytes name);

@@ -6,6 +6,7 @@
 
 #include "broker/http/call/fields.h"
 #include "runtime/account.h"
+#include "runtime/accounts/roles.h"
 #include "runtime/metrics/metrics.h"
 
 enum { JSON_ACCOUNTS_MAX = 5 };
@@ -21,7 +22,7 @@ struct accounts {
 static void account_note(const struct rt_account_stats *stats, void *context) {
     struct accounts *self = context;
     struct rt_account_stats row = *stats;
-    if (row.name[0] && !strchr(row.name, '/')) {
+    if (row.name[0] && !rt_account_name_is_role(row.name)) {
         row.name = rt_arena_text(&self->arena, rt_bytes_of(row.name));
         return rt_buf_append(&self->rows, RT_BYTES(&row, sizeof(row)));
     }

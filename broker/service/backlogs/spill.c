@@ -4,6 +4,7 @@
 
 #include "broker/service/documents/folder.h"
 #include "broker/storage/log/origin.h"
+#include "broker/tenant_name.h"
 #include "broker/topic/topic.h"
 #include "runtime/accounts/quota.h"
 #include "runtime/exact_slab.h"
@@ -318,7 +319,7 @@ struct broker_spill *broker_spill_open(struct broker_service *service,
                                        const struct broker_spill_options *options) {
     struct broker_spill *self = RT_NEW(struct broker_spill);
     const char *space = rt_arena_text(&self->arena, options->space);
-    self->name.tenant = RT_BYTES(space, strcspn(space, "/"));
+    self->name.tenant = broker_tenant_of(rt_bytes_of(space));
     self->name.space = rt_bytes_skip(rt_bytes_of(space), self->name.tenant.size + 1);
     self->service = service;
     self->account = rt_account_get(rt_loop_machine(service->loop), self->name.tenant);

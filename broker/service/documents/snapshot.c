@@ -2,6 +2,7 @@
 
 #include "broker/auth/own_login.h"
 #include "broker/service/manage/table_edits.h"
+#include "broker/tenant_name.h"
 #include "runtime/mem.h"
 #include "runtime/text/comma_list.h"
 
@@ -128,7 +129,6 @@ void broker_standing_audit(const struct broker_service *service,
                            const struct broker_standing *standing, struct rt_bytes role,
                            struct rt_bytes space, struct broker_audit_event event) {
     const struct broker_ruling *denial = &standing->ruling;
-    const uint8_t *slash = memchr(space.data, '/', space.size);
     struct rt_buf texts = {0};
     rt_buf_append(&texts, role);
     rt_buf_append(&texts, RT_BYTES("", 1));
@@ -140,7 +140,7 @@ void broker_standing_audit(const struct broker_service *service,
     event.kind = BROKER_AUDIT_DENIED;
     event.user = (const char *)texts.data;
     event.detail = event.user + role.size + 1;
-    event.tenant = RT_BYTES(space.data, slash ? (size_t)(slash - space.data) : space.size);
+    event.tenant = broker_tenant_of(space);
     broker_service_audit(service, &event);
     rt_buf_fini(&texts);
 }

@@ -7,6 +7,7 @@
 #include "broker/service/handles/conversions.h"
 #include "broker/service/handles/lifetime.h"
 #include "broker/service/service.h"
+#include "broker/tenant_name.h"
 #include "client/batching.h"
 #include "runtime/account.h"
 
@@ -75,8 +76,7 @@ static struct rt_bytes tenant_of(const struct broker_subscriber_options *options
                                               : "";
     const char *scheme_end = strstr(name, "://");
     if (scheme_end) name = scheme_end + strlen("://");
-    const char *slash = strchr(name, '/');
-    return slash ? RT_BYTES(name, (size_t)(slash - name)) : RT_BYTES_LITERAL("public");
+    return strchr(name, '/') ? broker_tenant_of(rt_bytes_of(name)) : RT_BYTES_LITERAL("public");
 }
 
 static struct client_id start_of(const struct broker_subscriber_options *options) {

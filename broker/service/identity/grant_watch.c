@@ -10,6 +10,7 @@
 #include "broker/auth/tables/tables.h"
 #include "broker/own_names.h"
 #include "broker/service/identity/asking.h"
+#include "broker/tenant_name.h"
 #include "broker/topic/topic.h"
 
 enum { RETRY_MS = 1000, SESSION_MS = 100 };
@@ -58,13 +59,8 @@ struct broker_rule_changes {
     } noted;
 };
 
-static struct rt_bytes tenant_in(struct rt_bytes space) {
-    const uint8_t *slash = space.size ? memchr(space.data, '/', space.size) : NULL;
-    return slash ? RT_BYTES(space.data, (size_t)(slash - space.data)) : space;
-}
-
 static struct rt_bytes tenant_of(const struct broker_grant_watch *watch) {
-    return tenant_in(rt_bytes_of(watch->name));
+    return broker_tenant_of(rt_bytes_of(watch->name));
 }
 
 // CHECKING
@@ -208,7 +204,8 @@ static void on_table_change(struct broker_tables_watch *watch, enum broker_table
         const bool is_for_many =
             !key.size || rt_bytes_equal(key, RT_BYTES_LITERAL(BROKER_PRINCIPAL_EVERYBODY)) ||
             rt_bytes_equal(key, RT_BYTES_LITERAL(BROKER_PRINCIPAL_ANONYMOUS));
-        name = is_for_many ? tenant_in(space) : rt_bytes_skip(key, strlen(BROKER_PRINCIPAL_PREFIX));
+        name = is_for_many ? broker_tenant_of(space)
+                           : rt_bytes_skip(key, strlen(BROKER_PRINCIPAL_PREFIX));
         set->has_rules = true;
     }
     set->concerns_all |= !key.size && !space.size;
@@ -390,7 +387,7 @@ void broker_grant_watch(struct broker_grant *grant, struct broker_principal *pri
                         const struct broker_access *access) {
     assert(grant->revoked || principal->lost);
     broker_grant_end(grant);
-    broker_principal_use_tenant(principal, tenant_in(broker_access_space(access)));
+    broker_principal_use_tenant(principal, broker_tenant_of(broker_access_space(access)));
     if (broker_principal_needs_no_grants(principal) || principal->service->is_closing) return;
     struct broker_grant_watch *watch = watch_of(principal->service, access);
     struct broker_grant_entry *entry = entry_new(access);

@@ -8,6 +8,7 @@
 #include "broker/config/config.h"
 #include "broker/service/identity/role_account.h"
 #include "broker/topic/allowance.h"
+#include "runtime/accounts/roles.h"
 #include "runtime/hash.h"
 #include "runtime/stream.h"
 
@@ -58,7 +59,7 @@ void role_share_leave(struct broker_principal *principal) {
 
 struct rt_account *broker_role_account_get(const struct rt_loop *loop, const char *role) {
     struct rt_buf name = {0};
-    rt_buf_print(&name, "role/%s", role ? role : "");
+    rt_buf_print(&name, RT_ACCOUNT_ROLE_PREFIX "%s", role ? role : "");
     struct rt_account *account = rt_account_get(rt_loop_machine(loop), rt_buf_bytes(&name));
     rt_buf_fini(&name);
     return account;

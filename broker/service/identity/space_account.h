@@ -4,13 +4,12 @@
 
 #include <string.h>
 
+#include "broker/tenant_name.h"
 #include "runtime/account.h"
 
 // `space` is "tenant/namespace". The caller drops the result.
 static inline struct rt_account *broker_space_account(struct rt_loop *loop, struct rt_bytes space) {
-    const uint8_t *slash = space.size ? memchr(space.data, '/', space.size) : NULL;
-    if (slash) space.size = (size_t)(slash - space.data);
-    return rt_account_get(rt_loop_machine(loop), space);
+    return rt_account_get(rt_loop_machine(loop), broker_tenant_of(space));
 }
 
 #endif

@@ -3,6 +3,7 @@
 #include <assert.h>
 
 #include "broker/auth/auth.h"
+#include "broker/tenant_name.h"
 #include "runtime/accounts/quota.h"
 
 // Without authorization a client can name any number of tenants. Beyond these, only tenants with a
@@ -33,8 +34,7 @@ static bool use_count(struct broker_tenant_use *use, const struct broker_auth *a
 
 bool broker_tenant_use(struct broker_tenant_uses *uses, const struct broker_service *service,
                        struct rt_bytes space, const struct broker_tenant_client *client) {
-    const uint8_t *slash = space.size ? memchr(space.data, '/', space.size) : NULL;
-    const struct rt_bytes tenant = {space.data, slash ? (size_t)(slash - space.data) : space.size};
+    const struct rt_bytes tenant = broker_tenant_of(space);
     size_t count = 0;
     for (const struct broker_tenant_use *at = uses->first; at; at = at->next, count++) {
         if (rt_bytes_equal(rt_bytes_of(rt_account_name(at->account)), tenant)) return true;

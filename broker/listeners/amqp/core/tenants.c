@@ -1,4 +1,5 @@
 #include "broker/listeners/amqp/core/tenants.h"
+#include "broker/tenant_name.h"
 
 #include <assert.h>
 
@@ -117,8 +118,7 @@ static struct amqp_tenant *tenant_new(struct amqp_server *server, struct rt_byte
 }
 
 struct amqp_tenant *amqp_tenant_get(struct amqp_server *server, struct rt_bytes space) {
-    const uint8_t *slash = memchr(space.data, '/', space.size);
-    const struct rt_bytes name = slash ? RT_BYTES(space.data, (size_t)(slash - space.data)) : space;
+    const struct rt_bytes name = broker_tenant_of(space);
     struct amqp_tenant *tenant;
     HASH_FIND(hh, server->tenants, name.data, name.size, tenant);
     if (!tenant) tenant = tenant_new(server, name);

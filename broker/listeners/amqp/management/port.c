@@ -6,6 +6,7 @@
 #include "broker/listeners/amqp/management/routes.h"
 #include "broker/service/audit.h"
 #include "broker/service/identity/sasl.h"
+#include "broker/tenant_name.h"
 #include "runtime/address.h"
 #include "runtime/http/http_origin.h"
 #include "runtime/http/http_route.h"
@@ -51,7 +52,7 @@ static void request_audit(const struct request *request, int status) {
         .peer = rt_http_peer(request->http),
         .protocol = "http",
         .action = request->route->method,
-        .tenant = RT_BYTES(space, strcspn(space, "/")),
+        .tenant = broker_tenant_of(rt_bytes_of(space)),
         .resource = rt_bytes_of(request->path),
         .detail = rt_http_query(request->http, "dry-run") ? "with the parameter dry-run" : NULL,
         .failure = status >= 500 ? rt_http_status_text(status) : NULL};

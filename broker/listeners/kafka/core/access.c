@@ -6,6 +6,7 @@
 #include "broker/service/audit.h"
 #include "broker/service/survey.h"
 #include "broker/service/tenants/connections.h"
+#include "broker/tenant_name.h"
 #include "proto/kafka/errors.h"
 #include "runtime/hash.h"
 
@@ -390,7 +391,7 @@ void kafka_change_audit(struct kafka_request *request, const char *kind, struct 
                                      .peer = rt_conn_peer(&conn->net.stream),
                                      .protocol = KAFKA_LISTENER,
                                      .action = request->handler->api->name,
-                                     .tenant = RT_BYTES(conn->space, strcspn(conn->space, "/")),
+                                     .tenant = broker_tenant_of(rt_bytes_of(conn->space)),
                                      .resource = rt_buf_bytes(&resource),
                                      .detail = detail,
                                      .failure = error ? proto_kafka_error_name(error) : NULL});

@@ -1,0 +1,14 @@
+// An account is that of a tenant or of a role. The name tells which: no tenant has a slash.
+#ifndef GEMINGA_RUNTIME_ACCOUNTS_ROLES_H
+#define GEMINGA_RUNTIME_ACCOUNTS_ROLES_H
+
+#include <stdbool.h>
+#include <string.h>
+
+#define RT_ACCOUNT_ROLE_PREFIX "role/"
+
+static inline bool rt_account_name_is_role(const char *name) {
+    return strncmp(name, RT_ACCOUNT_ROLE_PREFIX, strlen(RT_ACCOUNT_ROLE_PREFIX)) == 0;
+}
+
+#endif
