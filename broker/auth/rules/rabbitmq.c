@@ -10,6 +10,8 @@
 
 // Matching takes time in proportion to this memory: at most a few milliseconds for a name.
 enum { SEARCH_BYTES_MAX = 64 << 10 };
+// AMQP's limit of names and keys. Longer ones come from arguments, headers and URLs.
+enum { NAME_SIZE_MAX = 255 };
 enum { CONFIGURE, WRITE, READ, RIGHTS };
 
 struct broker_rabbitmq_expressions {
@@ -127,9 +129,10 @@ static bool permits(const struct broker_ruling *found, const struct broker_quest
         right = CONFIGURE;
     else if (question->operation != BROKER_OP_WRITE && question->operation != BROKER_OP_READ)
         return false;
+    if (is_everything(expression_of(permission, right))) return true;
+    if (name.size > NAME_SIZE_MAX) return false;
     if (permission->compiled->searches[right])
         return rt_search_matches(permission->compiled->searches[right], name);
-    if (is_everything(expression_of(permission, right))) return true;
     struct rt_search *search =
         search_new(permission, right, rt_bytes_of(found->of->principal), question->client, NULL);
     bool matches = search && rt_search_matches(search, name);

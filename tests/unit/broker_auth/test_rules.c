@@ -227,3 +227,19 @@ Test(rules, only_a_denial_of_a_topic_reaches_queues_and_mqtt_names) {
         cr_expect_eq(ASK("Deny Read Topic a", NULL, BROKER_CONSUME, .question = question), '.');
     }
 }
+
+Test(rules, a_pattern_is_not_matched_against_a_name_that_is_too_long_for_amqp) {
+    static const uint8_t name[256];
+    struct broker_rules *rules = NULL;
+    cr_assert(!parse("User:a", json_of("{'rabbitmq':[{'write':'^.+$','read':'.*'}]}"), &rules));
+    const struct broker_subject subject = {.own = rules};
+    struct broker_access_request request = {.question = {.resource = BROKER_ON_EXCHANGE,
+                                                         .operation = BROKER_OP_WRITE,
+                                                         .name = RT_BYTES(name, 255)}};
+    cr_expect_eq(broker_rules_ask(&subject, &request).verdict, BROKER_RULES_ALLOW);
+    request.question.name.size++;
+    cr_expect_eq(broker_rules_ask(&subject, &request).verdict, BROKER_RULES_OMIT);
+    request.question.operation = BROKER_OP_READ;
+    cr_expect_eq(broker_rules_ask(&subject, &request).verdict, BROKER_RULES_ALLOW);
+    broker_rules_release(rules);
+}
