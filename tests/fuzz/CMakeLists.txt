@@ -52,6 +52,7 @@ gem_fuzz_target(offload SOURCES fuzz_offload.c
     DEPENDS gem_broker_offload gem_proto gem_runtime)
 gem_fuzz_target(trace_records SOURCES broker/fuzz_trace_records.c ${PROJECT_SOURCE_DIR}/broker/http/trace/trace_ids.c
     DEPENDS gem_broker_parts gem_proto gem_runtime)
+gem_fuzz_target(tenant_report SOURCES broker/fuzz_tenant_report.c DEPENDS gem_broker_service gem_runtime)
 gem_fuzz_target(keeper SOURCES broker/fuzz_keeper.c DEPENDS gem_keeper gem::jansson gem_runtime RUNS 3000)
 gem_fuzz_target(cgroup SOURCES fuzz_cgroup.c DEPENDS gem_runtime)
 gem_fuzz_target(half_record SOURCES broker/fuzz_half_record.c DEPENDS gem_broker_parts gem_client gem_proto gem_runtime)

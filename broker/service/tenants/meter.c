@@ -100,6 +100,7 @@ static void meter_free(struct broker_tenant_meter *meter) {
         query_end(query_of(meter->queries.next), RT_ECANCELED);
     while (meter->tenants) meter_tenant_free(meter->tenants);
     meta_records_unwatch(broker_service_records(service), &meter->list_watch);
+    meter_reporters_forget(meter, UINT64_MAX);
     rt_buf_fini(&meter->report);
     rt_free(meter->broker_id);
     rt_free(meter);

@@ -7,21 +7,29 @@
 //   for each loaded topic of a tenant with a limit of bytes: be64 hash of the full name, bytes
 //
 // A report of another version, or an invalid one, counts as far as it can be read.
+//
+// The clients of a killed broker come to the others long before its session ends. So a report with
+// connections is written in every round, and they do not count once it is stale.
 #include "broker/service/tenants/state.h"
 
 #define ROOT "/loadbalance/geminga-tenants"
 
 // Topics beyond the size count as their records say, without their open ledgers.
 enum { VERSION = 1, EMPTY_REPORT_SIZE = 2, REPORT_BYTES_MAX = 900 << 10, HELD_BITS_MAX = 56 };
+enum { STALE_PAUSES = 3 };
 
-static void report_write(const struct broker_tenant_meter *meter, struct rt_buf *report) {
+// Returns whether the report has connections.
+static bool report_write(const struct broker_tenant_meter *meter, struct rt_buf *report) {
     struct rt_writer w = rt_writer_into(report);
+    bool has_connections = false;
     rt_write_u8(&w, VERSION);
     for (const struct meter_tenant *at = meter->tenants; at; at = at->hh.next) {
         if (!at->account) continue;
+        const int64_t connections = rt_quota_get(at->account, RT_QUOTA_CONNECTIONS).held;
+        has_connections |= connections != 0;
         rt_write_varint(&w, strlen(at->name));
         rt_write_bytes(&w, rt_bytes_of(at->name));
-        rt_write_varint(&w, (uint64_t)rt_quota_get(at->account, RT_QUOTA_CONNECTIONS).held);
+        rt_write_varint(&w, (uint64_t)connections);
         rt_write_varint(&w, (uint64_t)rt_quota_get(at->account, RT_QUOTA_STORED_BYTES).held);
     }
     rt_write_varint(&w, 0);
@@ -30,9 +38,10 @@ static void report_write(const struct broker_tenant_meter *meter, struct rt_buf 
         rt_write_be64(&w, at->key);
         rt_write_varint(&w, at->value);
     }
+    return has_connections;
 }
 
-static void report_read(struct broker_tenant_meter *meter, struct rt_bytes report) {
+void meter_report_read(struct broker_tenant_meter *meter, struct rt_bytes report, bool is_stale) {
     struct rt_reader r = rt_reader_over(report);
     if (rt_read_u8(&r) != VERSION) return;
     for (uint64_t size; (size = rt_read_varint(&r));) {
@@ -40,8 +49,8 @@ static void report_read(struct broker_tenant_meter *meter, struct rt_bytes repor
         uint64_t connections = rt_read_varint(&r), bytes = rt_read_varint(&r);
         if (rt_reader_failed(&r) || (connections | bytes) >> HELD_BITS_MAX) return;
         if (!tenant) continue;
-        tenant->used.of[RT_QUOTA_CONNECTIONS] += (int64_t)connections;
-        tenant->used.of[RT_QUOTA_STORED_BYTES] += (int64_t)bytes;
+        if (!is_stale) meter_use_add(tenant, RT_QUOTA_CONNECTIONS, connections);
+        meter_use_add(tenant, RT_QUOTA_STORED_BYTES, bytes);
     }
     while (rt_reader_left(&r)) {
         uint64_t key = rt_read_be64(&r), bytes = rt_read_varint(&r);
@@ -58,19 +67,54 @@ static struct rt_bytes path_of(struct broker_tenant_meter *meter, struct rt_byte
 
 // READING THE OTHERS
 
+// A longer gap between two readings counts as one pause: while the metadata service is away, no
+// broker can renew its report.
+static bool staleness_note(struct broker_tenant_meter *meter, struct rt_bytes name,
+                           const struct meta_record_op *read) {
+    struct meter_reporter *known = NULL;
+    HASH_FIND(hh, meter->reporters, name.data, name.size, known);
+    const bool is_unchanged =
+        known && known->made_zxid == read->made_zxid && known->version == read->version;
+    if (!known) {
+        known = rt_alloc_zero(1, sizeof(*known) + name.size);
+        memcpy(known->name, name.data, name.size);
+        HASH_ADD_KEYPTR(hh, meter->reporters, known->name, name.size, known);
+    }
+    const uint64_t gap_ns = meter->began_ns - known->read_ns, pause_ns = meter->pause_ns;
+    known->unchanged_ns += gap_ns < pause_ns ? gap_ns : pause_ns;
+    if (!is_unchanged) known->unchanged_ns = 0;
+    known->made_zxid = read->made_zxid;
+    known->version = read->version;
+    known->read_ns = meter->began_ns;
+    return is_unchanged && known->unchanged_ns >= STALE_PAUSES * pause_ns;
+}
+
+void meter_reporters_forget(struct broker_tenant_meter *meter, uint64_t before_ns) {
+    struct meter_reporter *at, *next;
+    HASH_ITER (hh, meter->reporters, at, next) {
+        if (at->read_ns >= before_ns) continue;
+        HASH_DEL(meter->reporters, at);
+        rt_free(at);
+    }
+}
+
 static void next_read(struct broker_tenant_meter *meter);
 
 static void on_report(struct meta_record_op *op, rt_err err) {
     struct broker_tenant_meter *meter = meter_of_op(op);
     if (err && err != RT_ENOTFOUND) return meter->then(meter, err);
-    if (!err) report_read(meter, op->data);
+    const struct rt_bytes name = meter->reading.names[meter->reading.count];
+    if (!err) meter_report_read(meter, op->data, staleness_note(meter, name, op));
     next_read(meter);
 }
 
 static void next_read(struct broker_tenant_meter *meter) {
     struct meter_reading *reading = &meter->reading;
     if (meter->service->is_closing) return meter->then(meter, RT_ECANCELED);
-    if (!reading->count) return meter->then(meter, RT_OK);
+    if (!reading->count) {
+        meter_reporters_forget(meter, meter->began_ns);
+        return meter->then(meter, RT_OK);
+    }
     const struct rt_bytes name = reading->names[--reading->count];
     if (rt_bytes_equal(name, rt_bytes_of(meter->broker_id))) return next_read(meter);
     meta_record_read(broker_service_records(meter->service), &meter->op, path_of(meter, name),
@@ -96,11 +140,11 @@ static void on_listed(struct meta_record_op *op, rt_err err) {
     if (err && err != RT_ENOTFOUND) return meter->then(meter, err);
     meter->reading = (struct meter_reading){op->names, err ? 0 : op->name_count};
     for (size_t i = 0; i < meter->reading.count; i++) has_own |= rt_bytes_equal(op->names[i], own);
-    report_write(meter, &report);
+    const bool has_connections = report_write(meter, &report);
     bool is_same = rt_bytes_equal(rt_buf_bytes(&report), rt_buf_bytes(&meter->report));
     rt_buf_fini(&meter->report);
     meter->report = report;
-    if (has_own && is_same) return next_read(meter);
+    if (has_own && is_same && !has_connections) return next_read(meter);
     if (has_own)
         meta_record_write(records, op, path_of(meter, own), rt_buf_bytes(&report), -1, on_stored);
     else

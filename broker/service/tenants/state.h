@@ -30,6 +30,16 @@ struct meter_figure {
     uint64_t key, value;
 };
 
+// The report of another broker, as it was last read.
+struct meter_reporter {
+    UT_hash_handle hh;
+    int64_t made_zxid;
+    int32_t version;
+    uint64_t read_ns;       // the beginning of that round
+    uint64_t unchanged_ns;  // without the time in which it could not be read
+    char name[];
+};
+
 // A step calls this once when it has ended, perhaps before it returns. It ends soon after the
 // service has begun to close.
 typedef void meter_step_fn(struct broker_tenant_meter *meter, rt_err err);
@@ -48,6 +58,7 @@ struct broker_tenant_meter {
     char *broker_id;
     struct rt_buf report;     // as this broker has stored it
     bool has_figures_stored;  // the stored report may have figures, which further rounds replace
+    struct meter_reporter *reporters;  // uthash by name
 
     uint64_t began_ns;  // Of the round from here.
     meter_step_fn *then;
@@ -85,6 +96,13 @@ static inline bool meter_measures(const struct meter_tenant *tenant, enum rt_quo
     return tenant->is_asked || tenant->limits.of[kind] != RT_QUOTA_NONE;
 }
 
+// The amount is from a record or a report, so the sum is kept far from overflowing.
+static inline void meter_use_add(struct meter_tenant *tenant, enum rt_quota_kind kind,
+                                 uint64_t amount) {
+    const uint64_t room = (uint64_t)(INT64_MAX / 2 - tenant->used.of[kind]);
+    tenant->used.of[kind] += (int64_t)(amount < room ? amount : room);
+}
+
 static inline uint64_t meter_key_of(struct rt_bytes full_name) {
     return rt_siphash(0, 0, full_name);
 }
@@ -107,6 +125,11 @@ static inline void meter_figure_add(struct meter_figure **all, struct rt_arena *
 // tenant_list.c. Finds or adds a tenant; ends one, whose limits then hold no more.
 struct meter_tenant *meter_tenant_get(struct broker_tenant_meter *meter, struct rt_bytes name);
 void meter_tenant_free(struct meter_tenant *tenant);
+
+// reports.c. Adds a report to the figures of the round; a stale one without its connections.
+void meter_report_read(struct broker_tenant_meter *meter, struct rt_bytes report, bool is_stale);
+// Forgets the brokers whose report was last read before that time.
+void meter_reporters_forget(struct broker_tenant_meter *meter, uint64_t before_ns);
 
 // THE STEPS, in their order
 void meter_tenants_read(struct broker_tenant_meter *meter, meter_step_fn *then);

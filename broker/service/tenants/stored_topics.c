@@ -39,7 +39,7 @@ static void on_ledger(struct ledger_store_op *op, rt_err err) {
     struct broker_tenant_meter *meter = rt_container_of(op, struct broker_tenant_meter, ledger_op);
     if (err && err != RT_ENOTFOUND && err != RT_ECORRUPT) return meter->then(meter, err);
     if (!err && op->metadata->length > 0)
-        meter->at->used.of[RT_QUOTA_STORED_BYTES] += op->metadata->length;
+        meter_use_add(meter->at, RT_QUOTA_STORED_BYTES, (uint64_t)op->metadata->length);
     walk_continue(meter);
 }
 
@@ -62,7 +62,7 @@ static void log_add(struct broker_tenant_meter *meter) {
     if (!log_decode(meter, &info)) return walk_continue(meter);
     for (size_t i = 0; i < info.ledger_count; i++) {
         if (info.ledgers[i].size > 0)
-            meter->at->used.of[RT_QUOTA_STORED_BYTES] += info.ledgers[i].size;
+            meter_use_add(meter->at, RT_QUOTA_STORED_BYTES, (uint64_t)info.ledgers[i].size);
     }
     const struct proto_ml_ledger *last = &info.ledgers[info.ledger_count - 1];
     if (last->size || meter->service->is_closing) return walk_continue(meter);
@@ -102,7 +102,7 @@ static bool topic_add(struct broker_tenant_meter *meter, struct meter_path *path
     if (path->is_partitioned) return true;
     tenant->used.of[RT_QUOTA_TOPICS] += !is_counted_as_partition(meter, &name);
     const struct meter_figure *size = meter_figure_find(meter->sizes, path->key);
-    if (size) tenant->used.of[RT_QUOTA_STORED_BYTES] += (int64_t)size->value;
+    if (size) meter_use_add(tenant, RT_QUOTA_STORED_BYTES, size->value);
     return !size && meter_measures(tenant, RT_QUOTA_STORED_BYTES);
 }
 

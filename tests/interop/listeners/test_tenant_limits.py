@@ -4,6 +4,7 @@ import concurrent.futures
 import contextlib
 import json
 import os
+import signal
 import subprocess
 import unittest
 
@@ -16,7 +17,7 @@ from tests.interop.support import teams
 from tests.interop.support.all_listeners import AllListeners
 from tests.interop.support.protocol_clients import CLIENTS, PATIENCE_S, Message, Refused
 from tests.interop.support.secured_brokers import SecuredBrokers
-from tests.interop.support.servers import program, wait_until
+from tests.interop.support.servers import free_ports, program, wait_until
 
 ROOT, OWNER = token({"sub": "root"}), token({"sub": "owner"})
 TENANTS = ("many", "busy", "full", "brief")
@@ -174,3 +175,35 @@ class TwoBrokers(unittest.TestCase):
         cluster.ask(first, "PUT", "namespaces/shop/space/unload")
         wait_until("the client has left", lambda: used("connections") == [0, 0])
         self.assertEqual([count // 1000 for count in used("storedBytes")], [5, 5])
+
+    def test_the_connections_of_a_killed_broker_stop_counting_before_its_session_ends(self):
+        cluster = SecuredBrokers(self)
+
+        def add(amqp_port):
+            broker = cluster.add(f"amqpListeners=amqp://127.0.0.1:{amqp_port}")
+            broker.amqp_port = amqp_port
+            return broker
+
+        judge, living, killed = (add(*free_ports(1)) for _ in range(3))
+        clusters = cluster.ask(judge, "GET", "clusters")
+        cluster.ask(judge, "PUT", "tenants/shop", {"adminRoles": ["owner"], "allowedClusters": clusters})
+        cluster.ask(judge, "PUT", "namespaces/shop/space", {"bundles": {"numBundles": 1}})
+        cluster.ask(judge, "POST", "tenants/shop/limits", {"connections": 3})
+
+        def connect(broker):
+            self.assertTrue(self.enterContext(CLIENTS["amqp"](broker, "shop/space/a", OWNER)).channel.is_open)
+
+        def await_count(count):
+            wait_until(f"{count} connections count",
+                       lambda: cluster.ask(judge, "GET", "tenants/shop/limits")["used"]["connections"] == count)
+
+        # The figures of the living broker are the older ones, so they would be stale first.
+        connect(living)
+        await_count(1)
+        connect(killed)
+        connect(killed)
+        await_count(3)
+        killed.end(signal.SIGKILL)
+        await_count(1)
+        connect(judge)
+        self.assertIn(killed.name, cluster.ask(judge, "GET", f"brokers/{clusters[0]}"))
