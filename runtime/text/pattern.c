@@ -38,7 +38,7 @@ struct matching;
 struct rt_pattern {
     struct step *steps;
     struct range *ranges;
-    size_t step_count, range_count;
+    size_t step_count, range_count, repeated_bytes;
     struct matching *matching;
     bool is_pcre;
 };
@@ -58,7 +58,6 @@ struct parser {
     struct rt_pattern *pattern;
     struct rt_bytes rest;
     unsigned depth;
-    size_t repeated_bytes;
     bool is_quoted;  // between \Q and \E
     rt_err err;
 };
@@ -256,8 +255,8 @@ static bool times_take(struct parser *p, struct times *times) {
 // Parses the atom once more, to compile another repetition of it.
 static void atom_again(struct parser *p, struct rt_bytes text, size_t atom_size) {
     struct rt_bytes rest = p->rest;
-    p->repeated_bytes += atom_size + 1;
-    if (p->repeated_bytes > REPEATED_BYTES_MAX) return fail(p, RT_ETOOBIG);
+    p->pattern->repeated_bytes += atom_size + 1;
+    if (p->pattern->repeated_bytes > REPEATED_BYTES_MAX) return fail(p, RT_ETOOBIG);
     p->rest = text;
     atom_take(p);
     p->rest = rest;
@@ -476,6 +475,10 @@ size_t rt_pattern_size(const struct rt_pattern *pattern) {
     return sizeof(*pattern) + sizeof(struct matching) +
            pattern->range_count * sizeof(struct range) +
            pattern->step_count * (sizeof(struct step) + sizeof(uint64_t) + 8);
+}
+
+size_t rt_pattern_repeated_bytes(const struct rt_pattern *pattern) {
+    return pattern->repeated_bytes;
 }
 
 void rt_pattern_free(struct rt_pattern *pattern) {

@@ -28,6 +28,8 @@ enum rt_pattern_result { RT_PATTERN_UNDECIDED, RT_PATTERN_MATCHES, RT_PATTERN_DI
 void rt_pattern_begin(const struct rt_pattern *pattern, struct rt_bytes name);
 enum rt_pattern_result rt_pattern_continue(const struct rt_pattern *pattern, int64_t *work);
 size_t rt_pattern_size(const struct rt_pattern *pattern);  // of its memory
-void rt_pattern_free(struct rt_pattern *pattern);          // accepts NULL
+// The bytes that were parsed again for repetitions: what opening took beyond the text's size.
+size_t rt_pattern_repeated_bytes(const struct rt_pattern *pattern);
+void rt_pattern_free(struct rt_pattern *pattern);  // accepts NULL
 
 #endif

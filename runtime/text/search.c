@@ -145,6 +145,13 @@ size_t rt_search_size(const struct rt_search *pattern) {
     return size;
 }
 
+size_t rt_search_repeated_bytes(const struct rt_search *pattern) {
+    size_t bytes = 0;
+    for (size_t i = 0; i < pattern->count; i++)
+        bytes += rt_pattern_repeated_bytes(pattern->conditions[i].whole);
+    return bytes;
+}
+
 void rt_search_free(struct rt_search *pattern) {
     for (size_t i = 0; pattern && i < pattern->count; i++)
         rt_pattern_free(pattern->conditions[i].whole);

@@ -18,7 +18,8 @@ struct rt_search *rt_search_new(struct rt_bytes text, struct rt_why *why);
 struct rt_search *rt_search_new_pcre(struct rt_bytes text, struct rt_why *why);
 // A pattern with a lookbehind matches no name that ends in LF.
 bool rt_search_matches(const struct rt_search *pattern, struct rt_bytes name);
-size_t rt_search_size(const struct rt_search *pattern);  // of its memory
-void rt_search_free(struct rt_search *pattern);          // accepts NULL
+size_t rt_search_size(const struct rt_search *pattern);            // of its memory
+size_t rt_search_repeated_bytes(const struct rt_search *pattern);  // as in pattern.h
+void rt_search_free(struct rt_search *pattern);                    // accepts NULL
 
 #endif

@@ -10,6 +10,8 @@
 
 // Matching takes time in proportion to this memory: at most a few milliseconds for a name.
 enum { SEARCH_BYTES_MAX = 64 << 10 };
+// An expression that is compiled for each routing key has to compile quickly.
+enum { REPEATED_BYTES_MAX = 2000 };
 // AMQP's limit of names and keys. Longer ones come from arguments, headers and URLs.
 enum { NAME_SIZE_MAX = 255 };
 enum { CONFIGURE, WRITE, READ, RIGHTS };
@@ -28,6 +30,12 @@ static struct rt_bytes expression_of(const struct broker_rabbitmq_permission *pe
 
 static bool is_everything(struct rt_bytes expression) {
     return rt_bytes_equal(expression, RT_BYTES_LITERAL(".*"));
+}
+
+static bool depends_on_vhost(const struct broker_rabbitmq_permission *permission, size_t right) {
+    const struct rt_bytes expression = expression_of(permission, right);
+    return permission->is_of_topics &&
+           memmem(expression.data, expression.size, VHOST_VARIABLE, strlen(VHOST_VARIABLE));
 }
 
 // COMPILING
@@ -63,7 +71,10 @@ static struct rt_search *search_new(const struct broker_rabbitmq_permission *per
     }
     struct rt_search *search = rt_search_new_pcre(rt_buf_bytes(&text), why);
     rt_buf_fini(&text);
-    if (!search || rt_search_size(search) <= SEARCH_BYTES_MAX) return search;
+    if (!search) return NULL;
+    const bool is_slow = depends_on_vhost(permission, right) &&
+                         rt_search_repeated_bytes(search) > REPEATED_BYTES_MAX;
+    if (!is_slow && rt_search_size(search) <= SEARCH_BYTES_MAX) return search;
     rt_search_free(search);
     (void)rt_why_set(why, RT_EINVAL, "it has too many repetitions");
     return NULL;
@@ -86,8 +97,7 @@ rt_err broker_rabbitmq_compile(struct rt_bytes principal,
             return rt_why_prefix(why, RT_EINVAL, "the pattern '%s'", names[right]);
         }
         permission->compiled_bytes += rt_search_size(search);
-        if (permission->is_of_topics &&
-            memmem(expression.data, expression.size, VHOST_VARIABLE, strlen(VHOST_VARIABLE)))
+        if (depends_on_vhost(permission, right))
             rt_search_free(search);
         else
             searches[right] = search;

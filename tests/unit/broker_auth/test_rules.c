@@ -44,6 +44,7 @@ Test(rules, a_rule_that_could_mean_something_else_is_refused) {
         {"User:a", "{'kafka':[{'operation':'Read','resourceType':'Topic','name':'t'}]}"},
         {"User:a", "{'rabbitmq':[{'read':'.*'},{'exchange':'e','read':'('}]}"},
         {"User:a", "{'rabbitmq':[{'exchange':'e','configure':'.*'}]}"},
+        {"User:a", "{'rabbitmq':[{'exchange':'e','read':'{vhost}((){1000}){15}'}]}"},
         {"User:*", "{'rabbitmq':[{'read':'.*'}]}"},
         {"Group:a", "{'mosquitto':[{'access':'read','topic':'a'}]}"},
         {"User:a", "{'mosquitto':[{'access':'read','topic':'a/#/b'}]}"}};
