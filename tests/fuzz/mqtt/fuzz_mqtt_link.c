@@ -46,8 +46,8 @@ static void on_request(void *peer, const struct mqtt_request *request) {
 }
 
 static void shard_feed(struct rt_loop *loop, struct rt_bytes input) {
-    static const struct mqtt_peer_events events = {on_connect, on_claim, on_request, ignore,
-                                                   ignore};
+    static const struct mqtt_peer_events events = {on_connect, on_claim, on_request,
+                                                   ignore,     ignore,   true};
     struct mqtt_peers peers = {.events = &events, .front = 1, .shard_count = 1};
     struct rt_buf partial = {0};
     rt_list_init(&peers.waiting);
