@@ -20,6 +20,10 @@ static void finish(struct broker_first_users *self, rt_err err) {
 
 static void on_marked(struct meta_record_op *op, rt_err err) {
     struct broker_first_users *self = rt_container_of(op, struct broker_first_users, op);
+    if (!err && self->has_kept)
+        rt_log_warn("broker",
+                    "a user of geminga.firstUsersFile exists, and keeps its password and rights; "
+                    "'geminga users' changes them with --token file:broker.secret");
     if (err == RT_EEXIST) err = RT_OK;  // another broker was faster
     finish(self, err ? rt_why_set(&self->why, err, "the metadata cannot be written") : RT_OK);
 }
@@ -32,11 +36,8 @@ static void on_edited(struct broker_table_edit *edit, rt_err err) {
     if (err) return finish(self, rt_why_set(&self->why, err, "the users cannot be stored"));
     for (const struct broker_table_item *item = edit->items; item < edit->items + edit->count;
          item++) {
-        if (item->err == RT_EEXIST)
-            rt_log_warn("broker",
-                        "a user of geminga.firstUsersFile exists, and keeps its password and "
-                        "rights; 'geminga users' changes them with --token file:broker.secret");
-        else if (item->err)
+        self->has_kept |= item->err == RT_EEXIST;
+        if (item->err && item->err != RT_EEXIST)
             return finish(self, rt_why_set(&self->why, item->err, "%s", item->why));
     }
     meta_record_create(self->records, &self->op, MARK_PATH, RT_BYTES("", 0), on_marked);

@@ -22,6 +22,7 @@ struct broker_first_users {
     struct rt_arena arena;
     json_t *users;
     bool is_busy, is_canceled;
+    bool has_kept;  // a user of the file exists with another value
 };
 
 // The caller has set the first four members.
