@@ -243,8 +243,8 @@ class Cluster(Case):
             return b"Zookeeper version" in peer.recv(1000)
         return False
 
-    def findings(self):
-        report = json.loads(self.run_command("status", "--json", status=None))
+    def findings(self, *flags):
+        report = json.loads(self.run_command("status", "--json", *flags, status=None))
         return {finding["kind"] for finding in report["problems"] + report["notes"]}
 
     @in_own_network
@@ -265,7 +265,8 @@ class Cluster(Case):
             self.assertEqual(self.findings() & {"openPorts", "brokersRefuse", "bookieDown"}, set())
             (cluster.folder / HOSTS[2] / "broker.secret").write_text("other" * 8)
             cluster.restart(HOSTS[2], "broker")
-            wait_until("status names the refusal", lambda: "brokersRefuse" in self.findings())
+            # The question about MQTT's shards waits in vain for the refusing brokers.
+            wait_until("status names the refusal", lambda: "brokersRefuse" in self.findings("--request-timeout=1"))
 
 
 if __name__ == "__main__":
