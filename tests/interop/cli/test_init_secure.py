@@ -244,7 +244,7 @@ class Cluster(Case):
         return False
 
     def findings(self, *flags):
-        report = json.loads(self.run_command("status", "--json", *flags, status=None))
+        report, _ = json.JSONDecoder().raw_decode(self.run_command("status", "--json", *flags, status=None))
         return {finding["kind"] for finding in report["problems"] + report["notes"]}
 
     @in_own_network
