@@ -1,6 +1,7 @@
 // Rules, permissions and the conversion of messages. JSON is written with ' in place of ".
 #include <criterion/criterion.h>
 
+#include "broker/json.h"
 #include "broker/listeners/mqtt/rules/conversion.h"
 #include "broker/listeners/mqtt/rules/former.h"
 #include "broker/listeners/mqtt/rules/permissions.h"
@@ -245,6 +246,38 @@ Test(mqtt_permissions, a_copy_is_judged_by_the_topic_that_it_came_from) {
     // Release 0.3 stored no origin.
     cr_assert(may_have_copy("reader", "c/1", "", 5) && may_have_copy("plain", "c/1", "", 6));
     cr_assert_not(may_have_copy("plain", "c/1", "", 5) || may_have_copy("root", "q", "", 5));
+}
+
+// The first list reads two topics of other namespaces, and all later ones write to a third.
+static void load_after_changes(unsigned count, size_t bytes_max) {
+    json_t *document =
+        json_pack("{s{ss}s[{ssssss}{ssss}]}", "rulesSetBy", "role", "boss", "rules", "filter", "p",
+                  "topic", "o/p/p", "direction", "from-pulsar", "filter", "q", "topic", "o/q/q");
+    struct rt_buf text = {0};
+    for (unsigned i = 0; i < count; i++) {
+        json_decref(mqtt_former_rules_add(document, i));
+        json_object_set_new(
+            document, "rules",
+            json_pack("[{ssssss}]", "filter", "x", "topic", "t/n/x", "direction", "to-pulsar"));
+        (void)mqtt_former_rules_trim(document, bytes_max);
+    }
+    cr_assert_leq(json_array_size(json_object_get(document, "formerRules")),
+                  MQTT_FORMER_RULES_MAX + 1);
+    broker_json_print(document, &text);
+    cr_assert_leq(text.size, bytes_max + 1);
+    text.data[text.size - 1] = '\0';
+    load((const char *)text.data + 1);
+    rt_buf_fini(&text);
+    json_decref(document);
+}
+
+Test(mqtt_permissions, an_origin_in_another_namespace_outlasts_many_changes) {
+    for (size_t bytes_max = 2000; bytes_max <= 200000; bytes_max *= 100) {
+        load_after_changes(2 * MQTT_FORMER_RULES_MAX, bytes_max);
+        cr_assert(may_have_copy("stranger", "p", "persistent://o/p/p", 0));
+        cr_assert_not(may_have_copy("plain", "p", "persistent://o/p/p", 0) ||
+                      may_have_copy("root", "q", "persistent://o/q/q", 0));
+    }
 }
 
 // CONVERSION

@@ -1,6 +1,11 @@
 #include "broker/listeners/mqtt/rules/former.h"
 
+#include "broker/json.h"
+#include "runtime/mem.h"
+
 #define FORMER_RULES "formerRules"
+
+enum { RECENT = 8 };  // lists that get room first, because a feed may not have read their messages
 
 static uint64_t until_of(const json_t *item) {
     return (uint64_t)json_integer_value(json_object_get(item, "until"));
@@ -51,13 +56,52 @@ void mqtt_former_rules_set_ends(json_t *document, const json_t *item, json_t *en
     }
 }
 
-size_t mqtt_former_rules_trim(json_t *document, size_t bytes_max) {
-    json_t *list = json_object_get(document, FORMER_RULES);
-    size_t dropped = 0, bytes = json_dumpb(document, NULL, 0, JSON_COMPACT);
-    for (; json_array_size(list) > (bytes > bytes_max ? 0 : MQTT_FORMER_RULES_MAX); dropped++) {
-        bytes -= json_dumpb(json_array_get(list, 0), NULL, 0, JSON_COMPACT);
-        json_array_remove(list, 0);
+// Adds the item's topics that may lie in another namespace, each with the item's setter, to the
+// keys of `origins`. Returns whether one is new.
+static bool origins_add(const json_t *item, json_t *origins) {
+    const json_t *rules = json_object_get(item, "rules");
+    const json_t *setter = json_object_get(item, "rulesSetBy");
+    const size_t known = json_object_size(origins);
+    struct rt_buf key = {0};
+    for (size_t i = 0; i < json_array_size(rules); i++) {
+        const json_t *rule = json_array_get(rules, i);
+        const char *topic = json_string_value(json_object_get(rule, "topic")),
+                   *direction = json_string_value(json_object_get(rule, "direction"));
+        if (!topic || !strchr(topic, '/') || (direction && strcmp(direction, "to-pulsar") == 0))
+            continue;
+        rt_buf_clear(&key);
+        if (json_is_object(setter)) broker_json_print(setter, &key);
+        rt_buf_append(&key, rt_bytes_of(topic));
+        json_object_setn_new(origins, (const char *)key.data, key.size, json_null());
     }
-    if (!json_array_size(list)) json_object_del(document, FORMER_RULES);
-    return dropped;
+    rt_buf_fini(&key);
+    return json_object_size(origins) > known;
+}
+
+static size_t item_drop(json_t *list, size_t index) {
+    const size_t bytes = json_dumpb(json_array_get(list, index), NULL, 0, JSON_COMPACT);
+    json_array_remove(list, index);
+    return bytes;
+}
+
+// A session may hold a message for any time, and its origin in another namespace can be judged only
+// while some list names it. So the last such list stays while there is room.
+size_t mqtt_former_rules_trim(json_t *document, size_t bytes_max) {
+    json_t *list = json_object_get(document, FORMER_RULES), *origins = json_object();
+    const size_t count = json_array_size(list);
+    size_t bytes = json_dumpb(document, NULL, 0, JSON_COMPACT), kept = 0;
+    bool *has_origin = rt_alloc_zero(count + 1, sizeof(*has_origin));
+    for (size_t i = count; i-- > 0;) has_origin[i] = origins_add(json_array_get(list, i), origins);
+    for (size_t i = 0; i + (bytes > bytes_max ? RECENT : MQTT_FORMER_RULES_MAX) < count; i++) {
+        if (has_origin[i])
+            kept++;
+        else
+            bytes -= item_drop(list, kept);
+    }
+    rt_free(has_origin);
+    json_decref(origins);
+    while (bytes > bytes_max && json_array_size(list)) bytes -= item_drop(list, 0);
+    const size_t left = json_array_size(list);
+    if (!left) json_object_del(document, FORMER_RULES);
+    return count - left;
 }
