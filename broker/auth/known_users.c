@@ -138,6 +138,17 @@ void broker_user_watch_renew(struct broker_user_watch *watch, uint64_t password_
     watch->password_id = password_id;
 }
 
+bool broker_user_watch_has_no_login(const struct broker_user_watch *watch) {
+    if (!watch || !watch->password_id) return false;
+    const struct rt_bytes name = rt_bytes_of(watch->name);
+    const struct broker_user *user = NULL;
+    struct rt_bytes hash;
+    uint64_t id;
+    if (line_find(watch->all->users, name, &hash, &id)) return false;
+    rt_err err = broker_user_find(watch->all->users->tables, name, &user, NULL);
+    return err ? err == RT_ENOTFOUND : !user->password_id;
+}
+
 void broker_user_watch_end(struct broker_user_watch *watch) {
     if (!watch) return;
     rt_list_remove(&watch->link);

@@ -50,6 +50,9 @@ struct broker_user_watch *broker_user_watch_start(struct broker_known_users *use
                                                   void (*lost)(void *owner), void *owner);
 // The client has logged in again, with a password that is current.
 void broker_user_watch_renew(struct broker_user_watch *watch, uint64_t password_id);
+// Whether the client has logged in by a password, and its user now has none. `lost` follows.
+// `watch` may be NULL.
+bool broker_user_watch_has_no_login(const struct broker_user_watch *watch);
 void broker_user_watch_end(struct broker_user_watch *watch);  // also after `lost`; may be NULL
 
 #endif

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "broker/auth/auth.h"
+#include "broker/auth/known_users.h"
 #include "broker/auth/tables/tables.h"
 #include "broker/service/identity/asking.h"
 
@@ -18,6 +19,13 @@ struct broker_permission_check {
     rt_err err;           // decided without the records
     bool reads;
 };
+
+// A broker that has lagged sees the end of a user and of its rules at once, before it closes the
+// user's connections. Without its rules the role's grants would decide.
+static bool login_has_ended(const struct broker_principal *principal) {
+    return principal->has_expired ||
+           broker_user_watch_has_no_login(principal->expiry.users[BROKER_EXPIRY_CLIENT]);
+}
 
 static void check_finish(struct broker_permission_check *check, rt_err err) {
     struct broker_permission *permission = check->permission;
@@ -103,7 +111,7 @@ void broker_permission_check(struct broker_permission *permission,
     broker_service_ref(check->service);
     if (broker_principal_is_superuser(principal))
         check->err = RT_OK;
-    else if (!principal->is_known || principal->has_expired ||
+    else if (!principal->is_known || login_has_ended(principal) ||
              (!access->topic && !access->space.size))
         check->err = RT_EACCESS;
     else if (check->service->is_closing)
@@ -118,7 +126,7 @@ bool broker_permission_also_allows(const struct broker_permission *permission,
                                    const struct broker_principal *principal,
                                    const struct broker_access *access) {
     if (broker_principal_is_superuser(principal)) return true;
-    if (!principal->is_known || principal->has_expired) return false;
+    if (!principal->is_known || login_has_ended(principal)) return false;
     const struct broker_authority by = broker_auth_authority(principal->service->auth);
     const struct broker_access_request wish = permission_wish_of(access);
     const struct broker_asking asking =
@@ -163,7 +171,7 @@ bool broker_principal_is_superuser(const struct broker_principal *principal) {
 struct broker_ruling broker_principal_ruling(const struct broker_principal *principal,
                                              const struct broker_access *access) {
     if (principal->is_broker) return (struct broker_ruling){.verdict = BROKER_RULES_ALLOW};
-    if (principal->has_expired) return (struct broker_ruling){.verdict = BROKER_RULES_DENY};
+    if (login_has_ended(principal)) return (struct broker_ruling){.verdict = BROKER_RULES_DENY};
     const struct broker_authority by = broker_auth_authority(principal->service->auth);
     const struct broker_access_request wish = permission_wish_of(access);
     const struct broker_asking asking = permission_asking_of(principal, NULL, NULL, &wish);

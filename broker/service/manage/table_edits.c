@@ -9,6 +9,8 @@
 #include "broker/service/manage/operations.h"
 
 enum { OWN_PASSWORDS_MAX = 8 };  // that roles which are no superusers change at a time
+// All brokers and gateways close the connections of a lost password within this time.
+enum { CLOSING_MS = 2000, CLOSING_STEP_MS = 100 };
 
 struct edit_job {
     struct manage_job job;
@@ -23,6 +25,8 @@ struct edit_job {
     size_t removal_count;
     const char **spaces;
     size_t space_count;
+    struct rt_timer closing;
+    unsigned waited_ms;
 };
 
 static struct edit_job *self_of(struct manage_job *job) {
@@ -291,8 +295,9 @@ static void rules_run(struct manage_job *job) {
 
 const struct manage_operation manage_edit_rules = {rules_run, sizeof(struct edit_job), NULL};
 
-// REMOVING USERS. The first edit has taken their passwords and rights. Their rules go next, and
-// their entries last. So an interrupted removal leaves a user that is listed and cannot log in.
+// REMOVING USERS. The first edit has taken their passwords and rights. Their rules go once
+// their connections have closed, and their entries last. So an interrupted removal leaves a user
+// that is listed and cannot log in.
 
 static bool has_action(const json_t *given, const char *action) {
     const char *word = json_string_value(json_object_get(given, "action"));
@@ -339,10 +344,37 @@ static void on_stripped(struct broker_table_edit *edit, rt_err err) {
     if (err == RT_ENOTFOUND || !error_refuse(self, err)) space_strip_next(&self->job);
 }
 
+static struct rt_bytes removed_name(const struct edit_job *self, size_t index) {
+    return rt_bytes_of(self->principals[index] + strlen(BROKER_PRINCIPAL_PREFIX));
+}
+
+static bool some_login_has_returned(const struct edit_job *self) {
+    const struct broker_tables *tables = broker_service_tables(self->job.service);
+    for (size_t i = 0; i < self->removal_count; i++) {
+        const struct broker_user *user;
+        if (!broker_user_find(tables, removed_name(self, i), &user, NULL) && user->password_id)
+            return true;
+    }
+    return false;
+}
+
+// An MQTT shard does not know the password of a device at another broker or gateway, and would
+// judge the device without its rules. The wait has steps, so that it does not delay a stop.
+static void closing_step(struct rt_timer *timer) {
+    struct edit_job *self = rt_container_of(timer, struct edit_job, closing);
+    if (self->job.management->is_stopping) return (void)error_refuse(self, RT_ECANCELED);
+    self->waited_ms += CLOSING_STEP_MS;
+    if (self->waited_ms < CLOSING_MS) return rt_timer_after(timer, CLOSING_STEP_MS * RT_NS_PER_MS);
+    if (some_login_has_returned(self))
+        return manage_refuse(
+            &self->job, BROKER_MANAGE_CONFLICT,
+            "A user got a password while it was being removed; repeat the request");
+    space_strip_next(&self->job);
+}
+
 static void entries_remove(struct edit_job *self, struct broker_table_item *items) {
     for (size_t i = 0; i < self->removal_count; i++)
-        items[i] = (struct broker_table_item){
-            .key = rt_bytes_of(self->principals[i] + strlen(BROKER_PRINCIPAL_PREFIX))};
+        items[i] = (struct broker_table_item){.key = removed_name(self, i)};
     edit_start(self, (struct broker_table_edit){BROKER_TABLE_USERS, .items = items,
                                                 .count = self->removal_count, .merge = entry_remove,
                                                 .done = on_edited});
@@ -354,7 +386,7 @@ static void space_strip_next(struct manage_job *job) {
     const struct broker_entry *entry;
     size_t count = 0;
     if (!self->space_count) return entries_remove(self, items);
-    struct rt_bytes space = rt_bytes_of(self->spaces[--self->space_count]);
+    struct rt_bytes space = rt_bytes_of(self->spaces[self->space_count - 1]);
     for (size_t i = 0; i < self->removal_count; i++) {
         struct rt_bytes key = rt_bytes_of(self->principals[i]);
         bool is_shared = strcmp(self->principals[i], BROKER_PRINCIPAL_EVERYBODY) == 0 ||
@@ -364,6 +396,11 @@ static void space_strip_next(struct manage_job *job) {
                                &entry) != RT_ENOTFOUND)
             items[count++] = (struct broker_table_item){.key = key};
     }
+    if (count && !self->waited_ms) {
+        rt_timer_init(&self->closing, job->service->loop, closing_step, "manage.user_closing");
+        return rt_timer_after(&self->closing, CLOSING_STEP_MS * RT_NS_PER_MS);
+    }
+    self->space_count--;
     if (!count) return manage_yield(job, space_strip_next);
     edit_start(self, (struct broker_table_edit){BROKER_TABLE_RULES, space, items, count,
                                                 .merge = rules_strip, .done = on_stripped});

@@ -3,8 +3,10 @@
 import json
 import signal
 import unittest
+from concurrent.futures import ThreadPoolExecutor
 from urllib.parse import quote
 
+from tests.interop.support.servers import wait_until
 from tests.interop.support.teams import Teams, request
 
 HASH = "{SHA}W6ph5Mm5Pz8GgiULbPgzG37mj9g="
@@ -115,6 +117,23 @@ class UserRoutes(unittest.TestCase):
         self.assertEqual(self.rules_of("gone"), [
             {"principal": "User:gone", "kafka": [acl("u", "Deny")], "rabbitmq": [], "mosquitto": lines[:1]}])
         self.assertEqual(self.rules_of("gone", "namespaces/blue/space/rules"), [])
+
+    def test_an_interrupted_removal_leaves_no_login_and_can_be_repeated(self):
+        def state():
+            return request(self.server.http_port, "GET", "/admin/v2/users/cut?hashes=true", None, "root", {})
+
+        self.ask("PUT", "users/cut", {"hash": HASH})
+        self.results(RULES, [adding("cut", acl("t"))])
+        with ThreadPoolExecutor(1) as pool:
+            pool.submit(self.ask, "DELETE", "users/cut")
+            wait_until("the password is gone", lambda: not json.loads(state()[1]).get("hash"))
+            self.server.end(signal.SIGKILL)
+        self.server.start()
+        status, text = state()
+        self.assertFalse(json.loads(text).get("hash"))
+        self.ask("DELETE", "users/cut", status=status)  # 404 if the kill came too late
+        self.ask("GET", "users/cut", status=404)
+        self.assertEqual(self.rules_of("cut"), [])
 
 
 if __name__ == "__main__":

@@ -3,6 +3,7 @@
 import subprocess
 import tempfile
 import unittest
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from kazoo.client import KazooClient
@@ -139,6 +140,24 @@ class Acls(unittest.TestCase):
         self.assertEqual([self.root.pulsar("GET", can)[key] for key in ("allowed", "kind")], [False, "kafka"])
         self.assertEqual(device.publish("a", qos=1), NOT_AUTHORIZED)
         wait_until("the audit log names the rule", lambda: "Deny User:d Write" in self.server.whole_log())
+
+    def test_a_removed_user_is_closed_before_it_loses_its_rules(self):
+        """Its grant permits what its rules refuse, and the reverse."""
+        self.root.pulsar("PUT", "users/leaving", {"password": password_login("leaving")["password"]})
+        self.root.pulsar("POST", f"namespaces/{self.root.space}/permissions/leaving", ["consume"])
+        self.set_lines("leaving", "write own")
+        device = self.connect(version=4, **password_login("leaving"))
+        device.subscribe("#", 1)
+        self.admin.subscribe("own", 1)
+        with ThreadPoolExecutor(1) as pool:
+            removal = pool.submit(self.root.pulsar, "DELETE", "users/leaving")
+            with self.assertRaises(ConnectionError):
+                while True:
+                    self.admin.publish("secret", qos=1)
+                    device.publish("own", qos=1)
+                    self.assertEqual(self.admin.receive().topic, "own")
+            self.assertEqual(removal.result(), {"result": "removed"})
+        self.assertEqual([found.topic for found in device.passed if found.kind == PUBLISH], [])
 
     def test_messages_and_wills_wait_for_rules_that_cannot_be_read(self):
         self.set_lines("d", "readwrite a/#")

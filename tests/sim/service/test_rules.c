@@ -15,6 +15,7 @@ static struct client {
     struct broker_name topic;
     struct broker_permission permission;
     struct broker_grant grant;
+    uint64_t password_id;  // not 0: the client has logged in by a password
     bool is_answered, is_revoked;
     rt_err err;
 } clients[CLIENTS];
@@ -53,6 +54,11 @@ static void on_revoked(struct broker_grant *grant) {
     rt_container_of(grant, struct client, grant)->is_revoked = true;
 }
 
+static void on_lost(struct broker_principal *principal, enum broker_access_loss loss,
+                    struct broker_grant *grant) {
+    (void)principal, (void)loss, (void)grant;
+}
+
 static void on_permission(struct broker_permission *permission, rt_err err) {
     struct client *self = rt_container_of(permission, struct client, permission);
     self->is_answered = true;
@@ -72,10 +78,13 @@ static void client_start(void *argument) {
     client_end(self);
     self->is_answered = self->is_revoked = false;
     self->grant.revoked = on_revoked;
-    broker_principal_init(&self->principal, cluster_service(1, 1), NULL);
+    broker_principal_init(&self->principal, cluster_service(1, 1), on_lost);
     broker_principal_assume(&self->principal, self->role, self->proxy);
     broker_principal_set_role_lists(&self->principal,
                                     (struct broker_role_lists){.client = self->list});
+    if (self->password_id)
+        broker_expiry_watch(&self->principal.expiry, BROKER_EXPIRY_CLIENT, self->role,
+                            self->password_id);
     broker_permission_check(&self->permission, &self->principal, &self->access, on_permission);
 }
 
@@ -141,6 +150,14 @@ Test(rules, a_change_revokes_the_grants_that_it_concerns) {
     admin("PUT", "/admin/v2/users/boss", "{\"superuser\":false}");
     cluster_pass_ms(1000);
     expect_revoked("xxxx");
+    end();
+}
+
+Test(rules, a_removed_user_is_refused_before_its_connection_closes) {
+    begin();
+    cr_assert(reads(&clients[0], "old", FULL("a"), "s"));
+    clients[1].password_id = 1;
+    cr_assert_not(reads(&clients[1], "old", FULL("a"), "s"));
     end();
 }
 
