@@ -301,12 +301,13 @@ struct broker_ruling broker_decide_by_rules(const struct broker_authority *by,
     return result;
 }
 
+// Rules that cannot be read may deny it, so they count as a Deny here.
 bool broker_topic_is_denied(const struct broker_authority *by, struct broker_asking client,
                             enum broker_action action, struct rt_bytes topic) {
     struct broker_name name;
     client.wish = &(struct broker_access_request){.action = action, .topic = &name};
     return has_rules(by) && !broker_name_parse(topic, &name) &&
-           broker_decide_by_rules(by, &client).verdict == BROKER_RULES_DENY;
+           broker_decide_by_rules(by, &client).verdict >= BROKER_RULES_DENY;
 }
 
 // THE GROUND FOR PEOPLE

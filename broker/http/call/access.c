@@ -5,6 +5,7 @@
 #include "broker/http/call/call_limits.h"
 #include "broker/http/call/forward.h"
 #include "broker/http/call/http_server.h"
+#include "broker/http/call/known_rules.h"
 #include "broker/service/identity/logins.h"
 #include "runtime/http/http_origin.h"
 
@@ -126,6 +127,19 @@ bool admin_is_denied(const struct admin_call *call, enum broker_action action,
     const struct broker_authority by = broker_auth_authority(call->site->auth);
     const struct broker_asking client = {.roles = {call->role, call->proxy}, .lists = call->lists};
     return broker_topic_is_denied(&by, client, action, topic);
+}
+
+bool admin_rules_are_known(struct admin_call *call, struct rt_bytes topic) {
+    const struct broker_authority by = broker_auth_authority(call->site->auth);
+    struct broker_name name;
+    const struct broker_access_request wish = {.action = BROKER_LOOKUP, .topic = &name};
+    const struct broker_asking client = {
+        .roles = {call->role, call->proxy}, .lists = call->lists, .wish = &wish};
+    if (broker_name_parse(topic, &name) ||
+        broker_decide_by_rules(&by, &client).verdict != BROKER_RULES_UNKNOWN)
+        return true;
+    admin_refuse(call, 503, "The rules cannot be read now");
+    return false;
 }
 
 // Returns the operation of Kafka's ACLs that stands for a route of a topic.

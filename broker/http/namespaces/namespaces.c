@@ -3,6 +3,7 @@
 
 #include "broker/auth/tables/tables.h"
 #include "broker/http/call/bundle_list.h"
+#include "broker/http/call/known_rules.h"
 #include "broker/http/namespaces/namespace_call.h"
 #include "broker/http/namespaces/policy_check.h"
 #include "broker/http/topics/manage_call.h"
@@ -273,6 +274,8 @@ static bool names_add(struct admin_call *call, const struct broker_manage_result
     for (size_t i = 0; i < result->name_count; i++) {
         if (!admin_is_denied(call, BROKER_LOOKUP, rt_bytes_of(result->names[i])))
             json_array_append_new(call->body, json_string(result->names[i]));
+        else if (!admin_rules_are_known(call, rt_bytes_of(result->names[i])))
+            return false;
     }
     return true;
 }

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "broker/http/call/fields.h"
+#include "broker/http/call/known_rules.h"
 #include "broker/http/topics/topic_call.h"
 #include "broker/partitions.h"
 #include "broker/parts/queues/retries/letters.h"
@@ -234,7 +235,7 @@ static void get_letters(struct admin_call *call) {
     struct letters_call *own = own_of(topic_call_of(call));
     own->letters.found = on_found;
     own->topic.merge = list_merge;
-    if (!query_read(own)) return;
+    if (!query_read(own) || !admin_rules_are_known(call, own->letters.origin)) return;
     if (admin_is_denied(call, BROKER_CONSUME, own->letters.origin))
         return admin_refuse(call, 401, "A rule denies the topic that these dead letters came from");
     topic_run(call, TOPIC_EVERY, each_walk, list_reply);

@@ -3,6 +3,7 @@
 
 #include "broker/cluster/owners/bundles.h"
 #include "broker/half_names.h"
+#include "broker/http/call/known_rules.h"
 #include "broker/http/topics/coordinator_unload.h"
 #include "broker/http/topics/manage_call.h"
 #include "broker/machine_names.h"
@@ -15,6 +16,7 @@ static void names_reply(struct admin_call *call, const struct broker_manage_resu
     struct broker_range range = {0, UINT32_MAX};
     if (bundle && *bundle && !broker_range_parse(bundle, &range))
         return admin_refuse(call, 412, "Invalid bundle range");
+    if (result->name_count && !admin_rules_are_known(call, rt_bytes_of(result->names[0]))) return;
     json_t *list = json_array();
     for (size_t i = 0; i < result->name_count; i++) {
         const struct rt_bytes name = rt_bytes_of(result->names[i]);

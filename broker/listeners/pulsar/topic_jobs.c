@@ -30,12 +30,20 @@ static void list_rotate(struct rt_list *list) {
     rt_list_push_back(list, rt_list_pop_front(list));
 }
 
+// A list can neither show nor leave out a topic while the client's rules are damaged.
+static bool knows_rules(const struct topic_job *job) {
+    const struct broker_access access = {.action = BROKER_LOOKUP,
+                                         .space = job->selection.now.snapshot->space};
+    return broker_principal_ruling(&job->conn->principal, &access).verdict != BROKER_RULES_UNKNOWN;
+}
+
 // Returns false if the job only waits.
 static bool job_run(struct topic_job *job, int64_t *work) {
     struct topic_selection *selection = &job->selection;
+    *work -= JOB_WORK;
+    if (!knows_rules(job)) return false;
     bool is_complete = topic_selection_continue(selection, work);
     bool gives_up = !selection->before.snapshot && topic_selection_is_costly(selection);
-    *work -= JOB_WORK;
     if (is_complete ? !has_room(job) : !gives_up) return !is_complete;
     *work -= (int64_t)selection->now.snapshot->names.count;
     *work -= (int64_t)(selection->count * 8);

@@ -6,6 +6,7 @@
 #include "broker/auth/known_users.h"
 #include "broker/auth/tables/tables.h"
 #include "broker/service/identity/asking.h"
+#include "broker/service/identity/further.h"
 
 // Has copies of all that it needs, since it may outlive its caller and the principal.
 struct broker_permission_check {
@@ -122,11 +123,11 @@ void broker_permission_check(struct broker_permission *permission,
     rt_defer(check->service->loop, &check->task);
 }
 
-bool broker_permission_also_allows(const struct broker_permission *permission,
-                                   const struct broker_principal *principal,
-                                   const struct broker_access *access) {
-    if (broker_principal_is_superuser(principal)) return true;
-    if (!principal->is_known || login_has_ended(principal)) return false;
+rt_err broker_permission_decide_further(const struct broker_permission *permission,
+                                        const struct broker_principal *principal,
+                                        const struct broker_access *access) {
+    if (broker_principal_is_superuser(principal)) return RT_OK;
+    if (!principal->is_known || login_has_ended(principal)) return RT_EACCESS;
     const struct broker_authority by = broker_auth_authority(principal->service->auth);
     const struct broker_access_request wish = permission_wish_of(access);
     const struct broker_asking asking =
@@ -136,7 +137,13 @@ bool broker_permission_also_allows(const struct broker_permission *permission,
         decision = (struct broker_decision){.err = RT_EACCESS};
     if (decision.err == RT_EACCESS && !access->is_quiet)
         broker_auth_audit_denial(principal->service->auth, &asking, &decision, principal->protocol);
-    return !decision.err;
+    return decision.err;
+}
+
+bool broker_permission_also_allows(const struct broker_permission *permission,
+                                   const struct broker_principal *principal,
+                                   const struct broker_access *access) {
+    return !broker_permission_decide_further(permission, principal, access);
 }
 
 bool broker_permission_covers(const struct broker_principal *principal,

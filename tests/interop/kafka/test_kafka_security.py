@@ -14,6 +14,7 @@ from pathlib import Path
 import kafka
 from confluent_kafka import (Consumer, ConsumerGroupTopicPartitions, KafkaError, KafkaException, Producer,
                              TopicPartition, admin)
+from kazoo.client import KazooClient
 
 from tests.interop.kafka.test_kafka_connections import METADATA, SASL_HANDSHAKE, Wire, framed, request
 from tests.interop.listeners.test_pulsar_access import SECRET, token
@@ -24,6 +25,7 @@ from tests.interop.support.servers import START_TIMEOUT_S, free_ports, program, 
 ADMIN = token({"sub": "admin"})
 GUARDED = ("authenticationEnabled=true", "authorizationEnabled=true", "superUserRoles=admin",
            f"tokenSecretKey=data:;base64,{base64.b64encode(SECRET).decode()}")
+DESCRIBE_GROUPS = 15
 NO_TOPICS = request(METADATA, 1, body=bytes(4))
 READ, WRITE = admin.AclOperation.READ, admin.AclOperation.WRITE
 TOPIC, GROUP = admin.ResourceType.TOPIC, admin.ResourceType.GROUP
@@ -199,6 +201,28 @@ class StandaloneTest(GuardedCase):
         self.assertIn(consumer.poll(START_TIMEOUT_S).error().code(),
                       (KafkaError.TOPIC_AUTHORIZATION_FAILED, KafkaError.GROUP_AUTHORIZATION_FAILED))
         wait_until("the producer is refused", lambda: self.send(producer) == KafkaError.TOPIC_AUTHORIZATION_FAILED)
+
+    def test_damaged_rules_deny_no_group_of_a_batch(self):
+        space, meta = f"public/{self.role}", KazooClient(self.server.meta)
+        meta.start()
+        self.addCleanup(meta.close)
+        self.addCleanup(meta.stop)
+        self.ask("PUT", f"namespaces/{space}")
+        self.ask("POST", f"namespaces/{space}/permissions/reader", ["consume"])
+        for role in ("reader", "other"):
+            self.ask("POST", f"namespaces/{space}/rules", [{"principal": f"User:{role}", "add": {"kafka": [
+                {"permission": "Allow", "operation": "Read", "resourceType": "Group", "name": role}]}}])
+        folder = f"/admin/access/public%2F{self.role}"
+        bucket, = (path for name in meta.get_children(folder)
+                   if b"User:other" in meta.get(path := f"{folder}/{name}")[0])
+        meta.set(bucket, b"damaged")
+
+        def error_of_other():
+            wire = Wire(self, self.port)
+            wire.log_in(space, token({"sub": "reader"}))
+            answer = wire.ask(request(DESCRIBE_GROUPS, 0, body=b"\0\0\0\2\0\6reader\0\5other"))
+            return struct.unpack(">h", answer.partition(b"\0\5other")[0][-2:])[0]
+        wait_until("the group is undecided", lambda: error_of_other() == KafkaError.COORDINATOR_NOT_AVAILABLE)
 
     def test_an_acl_on_a_group_closes_it_to_others(self):
         self.grant(self.role, "consume")

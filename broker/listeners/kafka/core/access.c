@@ -4,6 +4,7 @@
 #include "broker/listeners/kafka/core/names.h"
 #include "broker/listeners/kafka/core/space_end.h"
 #include "broker/service/audit.h"
+#include "broker/service/identity/further.h"
 #include "broker/service/survey.h"
 #include "broker/service/tenants/connections.h"
 #include "broker/tenant_name.h"
@@ -246,9 +247,11 @@ static void neighbours_decide(struct access_check *check) {
         if (!rt_bytes_equal(broker_access_space(&access), space)) return;
         if (left < KAFKA_ITEMS_PER_STEP && !broker_permission_covers(&conn->principal, &access))
             return;
-        if (!broker_permission_also_allows(&check->permission, &conn->principal, &access))
+        const rt_err err =
+            broker_permission_decide_further(&check->permission, &conn->principal, &access);
+        if (err == RT_EACCESS)
             check->verdicts[check->at] = KAFKA_DENIED;
-        else if (tenant_admits(conn, &access))
+        else if (!err && tenant_admits(conn, &access))
             access_remember(conn, &access);
         else
             check->verdicts[check->at] = KAFKA_UNDECIDED;

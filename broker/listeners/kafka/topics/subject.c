@@ -3,6 +3,7 @@
 #include "broker/listeners/kafka/core/names.h"
 #include "broker/listeners/kafka/topics/config_table.h"
 #include "broker/listeners/kafka/topics/handlers.h"
+#include "broker/service/identity/further.h"
 #include "proto/kafka/errors.h"
 
 // ENDING
@@ -64,10 +65,12 @@ static void on_permission(struct broker_permission *permission, rt_err err) {
     if (err == RT_EACCESS || err == RT_ENOTFOUND) return kafka_subject_deny(subject);
     if (err || subject->request->server->is_stopping) return end_undecided(subject);
     subject->also.topic = &subject->topic.name;
-    subject->is_also_permitted =
-        subject->also.question.operation &&
-        broker_permission_also_allows(permission, &subject->request->conn->principal,
-                                      &subject->also);
+    err = RT_EACCESS;
+    if (subject->also.question.operation)
+        err = broker_permission_decide_further(permission, &subject->request->conn->principal,
+                                               &subject->also);
+    if (err && err != RT_EACCESS) return end_undecided(subject);
+    subject->is_also_permitted = !err;
     subject->defaults.done = on_defaults;
     broker_survey_defaults(subject->request->server->service, &subject->topic.name,
                            &subject->defaults);

@@ -2,6 +2,7 @@
 #include "broker/config/config.h"
 #include "broker/listeners/mqtt/operating/job.h"
 #include "broker/listeners/mqtt/rules/value.h"
+#include "broker/service/identity/further.h"
 #include "runtime/machine.h"
 
 // SHOWING
@@ -162,15 +163,15 @@ static void on_permission(struct broker_permission *permission, rt_err err) {
     struct rules_check *check = job->state;
     const struct mqtt_rule *rule = &check->document.rules[check->index++];
     const struct broker_access consuming = mqtt_rule_access(rule, BROKER_CONSUME);
+    const bool lacks_produce = err && rule->is_written;
+    if (!err && rule->is_read)
+        err = broker_permission_decide_further(permission, job->call->principal, &consuming);
     if (err && err != RT_EACCESS && err != RT_ENOTFOUND)
         return mqtt_job_refuse(job, BROKER_MANAGE_UNAVAILABLE, "%s", broker_no_metadata);
-    if (!err && (!rule->is_read ||
-                 broker_permission_also_allows(permission, job->call->principal, &consuming)))
-        return rules_check_on(job);
+    if (!err) return rules_check_on(job);
     mqtt_job_refuse(job, BROKER_MANAGE_FORBIDDEN,
                     "rule %zu: your role needs the permission to %s on %s", check->index,
-                    err && rule->is_written ? "produce" : "consume",
-                    (const char *)rule->topic.full.data);
+                    lacks_produce ? "produce" : "consume", (const char *)rule->topic.full.data);
 }
 
 static void rules_check_on(struct mqtt_job *job) {
