@@ -68,7 +68,8 @@ static rt_err table_note(const struct broker_rule_index *index, struct rt_bytes 
 static void sets_drop(struct broker_rule_index *index) {
     json_decref(index->deniers);
     json_decref(index->claimers);
-    index->deniers = index->claimers = NULL;
+    json_decref(index->damaged);
+    index->deniers = index->claimers = index->damaged = NULL;
 }
 
 static void on_changed(struct broker_tables_watch *watch, enum broker_table_kind kind,
@@ -139,14 +140,22 @@ struct broker_ruling broker_rule_index_claim(struct broker_rule_index *index, st
 static void deniers_build(struct broker_rule_index *index) {
     watch_begin(index);
     index->deniers = json_object();
+    index->damaged = json_object();
     for (size_t i = 0;; i++) {
         const struct rt_bytes space = broker_tables_space(index->tables, BROKER_TABLE_RULES, i);
         if (!space.size) return;
-        if (table_note(index, space, index->deniers, NULL)) tenant_note(index->deniers, space);
+        if (!table_note(index, space, index->deniers, NULL)) continue;
+        tenant_note(index->deniers, space);
+        json_object_setn_nocheck(index->damaged, (const char *)space.data, space.size, json_true());
     }
 }
 
 bool broker_rule_index_may_deny(struct broker_rule_index *index, struct rt_bytes name) {
     if (!index->deniers) deniers_build(index);
     return member(index->deniers, name) != NULL;
+}
+
+json_t *broker_rule_index_deniers(struct broker_rule_index *index, struct rt_bytes space) {
+    if (!index->deniers) deniers_build(index);
+    return member(index->damaged, space) ? NULL : index->deniers;
 }

@@ -14,6 +14,7 @@ struct broker_rule_index {  // zeroed except for `tables`
     struct broker_tables_watch watch;  // private from here
     // Sets, which may also hold principals whose rules have gone. NULL: not built.
     json_t *deniers;   // a tenant's name stands for "User:*" and "User:ANONYMOUS" in its namespaces
+    json_t *damaged;   // the namespaces that `deniers` does not cover
     json_t *claimers;  // for each namespace that was asked for, sets by the hash of a claimed name
     size_t change_count;
     bool is_watching;
@@ -26,5 +27,8 @@ struct broker_ruling broker_rule_index_claim(struct broker_rule_index *index, st
                                              const struct broker_question *question);
 // `name` is a principal, or a tenant for the principals that stand for many clients.
 bool broker_rule_index_may_deny(struct broker_rule_index *index, struct rt_bytes name);
+// Returns the set `deniers`, which is valid in this turn. NULL: rules of this namespace are
+// damaged.
+json_t *broker_rule_index_deniers(struct broker_rule_index *index, struct rt_bytes space);
 
 #endif

@@ -12,7 +12,7 @@ import urllib.request
 from tests.interop.support.amqp_servers import AmqpCase
 from tests.interop.support.amqp_users import rabbit_hash, server_with_users
 from tests.interop.support.amqp_wire import PATIENCE_S, unique
-from tests.interop.support.servers import program
+from tests.interop.support.servers import program, wait_until
 
 ALL = {"configure": ".*", "write": ".*", "read": ".*"}
 GUEST = b"Basic " + base64.b64encode(b"guest:guest")
@@ -133,6 +133,41 @@ class UsersTest(AmqpCase):
         for resource in ("topic&name=amqp.", "queue&name="):
             self.assertEqual([json.loads(self.administer("GET", question + resource + queue))["allowed"]
                               for queue in ("tied", "plain")], [False, True])
+
+    def test_dead_letters_wait_until_their_target_has_the_denial_of_their_topic(self):
+        self.administer("PUT", f"persistent/public/{self.vhost}/orders")
+        dying = {"x-message-ttl": 0, DEAD_LETTERS: "", "x-dead-letter-routing-key": "loot"}
+        self.owner.declare("loot")
+        for queue, arguments in (("tied", {"x-pulsar-topic": "orders"}), ("secret", {}), ("open", {})):
+            self.owner.declare(queue, dying | arguments)
+        self.deny("Read", "orders")
+        self.deny("Read", "amqp.secret")
+        sender = self.channel(confirms=True, vhost=self.vhost)
+        for queue in ("tied", "secret", "open"):
+            sender.publish("", queue, queue.encode())
+        self.assertEqual(sender.wait_confirms(), [])
+        for queue in ("tied", "secret"):
+            wait_until("the letter waits", lambda queue=queue: f"{self.vhost} queue={queue}" in self.server.whole_log())
+        wait_until("the open letter arrives", lambda: self.owner.count("loot"))
+        self.assertEqual([message.body for message in self.owner.drain("loot")], [b"open"])
+        self.deny("Read", "amqp.loot")
+        wait_until("the others arrive", lambda: self.owner.count("loot") == 2)
+
+    def test_a_commit_needs_the_rights_to_its_queues_and_keys(self):
+        client = self.member()
+        by_queue, by_key = client.channel(), client.channel()
+        self.owner.declare("closed")
+        for channel, exchange in ((by_queue, ""), (by_key, "amq.topic")):
+            channel.call("tx.select")
+            channel.publish(exchange, "closed")
+            channel.sync()
+        self.deny("Write", "amqp.closed")
+        self.server.manage("PUT", f"topic-permissions/{self.vhost}/{self.name}",
+                           {"exchange": "amq.topic", "write": "^open$", "read": ""})
+        for channel in (by_queue, by_key):
+            with self.refused(403, "closed"):
+                channel.call("tx.commit")
+        self.assertEqual(self.owner.count("closed"), 0)
 
     def test_administrators_of_vhosts_and_tenants_cannot_change_users(self):
         self.member("administrator")

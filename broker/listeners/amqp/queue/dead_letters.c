@@ -2,10 +2,12 @@
 
 #include <stdlib.h>
 
+#include "broker/auth/copies.h"
 #include "broker/listeners/amqp/core/names.h"
 #include "broker/listeners/amqp/link/links.h"
 #include "broker/listeners/amqp/queue/handover.h"
 #include "broker/listeners/amqp/topology/route.h"
+#include "broker/service/identity.h"
 #include "runtime/digest/siphash.h"
 
 enum {
@@ -16,7 +18,8 @@ enum {
     RETRY_MS = 1000,
     // So many failed messages are tried in each round, and two more for each success among them.
     RETRY_PROBES = 32,
-    WARNING_INTERVAL_S = 60
+    WARNING_INTERVAL_S = 60,
+    KNOWN_TARGETS = 16
 };
 
 // The queues that have stored a dead message.
@@ -50,6 +53,10 @@ struct amqp_dead_letters {
     struct amqp_vhost_sync sync;
     uint64_t syncing_number, synced_number;  // the last letter before a sync; equal if none runs
     uint64_t sync_retry_ns, retry_ns, warning_ns;
+    struct known_target {
+        uint64_t id, generation;  // of the queue, and of the rules
+        bool keeps_denials;
+    } targets[KNOWN_TARGETS];
 };
 
 static void on_synced(struct amqp_vhost_sync *sync, rt_err err) {
@@ -86,6 +93,28 @@ static bool window_has_room(const struct amqp_dead_letters *letters) {
 // In the grace time the former owner may still claim a message whose copies it has sent.
 static bool letters_may_begin(const struct amqp_queue *queue) {
     return !queue->grace.end_ns && !queue->server->queues->drain_end_ns;
+}
+
+// DENIALS. A Deny on a topic of the queue holds for its dead letters.
+
+// With no target, whether the queue's messages are under no Deny at all. A tied target also writes
+// to the topic of x-pulsar-topic, and a Deny on that topic closes the target's own topic too.
+static bool keeps_denials(struct amqp_dead_letters *letters,
+                          const struct amqp_queue_definition *target) {
+    const struct amqp_queue *queue = letters->queue;
+    const struct broker_service *service = queue->server->service;
+    const uint64_t id = target ? target->address.id : UINT64_MAX;
+    const uint64_t generation = broker_rules_generation(service);
+    struct known_target *known = &letters->targets[id % KNOWN_TARGETS];
+    struct rt_bytes topic = RT_BYTES_LITERAL("");
+    if (known->id == id && known->generation == generation) return known->keeps_denials;
+    if (target)
+        topic = target->terms.pulsar_topic.size ? target->terms.pulsar_topic : target->topic;
+    *known = (struct known_target){
+        id, generation,
+        broker_copy_keeps_denials(service->auth, queue->definition->topic, topic) &&
+            broker_copy_keeps_denials(service->auth, queue->terms->pulsar_topic, topic)};
+    return known->keeps_denials;
 }
 
 // COPIES
@@ -129,8 +158,8 @@ static void failed_add(struct amqp_dead_letters *letters, struct amqp_taken *tak
     letters->warning_ns = now_ns + WARNING_INTERVAL_S * RT_NS_PER_S;
     if (!rt_log_allows(&queue->server->queues->log_limit, "amqp")) return;
     rt_log_warn("amqp",
-                "dead letters wait for a full, unreachable or missing target namespace=%.*s "
-                "queue=%.*s",
+                "dead letters wait for a full, unreachable or missing target, or for one that "
+                "lacks a Deny of their topic namespace=%.*s queue=%.*s",
                 AMQP_TEXT(address->space), AMQP_TEXT(address->name));
 }
 
@@ -227,6 +256,10 @@ static void copy_publish(struct letter *letter, const struct amqp_message *messa
     const struct amqp_destination destination = amqp_destination_of(target->queue);
     if (amqp_message_would_cycle(message, destination.address.name)) return;
     if (letter->taken && copies_include(letter->taken->copies, destination.address.id)) return;
+    if (letter->taken && !keeps_denials(letter->letters, target->queue)) {
+        letter->has_failed = true;
+        return;
+    }
 
     const struct amqp_message *delayed = NULL;
     if (target->delay_ms) {
@@ -321,7 +354,8 @@ bool amqp_dead_letters_have_room(const struct amqp_queue *queue) {
 
 bool amqp_dead_letters_add_refused(struct amqp_queue *queue, const struct amqp_message *message) {
     struct amqp_dead_letters *letters = letters_of(queue);
-    if (letters->bytes >= REFUSED_BYTES_MAX ||
+    // A refused publish has no place to wait for a target that lacks a Deny.
+    if (letters->bytes >= REFUSED_BYTES_MAX || !keeps_denials(letters, NULL) ||
         !rt_budget_admits(queue->tenant->budgets[AMQP_POOL_FLIGHT], message->body.size))
         return false;
     letter_new(letters, amqp_message_footprint(message))->refused =

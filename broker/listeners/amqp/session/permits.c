@@ -351,7 +351,8 @@ bool amqp_permits_allow_route(struct amqp_channel *channel, const struct amqp_me
                                   !name_is(&exchange->key, message->routing_key))) {
         struct asking asking = asking_of(channel, again);
         if (!amqp_guard_keys(&asking.guard, message)) return asking_fail(&asking);
-        exchange->knows_key = rt_bytes_equal(route->exchange->type, RT_BYTES_LITERAL("topic"));
+        exchange->knows_key =
+            route->exchange && rt_bytes_equal(route->exchange->type, RT_BYTES_LITERAL("topic"));
         name_set(&exchange->key, message->routing_key);
     }
     for (size_t i = 0; i < route->count && (self->checks_all_queues || self->checks_tied_queues);

@@ -182,16 +182,36 @@ static void settlements_mark(struct amqp_channel *channel) {
     rt_buf_fini(&ids);
 }
 
-static void publish_send(struct amqp_channel *channel, const struct uncommitted *publish) {
+// The result borrows from `targets`.
+static struct amqp_route route_of(const struct amqp_channel *channel,
+                                  const struct uncommitted *publish, struct rt_buf *targets) {
     struct rt_reader r = rt_reader_over(rt_buf_bytes(&publish->targets));
-    struct rt_buf targets = {0};
     struct amqp_route_target target;
-    if (publish->is_returned) return amqp_confirms_return(channel, publish->message);
     while (target_next(channel, &r, &target))
-        rt_buf_append(&targets, RT_BYTES(&target, sizeof(target)));
-    amqp_confirms_send(channel, publish->message, (const void *)targets.data,
-                       targets.size / sizeof(target));
+        rt_buf_append(targets, RT_BYTES(&target, sizeof(target)));
+    return (struct amqp_route){.targets = (const void *)targets->data,
+                               .count = targets->size / sizeof(target)};
+}
+
+static void publish_send(struct amqp_channel *channel, const struct uncommitted *publish) {
+    struct rt_buf targets = {0};
+    if (publish->is_returned) return amqp_confirms_return(channel, publish->message);
+    const struct amqp_route route = route_of(channel, publish, &targets);
+    amqp_confirms_send(channel, publish->message, route.targets, route.count);
     rt_buf_fini(&targets);
+}
+
+// The rights to the exchange, the keys and the queues may have been revoked since the publish.
+static bool publish_is_permitted(struct amqp_channel *channel, const struct uncommitted *publish) {
+    const struct amqp_message *message = publish->message;
+    struct rt_buf targets = {0};
+    if (channel->conn->needs_no_grants) return true;
+    if (!amqp_permits_allow_publish(channel, message->exchange, amqp_do_tx_commit)) return false;
+    struct amqp_route route = route_of(channel, publish, &targets);
+    route.exchange = amqp_exchange_find(channel->conn->hold.vhost, message->exchange);
+    const bool may = amqp_permits_allow_route(channel, message, &route, amqp_do_tx_commit);
+    rt_buf_fini(&targets);
+    return may;
 }
 
 // A large commit goes on as its earlier publishes are stored. It does not wait here for a full
@@ -218,10 +238,7 @@ static void commit_publish(struct amqp_channel *channel, const struct proto_amqp
 void amqp_do_tx_commit(struct amqp_channel *channel, const struct proto_amqp_method *method) {
     if (!channel_has_transaction(channel)) return;
     rt_list_each (node, &channel->uncommitted) {
-        // The right to the exchange may have been revoked since the publish.
-        const struct amqp_message *message =
-            rt_container_of(node, struct uncommitted, link)->message;
-        if (!amqp_permits_allow_publish(channel, message->exchange, amqp_do_tx_commit)) return;
+        if (!publish_is_permitted(channel, rt_container_of(node, struct uncommitted, link))) return;
     }
     settlements_mark(channel);
     commit_publish(channel, method);

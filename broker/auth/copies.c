@@ -1,0 +1,69 @@
+#include "broker/auth/copies.h"
+
+#include <string.h>
+
+#include "broker/auth/auth.h"
+#include "broker/auth/rule_index.h"
+#include "broker/config/config.h"
+
+struct copy {
+    const struct broker_name *source, *target;  // `target` may be NULL
+    const struct broker_table *table;
+    const struct broker_rules *everybody;
+};
+
+static bool is_denied(const struct broker_subject *subject, const struct broker_name *topic) {
+    const struct broker_access_request wish = {.action = BROKER_CONSUME, .topic = topic};
+    return topic && broker_rules_ask(subject, &wish).verdict == BROKER_RULES_DENY;
+}
+
+static bool host_stays_denied(const struct copy *copy, const struct broker_rules *rules,
+                              struct rt_ip host) {
+    const struct broker_subject subject = {.host = host, .own = rules},
+                                with_all = {
+                                    .host = host, .own = rules, .everybody = copy->everybody};
+    return !is_denied(&subject, copy->source) || is_denied(&with_all, copy->target);
+}
+
+// Tries each host that a Deny names, and a multicast address for all other hosts.
+static bool principal_stays_denied(const struct copy *copy, const char *principal) {
+    const struct broker_entry *entry = NULL;
+    struct rt_ip other;
+    const rt_err err = broker_table_find(copy->table, rt_bytes_of(principal), &entry);
+    if (err) return err == RT_ENOTFOUND;
+    const struct broker_rules *rules = entry->value;
+    const struct broker_rule_list *acls = &rules->of[BROKER_RULE_KAFKA];
+    for (size_t i = 0; i < acls->count; i++) {
+        const struct broker_acl *acl = &acls->items[i].acl;
+        if (acl->denies && broker_host_is_known(&acl->address) &&
+            !host_stays_denied(copy, rules, acl->address))
+            return false;
+    }
+    memset(&other, 0xff, sizeof(other));
+    return host_stays_denied(copy, rules, other);
+}
+
+bool broker_copy_keeps_denials(const struct broker_auth *auth, struct rt_bytes source,
+                               struct rt_bytes target) {
+    const struct broker_authority by = broker_auth_authority(auth);
+    const struct broker_entry *entry = NULL;
+    struct broker_name from, to;
+    if (!by.config->authorizes || !source.size || broker_name_parse(source, &from)) return true;
+    const struct rt_bytes space = broker_name_namespace(&from);
+    struct copy copy = {.source = &from,
+                        .target = target.size && !broker_name_parse(target, &to) ? &to : NULL};
+    if (broker_tables_get(by.tables, BROKER_TABLE_RULES, space, &copy.table)) return false;
+    if (!copy.table) return true;
+    json_t *deniers = broker_rule_index_deniers(by.index, space);
+    if (!deniers) return false;
+    if (!broker_table_find(copy.table, RT_BYTES_LITERAL(BROKER_PRINCIPAL_EVERYBODY), &entry))
+        copy.everybody = entry->value;
+    for (void *at = json_object_iter(deniers); at; at = json_object_iter_next(deniers, at)) {
+        const char *name = json_object_iter_key(at);
+        if (rt_bytes_starts_with(rt_bytes_of(name), RT_BYTES_LITERAL(BROKER_PRINCIPAL_PREFIX)) &&
+            !principal_stays_denied(&copy, name))
+            return false;
+    }
+    return principal_stays_denied(&copy, BROKER_PRINCIPAL_EVERYBODY) &&
+           principal_stays_denied(&copy, BROKER_PRINCIPAL_ANONYMOUS);
+}

@@ -1,0 +1,17 @@
+// Whether the broker may copy messages to another topic where no client asks for it.
+//
+// Loop: any; it reads that loop's copy of the rules.
+#ifndef GEMINGA_BROKER_AUTH_COPIES_H
+#define GEMINGA_BROKER_AUTH_COPIES_H
+
+#include "runtime/bytes.h"
+
+struct broker_auth;
+
+// Whether each client that a Deny keeps from reading `source` is also kept from reading `target`.
+// Both are full names in one namespace. An empty `target` is a place that no Deny can close. It is
+// false while the rules are not known, and holds until their generation changes.
+bool broker_copy_keeps_denials(const struct broker_auth *auth, struct rt_bytes source,
+                               struct rt_bytes target);
+
+#endif
