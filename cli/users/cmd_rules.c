@@ -168,6 +168,10 @@ static int rules_show(struct users_run *run) {
 
 // ASKING
 
+static bool is_non_persistent(const char *resource) {
+    return rt_bytes_starts_with(rt_bytes_of(resource), RT_BYTES_LITERAL("non-persistent://"));
+}
+
 // Splits KIND:NAME. A topic's full name also gives the namespace.
 static void resource_parse(struct users_run *run, const char **space, const char **kind,
                            const char **name) {
@@ -179,6 +183,8 @@ static void resource_parse(struct users_run *run, const char **space, const char
     *name = is_whole ? "" : given;
     if (strncmp(given, "persistent://", 13) == 0) {
         *name = given + 13;
+    } else if (is_non_persistent(given)) {
+        *name = strstr(given, "://") + 3;
     } else if (colon) {
         *kind = rt_arena_text(&run->arena, RT_BYTES(given, (size_t)(colon - given)));
         *name = colon + 1;
@@ -193,11 +199,16 @@ static int verdict_show(struct users_run *run) {
     const struct users_flags *flags = &run->flags;
     const char *space, *kind, *name, *query = "can?";
     resource_parse(run, &space, &kind, &name);
-    const char *const pairs[][2] = {
-        {"role", run->words[0]},      {"action", run->words[1]},
-        {"resource", kind},           {"name", name},
-        {"host", flags->host},        {"key", flags->routing_key},
-        {"client", flags->client_id}, {"subscription", flags->subscription}};
+    const char *domain = is_non_persistent(run->words[2]) ? "non-persistent" : "";
+    const char *const pairs[][2] = {{"role", run->words[0]},
+                                    {"action", run->words[1]},
+                                    {"resource", kind},
+                                    {"name", name},
+                                    {"host", flags->host},
+                                    {"key", flags->routing_key},
+                                    {"client", flags->client_id},
+                                    {"subscription", flags->subscription},
+                                    {"domain", domain}};
     for (size_t i = 0; i < sizeof(pairs) / sizeof(pairs[0]); i++) {
         if (i && !pairs[i][1][0]) continue;
         query = rt_arena_print(&run->arena, "%s%s%s=%s", query, i ? "&" : "", pairs[i][0],

@@ -4,6 +4,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 
+#include "broker/auth/rules/rules.h"
 #include "cli/shared/pulsar_run.h"
 #include "cli/users/users.h"
 #include "runtime/escape.h"
@@ -54,6 +55,10 @@ void users_import_leave_out(struct users_import *import, const char *what, const
                           json_pack("{s:o,s:s,s:o}", "what", shown(what), "result", "invalid",
                                     "reason", shown_format(format, arguments)));
     va_end(arguments);
+}
+
+void users_import_lose_denial(struct users_import *import, const char *principal) {
+    json_object_set_new_nocheck(import->undenied, principal, json_true());
 }
 
 void users_import_note(struct users_import *import, const char *format, ...) {
@@ -180,7 +185,71 @@ static void report_print(const struct users_import *import, const char *title) {
     fflush(stdout);
 }
 
-// After the dry run. Many password files have an "admin", who must not get the whole cluster.
+// WITHHOLDING, after the dry run
+
+static void item_withhold(json_t *item, const char *reason) {
+    json_object_del(item, "edit");
+    json_object_update_new(item, json_pack("{s:s,s:s}", "result", "invalid", "reason", reason));
+}
+
+// Whether the item adds a rule that denies, or else one that permits.
+static bool item_adds(const json_t *item, bool denies) {
+    json_t *kinds = json_object_get(json_object_get(item, "edit"), "add"), *rules, *rule;
+    const char *kind;
+    size_t i;
+    json_object_foreach(kinds, kind, rules) {
+        const bool is_acl = strcmp(kind, "kafka") == 0;
+        json_array_foreach(rules, i, rule) {
+            const char *word =
+                json_string_value(json_object_get(rule, is_acl ? "permission" : "access"));
+            if (word && (strcmp(word, is_acl ? "Deny" : "deny") == 0) == denies) return true;
+        }
+    }
+    return false;
+}
+
+// Returns the principal of an item with rules, or of a user. NULL: it has no edit.
+static const char *item_principal(struct users_import *import, const json_t *item) {
+    const json_t *edit = json_object_get(item, "edit");
+    const char *user = json_string_value(json_object_get(edit, "name"));
+    return user ? rt_arena_print(&import->arena, BROKER_PRINCIPAL_PREFIX "%s", user)
+                : json_string_value(json_object_get(edit, "principal"));
+}
+
+// Returns the items that may still be sent. A user would get what "User:*" is permitted.
+static json_t *permissions_withhold(struct users_import *import, const json_t *items) {
+    const bool is_for_all = json_object_get(import->undenied, BROKER_PRINCIPAL_EVERYBODY) != NULL;
+    json_t *kept = json_array(), *item;
+    size_t i;
+    json_array_foreach(items, i, item) {
+        const char *principal = item_principal(import, item);
+        if (outcome_of(item) < UNCHANGED && (items == import->users || item_adds(item, false)) &&
+            (is_for_all || (principal && json_object_get(import->undenied, principal))))
+            item_withhold(item, "a denial that holds for it is left out");
+        else
+            json_array_append(kept, item);
+    }
+    return kept;
+}
+
+static void lost_denials_follow(struct users_import *import) {
+    const char *space;
+    json_t *item, *items;
+    size_t i;
+    json_array_foreach(import->items, i, item) {
+        if (outcome_of(item) == LEFT_OUT && item_adds(item, true))
+            users_import_lose_denial(import, item_principal(import, item));
+    }
+    if (!json_object_size(import->undenied)) return;
+    json_object_foreach(import->spaces, space, items)
+        json_object_set_new_nocheck(import->spaces, space, permissions_withhold(import, items));
+    items = permissions_withhold(import, import->users);
+    json_decref(import->users);
+    import->users = items;
+}
+
+// Many password files have an "admin", who must not get the whole cluster. A proxy's role can read
+// all hashes and act for other roles.
 static bool superusers_spare(struct users_import *import) {
     if (!json_array_size(import->users)) return true;
     json_t *settings = admin_get(&import->session, "brokers/configuration/runtime", true);
@@ -188,6 +257,7 @@ static bool superusers_spare(struct users_import *import) {
         settings ? users_list(&import->session, &import->arena, "users?", "users", "name") : NULL;
     json_t *superusers = json_object(), *kept = json_array(), *item;
     const char *roles = json_string_value(json_object_get(settings, "superUserRoles"));
+    const char *proxies = json_string_value(json_object_get(settings, "proxyRoles"));
     size_t i;
     json_array_foreach(users, i, item) {
         if (json_is_true(json_object_get(item, "superuser")))
@@ -198,14 +268,14 @@ static bool superusers_spare(struct users_import *import) {
             json_string_value(json_object_get(json_object_get(item, "edit"), "name"));
         if (!name || outcome_of(item) >= UNCHANGED ||
             !(json_object_get(superusers, name) ||
-              (roles && rt_comma_list_has(roles, rt_bytes_of(name))))) {
+              (roles && rt_comma_list_has(roles, rt_bytes_of(name))) ||
+              (proxies && rt_comma_list_has(proxies, rt_bytes_of(name))))) {
             json_array_append(kept, item);
             continue;
         }
-        json_object_del(item, "edit");
-        json_object_update_new(item, json_pack("{s:s,s:s}", "result", "invalid", "reason",
-                                               "this name is a superuser of the cluster; 'users "
-                                               "passwd' or 'users add' sets its password"));
+        item_withhold(item,
+                      "this name is a superuser of the cluster or in proxyRoles; 'users passwd' or "
+                      "'users add' sets its password");
     }
     json_decref(import->users);
     import->users = kept;
@@ -218,6 +288,7 @@ static bool superusers_spare(struct users_import *import) {
 static int import_finish(struct users_import *import) {
     const struct users_import_flags *flags = import->flags;
     if (!all_send(import, true) || !superusers_spare(import)) return CLI_FAILED;
+    lost_denials_follow(import);
     bool is_stopped = has_left_out(import) && !flags->skips_invalid;
     bool is_dry = flags->is_dry_run || is_stopped;
     bool is_sent = is_dry || all_send(import, false);
@@ -241,12 +312,14 @@ int users_import_run(const struct users_import_flags *flags, users_importer *imp
     import.users = json_array();
     import.notes = json_array();
     import.spaces = json_object();
+    import.undenied = json_object();
     status = importer(&import) ? CLI_OK : CLI_FAILED;
     if (!status && !import.is_finished) status = import_finish(&import);
     json_decref(import.items);
     json_decref(import.users);
     json_decref(import.notes);
     json_decref(import.spaces);
+    json_decref(import.undenied);
     rt_arena_fini(&import.arena);
     admin_session_close(&import.session);
     return status;

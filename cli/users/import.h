@@ -24,7 +24,7 @@ struct users_import {
     const char *source;  // the argument behind KIND
     struct rt_arena arena;
     bool is_finished;  // The importer has made the changes and printed the report itself.
-    json_t *items, *users, *spaces, *notes;  // private
+    json_t *items, *users, *spaces, *notes, *undenied;  // private
 };
 
 // Returns false after printing an error; the frame sends nothing then.
@@ -49,6 +49,8 @@ void users_import_rules(struct users_import *import, const char *what, const cha
 // An item that cannot be taken over.
 void users_import_leave_out(struct users_import *import, const char *what, const char *format, ...)
     RT_PRINTF(3, 4);
+// A denial of this principal was left out, so its user and its permissions are left out too.
+void users_import_lose_denial(struct users_import *import, const char *principal);
 // A line of the report that stops nothing, such as a setting that belongs into broker.conf.
 void users_import_note(struct users_import *import, const char *format, ...) RT_PRINTF(2, 3);
 

@@ -128,6 +128,7 @@ static void acl_take(struct users_import *import, const struct kafka_acl *acl, b
                                rt_arena_print(&import->arena, "Kafka ACL of %s on %s", principal,
                                               rt_arena_text(&import->arena, acl->name)),
                                "%s", why.text);
+    if (err && acl->permission_type != KAFKA_ACL_ALLOW) users_import_lose_denial(import, principal);
     if (err || rule.acl.denies != takes_denials) return;
     broker_rule_print(principal, &rule, &what);
     users_import_rules(import, rt_arena_text(&import->arena, rt_buf_bytes(&what)),

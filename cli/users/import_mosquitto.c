@@ -79,6 +79,17 @@ static const char *line_add(struct acls *acls, json_t *list, struct rt_bytes res
     return NULL;
 }
 
+// An invalid line may be meant to deny, unless its first word permits.
+static void invalid_line_note(struct acls *acls, const json_t *list, struct rt_bytes rest) {
+    const struct rt_bytes access = mosquitto_word_take(&rest, ' ');
+    const char *principal;
+    json_t *other;
+    if (is(access, "read") || is(access, "write") || is(access, "readwrite")) return;
+    json_object_foreach(acls->lists, principal, other) {
+        if (other == list) users_import_lose_denial(acls->import, principal);
+    }
+}
+
 static bool acl_file_take(struct acls *acls) {
     struct mosquitto_lines lines;
     json_t *list = acls->anonymous;
@@ -90,8 +101,10 @@ static bool acl_file_take(struct acls *acls) {
             list = list_of_user(acls, &lines, rest);
         } else if (is(word, "pattern")) {
             fault = line_add(acls, acls->patterns, rest);
+            if (fault) invalid_line_note(acls, acls->patterns, rest);
         } else if (is(word, "topic")) {
             fault = list ? line_add(acls, list, rest) : "the user of this line is not known";
+            if (fault && list) invalid_line_note(acls, list, rest);
         } else {
             fault = "expected user, topic or pattern, and a space";
             list = NULL;  // it may be a misspelled `user`

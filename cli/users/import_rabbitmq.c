@@ -13,7 +13,8 @@ static const char *path_of(struct users_import *import) {
             ? "/definitions"
             : users_space_path(&import->session, &import->arena, flags->space, "definitions");
     if (!last) return NULL;
-    return rt_arena_print(&import->arena, "/admin/v3/amqp%s?dry-run=%s&skip-invalid=%s",
+    return rt_arena_print(&import->arena,
+                          "/admin/v3/amqp%s?strict-users=true&dry-run=%s&skip-invalid=%s",
                           strchr(last, '/'), flags->is_dry_run ? "true" : "false",
                           flags->skips_invalid ? "true" : "false");
 }

@@ -4,10 +4,10 @@
 
 static void listener_ask(struct admin_call *call) {
     static const char *const arguments[] = {
-        "name",     "source",        "queue",    "exchange",  "properties_key", "connection",
-        "operator", "use_regex",     "page",     "page_size", "sort",           "sort_reverse",
-        "columns",  "disable_stats", "if-empty", "if-unused", "dry-run",        "skip-invalid",
-        NULL};
+        "name",       "source",       "queue",        "exchange",      "properties_key",
+        "connection", "operator",     "use_regex",    "page",          "page_size",
+        "sort",       "sort_reverse", "columns",      "disable_stats", "if-empty",
+        "if-unused",  "dry-run",      "skip-invalid", "strict-users",  NULL};
     static const struct admin_listener amqp = {.name = "amqp",
                                                .arguments = arguments,
                                                .if_absent =

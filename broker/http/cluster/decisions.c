@@ -74,9 +74,10 @@ static bool action_read(struct admin_call *call, struct broker_access_request *w
 
 static bool topic_read(struct decision_call *self, struct broker_access_request *wish) {
     struct admin_call *call = &self->call;
-    const char *full =
-        rt_arena_print(call->arena, "persistent://%s/%s/%s", admin_param(call, "tenant"),
-                       admin_param(call, "namespace"), (const char *)wish->question.name.data);
+    const char *domain = admin_query(call, "domain");
+    const char *full = rt_arena_print(call->arena, "%s://%s/%s/%s", domain ? domain : "persistent",
+                                      admin_param(call, "tenant"), admin_param(call, "namespace"),
+                                      (const char *)wish->question.name.data);
     wish->topic = &self->topic;
     wish->subscription = query_bytes(call, "subscription");
     if (!broker_name_parse(rt_bytes_of(full), &self->topic) &&

@@ -43,6 +43,7 @@ class Users(unittest.TestCase):
             basicAuthConf={cls.save("htpasswd", f"root:{sha(PASSWORD)}{chr(10)}")}
             authorizationEnabled=true
             superUserRoles=root
+            proxyRoles=front
             webServicePortTls={cls.https}
             tlsCertificateFilePath={pem["server.pem"]}
             tlsKeyFilePath={pem["server.key"]}
@@ -145,6 +146,7 @@ class Users(unittest.TestCase):
         self.assertRegex(self.run_words("users can ruled produce 'orders.x y' --from 10.0.0.1 -n public/ruled",
                                         status=1), "^no: .*Deny")
         self.run_words("users can ruled read mqtt:sensors/1 -n public/ruled")
+        self.assertRegex(self.run_words("users can ruled produce non-persistent://public/ruled/orders.eu"), "^yes: ")
         self.run_words("users can ruled fly orders", status=2)
         self.run_words("users add-rule ruled kafka allow fly topic:x", status=1)
         self.run_words("users add-rule ruled rabbitmq a b", status=2)
@@ -173,6 +175,15 @@ class Users(unittest.TestCase):
         report = self.run_words("users import htpasswd - --skip-invalid", f"root:{sha('x')}\nboss:{sha('x')}")
         self.assertEqual(report.count("is a superuser"), 2, report)
         self.log_in("boss", "x", 1)
+
+    def test_an_import_spares_proxies_and_names_invalid_and_replaced_users(self):
+        self.assertIn("proxyRoles", self.run_words("users import htpasswd -", f"front:{sha('x')}", 1))
+        self.run_words("users add replaced --no-password")
+        users = [{"name": name, "password": "x"} for name in ("front", "replaced")]
+        self.save("definitions", json.dumps({"users": [*users, {"name": "odd", "password_hash": "${HASH}"}]}))
+        self.assertIn("odd", self.run_words("users import rabbitmq definitions", status=1))
+        self.assertIn("'replaced': exists", self.run_words("users import rabbitmq definitions --skip-invalid"))
+        self.log_in("front", "x", 1)
 
     def test_the_audit_log_has_changes_denials_and_failed_logins_without_secrets(self):
         self.run_words("users add audited", "hidden-1")

@@ -110,6 +110,14 @@ class Acls(unittest.TestCase):
         self.assertEqual(self.connect(**password_login("cy")).publish("$any/x", qos=1), 0)
         self.assertEqual(self.code_of(), NOT_AUTHORIZED)
 
+    def test_a_user_whose_denial_is_left_out_is_left_out(self):
+        files = {"mosquitto.conf": "password_file passwd\nacl_file acl",
+                 "passwd": "\n".join(map(password_line, ("dora", "emil"))),
+                 "acl": "user dora\ntopic #\ntopic deny a/#/b\nuser emil\ntopic #\ntopic read a/#/b"}
+        self.assertEqual(self.take_over(files, "--skip-invalid").count("a denial that holds for it"), 2)
+        self.assertEqual([self.code_of(**how(name)) == 0 for name in ("dora", "emil")
+                          for how in (password_login, login)], [False, False, True, True])
+
     def test_a_change_reaches_a_device_at_a_front_that_runs_alone(self):
         port, = free_ports(1)
         self.enterContext(MqttFront(self.server.url, [

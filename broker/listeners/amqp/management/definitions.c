@@ -246,7 +246,7 @@ static void user_read(struct amqp_definitions *file, struct amqp_definition *ite
     json_t *edit = amqp_user_edit(&members, item->request.name);
     // Templates have placeholders for hashes, and a missing user widens no right.
     if (!edit)
-        return sentence_add(file->notes, item,
+        return sentence_add(file->is_strict ? file->faults : file->notes, item,
                             rt_arena_print(file->arena, "not imported: %s", members.fault));
     if (amqp_user_is_default(edit)) {
         json_decref(edit);

@@ -1,11 +1,13 @@
 // Imports definitions. The file and the caller's rights are checked before the first change. An
 // import deletes nothing, so one that was interrupted can be repeated.
+#include "broker/config/config.h"
 #include "broker/listeners/amqp/core/names.h"
 #include "broker/listeners/amqp/management/definitions.h"
 #include "broker/listeners/amqp/management/operations.h"
 #include "broker/listeners/amqp/management/scopes.h"
 #include "broker/service/manage/table_edits.h"
 #include "broker/service/resolve.h"
+#include "runtime/text/comma_list.h"
 
 enum { FAULTS_SHOWN = 10, NOTES_LOGGED = 20, CLEAR_PASSWORDS_MAX = 200 };
 
@@ -47,6 +49,7 @@ static void file_read(struct amqp_call *call) {
         .settings = call->server->settings,
         .arena = &call->arena,
         .takes_users = broker_principal_is_superuser(&call->principal),
+        .is_strict = amqp_call_flag(call, "strict-users"),
         .only_space = call->is_of_all_vhosts ? NULL : call->scopes->space};
     amqp_call_work(call, file_parse);
 }
@@ -84,17 +87,33 @@ static const char *item_fault(struct amqp_call *call, const struct amqp_definiti
 static void superusers_leave_out(struct amqp_call *call, struct amqp_definitions *file) {
     json_t *others = amqp_call_keep(call, json_array()), *edit;
     const bool authorizes = broker_service_authorizes(call->server->service);
+    const char *proxies = call->server->service->config->proxy_roles;
     size_t i;
     json_array_foreach(file->users, i, edit) {
         const char *name = json_string_value(json_object_get(edit, "name"));
-        if (authorizes && broker_role_is_superuser(call->server->service, name, NULL))
-            json_array_append_new(
-                file->notes,
-                json_sprintf("users '%s': not imported, since a superuser has this name", name));
+        const bool is_proxy = proxies && rt_comma_list_has(proxies, rt_bytes_of(name));
+        if (authorizes && (is_proxy || broker_role_is_superuser(call->server->service, name, NULL)))
+            json_array_append_new(file->notes,
+                                  json_sprintf("users '%s': not imported, since a %s has this name",
+                                               name, is_proxy ? "proxy" : "superuser"));
         else
             json_array_append(others, edit);
     }
     file->users = others;
+}
+
+static void replaced_users_note(struct amqp_call *call, struct amqp_definitions *file) {
+    const struct broker_user *user;
+    const json_t *edit;
+    size_t i;
+    json_array_foreach(file->users, i, edit) {
+        const char *name = json_string_value(json_object_get(edit, "name"));
+        if (!broker_user_find(broker_service_tables(call->server->service), rt_bytes_of(name),
+                              &user, NULL))
+            json_array_append_new(
+                file->notes,
+                json_sprintf("users '%s': exists, and gets the file's password and tags", name));
+    }
 }
 
 static void faults_refuse(struct amqp_call *call, const json_t *faults) {
@@ -117,6 +136,7 @@ static void file_check(struct amqp_call *call) {
         if (fault) amqp_definition_leave_out(&file->items[i], file->faults, fault);
     }
     superusers_leave_out(call, file);
+    if (file->is_strict) replaced_users_note(call, file);
     if (json_array_size(file->faults) && !amqp_call_flag(call, "skip-invalid"))
         return faults_refuse(call, file->faults);
     json_array_extend(file->notes, file->faults);

@@ -3,7 +3,6 @@
 #include "broker/listeners/kafka/core/names.h"
 
 enum pattern_type { MATCH = 2, LITERAL = 3, PREFIXED = 4 };
-enum permission_type { DENY = 2, ALLOW = 3 };
 
 static bool is_wildcard(struct rt_bytes text) {
     return rt_bytes_equal(text, RT_BYTES_LITERAL("*"));
@@ -16,13 +15,13 @@ rt_err kafka_acl_to_rule(const struct kafka_acl *acl, struct broker_rule *rule,
     if (acl->resource_type < BROKER_ON_TOPIC || acl->resource_type > BROKER_ON_USER ||
         acl->operation < BROKER_OP_ALL || acl->operation > BROKER_OP_TWO_PHASE_COMMIT ||
         (acl->pattern_type != LITERAL && acl->pattern_type != PREFIXED) ||
-        (acl->permission_type != DENY && acl->permission_type != ALLOW))
+        (acl->permission_type != KAFKA_ACL_DENY && acl->permission_type != KAFKA_ACL_ALLOW))
         return rt_why_set(why, RT_EINVAL,
                           "The resource type, pattern type, operation or permission is unknown");
     *rule = (struct broker_rule){.kind = BROKER_RULE_KAFKA,
                                  .acl = {.resource = (enum broker_resource)acl->resource_type,
                                          .operation = (enum broker_operation)acl->operation,
-                                         .denies = acl->permission_type == DENY,
+                                         .denies = acl->permission_type == KAFKA_ACL_DENY,
                                          .is_prefixed = acl->pattern_type == PREFIXED,
                                          .name = acl->name,
                                          .host = acl->host}};
@@ -33,7 +32,7 @@ struct kafka_acl kafka_acl_of_rule(struct rt_bytes principal, const struct broke
     return (struct kafka_acl){.resource_type = (int8_t)rule->resource,
                               .pattern_type = rule->is_prefixed ? PREFIXED : LITERAL,
                               .operation = (int8_t)rule->operation,
-                              .permission_type = rule->denies ? DENY : ALLOW,
+                              .permission_type = rule->denies ? KAFKA_ACL_DENY : KAFKA_ACL_ALLOW,
                               .name = rule->name,
                               .principal = principal,
                               .host = rule->host};
@@ -66,7 +65,7 @@ bool kafka_acl_of_grant(const json_t *grant, struct rt_arena *arena, struct kafk
         .resource_type = group ? BROKER_ON_GROUP : BROKER_ON_TOPIC,
         .pattern_type = LITERAL,
         .operation = produces ? BROKER_OP_WRITE : BROKER_OP_READ,
-        .permission_type = ALLOW,
+        .permission_type = KAFKA_ACL_ALLOW,
         .name = name.local,
         .principal = rt_bytes_of(rt_arena_print(arena, BROKER_PRINCIPAL_PREFIX "%s", role)),
         .host = RT_BYTES_LITERAL("*")};

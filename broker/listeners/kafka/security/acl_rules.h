@@ -5,7 +5,8 @@
 
 #include "broker/service/identity.h"
 
-enum { KAFKA_ACL_ANY = 1 };  // in each number of a filter
+enum { KAFKA_ACL_DENY = 2, KAFKA_ACL_ALLOW = 3 };  // permission types
+enum { KAFKA_ACL_ANY = 1 };                        // in each number of a filter
 
 // An ACL or a filter, with the numbers of Kafka's protocol. A null text of a filter matches all.
 struct kafka_acl {
