@@ -1,4 +1,4 @@
-// A further access that is decided from the records of a check (broker/service/identity.h).
+// Decisions that need no check of their own (broker/service/identity.h has the checks).
 #ifndef GEMINGA_BROKER_SERVICE_IDENTITY_FURTHER_H
 #define GEMINGA_BROKER_SERVICE_IDENTITY_FURTHER_H
 
@@ -10,5 +10,8 @@ RT_CHECK
 rt_err broker_permission_decide_further(const struct broker_permission *permission,
                                         const struct broker_principal *principal,
                                         const struct broker_access *access);
+// See broker/auth/copies.h. It holds until broker_rules_generation changes.
+bool broker_rules_permit_copy(const struct broker_service *service, struct rt_bytes source,
+                              struct rt_bytes target);
 
 #endif

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "broker/auth/auth.h"
+#include "broker/auth/copies.h"
 #include "broker/auth/known_users.h"
 #include "broker/auth/tables/tables.h"
 #include "broker/service/identity/asking.h"
@@ -202,6 +203,11 @@ rt_err broker_rules_subject(const struct broker_service *service, struct rt_byte
 bool broker_role_is_superuser(const struct broker_service *service, const char *role,
                               const char *list) {
     return broker_auth_is_superuser(service->auth, role, list);
+}
+
+bool broker_rules_permit_copy(const struct broker_service *service, struct rt_bytes source,
+                              struct rt_bytes target) {
+    return broker_copy_keeps_denials(service->auth, source, target);
 }
 
 uint64_t broker_rules_generation(const struct broker_service *service) {

@@ -2,6 +2,7 @@
 
 #include <assert.h>
 
+#include "broker/config/config.h"
 #include "broker/listeners/amqp/link/receiver.h"
 #include "broker/listeners/amqp/queue/queues.h"
 #include "broker/listeners/amqp/topology/change.h"
@@ -436,7 +437,8 @@ struct amqp_queue_figures rig_figures(void) {
 
 static void boot(struct rt_sim_program *program, struct rt_machine *machine) {
     (void)program;
-    static struct broker_service service = {.count = 1};
+    static struct broker_config config;
+    static struct broker_service service = {.count = 1, .config = &config};
     rig.server = (struct amqp_server){.loop = rt_machine_loop(machine, 0),
                                       .service = &service,
                                       .settings = &rig.settings,

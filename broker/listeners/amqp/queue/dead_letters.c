@@ -2,12 +2,12 @@
 
 #include <stdlib.h>
 
-#include "broker/auth/copies.h"
+#include "broker/config/config.h"
 #include "broker/listeners/amqp/core/names.h"
 #include "broker/listeners/amqp/link/links.h"
 #include "broker/listeners/amqp/queue/handover.h"
 #include "broker/listeners/amqp/topology/route.h"
-#include "broker/service/identity.h"
+#include "broker/service/identity/further.h"
 #include "runtime/digest/siphash.h"
 
 enum {
@@ -103,6 +103,7 @@ static bool keeps_denials(struct amqp_dead_letters *letters,
                           const struct amqp_queue_definition *target) {
     const struct amqp_queue *queue = letters->queue;
     const struct broker_service *service = queue->server->service;
+    if (!service->config->authorizes) return true;
     const uint64_t id = target ? target->address.id : UINT64_MAX;
     const uint64_t generation = broker_rules_generation(service);
     struct known_target *known = &letters->targets[id % KNOWN_TARGETS];
@@ -112,8 +113,8 @@ static bool keeps_denials(struct amqp_dead_letters *letters,
         topic = target->terms.pulsar_topic.size ? target->terms.pulsar_topic : target->topic;
     *known = (struct known_target){
         id, generation,
-        broker_copy_keeps_denials(service->auth, queue->definition->topic, topic) &&
-            broker_copy_keeps_denials(service->auth, queue->terms->pulsar_topic, topic)};
+        broker_rules_permit_copy(service, queue->definition->topic, topic) &&
+            broker_rules_permit_copy(service, queue->terms->pulsar_topic, topic)};
     return known->keeps_denials;
 }
 
