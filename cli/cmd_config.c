@@ -213,7 +213,8 @@ static bool server_rehearse(const struct cli_command *server, const struct cli_c
                                        .argv = arguments,
                                        .environment = call->environment,
                                        .command = server,
-                                       .is_rehearsal = true};
+                                       .is_rehearsal = true,
+                                       .lists_ports = true};
     int status = server->run(&rehearsal);
     rt_free(arguments);
     return status == CLI_OK;

@@ -306,7 +306,7 @@ static int serve_with(const struct rt_config_source *source) {
     open_ports_list(p);
     if (!err && cli_is_rehearsal(source)) {
         cli_print_report(command_name, &p->report);
-        cli_open_ports_print(&p->open_ports);
+        if (cli_lists_ports(source)) cli_open_ports_print(&p->open_ports);
         return CLI_OK;
     }
     if (!err) {

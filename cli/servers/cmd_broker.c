@@ -295,7 +295,7 @@ static rt_err run(struct process *p, const struct rt_config_source *source) {
         cli_print_report(command_name, &p->report);
         err = broker_start_check_now(p->machine, &p->config, &auth, why);
         open_ports_list(p, p->config.port, p->config.web_port);
-        if (!err) cli_open_ports_print(&p->open_ports);
+        if (!err && cli_lists_ports(source)) cli_open_ports_print(&p->open_ports);
         return err;
     }
     cli_log_report(&p->report);

@@ -386,7 +386,7 @@ static rt_err node_open(struct process *p, struct rt_why *why) {
     if (!p->call->is_rehearsal) return standalone_open_now(&p->node, p->machine, &options, why);
     rt_err err = standalone_rehearse_now(p->machine, &options, why);
     open_ports_list(p, &options);
-    if (!err) cli_open_ports_print(&p->open_ports);
+    if (!err && p->call->lists_ports) cli_open_ports_print(&p->open_ports);
     return err;
 }
 

@@ -19,7 +19,7 @@ enum { FAILURE_DEADLINE_S = 10 };
 struct serving {
     struct rt_config_source source;
     struct cli_log_config log;
-    bool is_rehearsal;
+    bool is_rehearsal, lists_ports;
 };
 
 static bool is_log_flag(const char *argument) {
@@ -71,7 +71,8 @@ int cli_serve_from_file(const struct cli_call *call,
     const char **keys = rt_alloc_zero((size_t)call->argc + 1, sizeof(keys[0]));
     const char **log_flags = rt_alloc_zero((size_t)call->argc + 1, sizeof(log_flags[0]));
     struct serving serving = {.source = {.environment = call->environment, .argv = keys},
-                              .is_rehearsal = call->is_rehearsal};
+                              .is_rehearsal = call->is_rehearsal,
+                              .lists_ports = call->lists_ports};
     struct rt_config_source log = {.environment = call->environment, .argv = log_flags};
     struct rt_config_report report = {0};
     arguments_sort(call, &serving.source, keys, &log, log_flags);
@@ -97,6 +98,10 @@ rt_err cli_log_open(const struct rt_config_source *source, struct rt_log **log,
                                            .format = (enum rt_log_format)serving->log.format,
                                            .path = has_file ? serving->log.file : NULL};
     return rt_log_open(&options, log, why);
+}
+
+bool cli_lists_ports(const struct rt_config_source *source) {
+    return rt_container_of(source, struct serving, source)->lists_ports;
 }
 
 bool cli_is_rehearsal(const struct rt_config_source *source) {

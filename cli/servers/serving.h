@@ -17,6 +17,7 @@ rt_err cli_log_open(const struct rt_config_source *source, struct rt_log **log, 
 
 // See cli_call.is_rehearsal. `source` is the argument of `serve`.
 bool cli_is_rehearsal(const struct rt_config_source *source);
+bool cli_lists_ports(const struct rt_config_source *source);
 
 // Called when a server begins to stop after a failure. The failed part may never close, and other
 // parts may wait for it, so the process ends after 10 s at the latest. All acknowledged writes are

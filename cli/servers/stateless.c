@@ -139,7 +139,8 @@ static rt_err run(struct process *p, const struct rt_config_source *source) {
     else
         cli_log_report(&p->report);
     err = p->server->open(p->state, p->machine, &p->why);
-    if (!err) open_ports_tell(p, cli_is_rehearsal(source));
+    if (!err && (!cli_is_rehearsal(source) || cli_lists_ports(source)))
+        open_ports_tell(p, cli_is_rehearsal(source));
     return err || cli_is_rehearsal(source) ? err : serve(p);
 }
 

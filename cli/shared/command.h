@@ -13,6 +13,7 @@ struct cli_call {
     // For `geminga config check`: a server makes the checks of its start, prints what they found,
     // and returns before it opens a port, its log or its data. It frees nothing then.
     bool is_rehearsal;
+    bool lists_ports;  // A rehearsal prints the ports that need no login.
 };
 
 enum { CLI_OK = 0, CLI_FAILED = 1, CLI_USAGE = 2 };  // exit statuses
