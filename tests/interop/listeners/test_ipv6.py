@@ -181,7 +181,8 @@ class BothFamilies(OwnNetwork):
     @in_own_network
     def test_the_wildcard_serves_both_families_and_ipv4_peers_keep_their_form(self):
         self.prepare(PUBLIC)
-        (self.folder / "broker.conf").write_text("haProxyProtocolEnabled=true\n")
+        (self.folder / "broker.conf").write_text("haProxyProtocolEnabled=true\nclientPortAddress=0.0.0.0\n"
+                                                 "listeningInterface=0.0.0.0\n")
         self.start_standalone("0.0.0.0", "--config", str(self.folder / "broker.conf"))
         for port in (2181, 3181, 6650, 8080):
             for host in ("127.0.0.1", "::1"):
