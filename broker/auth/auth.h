@@ -118,10 +118,6 @@ void broker_permit_ask(struct broker_permit *permit, struct meta_records *record
 // `done` is called later with RT_ECANCELED, unless the permit has completed already.
 void broker_permit_cancel(struct broker_permit *permit);
 
-// Decides the same from records that the caller has read. NULL: the record does not exist.
-bool broker_auth_allows(const struct broker_auth *auth, const char *const roles[2],
-                        struct broker_role_lists lists, const json_t *tenant, const json_t *space,
-                        const struct broker_access_request *request);
 // Writes a refusal to the audit log. `protocol` may be NULL.
 void broker_auth_audit_denial(const struct broker_auth *auth, const struct broker_asking *asking,
                               const struct broker_decision *decision, const char *protocol);

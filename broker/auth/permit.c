@@ -9,14 +9,6 @@
 
 enum { SOURCES_MAX = 8 };  // of a shadow of a shadow, and so on
 
-bool broker_auth_allows(const struct broker_auth *auth, const char *const roles[2],
-                        struct broker_role_lists lists, const json_t *tenant, const json_t *space,
-                        const struct broker_access_request *request) {
-    const struct broker_authority by = broker_auth_authority(auth);
-    const struct broker_asking asking = {{roles[0], roles[1]}, lists, tenant, space, request};
-    return !broker_decide(&by, &asking).err;
-}
-
 // A record is empty if it was only created as the parent of another one.
 rt_err broker_auth_record(struct rt_bytes data, json_t **record) {
     struct rt_why why = {{0}};

@@ -60,28 +60,24 @@ static json_t *object_within(json_t *outer, const char *name) {
     return json_object_get(outer, name);
 }
 
-// Adds `item` to the list `name` of `lists`, or removes it. An empty list is not kept.
-static void list_change(json_t *lists, const char *name, const json_t *item, bool adds) {
-    if (!json_is_array(json_object_get(lists, name)))
-        json_object_set_new(lists, name, json_array());
+// Removes `item` from the list `name` of `lists`. An empty list is not kept.
+static void list_remove(json_t *lists, const char *name, const json_t *item) {
     json_t *list = json_object_get(lists, name);
     for (size_t i = json_array_size(list); i-- > 0;) {
         if (json_equal(json_array_get(list, i), item)) json_array_remove(list, i);
     }
-    if (adds) json_array_append_new(list, json_deep_copy(item));
     if (!json_array_size(list)) json_object_del(lists, name);
 }
 
-static void grant_change(json_t *auth, const json_t *grant, bool adds) {
+static void grant_remove(json_t *auth, const json_t *grant) {
     const json_t *role = json_object_get(grant, "role");
     const char *topic = json_string_value(json_object_get(grant, "topic"));
     const char *subscription = json_string_value(json_object_get(grant, "subscription"));
     if (subscription)
-        return list_change(object_within(auth, "subscription_auth_roles"), subscription, role,
-                           adds);
+        return list_remove(object_within(auth, "subscription_auth_roles"), subscription, role);
     json_t *topics = object_within(auth, "destination_auth");
     json_t *roles = topic ? object_within(topics, topic) : object_within(auth, "namespace_auth");
-    list_change(roles, json_string_value(role), json_object_get(grant, "action"), adds);
+    list_remove(roles, json_string_value(role), json_object_get(grant, "action"));
     if (topic && !json_object_size(roles)) json_object_del(topics, topic);
 }
 
@@ -89,8 +85,7 @@ static bool record_change(struct broker_steps *steps, json_t *record) {
     struct manage_job *job = manage_job_of(steps);
     const json_t *grants = job->request->value;
     for (size_t i = 0; i < json_array_size(grants); i++)
-        grant_change(object_within(record, "auth_policies"), json_array_get(grants, i),
-                     job->request->action == BROKER_MANAGE_GRANT);
+        grant_remove(object_within(record, "auth_policies"), json_array_get(grants, i));
     json_decref(job->result->value);
     job->result->value = grants_list(record);
     return true;

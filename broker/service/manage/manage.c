@@ -35,7 +35,6 @@ static const struct action {
                                      "read the policies of"},
     [BROKER_MANAGE_LIST_GRANTS] = {&manage_list_grants, BROKER_MANAGE, true,
                                    "read the permissions of"},
-    [BROKER_MANAGE_GRANT] = {&manage_change_grants, BROKER_MANAGE, true, "change"},
     [BROKER_MANAGE_REVOKE] = {&manage_change_grants, BROKER_MANAGE, true, "change"},
     [BROKER_MANAGE_EDIT_USERS] = {&manage_edit_users, BROKER_MANAGE, true, "change users from"},
     [BROKER_MANAGE_EDIT_RULES] = {&manage_edit_rules, BROKER_MANAGE, true, "change the rules of"},

@@ -68,8 +68,7 @@ enum broker_manage_action {
     // `tenant`, `space` -> `value`: an array of the permissions. Each has "role", and either
     // "subscription" or "action" with an optional "topic", a full name within the namespace.
     BROKER_MANAGE_LIST_GRANTS,
-    BROKER_MANAGE_GRANT,   // the same, after adding the permissions in `value`
-    BROKER_MANAGE_REVOKE,  // the same, after removing them
+    BROKER_MANAGE_REVOKE,  // the same, after removing the permissions in `value`
 
     // `value` (an array of edits), `is_dry_run` -> `value`: their results. See table_edits.h.
     BROKER_MANAGE_EDIT_USERS,
