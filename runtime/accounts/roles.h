@@ -7,8 +7,9 @@
 
 #define RT_ACCOUNT_ROLE_PREFIX "role/"
 
+// The account "login/", of the connections that have not logged in, counts as that of a role.
 static inline bool rt_account_name_is_role(const char *name) {
-    return strncmp(name, RT_ACCOUNT_ROLE_PREFIX, strlen(RT_ACCOUNT_ROLE_PREFIX)) == 0;
+    return strchr(name, '/') != NULL;
 }
 
 #endif

@@ -2,6 +2,7 @@
 #include <criterion/criterion.h>
 
 #include "runtime/account.h"
+#include "runtime/accounts/roles.h"
 #include "tests/lib/hand_machine.h"
 
 enum { LIMIT = 1600 };
@@ -194,4 +195,10 @@ Test(runtime_account, a_wait_for_memory_ends_when_another_account_releases_its_o
     cr_expect_eq(jobs[0].steps, 1);
     rt_charge_end(&own);
     end();
+}
+
+Test(runtime_account, connections_without_a_login_are_no_tenant) {
+    cr_expect(rt_account_name_is_role("login/"));
+    cr_expect(rt_account_name_is_role(RT_ACCOUNT_ROLE_PREFIX "monitor"));
+    cr_expect_not(rt_account_name_is_role("login"));
 }
