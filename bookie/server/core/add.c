@@ -4,7 +4,7 @@
 // anything. All later adds are parked behind it, so that adds keep their order. A parked add is
 // checked again from the beginning when it is retried, because the ledger may have been fenced
 // meanwhile. Adds above BOOKIE_LARGE_BYTES are parked in a list of their own, which delays no
-// others.
+// others. A few adds above APART_BYTES wait there too, and delay only the adds of their ledger.
 //
 // An entry is put into the write cache and then appended to the journal. Under load it is the other
 // way round, so that the write cache can reference the journal's copy (add_shared). Large entries
@@ -13,6 +13,8 @@
 
 #include "bookie/server/core/core_internal.h"
 #include "proto/bookkeeper/ledger_entry.h"
+
+enum { APART_BYTES = 1 << 20 };
 
 struct bookie_add_entry bookie_add_entry_of(const struct bookie_call *call) {
     return (struct bookie_add_entry){{call->request.body, rt_slice_bytes(call->payload)},
@@ -147,10 +149,29 @@ static bool add_try(struct bookie_call *call) {
     return true;
 }
 
+// The list of large adds does not make the bookie stop reading, so it gets only half of the memory.
+static struct rt_list *parking_of(const struct bookie_call *call) {
+    struct bookie_core *core = call->core;
+    size_t size = bookie_add_entry_of(call).size;
+    bool is_apart = size > APART_BYTES && rt_list_is_empty(&core->parked) &&
+                    core->stats.parked_bytes + size <= core->options.parked_bytes_max / 2;
+    return is_apart || bookie_add_is_large(call) ? &core->parked_large : &core->parked;
+}
+
+static bool add_try_in_order(struct bookie_call *call, const struct rt_list *parked) {
+    struct bookie_core *core = call->core;
+    if (parked == &core->parked_large) return add_try(call);
+    rt_list_each (link, &core->parked_large) {
+        const struct bookie_call *earlier = rt_container_of(link, struct bookie_call, link);
+        if (earlier->ledger == call->ledger && !bookie_add_is_large(earlier)) return false;
+    }
+    return add_try(call);
+}
+
 void bookie_add_run(struct bookie_call *call) {
     struct bookie_core *core = call->core;
-    struct rt_list *parked = bookie_add_is_large(call) ? &core->parked_large : &core->parked;
-    if (rt_list_is_empty(parked) && add_try(call)) return;
+    struct rt_list *parked = parking_of(call);
+    if (rt_list_is_empty(parked) && add_try_in_order(call, parked)) return;
     if (!bookie_call_try_keep(call)) {
         bookie_call_finish(call, PROTO_BK_TOO_MANY_REQUESTS);
         return;
@@ -165,7 +186,7 @@ static void parked_retry(struct rt_list *parked) {
         struct bookie_call *call =
             rt_container_of(rt_list_pop_front(parked), struct bookie_call, link);
         call->state = CALL_RUNNING;
-        if (add_try(call)) continue;
+        if (add_try_in_order(call, parked)) continue;
         call->state = CALL_PARKED;
         rt_list_push_front(parked, &call->link);
         return;

@@ -57,6 +57,49 @@ Test(bookie_core_room, adds_do_not_overtake_parked_ones_when_room_appears) {
     fixture_close(fixture);
 }
 
+static void megabytes_add(struct fixture *fixture, unsigned number, int64_t ledger, int64_t entry) {
+    enum { SIZE = 2 << 20 };
+    struct rt_buf body = {0};
+    (void)fixture_body(ledger, entry, entry - 1, &body);
+    while (body.size < SIZE) rt_buf_append(&body, RT_BYTES_LITERAL("0123456789abcdef"));
+    fixture_ask(fixture, number,
+                &(struct proto_bk_request){.form = PROTO_BK_V2,
+                                           .kind = PROTO_BK_ADD,
+                                           .flags = PROTO_BK_HAS_KEY,
+                                           .ledger = ledger,
+                                           .entry = entry,
+                                           .key = fixture_key('k'),
+                                           .body = rt_buf_bytes(&body)});
+    rt_buf_fini(&body);
+}
+
+Test(bookie_core_room, a_large_parked_add_delays_only_its_ledger) {
+    struct fixture *fixture = fixture_open();
+    fixture->store.room = 0;
+    megabytes_add(fixture, 1, 1, 0);
+    fixture->store.room = 10;
+    fixture_add(fixture, 2, 2, 0, 0);
+    fixture_expect(fixture, "2:EOK ");
+    fixture_add(fixture, 3, 1, 1, 0);
+    fixture_expect(fixture, "congested ");
+    fixture_drained(fixture);
+    fixture_expect(fixture, "relieved 1:EOK 3:EOK ");
+    fixture_close(fixture);
+}
+
+Test(bookie_core_room, large_parked_adds_stop_the_input_before_they_are_refused) {
+    struct fixture *fixture = fixture_new();
+    fixture->options.parked_bytes_max = 10 << 20;
+    fixture_start(fixture);
+    fixture->store.room = 0;
+    for (unsigned i = 0; i < 4; i++) megabytes_add(fixture, i, 1, i);
+    fixture_expect(fixture, "congested ");
+    fixture->store.room = 10;
+    fixture_drained(fixture);
+    fixture_expect(fixture, "relieved 0:EOK 1:EOK 2:EOK 3:EOK ");
+    fixture_close(fixture);
+}
+
 Test(bookie_core_room, a_parked_add_is_refused_if_a_fence_came_first) {
     struct fixture *fixture = fixture_open();
     fixture_add(fixture, 1, 1, 0, 0);
