@@ -92,7 +92,7 @@ Test(bookie_core_room, large_parked_adds_stop_the_input_before_they_are_refused)
     fixture->options.parked_bytes_max = 10 << 20;
     fixture_start(fixture);
     fixture->store.room = 0;
-    for (unsigned i = 0; i < 4; i++) megabytes_add(fixture, i, 1, i);
+    for (unsigned i = 0; i < 4; i++) megabytes_add(fixture, i, 1, 2 * (int64_t)i);
     fixture_expect(fixture, "congested ");
     fixture->store.room = 10;
     fixture_drained(fixture);
