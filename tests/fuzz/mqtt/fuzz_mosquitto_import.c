@@ -45,6 +45,11 @@ void users_import_leave_out(struct users_import *import, const char *what, const
     assert(what && format);
 }
 
+void users_import_lose_denial(struct users_import *import, const char *principal) {
+    (void)import;
+    assert(principal);
+}
+
 void users_import_note(struct users_import *import, const char *format, ...) {
     (void)import, (void)format;
 }
