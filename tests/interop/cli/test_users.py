@@ -89,6 +89,7 @@ class Users(unittest.TestCase):
         """Types each answer after a prompt. Returns the output, the exit status, and whether the echo is on."""
         child, terminal = pty.fork()
         if not child:
+            signal.signal(signal.SIGINT, signal.SIG_DFL)  # a job in the background of a script ignores it
             os.execve(program(), [program(), *shlex.split(line)], self.variables)
         self.addCleanup(os.close, terminal)
         output, answers, deadline = b"", list(answers), time.monotonic() + START_TIMEOUT_S
