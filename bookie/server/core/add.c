@@ -149,11 +149,19 @@ static bool add_try(struct bookie_call *call) {
     return true;
 }
 
+static bool has_parked_large(const struct bookie_core *core) {
+    rt_list_each (link, &core->parked_large) {
+        if (bookie_add_is_large(rt_container_of(link, struct bookie_call, link))) return true;
+    }
+    return false;
+}
+
 // The list of large adds does not make the bookie stop reading, so it gets only half of the memory.
 static struct rt_list *parking_of(const struct bookie_call *call) {
     struct bookie_core *core = call->core;
     size_t size = bookie_add_entry_of(call).size;
     bool is_apart = size > APART_BYTES && rt_list_is_empty(&core->parked) &&
+                    !has_parked_large(core) &&
                     core->stats.parked_bytes + size <= core->options.parked_bytes_max / 2;
     return is_apart || bookie_add_is_large(call) ? &core->parked_large : &core->parked;
 }

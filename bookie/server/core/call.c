@@ -124,6 +124,7 @@ void bookie_core_on_failed(struct bookie_core *core) {
 void bookie_core_maybe_closed(struct bookie_core *core) {
     if (!core->closed || core->under_way || core->task_queued) return;
     assert(!core->loads && rt_list_is_empty(&core->parked) && rt_list_is_empty(&core->reads));
+    assert(rt_list_is_empty(&core->parked_large));
     bookie_recently_deleted_fini(&core->deleted_fenced);
     bookie_recently_deleted_fini(&core->deleted);
     rt_defer(core->loop, core->closed);

@@ -57,11 +57,11 @@ Test(bookie_core_room, adds_do_not_overtake_parked_ones_when_room_appears) {
     fixture_close(fixture);
 }
 
-static void megabytes_add(struct fixture *fixture, unsigned number, int64_t ledger, int64_t entry) {
-    enum { SIZE = 2 << 20 };
+static void megabytes_add(struct fixture *fixture, unsigned number, int64_t ledger, int64_t entry,
+                          size_t mib) {
     struct rt_buf body = {0};
     (void)fixture_body(ledger, entry, entry - 1, &body);
-    while (body.size < SIZE) rt_buf_append(&body, RT_BYTES_LITERAL("0123456789abcdef"));
+    while (body.size < mib << 20) rt_buf_append(&body, RT_BYTES_LITERAL("0123456789abcdef"));
     fixture_ask(fixture, number,
                 &(struct proto_bk_request){.form = PROTO_BK_V2,
                                            .kind = PROTO_BK_ADD,
@@ -76,7 +76,7 @@ static void megabytes_add(struct fixture *fixture, unsigned number, int64_t ledg
 Test(bookie_core_room, a_large_parked_add_delays_only_its_ledger) {
     struct fixture *fixture = fixture_open();
     fixture->store.room = 0;
-    megabytes_add(fixture, 1, 1, 0);
+    megabytes_add(fixture, 1, 1, 0, 2);
     fixture->store.room = 10;
     fixture_add(fixture, 2, 2, 0, 0);
     fixture_expect(fixture, "2:EOK ");
@@ -87,12 +87,25 @@ Test(bookie_core_room, a_large_parked_add_delays_only_its_ledger) {
     fixture_close(fixture);
 }
 
+Test(bookie_core_room, an_add_of_megabytes_passes_a_parked_one_above_the_size_of_the_journal) {
+    struct fixture *fixture = fixture_open();
+    fixture->store.room = 0;
+    megabytes_add(fixture, 1, 1, 0, 7);
+    fixture->store.room = 10;
+    megabytes_add(fixture, 2, 2, 0, 2);
+    fixture_expect(fixture, "2:EOK ");
+    fixture->store.put_err = RT_EIO;
+    fixture_drained(fixture);
+    fixture_expect(fixture, "1:EIO ");
+    fixture_close(fixture);
+}
+
 Test(bookie_core_room, large_parked_adds_stop_the_input_before_they_are_refused) {
     struct fixture *fixture = fixture_new();
     fixture->options.parked_bytes_max = 10 << 20;
     fixture_start(fixture);
     fixture->store.room = 0;
-    for (unsigned i = 0; i < 4; i++) megabytes_add(fixture, i, 1, 2 * (int64_t)i);
+    for (unsigned i = 0; i < 4; i++) megabytes_add(fixture, i, 1, 2 * (int64_t)i, 2);
     fixture_expect(fixture, "congested ");
     fixture->store.room = 10;
     fixture_drained(fixture);
