@@ -22,7 +22,6 @@ void rt_terminal_capture_errors(struct rt_buf *text);
 // Erases the current line of stderr, if that is a terminal.
 void rt_terminal_erase_line(void);
 
-bool rt_terminal_is_input(void);  // whether stdin is a terminal
 // Asks for a line at the terminal of the process, without echo. An interrupt leaves the terminal as
 // it was, if all other threads block signals. RT_ENOTFOUND: the process has no terminal.
 RT_CHECK

@@ -11,6 +11,7 @@
 #include "broker/auth/password_file.h"
 #include "broker/auth/rule_index.h"
 #include "broker/auth/user.h"
+#include "runtime/digest/password_hash.h"
 #include "runtime/log.h"
 #include "runtime/text/comma_list.h"
 
@@ -290,12 +291,8 @@ static struct rt_bytes role_among(const char *configured, const char *role, cons
 // Takes the same time for all data of one size.
 static bool is_own_secret(const char *secrets, struct rt_bytes data) {
     bool is_known = false;
-    for (struct rt_bytes secret; secrets && (secret = rt_comma_list_next(&secrets)).size;) {
-        uint8_t difference = secret.size != data.size;
-        for (size_t i = 0; i < secret.size && i < data.size; i++)
-            difference |= secret.data[i] ^ data.data[i];
-        is_known |= !difference;
-    }
+    for (struct rt_bytes secret; secrets && (secret = rt_comma_list_next(&secrets)).size;)
+        is_known |= rt_secret_equal(secret, data);
     return is_known;
 }
 

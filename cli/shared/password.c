@@ -1,5 +1,6 @@
 #include "cli/shared/password.h"
 
+#include "runtime/host.h"
 #include "runtime/mem.h"
 #include "runtime/terminal.h"
 #include "runtime/text_file.h"
@@ -42,7 +43,7 @@ rt_err cli_password_read(const char *file, const char *user, struct rt_arena *ar
 rt_err cli_password_read_new(const char *file, const char *user, struct rt_arena *arena,
                              const char **password, struct rt_why *why) {
     const char *prompt = rt_arena_print(arena, "New password of %s: ", user), *again = "";
-    if (!file[0] && !rt_terminal_is_input()) file = "-";
+    if (!file[0] && !rt_host_input_is_terminal()) file = "-";
     rt_err err = password_get(file, prompt, arena, password, why);
     if (err || file[0]) return err;
     err = password_get("", "Once more: ", arena, &again, why);

@@ -94,10 +94,6 @@ void rt_terminal_erase_line(void) {
 
 enum { LINE_SIZE_MAX = 4096 };  // that of the kernel's line editor
 
-bool rt_terminal_is_input(void) {
-    return isatty(STDIN_FILENO) == 1;
-}
-
 static bool text_show(int terminal, const char *text) {
     struct rt_buf shown = {0};
     rt_escape_text(&shown, rt_bytes_of(text), true);

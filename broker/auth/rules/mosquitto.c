@@ -7,9 +7,7 @@
 #define USER RT_BYTES_LITERAL("%u")
 #define CLIENT RT_BYTES_LITERAL("%c")
 
-rt_err broker_mosquitto_check(const struct broker_mosquitto_line *line, bool is_pattern,
-                              struct rt_why *why) {
-    (void)is_pattern;
+rt_err broker_mosquitto_check(const struct broker_mosquitto_line *line, struct rt_why *why) {
     if (!line->topic.size) return RT_OK;
     if (line->access == BROKER_MOSQUITTO_CONNECT)
         return rt_why_set(why, RT_EINVAL, "The access connect takes no topic");

@@ -4,10 +4,9 @@
 
 #include "broker/auth/rules/ruling.h"
 
-// `is_pattern`: the line belongs to "User:*". RT_EINVAL: `why` is for the client.
+// RT_EINVAL: `why` is for the client.
 RT_CHECK
-rt_err broker_mosquitto_check(const struct broker_mosquitto_line *line, bool is_pattern,
-                              struct rt_why *why);
+rt_err broker_mosquitto_check(const struct broker_mosquitto_line *line, struct rt_why *why);
 
 // For questions with BROKER_ON_MQTT.
 struct broker_ruling broker_mosquitto_ask(const struct broker_subject *subject,

@@ -146,8 +146,7 @@ static rt_err rule_complete(struct rt_bytes principal, struct broker_rule *rule,
     }
     if (!rt_bytes_starts_with(principal, RT_BYTES_LITERAL(BROKER_PRINCIPAL_PREFIX)))
         return rt_why_set(why, RT_EINVAL, "Only Kafka's ACLs take other principals than User:NAME");
-    if (rule->kind == BROKER_RULE_MOSQUITTO)
-        return broker_mosquitto_check(&rule->line, is_for_all, why);
+    if (rule->kind == BROKER_RULE_MOSQUITTO) return broker_mosquitto_check(&rule->line, why);
     if (is_for_all) return rt_why_set(why, RT_EINVAL, "RabbitMQ's permissions are for one user");
     return broker_rabbitmq_compile(principal, &rule->permission, why);
 }

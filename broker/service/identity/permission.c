@@ -8,6 +8,7 @@
 #include "broker/auth/tables/tables.h"
 #include "broker/service/identity/asking.h"
 #include "broker/service/identity/further.h"
+#include "broker/tenant_name.h"
 
 // Has copies of all that it needs, since it may outlive its caller and the principal.
 struct broker_permission_check {
@@ -78,10 +79,9 @@ static void object_copy(struct broker_permission_check *check, const struct brok
         return;
     }
     const struct rt_bytes text = permit->wish.space = rt_arena_copy(&permit->arena, access->space);
-    const uint8_t *slash = memchr(text.data, '/', text.size);
-    size_t size = slash ? (size_t)(slash - text.data) : text.size;
-    permit->tenant = RT_BYTES(text.data, size);
-    permit->space = rt_bytes_skip(text, slash ? size + 1 : size);
+    permit->tenant = broker_tenant_of(text);
+    const size_t size = permit->tenant.size;
+    permit->space = rt_bytes_skip(text, size < text.size ? size + 1 : size);
 }
 
 static void records_ask(struct broker_permission_check *check,

@@ -184,12 +184,10 @@ const struct manage_operation manage_edit_quotas = {quotas_run, sizeof(struct ed
 // RULES. All edits of a principal are one item of the table's edit, so that its rules are checked
 // and printed once. That item has the place of the first edit.
 
-static const char *const kind_names[BROKER_RULE_KINDS] = {"kafka", "rabbitmq", "mosquitto"};
-
 static rt_err kinds_check(const json_t *kinds, struct rt_why *why) {
     size_t known = 0;
     for (size_t i = 0; i < BROKER_RULE_KINDS; i++)
-        known += broker_json_has_text(kinds, kind_names[i]);
+        known += broker_json_has_text(kinds, broker_rule_kind_name((enum broker_rule_kind)i));
     if (!kinds || (json_is_array(kinds) && known == json_array_size(kinds))) return RT_OK;
     return rt_why_set(why, RT_EINVAL, "\"clear\" lists some of kafka, rabbitmq and mosquitto");
 }
@@ -220,8 +218,9 @@ static void rules_edit(struct edit_job *self, size_t number, json_t *value) {
         if (err) parsed[i] = NULL;
     }
     for (size_t i = 0; !err && i < BROKER_RULE_KINDS; i++)
-        has_changed |= broker_json_has_text(kinds, kind_names[i]) &&
-                       json_object_del(value, kind_names[i]) == 0;
+        has_changed |=
+            broker_json_has_text(kinds, broker_rule_kind_name((enum broker_rule_kind)i)) &&
+            json_object_del(value, broker_rule_kind_name((enum broker_rule_kind)i)) == 0;
     if (!err) has_changed |= rules_apply(value, parsed[0], broker_rules_remove);
     if (!err) has_changed |= rules_apply(value, parsed[1], broker_rules_add);
     for (size_t i = 0; i < 2; i++) {
@@ -236,7 +235,8 @@ static void rules_edit(struct edit_job *self, size_t number, json_t *value) {
 static size_t rules_count(const json_t *rules) {
     size_t count = 0;
     for (size_t i = 0; i < BROKER_RULE_KINDS; i++)
-        count += json_array_size(json_object_get(rules, kind_names[i]));
+        count += json_array_size(
+            json_object_get(rules, broker_rule_kind_name((enum broker_rule_kind)i)));
     return count;
 }
 
