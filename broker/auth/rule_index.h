@@ -1,4 +1,4 @@
-// What cannot be looked up by a client's role: who has been given a group, and who has a Deny in
+// What cannot be looked up by a client's role: which principals have a group, and which a Deny in
 // any namespace. Each part is built when it is first asked for, and then follows the changes of
 // single principals. Private to broker/auth.
 //

@@ -192,8 +192,8 @@ void broker_denial_audit(const struct broker_principal *principal,
                          const struct broker_access *access);
 
 // GRANTS. After a change of the tenant's or the namespace's record, all grants in the namespace are
-// checked again, and after a change of rules or superusers those that it can affect. Nothing is
-// checked per message. While the records cannot be read, grants last.
+// checked again, and after a change of rules or superusers the grants that it can affect. Nothing
+// is checked per message. While the records cannot be read, grants last.
 
 struct broker_grant {  // zeroed at first
     // Called instead of the principal's `lost` if it is set. The grant has ended, and may be freed.

@@ -112,7 +112,7 @@ static void principal_note(struct users_import *import, const char *principal, j
     else if (strcasestr(principal, "CN="))
         users_import_note(import,
                           "%s matches no certificate, whose role is its common name alone: add "
-                          "its ACLs for that name, above all those that deny",
+                          "its ACLs for that name, above all its denials",
                           principal);
 }
 

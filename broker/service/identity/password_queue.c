@@ -8,7 +8,7 @@ enum { WAIT_MAX_S = 60, SUSPECT_WAIT_MAX_S = 5 };
 // A tally forgets one miss every MISS_S, and holds at most MISSES_MAX.
 enum { TALLIES = 4096, MISS_S = 6, FREE_MISSES = 10, MISSES_MAX = 12 };
 
-// No password has this hash, which is as costly as those that are made here.
+// No password has this hash, which is as costly as the hash of a new password.
 static const char first_decoy[] =
     "SCRAM-SHA-256$4096:AAAA$"  //
     "AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA=:AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA=";

@@ -244,7 +244,7 @@ static void user_read(struct amqp_definitions *file, struct amqp_definition *ite
     item->request.name = amqp_members_short(&members, "name", NULL);
     item->is_left_out = true;
     json_t *edit = amqp_user_edit(&members, item->request.name);
-    // Templates have placeholders for hashes, and a missing user widens no right.
+    // A template of definitions may have a variable for a hash. A missing user widens no right.
     if (!edit)
         return sentence_add(file->is_strict ? file->faults : file->notes, item,
                             rt_arena_print(file->arena, "not imported: %s", members.fault));

@@ -33,7 +33,7 @@ extern const struct amqp_operation amqp_put_queue, amqp_put_exchange, amqp_delet
     amqp_post_binding, amqp_delete_binding, amqp_put_policy, amqp_delete_policy;
 // Makes a change in the call's vhost. The call waits for it, and is refused if it fails.
 void amqp_call_change(struct amqp_call *call, const struct amqp_change_request *request);
-// Whether the caller, who has the operation's rights, may make this change. If not, the guard's
+// Whether the client, which has the operation's rights, may make this change. If not, the guard's
 // error says why.
 bool amqp_change_is_permitted(struct amqp_guard *guard, const struct amqp_change_request *request);
 

@@ -1,6 +1,6 @@
 // Asks the rules what a client may do in a vhost, for connections and for the management API. The
-// questions are those that RabbitMQ asks of its permissions. Where no rule speaks, the grants
-// decide.
+// questions are the checks that RabbitMQ makes of its permissions. Where no rule applies, the
+// grants decide.
 //
 // A message that reaches a stored queue is written to a topic, so a Deny on that topic counts. A
 // permission of RabbitMQ gives no right to the topic of x-pulsar-topic. Dead letters have no

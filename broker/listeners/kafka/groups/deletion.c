@@ -1,6 +1,6 @@
 // DeleteGroups, one group after the other. A deletion drops the group's place in each of its
-// topics, so the client has to be a reader of those that exist. For committed offsets an ACL that
-// allows Delete on the group is enough, as in Kafka.
+// topics, so the client has to be a reader of each topic that exists. For committed offsets an ACL
+// that allows Delete on the group is enough, as in Kafka.
 //
 // The coordinator lists the topics, and the connection's loop checks them. The coordinator then
 // deletes the group if it has no other topics meanwhile.

@@ -1,5 +1,5 @@
-// Finds the ACLs of the connection's namespace that match filters: those that are stored as rules,
-// and those that stand for its grants. It checks no permission.
+// Finds the ACLs of the connection's namespace that match filters: ACLs that are stored as rules,
+// and ACLs that stand for its grants. It checks no permission.
 //
 // Loop: that of the connection.
 #ifndef GEMINGA_BROKER_LISTENERS_KAFKA_SECURITY_ACL_SEARCH_H
