@@ -194,8 +194,12 @@ static rt_err end_merge(struct broker_table_edit *edit, size_t item, json_t **va
     uint64_t now_ns = rt_machine_wall_ns(rt_loop_machine(self->topic.call.steps.service->loop));
     (void)item;
     (void)why;
+    // Each deletion is later than the one before, also by a clock that is behind.
+    const json_int_t now_ms = (json_int_t)(now_ns / RT_NS_PER_MS);
+    const json_int_t former_ms = json_integer_value(json_object_get(*value, "ms"));
+    const bool is_behind = now_ms <= former_ms && former_ms < INT64_MAX;
     json_decref(*value);
-    *value = json_pack("{sI}", "ms", (json_int_t)(now_ns / RT_NS_PER_MS));
+    *value = json_pack("{sI}", "ms", is_behind ? former_ms + 1 : now_ms);
     return RT_OK;
 }
 

@@ -237,3 +237,29 @@ Test(sim_kafka_access, groups_ids_and_configs_end_with_their_namespace_and_later
     }
     end();
 }
+
+static void space_renew(void) {
+    cr_assert_eq(cluster_admin(0, "DELETE", SPACE "?force=true", NULL), 204);
+    cluster_pass_ms(200);
+    cr_assert_eq(cluster_admin(0, "PUT", SPACE, NULL), 204);
+}
+
+static void clocks_jump(int64_t seconds) {
+    for (unsigned broker = 0; broker < CLUSTER_BROKERS; broker++)
+        rt_sim_clock_jump(cluster.brokers[broker].sim_node, seconds * (int64_t)RT_NS_PER_S);
+}
+
+Test(sim_kafka_access, an_id_ends_only_with_a_later_deletion_while_the_clocks_are_behind) {
+    cluster_open(
+        2, (const char *const[]){SIM_KAFKA_FLAGS, "--forceDeleteNamespaceAllowed=true", NULL});
+    clocks_jump(600);
+    space_renew();
+    clocks_jump(-600);
+    cr_assert_eq(step_run(producer_init, SIM_KAFKA_OF_TRANSACTION, "later"), 0);
+    cluster_pass_ms(20000);
+    cr_assert_eq(step_run(transaction_describe, SIM_KAFKA_OF_TRANSACTION, "later"), 0);
+    space_renew();
+    cr_assert_eq(step_run(transaction_describe, SIM_KAFKA_OF_TRANSACTION, "later"),
+                 PROTO_KAFKA_TRANSACTIONAL_ID_NOT_FOUND);
+    end();
+}

@@ -11,6 +11,12 @@ uint64_t kafka_txn_now_ms(const struct kafka_txn_ids *ids) {
     return rt_machine_wall_ns(rt_loop_machine(ids->server->loop)) / RT_NS_PER_MS;
 }
 
+uint64_t kafka_txn_stamp_ms(const struct kafka_txn_ids *ids, const struct kafka_txn_id *id) {
+    const uint64_t now_ms = kafka_txn_now_ms(ids);
+    const uint64_t end_ms = kafka_space_end_ms(ids->server, id->space->name);
+    return now_ms > end_ms ? now_ms : end_ms + 1;
+}
+
 // KEYS are "/tenant/namespace/id".
 
 bool kafka_txn_name_is_valid(struct rt_bytes name) {

@@ -67,5 +67,8 @@ RT_CHECK
 rt_err kafka_txn_ids_apply(struct kafka_txn_ids *ids, struct rt_bytes key, struct rt_bytes value);
 void kafka_txn_ids_clear(struct kafka_txn_ids *ids);  // their work has ended
 uint64_t kafka_txn_now_ms(const struct kafka_txn_ids *ids);
+// The time for a record of this id. It is later than the last known deletion of the namespace,
+// whatever the clocks of this broker and of the deleting one say.
+uint64_t kafka_txn_stamp_ms(const struct kafka_txn_ids *ids, const struct kafka_txn_id *id);
 
 #endif

@@ -96,7 +96,7 @@ static void on_stored(struct broker_machine_write *write, const struct broker_re
 static void change_store(struct kafka_txn_work *work) {
     enum kafka_txn_effect effect = work->decision.effect;
     struct rt_buf value = {0};
-    work->decision.next.changed_ms = kafka_txn_now_ms(work->ids);
+    work->decision.next.changed_ms = kafka_txn_stamp_ms(work->ids, work->id);
     if (effect != KAFKA_EFFECT_DELETE) kafka_txn_record_encode(&work->decision.next, &value);
     const struct broker_record record = {kafka_txn_id_key(work->id), rt_buf_bytes(&value)};
     work->appends++;
@@ -176,7 +176,7 @@ static void members_join(struct kafka_txn_work *work) {
             record->timeout_ms > TIMEOUT_MIN_MS ? (uint64_t)record->timeout_ms : TIMEOUT_MIN_MS;
         order.participant = service_txn_machine_participant(
             KAFKA_TXN_TOPIC, partition, kafka_txn_id_key(work->id), &work->arena);
-        work->decision.next.began_ms = kafka_txn_now_ms(work->ids);
+        work->decision.next.began_ms = kafka_txn_stamp_ms(work->ids, work->id);
     }
     work->joining.done = on_joined;
     service_txn_call_start(work->ids->server->service, &work->joining, &order);
