@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "broker/http/call/fields.h"
 #include "broker/names.h"
 #include "cli/admin/admin_special.h"
 #include "cli/shared/pulsar_run.h"
@@ -23,11 +24,6 @@ struct trace {
     uint64_t limit, time_max_s;
     uint64_t found, trimmed, scanned, indexed, unread;
 };
-
-static const char *text_of(const json_t *object, const char *name) {
-    const char *text = json_string_value(json_object_get(object, name));
-    return text ? text : "";
-}
 
 static uint64_t number_of(const json_t *object, const char *name) {
     return (uint64_t)json_integer_value(json_object_get(object, name));
@@ -63,7 +59,7 @@ static void history_print(const json_t *history) {
         char time[RT_TIME_TEXT_SIZE], label[2 * RT_TIME_TEXT_SIZE];
         rt_time_print(number_of(event, "time"), time);
         snprintf(label, sizeof(label), "  %s  ", time);
-        line_print(label, text_of(event, "subscription"), text_of(event, "text"));
+        line_print(label, field_text_of(event, "subscription"), field_text_of(event, "text"));
     }
     notes_print(history);
 }
@@ -72,17 +68,18 @@ static void message_print(const json_t *message) {
     const json_t *subscription;
     char time[RT_TIME_TEXT_SIZE];
     size_t i;
-    line_print("Message ", text_of(message, "id"), text_of(message, "topic"));
-    if (json_object_get(message, "key")) line_print("  key ", "", text_of(message, "key"));
+    line_print("Message ", field_text_of(message, "id"), field_text_of(message, "topic"));
+    if (json_object_get(message, "key")) line_print("  key ", "", field_text_of(message, "key"));
     if (json_object_get(message, "publishTime")) {
         char label[2 * RT_TIME_TEXT_SIZE];
         rt_time_print(number_of(message, "publishTime"), time);
         snprintf(label, sizeof(label), "  published %s by ", time);
-        line_print(label, "", text_of(message, "producer"));
+        line_print(label, "", field_text_of(message, "producer"));
     }
     notes_print(message);
     json_array_foreach(json_object_get(message, "subscriptions"), i, subscription)
-        line_print("  subscription ", text_of(subscription, "name"), text_of(subscription, "text"));
+        line_print("  subscription ", field_text_of(subscription, "name"),
+                   field_text_of(subscription, "text"));
     history_print(json_object_get(message, "history"));
     printf("\n");
 }
@@ -92,8 +89,8 @@ static void message_print(const json_t *message) {
 // Returns the answer about the copy that an event names, or NULL.
 static json_t *copy_ask(struct admin_session *session, const json_t *copy) {
     struct admin_words words = {
-        .items = {{RT_BYTES_LITERAL("topic"), rt_bytes_of(text_of(copy, "topic")), true},
-                  {RT_BYTES_LITERAL("id"), rt_bytes_of(text_of(copy, "id")), true}},
+        .items = {{RT_BYTES_LITERAL("topic"), rt_bytes_of(field_text_of(copy, "topic")), true},
+                  {RT_BYTES_LITERAL("id"), rt_bytes_of(field_text_of(copy, "id")), true}},
         .count = 2};
     struct rt_buf path = {0};
     bool is_valid = admin_text_fill(session, "{topic}/trace?id={id|path}", &words, &path);
@@ -144,9 +141,9 @@ static bool part_show(struct trace *trace) {
     trace->indexed += number_of(answer, "indexedEntries");
     trace->unread += number_of(answer, "opaqueEntries") + number_of(answer, "lostEntries");
     rt_buf_clear(&trace->from);
-    rt_buf_print(&trace->from, "%s%c", text_of(answer, "next"), 0);
-    bool has_failed = *text_of(answer, "error");
-    if (has_failed) pulsar_complain(trace->session->command, "%s", text_of(answer, "error"));
+    rt_buf_print(&trace->from, "%s%c", field_text_of(answer, "next"), 0);
+    bool has_failed = *field_text_of(answer, "error");
+    if (has_failed) pulsar_complain(trace->session->command, "%s", field_text_of(answer, "error"));
     json_decref(answer);
     return !has_failed;
 }

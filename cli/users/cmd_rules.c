@@ -2,6 +2,7 @@
 #include <stdio.h>
 
 #include "broker/auth/rules/rules.h"
+#include "broker/http/call/fields.h"
 #include "cli/shared/pulsar_run.h"
 #include "cli/users/users.h"
 #include "runtime/escape.h"
@@ -96,24 +97,20 @@ static int rule_remove(struct users_run *run) {
 
 // LISTING, in the words that remove-rule takes
 
-static const char *text_at(const json_t *object, const char *key) {
-    const char *text = json_string_value(json_object_get(object, key));
-    return text ? text : "";
-}
-
 static void word_print(struct rt_buf *line, const char *word) {
     if (line->size) rt_buf_print(line, " ");
     rt_escape_shell_word(line, rt_bytes_of(word));
 }
 
 static void acl_print(struct rt_buf *line, const json_t *acl, struct rt_arena *arena) {
-    const char *host = text_at(acl, "host");
+    const char *host = field_text_of(acl, "host");
     word_print(line, "kafka");
-    word_print(line, text_at(acl, "permission"));
-    word_print(line, text_at(acl, "operation"));
-    word_print(line,
-               rt_arena_print(arena, "%s:%s", text_at(acl, "resourceType"), text_at(acl, "name")));
-    if (strcasecmp(text_at(acl, "patternType"), "PREFIXED") == 0) word_print(line, "--prefix");
+    word_print(line, field_text_of(acl, "permission"));
+    word_print(line, field_text_of(acl, "operation"));
+    word_print(line, rt_arena_print(arena, "%s:%s", field_text_of(acl, "resourceType"),
+                                    field_text_of(acl, "name")));
+    if (strcasecmp(field_text_of(acl, "patternType"), "PREFIXED") == 0)
+        word_print(line, "--prefix");
     if (!host[0] || strcmp(host, "*") == 0) return;
     word_print(line, "--from");
     word_print(line, host);
@@ -126,7 +123,8 @@ static void form_print(struct rt_buf *line, const char *kind, const json_t *rule
             fits &= json_object_get(rule, form->members[i]) != NULL;
         if (!fits) continue;
         word_print(line, form->word);
-        for (size_t i = 0; form->members[i]; i++) word_print(line, text_at(rule, form->members[i]));
+        for (size_t i = 0; form->members[i]; i++)
+            word_print(line, field_text_of(rule, form->members[i]));
         return;
     }
 }
@@ -139,7 +137,7 @@ static void rules_print(json_t *rules, struct rt_arena *arena) {
     json_object_foreach(rules, kind, list) {
         json_array_foreach(list, i, rule) {
             rt_buf_clear(&line);
-            word_print(&line, text_at(rules, "principal"));
+            word_print(&line, field_text_of(rules, "principal"));
             if (strcmp(kind, "kafka") == 0)
                 acl_print(&line, rule, arena);
             else
@@ -221,7 +219,7 @@ static int verdict_show(struct users_run *run) {
     if (flags->is_json)
         admin_value_print(verdict);
     else
-        printf("%s: %s\n", is_allowed ? "yes" : "no", text_at(verdict, "reason"));
+        printf("%s: %s\n", is_allowed ? "yes" : "no", field_text_of(verdict, "reason"));
     json_decref(verdict);
     return is_allowed ? CLI_OK : CLI_FAILED;
 }

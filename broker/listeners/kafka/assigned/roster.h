@@ -9,7 +9,7 @@
 #ifndef GEMINGA_BROKER_LISTENERS_KAFKA_ASSIGNED_ROSTER_H
 #define GEMINGA_BROKER_LISTENERS_KAFKA_ASSIGNED_ROSTER_H
 
-#include "broker/listeners/kafka/assigned/sets.h"
+#include "broker/listeners/kafka/core/sets.h"
 #include "broker/service/machines/machines.h"
 #include "runtime/hash.h"
 

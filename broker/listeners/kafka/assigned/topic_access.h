@@ -4,8 +4,8 @@
 #ifndef GEMINGA_BROKER_LISTENERS_KAFKA_ASSIGNED_TOPIC_ACCESS_H
 #define GEMINGA_BROKER_LISTENERS_KAFKA_ASSIGNED_TOPIC_ACCESS_H
 
-#include "broker/listeners/kafka/assigned/sets.h"
 #include "broker/listeners/kafka/core/access.h"
+#include "broker/listeners/kafka/core/sets.h"
 #include "broker/listeners/kafka/topics/directory.h"
 
 // A name that no topic can have needs only the permission for the group.

@@ -400,3 +400,8 @@ void kafka_change_audit(struct kafka_request *request, const char *kind, struct 
                                      .failure = error ? proto_kafka_error_name(error) : NULL});
     rt_buf_fini(&resource);
 }
+
+int16_t kafka_cluster_verdict_error(enum kafka_verdict verdict) {
+    return kafka_verdict_error(verdict, PROTO_KAFKA_CLUSTER_AUTHORIZATION_FAILED,
+                               PROTO_KAFKA_REQUEST_TIMED_OUT);
+}

@@ -25,6 +25,7 @@ static inline int16_t kafka_verdict_error(enum kafka_verdict verdict, int16_t de
     if (verdict == KAFKA_PERMITTED) return 0;
     return verdict == KAFKA_DENIED ? denial : doubt;
 }
+int16_t kafka_cluster_verdict_error(enum kafka_verdict verdict);  // for an access to the cluster
 
 // ACCESSES. Each asks the ACLs for Kafka's operation, and names the grant that permits it, too.
 

@@ -4,9 +4,8 @@
 //
 // The coordinator lists the topics, and the connection's loop checks them. The coordinator then
 // deletes the group if it has no other topics meanwhile.
-#include <stdlib.h>
-
 #include "broker/listeners/kafka/core/memory.h"
+#include "broker/listeners/kafka/core/sets.h"
 #include "broker/listeners/kafka/fetch/targets.h"
 #include "broker/listeners/kafka/groups/coordinator.h"
 #include "broker/listeners/kafka/groups/handlers.h"
@@ -19,28 +18,12 @@ struct deletion {
     struct kafka_request *request;
     struct proto_kafka_delete_groups_response_result *result;  // of the group under way
     bool checks_offsets, checks_backlogs;
-    struct rt_bytes *topics;  // ascending; they are permitted, unless `has_new_topics`
-    size_t topic_count;
+    struct kafka_name_set topics;  // they are permitted, unless `has_new_topics`
     bool has_new_topics;
     unsigned checks;
 };
 
 // ON THE COORDINATOR'S LOOP
-
-static int names_compare(const void *a, const void *b) {
-    return rt_bytes_compare(*(const struct rt_bytes *)a, *(const struct rt_bytes *)b);
-}
-
-static void topics_keep(struct deletion *self, struct rt_bytes *names, size_t count) {
-    struct rt_arena *arena = &self->request->arena;
-    qsort(names, count, sizeof(*names), names_compare);
-    self->topics = rt_arena_zero(arena, count, sizeof(*names));
-    self->topic_count = 0;
-    for (size_t i = 0; i < count; i++) {
-        if (!i || !rt_bytes_equal(names[i - 1], names[i]))
-            self->topics[self->topic_count++] = rt_arena_copy(arena, names[i]);
-    }
-}
 
 static void topics_compare(struct deletion *self, const struct kafka_group *group) {
     struct rt_buf list = {0};
@@ -54,10 +37,9 @@ static void topics_compare(struct deletion *self, const struct kafka_group *grou
     struct rt_bytes *names = (void *)list.data;
     size_t count = list.size / sizeof(*names);
     for (size_t i = 0; i < count && !self->has_new_topics; i++)
-        self->has_new_topics =
-            !self->topic_count ||
-            !bsearch(&names[i], self->topics, self->topic_count, sizeof(*names), names_compare);
-    if (self->has_new_topics) topics_keep(self, names, count);
+        self->has_new_topics = !kafka_name_set_has(self->topics, names[i]);
+    if (self->has_new_topics)
+        self->topics = kafka_name_set_from(names, count, &self->request->arena);
     rt_buf_fini(&list);
 }
 
@@ -70,7 +52,7 @@ static void deletion_run(struct kafka_group_call *call) {
         return kafka_group_call_fail(call, PROTO_KAFKA_NON_EMPTY_GROUP);
     topics_compare(self, group);
     if (self->has_new_topics) {
-        size_t bytes = kafka_request_estimate(call->request, self->topic_count, 0);
+        size_t bytes = kafka_request_estimate(call->request, self->topics.items_count, 0);
         return kafka_group_call_fail(call, kafka_request_grow(call->request, bytes));
     }
     if (group->kind && group->kind->prepare_deletion)
@@ -94,7 +76,7 @@ static void next_group_delete(struct kafka_request *request) {
     self->checks_backlogs = !broker_principal_is_superuser(principal);
     self->checks_offsets =
         broker_principal_ruling(principal, &access).verdict != BROKER_RULES_ALLOW;
-    self->topic_count = self->checks = 0;
+    self->topics.items_count = self->checks = 0;
     group_call(self);
 }
 
@@ -132,8 +114,9 @@ static void deletion_finish(struct kafka_request *request) {
     }
     if (self->checks++ == CHECKS_MAX)
         return group_end(self, PROTO_KAFKA_COORDINATOR_LOAD_IN_PROGRESS);
-    kafka_targets_init(&self->targets, request, self->topic_count);
-    for (size_t i = 0; i < self->topic_count; i++) self->targets.keys[i].name = self->topics[i];
+    kafka_targets_init(&self->targets, request, self->topics.items_count);
+    for (size_t i = 0; i < self->topics.items_count; i++)
+        self->targets.keys[i].name = self->topics.items[i];
     kafka_targets_find(&self->targets, kafka_topic_access(NULL, BROKER_OP_READ), on_topics_checked);
 }
 

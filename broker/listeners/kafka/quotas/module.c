@@ -21,11 +21,6 @@ static void cluster_check(struct kafka_request *request, enum broker_operation o
     kafka_request_check_one(request, access, done);
 }
 
-static int16_t verdict_error(enum kafka_verdict verdict) {
-    return kafka_verdict_error(verdict, PROTO_KAFKA_CLUSTER_AUTHORIZATION_FAILED,
-                               PROTO_KAFKA_REQUEST_TIMED_OUT);
-}
-
 // Returns `count` if the word is not among the names.
 static size_t index_of(struct rt_bytes word, const char *const *names, size_t count) {
     size_t i = 0;
@@ -117,7 +112,7 @@ static int16_t entries_describe(struct kafka_request *request) {
 
 static void on_may_describe(struct kafka_request *request, const enum kafka_verdict *verdicts) {
     struct proto_kafka_describe_client_quotas_response *response = request->response;
-    response->error_code = verdict_error(verdicts[0]);
+    response->error_code = kafka_cluster_verdict_error(verdicts[0]);
     if (!response->error_code) response->error_code = filter_check(request->body);
     if (!response->error_code) response->error_code = entries_describe(request);
     kafka_request_answer(request);
@@ -252,7 +247,7 @@ static void on_may_alter(struct kafka_request *request, const enum kafka_verdict
         struct proto_kafka_alter_client_quotas_response_entry *entry = &response->entries[i];
         entry->entity = body->entries[i].entity;
         entry->entity_count = body->entries[i].entity_count;
-        entry->error_code = verdict_error(verdicts[0]);
+        entry->error_code = kafka_cluster_verdict_error(verdicts[0]);
         if (entry->error_code) continue;
         const char *fault = body->entries_count > ENTRIES_MAX ? "A request may have 1000 entities"
                                                               : edit_add(&body->entries[i], edits);

@@ -112,12 +112,12 @@ static void on_grants(struct kafka_request *request, const struct kafka_security
 static void on_current(struct kafka_request *request, const struct kafka_security_result *result) {
     const struct kafka_acl_search *self = request->state;
     if (result->error) return self->done(request, result);
-    kafka_security_manage(request, BROKER_MANAGE_LIST_GRANTS, NULL, NULL, on_grants);
+    kafka_security_manage(request, BROKER_MANAGE_LIST_GRANTS, NULL, on_grants);
 }
 
 // After an empty edit this broker has the rules that were made at other brokers before.
 void kafka_acl_search_start(struct kafka_request *request) {
-    kafka_security_manage(request, BROKER_MANAGE_EDIT_RULES, NULL, json_array(), on_current);
+    kafka_security_manage(request, BROKER_MANAGE_EDIT_RULES, json_array(), on_current);
 }
 
 void kafka_acl_search_fini(struct kafka_acl_search *search) {

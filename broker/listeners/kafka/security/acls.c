@@ -174,7 +174,7 @@ static void creation_start(struct kafka_request *request) {
         response->results[i].error_code = PROTO_KAFKA_INVALID_REQUEST;
         response->results[i].error_message = rt_arena_copy(&request->arena, rt_bytes_of(why.text));
     }
-    kafka_security_manage(request, BROKER_MANAGE_EDIT_RULES, NULL, edits, on_added);
+    kafka_security_manage(request, BROKER_MANAGE_EDIT_RULES, edits, on_added);
 }
 
 void kafka_create_acls_handle(struct kafka_request *request) {
@@ -238,7 +238,7 @@ static void rules_remove(struct kafka_request *request,
         if (search->matches[i].is_rule && !kafka_acl_to_rule(acl, &rule, NULL))
             json_array_append_new(edits, kafka_acl_edit("remove", acl->principal, &rule));
     }
-    kafka_security_manage(request, BROKER_MANAGE_EDIT_RULES, NULL, edits, on_removed);
+    kafka_security_manage(request, BROKER_MANAGE_EDIT_RULES, edits, on_removed);
 }
 
 static void grants_revoke(struct kafka_request *request,
@@ -256,7 +256,7 @@ static void grants_revoke(struct kafka_request *request,
             json_array_append_new(grants, json_deep_copy(search->matches[i].grant));
     }
     if (json_array_size(grants))
-        return kafka_security_manage(request, BROKER_MANAGE_REVOKE, NULL, grants, rules_remove);
+        return kafka_security_manage(request, BROKER_MANAGE_REVOKE, grants, rules_remove);
     json_decref(grants);
     rules_remove(request, result);
 }

@@ -29,7 +29,7 @@ static void on_managed(struct broker_manage_request *manage) {
 }
 
 void kafka_security_manage(struct kafka_request *request, enum broker_manage_action action,
-                           const char *key, json_t *value, kafka_security_done_fn *done) {
+                           json_t *value, kafka_security_done_fn *done) {
     struct managing *managing = rt_arena_alloc(&request->arena, sizeof(*managing));
     struct rt_bytes space = rt_bytes_of(request->conn->space);
     const char *tenant = rt_arena_text(&request->arena, broker_sasl_cut(&space, '/'));
@@ -38,7 +38,6 @@ void kafka_security_manage(struct kafka_request *request, enum broker_manage_act
                                   .manage = {.action = action,
                                              .tenant = tenant,
                                              .space = (const char *)space.data,
-                                             .key = key,
                                              .value = value,
                                              .done = on_managed}};
     managing->manage.is_vouched = action == BROKER_MANAGE_EDIT_RULES ||

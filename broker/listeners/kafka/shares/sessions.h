@@ -6,8 +6,8 @@
 #ifndef GEMINGA_BROKER_LISTENERS_KAFKA_SHARES_SESSIONS_H
 #define GEMINGA_BROKER_LISTENERS_KAFKA_SHARES_SESSIONS_H
 
-#include "broker/listeners/kafka/assigned/sets.h"
 #include "broker/listeners/kafka/core/request.h"
+#include "broker/listeners/kafka/core/sets.h"
 
 enum {
     KAFKA_SHARE_EPOCH_OPENS = 0,

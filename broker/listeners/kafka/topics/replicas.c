@@ -111,16 +111,11 @@ static void topic_reassign(struct kafka_request *request, size_t at) {
     kafka_subject_find(&self->subject, body->topics[at].name, factor_change);
 }
 
-static int16_t cluster_error(enum kafka_verdict verdict) {
-    return kafka_verdict_error(verdict, PROTO_KAFKA_CLUSTER_AUTHORIZATION_FAILED,
-                               PROTO_KAFKA_REQUEST_TIMED_OUT);
-}
-
 // A topic of another namespace needs the right there, too.
 static void on_altering_verdict(struct kafka_request *request, const enum kafka_verdict *verdict) {
     const struct proto_kafka_alter_partition_reassignments_request *body = request->body;
     struct proto_kafka_alter_partition_reassignments_response *response = request->response;
-    response->error_code = cluster_error(*verdict);
+    response->error_code = kafka_cluster_verdict_error(*verdict);
     if (response->error_code) return kafka_request_answer(request);
     if (!kafka_sequence_admit(request, body->topics_count)) return;
     struct reassignment *self = request->state = rt_arena_zero(&request->arena, 1, sizeof(*self));
@@ -144,7 +139,7 @@ void kafka_alter_reassignments_handle(struct kafka_request *request) {
 // A new factor holds for new ledgers, so no partition is ever being copied.
 static void on_listing_verdict(struct kafka_request *request, const enum kafka_verdict *verdict) {
     struct proto_kafka_list_partition_reassignments_response *response = request->response;
-    response->error_code = cluster_error(*verdict);
+    response->error_code = kafka_cluster_verdict_error(*verdict);
     kafka_request_answer(request);
 }
 

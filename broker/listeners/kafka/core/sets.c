@@ -1,4 +1,4 @@
-#include "broker/listeners/kafka/assigned/sets.h"
+#include "broker/listeners/kafka/core/sets.h"
 
 #include <stdlib.h>
 

@@ -1,6 +1,6 @@
 // Sets of partitions and of names, as ascending arrays. Pure.
-#ifndef GEMINGA_BROKER_LISTENERS_KAFKA_ASSIGNED_SETS_H
-#define GEMINGA_BROKER_LISTENERS_KAFKA_ASSIGNED_SETS_H
+#ifndef GEMINGA_BROKER_LISTENERS_KAFKA_CORE_SETS_H
+#define GEMINGA_BROKER_LISTENERS_KAFKA_CORE_SETS_H
 
 #include "proto/kafka/common.h"
 
