@@ -57,7 +57,7 @@ APART = {
     "broker/parts": ("parts.h", "parts.c", "replication/replication.h", "replication/remote.h",
                      "replication/cluster_data.h", "replication/schema_versions.h", "replication/shadows.h",
                      "queues/shared/holders.h", "offsets/offsets.h", "offsets/recount.h", "compaction/compaction.h",
-                     "dedup/move_mark.h"),
+                     "dedup/move_mark.h", "replication/shadow_access.h"),
     "broker/coordinators": (),
     "broker/listeners": (),
 }

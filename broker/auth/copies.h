@@ -9,7 +9,7 @@
 struct broker_auth;
 
 // Whether each client that a Deny keeps from reading `source` is also kept from reading `target`.
-// Both are full names in one namespace. An empty `target` is a place that no Deny can close. It is
+// Both are full names. An empty `target` is a place that no Deny can close. It is
 // false while the rules are not known, and holds until their generation changes.
 bool broker_copy_keeps_denials(const struct broker_auth *auth, struct rt_bytes source,
                                struct rt_bytes target);

@@ -233,6 +233,11 @@ void broker_shadow_access_start(struct broker_topics *topics, const struct broke
     broker_common_add(topics, &self->common, &broker_part_shadow_access);
 }
 
+const struct broker_auth *broker_topics_auth(const struct broker_topics *topics) {
+    const struct broker_common *common = broker_common_of(topics, &broker_part_shadow_access);
+    return common ? rt_container_of(common, const struct common, common)->auth : NULL;
+}
+
 static void access_stop(struct broker_common *common) {
     struct common *self = rt_container_of(common, struct common, common);
     broker_tables_unwatch(&self->watch);

@@ -11,5 +11,7 @@
 
 // Called once, before the first topic is loaded. `auth` is borrowed while the topics exist.
 void broker_shadow_access_start(struct broker_topics *topics, const struct broker_auth *auth);
+// Returns that `auth`, or NULL if it does not authorize.
+const struct broker_auth *broker_topics_auth(const struct broker_topics *topics);
 
 #endif

@@ -12,6 +12,7 @@ from tests.interop.listeners.test_pulsar_access import token
 from tests.interop.support import teams
 from tests.interop.support.all_listeners import AllListeners
 from tests.interop.support.protocol_clients import CLIENTS, Message, Refused
+from tests.interop.support.servers import wait_until
 
 SPACE = "public/default"
 
@@ -75,6 +76,29 @@ class OneDenial(unittest.TestCase):
         reader = self.client("websocket", "restored", "worker")
         reader.subscribe()
         self.assertEqual([reader.receive().payload for _ in range(2)], [b"1", b"2"])
+
+    def test_dead_letters_wait_until_a_topic_of_any_name_has_the_denial(self):
+        self.server.ask("PUT", "namespaces/public/elsewhere")
+        self.acl("spy", "Deny", "Read", "dying")
+        client = self.client("pulsar", "open", "root").client
+        for name, target in (("dying", "public/elsewhere/graves"), ("dying-too", ""), ("free", "graves")):
+            settings = {"queue.expired": "deadLetter"} | ({"queue.deadLetterTopic": target} if target else {})
+            self.server.ask("PUT", f"persistent/{SPACE}/{name}", settings)
+            self.server.ask("PUT", f"persistent/{SPACE}/{name}/subscription/s")
+            if not target:
+                self.acl("spy", "Deny", "Read", name)
+            client.create_producer(name).send(name.encode(), properties={"queue.expiresAt": "1"})
+
+        def letter(topic):
+            return client.subscribe(topic, "dead-letters", initial_position=pulsar.InitialPosition.Earliest).receive(
+                30000).data()
+        self.assertEqual([letter("graves"), letter("dying-too-s-DLQ")], [b"free", b"dying-too"])
+        wait_until("the letter waits", lambda: "lacks a Deny" in str(
+            self.server.ask("GET", f"persistent/{SPACE}/dying/subscription/s/why-blocked")))
+        self.assertEqual(self.server.ask("GET", "persistent/public/elsewhere/graves/stats")["msgInCounter"], 0)
+        self.server.ask("POST", "namespaces/public/elsewhere/rules", [{"principal": "User:spy", "add": {"kafka": [
+            {"permission": "Deny", "operation": "Read", "resourceType": "Topic", "name": "graves"}]}}])
+        self.assertEqual(letter("public/elsewhere/graves"), b"dying")
 
     def test_lists_and_patterns_leave_a_denied_topic_out(self):
         self.grant("lister")

@@ -6,9 +6,13 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "broker/auth/copies.h"
+#include "broker/auth/tables/tables.h"
 #include "broker/parts/queues/shared/mover_link.h"
+#include "broker/parts/replication/shadow_access.h"
 #include "broker/storage/log/ledger_dates.h"
 #include "broker/storage/log/scattered_read.h"
+#include "broker/storage/log/shadow_record.h"
 #include "broker/topic/delivery.h"
 #include "broker/topic/pulsar_form.h"
 #include "client/routing.h"
@@ -54,7 +58,8 @@ struct queue_mover {
     // Begins with 1 for each producer and grows with each receipt. So the entries in front of a
     // refused one are not stored again and again.
     unsigned in_flight_max;
-    uint64_t progress_ns;  // when the mover got work, or the last receipt
+    uint64_t progress_ns;         // when the mover got work, or the last receipt
+    uint64_t cleared_generation;  // of the rules under which the target has kept the denials
     struct managed_read read;
     bool is_reading;
     rt_err read_err;
@@ -274,6 +279,28 @@ static void unsendable_report(struct queue_mover *self, const struct flight *fli
     mover_link_fail(&self->link, text);
 }
 
+// Whether each client that a Deny keeps from reading the topic, or the topic whose messages it
+// shows, is also kept from reading its dead letters.
+static bool target_keeps_denials(struct queue_mover *self) {
+    static const char *const origins[] = {BROKER_SHADOW_SOURCE, BROKER_QUEUE_SOURCE_PROPERTY};
+    const struct broker_topic *topic = self->link.topic;
+    const struct broker_auth *auth = broker_topics_auth(topic->topics);
+    if (!auth || strcmp(self->link.purpose, QUEUE_MOVER_OF_LETTERS) != 0) return true;
+    const uint64_t generation = *broker_tables_generation(broker_auth_tables(auth));
+    if (generation && generation == self->cleared_generation) return true;
+    const struct rt_bytes target = rt_bytes_of(self->link.target);
+    bool keeps = broker_copy_keeps_denials(auth, topic->name.full, target);
+    for (size_t i = 0; keeps && i < sizeof(origins) / sizeof(origins[0]); i++) {
+        const struct rt_bytes origin = managed_ledger_property(topic->log, origins[i]);
+        struct rt_buf full = {0};
+        if (origin.size) broker_name_complete(origin, &full);
+        keeps = broker_copy_keeps_denials(auth, rt_buf_bytes(&full), target);
+        rt_buf_fini(&full);
+    }
+    if (keeps) self->cleared_generation = generation;
+    return keeps;
+}
+
 // Returns why the copy was not sent, or NULL.
 static const char *copy_send(struct queue_mover *self, struct flight *flight,
                              const struct broker_entry_facts *facts,
@@ -319,7 +346,9 @@ static bool flight_send(struct queue_mover *self, struct flight *flight) {
     }
     if (!routing_check(self, flight)) return false;
     const char *why = "it cannot be decoded";
-    if (!broker_entry_facts(rt_slice_bytes(flight->entry.payload), &facts)) {
+    if (!target_keeps_denials(self)) {
+        why = "the target lacks a Deny of Read that this topic has";
+    } else if (!broker_entry_facts(rt_slice_bytes(flight->entry.payload), &facts)) {
         struct rt_bytes own = queue_entry_field(&facts, PROTO_METADATA_SCHEMA_VERSION);
         if (!replication_schemas_find(&link->schemas, own, &schema)) {
             if (!self->in_flight) replication_schemas_copy(&link->schemas, link->producer, own);
