@@ -81,6 +81,7 @@ static void message_route(struct amqp_channel *channel, const struct amqp_messag
     const struct amqp_route route = amqp_route_message(channel->conn->hold.vhost, message);
     const bool is_reply = amqp_confirms_is_reply(message),
                is_unroutable = !route.count && !is_reply;
+    channel->conn->routes_slowly = route.was_slow;
     if (!exchange_takes(channel, &route, message) ||
         !amqp_permits_allow_route(channel, message, &route, amqp_do_publish))
         return;
@@ -108,6 +109,10 @@ static void publish_shed(struct amqp_channel *channel) {
 void amqp_do_publish(struct amqp_channel *channel, const struct proto_amqp_method *method) {
     const struct amqp_command *command = channel->command;
     struct proto_amqp_error error;
+    if (channel->conn->routes_slowly && amqp_conn_should_yield(channel->conn)) {
+        channel->next = amqp_do_publish;
+        return amqp_channel_wake(channel);
+    }
     if (method->immediate)
         return amqp_channel_fail(channel, PROTO_AMQP_NOT_IMPLEMENTED, "immediate=true");
     if (command->body_size != command->body.size)

@@ -122,8 +122,15 @@ static void channels_continue(struct amqp_conn *conn) {
     struct rt_list woken;
     rt_list_init(&woken);
     rt_list_splice(&woken, &conn->woken_channels);
-    for (struct rt_list *node; (node = rt_list_pop_front(&woken));)
+    for (struct rt_list *node; (node = rt_list_pop_front(&woken));) {
         amqp_commands_continue(rt_container_of(node, struct amqp_channel, wake_link));
+        if (conn->routes_slowly && amqp_conn_should_yield(conn)) break;
+    }
+    if (rt_list_is_empty(&woken)) return;
+    // The channels that got no time come first in the next turn.
+    rt_list_splice(&woken, &conn->woken_channels);
+    rt_list_splice(&conn->woken_channels, &woken);
+    amqp_conn_wake(conn);
 }
 
 static void on_tenant_turn(struct rt_account_wait *wait) {

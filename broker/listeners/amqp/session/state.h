@@ -108,6 +108,7 @@ struct amqp_conn {
     size_t unread_bytes;  // answers that were added to a full socket
     bool awaits_room;     // A publish has begun, and its content is not read.
     bool is_blocked;      // `awaits_room` has lasted for a second.
+    bool routes_slowly;   // The last route was slow, so the time is checked before the next one.
     bool sheds;           // Publishes are refused, so that acknowledgements can be read.
 
     // Time.

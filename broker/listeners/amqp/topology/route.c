@@ -8,6 +8,7 @@
 
 // A message may take about 5 ms, and more in a large vhost, whose bindings it may all match.
 enum { STEPS_MAX = 250000, STEPS_PER_RECORD = 4, HEADER_BYTES_PER_STEP = 16 };
+enum { SLOW_STEPS = 2500 };
 enum { LETTER_NS_PER_STEP = 100, LETTER_CREDIT_NS = 2000000 };
 
 struct hop {
@@ -105,8 +106,14 @@ struct amqp_route amqp_model_route(struct amqp_model *model, const struct amqp_m
     return route;
 }
 
+static uint64_t steps_taken(const struct amqp_model *model) {
+    return (uint64_t)(steps_max(model) - model->matches.steps_left);
+}
+
 struct amqp_route amqp_route_message(struct amqp_vhost *vhost, const struct amqp_message *message) {
-    return amqp_model_route(&vhost->model, message);
+    struct amqp_route route = amqp_model_route(&vhost->model, message);
+    route.was_slow = steps_taken(&vhost->model) + route.count > SLOW_STEPS;
+    return route;
 }
 
 struct amqp_route amqp_route_dead_letter(struct amqp_vhost *vhost,
@@ -115,9 +122,8 @@ struct amqp_route amqp_route_dead_letter(struct amqp_vhost *vhost,
     if (vhost->letters_paid_ns > now_ns + LETTER_CREDIT_NS)
         return (struct amqp_route){.due_ns = vhost->letters_paid_ns};
     const struct amqp_route route = amqp_model_route(&vhost->model, message);
-    uint64_t steps = (uint64_t)(steps_max(&vhost->model) - vhost->model.matches.steps_left);
     if (vhost->letters_paid_ns < now_ns) vhost->letters_paid_ns = now_ns;
-    vhost->letters_paid_ns += steps * LETTER_NS_PER_STEP;
+    vhost->letters_paid_ns += steps_taken(&vhost->model) * LETTER_NS_PER_STEP;
     return route;
 }
 
