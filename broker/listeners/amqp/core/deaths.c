@@ -69,6 +69,16 @@ bool amqp_message_would_cycle(const struct amqp_message *letter, struct rt_bytes
     return false;
 }
 
+bool amqp_message_origins_pass(const struct amqp_message *message,
+                               bool (*accepts)(void *context, struct rt_bytes queue),
+                               void *context) {
+    struct amqp_history history = amqp_history_open(message->deaths);
+    for (struct amqp_death_record record; amqp_history_next(&history, &record);) {
+        if (!accepts(context, record.site.queue)) return false;
+    }
+    return true;
+}
+
 // HEADERS. The broker's headers replace a publisher's headers of the same names.
 
 enum { FIRST_DEATH = 0, LAST_DEATH = 3, DEATHS = 6, DELIVERY_COUNT, OWN_HEADERS };

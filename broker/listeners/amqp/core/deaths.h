@@ -36,6 +36,11 @@ const struct amqp_message *amqp_message_dead_letter(struct rt_slab_pool *pool,
 // Whether this dead letter must be kept out of `queue`: it has died there, and neither that death
 // nor a later one was a rejection.
 bool amqp_message_would_cycle(const struct amqp_message *letter, struct rt_bytes queue);
+// Whether `accepts` holds for each queue in which the message has died. It stops at the first
+// false.
+bool amqp_message_origins_pass(const struct amqp_message *message,
+                               bool (*accepts)(void *context, struct rt_bytes queue),
+                               void *context);
 
 // The following results borrow from the message, or from `scratch`, whose content is replaced.
 

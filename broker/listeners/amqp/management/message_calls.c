@@ -122,6 +122,11 @@ static void on_delivered(void *context, struct amqp_held *held,
                          const struct amqp_queue_event *event) {
     struct getting *getting = context;
     const struct amqp_message *message = event->delivery.message;
+    struct amqp_guard guard = amqp_scope_guard(getting->call->scopes);
+    assert(getting->count < getting->wanted);
+    getting->held[getting->count++] = held;
+    if (!amqp_guard_origins(&guard, message))
+        return amqp_call_refuse_error(getting->call, &guard.error);
     struct rt_buf scratch = {0};
     struct rt_bytes properties =
         amqp_message_delivery_properties(message, event->delivery.delivery_count, &scratch);
@@ -135,8 +140,6 @@ static void on_delivered(void *context, struct amqp_held *held,
     amqp_member_set_count(row, "message_count", event->messages);
     payload_add(row, RT_BYTES(message->body.data, size), getting->wants_base64);
     json_array_append_new(getting->call->answer, row);
-    assert(getting->count < getting->wanted);
-    getting->held[getting->count++] = held;
     getting->bytes += size + properties.size;
     rt_buf_fini(&scratch);
 }
@@ -152,7 +155,8 @@ static void on_got(void *context, uint64_t cookie, const struct amqp_queue_event
     struct getting *getting = context;
     struct amqp_call *call = getting->call;
     (void)cookie;
-    if (!answer->result && getting->count < getting->wanted && getting->bytes < GET_BYTES_MAX)
+    if (!answer->result && !call->reason && getting->count < getting->wanted &&
+        getting->bytes < GET_BYTES_MAX)
         return amqp_receiver_get(getting->receiver,
                                  (struct amqp_completion){.done = on_got, .context = getting});
     if (answer->result && answer->result != AMQP_QUEUE_EMPTY)

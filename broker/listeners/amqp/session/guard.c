@@ -1,5 +1,6 @@
 #include "broker/listeners/amqp/session/guard.h"
 
+#include "broker/listeners/amqp/core/deaths.h"
 #include "broker/listeners/amqp/core/names.h"
 #include "proto/amqp/tables.h"
 
@@ -172,6 +173,19 @@ bool amqp_guard_storage(struct amqp_guard *guard, enum broker_operation operatio
     return broker_principal_needs_no_grants(guard->principal) ||
            (topic_check(guard, operation, queue->topic) &&
             tie_check(guard, operation, queue->terms.pulsar_topic, queue->address.name));
+}
+
+static bool origin_check(void *context, struct rt_bytes name) {
+    struct amqp_guard *guard = context;
+    const struct amqp_queue_definition *queue = amqp_queue_find(guard->vhost, name);
+    if (!queue) return queue_topic_check(guard, BROKER_OP_READ, name);
+    return topic_check(guard, BROKER_OP_READ, queue->topic) &&
+           topic_check(guard, BROKER_OP_READ, queue->terms.pulsar_topic);
+}
+
+bool amqp_guard_origins(struct amqp_guard *guard, const struct amqp_message *message) {
+    return !message->deaths.size || !amqp_guard_limits_topics(guard, BROKER_OP_READ) ||
+           amqp_message_origins_pass(message, origin_check, guard);
 }
 
 // THE WAYS OF DEAD LETTERS

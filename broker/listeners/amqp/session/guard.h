@@ -37,6 +37,9 @@ bool amqp_guard_keys(struct amqp_guard *guard, const struct amqp_message *messag
 // For the topics of a queue: BROKER_OP_READ, _WRITE or _DELETE.
 bool amqp_guard_storage(struct amqp_guard *guard, enum broker_operation operation,
                         const struct amqp_queue_definition *queue);
+// For a message that is about to be delivered: a Deny of Read on the topics of a queue in which it
+// has died refuses it, also if the Deny is newer than the death.
+bool amqp_guard_origins(struct amqp_guard *guard, const struct amqp_message *message);
 // Checks declares, the deletion of an exchange, bindings and policies.
 bool amqp_guard_change(struct amqp_guard *guard, const struct amqp_change_request *request);
 

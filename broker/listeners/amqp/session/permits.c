@@ -292,6 +292,15 @@ void amqp_permits_watch(struct amqp_subscriber *subscriber) {
     broker_grant_watch(&subscriber->grant, &conn->principal, &access);
 }
 
+void amqp_permits_check_delivery(struct amqp_channel *channel, const struct amqp_message *message) {
+    if (!message->deaths.size || channel->conn->needs_no_grants || !amqp_channel_is_open(channel))
+        return;
+    struct asking asking = asking_of(channel, NULL);
+    asking.guard.audits = true;
+    if (!amqp_guard_origins(&asking.guard, message))
+        amqp_channel_refuse(channel, &asking.guard.error);
+}
+
 // PUBLISHING
 
 static void name_set(struct amqp_name *name, struct rt_bytes text) {

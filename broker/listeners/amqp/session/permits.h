@@ -19,6 +19,8 @@ bool amqp_permits_allow_deletion(struct amqp_channel *channel, struct rt_bytes n
                                  const struct amqp_queue_definition *queue, amqp_step_fn *again);
 // Closes the subscriber's channel when it may not read its queue any more.
 void amqp_permits_watch(struct amqp_subscriber *subscriber);
+// Closes the channel if the message is a dead letter from a topic that the client is denied.
+void amqp_permits_check_delivery(struct amqp_channel *channel, const struct amqp_message *message);
 
 // A publish calls these three in their order. A connection remembers their results.
 bool amqp_permits_allow_publish(struct amqp_channel *channel, struct rt_bytes exchange,

@@ -231,6 +231,7 @@ static void delivery_keep(struct amqp_subscriber *subscriber, struct amqp_held *
 static void on_delivered(void *context, struct amqp_held *held,
                          const struct amqp_queue_event *event) {
     struct amqp_subscriber *subscriber = context;
+    amqp_permits_check_delivery(subscriber->channel, event->delivery.message);
     bool is_wanted = subscriber->is_getter ? channel_takes_messages(subscriber->channel)
                                            : consumer_room(subscriber) > 0;
     subscriber->credit.messages--;
