@@ -118,12 +118,29 @@ int admin_amqp_list(struct admin_session *session, struct admin_words *words) {
     return CLI_OK;
 }
 
+// A broker of 0.3 reports no items.
+static void items_print(const json_t *items, struct rt_buf *text) {
+    for (size_t i = 0; i < json_array_size(items); i++) {
+        const json_t *item = json_array_get(items, i);
+        const char *result = cell_text(json_object_get(item, "result"), text);
+        printf("%-11s", strcmp(result, "created") == 0 ? "added" : result);
+        printf(" %s", cell_text(json_object_get(item, "kind"), text));
+        printf(" %s", cell_text(json_object_get(item, "user"), text));
+        if (json_object_get(item, "namespace"))
+            printf(" in %s", cell_text(json_object_get(item, "namespace"), text));
+        if (json_object_get(item, "exchange"))
+            printf(" on %s", cell_text(json_object_get(item, "exchange"), text));
+        printf("\n");
+    }
+}
+
 void admin_amqp_report_print(const json_t *report, bool is_dry) {
     static const char *const kinds[] = {"exchanges", "queues",      "bindings",          "policies",
                                         "users",     "permissions", "topic_permissions", NULL};
     enum { ALWAYS_SHOWN = 4 };
     const json_t *notes = json_object_get(report, "notes");
     struct rt_buf text = {0};
+    items_print(json_object_get(report, "items"), &text);
     printf("%s: vhosts %zu", is_dry ? "Checked" : "Imported",
            json_array_size(json_object_get(report, "namespaces")));
     for (const char *const *kind = kinds; *kind; kind++) {

@@ -9,6 +9,7 @@ import unittest
 import urllib.error
 import urllib.request
 
+from tests.interop.support.amqp_frames import content_frames, method_frame
 from tests.interop.support.amqp_servers import AmqpCase
 from tests.interop.support.amqp_users import rabbit_hash, server_with_users
 from tests.interop.support.amqp_wire import PATIENCE_S, unique
@@ -153,6 +154,32 @@ class UsersTest(AmqpCase):
         self.deny("Read", "amqp.loot")
         wait_until("the others arrive", lambda: self.owner.count("loot") == 2)
 
+    def test_a_later_denial_holds_for_stored_dead_letters_and_drops_none(self):
+        client = self.member("management")
+        self.owner.declare("loot")
+        for queue, target in (("between", "loot"), ("secret", "between"), ("open", "loot")):
+            self.owner.declare(queue, {"x-message-ttl": 0, DEAD_LETTERS: "", "x-dead-letter-routing-key": target})
+        for count, queue in enumerate(("open", "secret"), 1):
+            self.owner.publish("", queue, queue.encode())
+            wait_until("the letter arrives", lambda count=count: self.owner.count("loot") == count)
+        self.deny("Read", "amqp.secret")
+        self.assertEqual(client.channel().get("loot", no_ack=True).body, b"open")
+
+        def consume(channel):
+            channel.consume("loot", no_ack=True)
+            channel.receive()
+        for attempt in (lambda channel: channel.get("loot", no_ack=True), consume):
+            with self.refused(403, "amqp.secret"):
+                attempt(client.channel())
+            wait_until("the letter is back", lambda: self.owner.count("loot") == 1)
+        self.assertEqual(self.status("POST", f"queues/{self.vhost}/loot/get",
+                                     {"count": 5, "ackmode": "ack_requeue_false"}, self.name), 401)
+        self.owner.call("queue.delete", queue="secret")
+        with self.refused(403, "amqp.secret"):
+            client.channel().get("loot")
+        wait_until("the letter is back", lambda: self.owner.count("loot") == 1)
+        self.assertEqual([message.body for message in self.owner.drain("loot")], [b"secret"])
+
     def test_a_commit_needs_the_rights_to_its_queues_and_keys(self):
         client = self.member()
         by_queue, by_key = client.channel(), client.channel()
@@ -181,8 +208,47 @@ class UsersTest(AmqpCase):
         report = self.server.manage("POST", "definitions", {"users": [{"name": new, "password": "x"}], "permissions": [
             ALL | {"user": new, "vhost": vhost} for vhost in (self.vhost, f"{tenant}/a")]}, login)
         self.assertEqual((report["users"], report["permissions"]), (0, 2))
+        self.assertIn(f"users[0] '{new}': not imported", report["notes"][0])
         self.assertEqual(self.status("GET", f"users/{new}"), 404)
         self.assertEqual(self.server.manage("GET", "definitions", login=login)["users"], [])
+
+    def test_a_dry_run_names_the_permissions_of_a_vhost_that_it_does_not_create(self):
+        vhost = unique("new")
+        report = self.server.manage("POST", "definitions?dry-run=true",
+                                    {"permissions": [ALL | {"user": self.name, "vhost": vhost}]})
+        self.assertEqual(report["items"], [{"kind": "permission", "user": self.name, "namespace": f"public/{vhost}",
+                                            "result": "created"}])
+        self.assertEqual(self.status("GET", f"vhosts/{vhost}"), 404)
+
+    def test_beside_another_tenant_a_run_of_slow_routes_yields_and_keeps_its_order(self):
+        tenant = unique("t")
+        self.administer("PUT", f"tenants/{tenant}", {"allowedClusters": ["standalone"]})
+        self.administer("PUT", f"namespaces/{tenant}/a")
+        headers = {"BCC": ["a." * 120 + str(number) for number in range(20)]}
+        bodies = [b"%d" % number for number in range(7)]
+
+        def yields(channel):
+            queue = channel.declare(exclusive=True).queue
+            channel.bind(queue, "amq.topic", "#.a." * 40 + "#")
+            # The commands pile up behind the declare, and are few enough to run in one turn.
+            frames = method_frame(channel.number, "queue.declare", queue=unique(), durable=True)
+            for body in bodies:
+                channel.published += 1
+                channel.unconfirmed[channel.published] = body
+                frames += (method_frame(channel.number, "basic.publish", exchange="amq.topic", key="a")
+                           + content_frames(channel.number, body, channel.connection.frame_max, headers=headers)
+                           + method_frame(channel.number, "basic.qos", count=1))
+            channel.connection.send(frames)
+            for _ in bodies:
+                channel.expect("basic.qos-ok")
+            confirmed = len(bodies) - len(channel.unconfirmed)
+            self.assertEqual(channel.wait_confirms(), [])
+            self.assertEqual([message.body for message in channel.drain(queue)], bodies)
+            channel.call("queue.delete", queue=queue)
+            return confirmed >= 4
+
+        channels = [self.channel(confirms=True, vhost=vhost) for vhost in (self.vhost, f"{tenant}/a")]
+        wait_until("confirms come between the routes", lambda: sum(map(yields, channels)) == 2)
 
     def test_users_and_permissions_are_listed_and_removed(self):
         self.member("monitoring")
@@ -217,9 +283,19 @@ class UsersTest(AmqpCase):
                                    "--user=guest", f"--password-file={secret.name}", *flags],
                                   capture_output=True, text=True)
         self.assertIn("topic_permissions[0]", run().stderr)
-        self.assertIn("well known", run("--skip-invalid", "--dry-run").stdout)
+        plan = run("--skip-invalid", "--dry-run").stdout
+        for line in ("well known", f"added       user {self.name}\n",
+                     f"added       permission {self.name}-md5 in public/{self.vhost}\n",
+                     f"added       topic permission {self.name} in public/{self.vhost} on amq.topic\n"):
+            self.assertIn(line, plan)
+        self.assertEqual(self.server.manage("GET", f"vhosts/{self.vhost}/topic-permissions"), [])
         self.assertEqual(self.status("GET", f"users/{self.name}"), 404)
         self.assertIn("users 4, permissions 4", run("--skip-invalid").stdout)
+        self.server.manage("PUT", f"users/{self.name}-md5", {"tags": "monitoring"})
+        again = run("--skip-invalid").stdout
+        for line in (f"changed     user {self.name}-md5\n", f"unchanged   user {self.name}-sha256\n",
+                     f"unchanged   permission {self.name} in public/{self.vhost}\n"):
+            self.assertIn(line, again)
         clients = [self.connect(vhost=self.vhost, user=user["name"], password="old") for user in users]
         with self.refused(403):
             self.publish(clients[-1], "a", "amq.topic")

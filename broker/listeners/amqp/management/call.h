@@ -33,6 +33,7 @@ struct amqp_scope {
     unsigned rights;
     struct amqp_vhost *vhost;  // open and synced; NULL: it does not exist, or is hidden
     bool is_gone;
+    bool is_dry_run;  // Edits of users and rules give their results, and change nothing.
     struct amqp_rights_check check;
     struct amqp_vhost_hold hold;
     struct amqp_vhost_sync sync;

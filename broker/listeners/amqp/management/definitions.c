@@ -333,7 +333,16 @@ static void section_read(struct amqp_definitions *file, const struct section *se
                          const json_t *list) {
     size_t count = json_array_size(list), first = file->count;
     const char *advice = section_advice(file, section);
-    if (count && advice)
+    const char *left_out = advice ? rt_arena_print(file->arena, "not imported; %s", advice) : NULL;
+    for (size_t i = 0; advice && section->read && i < count; i++) {
+        const struct amqp_definition item = {
+            .section = section->name,
+            .position = i,
+            .request.name = amqp_member_bytes(json_array_get(list, i),
+                                              section->read == user_read ? "name" : "user")};
+        sentence_add(file->notes, &item, left_out);
+    }
+    if (count && advice && !section->read)
         json_array_append_new(
             file->notes, json_sprintf("%s: %zu not imported; %s", section->name, count, advice));
     for (size_t i = 0; !advice && i < count; i++) {

@@ -18,7 +18,7 @@ struct amqp_definitions {
     struct rt_arena *arena;
     const char *only_space;  // takes all objects; NULL: each object names its vhost
     bool takes_users;
-    bool is_strict;  // An invalid user is a fault, and a user that is replaced gets a note.
+    bool is_strict;  // An invalid user is a fault.
 
     // The results. Default queue types come first, then policies, exchanges, queues and bindings.
     struct amqp_definition *items;

@@ -22,7 +22,9 @@ struct slot {
 struct import {
     struct amqp_definitions file;
     size_t begun, changed;
-    size_t space, edits_begun;  // the progress of the edits
+    size_t space, edits_begun, edits_ended;  // the progress of the edits
+    const json_t *edits;                     // the list that is under way
+    json_t *items;                           // the report on users and permissions
     struct slot slots[AMQP_CALL_BATCH];
 };
 
@@ -51,6 +53,7 @@ static void file_read(struct amqp_call *call) {
         .takes_users = broker_principal_is_superuser(&call->principal),
         .is_strict = amqp_call_flag(call, "strict-users"),
         .only_space = call->is_of_all_vhosts ? NULL : call->scopes->space};
+    import->items = amqp_call_keep(call, json_array());
     amqp_call_work(call, file_parse);
 }
 
@@ -102,20 +105,6 @@ static void superusers_leave_out(struct amqp_call *call, struct amqp_definitions
     file->users = others;
 }
 
-static void replaced_users_note(struct amqp_call *call, struct amqp_definitions *file) {
-    const struct broker_user *user;
-    const json_t *edit;
-    size_t i;
-    json_array_foreach(file->users, i, edit) {
-        const char *name = json_string_value(json_object_get(edit, "name"));
-        if (!broker_user_find(broker_service_tables(call->server->service), rt_bytes_of(name),
-                              &user, NULL))
-            json_array_append_new(
-                file->notes,
-                json_sprintf("users '%s': exists, and gets the file's password and tags", name));
-    }
-}
-
 static void faults_refuse(struct amqp_call *call, const json_t *faults) {
     struct rt_buf text = {0};
     size_t count = json_array_size(faults);
@@ -136,7 +125,6 @@ static void file_check(struct amqp_call *call) {
         if (fault) amqp_definition_leave_out(&file->items[i], file->faults, fault);
     }
     superusers_leave_out(call, file);
-    if (file->is_strict) replaced_users_note(call, file);
     if (json_array_size(file->faults) && !amqp_call_flag(call, "skip-invalid"))
         return faults_refuse(call, file->faults);
     json_array_extend(file->notes, file->faults);
@@ -216,26 +204,57 @@ static void batch_change(struct amqp_call *call) {
 
 // USERS AND PERMISSIONS
 
+// Reports the result of the next edit. The report has no password and no hash.
+static void item_report(const struct amqp_scope *scope, const char *result) {
+    struct import *import = scope->call->state;
+    const json_t *edit = json_array_get(import->edits, import->edits_ended++);
+    const json_t *rule =
+        json_array_get(json_object_get(json_object_get(edit, "add"), "rabbitmq"), 0);
+    const char *principal = json_string_value(json_object_get(edit, "principal"));
+    json_t *exchange = json_object_get(rule, "exchange");
+    json_t *item =
+        principal ? json_pack("{s:s, s:s, s:s, s:O*}", "kind",
+                              exchange ? "topic permission" : "permission", "user",
+                              principal + strlen(BROKER_PRINCIPAL_PREFIX), "namespace",
+                              scope->space, "exchange", exchange)
+                  : json_pack("{s:s, s:O}", "kind", "user", "user", json_object_get(edit, "name"));
+    json_object_set_new(item, "result", json_string(result));
+    json_array_append_new(import->items, item);
+}
+
 static void on_edited(struct amqp_scope *scope, const struct broker_manage_result *result) {
     struct import *import = scope->call->state;
     const char *reason = result->error ? result->why : NULL;
     for (size_t i = 0; !reason && i < json_array_size(result->value); i++) {
         const json_t *one = json_array_get(result->value, i);
-        if (!broker_edit_error(one, &reason))
-            import->changed += !amqp_member_is(one, "result", "unchanged");
+        if (broker_edit_error(one, &reason)) break;
+        import->changed += !scope->is_dry_run && !amqp_member_is(one, "result", "unchanged");
+        item_report(scope, json_string_value(json_object_get(one, "result")));
     }
-    if (reason)
-        amqp_call_refuse(scope->call, result->error ? broker_manage_status(result->error) : 400,
-                         "the import is incomplete, and may be repeated. Users and permissions: %s",
-                         reason);
+    if (!reason) return;
+    const json_t *edit = result->error ? NULL : json_array_get(import->edits, import->edits_ended);
+    const struct rt_bytes name =
+        amqp_member_bytes(edit, json_object_get(edit, "name") ? "name" : "principal");
+    amqp_call_refuse(scope->call, result->error ? broker_manage_status(result->error) : 400,
+                     "%s. Users and permissions: %.*s%s%s",
+                     scope->is_dry_run ? "the import would fail"
+                                       : "the import is incomplete, and may be repeated",
+                     AMQP_TEXT(name), name.size ? ": " : "", reason);
 }
 
 // Returns false if no edit is left. Hashing a password in clear takes long.
 static bool edits_start(struct amqp_scope *scope, enum broker_manage_action action,
                         const json_t *edits) {
     struct import *import = scope->call->state;
-    if (import->edits_begun == json_array_size(edits) || amqp_call_flag(scope->call, "dry-run")) {
-        import->edits_begun = 0;
+    import->edits = edits;
+    scope->is_dry_run = amqp_call_flag(scope->call, "dry-run");
+    // A dry run has not created the missing namespaces.
+    if (scope->is_dry_run && action == BROKER_MANAGE_EDIT_RULES && !scope->vhost) {
+        for (; import->edits_begun < json_array_size(edits); import->edits_begun++)
+            item_report(scope, "created");
+    }
+    if (import->edits_begun == json_array_size(edits)) {
+        import->edits_begun = import->edits_ended = 0;
         return false;
     }
     json_t *batch = json_array();
@@ -289,7 +308,8 @@ static void report_answer(struct amqp_call *call) {
     if (call->is_of_port && !is_dry && !json_array_size(file->notes)) return;
     for (size_t i = 0; i < file->count; i++)
         counts[file->items[i].request.action] += !file->items[i].is_left_out;
-    call->answer = json_pack("{s:O, s:O}", "namespaces", file->spaces, "notes", file->notes);
+    call->answer = json_pack("{s:O, s:O, s:O}", "namespaces", file->spaces, "notes", file->notes,
+                             "items", import->items);
     amqp_member_set_count(call->answer, "policies", counts[AMQP_PUT_POLICY]);
     amqp_member_set_count(call->answer, "exchanges", counts[AMQP_DECLARE_EXCHANGE]);
     amqp_member_set_count(call->answer, "queues", counts[AMQP_DECLARE_QUEUE]);

@@ -91,6 +91,7 @@ void amqp_scope_manage_value(struct amqp_scope *scope, enum broker_manage_action
                     .tenant = rt_arena_text(&call->arena, RT_BYTES(scope->space, tenant_size)),
                     .space = scope->space + tenant_size + 1,
                     .value = value,
+                    .is_dry_run = scope->is_dry_run,
                     .is_permitted = action == BROKER_MANAGE_LIST_NAMESPACES ||
                                     (action == BROKER_MANAGE_EDIT_RULES &&
                                      scope->rights & AMQP_RIGHT_ADMINISTER),
