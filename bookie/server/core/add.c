@@ -5,6 +5,8 @@
 // checked again from the beginning when it is retried, because the ledger may have been fenced
 // meanwhile. Adds above BOOKIE_LARGE_BYTES are parked in a list of their own, which delays no
 // others. A few adds above APART_BYTES wait there too, and delay only the adds of their ledger.
+// That list is the first to get new room: from the moment that there may be some until the list is
+// retried, which is at most one turn of the loop, new adds are parked.
 //
 // An entry is put into the write cache and then appended to the journal. Under load it is the other
 // way round, so that the write cache can reference the journal's copy (add_shared). Large entries
@@ -179,7 +181,8 @@ static bool add_try_in_order(struct bookie_call *call, const struct rt_list *par
 void bookie_add_run(struct bookie_call *call) {
     struct bookie_core *core = call->core;
     struct rt_list *parked = parking_of(call);
-    if (rt_list_is_empty(parked) && add_try_in_order(call, parked)) return;
+    bool gives_way = core->is_retry_due && !rt_list_is_empty(&core->parked_large);
+    if (rt_list_is_empty(parked) && !gives_way && add_try_in_order(call, parked)) return;
     if (!bookie_call_try_keep(call)) {
         bookie_call_finish(call, PROTO_BK_TOO_MANY_REQUESTS);
         return;
@@ -203,5 +206,6 @@ static void parked_retry(struct rt_list *parked) {
 
 void bookie_add_pump(struct bookie_core *core) {
     parked_retry(&core->parked_large);
+    core->is_retry_due = core->task_queued;
     parked_retry(&core->parked);
 }

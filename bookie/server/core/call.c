@@ -96,6 +96,7 @@ void bookie_call_finish(struct bookie_call *call, enum proto_bk_code code) {
 // WORK FOR THE DEFERRED TASK (core.c)
 
 void bookie_core_run_later(struct bookie_core *core) {
+    core->is_retry_due = true;
     if (core->task_queued) return;
     core->task_queued = true;
     rt_defer(core->loop, &core->task);

@@ -79,6 +79,7 @@ struct bookie_core {
     struct rt_list parked, parked_large, reads, polls, woken;
     struct rt_task task;
     bool task_queued;
+    bool is_retry_due;  // the task is queued, or runs and has not retried `parked_large` yet
     struct bookie_recently_deleted deleted_fenced;  // ledgers that were fenced and then deleted
     // Deleted ledgers that were not fenced when the deletion began.
     struct bookie_recently_deleted deleted;

@@ -277,6 +277,7 @@ static void ask_run(struct rt_task *task) {
     call->done = call_done;
     call->since_ns = rt_loop_now(act->fixture->loop);
     own->is_used = true;
+    if (act->fixture->drains_before_call) bookie_core_on_drained(act->fixture->core);
     bool is_answered = bookie_core_call(act->fixture->core, call);
     packet_forget(slab);
     packet_forget(payload);

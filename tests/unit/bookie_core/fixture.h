@@ -32,6 +32,7 @@ struct fixture {
     struct bookie_core_events events;
     struct rt_task closed;
     bool is_closed;
+    bool drains_before_call;  // the store reports room directly before each request
     struct fixture_call calls[FIXTURE_CALLS];
     unsigned answers;
     void (*answered)(struct fixture *fixture,

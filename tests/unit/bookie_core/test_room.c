@@ -87,6 +87,21 @@ Test(bookie_core_room, a_large_parked_add_delays_only_its_ledger) {
     fixture_close(fixture);
 }
 
+// A flush ends with room for one add, and a small add arrives in the same turn of the loop.
+Test(bookie_core_room, a_large_parked_add_gets_new_room_before_small_ones) {
+    struct fixture *fixture = fixture_open();
+    fixture->store.room = 0;
+    megabytes_add(fixture, 1, 1, 0, 2);
+    fixture->store.room = 1;
+    fixture->drains_before_call = true;
+    fixture_add(fixture, 2, 2, 0, 0);
+    fixture_expect(fixture, "congested 1:EOK ");
+    fixture->store.room = 1;
+    fixture_drained(fixture);
+    fixture_expect(fixture, "relieved 2:EOK ");
+    fixture_close(fixture);
+}
+
 Test(bookie_core_room, an_add_of_megabytes_passes_a_parked_one_above_the_size_of_the_journal) {
     struct fixture *fixture = fixture_open();
     fixture->store.room = 0;
