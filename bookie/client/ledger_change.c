@@ -55,12 +55,36 @@ static char *text_of(struct rt_bytes bytes) {
     return text;
 }
 
+static size_t pending_frame_size(const struct ledger *ledger) {
+    enum { ADD_OVERHEAD = 256 };  // more than the headers and the digest of an add
+    size_t largest = 0;
+    rt_list_each (link, &ledger->writer->pending) {
+        size_t size = rt_container_of(link, struct ledger_write, link)->size;
+        if (size > largest) largest = size;
+    }
+    return largest + ADD_OVERHEAD;
+}
+
+// A successor gets all pending entries, so it has to take the largest. Other bookies are a last
+// resort: their limit may be higher than they announce, and Geminga's take any entry of a recovery.
+// They get only a few attempts, or they would replace each other for ever while the adds wait.
+static uint64_t successors_choose(struct ledger *ledger, struct rt_bytes *chosen,
+                                  struct rt_why *why) {
+    struct rt_bytes members[LEDGER_ENSEMBLE_MAX];
+    const uint64_t failed = ledger->changes->change.slots;
+    new_ensemble_get(ledger, members);
+    uint64_t replaced =
+        ledger_place_for_frame(ledger->client, ledger->metadata, &ledger->shape, members, failed,
+                               pending_frame_size(ledger), chosen, why);
+    if (replaced == failed || ledger->changes->in_a_row > CHANGES_WITHOUT_PAUSE) return replaced;
+    return ledger_place(ledger->client, ledger->metadata, &ledger->shape, members, failed, chosen,
+                        why);
+}
+
 static void change_run(struct ledger *ledger) {
     struct rt_bytes members[LEDGER_ENSEMBLE_MAX], chosen[LEDGER_ENSEMBLE_MAX];
     struct rt_why why = {{0}};
-    new_ensemble_get(ledger, members);
-    uint64_t replaced = ledger_place(ledger->client, ledger->metadata, &ledger->shape, members,
-                                     ledger->changes->change.slots, chosen, &why);
+    uint64_t replaced = successors_choose(ledger, chosen, &why);
     if (!replaced) {
         rt_log_warn(
             "ledger", "no replacement for a failed bookie ledger=%lld entry=%lld why=\"%s\"",

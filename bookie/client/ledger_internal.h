@@ -142,6 +142,12 @@ void ledger_lacs_init(struct ledger_client *client);  // starts the timer of exp
 uint64_t ledger_place(struct ledger_client *client, const struct proto_ledger_metadata *metadata,
                       const struct ledger_shape *shape, const struct rt_bytes *members,
                       uint64_t failed, struct rt_bytes *chosen, struct rt_why *why);
+// The same, but chooses only bookies that are known to take a frame of this size.
+uint64_t ledger_place_for_frame(struct ledger_client *client,
+                                const struct proto_ledger_metadata *metadata,
+                                const struct ledger_shape *shape, const struct rt_bytes *members,
+                                uint64_t failed, size_t frame_size, struct rt_bytes *chosen,
+                                struct rt_why *why);
 
 // Chooses new bookies for as few members as possible so that the ensemble is in as many racks as
 // the client's settings ask for. Writes ids to `chosen`, as ledger_place does. Returns the set of

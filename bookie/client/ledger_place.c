@@ -126,14 +126,28 @@ static struct placement placement_of(const struct ledger_client *client,
                               .count = candidates->count};
 }
 
-uint64_t ledger_place(struct ledger_client *client, const struct proto_ledger_metadata *metadata,
-                      const struct ledger_shape *shape, const struct rt_bytes *members,
-                      uint64_t failed, struct rt_bytes *chosen, struct rt_why *why) {
+// A bookie that announces no limit counts as having Pulsar's default.
+static void small_ones_exclude(const struct ledger_client *client, size_t frame_size,
+                               struct candidates *candidates) {
+    const struct bookie_registry *registry = client->options.registry;
+    for (size_t i = 0; i < bookie_registry_count(registry); i++) {
+        size_t announced = bookie_registry_at(registry, i)->frame_size_max;
+        if (frame_size > (announced ? announced : PROTO_BK_FRAME_MAX))
+            candidates->bookies[i].is_excluded = true;
+    }
+}
+
+uint64_t ledger_place_for_frame(struct ledger_client *client,
+                                const struct proto_ledger_metadata *metadata,
+                                const struct ledger_shape *shape, const struct rt_bytes *members,
+                                uint64_t failed, size_t frame_size, struct rt_bytes *chosen,
+                                struct rt_why *why) {
     struct candidates candidates =
         candidates_of(client, members, members ? shape->ensemble_size : 0);
     const struct placement placement = placement_of(client, shape, &candidates);
     int indexes[LEDGER_ENSEMBLE_MAX];
     isolation_apply(client, metadata, shape, &candidates);
+    small_ones_exclude(client, frame_size, &candidates);
     for (unsigned i = 0; i < shape->ensemble_size; i++) {
         indexes[i] = members ? index_of(&candidates, members[i]) : PLACEMENT_NONE;
         if (members && (failed & ledger_slot_bit(i)))
@@ -150,6 +164,12 @@ uint64_t ledger_place(struct ledger_client *client, const struct proto_ledger_me
         chosen[i] = candidates.bookies[indexes[i]].id;
     rt_free(candidates.bookies);
     return replaced;
+}
+
+uint64_t ledger_place(struct ledger_client *client, const struct proto_ledger_metadata *metadata,
+                      const struct ledger_shape *shape, const struct rt_bytes *members,
+                      uint64_t failed, struct rt_bytes *chosen, struct rt_why *why) {
+    return ledger_place_for_frame(client, metadata, shape, members, failed, 0, chosen, why);
 }
 
 static void members_find(const struct candidates *candidates, const struct ledger_shape *shape,

@@ -4,12 +4,14 @@
 
 #include "tests/sim/ledger/recoverer.h"
 
-enum { LARGE = 7 << 20, ABOVE_JOURNAL = 17 << 20, ADDS_MAX = 4 };
+enum { LARGE = 7 << 20, ABOVE_JOURNAL = 17 << 20, SMALL_FRAME = 64 << 10, ADDS_MAX = 4 };
 
 static struct {
     size_t size;  // of the next entry
     struct ledger_add adds[ADDS_MAX];
     unsigned begun, stored;
+    ledger_add_done_fn *done;  // NULL: adds must succeed
+    rt_err err;
 } large;
 
 static void on_added(struct ledger_add *add, rt_err err) {
@@ -23,7 +25,8 @@ static void begin_act(struct tester *self) {
     struct rt_slab *slab = rt_slab_get(rt_loop_slabs(self->access.loop), large.size, NULL);
     struct rt_slice payload = {slab, slab->data, large.size};
     memset(slab->data, (int)(large.size % 251), large.size);
-    tester_end(ledger_append(self->ledger, &large.adds[large.begun++], payload, on_added));
+    tester_end(ledger_append(self->ledger, &large.adds[large.begun++], payload,
+                             large.done ? large.done : on_added));
     rt_slice_drop(&payload);
 }
 
@@ -98,6 +101,39 @@ Test(large_entries, survive_a_power_loss_and_are_recovered_and_copied_under_a_lo
         cr_assert_not(tester_is_marked(id));
         cr_assert_eq(tester_copies_missing(id), 0);
         recoverer_world_end();
+    }
+}
+
+static void on_ended(struct ledger_add *add, rt_err err) {
+    (void)add;
+    large.err = err;
+    large.stored++;
+}
+
+// The ledger begins on any two bookies, but only `able` of the five take the entry.
+static rt_err add_among_small_bookies(uint64_t seed, unsigned able) {
+    memset(&large, 0, sizeof(large));
+    large.done = on_ended;
+    recoverer_world_start_seeded(seed);
+    for (unsigned i = able; i < WORLD_BOOKIES; i++) {
+        rt_sim_crash(world.sim_nodes[i], RT_SIM_POWER_LOSS);
+        world.bookies[i].frame_size = SMALL_FRAME;
+        rt_sim_start(world.sim_nodes[i]);
+    }
+    rt_sim_run_for(world.sim, 20 * RT_NS_PER_S);
+    tester.id = tester_ledger_make(1, false);
+    add_begin(2 * SMALL_FRAME);
+    adds_await();
+    cr_assert_eq(tester_act(recover_act), RT_OK);
+    cr_assert(large.err || ledger_last_confirmed(tester.ledger) == 1);
+    recoverer_world_end();
+    return large.err;
+}
+
+Test(large_entries, move_to_bookies_that_take_them_or_fail_and_leave_a_ledger_that_recovers) {
+    for (uint64_t seed = 1; seed <= 3; seed++) {
+        cr_assert_eq(add_among_small_bookies(seed, 2), RT_OK);
+        cr_assert_eq(add_among_small_bookies(seed, 1), RT_EUNREACHABLE);
     }
 }
 
