@@ -130,13 +130,24 @@ static void send_receipt(const struct conn_producer *producer,
     broker_conn_send(producer->conn, &answer);
 }
 
+// The library for C++, and with it those for Python and Node.js, fails a single message only at a
+// ChecksumError. At any other error it connects anew and sends the message again, for ever
+// (docs/protocols/pulsar-wire-behaviour.md, 7.2).
+static enum proto_pulsar_server_error send_error_of(const struct broker_conn *conn,
+                                                    enum broker_reason reason) {
+    if (reason == BROKER_REASON_TOO_LARGE &&
+        rt_bytes_starts_with(rt_bytes_of(conn->client), RT_BYTES_LITERAL("Pulsar-CPP")))
+        return PROTO_PULSAR_ERR_CHECKSUM_ERROR;
+    return broker_pulsar_error(reason);
+}
+
 static void send_error(const struct conn_producer *producer, uint64_t sequence, uint64_t highest,
                        const struct broker_refusal *refusal) {
     struct proto_pulsar_command answer = {
         .type = PROTO_PULSAR_SEND_ERROR,
         .send_error = {.producer_id = producer->id,
                        .sequence_id = highest > sequence ? highest : sequence,
-                       .error = broker_pulsar_error(refusal->reason),
+                       .error = send_error_of(producer->conn, refusal->reason),
                        .message = rt_bytes_of(refusal->why)}};
     broker_conn_send(producer->conn, &answer);
 }

@@ -55,3 +55,19 @@ class LargeMessages(unittest.TestCase):
         server.ask("POST", f"{PATH}/subscription/java/skip/1")
         kind, _, entry = read_any_frame(peer)
         self.assertEqual((kind, entry[-5:]), (MESSAGE, b"small"))
+
+    def test_a_message_that_a_bookie_cannot_take_fails_alone(self):
+        server = Region("standalone", ["maxMessageSize=12M", "nettyMaxFrameSizeBytes=5253120"])
+        self.addCleanup(server.folder.cleanup)
+        server.start()
+        self.addCleanup(server.end, signal.SIGKILL)
+        client = client_of(server)
+        self.addCleanup(client.close)
+        reader = client.create_reader(TOPIC, pulsar.MessageId.earliest)
+        producer = client.create_producer(TOPIC, send_timeout_millis=10_000)
+        results = []
+        for payload in (b"before", os.urandom(6 << 20), b"behind"):
+            producer.send_async(payload, lambda result, _: results.append(result))
+        wait_until("all sends have ended", lambda: len(results) == 3)
+        self.assertEqual(results, [pulsar.Result.Ok, pulsar.Result.ChecksumError, pulsar.Result.Ok])
+        self.assertEqual([reader.read_next(START_TIMEOUT_S * 1000).data() for _ in range(2)], [b"before", b"behind"])

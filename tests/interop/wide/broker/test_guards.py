@@ -160,7 +160,7 @@ class Limits(unittest.TestCase):
     test_size_limit_of_the_broker = guard(REFUSED, [f"maxMessageSize={LIMIT_BYTES}"])(
         lambda case: exceed_size(case.create()))
 
-    @guard(REFUSED, pulsar=WAITS)  # Its library sends the message again until the limit is lifted.
+    @guard(REFUSED)
     def test_size_limit_of_the_topic(case):
         case.create().on_topic("POST", "/maxMessageSize", LIMIT_BYTES)
         wait_until("the policy is known", lambda: case.on_topic("GET", "/maxMessageSize"))
