@@ -6,6 +6,7 @@
 
 #include "runtime/account.h"
 #include "runtime/backend.h"
+#include "runtime/budget_reserve.h"
 #include "runtime/mem.h"
 
 struct rt_budget_waiter {
@@ -58,9 +59,51 @@ static size_t left_by_others(size_t limit, size_t used, size_t own) {
     return limit > others ? limit - others : 0;
 }
 
+enum { RESERVE_STEPS = 3 };
+
+struct reserve_step {
+    size_t ceiling;  // of the whole budget's use
+    size_t assured;  // room of one share below the ceiling
+};
+
+// The reserve has to fit beside the limit, the memory in flight with its own reserve, the memory
+// before logins and the caches of a standalone (rt_memory_for_state). Its steps end at a half,
+// three quarters and all of it.
+static struct reserve_step state_step(size_t limit, unsigned index) {
+    const size_t least = 2 << 20, most = (64 << 20) + limit / 32;
+    size_t reserve = limit / 4 < most ? limit / 4 : most;
+    size_t assured = reserve / 4 >> 4 * index;
+    if (reserve < least) reserve = least;
+    size_t beyond = reserve / 4 * (2 + index);
+    return (struct reserve_step){limit > SIZE_MAX - beyond ? SIZE_MAX : limit + beyond, assured};
+}
+
+static size_t state_room(size_t limit, size_t used, size_t own) {
+    size_t room = left_by_others(limit, used, own);
+    for (unsigned i = 0; i < RESERVE_STEPS; i++) {
+        const struct reserve_step step = state_step(limit, i);
+        if (room >= step.assured) break;
+        size_t left = left_by_others(step.ceiling, used, own);
+        room = left < step.assured ? left : step.assured;
+    }
+    return room;
+}
+
+size_t rt_budget_assured(const struct rt_budget *share) {
+    size_t limit = share->whole->limit_bytes;
+    if (!rt_share_is_state(share)) return limit / 16;
+    size_t used = rt_budget_used(share->whole);
+    for (unsigned i = 0; i < RESERVE_STEPS; i++) {
+        const struct reserve_step step = state_step(limit, i);
+        if (used < step.ceiling) return step.assured;
+    }
+    return 0;
+}
+
 size_t rt_budget_room(const struct rt_budget *budget) {
     if (!budget->whole) return budget->limit_bytes;
     size_t limit = budget->whole->limit_bytes, used = rt_budget_used(budget->whole);
+    if (rt_share_is_state(budget)) return state_room(limit, used, rt_budget_used(budget));
     size_t room = left_by_others(limit, used, rt_budget_used(budget));
     bool is_far_over = used > limit && used - limit > limit / 2;
     return room > limit / 16 || is_far_over ? room : limit / 16;

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "runtime/accounts/accounts_private.h"
+#include "runtime/budget_reserve.h"
 
 static void share_init(struct rt_budget *share, struct rt_budget *whole,
                        struct rt_account *account) {
@@ -75,6 +76,10 @@ struct rt_budget *rt_flight_budget(const struct rt_loop *loop, struct rt_account
 
 struct rt_budget *rt_state_budget(const struct rt_loop *loop, struct rt_account *account) {
     return account ? &account->state : &rt_loop_machine(loop)->state_budget;
+}
+
+bool rt_share_is_state(const struct rt_budget *share) {
+    return share == &share->account->state;
 }
 
 // The new charge comes first, since the old one may be all that keeps the account.

@@ -1,8 +1,11 @@
 // Shares of memory, and turns on a loop whose clock the test moves.
 #include <criterion/criterion.h>
+#include <stdio.h>
 
 #include "runtime/account.h"
 #include "runtime/accounts/roles.h"
+#include "runtime/budget_reserve.h"
+#include "runtime/cgroup.h"
 #include "tests/lib/hand_machine.h"
 
 enum { LIMIT = 1600 };
@@ -78,6 +81,57 @@ Test(runtime_account, a_light_one_has_room_until_the_budget_is_exceeded_by_half)
     cr_expect_not(rt_budget_admits(rt_flight_budget(loop, light), 1));
     cr_expect(rt_budget_is_tight(rt_flight_budget(loop, light)));
     rt_charge_end(&forced);
+    end();
+}
+
+// Takes all that the share admits, and then all that a use within it is assured of.
+static void state_fill(struct rt_charge *charge, unsigned tenant) {
+    char name[16];
+    snprintf(name, sizeof(name), "%u", tenant);
+    struct rt_account *account = account_of(name);
+    struct rt_budget *share = rt_state_budget(loop, account);
+    for (size_t step = (size_t)1 << 40; step; step /= 2)
+        (void)rt_charge_try_set(charge, share, charge->bytes + step);
+    const size_t piece = rt_budget_assured(share) / 64 + 1;
+    while (charge->bytes + piece <= rt_budget_assured(share))
+        rt_charge_set(charge, share, charge->bytes + piece);
+    rt_account_drop(account);
+}
+
+// The sizes are the defaults of cli/servers/sizing.c.
+static void machine_fill(uint64_t memory, bool is_standalone) {
+    enum { TENANTS = 1000, TENANTS_WITH_ROOM = 250 };
+    static struct rt_charge charges[TENANTS];
+    const uint64_t flight = rt_memory_share(memory, 256 << 20);
+    const uint64_t caches = rt_memory_share(memory, is_standalone ? 192 << 20 : 0);
+    const uint64_t state =
+        rt_memory_for_state(memory) + rt_memory_share(memory, is_standalone ? 0 : 128 << 20);
+    struct rt_machine sized = {0};
+    rt_machine_budgets_init(&sized, flight, rt_memory_for_state(memory));
+    const uint64_t rest =
+        RT_MEMORY_BASE_BYTES + flight + flight / 2 + sized.login_budget.limit_bytes + caches;
+    const size_t small = rt_memory_share(memory, 48 << 10);
+    hand.machine.state_budget.limit_bytes = state;
+    for (unsigned i = 0; i < TENANTS; i++) {
+        state_fill(&charges[i], i);
+        cr_assert_leq(rest + rt_budget_used(&hand.machine.state_budget), memory,
+                      "%zu MiB, %u tenants", (size_t)(memory >> 20), i + 1);
+        cr_assert(i >= TENANTS_WITH_ROOM || rt_budget_admits(rt_state_budget(loop, light), small),
+                  "%zu MiB, %u tenants", (size_t)(memory >> 20), i + 1);
+    }
+    cr_assert_eq(charges[0].bytes, state - state / 8);
+    for (unsigned i = 0; i < TENANTS; i++) rt_charge_end(&charges[i]);
+}
+
+Test(runtime_account, full_tenants_fit_into_every_machine_and_leave_room_for_a_small_one) {
+    begin();
+    machine_fill(RT_MEMORY_LEAST_BYTES, false);
+    for (uint64_t memory = 256 << 20; memory <= (uint64_t)1 << 40; memory *= 2) {
+        for (unsigned quarters = 4; quarters < 8; quarters++) {
+            machine_fill(memory / 4 * quarters, false);
+            machine_fill(memory / 4 * quarters, true);
+        }
+    }
     end();
 }
 

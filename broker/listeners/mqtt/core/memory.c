@@ -1,6 +1,7 @@
 #include "broker/listeners/mqtt/core/memory.h"
 
 #include "broker/service/identity/space_account.h"
+#include "runtime/budget_reserve.h"
 
 enum { STANDARD_BUDGET_BYTES = 256 << 20 };
 
@@ -26,6 +27,10 @@ void mqtt_usage_close(struct mqtt_usage *usage) {
     rt_charge_end(&usage->charge);
     rt_account_drop(usage->account);
     *usage = (struct mqtt_usage){0};
+}
+
+size_t mqtt_reserve_bytes(const struct mqtt_usage *usage, size_t parts) {
+    return rt_budget_assured(usage->budget) / parts;
 }
 
 bool mqtt_usage_admits(const struct mqtt_usage *usage, size_t more, size_t parts) {

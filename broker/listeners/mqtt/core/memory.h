@@ -47,13 +47,11 @@ static inline void mqtt_usage_remove(struct mqtt_usage *usage, size_t bytes) {
     mqtt_usage_set(usage, usage->bytes - bytes);
 }
 
-// RESERVES. One kind of use, such as sessions, always has room for a sixteenth of the budget, so
-// that it goes on when its tenant has filled the share with something else. `parts` is the number
-// of shards or loops that divide this reserve.
+// RESERVES. One kind of use, such as sessions, has room for what its share is assured of
+// (runtime/budget_reserve.h), so that it goes on when its tenant has filled the share with
+// something else. `parts` is the number of shards or loops that divide this reserve.
 
-static inline size_t mqtt_reserve_bytes(const struct mqtt_usage *usage, size_t parts) {
-    return usage->budget->whole->limit_bytes / 16 / parts;
-}
+size_t mqtt_reserve_bytes(const struct mqtt_usage *usage, size_t parts);
 
 // Whether the usage may grow by `more`. A refusal is counted.
 bool mqtt_usage_admits(const struct mqtt_usage *usage, size_t more, size_t parts);

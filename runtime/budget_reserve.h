@@ -1,0 +1,18 @@
+// The reserve of a budget: memory beyond its limit, for light parties while heavy ones hold it all.
+//
+// The reserve of the memory in flight is half of the limit, and a share is assured of a sixteenth
+// of the limit. State does not come back by itself and grows with the machine, so its reserve is
+// only as large as the machine can spare. It is given out in steps: the more of it is taken, the
+// less a share is assured of, so that some hundred full shares still leave room for a small one.
+#ifndef GEMINGA_RUNTIME_BUDGET_RESERVE_H
+#define GEMINGA_RUNTIME_BUDGET_RESERVE_H
+
+#include "runtime/slab.h"
+
+bool rt_share_is_state(const struct rt_budget *share);  // false: of the memory in flight
+
+// What one use within a share may hold now, even if other uses have filled the share. For state it
+// sinks to 0 as the reserve is taken.
+size_t rt_budget_assured(const struct rt_budget *share);
+
+#endif
