@@ -4,11 +4,7 @@
 
 #include "runtime/mem.h"
 #include "runtime/text/json_reader.h"
-
-static bool ends_with(const char *text, const char *end) {
-    size_t size = strlen(text), end_size = strlen(end);
-    return size >= end_size && strcmp(text + size - end_size, end) == 0;
-}
+#include "runtime/text/suffix.h"
 
 enum client_auth_kind client_auth_kind_of(const char *plugin) {
     static const struct {
@@ -19,9 +15,11 @@ enum client_auth_kind client_auth_kind_of(const char *plugin) {
                    [CLIENT_AUTH_TLS] = {"AuthenticationTls", "tls"},
                    [CLIENT_AUTH_OAUTH2] = {"AuthenticationOAuth2", "oauth2"}};
     if (!plugin) return CLIENT_AUTH_NONE;
-    if (ends_with(plugin, "AuthenticationKeyStoreTls")) return CLIENT_AUTH_TLS;
+    if (rt_bytes_ends_with(rt_bytes_of(plugin), "AuthenticationKeyStoreTls"))
+        return CLIENT_AUTH_TLS;
     for (unsigned i = 0; i < CLIENT_AUTH_UNKNOWN; i++) {
-        if (ends_with(plugin, plugins[i].class_name) || strcmp(plugin, plugins[i].short_name) == 0)
+        if (rt_bytes_ends_with(rt_bytes_of(plugin), plugins[i].class_name) ||
+            strcmp(plugin, plugins[i].short_name) == 0)
             return (enum client_auth_kind)i;
     }
     return CLIENT_AUTH_UNKNOWN;

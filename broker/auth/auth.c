@@ -14,6 +14,7 @@
 #include "runtime/digest/password_hash.h"
 #include "runtime/log.h"
 #include "runtime/text/comma_list.h"
+#include "runtime/text/suffix.h"
 
 struct broker_auth {
     struct rt_machine *machine;
@@ -34,11 +35,6 @@ struct broker_auth {
 
 static bool list_has(const char *list, const char *wanted) {
     return rt_comma_list_has(list, rt_bytes_of(wanted));
-}
-
-static bool ends_with(struct rt_bytes text, const char *end) {
-    size_t size = strlen(end);
-    return text.size >= size && memcmp(text.data + text.size - size, end, size) == 0;
 }
 
 // OPENING
@@ -68,13 +64,13 @@ static rt_err providers_take(struct broker_auth *auth, struct rt_why *why) {
     const char *list = auth->config->auth_providers;
     for (struct rt_bytes item = rt_comma_list_next(&list); item.size;
          item = rt_comma_list_next(&list)) {
-        if (ends_with(item, "AuthenticationProviderToken"))
+        if (rt_bytes_ends_with(item, "AuthenticationProviderToken"))
             auth->takes_tokens = true;
-        else if (ends_with(item, "AuthenticationProviderOpenID"))
+        else if (rt_bytes_ends_with(item, "AuthenticationProviderOpenID"))
             auth->takes_openid = true;
-        else if (ends_with(item, "AuthenticationProviderTls"))
+        else if (rt_bytes_ends_with(item, "AuthenticationProviderTls"))
             auth->takes_certificates = true;
-        else if (ends_with(item, "AuthenticationProviderBasic"))
+        else if (rt_bytes_ends_with(item, "AuthenticationProviderBasic"))
             auth->takes_passwords = true;
         else
             return rt_why_set(why, RT_EUNSUPPORTED,
@@ -101,7 +97,7 @@ static rt_err passwords_take(struct broker_auth *auth, struct rt_why *why) {
 static const char *roles_claim_of(const struct broker_config *config) {
     const char *provider = config->authorization_provider;
     if (!config->authorizes || !provider ||
-        !ends_with(rt_bytes_of(provider), "MultiRolesTokenAuthorizationProvider"))
+        !rt_bytes_ends_with(rt_bytes_of(provider), "MultiRolesTokenAuthorizationProvider"))
         return NULL;
     return config->token_role_claim[0] ? config->token_role_claim : "sub";
 }

@@ -4,6 +4,7 @@
 
 #include "bookie/server/node/admin.h"
 #include "runtime/file.h"
+#include "runtime/text/suffix.h"
 #include "runtime/work.h"
 
 enum { PATH_SIZE = 1024 };
@@ -19,11 +20,6 @@ struct files {
     struct rt_why why;
 };
 
-static bool ends_with(const char *name, const char *ending) {
-    size_t size = strlen(name), end = strlen(ending);
-    return size >= end && strcmp(name + size - end, ending) == 0;
-}
-
 // Each name is followed by a tab, as in BookKeeper. From shard 1 on it begins with the folder.
 static void dir_add(struct files *files, const struct bookie_shard *shard, const char *directory,
                     const char *below, const char *ending, struct rt_buf *names) {
@@ -35,7 +31,8 @@ static void dir_add(struct files *files, const struct bookie_shard *shard, const
     files->err = rt_dir_list_now(shard->machine, path, &listing, &files->why);
     if (files->err) return;
     for (size_t i = 0; i < listing.count; i++) {
-        if (!listing.entries[i].is_dir && ends_with(listing.entries[i].name, ending))
+        if (!listing.entries[i].is_dir &&
+            rt_bytes_ends_with(rt_bytes_of(listing.entries[i].name), ending))
             rt_buf_print(names, "%s%s%s\t", folder, folder[0] ? "/" : "", listing.entries[i].name);
     }
     rt_dir_listing_fini(&listing);

@@ -4,6 +4,7 @@
 #include "broker/auth/rules/rabbitmq.h"
 #include "broker/half_names.h"
 #include "broker/partitions.h"
+#include "runtime/text/suffix.h"
 
 // One question to Kafka's ACLs.
 struct query {
@@ -81,10 +82,6 @@ static struct broker_ruling acls_ask(const struct query *query) {
 
 // TOPICS
 
-static bool ends_with(struct rt_bytes text, struct rt_bytes end) {
-    return text.size >= end.size && rt_bytes_equal(rt_bytes_skip(text, text.size - end.size), end);
-}
-
 // Clients and the broker name the topics of dead letters and retries TOPIC-SUBSCRIPTION-DLQ and
 // TOPIC-SUBSCRIPTION-RETRY. Both parts may have hyphens, so each possible origin counts.
 static bool names_origin(const struct broker_acl *acl, const struct query *query) {
@@ -92,8 +89,7 @@ static bool names_origin(const struct broker_acl *acl, const struct query *query
     if (acl_names(acl, name)) return true;
     return query->operation == BROKER_OP_READ && name.size > acl->name.size &&
            name.data[acl->name.size] == '-' && rt_bytes_starts_with(name, acl->name) &&
-           (ends_with(name, RT_BYTES_LITERAL("-DLQ")) ||
-            ends_with(name, RT_BYTES_LITERAL("-RETRY")));
+           (rt_bytes_ends_with(name, "-DLQ") || rt_bytes_ends_with(name, "-RETRY"));
 }
 
 static struct broker_ruling topic_denial(struct query query, struct rt_bytes name) {

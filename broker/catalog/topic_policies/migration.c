@@ -5,6 +5,7 @@
 
 #include "broker/catalog/topic_policies/internal.h"
 #include "runtime/log.h"
+#include "runtime/text/suffix.h"
 
 enum { AGAIN_S = 3600, RETRY_S = 60 };
 
@@ -82,14 +83,10 @@ static void place_drop(struct topic_policies_migration *self) {
     rt_free(place);
 }
 
-static bool ends_with(const char *path, size_t size, const char *end) {
-    size_t end_size = strlen(end);
-    return size >= end_size && memcmp(path + size - end_size, end, end_size) == 0;
-}
-
 // Whether the record is that of a topic: /admin/topic-policies/local/t/ns/persistent/topic
 static bool is_topic(const struct place *place) {
-    return ends_with(place->path, (size_t)(strrchr(place->path, '/') - place->path), domain);
+    size_t size = (size_t)(strrchr(place->path, '/') - place->path);
+    return rt_bytes_ends_with(RT_BYTES(place->path, size), domain);
 }
 
 // Returns false if the path is not that of a topic's record.

@@ -3,15 +3,16 @@
 
 #include "broker/http/stats/topic_stats.h"
 
-static bool ends_with(const char *text, const char *end) {
+static bool ends_with_any_case(const char *text, const char *end) {
     size_t size = strlen(text), end_size = strlen(end);
     return size >= end_size && strcasecmp(text + size - end_size, end) == 0;
 }
 
 // For timestamps, limits and ids the sum has no meaning, so the greatest value is kept.
 static bool is_greatest(const char *key) {
-    return ends_with(key, "timestamp") || strstr(key, "Limit") || ends_with(key, "Id") ||
-           ends_with(key, "Permits") || strcmp(key, "oldestBacklogMessageAgeSeconds") == 0;
+    return ends_with_any_case(key, "timestamp") || strstr(key, "Limit") ||
+           ends_with_any_case(key, "Id") || ends_with_any_case(key, "Permits") ||
+           strcmp(key, "oldestBacklogMessageAgeSeconds") == 0;
 }
 
 static json_t *sum(const char *key, const json_t *a, const json_t *b) {

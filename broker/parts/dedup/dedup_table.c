@@ -1,5 +1,6 @@
 #include "broker/parts/dedup/dedup_table.h"
 #include "broker/own_names.h"
+#include "runtime/text/suffix.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -349,11 +350,6 @@ bool broker_dedup_is_lasting(struct rt_bytes name) {
            rt_bytes_starts_with(name, RT_BYTES_LITERAL("geminga.mover."));
 }
 
-static bool ends_with(struct rt_bytes name, const char *suffix) {
-    struct rt_bytes end = rt_bytes_of(suffix);
-    return name.size >= end.size && rt_bytes_equal(rt_bytes_skip(name, name.size - end.size), end);
-}
-
 static struct rt_bytes name_with(struct rt_arena *arena, struct rt_bytes name, const char *suffix) {
     return rt_bytes_of(
         rt_arena_print(arena, "%.*s%s", (int)name.size, (const char *)name.data, suffix));
@@ -413,7 +409,7 @@ static struct proto_ml_number split_save(const struct broker_dedup_producer *sen
 // Returns false for any other number.
 static bool split_load(struct broker_dedup_table *sequences, struct proto_ml_number number,
                        uint64_t now_ms) {
-    if (number.value >= -1 || !ends_with(number.name, split_suffix)) return false;
+    if (number.value >= -1 || !rt_bytes_ends_with(number.name, split_suffix)) return false;
     struct broker_dedup_producer *sender = broker_dedup_producer_hold(
         sequences, RT_BYTES(number.name.data, number.name.size - strlen(split_suffix)));
     sender->split_batch = (uint32_t)((uint64_t)number.value >> SPLIT_COUNT_BITS);
@@ -496,12 +492,12 @@ static bool position_load(const struct proto_ml_number *numbers, size_t count, s
     struct rt_bytes name = numbers[at].name;
     if (!broker_dedup_is_replicator(name)) return false;
     ids->is_counted = false;
-    if (name.size < suffix || !ends_with(name, ledger_suffix)) return true;
+    if (name.size < suffix || !rt_bytes_ends_with(name, ledger_suffix)) return true;
     ids->producer = name = RT_BYTES(name.data, name.size - suffix);
     ids->ledger = numbers[at].value;
     for (size_t i = 0; i < count; i++) {
         struct rt_bytes other = numbers[i].name;
-        if (other.size != name.size + suffix || !ends_with(other, entry_suffix) ||
+        if (other.size != name.size + suffix || !rt_bytes_ends_with(other, entry_suffix) ||
             !rt_bytes_starts_with(other, name))
             continue;
         ids->first = ids->last = numbers[i].value;

@@ -9,6 +9,7 @@
 #include "broker/service/queue_names.h"
 #include "broker/service/resolve.h"
 #include "broker/topic/topic.h"
+#include "runtime/text/suffix.h"
 
 // NAMES
 
@@ -186,16 +187,11 @@ static void log_find(struct broker_partitions_search *search) {
     rt_buf_fini(&path);
 }
 
-static bool ends_with(struct rt_bytes text, struct rt_bytes end) {
-    return text.size >= end.size && rt_bytes_equal(rt_bytes_skip(text, text.size - end.size), end);
-}
-
 // As in Pulsar, retry and dead-letter topics are never partitioned automatically.
 static bool may_be_partitioned(const struct broker_name *name) {
     return name->is_persistent && name->partition < 0 && !broker_name_is_system(name) &&
            broker_half_role_of(name, NULL) == BROKER_HALF_NONE &&
-           !ends_with(name->local, RT_BYTES_LITERAL("-RETRY")) &&
-           !ends_with(name->local, RT_BYTES_LITERAL("-DLQ"));
+           !rt_bytes_ends_with(name->local, "-RETRY") && !rt_bytes_ends_with(name->local, "-DLQ");
 }
 
 static uint32_t new_topic_partitions(const struct broker_partitions_search *search,

@@ -6,14 +6,10 @@
 
 #include "meta/server/node/admin.h"
 #include "meta/server/node/admin_json.h"
-
-static bool ends_with(struct rt_bytes text, const char *end) {
-    size_t size = strlen(end);
-    return text.size >= size && memcmp(text.data + text.size - size, end, size) == 0;
-}
+#include "runtime/text/suffix.h"
 
 static bool is_secret(struct rt_bytes key) {
-    return ends_with(key, ".password") || ends_with(key, "superDigest");
+    return rt_bytes_ends_with(key, ".password") || rt_bytes_ends_with(key, "superDigest");
 }
 
 struct settings {

@@ -13,6 +13,7 @@
 #include "meta/server/tree/store_internal.h"
 #include "proto/zookeeper/zookeeper_path.h"
 #include "runtime/mem.h"
+#include "runtime/text/suffix.h"
 
 #define QUOTA_ROOT "/zookeeper/quota"
 #define LIMITS "/zookeeper_limits"
@@ -204,13 +205,9 @@ static void count_newer(struct subtree *subtree, struct rt_bytes top) {
     }
 }
 
-static bool ends_with(struct rt_bytes path, const char *leaf) {
-    size_t size = strlen(leaf);
-    return path.size > size && memcmp(path.data + path.size - size, leaf, size) == 0;
-}
-
 bool apply_quota_is_stats(struct rt_bytes path) {
-    return rt_bytes_starts_with(path, RT_BYTES_LITERAL(QUOTA_ROOT "/")) && ends_with(path, STATS);
+    return rt_bytes_starts_with(path, RT_BYTES_LITERAL(QUOTA_ROOT "/")) &&
+           rt_bytes_ends_with(path, STATS);
 }
 
 void apply_quota_begin(struct apply *apply, struct rt_bytes path) {

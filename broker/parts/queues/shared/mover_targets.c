@@ -3,11 +3,7 @@
 #include <string.h>
 
 #include "broker/auth/grants.h"
-
-static bool has_suffix(struct rt_bytes text, const char *suffix) {
-    struct rt_bytes end = rt_bytes_of(suffix);
-    return text.size >= end.size && rt_bytes_equal(rt_bytes_skip(text, text.size - end.size), end);
-}
+#include "runtime/text/suffix.h"
 
 // Returns the local name of a topic, or of its partitioned topic.
 static struct rt_bytes whole_local(const struct broker_name *name) {
@@ -58,7 +54,7 @@ const char *queue_target_objection(const struct broker_name *source, struct rt_b
     if (is_beside && rt_bytes_equal(whole_local(&target), own)) return "it is the topic itself";
     if (!is_of_subscription) return NULL;
     if (is_beside && rt_bytes_starts_with(target.local, own) && target.local.size > own.size &&
-        target.local.data[own.size] == '-' && has_suffix(target.local, "-DLQ"))
+        target.local.data[own.size] == '-' && rt_bytes_ends_with(target.local, "-DLQ"))
         return NULL;
     return "a subscription may name only TOPIC-...-DLQ in the same namespace; set other names on "
            "the topic or the namespace";
