@@ -209,6 +209,34 @@ class Acls(unittest.TestCase):
                 "GET", "session", clientId=device.client_id)["subscriptions"][0]["sendingRetained"])
             self.assertEqual(sorted(topics_of(device)), expected)
 
+    def test_a_stored_copy_outlasts_the_list_of_rules_that_read_it(self):
+        def rules_of(topic, size):
+            return [{"filter": f"{index}/{'x' * size}", "topic": topic} for index in range(100)]
+
+        self.root.pulsar("PUT", "tenants/far", {"allowedClusters": ["standalone"]})
+        topics = {"far": "far/n/open", "near": "public/near/open", "closed": "far/n/closed"}
+        for space in ("far/n", "public/near"):
+            self.root.pulsar("PUT", f"namespaces/{space}")
+            self.root.pulsar("POST", f"namespaces/{space}/permissions/g", ["consume"])
+        for topic in topics.values():
+            self.root.pulsar("PUT", f"persistent/{topic}")
+        self.root.pulsar("POST", f"namespaces/{self.root.space}/permissions/g", ["consume"])
+        self.root.mqtt("PUT", "rules", [*({"filter": name, "topic": topic} for name, topic in topics.items()),
+                                        *rules_of("far/n/open", 1000)])
+        wait_until("the grant holds", lambda: self.code_of(**login("g")) == 0)
+        sleeper = self.connect("sleeper", **login("g"), **LASTING)
+        sleeper.subscribe("#", 1)
+        sleeper.disconnect()
+        for name in topics:
+            self.assertEqual(self.admin.publish(name, b"x", 1), 0)
+        wait_until("all wait", lambda: self.root.mqtt("GET", "session", clientId="sleeper")["waiting"] == 3)
+        self.root.pulsar("POST", "namespaces/far/n/rules", [{"principal": "User:g", "add": {"kafka": [
+            {"permission": "Deny", "operation": "Read", "resourceType": "Topic", "patternType": "LITERAL",
+             "name": "closed", "host": "*"}]}}])
+        self.root.mqtt("PUT", "rules", rules_of("mqtt", 800) + rules_of("mqtt", 900))
+        self.assertIn(f"forgets the oldest former rules namespace={self.root.space}", self.server.whole_log())
+        self.assertEqual(sorted(topics_of(self.connect("sleeper", **login("g"), **LASTING))), ["far", "near"])
+
 
 if __name__ == "__main__":
     unittest.main()

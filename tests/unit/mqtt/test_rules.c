@@ -248,7 +248,7 @@ Test(mqtt_permissions, a_copy_is_judged_by_the_topic_that_it_came_from) {
     cr_assert_not(may_have_copy("plain", "c/1", "", 5) || may_have_copy("root", "q", "", 5));
 }
 
-// The first list reads two topics of other namespaces, and all later ones write to a third.
+// The first list reads two topics of another tenant, and each later one a further topic.
 static void load_after_changes(unsigned count, size_t bytes_max) {
     json_t *document =
         json_pack("{s{ss}s[{ssssss}{ssss}]}", "rulesSetBy", "role", "boss", "rules", "filter", "p",
@@ -258,11 +258,10 @@ static void load_after_changes(unsigned count, size_t bytes_max) {
         json_decref(mqtt_former_rules_add(document, i));
         json_object_set_new(
             document, "rules",
-            json_pack("[{ssssss}]", "filter", "x", "topic", "t/n/x", "direction", "to-pulsar"));
-        (void)mqtt_former_rules_trim(document, bytes_max);
+            json_pack("[{ssso}]", "filter", "x", "topic", json_sprintf("t/m/x%u", i)));
+        (void)mqtt_former_rules_trim(document, B("t/n"), bytes_max);
     }
-    cr_assert_leq(json_array_size(json_object_get(document, "formerRules")),
-                  MQTT_FORMER_RULES_MAX + 1);
+    cr_assert_leq(json_array_size(json_object_get(document, "formerRules")), MQTT_FORMER_RULES_MAX);
     broker_json_print(document, &text);
     cr_assert_leq(text.size, bytes_max + 1);
     text.data[text.size - 1] = '\0';
@@ -278,6 +277,31 @@ Test(mqtt_permissions, an_origin_in_another_namespace_outlasts_many_changes) {
         cr_assert_not(may_have_copy("plain", "p", "persistent://o/p/p", 0) ||
                       may_have_copy("root", "q", "persistent://o/q/q", 0));
     }
+}
+
+Test(mqtt_permissions, a_forgotten_list_leaves_its_setter_and_namespaces) {
+    static const char sources[] =
+        "{'formerSources':[{'rulesSetBy':{'role':'gone'},'namespaces':{'o/p':true,'t/m':true}}]}";
+    json_t *document = json_pack("{s{ss}s[{ssss}{ssss}{ssss}{ssssss}]}", "rulesSetBy", "role",
+                                 "gone", "rules", "filter", "a", "topic", "o/p/a", "filter", "b",
+                                 "topic", "persistent://t/m/b", "filter", "c", "topic", "c",
+                                 "filter", "d", "topic", "o/w/d", "direction", "to-pulsar");
+    struct rt_buf text = {0};
+    for (unsigned i = 0; i < 2; i++) json_decref(mqtt_former_rules_add(document, i));
+    json_object_del(document, "rules");
+    json_object_del(document, "rulesSetBy");
+    cr_assert_eq(mqtt_former_rules_trim(document, B("t/n"), 0), 2);
+    broker_json_print(document, &text);
+    for (size_t i = 0; i < text.size; i++) text.data[i] = text.data[i] == '"' ? '\'' : text.data[i];
+    cr_assert(rt_bytes_equal(rt_buf_bytes(&text), B(sources)));
+    text.data[text.size - 1] = '\0';
+    load((const char *)text.data + 1);
+    cr_assert(may_have_copy("root", "b", "persistent://t/m/b", 0));
+    cr_assert_not(may_have_copy("root", "a", "persistent://o/p/a", 0));
+    load("'formerSources':[7,{'rulesSetBy':{'role':'boss'},'namespaces':['o/p']}]");
+    cr_assert_not(may_have_copy("root", "a", "persistent://o/p/a", 0));
+    rt_buf_fini(&text);
+    json_decref(document);
 }
 
 // CONVERSION
@@ -311,10 +335,11 @@ Test(mqtt_rules, former_rules_are_limited_in_number_and_size) {
     json_t *document = json_object();
     for (uint64_t i = 0; i <= MQTT_FORMER_RULES_MAX; i++)
         json_decref(mqtt_former_rules_add(document, i));
-    cr_assert_eq(mqtt_former_rules_trim(document, SIZE_MAX), 1);
-    cr_assert_eq(mqtt_former_rules_trim(document, json_dumpb(document, NULL, 0, JSON_COMPACT) - 1),
-                 1);
-    cr_assert_eq(mqtt_former_rules_trim(document, 0), MQTT_FORMER_RULES_MAX - 1);
+    cr_assert_eq(mqtt_former_rules_trim(document, B("t/n"), SIZE_MAX), 1);
+    cr_assert_eq(
+        mqtt_former_rules_trim(document, B("t/n"), json_dumpb(document, NULL, 0, JSON_COMPACT) - 1),
+        1);
+    cr_assert_eq(mqtt_former_rules_trim(document, B("t/n"), 0), MQTT_FORMER_RULES_MAX - 1);
     cr_assert_eq(json_object_size(document), 0);
     json_decref(document);
 }

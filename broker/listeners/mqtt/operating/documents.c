@@ -29,7 +29,7 @@ void mqtt_job_get_permissions(struct mqtt_job *job) {
 // each message from before it. The change stands also if this fails.
 
 static void former_rules_trim(const struct mqtt_job *job, json_t *document) {
-    size_t count = mqtt_former_rules_trim(document, BROKER_DOCUMENT_BYTES_MAX);
+    size_t count = mqtt_former_rules_trim(document, job->space, BROKER_DOCUMENT_BYTES_MAX);
     if (count)
         rt_log_info("mqtt", "forgets the oldest former rules namespace=%s count=%zu",
                     job->call->space, count);

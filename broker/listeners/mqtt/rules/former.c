@@ -1,11 +1,15 @@
 #include "broker/listeners/mqtt/rules/former.h"
 
 #include "broker/json.h"
-#include "runtime/mem.h"
 
 #define FORMER_RULES "formerRules"
+#define FORMER_SOURCES "formerSources"
 
-enum { RECENT = 8 };  // lists that get room first, because a feed may not have read their messages
+static json_t *list_of(json_t *document, const char *key) {
+    if (!json_is_array(json_object_get(document, key)))
+        json_object_set_new(document, key, json_array());
+    return json_object_get(document, key);
+}
 
 static uint64_t until_of(const json_t *item) {
     return (uint64_t)json_integer_value(json_object_get(item, "until"));
@@ -42,9 +46,7 @@ json_t *mqtt_former_rules_add(json_t *document, uint64_t now_ms) {
     json_t *item =
         json_pack("{s:O*,s:O*,s:I}", "rules", json_object_get(document, "rules"), "rulesSetBy",
                   json_object_get(document, "rulesSetBy"), "until", (json_int_t)now_ms);
-    if (!json_is_array(json_object_get(document, FORMER_RULES)))
-        json_object_set_new(document, FORMER_RULES, json_array());
-    json_array_append(json_object_get(document, FORMER_RULES), item);
+    json_array_append(list_of(document, FORMER_RULES), item);
     return item;
 }
 
@@ -56,52 +58,71 @@ void mqtt_former_rules_set_ends(json_t *document, const json_t *item, json_t *en
     }
 }
 
-// Adds the item's topics that may lie in another namespace, each with the item's setter, to the
-// keys of `origins`. Returns whether one is new.
-static bool origins_add(const json_t *item, json_t *origins) {
-    const json_t *rules = json_object_get(item, "rules");
-    const json_t *setter = json_object_get(item, "rulesSetBy");
-    const size_t known = json_object_size(origins);
-    struct rt_buf key = {0};
-    for (size_t i = 0; i < json_array_size(rules); i++) {
-        const json_t *rule = json_array_get(rules, i);
-        const char *topic = json_string_value(json_object_get(rule, "topic")),
-                   *direction = json_string_value(json_object_get(rule, "direction"));
-        if (!topic || !strchr(topic, '/') || (direction && strcmp(direction, "to-pulsar") == 0))
-            continue;
-        rt_buf_clear(&key);
-        if (json_is_object(setter)) broker_json_print(setter, &key);
-        rt_buf_append(&key, rt_bytes_of(topic));
-        json_object_setn_new(origins, (const char *)key.data, key.size, json_null());
+// SOURCES
+
+struct mqtt_former_source *mqtt_former_sources_parse(const json_t *document, struct rt_bytes space,
+                                                     struct rt_arena *arena, size_t *count) {
+    const json_t *list = json_object_get(document, FORMER_SOURCES);
+    struct mqtt_former_source *all = rt_arena_zero(arena, json_array_size(list), sizeof(*all));
+    *count = 0;
+    for (size_t i = 0; i < json_array_size(list); i++) {
+        const json_t *item = json_array_get(list, i);
+        struct mqtt_document parsed;
+        if (!mqtt_document_parse(item, space, arena, &parsed, NULL))
+            all[(*count)++] =
+                (struct mqtt_former_source){parsed.set_by, json_object_get(item, "namespaces")};
     }
-    rt_buf_fini(&key);
-    return json_object_size(origins) > known;
+    return all;
 }
 
-static size_t item_drop(json_t *list, size_t index) {
-    const size_t bytes = json_dumpb(json_array_get(list, index), NULL, 0, JSON_COMPACT);
-    json_array_remove(list, index);
-    return bytes;
+// Returns the object whose keys are the namespaces that this setter has read. `setter` may be NULL.
+static json_t *spaces_of_setter(json_t *document, json_t *setter) {
+    json_t *list = list_of(document, FORMER_SOURCES);
+    for (size_t i = 0; i < json_array_size(list); i++) {
+        const json_t *known = json_object_get(json_array_get(list, i), "rulesSetBy");
+        json_t *spaces = json_object_get(json_array_get(list, i), "namespaces");
+        if (json_is_object(spaces) && (known == setter || json_equal(known, setter))) return spaces;
+    }
+    json_t *spaces = json_object();
+    json_array_append_new(list,
+                          json_pack("{s:O*,s:o}", "rulesSetBy", setter, "namespaces", spaces));
+    return spaces;
 }
 
-// A session may hold a message for any time, and its origin in another namespace can be judged only
-// while some list names it. So the last such list stays while there is room.
-size_t mqtt_former_rules_trim(json_t *document, size_t bytes_max) {
-    json_t *list = json_object_get(document, FORMER_RULES), *origins = json_object();
+// A session may hold a message for any time. To judge it, a shard needs the grants of the namespace
+// that it came from, and for another tenant's also the setter of the rule that read it.
+static void sources_add(json_t *document, struct rt_bytes space, const json_t *item) {
+    struct rt_arena arena = {0};
+    struct mqtt_document former;
+    json_t *spaces = NULL;
+    const bool is_valid = !mqtt_document_parse(item, space, &arena, &former, NULL);
+    for (size_t i = 0; is_valid && i < former.rule_count; i++) {
+        const struct rt_bytes source = mqtt_rule_access(&former.rules[i], BROKER_LOOKUP).space;
+        if (!former.rules[i].is_read || rt_bytes_equal(source, space)) continue;
+        if (!spaces) spaces = spaces_of_setter(document, json_object_get(item, "rulesSetBy"));
+        json_object_setn_new(spaces, (const char *)source.data, source.size, json_true());
+    }
+    rt_arena_fini(&arena);
+}
+
+// TRIMMING
+
+static size_t size_of(const json_t *value) {
+    return json_dumpb(value, NULL, 0, JSON_COMPACT);
+}
+
+// The sources grow by what is dropped, so the size is measured again after each round.
+size_t mqtt_former_rules_trim(json_t *document, struct rt_bytes space, size_t bytes_max) {
+    json_t *list = json_object_get(document, FORMER_RULES);
     const size_t count = json_array_size(list);
-    size_t bytes = json_dumpb(document, NULL, 0, JSON_COMPACT), kept = 0;
-    bool *has_origin = rt_alloc_zero(count + 1, sizeof(*has_origin));
-    for (size_t i = count; i-- > 0;) has_origin[i] = origins_add(json_array_get(list, i), origins);
-    for (size_t i = 0; i + (bytes > bytes_max ? RECENT : MQTT_FORMER_RULES_MAX) < count; i++) {
-        if (has_origin[i])
-            kept++;
-        else
-            bytes -= item_drop(list, kept);
+    size_t left = count, bytes;
+    while (left && ((bytes = size_of(document)) > bytes_max || left > MQTT_FORMER_RULES_MAX)) {
+        for (; left && (bytes > bytes_max || left > MQTT_FORMER_RULES_MAX); left--) {
+            bytes -= size_of(json_array_get(list, 0));
+            sources_add(document, space, json_array_get(list, 0));
+            json_array_remove(list, 0);
+        }
     }
-    rt_free(has_origin);
-    json_decref(origins);
-    while (bytes > bytes_max && json_array_size(list)) bytes -= item_drop(list, 0);
-    const size_t left = json_array_size(list);
     if (!left) json_object_del(document, FORMER_RULES);
     return count - left;
 }

@@ -26,7 +26,17 @@ bool mqtt_former_rules_cover(const struct mqtt_former_rules *former, struct rt_b
 json_t *mqtt_former_rules_add(json_t *document, uint64_t now_ms);
 // Sets `ends` of the document's copy of such an item, if it still has one.
 void mqtt_former_rules_set_ends(json_t *document, const json_t *item, json_t *ends);
-// Drops the oldest items until the document is within its limits. Returns their number.
-size_t mqtt_former_rules_trim(json_t *document, size_t bytes_max);
+// Drops the oldest items until the document is within its limits or has none, and keeps their
+// sources. Returns their number.
+size_t mqtt_former_rules_trim(json_t *document, struct rt_bytes space, size_t bytes_max);
+
+// What stays of the dropped items of one setter.
+struct mqtt_former_source {
+    struct broker_role_names set_by;
+    json_t *spaces;  // its keys are the other namespaces that the items read; may be NULL
+};
+// Like mqtt_former_rules_parse().
+struct mqtt_former_source *mqtt_former_sources_parse(const json_t *document, struct rt_bytes space,
+                                                     struct rt_arena *arena, size_t *count);
 
 #endif

@@ -132,16 +132,6 @@ static rt_err filter_topics_check(const struct mqtt_rules *rules, const struct m
 
 // ORIGINS
 
-static bool some_rule_reads(const struct mqtt_rules *rules, struct rt_bytes topic) {
-    for (size_t i = 0; i <= rules->former_count; i++) {
-        const struct mqtt_document *document = mqtt_rules_document(rules, i);
-        for (size_t j = 0; j < document->rule_count; j++) {
-            if (mqtt_rule_reads(&document->rules[j], topic)) return true;
-        }
-    }
-    return false;
-}
-
 // Returns a rule whose topic is the one from which the message was read. A copy of release 0.3 has
 // no origin, and gets the rule of its publish time.
 static const struct mqtt_rule *origin_rule(const struct mqtt_rules *rules,
@@ -158,9 +148,7 @@ static const struct mqtt_rule *origin_rule(const struct mqtt_rules *rules,
     const struct mqtt_rule *present = mqtt_document_rule(document, message->topic);
     if (mqtt_rule_reads(present, message->origin)) return present;
     *scratch = (struct mqtt_rule){0};
-    scratch->is_suspended = broker_name_parse(message->origin, &scratch->topic) ||
-                            (!rt_bytes_equal(scratch->topic.tenant, fallback->topic.tenant) &&
-                             !some_rule_reads(rules, message->origin));
+    scratch->is_suspended = broker_name_parse(message->origin, &scratch->topic) != RT_OK;
     return scratch;
 }
 
@@ -226,6 +214,8 @@ rt_err mqtt_check_delivery(const struct mqtt_rules *rules, const struct mqtt_act
     if (mqtt_rules_allow_all(rules)) return RT_OK;
     const struct mqtt_rule *rule = origin_rule(rules, message, &scratch);
     if (!rules->snapshot.space_exists || rule->is_suspended) return RT_EACCESS;
+    const rt_err err = rule == &scratch ? mqtt_rules_check_origin(rules, rule) : RT_OK;
+    if (err) return err;
     const rt_err by_name = name_check(rules, actor, BROKER_OP_READ, message->topic);
     return overruled(rules, actor, topic_check(rules, actor, rule, BROKER_CONSUME, by_name));
 }

@@ -51,6 +51,26 @@ bool mqtt_rules_are_outdated(const struct mqtt_rules *rules) {
     return false;
 }
 
+rt_err mqtt_rules_check_origin(const struct mqtt_rules *rules, const struct mqtt_rule *origin) {
+    const struct mqtt_rule *fallback = &rules->document.rules[rules->document.rule_count - 1];
+    if (rt_bytes_equal(origin->topic.tenant, fallback->topic.tenant)) return RT_OK;
+    for (size_t i = 0; i <= rules->former_count; i++) {
+        const struct mqtt_document *document = mqtt_rules_document(rules, i);
+        for (size_t j = 0; j < document->rule_count; j++) {
+            if (mqtt_rule_reads(&document->rules[j], origin->topic.full)) return RT_OK;
+        }
+    }
+    const struct rt_bytes space = mqtt_rule_access(origin, BROKER_CONSUME).space;
+    rt_err result = RT_EACCESS;
+    for (size_t i = 0; result && i < rules->source_count; i++) {
+        const struct mqtt_former_source *source = &rules->sources[i];
+        if (!json_object_getn(source->spaces, (const char *)space.data, space.size)) continue;
+        rt_err err = setter_check(rules, source->set_by, origin, BROKER_CONSUME);
+        if (err != RT_EACCESS) result = err;
+    }
+    return result;
+}
+
 static size_t topic_index(const struct mqtt_rules *rules, struct rt_bytes name) {
     size_t i = 0;
     while (i < rules->topic_count && !rt_bytes_equal(rules->topics[i].name, name)) i++;
@@ -82,6 +102,8 @@ rt_err mqtt_rules_new(json_t *snapshot, const struct broker_service *service,
         self->snapshot.service = service;
         self->former = mqtt_former_rules_parse(self->snapshot.document, self->snapshot.space,
                                                &self->arena, &self->former_count);
+        self->sources = mqtt_former_sources_parse(self->snapshot.document, self->snapshot.space,
+                                                  &self->arena, &self->source_count);
         err = suspensions_set(self);
     }
     if (err) {

@@ -13,6 +13,8 @@ struct mqtt_rules {
     uint32_t digest;
     struct mqtt_former_rules *former;  // oldest first
     size_t former_count;
+    struct mqtt_former_source *sources;
+    size_t source_count;
     struct mqtt_data_topic *topics;
     size_t topic_count;
     struct rt_arena arena;
@@ -35,5 +37,10 @@ rt_err mqtt_rules_new(json_t *snapshot, const struct broker_service *service,
                       struct mqtt_rules **rules, struct rt_why *why);
 // Whether a change of users or of stored rules has begun or ended a suspension.
 bool mqtt_rules_are_outdated(const struct mqtt_rules *rules);
+// Whether a message that was read from this topic may still be delivered. RT_EACCESS: the topic is
+// another tenant's, and no setter of a rule that read it may do so now. RT_EAGAIN: that is not
+// known.
+RT_CHECK
+rt_err mqtt_rules_check_origin(const struct mqtt_rules *rules, const struct mqtt_rule *origin);
 
 #endif

@@ -17,6 +17,9 @@ static void spaces_list(const json_t *value, struct rt_bytes space, json_t *spac
     const struct mqtt_former_rules *former = mqtt_former_rules_parse(value, space, &arena, &count);
     if (!mqtt_document_parse(value, space, &arena, &document, NULL)) spaces_add(&document, spaces);
     for (size_t i = 0; i < count; i++) spaces_add(&former[i].document, spaces);
+    const struct mqtt_former_source *sources =
+        mqtt_former_sources_parse(value, space, &arena, &count);
+    for (size_t i = 0; i < count; i++) json_object_update_missing(spaces, sources[i].spaces);
     rt_arena_fini(&arena);
 }
 
