@@ -72,6 +72,13 @@ bool broker_known_password_is_outdated(const struct broker_known_users *users, s
     return err ? err == RT_ENOTFOUND || line_id : user->password_id != id;
 }
 
+bool broker_known_password_is_in_file(const struct broker_known_users *users, struct rt_bytes name,
+                                      uint64_t id) {
+    struct rt_bytes hash;
+    uint64_t line_id = 0;
+    return line_find(users, name, &hash, &line_id) && line_id == id;
+}
+
 rt_err broker_known_users_decoy_salt(const struct broker_known_users *users, struct rt_bytes name,
                                      const struct broker_scram_kind *scram,
                                      uint8_t salt[BROKER_SCRAM_SALT_SIZE]) {

@@ -34,6 +34,9 @@ rt_err broker_known_password_find(const struct broker_known_users *users, struct
 // Whether the user is gone or has another password. False if that is not known.
 bool broker_known_password_is_outdated(const struct broker_known_users *users, struct rt_bytes name,
                                        uint64_t id);
+// Whether a login with this password was by the file, which each process has for itself.
+bool broker_known_password_is_in_file(const struct broker_known_users *users, struct rt_bytes name,
+                                      uint64_t id);
 // Makes the salt that SCRAM shows for a name without a hash. It is the same on all brokers, and no
 // client can tell it from a real one. RT_EUNREACHABLE: the cluster's secret is not known yet.
 RT_CHECK

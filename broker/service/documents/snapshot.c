@@ -1,5 +1,7 @@
 #include "broker/service/documents/snapshot.h"
 
+#include "broker/auth/auth.h"
+#include "broker/auth/known_users.h"
 #include "broker/auth/own_login.h"
 #include "broker/service/manage/table_edits.h"
 #include "broker/tenant_name.h"
@@ -123,6 +125,28 @@ enum broker_verdict broker_document_snapshot_ask(const struct broker_document_sn
         if (weights[next] > weights[verdict]) verdict = next;
     }
     return verdict;
+}
+
+uint64_t broker_stored_password_id(const struct broker_auth *auth,
+                                   const struct broker_identity *identity) {
+    const uint64_t id = identity->password_id;
+    if (!id) return 0;
+    const struct broker_known_users *users = broker_auth_known_users(auth);
+    return broker_known_password_is_in_file(users, rt_bytes_of(identity->role), id) ? 0 : id;
+}
+
+rt_err broker_standing_check_login(const struct broker_service *service,
+                                   struct broker_standing *standing, struct rt_bytes role) {
+    if (!standing->password_id) return RT_OK;
+    const uint64_t generation = broker_rules_generation(service);
+    if (standing->login_generation == generation) return RT_OK;
+    const struct broker_user *user;
+    rt_err err = broker_user_find(broker_service_tables(service), role, &user, NULL);
+    if (err) return err == RT_ENOTFOUND ? err : RT_OK;
+    if (user->password_id != standing->password_id)
+        return user->password_id ? RT_EACCESS : RT_ENOTFOUND;
+    standing->login_generation = generation;
+    return RT_OK;
 }
 
 void broker_standing_audit(const struct broker_service *service,

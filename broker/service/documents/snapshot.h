@@ -45,15 +45,29 @@ bool broker_role_names_next(struct broker_role_names *rest, struct rt_bytes *rol
 // What the tables say of one client, so that a message needs no search. Zeroed at first, and for
 // one client and namespace.
 struct broker_standing {
-    struct rt_ip host;  // set by the owner, like the next
-    bool is_absent;     // it is asked again when it connects, from any host
+    struct rt_ip host;     // set by the owner, like the next two
+    uint64_t password_id;  // of the stored user that has logged in; 0: another login
+    bool is_absent;        // it is asked again when it connects, from any host
     // The last rule that has denied something, or else the first that has allowed it. It is valid
     // in that turn, and the owner clears it.
     struct broker_ruling ruling;
 
-    uint64_t generation;  // private from here
+    uint64_t generation;        // private from here
+    uint64_t login_generation;  // of the tables that last had the password
     struct broker_subject subject;
 };
+
+struct broker_auth;
+struct broker_identity;
+// The `password_id` of a standing, in the process that has checked the login. No other process can
+// judge a password of that one's file.
+uint64_t broker_stored_password_id(const struct broker_auth *auth,
+                                   const struct broker_identity *identity);
+// Whether the user still has the standing's password, or that is not known. RT_EACCESS: it has
+// another. RT_ENOTFOUND: it has none, so its rules may have been removed already.
+RT_CHECK
+rt_err broker_standing_check_login(const struct broker_service *service,
+                                   struct broker_standing *standing, struct rt_bytes role);
 
 // Writes a denial to the audit log. Sets the event's kind, user, tenant and detail.
 void broker_standing_audit(const struct broker_service *service,

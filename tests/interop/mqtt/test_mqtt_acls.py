@@ -1,5 +1,6 @@
 """Mosquitto's ACLs: the import, changes, their combination with other rights, and stored copies."""
 
+import signal
 import subprocess
 import tempfile
 import unittest
@@ -118,13 +119,16 @@ class Acls(unittest.TestCase):
         self.assertEqual([self.code_of(**how(name)) == 0 for name in ("dora", "emil")
                           for how in (password_login, login)], [False, False, True, True])
 
-    def test_a_change_reaches_a_device_at_a_front_that_runs_alone(self):
+    def start_front(self, config):
         port, = free_ports(1)
-        self.enterContext(MqttFront(self.server.url, [
-            *(line for line in GUARDED if line.startswith(("authentication", "token"))),
+        return self.enterContext(MqttFront(self.server.url, [
+            *(line for line in config if line.startswith(("authentication", "token", "basic"))),
             f"mqttListeners=mqtt://:{port}/{self.root.space}",
             "brokerClientAuthenticationPlugin=org.apache.pulsar.client.impl.auth.AuthenticationToken",
             f"brokerClientAuthenticationParameters=token:{token({'sub': 'admin'})}"], port))
+
+    def test_a_change_reaches_a_device_at_a_front_that_runs_alone(self):
+        port = self.start_front(GUARDED).mqtt_port
         self.assertEqual(self.code_of(port=port, **login("d")), NOT_AUTHORIZED)
         self.set_lines("d", "readwrite a")
         device = self.connect(port=port, version=4, **login("d"))
@@ -166,6 +170,39 @@ class Acls(unittest.TestCase):
                     self.assertEqual(self.admin.receive().topic, "own")
             self.assertEqual(removal.result(), {"result": "removed"})
         self.assertEqual([found.topic for found in device.passed if found.kind == PUBLISH], [])
+
+    def test_a_front_that_lags_gets_nothing_judged_without_the_rules_of_a_removed_user(self):
+        def add(name, *lines):
+            self.root.pulsar("PUT", f"users/{name}", {"password": password_login(name)["password"]})
+            self.set_lines(name, *lines)
+
+        add("granted", "read other")
+        add("entitled", "read news")
+        self.set_lines("filed", "read news")
+        self.root.pulsar("POST", f"namespaces/{self.root.space}/permissions/granted", ["produce", "consume"])
+        (self.folder / "passwd").write_text(password_line("filed"))
+        front = self.start_front([*WITH_USERS, f"basicAuthConf={self.folder / 'passwd'}"])
+        wait_until("the front has the users", front.is_ready)
+        granted, entitled, filed = devices = [
+            self.connect(name, front.mqtt_port, will=Will("will", qos=1), **password_login(name), **LASTING)
+            for name in ("granted", "entitled", "filed")]
+        for device in (*devices, self.admin):
+            device.subscribe("#", 1)
+        front.process.send_signal(signal.SIGSTOP)
+        try:
+            self.root.pulsar("POST", "users", [{"name": name, "action": "remove"} for name in ("granted", "entitled")])
+            self.admin.publish("news", qos=1)
+            self.assertEqual(self.admin.receive().topic, "news")
+            wait_until("the shard has ended both connections", lambda: not any(
+                self.root.mqtt("GET", "session", clientId=name)["connected"] for name in ("granted", "entitled")))
+        finally:
+            front.process.send_signal(signal.SIGCONT)
+        self.assertEqual([granted.wait_closed(), entitled.wait_closed()], [NOT_AUTHORIZED] * 2)
+        self.assertEqual([found.topic for found in granted.passed if found.kind == PUBLISH], [])
+        self.assertEqual(filed.receive().topic, "news")
+        self.assertEqual(topics_of(self.admin), [])
+        add("entitled", "read news")
+        self.assertEqual(self.connect("entitled", **password_login("entitled"), **LASTING).receive().topic, "news")
 
     def test_messages_and_wills_wait_for_rules_that_cannot_be_read(self):
         self.set_lines("d", "readwrite a/#")

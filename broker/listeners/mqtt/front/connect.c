@@ -59,6 +59,7 @@ static struct mqtt_connect request_of(struct mqtt_conn *conn,
                    .client = given->client,
                    .role = optional_bytes(identity->role),
                    .role_list = broker_role_list_bytes(identity->role_list),
+                   .password_id = broker_stored_password_id(conn->front->server->auth, identity),
                    .address = rt_bytes_of(rt_conn_peer(&conn->net.stream)),
                    .packet_size_max =
                        proto_mqtt_property_number(properties, PROTO_MQTT_MAXIMUM_PACKET_SIZE, 0),

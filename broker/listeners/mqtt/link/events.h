@@ -25,6 +25,7 @@ struct mqtt_device_facts {
     struct rt_bytes client;  // never empty: the front assigns ids
     struct rt_bytes role, address;
     struct rt_bytes role_list;  // of a token with several roles; empty: none
+    uint64_t password_id;       // of the cluster's user that has logged in; 0: another login
     uint32_t packet_size_max;   // 0: no limit
     uint16_t receive_max;       // never 0
     uint16_t keep_alive_s;

@@ -22,6 +22,7 @@ struct mqtt_kept_connect {
     struct mqtt_channel *channel;
     uint64_t asked_ns;
     bool was_sent;
+    uint32_t repeated_at;  // the offset of `is_repeated`
     struct rt_buf bytes;
 };
 
@@ -209,7 +210,7 @@ static void connect_send(struct mqtt_channel *channel) {
     struct mqtt_kept_connect *kept = channel->connect;
     struct rt_writer age = rt_writer_over(kept->bytes.data, sizeof(uint32_t));
     rt_write_be32(&age, (uint32_t)((now_ns(channel->end) - kept->asked_ns) / RT_NS_PER_MS));
-    kept->bytes.data[kept->bytes.size - 1] = kept->was_sent;
+    kept->bytes.data[kept->repeated_at] = kept->was_sent;
     mqtt_uplink_send(&channel->trunk->uplink, MQTT_EVENT_CONNECT, channel->number,
                      rt_buf_bytes(&kept->bytes));
     kept->was_sent = true;
@@ -223,6 +224,7 @@ static void claim_send(struct mqtt_channel *channel) {
     mqtt_link_device_write(&w, &channel->device);
     rt_write_be32(&w, (uint32_t)channel->used_credit);
     mqtt_link_stamp_write(&w, channel->stamp);
+    mqtt_link_login_write(&w, &channel->device);
     mqtt_uplink_send(&channel->trunk->uplink, MQTT_EVENT_CLAIM, channel->number,
                      rt_buf_bytes(&body));
     rt_buf_fini(&body);
@@ -330,7 +332,9 @@ static void connect_keep(struct mqtt_channel *channel, const struct mqtt_connect
     struct rt_writer w = rt_writer_into(&kept->bytes);
     rt_write_be32(&w, 0);  // the place of the age
     mqtt_link_connect_write(&w, connect);
-    rt_write_u8(&w, 0);  // the place of `is_repeated`
+    kept->repeated_at = (uint32_t)kept->bytes.size;
+    rt_write_u8(&w, 0);
+    mqtt_link_login_write(&w, &connect->device);
     mqtt_usage_add(&channel->memory->requests, kept->bytes.capacity);
     kept->channel = channel;
     kept->asked_ns = now_ns(end);

@@ -160,9 +160,10 @@ static bool on_connect(struct mqtt_peer *peer, struct rt_reader *r) {
     struct mqtt_connect connect;
     uint32_t age_ms = rt_read_be32(r);
     mqtt_link_connect_read(r, &connect);
-    if (rt_reader_failed(r) || !belongs_here(peer->peers, &connect.device)) return false;
     connect.age_ms = age_ms;
     connect.is_repeated = rt_reader_left(r) && rt_read_u8(r);  // a front of 0.3 does not say
+    mqtt_link_login_read(r, &connect.device);
+    if (rt_reader_failed(r) || !belongs_here(peer->peers, &connect.device)) return false;
     peer->peers->events->connect(peer->peers->context, peer, id_of(peer), &connect);
     return true;
 }
@@ -173,6 +174,7 @@ static bool on_claim(struct mqtt_peer *peer, struct rt_reader *r) {
     peer->used_credit = rt_read_be32(r);
     struct mqtt_stamp stamp = {0};
     if (peer->peers->keeps_stamps) stamp = mqtt_link_stamp_read(r);
+    mqtt_link_login_read(r, &device);
     if (rt_reader_failed(r) || !belongs_here(peer->peers, &device)) return false;
     peer->takes_requests = true;
     peer->peers->events->claim(peer->peers->context, peer, id_of(peer), &device, stamp);

@@ -82,6 +82,14 @@ struct mqtt_stamp mqtt_link_stamp_read(struct rt_reader *r) {
 
 // FROM THE FRONT
 
+void mqtt_link_login_write(struct rt_writer *w, const struct mqtt_device_facts *device) {
+    rt_write_be64(w, device->password_id);
+}
+
+void mqtt_link_login_read(struct rt_reader *r, struct mqtt_device_facts *device) {
+    device->password_id = rt_reader_left(r) ? rt_read_be64(r) : 0;
+}
+
 void mqtt_link_device_write(struct rt_writer *w, const struct mqtt_device_facts *device) {
     broker_sized_write(w, device->space);
     broker_sized_write(w, device->client);

@@ -63,9 +63,14 @@ void mqtt_link_event_write(struct rt_writer *w, unsigned type, uint64_t connecti
 void mqtt_link_stamp_write(struct rt_writer *w, struct mqtt_stamp stamp);
 struct mqtt_stamp mqtt_link_stamp_read(struct rt_reader *r);
 
+// CONNECT and claims end with the device's `password_id`, which release 0.3 neither writes nor
+// reads.
+void mqtt_link_login_write(struct rt_writer *w, const struct mqtt_device_facts *device);
+void mqtt_link_login_read(struct rt_reader *r, struct mqtt_device_facts *device);
+// Without `password_id`.
 void mqtt_link_device_write(struct rt_writer *w, const struct mqtt_device_facts *device);
 void mqtt_link_device_read(struct rt_reader *r, struct mqtt_device_facts *device);
-// Without `age_ms` and `is_repeated`.
+// Without `age_ms`, `is_repeated` and `password_id`.
 void mqtt_link_connect_write(struct rt_writer *w, const struct mqtt_connect *connect);
 void mqtt_link_connect_read(struct rt_reader *r, struct mqtt_connect *connect);
 // Without `is_repeated`.

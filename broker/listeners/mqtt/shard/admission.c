@@ -9,9 +9,10 @@ enum {
     // So a successor waits until the connection has been unclaimed for this time.
     CLAIM_PATIENCE_MS = 2000,
     CLAIM_CHECK_MS = 50,
-    CLOCK_DOUBT_MS = 30000,   // the time of a CONNECT is off by its way, and by the skew of clocks
-    SMALL_WILL_BYTES = 1024,  // a full shard still accepts this from a returning device
-    TAKEOVER_BURST_S = 10     // a client id may use up the take-overs of so many seconds at once
+    LOGIN_PATIENCE_MS = 2000,  // for a new password, which the front may know before this broker
+    CLOCK_DOUBT_MS = 30000,    // the time of a CONNECT is off by its way, and by the skew of clocks
+    SMALL_WILL_BYTES = 1024,   // a full shard still accepts this from a returning device
+    TAKEOVER_BURST_S = 10      // a client id may use up the take-overs of so many seconds at once
 };
 
 struct mqtt_admission {
@@ -19,6 +20,7 @@ struct mqtt_admission {
     struct mqtt_session_connect connect;
     struct rt_bytes client;
     size_t size;  // of the allocation
+    uint64_t opened_ns;
     bool clean_start, is_repeated;
     struct rt_timer check;
     uint8_t memory[];  // of the texts and the will
@@ -43,6 +45,7 @@ void mqtt_admission_open(struct mqtt_attachment *conn, struct mqtt_connection_id
     size_t size = device->client.size + device->role.size + device->role_list.size + will_size;
     struct mqtt_admission *admission = conn->admission = rt_alloc(sizeof(*admission) + size);
     admission->conn = conn;
+    admission->opened_ns = rt_loop_now(engine->shard->loop);
     admission->size = sizeof(*admission) + size;
     mqtt_usage_add(&conn->served->requests, admission->size);
     admission->clean_start = connect->clean_start;
@@ -270,8 +273,14 @@ static uint8_t permission_refusal(struct mqtt_attachment *conn) {
 }
 
 void mqtt_admission_decide(struct mqtt_attachment *conn) {
+    struct mqtt_admission *admission = conn->admission;
     if (mqtt_attachment_awaits_room(conn)) return;
-    conn->answer.code = permission_refusal(conn);
+    const bool lacks_login = mqtt_attachment_lacks_login(conn, admission->connect.role);
+    if (lacks_login && rt_loop_now(conn->engine->shard->loop) <
+                           admission->opened_ns + LOGIN_PATIENCE_MS * RT_NS_PER_MS)
+        return rt_timer_after(&admission->check, CLAIM_CHECK_MS * RT_NS_PER_MS);
+    // The front's copy of the users or this broker's lags, so the device should try again.
+    conn->answer.code = lacks_login ? PROTO_MQTT_SERVER_UNAVAILABLE : permission_refusal(conn);
     if (conn->answer.code) return mqtt_attachment_close(conn, conn->answer.code);
     struct mqtt_session *session = find_session(conn);
     if (awaits_connection(session, conn->admission->connect.id)) {

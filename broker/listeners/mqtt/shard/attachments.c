@@ -21,6 +21,7 @@ static struct mqtt_attachment *attachment_new(struct mqtt_engine *engine, struct
     conn->peer = peer;
     conn->served = mqtt_space_serve(engine, mqtt_sessions_space(&engine->sessions, device->space));
     conn->version = device->version;
+    if (engine->server->config->authorizes) conn->password_id = device->password_id;
     conn->address_size = (uint8_t)address_size;
     if (address_size) memcpy(conn->address, device->address.data, address_size);
     conn->served->attachment_bytes += attachment_bytes(conn);
@@ -88,12 +89,19 @@ static void permission_review(struct mqtt_attachment *conn) {
         mqtt_session_disconnect(conn->engine, conn->session, PROTO_MQTT_NOT_AUTHORIZED);
 }
 
+static void login_review(struct mqtt_attachment *conn) {
+    if (!conn->has_disconnect &&
+        mqtt_attachment_lacks_login(conn, mqtt_session_actor(conn->session).role))
+        mqtt_session_disconnect(conn->engine, conn->session, PROTO_MQTT_NOT_AUTHORIZED);
+}
+
 static void advance(struct mqtt_attachment *conn) {
     if (!mqtt_space_has_rules(conn->served)) {
         mqtt_attachment_await_space(conn);
         return;
     }
     conn->awaits_rules = false;
+    if (conn->session && conn->password_id) login_review(conn);
     if (conn->session && !conn->may_connect) permission_review(conn);
     if (conn->phase == MQTT_PHASE_ADMITTING) mqtt_admission_decide(conn);
     if (conn->phase == MQTT_PHASE_ACCEPTING) advance_accepting(conn);

@@ -12,7 +12,8 @@ static void address_copy(const struct mqtt_attachment *conn, char text[UINT8_MAX
 static struct broker_standing standing_of(const struct mqtt_attachment *conn) {
     char address[UINT8_MAX + 1];
     address_copy(conn, address);
-    return (struct broker_standing){.host = broker_host_of(address)};
+    return (struct broker_standing){.host = broker_host_of(address),
+                                    .password_id = conn ? conn->password_id : 0};
 }
 
 void mqtt_session_forget_checks(struct mqtt_session *session) {
@@ -33,6 +34,22 @@ static struct mqtt_actor actor_of(struct mqtt_session *session, bool is_absent) 
         actor.standing->ruling.rule = NULL;
     }
     return actor;
+}
+
+bool mqtt_attachment_lacks_login(struct mqtt_attachment *conn, struct rt_bytes role) {
+    struct broker_standing first = {.password_id = conn->password_id};
+    return conn->password_id &&
+           broker_standing_check_login(conn->engine->server->service,
+                                       conn->session ? conn->session->standing : &first, role);
+}
+
+// The rules of a removed user are gone, or soon will be. The woken attachment ends its connection.
+static bool awaits_close(struct mqtt_attachment *conn, const struct mqtt_actor *actor) {
+    if (!conn || !conn->password_id || !mqtt_attachment_lacks_login(conn, actor->role))
+        return false;
+    conn->awaits_rules = true;
+    mqtt_attachment_wake(conn);
+    return true;
 }
 
 // `conn` is NULL for a will.
@@ -70,6 +87,11 @@ rt_err mqtt_session_check(struct mqtt_session *session, enum broker_operation op
     const bool publishes = operation == BROKER_OP_WRITE;
     if (!served->watch.rules) return RT_EAGAIN;
     const struct mqtt_actor actor = actor_of(session, false);
+    if (awaits_close(session->attachment, &actor)) return RT_EAGAIN;
+    if (!session->attachment && actor.standing &&
+        broker_standing_check_login(served->engine->server->service, actor.standing, actor.role) ==
+            RT_ENOTFOUND)
+        return RT_EACCESS;  // the will of a removed user
     rt_err err = publishes ? mqtt_check_publish(served->watch.rules, &actor, name)
                            : mqtt_check_subscribe(served->watch.rules, &actor, name);
     if (err == RT_EACCESS)
@@ -82,6 +104,7 @@ bool mqtt_session_may_receive(struct mqtt_session *session, const struct mqtt_me
     const struct mqtt_served_space *served = session->space->served;
     if (served->allows_all || !served->watch.rules) return true;
     const struct mqtt_actor actor = actor_of(session, !session->attachment);
+    if (awaits_close(session->attachment, &actor)) return true;
     rt_err err = mqtt_check_delivery(served->watch.rules, &actor, message);
     if (err == RT_EAGAIN && session->attachment) {
         session->attachment->awaits_rules = true;

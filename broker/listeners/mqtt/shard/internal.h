@@ -113,6 +113,7 @@ struct mqtt_attachment {
     struct mqtt_admission *admission;  // the CONNECT, until it is answered
     struct mqtt_connected answer;
     uint64_t mark;
+    uint64_t password_id;       // as in struct mqtt_device_facts; 0 without authorization
     uint64_t takeover_debt_ns;  // a time, which each take-over of this client id moves ahead
     struct rt_list link, queue_link, space_link;
     bool is_woken;  // `queue_link` is in its namespace's `ready`
@@ -153,6 +154,9 @@ rt_err mqtt_attachment_check_connect(struct mqtt_attachment *conn, struct mqtt_a
                                      struct rt_bytes will_name);  // empty: none
 rt_err mqtt_session_check(struct mqtt_session *session, enum broker_operation operation,
                           struct rt_bytes name);
+// Whether the device has logged in with a password that its user does not have, by this broker's
+// copy of the users. Nothing is permitted or denied to such a device: its connection has to end.
+bool mqtt_attachment_lacks_login(struct mqtt_attachment *conn, struct rt_bytes role);
 // Returns false if the message is denied. If that is not known, mqtt_attachment_may_send() becomes
 // false until the rules change.
 bool mqtt_session_may_receive(struct mqtt_session *session, const struct mqtt_message *message);
