@@ -18,6 +18,7 @@ static void outside_note(struct broker_entry_messages *self, const struct proto_
     struct broker_entry_message *message = outside->message;
     switch (item->number) {
     case PROTO_METADATA_SEQUENCE_ID: message->sequence = item->value; break;
+    case PROTO_METADATA_PUBLISH_TIME: self->publish_ms = item->value; break;
     case PROTO_METADATA_PARTITION_KEY:
         message->key = item->bytes;
         message->has_key = true;
@@ -50,6 +51,7 @@ static bool outside_read(struct broker_entry_messages *self, struct outside *out
     struct rt_reader r = rt_reader_over(self->parts.metadata);
     struct proto_pb_item item;
     self->compression = self->plain_size = 0;
+    self->publish_ms = 0;
     self->is_encrypted = false;
     while (proto_pb_next_inline(&r, &item)) {
         if (item.number != PROTO_METADATA_PROPERTIES) outside_note(self, &item, outside);

@@ -41,6 +41,7 @@ struct broker_entry_messages {
     struct broker_entry_message *items;
     uint32_t count;       // 1 unless it is a batch that can be read
     uint32_t batch_size;  // as the producer says; 0: not a batch
+    uint64_t publish_ms;  // as the producer says
     bool is_encrypted;
     bool is_converted;  // from another form; all members describe the copy in Pulsar's form
     // One part of a large message.

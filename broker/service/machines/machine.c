@@ -133,10 +133,8 @@ static bool operation_end(struct broker_machine *self) {
 
 bool broker_machine_apply(struct broker_machine *machine, struct rt_bytes entry) {
     struct broker_entry_messages messages = {0};
-    struct broker_entry_facts facts;
-    bool is_applied =
-        !broker_entry_messages_read(&messages, entry) && !broker_entry_facts(entry, &facts);
-    machine->record_ms = is_applied ? facts.publish_ms : 0;
+    bool is_applied = !broker_entry_messages_read(&messages, entry);
+    machine->record_ms = messages.publish_ms;
     for (uint32_t i = 0; is_applied && i < messages.count; i++) {
         const struct broker_entry_message *message = &messages.items[i];
         struct broker_record record = {.key = message->key};

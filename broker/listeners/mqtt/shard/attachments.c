@@ -30,7 +30,7 @@ static struct mqtt_attachment *attachment_new(struct mqtt_engine *engine, struct
     rt_list_init(&conn->held);
     rt_list_init(&conn->queue_link);
     rt_list_init(&conn->space_link);
-    rt_list_push_back(&engine->attachments, &conn->link);
+    rt_list_push_back(&conn->served->attachments, &conn->link);
     mqtt_delivering_open(conn, device);
     mqtt_peer_set_owner(peer, conn);
     mqtt_attachment_wake(conn);
@@ -145,6 +145,7 @@ struct mqtt_served_space *mqtt_space_serve(struct mqtt_engine *engine, struct mq
     struct mqtt_served_space *served = space->served = RT_NEW(struct mqtt_served_space);
     served->engine = engine;
     served->space = space;
+    rt_list_init(&served->attachments);
     rt_list_init(&served->waiting);
     rt_list_init(&served->ready);
     rt_flush_init(&served->run, ready_flush, "mqtt.advance");
@@ -211,7 +212,10 @@ void mqtt_attachments_start(struct mqtt_engine *engine) {
 
 void mqtt_attachments_close(struct mqtt_engine *engine) {
     mqtt_shard_end_close(engine->links);
-    rt_list_each_safe (node, &engine->attachments) {
-        attachment_free(rt_container_of(node, struct mqtt_attachment, link));
+    for (struct mqtt_space *space = engine->sessions.spaces; space; space = space->hh.next) {
+        if (!space->served) continue;
+        rt_list_each_safe (node, &space->served->attachments) {
+            attachment_free(rt_container_of(node, struct mqtt_attachment, link));
+        }
     }
 }

@@ -76,9 +76,8 @@ static void rules_changed(struct mqtt_rules_watch *watch) {
     if (!mqtt_rules_space_exists(watch->rules)) orphan_sessions(served);
     mqtt_space_wake(served);
     if (served->allows_all) return;
-    rt_list_each (node, &served->engine->attachments) {
+    rt_list_each (node, &served->attachments) {
         struct mqtt_attachment *conn = rt_container_of(node, struct mqtt_attachment, link);
-        if (conn->served != served) continue;
         conn->may_connect = false;
         mqtt_attachment_wake(conn);
     }

@@ -24,7 +24,6 @@ struct mqtt_engine {
     struct mqtt_routing *routing;
     struct mqtt_stamp loaded;  // the end of the log before this life of the shard
 
-    struct rt_list attachments;
     struct rt_list storing;  // attachments that wait for the log
 
     uint64_t last_key;    // of a message that is not in the log
@@ -47,6 +46,7 @@ struct mqtt_served_space {
     struct mqtt_rules_watch watch;
     struct broker_tables_watch tables;
     bool allows_all;
+    struct rt_list attachments;
     // Attachments that wait for rules, for room in the publisher, for memory, or for the
     // end of a broadcast.
     struct rt_list waiting;

@@ -50,7 +50,6 @@ static void *part_open(struct mqtt_shard *shard) {
         (struct mqtt_sessions){.host = &host, .shard = shard, .slots_max = MQTT_SESSION_SLOTS_MAX};
     rt_machine_entropy(rt_loop_machine(shard->loop), &engine->sessions.seed,
                        sizeof(engine->sessions.seed));
-    rt_list_init(&engine->attachments);
     rt_list_init(&engine->storing);
     return engine;
 }
