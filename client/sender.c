@@ -125,6 +125,7 @@ static void batch_take(struct client_sender *sender, const struct client_payload
 
 static client_result single_take(struct client_sender *sender, const struct client_payload *payload,
                                  struct client_send *send) {
+    assert(!sender->batch.count);
     struct proto_pulsar_metadata metadata = client_payload_metadata(payload, sender->next_sequence);
     metadata.publish_time = wall_ms(sender);
     txn_fill(&metadata, payload->txn);
@@ -133,7 +134,6 @@ static client_result single_take(struct client_sender *sender, const struct clie
     metadata.producer_name = rt_buf_bytes(&sender->name);
     size_t head_size = proto_pb_size(&proto_pulsar_metadata_message, &metadata);
     if (body.size + head_size > sender->message_size_max) return CLIENT_TOO_BIG;
-    client_sender_seal(sender);
     struct client_pending_entry *pending = pending_new(sender, &metadata, body, payload->txn);
     pending->count = 1;
     pending->cost = pending->bytes.size + CLIENT_ENTRY_COST;
@@ -185,7 +185,6 @@ static client_result chunks_take(struct client_sender *sender, const struct clie
     metadata.total_chunk_msg_size = (int32_t)body.size;
     metadata.has_uuid = metadata.has_num_chunks_from_msg = metadata.has_total_chunk_msg_size =
         metadata.has_chunk_id = true;
-    client_sender_seal(sender);
     for (size_t i = 0; i < count; i++) {
         struct rt_bytes rest = rt_bytes_skip(body, i * part_size);
         metadata.chunk_id = (int32_t)i;
@@ -209,7 +208,10 @@ client_result client_sender_send(struct client_sender *sender, const struct clie
     sender->has_given_ids |= payload->has_sequence_id;
     if (payload->has_sequence_id) sender->next_sequence = payload->sequence_id;
     bool is_single = payload->is_single || payload->deliver_at_ms || payload->replicate_to_count;
-    if (!options->no_batching && !is_single && cost <= batch_bytes_max(sender))
+    is_single |= options->no_batching || cost > batch_bytes_max(sender);
+    // The open batch is sealed first, because it is compressed into the same buffer as the message.
+    if (is_single) client_sender_seal(sender);
+    if (!is_single)
         batch_take(sender, payload, cost, send);
     else if (options->chunking)
         result = chunks_take(sender, payload, send);

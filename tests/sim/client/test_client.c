@@ -37,6 +37,7 @@ struct world {
     size_t memory_after;
 };
 static struct world world;
+static enum proto_pulsar_compression compression;
 
 // Returns the memory in use on the heap of the client's node, without free slabs.
 static size_t memory_now(void) {
@@ -69,8 +70,11 @@ static void send_more(void) {
         if (slot->is_busy) continue;
         size_t size = rt_random_chance(random, 20000) ? BIG : 16 + rt_random_below(random, 300);
         memset(body, 'x', size);
+        for (size_t j = 0; compression && j < size; j++)
+            body[j] = (uint8_t)rt_random_below(random, 256);
         snprintf((char *)body, 16, "%u", world.sent);
-        struct client_payload payload = {.data = RT_BYTES(body, size)};
+        struct client_payload payload = {.data = RT_BYTES(body, size),
+                                         .is_single = compression && world.sent % 7 == 6};
         client_result result = client_producer_send(world.producer, &payload, &slot->send, sent);
         if (result == CLIENT_QUEUE_FULL) return;
         if (result) {
@@ -153,7 +157,7 @@ static void boot(struct rt_sim_program *program, struct rt_machine *machine) {
     struct client_producer_options producing = {.topic = "t",
                                                 .chunking = true,
                                                 .batch_messages_max = 10,
-                                                .compression = PROTO_PULSAR_COMPRESSION_NONE,
+                                                .compression = compression,
                                                 .pending_max = 20,
                                                 .send_timeout_ms = RT_NO_TIMEOUT};
     struct client_consumer_options consuming = {
@@ -255,6 +259,14 @@ Test(client, client_loses_no_message_and_keeps_their_order_under_faults, .timeou
         rt_sim_free(world.brokers.sim);
     }
     cr_assert(seeds.count < 50 || repeated > 0, "no message came twice, so there were no faults");
+}
+
+Test(client, a_compressed_message_that_ends_a_batch_keeps_its_own_payload) {
+    compression = PROTO_PULSAR_COMPRESSION_LZ4;
+    world_run(1, trouble_run);
+    cr_assert(!rt_sim_failed(world.brokers.sim), "%s", rt_sim_failure(world.brokers.sim));
+    rt_sim_free(world.brokers.sim);
+    compression = PROTO_PULSAR_COMPRESSION_NONE;
 }
 
 Test(client, producers_and_consumers_follow_a_topic_to_another_cluster) {
