@@ -123,8 +123,20 @@ static void batch_take(struct client_sender *sender, const struct client_payload
         rt_timer_after(&sender->batch_timer, options->batch_delay_us * RT_NS_PER_US);
 }
 
+// Sizing walks all fields, so it is left out for a message far below the limit. `cost` covers the
+// keys and properties, and CLIENT_ENTRY_COST the numbers.
+static bool single_fits(const struct client_sender *sender,
+                        const struct proto_pulsar_metadata *metadata, size_t body_size,
+                        size_t cost) {
+    const size_t room = sender->message_size_max;
+    if (!metadata->replicate_to_count &&
+        body_size + cost + sender->name.size + CLIENT_ENTRY_COST <= room)
+        return true;
+    return body_size + proto_pb_size(&proto_pulsar_metadata_message, metadata) <= room;
+}
+
 static client_result single_take(struct client_sender *sender, const struct client_payload *payload,
-                                 struct client_send *send) {
+                                 size_t cost, struct client_send *send) {
     assert(!sender->batch.count);
     struct proto_pulsar_metadata metadata = client_payload_metadata(payload, sender->next_sequence);
     metadata.publish_time = wall_ms(sender);
@@ -132,8 +144,7 @@ static client_result single_take(struct client_sender *sender, const struct clie
     struct rt_bytes body =
         client_compress(sender->options->compression, payload->data, &sender->scratch, &metadata);
     metadata.producer_name = rt_buf_bytes(&sender->name);
-    size_t head_size = proto_pb_size(&proto_pulsar_metadata_message, &metadata);
-    if (body.size + head_size > sender->message_size_max) return CLIENT_TOO_BIG;
+    if (!single_fits(sender, &metadata, body.size, cost)) return CLIENT_TOO_BIG;
     struct client_pending_entry *pending = pending_new(sender, &metadata, body, payload->txn);
     pending->count = 1;
     pending->cost = pending->bytes.size + CLIENT_ENTRY_COST;
@@ -161,7 +172,7 @@ static void chunk_start(struct client_sender *sender, struct proto_pulsar_metada
 }
 
 static client_result chunks_take(struct client_sender *sender, const struct client_payload *payload,
-                                 struct client_send *send) {
+                                 size_t cost, struct client_send *send) {
     struct proto_pulsar_metadata metadata = client_payload_metadata(payload, sender->next_sequence);
     struct rt_buf uuid = {0};
     metadata.publish_time = wall_ms(sender);
@@ -177,7 +188,7 @@ static client_result chunks_take(struct client_sender *sender, const struct clie
     if (sender->options->chunk_size_max && part_size > sender->options->chunk_size_max)
         part_size = sender->options->chunk_size_max;
     size_t count = (body.size + part_size - 1) / part_size;
-    if (count <= 1) return single_take(sender, payload, send);
+    if (count <= 1) return single_take(sender, payload, cost, send);
     rt_buf_append(&uuid, rt_buf_bytes(&sender->name));
     rt_buf_print(&uuid, "-%llu", (unsigned long long)sender->next_sequence);
     metadata.uuid = rt_buf_bytes(&uuid);
@@ -214,9 +225,9 @@ client_result client_sender_send(struct client_sender *sender, const struct clie
     if (!is_single)
         batch_take(sender, payload, cost, send);
     else if (options->chunking)
-        result = chunks_take(sender, payload, send);
+        result = chunks_take(sender, payload, cost, send);
     else
-        result = single_take(sender, payload, send);
+        result = single_take(sender, payload, cost, send);
     if (!result) sender->next_sequence++;
     return result;
 }

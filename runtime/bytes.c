@@ -59,7 +59,7 @@ void rt_buf_reserve(struct rt_buf *buf, size_t more) {
 
 void rt_buf_append(struct rt_buf *buf, struct rt_bytes bytes) {
     if (bytes.size == 0) return;
-    rt_buf_reserve(buf, bytes.size);
+    if (bytes.size > buf->capacity - buf->size) rt_buf_reserve(buf, bytes.size);
     memcpy(buf->data + buf->size, bytes.data, bytes.size);
     buf->size += bytes.size;
 }
@@ -135,13 +135,34 @@ void rt_write_le64(struct rt_writer *w, uint64_t value) {
     rt_write_be64(w, __builtin_bswap64(value));
 }
 
-void rt_write_varint(struct rt_writer *w, uint64_t value) {
-    if (value < 0x80) return rt_write_u8(w, (uint8_t)value);
-    uint8_t bytes[10];
+enum { VARINT_SIZE_MAX = 10 };
+
+static inline size_t varint_put(uint8_t *bytes, uint64_t value) {
     size_t size = 0;
     for (; value >= 0x80; value >>= 7) bytes[size++] = (uint8_t)(value | 0x80);
     bytes[size++] = (uint8_t)value;
-    rt_write_bytes(w, RT_BYTES(bytes, size));
+    return size;
+}
+
+static __attribute__((noinline)) void varint_copy(struct rt_writer *w, uint64_t value) {
+    uint8_t bytes[VARINT_SIZE_MAX];
+    rt_write_bytes(w, RT_BYTES(bytes, varint_put(bytes, value)));
+}
+
+// Each message has dozens of varints, so they are written in place while there is room for any.
+void rt_write_varint(struct rt_writer *w, uint64_t value) {
+    struct rt_buf *buf = w->buf;
+    size_t size;
+    if (buf && buf->capacity - buf->size >= VARINT_SIZE_MAX) {
+        size = varint_put(buf->data + buf->size, value);
+        buf->size += size;
+    } else if (!buf && !w->failed && w->at && w->end - w->at >= VARINT_SIZE_MAX) {
+        size = varint_put(w->at, value);
+        w->at += size;
+    } else {
+        return varint_copy(w, value);
+    }
+    w->written += size;
 }
 
 void rt_write_signed_varint(struct rt_writer *w, int64_t value) {

@@ -48,14 +48,20 @@ static struct mqtt_item *item_add(struct mqtt_page *page, struct mqtt_position p
 
 static void message_add(struct mqtt_page *page, struct mqtt_position position,
                         const struct mqtt_message *message) {
-    size_t size = mqtt_message_size(message);
-    void *copy = rt_arena_alloc(&page->arena, size);
-    struct rt_writer w = rt_writer_over(copy, size);
-    mqtt_message_write(&w, message);
-    struct rt_reader r = rt_reader_over(RT_BYTES(copy, size));
-    struct mqtt_item *item = item_add(page, position, MQTT_ITEM_MESSAGE);
-    mqtt_message_read(&r, &item->message);
-    if (rt_reader_failed(&r)) item->kind = MQTT_ITEM_SKIPPED;
+    struct mqtt_message *copy = &item_add(page, position, MQTT_ITEM_MESSAGE)->message;
+    struct rt_bytes *const fields[] = {&copy->topic, &copy->properties, &copy->client,
+                                       &copy->role,  &copy->origin,     &copy->payload};
+    const size_t count = sizeof(fields) / sizeof(fields[0]);
+    size_t size = 0;
+    assert(message->topic.size <= PROTO_MQTT_STRING_MAX);
+    *copy = *message;
+    for (size_t i = 0; i < count; i++) size += fields[i]->size;
+    uint8_t *at = rt_arena_alloc(&page->arena, size);
+    for (size_t i = 0; i < count; i++) {
+        if (fields[i]->size) memcpy(at, fields[i]->data, fields[i]->size);
+        fields[i]->data = at;
+        at += fields[i]->size;
+    }
     page->bytes += size;
 }
 
