@@ -176,6 +176,10 @@ class Acls(unittest.TestCase):
             self.root.pulsar("PUT", f"users/{name}", {"password": password_login(name)["password"]})
             self.set_lines(name, *lines)
 
+        def kept_and_denied():
+            session = self.root.mqtt("GET", "session", clientId="entitled")
+            return session["waiting"] + session["inFlight"], session["dropped"]["denied"]
+
         add("granted", "read other")
         add("entitled", "read news")
         self.set_lines("filed", "read news")
@@ -193,12 +197,15 @@ class Acls(unittest.TestCase):
             self.root.pulsar("POST", "users", [{"name": name, "action": "remove"} for name in ("granted", "entitled")])
             self.admin.publish("news", qos=1)
             self.assertEqual(self.admin.receive().topic, "news")
+            wait_until("the message is routed", lambda: any(kept_and_denied()))
+            self.assertEqual(kept_and_denied(), (1, 0))
             wait_until("the shard has ended both connections", lambda: not any(
                 self.root.mqtt("GET", "session", clientId=name)["connected"] for name in ("granted", "entitled")))
         finally:
             front.process.send_signal(signal.SIGCONT)
-        self.assertEqual([granted.wait_closed(), entitled.wait_closed()], [NOT_AUTHORIZED] * 2)
+        codes = [granted.wait_closed(), entitled.wait_closed()]
         self.assertEqual([found.topic for found in granted.passed if found.kind == PUBLISH], [])
+        self.assertEqual(codes, [NOT_AUTHORIZED] * 2)
         self.assertEqual(filed.receive().topic, "news")
         self.assertEqual(topics_of(self.admin), [])
         add("entitled", "read news")
