@@ -183,7 +183,7 @@ class Users(unittest.TestCase):
         users = [{"name": name, "password": "x"} for name in ("front", "replaced")]
         self.save("definitions", json.dumps({"users": [*users, {"name": "odd", "password_hash": "${HASH}"}]}))
         self.assertIn("odd", self.run_words("users import rabbitmq definitions", status=1))
-        self.assertIn("'replaced': exists", self.run_words("users import rabbitmq definitions --skip-invalid"))
+        self.assertIn("changed     user replaced", self.run_words("users import rabbitmq definitions --skip-invalid"))
         self.log_in("front", "x", 1)
 
     def test_the_audit_log_has_changes_denials_and_failed_logins_without_secrets(self):
