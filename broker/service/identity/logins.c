@@ -9,7 +9,7 @@
 enum { CHECKS_A_TURN = 32, ARENA_BYTES = 256 };
 // A wrong password is refused no sooner than the slowest hash ends, so the time does not show
 // whether the user exists. A guess is not looked at before its delay has passed.
-enum { REFUSAL_DELAY_MS = 300, GUESS_DELAY_MS = 1000 };
+enum { REFUSAL_DELAY_MS = 300, GUESS_DELAY_MS = 1000, GUESS_DELAYS_MAX = 5 };
 
 struct broker_logins {
     struct rt_loop *loop;
@@ -44,7 +44,8 @@ struct broker_login_check {
     struct broker_key_wait keys;
     struct rt_timer delay;
     uint64_t began_ns;  // of its last run
-    bool was_delayed;   // as a guess
+    unsigned delays;    // as a guess
+    bool is_noted;      // The queue has counted its result of SCRAM.
     struct rt_arena arena;
 };
 
@@ -230,6 +231,12 @@ static void check_delay(struct broker_login_check *check, uint64_t delay_ms,
     rt_timer_after(&check->delay, passed_ns < delay_ns ? delay_ns - passed_ns : 0);
 }
 
+static void guess_delay(struct broker_login_check *check) {
+    if (check->delays++ == GUESS_DELAYS_MAX)
+        return check_end(check, password_conclude(&check->proof, RT_EBUSY));
+    check_delay(check, GUESS_DELAY_MS, on_guess_due);
+}
+
 // The password may have changed while it waited, or during the exchange of SCRAM.
 static void on_password(struct password_check *password, rt_err err) {
     struct broker_login_check *check =
@@ -237,6 +244,7 @@ static void on_password(struct password_check *password, rt_err err) {
     struct proof *proof = &check->proof;
     const struct broker_known_users *users = broker_auth_known_users(proof->logins->auth);
     password->done = NULL;
+    if (err == RT_EAGAIN) return guess_delay(check);
     if (!err && broker_known_password_is_outdated(users, password->user, proof->known.id)) {
         if (!check->login.scram) return check_queue(check);
         err = RT_EACCESS;
@@ -251,15 +259,15 @@ static void password_run(struct broker_login_check *check) {
     rt_err err = check->login.proven_password_id ? RT_OK : RT_EACCESS;
     if (check->login.scram) {
         proof->known.id = check->login.proven_password_id;
-        if (!check->was_delayed) password_queue_note(queue, &proof->password, !err);
+        if (!check->is_noted) err = password_queue_note(queue, &proof->password, proof->known.id);
+        check->is_noted = err != RT_EAGAIN;
     } else {
         err = password_queue_recall(queue, &proof->password);
     }
     check->began_ns = rt_loop_now(proof->logins->loop);
-    if (proof->password.is_guess && !check->was_delayed) {
-        check->was_delayed = true;
-        return check_delay(check, GUESS_DELAY_MS, on_guess_due);
-    }
+    if ((proof->password.is_guess && !check->delays) ||
+        (err == RT_EAGAIN && password_queue_is_paused(queue, &proof->password)))
+        return guess_delay(check);
     if (err != RT_EAGAIN) return on_password(&proof->password, err);
     proof->password.done = on_password;
     password_queue_add(queue, &proof->password);

@@ -6,7 +6,7 @@
 enum { SLOTS = 1024, RANKS = 3, SUSPICION_S = 60, LAST_RANK_MAX = 128 };
 enum { WAIT_MAX_S = 60, SUSPECT_WAIT_MAX_S = 5 };
 // A tally forgets one miss every MISS_S, and holds at most MISSES_MAX.
-enum { TALLIES = 4096, MISS_S = 6, FREE_MISSES = 10, MISSES_MAX = 12 };
+enum { TALLIES = 4096, MISS_S = 6, FREE_MISSES = 10, MISSES_MAX = 12, PAUSE_S = 1 };
 
 // No password has this hash, which is as costly as the hash of a new password.
 static const char first_decoy[] =
@@ -16,7 +16,8 @@ static const char first_decoy[] =
 // The misses of a host, or of a host for one user. A password that is sent again counts once.
 struct tally {
     uint64_t key, last_miss;
-    uint64_t empty_ns;  // when all its misses are forgotten
+    uint64_t empty_ns;      // when all its misses are forgotten
+    uint64_t pause_end_ns;  // of a host
 };
 
 // A result or tally replaces the one in its slot. Wrong passwords have their own table, so that
@@ -26,7 +27,7 @@ struct password_queue {
     uint8_t key[RT_SHA256_SIZE];
     uint8_t right[SLOTS][RT_SHA256_SIZE], wrong[SLOTS][RT_SHA256_SIZE];
     uint64_t host_suspect_ns[SLOTS], user_suspect_ns[SLOTS];  // until when
-    struct tally tallies[TALLIES];
+    struct tally hosts[TALLIES], pairs[TALLIES];  // apart, so that many names displace no host
     struct rt_list waiting[RANKS];  // of checks, by how many of host and user are suspect
     bool takes_newest;
     struct rt_task *closed;
@@ -69,8 +70,16 @@ static uint64_t keys_make(const struct password_queue *queue, struct password_ch
 
 // GUESSING
 
-static void miss_count(struct password_queue *queue, uint64_t key, uint64_t miss) {
-    struct tally *tally = &queue->tallies[key % TALLIES];
+static bool misses_too_often(const struct password_queue *queue, const struct tally *tallies,
+                             uint64_t key) {
+    const struct tally *tally = &tallies[key % TALLIES];
+    return tally->key == key &&
+           tally->empty_ns > rt_loop_now(queue->loop) + FREE_MISSES * (MISS_S * RT_NS_PER_S);
+}
+
+static void miss_count(const struct password_queue *queue, struct tally *tallies, uint64_t key,
+                       uint64_t miss) {
+    struct tally *tally = &tallies[key % TALLIES];
     const uint64_t now_ns = rt_loop_now(queue->loop), miss_ns = MISS_S * RT_NS_PER_S;
     if (tally->key != key || tally->empty_ns < now_ns)
         *tally = (struct tally){.key = key, .empty_ns = now_ns};
@@ -78,23 +87,19 @@ static void miss_count(struct password_queue *queue, uint64_t key, uint64_t miss
         return;
     tally->last_miss = miss;
     if (tally->empty_ns - now_ns < MISSES_MAX * miss_ns) tally->empty_ns += miss_ns;
+    if (misses_too_often(queue, tallies, key)) tally->pause_end_ns = now_ns + PAUSE_S * RT_NS_PER_S;
 }
 
-static bool misses_too_often(const struct password_queue *queue, uint64_t key) {
-    const struct tally *tally = &queue->tallies[key % TALLIES];
-    return tally->key == key &&
-           tally->empty_ns > rt_loop_now(queue->loop) + FREE_MISSES * (MISS_S * RT_NS_PER_S);
+bool password_queue_is_paused(const struct password_queue *queue,
+                              const struct password_check *check) {
+    const struct tally *tally = &queue->hosts[check->host_key % TALLIES];
+    return tally->key == check->host_key && tally->pause_end_ns > rt_loop_now(queue->loop);
 }
 
-void password_queue_note(struct password_queue *queue, struct password_check *check,
-                         bool is_right) {
-    const uint64_t pair_key = keys_make(queue, check);
-    if (!is_right) {
-        const uint64_t miss = rt_random_u64(rt_loop_random(queue->loop));
-        miss_count(queue, pair_key, miss);
-        miss_count(queue, check->host_key, miss);
-    }
-    check->is_guess = misses_too_often(queue, pair_key) || misses_too_often(queue, check->host_key);
+static bool is_guess(const struct password_queue *queue, const struct password_check *check,
+                     uint64_t pair_key, bool is_remembered) {
+    return misses_too_often(queue, queue->pairs, pair_key) ||
+           (!is_remembered && misses_too_often(queue, queue->hosts, check->host_key));
 }
 
 // RESULTS
@@ -113,7 +118,7 @@ static void result_keep(struct password_queue *queue, const struct password_chec
     queue->host_suspect_ns[check->host_key % SLOTS] =
         queue->user_suspect_ns[check->user_key % SLOTS] =
             rt_loop_now(queue->loop) + SUSPICION_S * RT_NS_PER_S;
-    miss_count(queue, check->host_key, number_of(check->digest));
+    miss_count(queue, queue->hosts, check->host_key, number_of(check->digest));
 }
 
 // A password that is not remembered is a miss for its user at once: a client that knows that the
@@ -123,10 +128,23 @@ rt_err password_queue_recall(struct password_queue *queue, struct password_check
     digest_extend(check->digest, check->hash);
     digest_extend(check->digest, check->password);
     const rt_err err = result_find(queue, check);
-    if (err == RT_EAGAIN) miss_count(queue, pair_key, number_of(check->digest));
-    check->is_guess =
-        misses_too_often(queue, pair_key) || (err && misses_too_often(queue, check->host_key));
+    if (err == RT_EAGAIN) miss_count(queue, queue->pairs, pair_key, number_of(check->digest));
+    check->is_guess = is_guess(queue, check, pair_key, !err);
     return err;
+}
+
+rt_err password_queue_note(struct password_queue *queue, struct password_check *check,
+                           uint64_t proven_id) {
+    const uint64_t pair_key = keys_make(queue, check);
+    const uint64_t miss = rt_random_u64(rt_loop_random(queue->loop));
+    digest_extend(check->digest, RT_BYTES(&proven_id, sizeof(proven_id)));
+    const bool is_remembered = result_find(queue, check) == RT_OK;
+    const bool waits = !is_remembered && password_queue_is_paused(queue, check);
+    if (!proven_id) miss_count(queue, queue->pairs, pair_key, miss);
+    if (!proven_id && !waits) miss_count(queue, queue->hosts, check->host_key, miss);
+    if (proven_id && !waits) result_keep(queue, check, RT_OK);
+    check->is_guess = is_guess(queue, check, pair_key, is_remembered);
+    return waits ? RT_EAGAIN : proven_id ? RT_OK : RT_EACCESS;
 }
 
 // THE ORDER
@@ -218,9 +236,11 @@ static void on_hashed(struct rt_work *work) {
     if (check) check->done(check, err);
     for (unsigned rank = 0; rank < RANKS; rank++) rank_settle(queue, rank);
     last_rank_shed(queue);
+    while ((check = next_take(queue)) && password_queue_is_paused(queue, check))
+        check->done(check, RT_EAGAIN);
     queue->is_hashing = false;
     if (queue->closed) return queue_free(queue);
-    if ((check = next_take(queue))) hash_start(queue, check);
+    if (check) hash_start(queue, check);
 }
 
 void password_queue_add(struct password_queue *queue, struct password_check *check) {

@@ -5,6 +5,9 @@
 // hashed again. And a password waits behind others if its host, or its user, has had a wrong one in
 // the last minute. A name without a hash is treated like any other, and costs a hash too.
 //
+// A host that guesses has a pause after each wrong password. During it, only its remembered
+// passwords are judged, so more connections give it no more guesses.
+//
 // Loop: that of the open. Private to broker/service/identity.
 #ifndef GEMINGA_BROKER_SERVICE_IDENTITY_PASSWORD_QUEUE_H
 #define GEMINGA_BROKER_SERVICE_IDENTITY_PASSWORD_QUEUE_H
@@ -18,7 +21,7 @@ struct password_check {                    // zeroed at first
     struct rt_bytes user, password, hash;  // borrowed until `done`; without a hash it is wrong
     const char *peer;                      // may be NULL
     // RT_EACCESS: the password is wrong. RT_EBUSY: it has waited too long, or among too many
-    // suspects. May free the check.
+    // suspects. RT_EAGAIN: its host has a pause, so it was not looked at. May free the check.
     void (*done)(struct password_check *check, rt_err err);
     // The host is guessing. The result has to be held back even if the password is right, since a
     // client that gets no prompt answer would know that it is wrong.
@@ -36,9 +39,15 @@ void password_queue_close(struct password_queue *queue, struct rt_task *closed);
 // Returns RT_OK or RT_EACCESS if the result is known, otherwise RT_EAGAIN. Sets `is_guess`.
 RT_CHECK
 rt_err password_queue_recall(struct password_queue *queue, struct password_check *check);
-// Counts a result of SCRAM, for `user` and `peer`. Sets `is_guess`.
-void password_queue_note(struct password_queue *queue, struct password_check *check, bool is_right);
-// Follows RT_EAGAIN. `done` is called in a later turn.
+// Counts and returns a result of SCRAM, for `user` and `peer`; `proven_id` is 0 after a wrong
+// proof. RT_EAGAIN: the host has a pause, and must not learn the result. Sets `is_guess`.
+RT_CHECK
+rt_err password_queue_note(struct password_queue *queue, struct password_check *check,
+                           uint64_t proven_id);
+// Whether the host of a recalled check has a pause.
+bool password_queue_is_paused(const struct password_queue *queue,
+                              const struct password_check *check);
+// Follows RT_EAGAIN of a recall, outside of a pause. `done` is called in a later turn.
 void password_queue_add(struct password_queue *queue, struct password_check *check);
 void password_queue_remove(struct password_queue *queue, struct password_check *check);
 

@@ -17,7 +17,9 @@ static struct client {
     char password[16];
     rt_err err;
     uint64_t began_ns, took_ms;
-    unsigned place;  // how many logins had ended before it
+    unsigned place;     // how many logins had ended before it
+    const char *scram;  // the mechanism, by which it has proved `proven_id`
+    uint64_t proven_id;
     bool is_answered, is_lost;
 } clients[CROWD];
 
@@ -74,7 +76,8 @@ static void on_lost(struct broker_principal *principal, enum broker_access_loss 
 
 static void on_login(struct broker_principal *principal, rt_err err, const char *why) {
     struct client *client = rt_container_of(principal, struct client, principal);
-    if (err == RT_EACCESS) cr_expect_str_eq(why, "unknown user or invalid password");
+    if (err == RT_EACCESS && !client->scram)
+        cr_expect_str_eq(why, "unknown user or invalid password");
     client->err = err;
     client->took_ms = (rt_loop_now(principal->service->loop) - client->began_ns) / RT_NS_PER_MS;
     client->place = test.answers++;
@@ -86,6 +89,8 @@ static void logins_begin(struct broker_service *own) {
         const struct broker_login given = {.user = rt_bytes_of(client->user),
                                            .password = rt_bytes_of(client->password),
                                            .peer = client->peer,
+                                           .scram = client->scram,
+                                           .proven_password_id = client->proven_id,
                                            .can_renew = true,
                                            .done = on_login};
         struct rt_why why = {{0}};
@@ -211,6 +216,42 @@ Test(service_logins, a_host_that_guesses_waits_even_for_a_remembered_password) {
     stage_pass_ms(20000);
     cr_expect_eq(log_in("ann", "123456")->took_ms, 0);
     finish();
+}
+
+// Returns how many of 120 simultaneous guesses of one host, each for another name, get a verdict.
+static unsigned guesses_judged(const char *scram) {
+    enum { GUESSES = 120 };
+    static char names[GUESSES][8];
+    unsigned judged = 0;
+    begin();
+    cr_assert(!log_in("bob", "123456")->err);
+    const struct client *first = &clients[test.started];
+    for (unsigned i = 0; i < GUESSES; i++) {
+        snprintf(names[i], sizeof(names[i]), "u%u", i);
+        client_add(names[i], "wrong", "host:2")->scram = scram;
+    }
+    const struct client *neighbor = client_add("bob", "123456", "host:3"),
+                        *remote = client_add("ann", "123456", "other:1");
+    logins_run();
+    cr_expect(!neighbor->err && neighbor->took_ms == 0);
+    cr_expect(!remote->err && remote->took_ms < 300);
+    for (unsigned i = 0; i < GUESSES; i++) {
+        cr_assert(first[i].err == RT_EACCESS || first[i].err == RT_EBUSY);
+        judged += first[i].err == RT_EACCESS;
+    }
+    cr_expect_eq(log_in("ann", "123456")->err, RT_OK, "the host is not locked out");
+    finish();
+    return judged;
+}
+
+Test(service_logins, more_connections_give_a_host_no_more_guesses) {
+    const unsigned judged = guesses_judged(NULL);
+    cr_expect(judged > 10 && judged < 20, "%u", judged);
+}
+
+Test(service_logins, more_connections_give_a_host_no_more_guesses_by_scram) {
+    const unsigned judged = guesses_judged("SCRAM-SHA-256");
+    cr_expect(judged > 10 && judged < 20, "%u", judged);
 }
 
 Test(service_logins, a_crowd_gets_in_and_its_last_client_does_not_wait_for_all) {
