@@ -198,11 +198,32 @@ rt_err rt_log_file_check_now(const char *path, struct rt_why *why) {
                 : RT_OK;
 }
 
+// Returns errno, or 0. A pipe or a terminal has nothing to sync.
+static int descriptor_sync(int fd) {
+    return fdatasync(fd) == 0 || errno == EINVAL ? 0 : errno;
+}
+
+// A folder that may be written but not read cannot be synced, which is no reason to give up on the
+// file.
+static void folder_sync(const char *path) {
+    char *copy = rt_strdup(path);
+    const int fd = open(dirname(copy), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    rt_free(copy);
+    if (fd < 0) return;
+    (void)fsync(fd);
+    close(fd);
+}
+
+void rt_log_sync_now(const struct rt_log *log) {
+    if (log && !log->sink) (void)descriptor_sync(log->fd);
+}
+
 rt_err rt_log_file_append_now(const char *path, struct rt_bytes lines, struct rt_why *why) {
     int fd = -1, code = 0;
     size_t done = 0;
     rt_err err = log_file_open(path, &fd, why);
     if (err) return err;
+    const bool is_new = lseek(fd, 0, SEEK_END) == 0;
     while (done < lines.size && !code) {
         ssize_t written = write(fd, lines.data + done, lines.size - done);
         if (written < 0 && errno != EINTR) code = errno;
@@ -213,6 +234,8 @@ rt_err rt_log_file_append_now(const char *path, struct rt_bytes lines, struct rt
         int ignored = ftruncate(fd, lseek(fd, 0, SEEK_CUR) - (off_t)done);
         (void)ignored;
     }
+    if (!code) code = descriptor_sync(fd);
+    if (!code && is_new) folder_sync(path);
     close(fd);
     return code ? rt_why_set(why, rt_err_from_errno(code), "%s: %s", path, strerrordesc_np(code))
                 : RT_OK;

@@ -1,6 +1,6 @@
 // Each loop decides which of its events get a line, and posts the lines to the first loop. That one
-// hands them to a worker in batches. The worker opens the file for each batch, so a file that was
-// renamed or truncated needs no signal.
+// hands them to a worker in batches. The worker opens and syncs the file for each batch, so a file
+// that was renamed or truncated needs no signal, and a slow disk only makes the batches larger.
 #include "broker/auth/audit_log.h"
 
 #include <stdio.h>
@@ -68,6 +68,7 @@ static void batch_write(struct rt_work *work) {
         rt_log_info("audit", "%.*s", (int)size, (const char *)left.data);
         left = rt_bytes_skip(left, size + 1);
     }
+    rt_log_sync_now(log->machine->log);
 }
 
 // THE FIRST LOOP

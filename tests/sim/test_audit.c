@@ -2,6 +2,7 @@
 #include <criterion/criterion.h>
 #include <stdio.h>
 #include <sys/stat.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
 #include "broker/auth/audit.h"
@@ -23,8 +24,17 @@ static struct world {
     void (*action)(void);
     char folder[32], path[64], old_path[64];  // of the host
     json_t *lines;
+    off_t synced_size;  // of the file, at the last sync
+    unsigned syncs;
     bool has_stopped;
 } world;
+
+// Replaces the function of the C library.
+int fdatasync(int fd) {
+    world.synced_size = lseek(fd, 0, SEEK_END);
+    world.syncs++;
+    return (int)syscall(SYS_fdatasync, fd);
+}
 
 static void boot(struct rt_sim_program *program, struct rt_machine *machine) {
     const char *const flags[] = {"--geminga.auditLog", world.path};
@@ -193,5 +203,25 @@ Test(audit, a_renamed_file_gets_no_more_lines_and_a_stop_writes_the_last_ones) {
     on_loop(0, rotate);
     on_loop(0, last_events);
     cr_assert_eq(json_array_size(world.lines), 3);
+    world_close();
+}
+
+static void many_changes(void) {
+    for (unsigned i = 0; i < 100; i++)
+        broker_audit(world.auth, &(struct broker_audit_event){.kind = BROKER_AUDIT_CHANGED,
+                                                              .user = "admin",
+                                                              .protocol = "http",
+                                                              .action = "PUT"});
+}
+
+Test(audit, lines_are_synced_in_batches_without_a_stop) {
+    struct stat file;
+    world_open();
+    on_loop(1, many_changes);
+    cr_assert(!stat(world.path, &file));
+    cr_expect(file.st_size > 0 && world.synced_size == file.st_size);
+    cr_expect_lt(world.syncs, 50);
+    on_loop(0, stop);
+    cr_expect_eq(json_array_size(world.lines), 100);
     world_close();
 }
