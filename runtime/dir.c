@@ -3,6 +3,7 @@
 
 #include "runtime/backend.h"
 #include "runtime/file.h"
+#include "runtime/file_stamp.h"
 
 static const struct rt_file_backend *files_of(const struct rt_machine *machine) {
     return machine->backend->files;
@@ -52,6 +53,10 @@ rt_err rt_path_remove_now(struct rt_machine *machine, const char *path) {
 
 rt_err rt_path_exists_now(struct rt_machine *machine, const char *path, bool *exists) {
     return files_of(machine)->exists(machine, path, exists);
+}
+
+uint64_t rt_file_stamp_now(struct rt_machine *machine, const char *path) {
+    return files_of(machine)->stamp ? files_of(machine)->stamp(path) : 0;
 }
 
 static char *path_join(const char *dir, const char *name) {

@@ -4,6 +4,7 @@
 
 #include "broker/auth/tokens.h"
 #include "runtime/file.h"
+#include "runtime/file_stamp.h"
 #include "runtime/log.h"
 #include "runtime/text_file.h"
 #include "runtime/work.h"
@@ -30,6 +31,7 @@ struct broker_password_file {
     struct rt_task visit;
     struct rt_buf text;  // of the last read
     rt_err read_err;
+    uint64_t stamp;  // of the file before that read; 0: unknown
     bool is_judged;  // that text was taken or refused
     struct broker_passwords *fresh;
     struct rt_why refusal;  // empty: there is no new one
@@ -41,13 +43,16 @@ static void read_run(struct rt_work *work) {
     struct broker_password_file *file = rt_container_of(work, struct broker_password_file, work);
     struct rt_buf text = {0};
     struct rt_why why = {{0}};
+    const uint64_t stamp = rt_file_stamp_now(file->machine, file->path);
+    file->refusal.text[0] = '\0';
+    if (file->is_judged && stamp && stamp == file->stamp) return;
     rt_err err = rt_text_file_read_now(file->machine, file->path, FILE_BYTES_MAX, &text, &why);
     bool is_same = err == file->read_err &&
                    (err || rt_bytes_equal(rt_buf_bytes(&text), rt_buf_bytes(&file->text)));
     rt_buf_fini(&file->text);
     file->text = text;
     file->read_err = err;
-    file->refusal.text[0] = '\0';
+    file->stamp = err ? 0 : stamp;
     if (is_same && !file->is_judged &&
         (err || broker_passwords_parse(rt_buf_bytes(&text), &file->fresh, &why)))
         file->refusal = why;

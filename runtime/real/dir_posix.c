@@ -8,6 +8,7 @@
 #include <string.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "runtime/real/file_posix.h"
@@ -179,6 +180,28 @@ rt_err real_path_exists(struct rt_machine *machine, const char *path, bool *exis
     *exists = lstat(path, &status) == 0;
     if (*exists || errno == ENOENT || errno == ENOTDIR) return RT_OK;
     return rt_err_from_errno(errno);
+}
+
+// The file is opened, because NFS may answer a stat of the path from an old cache.
+uint64_t real_file_stamp(const char *path) {
+    enum { TIME_GRAIN_S = 2, MIXER = 1000003 };
+    struct stat status;
+    const time_t now = time(NULL);
+    const int fd = open(path, O_RDONLY | O_CLOEXEC | O_NOCTTY | O_NONBLOCK);
+    if (fd < 0) return 0;
+    const bool is_settled = fstat(fd, &status) == 0 && status.st_ctim.tv_sec + TIME_GRAIN_S <= now;
+    close(fd);
+    if (!is_settled) return 0;
+    const uint64_t parts[] = {status.st_dev,
+                              status.st_ino,
+                              (uint64_t)status.st_size,
+                              (uint64_t)status.st_ctim.tv_sec,
+                              (uint64_t)status.st_ctim.tv_nsec,
+                              (uint64_t)status.st_mtim.tv_sec,
+                              (uint64_t)status.st_mtim.tv_nsec};
+    uint64_t stamp = 0;
+    for (size_t i = 0; i < sizeof(parts) / sizeof(parts[0]); i++) stamp = stamp * MIXER + parts[i];
+    return stamp;
 }
 
 rt_err real_dir_space(struct rt_machine *machine, const char *path, struct rt_disk_space *space) {

@@ -335,6 +335,7 @@ const struct rt_file_backend *real_file_backend(void) {
         .rename = real_path_rename,
         .remove = real_path_remove,
         .exists = real_path_exists,
+        .stamp = real_file_stamp,
         .space = real_dir_space,
         .lock = real_dir_lock,
         .unlock = real_dir_unlock,

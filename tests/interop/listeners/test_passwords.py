@@ -2,9 +2,12 @@
 
 import base64
 import contextlib
+import ctypes
 import hashlib
 import hmac
 import json
+import os
+import select
 import socket
 import struct
 import tempfile
@@ -37,6 +40,16 @@ def text(data):
 def mosquitto_hash(password):
     salt = b"twelve bytes"
     return f"$7$101${text(salt)}${text(hashlib.pbkdf2_hmac('sha512', password.encode(), salt, 101))}"
+
+
+def is_read_within(path, seconds):
+    libc, in_access = ctypes.CDLL(None), 1
+    events = libc.inotify_init()
+    try:
+        assert libc.inotify_add_watch(events, bytes(path), in_access) >= 0
+        return bool(select.select([events], [], [], seconds)[0])
+    finally:
+        os.close(events)
 
 
 class KafkaPeer:
@@ -198,3 +211,6 @@ class Passwords(unittest.TestCase):
         (self.folder / "users").write_text(f"filed:{mosquitto_hash('two')}\n")
         self.assert_all_end(sockets)
         self.assertEqual([self.connect("http", "filed", password) for password in ("one", "two")], [False, True])
+        wait_until("the unchanged file is left alone", lambda: not is_read_within(self.folder / "users", 1.2))
+        (self.folder / "users").write_text(f"filed:{mosquitto_hash('six')}\n")  # of the same size
+        wait_until("the change holds", lambda: self.connect("http", "filed", "six"))

@@ -1,0 +1,14 @@
+// Whether a file has changed, without reading it.
+#ifndef GEMINGA_RUNTIME_FILE_STAMP_H
+#define GEMINGA_RUNTIME_FILE_STAMP_H
+
+#include <stdint.h>
+
+struct rt_machine;
+
+// Returns a number that changes when the file at this path is written or replaced. Take it before
+// reading the file. 0: unknown, as for a missing or simulated file, or for one that has changed so
+// recently that the next change could get the same time. Blocks.
+uint64_t rt_file_stamp_now(struct rt_machine *machine, const char *path);
+
+#endif
