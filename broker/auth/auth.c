@@ -339,7 +339,7 @@ bool broker_auth_is_proxy(const struct broker_auth *auth, const char *role) {
 }
 
 bool broker_auth_is_websocket(struct rt_bytes original) {
-    return rt_bytes_equal(original, RT_BYTES_LITERAL("__websocket_dummy_original_principle"));
+    return rt_bytes_equal(original, RT_BYTES_LITERAL(BROKER_NO_ORIGINAL_PRINCIPAL));
 }
 
 bool broker_auth_checks_original(const struct broker_auth *auth) {

@@ -10,6 +10,8 @@
 #include "runtime/text/comma_list.h"
 
 #define BROKER_OWN_ROLE "geminga:broker"  // the name of a user has no colon
+// With this original principal, brokers look only at the role of the proxy.
+#define BROKER_NO_ORIGINAL_PRINCIPAL "__websocket_dummy_original_principle"
 
 static inline bool broker_has_client_plugin(const struct broker_config *config) {
     return config->client_auth_plugin && config->client_auth_plugin[0];

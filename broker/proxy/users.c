@@ -1,9 +1,8 @@
 #include "broker/proxy/users.h"
 
-enum { QUESTION_MS = 5000 };
+#include "broker/auth/own_login.h"
 
-// With this original principal, brokers look only at the role of the proxy.
-#define OWN_REQUEST "X-Original-Principal: __websocket_dummy_original_principle\r\n"
+enum { QUESTION_MS = 5000 };
 
 static void on_answer(struct rt_http_client *http, rt_err err) {
     struct proxy_users *self = rt_container_of(http, struct proxy_users, http);
@@ -33,7 +32,7 @@ static void on_credentials(struct client_credentials_request *credentials, rt_er
         return broker_user_mirror_answer(&self->mirror, RT_EUNREACHABLE, credentials->why,
                                          RT_BYTES(NULL, 0));
     client_credentials_print_header(credentials, &headers);
-    rt_buf_print(&headers, OWN_REQUEST "%c", 0);
+    rt_buf_print(&headers, "X-Original-Principal: %s\r\n%c", BROKER_NO_ORIGINAL_PRINCIPAL, 0);
     const struct rt_http_client_request request = {.method = "GET",
                                                    .url = config->brokers_web,
                                                    .target = (const char *)self->target.data,

@@ -3,6 +3,7 @@
 #include "broker/auth/auth.h"
 #include "broker/auth/known_users.h"
 #include "broker/service/identity/sasl.h"
+#include "runtime/digest/password_hash.h"
 #include "runtime/digest/sha256.h"
 #include "runtime/text/base64.h"
 
@@ -104,12 +105,10 @@ static bool proof_is_right(struct broker_scram *scram, const char *exchange,
                            struct rt_bytes proof) {
     size_t size = scram->kind->digest_size;
     if (proof.size != size || scram->stored_key.size != size) return false;
-    uint8_t client_key[RT_DIGEST_SIZE_MAX], difference = 0;
+    uint8_t client_key[RT_DIGEST_SIZE_MAX];
     struct rt_bytes signature = hmac_of(scram, scram->stored_key, exchange);
     for (size_t i = 0; i < size; i++) client_key[i] = proof.data[i] ^ signature.data[i];
-    struct rt_bytes digest = digest_of(scram, RT_BYTES(client_key, size));
-    for (size_t i = 0; i < size; i++) difference |= digest.data[i] ^ scram->stored_key.data[i];
-    return difference == 0;
+    return rt_secret_equal(digest_of(scram, RT_BYTES(client_key, size)), scram->stored_key);
 }
 
 struct rt_bytes broker_scram_verify(struct broker_scram *scram, struct rt_bytes message) {

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "meta/server/tree/acl.h"
+#include "runtime/digest/password_hash.h"
 #include "runtime/text_file.h"
 
 static const struct meta_admin_refusal allowed = {0, NULL};
@@ -43,17 +44,13 @@ static struct rt_bytes token_read(const struct meta_node *node, char memory[TOKE
     return RT_BYTES(memory, size);
 }
 
-// The time of the comparison does not depend on where the texts differ.
 static bool has_token(const struct meta_node *node, const struct rt_http_request *request) {
     static const char scheme[] = "Bearer ";
     char memory[TOKEN_SIZE_MAX];
-    unsigned difference = 0;
     const char *header = rt_http_header(request, "Authorization");
     if (!header || strncmp(header, scheme, strlen(scheme)) != 0) return false;
     struct rt_bytes given = rt_bytes_of(header + strlen(scheme)), token = token_read(node, memory);
-    if (token.size < TOKEN_SIZE_MIN || given.size != token.size) return false;
-    for (size_t i = 0; i < token.size; i++) difference |= given.data[i] ^ token.data[i];
-    return difference == 0;
+    return token.size >= TOKEN_SIZE_MIN && rt_secret_equal(given, token);
 }
 
 static bool may_write_config(const struct meta_node *node, struct rt_bytes credentials,
