@@ -3,7 +3,7 @@
 // The folder of the authority is made once and carried to each machine. No server reads it. It has
 // two authorities, so that a certificate for a client opens no inner port:
 //
-//   ca.key, ca.pem               signs server.pem, which clients see
+//   ca.key, ca.pem               signs server.pem, which clients see, and Prometheus' metrics.pem
 //   inner-ca.key, inner-ca.pem   signs inner.pem, which the tiers show to each other
 //   broker.secret, first-users.json
 #include <stdio.h>
@@ -24,12 +24,15 @@ enum { AUTHORITY_DAYS = 3650, SERVER_DAYS = 820, PASSWORD_DIGITS = 32 };
 
 static const struct pair {
     const char *key, *certificate, *issuer_key, *issuer, *subject;
-    bool is_inner;
+    bool is_for_cluster;  // A standalone lacks it. Clients may show it, too.
+    const char *name;     // instead of the names of the machine
 } pairs[] = {
-    {"server.key", "server.pem", "ca.key", "ca.pem", "Geminga server", false},
-    {"inner.key", "inner.pem", "inner-ca.key", "inner-ca.pem", "Geminga tier", true},
+    {"server.key", "server.pem", "ca.key", "ca.pem", "Geminga server", false, NULL},
+    {"inner.key", "inner.pem", "inner-ca.key", "inner-ca.pem", "Geminga tier", true, NULL},
+    {"metrics.key", "metrics.pem", "ca.key", "ca.pem", "geminga-metrics", true, "metrics.invalid"},
 };
-enum { PAIR_COUNT = sizeof(pairs) / sizeof(pairs[0]) };
+// The first pairs bring the authorities.
+enum { PAIR_COUNT = sizeof(pairs) / sizeof(pairs[0]), ISSUER_COUNT = 2 };
 
 struct secrets {
     struct init_plan *plan;
@@ -122,7 +125,7 @@ static rt_err authority_make(struct secrets *self) {
     if (!err) err = cli_broker_secret_make(&self->text, &plan->why);
     rt_buf_print(&self->text, "\n");
     if (!err) err = text_write(self, draft, "broker.secret", INIT_PRIVATE, NULL);
-    for (size_t i = 0; !err && i < PAIR_COUNT; i++) err = issuer_make(self, draft, &pairs[i]);
+    for (size_t i = 0; !err && i < ISSUER_COUNT; i++) err = issuer_make(self, draft, &pairs[i]);
     if (err) return err;
     err = rt_path_rename_now(plan->machine, draft, self->authority);
     if (err) return rt_why_set(&plan->why, err, "%s: %s", self->authority, rt_err_text(err));
@@ -184,7 +187,8 @@ static rt_err copy_ensure(struct secrets *self, const char *name, enum init_acce
 
 static const char *names_of(struct init_plan *plan, const struct pair *pair) {
     const char *host = plan->config->renews ? "" : plan->hosts[plan->own].name;
-    if (pair->is_inner) return host;
+    if (pair->name) return pair->name;
+    if (pair->is_for_cluster) return host;
     return rt_arena_print(&plan->arena, "%s,%s,localhost,127.0.0.1,::1", host, plan->names);
 }
 
@@ -194,14 +198,14 @@ static rt_err pair_ensure(struct secrets *self, const struct pair *pair) {
     struct rt_certificate_order order = {.subject = pair->subject,
                                          .days = SERVER_DAYS,
                                          .names = names_of(plan, pair),
-                                         .is_client_too = pair->is_inner};
+                                         .is_client_too = pair->is_for_cluster};
     rt_err err = file_read(self, plan->folder, pair->certificate, &order.former);
     if (!err) err = file_read(self, plan->folder, pair->key, &order.key);
-    if (err || (renews && pair->is_inner && !order.former.data)) return err;
+    if (err || (renews && pair->is_for_cluster && !order.former.data)) return err;
     if (!order.key.data && (renews || order.former.data))
         return rt_why_set(&plan->why, RT_ENOTFOUND, "%s has no %s; check --config-dir",
                           plan->folder, pair->key);
-    if (order.former.data && !renews && !pair->is_inner && plan->config->names[0])
+    if (order.former.data && !renews && !pair->is_for_cluster && plan->config->names[0])
         printf("%s is kept; --renew adds --names to it.\n", pair->certificate);
     if (order.former.data && !renews) return RT_OK;
     err = authority_read(self, pair->issuer, &order.issuer);

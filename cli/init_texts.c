@@ -32,7 +32,7 @@ static const char bookie_security[] =
     "tlsProviderFactoryClass=org.apache.bookkeeper.tls.TLSContextFactory\n"
     "tlsCertificatePath=@/inner.pem\ntlsKeyStore=@/inner.key\ntlsTrustStore=@/inner-ca.pem\n"
     "tlsClientAuthentication=true\ntlsHostnameVerificationEnabled=true\ngeminga.requireTls=true\n"
-    "\n# The HTTP port, with /metrics, has neither TLS nor a login.\n"
+    "\n# The HTTP port has neither TLS nor a login.\n"
     "httpServerEnabled=false\nhttpServerPort=8082\nhttpServerHost=127.0.0.1\n";
 static const char meta_security[] =
     "\n# Connections between the tiers need a certificate of inner-ca.pem.\n"
@@ -40,7 +40,7 @@ static const char meta_security[] =
     "ssl.keyStore.location=@/inner.pem\nssl.key.location=@/inner.key\n"
     "sslQuorum=true\nssl.quorum.trustStore.location=@/inner-ca.pem\n"
     "ssl.quorum.keyStore.location=@/inner.pem\nssl.quorum.key.location=@/inner.key\n"
-    "\n# The AdminServer, with /metrics, has neither TLS nor a login.\n"
+    "\n# The AdminServer has neither TLS nor a login.\n"
     "admin.enableServer=false\nadmin.serverPort=8081\nadmin.serverAddress=127.0.0.1\n";
 
 static void text_print(const struct init_plan *plan, const char *text, struct rt_buf *out) {
@@ -50,6 +50,17 @@ static void text_print(const struct init_plan *plan, const char *text, struct rt
 }
 
 // SERVERS
+
+static void metrics_port_print(const struct init_plan *plan, int port, struct rt_buf *out) {
+    rt_buf_print(out,
+                 "\n# Prometheus reads /metrics here, with metrics.pem and metrics.key.\n"
+                 "geminga.metricsTlsPort=%d\ngeminga.metricsTlsAddress=%s\n",
+                 port, plan->hosts[plan->own].name);
+    text_print(plan,
+               "geminga.metricsTlsCertificate=@/server.pem\ngeminga.metricsTlsKey=@/server.key\n"
+               "geminga.metricsTlsTrustStore=@/ca.pem\n",
+               out);
+}
 
 static struct rt_buf *file_add(struct init_plan *plan, const char *name) {
     struct init_file *file = &plan->files[plan->file_count++];
@@ -83,7 +94,9 @@ static void meta_file_add(struct init_plan *plan) {
     rt_buf_print(out, "tickTime=2000\ninitLimit=10\n");
     for (size_t i = 0; i < INIT_META_SERVERS; i++)
         rt_buf_print(out, "server.%zu=%s:2888:3888\n", i + 1, plan->hosts[i].in_url);
-    if (plan->config->is_secure) text_print(plan, meta_security, out);
+    if (!plan->config->is_secure) return;
+    text_print(plan, meta_security, out);
+    metrics_port_print(plan, 8441, out);
 }
 
 static void bookie_file_add(struct init_plan *plan) {
@@ -98,6 +111,7 @@ static void bookie_file_add(struct init_plan *plan) {
     if (plan->config->is_secure) {
         text_print(plan, metadata_client_security, out);
         text_print(plan, bookie_security, out);
+        metrics_port_print(plan, 8442, out);
     } else {
         rt_buf_print(out, "httpServerEnabled=true\nhttpServerPort=8082\nhttpServerHost=%s\n", own);
     }
@@ -201,6 +215,9 @@ static void clients_print(const struct init_plan *plan) {
             host, host, host, host, host);
     printf("  console  https://%s:8443/console; the admin API and /metrics have this port too\n",
            host);
+    if (!plan->is_standalone)
+        printf(
+            "  metrics  of metadata servers and bookies: ports 8441 and 8442, with metrics.pem\n");
     command_print("  geminga  export PULSAR_CLIENT_CONF=", plan->folder, "/client.conf");
     printf("           geminga status; geminga users add NAME\n");
 }

@@ -197,7 +197,7 @@ struct cli_recovery {
 };
 
 struct process {
-    struct bookie_config bookie;  // only its TLS and logins are set
+    struct bookie_config bookie;  // only its TLS, logins and port for metrics are used
     struct cli_recovery *recovery;
     struct rt_log *log;
     struct rt_machine *machine;
@@ -207,7 +207,7 @@ struct process {
     struct rt_latch *stopped;
     struct rt_why why;
     rt_err err;
-    struct rt_http_server *http;
+    struct rt_http_server *http, *metrics_tls;
     struct rt_http_gate http_gate;
     struct rt_http_closing http_closing;
     bool is_stopping, is_over, is_closed, has_failed;
@@ -227,14 +227,16 @@ static const struct rt_http_route routes[] = {
 static rt_err http_open(struct process *p) {
     char address[300];
     const struct settings *settings = &p->recovery->settings;
-    if (!settings->http_enabled) return RT_OK;
+    rt_err err = rt_metrics_port_open_now(&p->bookie.values.metrics_tls, p->machine->loops[0],
+                                          &p->metrics_tls, &p->why);
+    if (err || !settings->http_enabled) return err;
     rt_address_print(address, sizeof(address), "tcp", settings->http_host,
                      (unsigned)settings->http_port);
     p->http_gate = (struct rt_http_gate){.routes = routes,
                                          .route_count = sizeof(routes) / sizeof(routes[0]),
                                          .sites = {.own_name = settings->advertised_address,
                                                    .allowed = settings->http_allowed_origins}};
-    rt_err err = rt_http_gate_open(&p->http_gate, p->machine->loops[0], address, &p->http, &p->why);
+    err = rt_http_gate_open(&p->http_gate, p->machine->loops[0], address, &p->http, &p->why);
     return err ? rt_why_prefix(&p->why, err, "httpServerPort") : RT_OK;
 }
 
@@ -261,9 +263,13 @@ static void limit_reached(struct rt_timer *timer) {
     end(p, false);
 }
 
-static void http_closed(struct rt_http_closing *closing) {
+static void next_part_close(struct rt_http_closing *closing) {
     struct process *p = rt_container_of(closing, struct process, http_closing);
-    cli_recovery_stop(p->recovery, &p->closed);
+    struct rt_http_server **place = p->http ? &p->http : &p->metrics_tls, *server = *place;
+    if (!server) return cli_recovery_stop(p->recovery, &p->closed);
+    *place = NULL;
+    closing->closed = next_part_close;
+    rt_http_server_close(server, closing);
 }
 
 static void stop(struct process *p) {
@@ -272,11 +278,7 @@ static void stop(struct process *p) {
     rt_task_init(&p->closed, all_closed, "autorecovery.closed");
     rt_timer_init(&p->limit, p->machine->loops[0], limit_reached, "autorecovery.limit");
     rt_timer_after(&p->limit, STOP_MS * RT_NS_PER_MS);
-    p->http_closing.closed = http_closed;
-    if (p->http)
-        rt_http_server_close(p->http, &p->http_closing);
-    else
-        cli_recovery_stop(p->recovery, &p->closed);
+    next_part_close(&p->http_closing);
 }
 
 static void on_stop(struct rt_signals *signals, int number) {
@@ -305,11 +307,9 @@ static void start(struct rt_task *task) {
     p->err = cli_recovery_start(p->recovery, NULL, p->machine->loops[0], &p->why);
 }
 
-static void ports_say(const struct process *p) {
+static void ports_say(const struct process *p, unsigned http_port) {
     struct cli_open_ports ports = {0};
-    if (p->http)
-        cli_open_port_add(&ports, "HTTP", p->recovery->settings.http_host,
-                          rt_http_server_port(p->http));
+    if (http_port) cli_open_port_add(&ports, "HTTP", p->recovery->settings.http_host, http_port);
     cli_open_ports_log(&ports, command_name, "set httpServerHost");
     cli_open_ports_fini(&ports);
 }
@@ -323,14 +323,15 @@ static rt_err serve(struct process *p, const struct rt_config_source *source) {
     if (err) return err;
     p->stopped = rt_latch_new();
     p->signals = (struct rt_signals){.on_stop = on_stop};
+    const unsigned http_port = p->http ? rt_http_server_port(p->http) : 0;
     rt_real_start(p->machine);
     rt_task_init(&p->start, start, command_name);
     rt_real_call(p->machine->loops[0], &p->start);
     if (p->err) return p->err;
     rt_signals_start(&p->signals, p->machine->loops[0]);
-    ports_say(p);
+    ports_say(p, http_port);
     printf("geminga autorecovery is running metadata=%s%s pid=%d http=%u\n", p->recovery->servers,
-           p->recovery->root, rt_process_id(), p->http ? rt_http_server_port(p->http) : 0);
+           p->recovery->root, rt_process_id(), http_port);
     fflush(stdout);
     rt_latch_wait(p->stopped);
     rt_signals_stop(&p->signals);

@@ -135,6 +135,8 @@ static void log_open_ports(const struct process *p) {
         {"port for other servers", p->config.peer_host, meta_node_peer_port(p->node)},
         {"admin.serverPort", values->admin_address, meta_node_admin_port(p->node)},
         {"metricsProvider.httpPort", values->metrics_address, meta_node_metrics_port(p->node)},
+        {"geminga.metricsTlsPort", values->metrics_tls.address,
+         (unsigned)values->metrics_tls.number},
     };
     const size_t count = sizeof(ports) / sizeof(ports[0]);
     for (size_t i = 0; i < count; i++)
@@ -186,8 +188,8 @@ static rt_err node_run(struct process *p, struct rt_why *why) {
 }
 
 static rt_err certificates_check(const struct meta_zoo_config *config, struct rt_why *why) {
-    rt_err err = RT_OK;
-    if (config->has_client_tls)
+    rt_err err = rt_metrics_port_check_now(&config->values.metrics_tls, why);
+    if (!err && config->has_client_tls)
         err = rt_tls_server_check_now(&config->client_tls, "secureClientPort", why);
     if (!err && config->has_peer_tls)
         err = rt_tls_server_check_now(&config->peer_tls, "sslQuorum", why);

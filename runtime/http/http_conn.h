@@ -34,6 +34,7 @@ struct rt_http_server {
     struct rt_loop *loop;
     struct rt_listener listener;
     struct rt_http_options options;  // defaults filled in
+    struct rt_tls tls;               // that of `options`; its texts are borrowed
     struct rt_http_router *router;
     struct rt_http_owner *owner;  // set before the first connection
     atomic_uint conn_count;

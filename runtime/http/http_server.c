@@ -127,6 +127,10 @@ static struct rt_http_server *server_new(struct rt_loop *loop, const struct rt_h
         rt_alloc_zero(1, sizeof(*server) + shard_count * sizeof(server->shards[0]));
     server->loop = loop;
     server->options = filled;
+    if (filled.tls) {
+        server->tls = *filled.tls;
+        server->options.tls = &server->tls;
+    }
     server->router = rt_http_router_new(routes, route_count);
     server->owner = filled.owner;
     server->shard_count = server->shards_open = shard_count;

@@ -7,6 +7,7 @@
 #include "bookie/server/store/store.h"
 #include "meta/client/security.h"
 #include "runtime/config/config.h"
+#include "runtime/http/metrics_port.h"
 #include "runtime/tls.h"
 
 // The parsed options of bookie_options. Strings are freed by rt_config_fini().
@@ -46,6 +47,7 @@ struct bookie_values {
     bool statistics, stats_http;
     char *stats_provider, *stats_address;
     int64_t stats_port;
+    struct rt_metrics_port metrics_tls;
     bool throttles_by_bytes;
     char *tls_factory, *tls_cert, *tls_key_store, *tls_key_password_file;
     char *tls_trust_store, *tls_trust_password_file;

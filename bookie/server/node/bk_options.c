@@ -218,6 +218,7 @@ static const struct rt_option options[] = {
         "Port for /metrics. 0 takes a free port."),
     TEXT("prometheusStatsHttpAddress", stats_address, "0.0.0.0",
          "Address that the port for /metrics listens on."),
+    RT_METRICS_PORT_OPTIONS(offsetof(struct bookie_values, metrics_tls)),
     BOOL("isThrottleByBytes", throttles_by_bytes, "false",
          "Apply compactionRateByBytes=1000000, the value in Pulsar's bookkeeper.conf. Without this "
          "key, that value is replaced by 16 MiB per second."),

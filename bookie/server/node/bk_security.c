@@ -136,11 +136,12 @@ rt_err bookie_config_client_check_now(const struct bookie_config *config, struct
 }
 
 rt_err bookie_config_server_check_now(const struct bookie_config *config, struct rt_why *why) {
-    if (!config->has_tls) return RT_OK;
+    rt_err err = rt_metrics_port_check_now(&config->values.metrics_tls, why);
+    if (err || !config->has_tls) return err;
     if (!given(config->values.tls_key_store))
         return rt_why_set(why, RT_EINVAL, "tlsProviderFactoryClass needs a tlsKeyStore");
     if (config->tls.verify_peer && !config->tls.ca_file)
         return rt_why_set(why, RT_EINVAL, "tlsClientAuthentication needs a tlsTrustStore");
-    rt_err err = rt_tls_server_check_now(&config->tls, "tlsKeyStore", why);
+    err = rt_tls_server_check_now(&config->tls, "tlsKeyStore", why);
     return err ? err : bookie_config_client_check_now(config, why);
 }

@@ -43,12 +43,15 @@ static void metrics_open(struct bookie_node *node) {
 static rt_err http_open(struct bookie_node *node, struct rt_why *why) {
     const struct bookie_values *values = &node->options.config->values;
     char address[BOOKIE_NODE_ADDRESS_SIZE];
+    rt_err err =
+        rt_metrics_port_open_now(&values->metrics_tls, node->loop, &node->metrics_tls, why);
+    if (err) return err;
     if (!values->http_enabled) {
         metrics_open(node);
         return RT_OK;
     }
     bookie_node_address(address, values->http_address, values->http_port);
-    rt_err err = gate_open(node, address, bookie_admin_routes, bookie_admin_route_count, why);
+    err = gate_open(node, address, bookie_admin_routes, bookie_admin_route_count, why);
     return err ? rt_why_prefix(why, err, "httpServerPort") : RT_OK;
 }
 
@@ -188,6 +191,10 @@ static bool front_close(struct bookie_node *node) {
         bookie_server_close(server, &node->part_closed);
     } else if (node->http) {
         struct rt_http_server *http = TAKE(http);
+        node->http_closing.closed = http_closed;
+        rt_http_server_close(http, &node->http_closing);
+    } else if (node->metrics_tls) {
+        struct rt_http_server *http = TAKE(metrics_tls);
         node->http_closing.closed = http_closed;
         rt_http_server_close(http, &node->http_closing);
     } else if (node->disks) {

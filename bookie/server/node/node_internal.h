@@ -50,7 +50,7 @@ struct bookie_node {
     struct rt_damage_log *damage;
     struct meta_damage_sender damage_sender;
     struct bookie_metrics *metrics;
-    struct rt_http_server *http;
+    struct rt_http_server *http, *metrics_tls;
     struct rt_http_owner http_owner;
     struct rt_http_gate http_gate;
     struct rt_http_closing http_closing;

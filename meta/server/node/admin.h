@@ -30,6 +30,7 @@ struct meta_node {
     struct meta_server *server;
     struct meta_metrics *metrics;
     struct rt_http_server *admin, *metrics_server;  // metricsProvider.httpPort
+    struct rt_http_server *metrics_tls;
     struct rt_http_owner admin_owner;
     struct rt_http_gate admin_gate, metrics_gate;
     struct rt_http_closing admin_closing;

@@ -241,6 +241,9 @@ rt_err meta_node_open_now(struct rt_machine *machine, const struct meta_node_opt
     damage_log_open(self);
     rt_err err = replica_open(self, why);
     if (!err) err = server_open(self, why);
+    if (!err && !options->no_admin)
+        err = rt_metrics_port_open_now(&options->config->values.metrics_tls, self->loop,
+                                       &self->metrics_tls, why);
     if (err) {
         rt_defer(self->loop, &self->part_closed);
         return err;
@@ -289,6 +292,13 @@ static void http_closed(struct rt_http_closing *closing) {
     rt_defer(node->loop, &node->part_closed);
 }
 
+static void http_close(struct meta_node *node, struct rt_http_server **place) {
+    struct rt_http_server *server = *place;
+    *place = NULL;
+    node->admin_closing.closed = http_closed;
+    rt_http_server_close(server, &node->admin_closing);
+}
+
 static void part_closed(struct rt_task *task) {
     struct meta_node *node = rt_container_of(task, struct meta_node, part_closed);
     if (node->server) {
@@ -297,14 +307,12 @@ static void part_closed(struct rt_task *task) {
         node->metrics = NULL;
         node->server = NULL;
         meta_server_close(server, task);
-    } else if (node->admin || node->metrics_server) {
-        struct rt_http_server *admin = node->admin ? node->admin : node->metrics_server;
-        if (node->admin)
-            node->admin = NULL;
-        else
-            node->metrics_server = NULL;
-        node->admin_closing.closed = http_closed;
-        rt_http_server_close(admin, &node->admin_closing);
+    } else if (node->admin) {
+        http_close(node, &node->admin);
+    } else if (node->metrics_server) {
+        http_close(node, &node->metrics_server);
+    } else if (node->metrics_tls) {
+        http_close(node, &node->metrics_tls);
     } else if (node->replica) {
         struct meta_replica *replica = node->replica;
         node->replica = NULL;

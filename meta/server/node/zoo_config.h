@@ -8,6 +8,7 @@
 #include "meta/server/replica/replica.h"
 #include "runtime/arena.h"
 #include "runtime/config/config.h"
+#include "runtime/http/metrics_port.h"
 #include "runtime/stream.h"
 
 // The values of the option table. Strings are owned; free them by rt_config_fini().
@@ -30,6 +31,7 @@ struct meta_zoo_values {
     char *admin_address;
     char *metrics_class, *metrics_address;  // metricsProvider
     int64_t metrics_port;
+    struct rt_metrics_port metrics_tls;
     char *dynamic_config_file;
     int64_t snap_count, container_check_ms, container_reap_max, container_never_used_ms;
     struct meta_ssl_values {

@@ -184,6 +184,7 @@ static const struct rt_option options[] = {
         "Port for /metrics. 0 takes a free port."),
     TEXT("metricsProvider.httpHost", metrics_address, "0.0.0.0",
          "Address that the port for /metrics listens on."),
+    RT_METRICS_PORT_OPTIONS(offsetof(struct meta_zoo_values, metrics_tls)),
     TEXT("dynamicConfigFile", dynamic_config_file, "", "File with the server lines."),
     INT("snapCount", snap_count, "100000", 2, INT32_MAX, "Number of writes between two snapshots."),
     INT("znode.container.checkIntervalMs", container_check_ms, "60000", 0, INT32_MAX,

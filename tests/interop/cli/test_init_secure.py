@@ -41,9 +41,9 @@ def strict(authority):
     return context
 
 
-def fetch(context, port, path, password=None):
+def fetch(context, port, path, password=None, host="localhost"):
     login = {"Authorization": "Basic " + base64.b64encode(f"admin:{password}".encode()).decode()} if password else {}
-    with contextlib.closing(http.client.HTTPSConnection("localhost", port, timeout=PATIENCE_S, context=context)) as to:
+    with contextlib.closing(http.client.HTTPSConnection(host, port, timeout=PATIENCE_S, context=context)) as to:
         to.request("GET", path, headers=login)
         return to.getresponse().status
 
@@ -120,6 +120,9 @@ class Files(Case):
         flags = ("init", "--secure", "--hosts=a,b,c", f"--data-dir={self.folder}/data")
         self.assertIn("run this command on a first", self.run_command(*flags, "--host=b", "--config-dir=b", status=1))
         self.run_command(*flags, "--host=a", "--config-dir=a")
+        former = (self.folder / "a/metrics.pem").read_text()
+        self.run_command("init", "--secure", "--renew", "--config-dir=a")
+        self.assertNotEqual((self.folder / "a/metrics.pem").read_text(), former)
         self.run_command(*flags, "--host=a", "--config-dir=other")
         self.assertIn("another authority",
                       self.run_command(*flags, "--host=a", "--config-dir=a", "--authority=other/authority", status=1))
@@ -233,10 +236,19 @@ class Standalone(Case):
 
 
 class Cluster(Case):
-    def is_served_by_metadata(self, home, pair):
-        context = strict(home / "inner-ca.pem")
+    def context_of(self, authority, pair):
+        context = strict(authority)
         if pair:
-            context.load_cert_chain(home / f"{pair}.pem", home / f"{pair}.key")
+            context.load_cert_chain(authority.with_name(f"{pair}.pem"), authority.with_name(f"{pair}.key"))
+        return context
+
+    def status_at(self, home, pair, port, path):
+        with contextlib.suppress(ssl.SSLError, ConnectionError):
+            return fetch(self.context_of(home / "ca.pem", pair), port, path, host=HOSTS[1])
+        return None
+
+    def is_served_by_metadata(self, home, pair):
+        context = self.context_of(home / "inner-ca.pem", pair)
         with contextlib.suppress(ssl.SSLError, ConnectionError), context.wrap_socket(
                 socket.create_connection((HOSTS[0], 2281), PATIENCE_S), server_hostname=HOSTS[0]) as peer:
             peer.sendall(b"srvr")
@@ -253,11 +265,17 @@ class Cluster(Case):
             cluster.start("--secure", "--authority", self.folder / "authority")
             home = cluster.folder / HOSTS[0]
             self.client_conf = home / "client.conf"
-            self.assertEqual(set(listening()), {2281, 2888, 3181, 6651, 8443, 9093, 8883, 8084, 5671, 15671})
+            self.assertEqual(set(listening()),
+                             {2281, 2888, 3181, 6651, 8441, 8442, 8443, 9093, 8883, 8084, 5671, 15671})
             for server, name in FILES.items():
                 self.assertIn("no login: none", self.run_command("config", "check", server, home / name))
-            self.assertEqual([self.is_served_by_metadata(home, pair) for pair in ("inner", "server", None)],
-                             [True, False, False])
+            self.assertEqual([self.is_served_by_metadata(home, pair) for pair in ("inner", "server", "metrics", None)],
+                             [True, False, False, False])
+            for port, other_path in ((8441, "/commands/stat"), (8442, "/api/v1/ledger/list")):
+                self.assertEqual([self.status_at(home, pair, port, "/metrics") for pair in ("metrics", "inner", None)],
+                                 [200, None, None])
+                self.assertEqual(self.status_at(home, "metrics", port, other_path), 404)
+            cluster.restart(HOSTS[1], "bookie")
             password = (home / "admin.password").read_text().strip()
             with self.pulsar_client(f"pulsar+ssl://{HOSTS[2]}:6651", "admin", password, home / "ca.pem") as client:
                 for topic in "abc":
