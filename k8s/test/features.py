@@ -4,6 +4,7 @@ Scenarios that need another kind of installation make a release in a namespace o
 """
 from __future__ import annotations
 
+import base64
 import json
 import subprocess
 import tempfile
@@ -212,10 +213,10 @@ def rendered(_: Release) -> None:
         expect("the keeper's token stays", field("secret/pulsar-keeper", ".data.token", namespace) == token != "", True)
 
 
-def secure(_: Release) -> None:
+def accounts(_: Release) -> None:
     """TLS alone on all tiers, and a client outside that logs in with the token of a service account"""
     define_kinds()
-    with new_namespace("secure") as namespace, tempfile.TemporaryDirectory() as folder:
+    with new_namespace("accounts") as namespace, tempfile.TemporaryDirectory() as folder:
         words = [*ONE_NODE, "-f", str(EXAMPLES / "tls-everywhere.yaml"), "-f", str(EXAMPLES / "service-accounts.yaml"),
                  "--set", "proxy.service.type=NodePort,keeper.enabled=true,components.autorecovery=true"]
         helm_upgrade(namespace, *words)
@@ -234,6 +235,57 @@ def secure(_: Release) -> None:
         with backlog(url=node_port_url("pulsar+ssl", "pulsarssl", namespace), login=(str(authority), token)):
             kubectl("delete", "pod", "-n", namespace, "pulsar-broker-0", "pulsar-bookie-0")
             helm_upgrade(namespace, *words, *WAIT)
+
+
+def secure(_: Release) -> None:
+    """The value secure: logins and metrics, the keeper's work, and an upgrade that keeps all secrets"""
+    with new_namespace("secure") as namespace, tempfile.TemporaryDirectory() as folder:
+        def secret(name: str, key: str) -> str:
+            return base64.b64decode(field(f"secret/pulsar-{name}", f".data['{key}']", namespace)).decode()
+
+        def stored(name: str, key: str) -> str:
+            path = Path(folder, f"{name}-{key}")
+            path.write_text(secret(name, key.replace(".", r"\.")))
+            return str(path)
+
+        def status(tier: str, port: int, path: str, *login: str) -> str:
+            """Asks a pod by the name in its PodMonitor. 000: the connection was refused."""
+            host, address = f"pulsar-{tier}", field(f"pod/pulsar-{tier}-0", ".status.podIP", namespace)
+            return cluster("exec", "curl", "--noproxy", "*", "--silent", "--output", "/dev/null", "--write-out",
+                           "%{http_code}", "--cacert", authority, "--resolve", f"{host}:{port}:{address}", *login,
+                           f"https://{host}:{port}{path}", check=False)
+
+        def secrets() -> str:
+            return kubectl("get", "secrets", "-n", namespace, "-l", "release=pulsar", "-o", "jsonpath={..data}")
+
+        values = ["secure=true", "proxy.service.type=NodePort", "keeper.enabled=true", "zookeeper.replicaCount=3",
+                  "broker.replicaCount=2", "components.autorecovery=true", "components.mqtt_front=true",
+                  "mqtt_front.replicaCount=1", *(f"broker.{name}.enabled=true" for name in ("kafka", "mqtt", "amqp")),
+                  *(f"{tier}.resources.requests.cpu=10m" for tier in ("zookeeper", "bookkeeper", "broker", "mqtt_front"))]
+        words = [*ONE_NODE, "--force-conflicts", "--set", ",".join(values)]
+        helm_upgrade(namespace, *words, *WAIT)
+        authority, first_secrets = stored("ca-tls", "ca.crt"), secrets()
+        prometheus = ("--cert", stored("tls-metrics", "tls.crt"), "--key", stored("tls-metrics", "tls.key"))
+        for tier in ("zookeeper", "bookie", "recovery"):
+            found = [status(tier, 8441, "/metrics", *login) for login in (prometheus, ())]
+            expect(f"metrics of {tier}, with and without a login", found, ["200", "000"])
+        reader = ("--oauth2-bearer", secret("token-metrics", "TOKEN"))
+        administrator = ("--user", f"admin:{secret('administrator', 'PASSWORD')}")
+        for tier in ("broker", "proxy"):
+            plain = listening_ports(f"pulsar-{tier}-0", namespace) & {6650, 8080, 1883, 5672}
+            expect(f"plain ports of {tier}", plain, set())
+            found = [status(tier, 8443, path, *login) for path in ("/metrics", "/admin/v2/tenants")
+                     for login in (administrator, reader, ())]
+            expect(f"{tier} lets in", [code == "200" for code in found], [True, True, False, True, False, False])
+        run_in_toolset(namespace, "geminga", "produce", "t", "-m", "hello")
+        url = node_port_url("pulsar+ssl", "pulsarssl", namespace)
+        with backlog(url=url, login=(authority, secret("token-admin", "TOKEN"))):
+            for bookie_count, metadata_count in ((2, 5), (1, 3)):
+                helm_upgrade(namespace, *words, "--set", f"bookkeeper.replicaCount={bookie_count}",
+                             "--set", f"zookeeper.replicaCount={metadata_count}")
+                wait_for_keeper("bookie", bookie_count, namespace)
+                wait_for_keeper("zookeeper", metadata_count, namespace)
+        expect("the secrets stay", secrets() == first_secrets != "", True)
 
 
 def store(_: Release) -> None:
@@ -264,4 +316,4 @@ def former(_: Release) -> None:
                 run_in_toolset(namespace, "geminga", "produce", "t", "-m", "hello", "--url", "pulsar://pulsar-proxy:6650")
 
 
-SCENARIOS = (proxies, rollback, limits, encrypt, functions, rendered, secure, store, former)
+SCENARIOS = (proxies, rollback, limits, encrypt, functions, rendered, accounts, secure, store, former)

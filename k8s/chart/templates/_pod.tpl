@@ -41,6 +41,9 @@ resources:
 - {name: config, mountPath: /config, readOnly: true}
 - {name: tmp, mountPath: /tmp}
 {{- include "geminga.securityMounts" . }}
+{{- if include "geminga.hasMetricsPort" . }}
+- {name: metrics-login, mountPath: /certificates/metrics, readOnly: true}
+{{- end }}
 {{- with .tier.extraVolumeMounts }}
 {{ toYaml . }}
 {{- end }}
@@ -52,6 +55,12 @@ resources:
 - name: tmp
   emptyDir: {}
 {{- include "geminga.securityVolumes" . }}
+{{- if include "geminga.hasMetricsPort" . }}
+- name: metrics-login
+  secret:
+    secretName: {{ include "geminga.metricsSecret" .root }}
+    items: [{key: tls.crt, path: tls.crt}]
+{{- end }}
 {{- with .tier.extraVolumes }}
 {{ toYaml . }}
 {{- end }}

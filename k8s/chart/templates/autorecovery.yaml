@@ -4,7 +4,7 @@
 {{- $name := include "geminga.tierName" $call }}
 {{- $own := dict "metadataServiceUri" (include "geminga.ledgersUri" .) "httpServerEnabled" true "httpServerPort" $tier.ports.http "lostBookieRecoveryDelay" 120 }}
 {{- $own = merge $own (include "geminga.bookkeeperTls" (list . "autorecovery") | fromYaml) (include "geminga.metadataClientTls" (list . "autorecovery") | fromYaml) }}
-{{- $_ := set $call "own" $own }}
+{{- $_ := set $call "own" (merge $own (include "geminga.metricsSettings" $call | fromYaml)) }}
 {{ include "geminga.companions" $call }}
 ---
 apiVersion: v1
@@ -69,6 +69,9 @@ spec:
             {{- include "geminga.env" $call | nindent 12 }}
           ports:
             - {name: http, containerPort: {{ $tier.ports.http }}}
+            {{- if .Values.secure }}
+            - {name: metrics, containerPort: {{ include "geminga.metricsPort" . }}}
+            {{- end }}
           {{- include "geminga.probes" (dict "tier" $tier "probes" (dict
                 "liveness" (dict "httpGet" (dict "path" "/heartbeat" "port" "http"))
                 "startup" (dict "httpGet" (dict "path" "/heartbeat" "port" "http"))

@@ -35,7 +35,7 @@
 {{- with $indexes }}{{ $_ := set $own "indexDirectories" (join "," .) }}{{ end }}
 {{- $leave := printf "  kubectl exec -n %s %s-0 -- geminga bookie drain %s-%%d.%s.%s:%d --config /config/bookkeeper.conf --wait" (include "geminga.namespace" .) $name $name $name (include "geminga.domain" .) (int $tier.ports.bookie) }}
 {{- $_ := set $call "replicas" (include "geminga.replicas" (merge (dict "leave" $leave) $call)) }}
-{{- $_ := set $call "own" $own }}
+{{- $_ := set $call "own" (merge $own (include "geminga.metricsSettings" $call | fromYaml)) }}
 {{- /*
 A bookie that lacks entries is not ready, so that the disruption budget keeps the bookies that have them. With OrderedReady
 those might never be started.
@@ -109,6 +109,9 @@ spec:
           ports:
             - {name: bookie, containerPort: {{ $tier.ports.bookie }}}
             - {name: http, containerPort: {{ $tier.ports.http }}}
+            {{- if .Values.secure }}
+            - {name: metrics, containerPort: {{ include "geminga.metricsPort" . }}}
+            {{- end }}
           {{- include "geminga.probes" (dict "tier" $tier "probes" (dict
                 "liveness" (dict "httpGet" (dict "path" "/heartbeat" "port" "http"))
                 "startup" (dict "httpGet" (dict "path" "/heartbeat" "port" "http"))

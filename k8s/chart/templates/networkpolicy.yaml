@@ -21,6 +21,10 @@ spec:
         {{- with .Values.networkPolicy.from }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
+    {{- if .Values.secure }}
+    # This port needs a login.
+    - ports: [{port: {{ include "geminga.metricsPort" . }}}]
+    {{- end }}
 {{- with .Values.networkPolicy.brokersFrom }}
 ---
 # All other clients have to come through the proxies.

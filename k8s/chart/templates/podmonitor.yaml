@@ -33,6 +33,14 @@ spec:
         serverName: {{ include "geminga.tierName" $call }}
       authorization:
         credentials: {name: "{{ $.Release.Name }}-token-metrics", key: TOKEN}
+    {{- else if and $.Values.secure (has $component (list "zookeeper" "bookkeeper" "autorecovery")) }}
+    - port: metrics
+      scheme: https
+      tlsConfig:
+        ca: {secret: {name: {{ include "geminga.caSecret" $ }}, key: ca.crt}}
+        cert: {secret: {name: {{ include "geminga.metricsSecret" $ }}, key: tls.crt}}
+        keySecret: {name: {{ include "geminga.metricsSecret" $ }}, key: tls.key}
+        serverName: {{ include "geminga.tierName" $call }}
     {{- else }}
     - port: http
     {{- end }}

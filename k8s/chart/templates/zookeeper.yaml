@@ -21,7 +21,7 @@ client-tls: {{ .Values.zookeeper.ports.clientTls }}
 {{- end }}
 {{- $leave := printf "  kubectl exec -n %s %s-0 -- geminga meta remove %%n --admin 127.0.0.1:%d" (include "geminga.namespace" .) $name (int $tier.ports.http) }}
 {{- $_ := set $call "replicas" (include "geminga.replicas" (merge (dict "leave" $leave) $call)) }}
-{{- $_ := set $call "own" $own }}
+{{- $_ := set $call "own" (merge $own (include "geminga.metricsSettings" $call | fromYaml)) }}
 {{ include "geminga.companions" $call }}
 ---
 apiVersion: v1
@@ -120,6 +120,9 @@ spec:
             {{- end }}
             - {name: follower, containerPort: {{ $tier.ports.follower }}}
             - {name: http, containerPort: {{ $tier.ports.http }}}
+            {{- if .Values.secure }}
+            - {name: metrics, containerPort: {{ include "geminga.metricsPort" . }}}
+            {{- end }}
           {{- include "geminga.probes" (dict "tier" $tier "probes" (dict
                 "liveness" (dict "httpGet" (dict "path" "/health" "port" "http"))
                 "startup" (dict "httpGet" (dict "path" "/health" "port" "http"))
