@@ -1,5 +1,7 @@
 #include "broker/service/identity/password_queue.h"
 
+#include <assert.h>
+
 #include "broker/auth/hashes.h"
 #include "runtime/work.h"
 
@@ -239,6 +241,7 @@ static void on_hashed(struct rt_work *work) {
     while ((check = next_take(queue)) && password_queue_is_paused(queue, check))
         check->done(check, RT_EAGAIN);
     queue->is_hashing = false;
+    assert(!queue->closed || !check);
     if (queue->closed) return queue_free(queue);
     if (check) hash_start(queue, check);
 }

@@ -6,7 +6,8 @@
 // the last minute. A name without a hash is treated like any other, and costs a hash too.
 //
 // A host that guesses has a pause after each wrong password. During it, only its remembered
-// passwords are judged, so more connections give it no more guesses.
+// passwords are judged, so more connections give it no more guesses. The exception is a user whose
+// password is remembered for that host: refusing it would let the guesser lock the user out.
 //
 // Loop: that of the open. Private to broker/service/identity.
 #ifndef GEMINGA_BROKER_SERVICE_IDENTITY_PASSWORD_QUEUE_H
