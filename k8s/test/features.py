@@ -261,7 +261,7 @@ def secure(_: Release) -> None:
         values = ["secure=true", "proxy.service.type=NodePort", "keeper.enabled=true", "zookeeper.replicaCount=3",
                   "broker.replicaCount=2", "components.autorecovery=true", "components.mqtt_front=true",
                   "mqtt_front.replicaCount=1", *(f"broker.{name}.enabled=true" for name in ("kafka", "mqtt", "amqp")),
-                  *(f"{tier}.resources.requests.cpu=10m" for tier in ("zookeeper", "bookkeeper", "broker", "mqtt_front"))]
+                  *(f"{key}.resources.requests.cpu=10m" for key in ("zookeeper", "bookkeeper", "broker", "mqtt_front"))]
         words = [*ONE_NODE, "--force-conflicts", "--set", ",".join(values)]
         helm_upgrade(namespace, *words, *WAIT)
         authority, first_secrets = stored("ca-tls", "ca.crt"), secrets()
