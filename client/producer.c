@@ -361,6 +361,10 @@ const char *client_producer_name(const struct client_producer *producer) {
     return (const char *)producer->parts[0]->sender.name.data;
 }
 
+uint32_t client_producer_replication_level(const struct client_producer *producer) {
+    return producer->parts[0]->sender.replication_level;
+}
+
 bool client_producer_is_unretained(const struct client_producer *producer) {
     for (uint32_t i = 0; i < producer->part_count; i++) {
         if (producer->parts[i]->sender.is_unretained) return true;

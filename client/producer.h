@@ -155,5 +155,8 @@ int64_t client_producer_last_sequence(const struct client_producer *producer);
 // Whether the topic, or a partition, had neither a subscription nor a retention when the producer
 // connected. Only Geminga reports it, to a producer with the property geminga.reportUnretained.
 bool client_producer_is_unretained(const struct client_producer *producer);
+// What the broker that has admitted the producer of a replicator understands; see
+// PROTO_PULSAR_REPLICATION_LEVEL.
+uint32_t client_producer_replication_level(const struct client_producer *producer);
 
 #endif

@@ -421,6 +421,7 @@ static void on_attached(struct client_link *link, const struct proto_pulsar_comm
     sender->has_topic_epoch = success->has_topic_epoch;
     sender->topic_epoch = success->topic_epoch;
     sender->is_unretained = success->is_unretained;
+    sender->replication_level = success->replication_level;
     sender->overtaken_markers = 0;
     client_pending_rewrite(sender);
     if (sender->was_opened) return sender->events->reopened(sender);

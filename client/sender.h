@@ -56,7 +56,8 @@ struct client_sender {
     int64_t last_acknowledged;
     bool has_given_ids;  // the application has chosen sequence ids, and may use one again
     bool has_topic_epoch, is_open, was_opened, was_refused, is_unretained;
-    client_result failure;  // set: accepts no more messages
+    uint32_t replication_level;  // of the broker
+    client_result failure;       // set: accepts no more messages
     size_t message_size_max;
     struct client_batch batch;
     struct rt_list batch_sends;

@@ -176,7 +176,11 @@ struct proto_pulsar_producer_success {
     // Geminga's, for a producer with the property PROTO_PULSAR_REPORT_UNRETAINED: the topic has
     // neither a subscription nor a retention.
     bool is_unretained, has_is_unretained;
+    // Geminga's, for a replicator: which additions to geo-replication the broker understands.
+    uint32_t replication_level;
+    bool has_replication_level;
 };
+enum { PROTO_PULSAR_REPLICATION_LEVEL = 1 };  // of this release; 0: Apache Pulsar, Geminga 0.3
 #define PROTO_PULSAR_REPORT_UNRETAINED "geminga.reportUnretained"
 
 struct proto_pulsar_send {

@@ -38,6 +38,8 @@ static const struct proto_pb_field producer_success_fields[] = {
     MAY(struct proto_pulsar_producer_success, producer_ready, 6, "producer_ready", BOOL,
         .preset = 1),
     MAY(struct proto_pulsar_producer_success, is_unretained, 1000, "geminga_unretained", BOOL),
+    MAY(struct proto_pulsar_producer_success, replication_level, 1001, "geminga_replication_level",
+        UINT32),
 };
 const struct proto_pb_message proto_pulsar_producer_success_message = PROTO_PB_MESSAGE_OF(
     struct proto_pulsar_producer_success, producer_success_fields, .has_presets = true);

@@ -101,6 +101,12 @@ void broker_replicator_pass(struct broker_replicator *self, const struct broker_
                             struct rt_slice entry);
 // Closes the producer if there was nothing to send for so long. The next entry creates another one.
 void broker_replicator_rest(struct broker_replicator *self, uint64_t idle_ns);
+// Whether the broker that gets the entries now understands the additions of Geminga 0.4. False
+// unless the state is STARTED. The next producer may reach an older broker, so ask when an entry is
+// sent, not when it is stored.
+static inline bool broker_replicator_has_additions(const struct broker_replicator *self) {
+    return self->state == REPLICATOR_STARTED && client_producer_replication_level(self->producer);
+}
 // Age of the oldest entry that is on its way; 0: there is none.
 uint64_t broker_replicator_delay_s(const struct broker_replicator *self);
 const char *broker_replicator_trouble(const struct broker_replicator *self);  // "": none
