@@ -1,0 +1,44 @@
+// What the three files of a replicator share.
+#ifndef GEMINGA_BROKER_PARTS_REPLICATION_REPLICATOR_PRIVATE_H
+#define GEMINGA_BROKER_PARTS_REPLICATION_REPLICATOR_PRIVATE_H
+
+#include "broker/parts/replication/replicator.h"
+
+enum {
+    ENTRY_COST = 1536,  // memory of an entry on its way besides its bytes
+    WAIT_MS = 1000      // before a look at an entry that has to wait
+};
+
+struct replicated_send {
+    struct client_send send;
+    struct rt_list link;
+    struct broker_replicator *replicator;
+    uint64_t ordinal;  // 0: of the compacted ledger, or of a non-persistent topic
+    uint64_t published_ms;
+    struct proto_ml_position position;  // ledger -1: of a non-persistent topic
+    struct broker_stored stored;
+    bool is_marker;
+    bool is_new;  // it was never sent before
+};
+
+// replicator.c
+void replicator_start(struct broker_replicator *self);
+void replicator_maybe_free(struct broker_replicator *self);
+void replicator_memory_release(struct broker_replicator *self);
+void replicator_entries_drop(struct broker_replicator *self);
+void replicator_recovered(struct broker_replicator *self);
+void replicator_fail(struct broker_replicator *self, const char *why);
+void replicator_stand(struct broker_replicator *self, enum replication_side side, const char *why);
+void replicator_patience_begin(struct broker_replicator *self);
+
+// replicator_send.c
+void replicator_entry_ack(struct broker_replicator *self, uint64_t ordinal);
+bool replicator_entry_handle(struct broker_replicator *self, const struct managed_entry *entry);
+bool replicator_has_room(const struct broker_replicator *self);
+bool replicator_is_memory_scarce(const struct broker_replicator *self);
+
+// replicator_read.c
+bool replicator_has_backlog(const struct broker_replicator *self);
+void replicator_go_on(struct broker_replicator *self);
+
+#endif

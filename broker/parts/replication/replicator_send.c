@@ -1,0 +1,222 @@
+// The sending side of a replicator: an entry from its sight to the other cluster's receipt.
+#include <stdio.h>
+
+#include "broker/parts/replication/copy_doubt.h"
+#include "broker/parts/replication/entry_sight.h"
+#include "broker/parts/replication/policy.h"
+#include "broker/parts/replication/replicator_private.h"
+#include "broker/topic/delivery.h"
+#include "broker/topic/pulsar_form.h"
+
+// More entries than queue_size are sent while they need less memory than this together. Otherwise a
+// link of 100 ms would carry no more than 10,000 entries a second.
+enum { SMALL_BYTES = 16 << 20 };
+
+static void doubt_set(struct broker_replicator *self, bool doubts) {
+    if (self->doubts_copies == doubts || !self->cursor) return;
+    self->doubts_copies = doubts;
+    replication_doubt_store(self->cursor->cursor, doubts, self->confirmed);
+}
+
+static void confirmed_raise(struct broker_replicator *self, struct proto_ml_position position) {
+    const struct proto_ml_position last = self->confirmed;
+    bool is_later = position.ledger != last.ledger ? position.ledger > last.ledger
+                                                   : position.entry > last.entry;
+    if (!is_later || !self->cursor) return;
+    self->confirmed = position;
+    replication_doubt_store(self->cursor->cursor, self->doubts_copies, position);
+}
+
+void replicator_entry_ack(struct broker_replicator *self, uint64_t ordinal) {
+    // False if an operator has skipped the entry meanwhile.
+    if (self->cursor && ordinal) (void)managed_cursor_ack(self->cursor->cursor, ordinal);
+}
+
+static void confirmed(struct broker_replicator *self, const struct replicated_send *sent) {
+    self->progress_ns = rt_loop_now(self->loop);
+    if (self->cursor) broker_stats_replicated(self->cursor, &sent->stored);
+    replicator_recovered(self);
+    if (sent->position.ledger < 0) return;
+    replicator_entry_ack(self, sent->ordinal);
+    if (!sent->ordinal && self->cursor && self->state == REPLICATOR_STARTED)
+        replication_compacted_confirm(&self->compacted, self->cursor, sent->position);
+    if (!sent->is_marker) doubt_set(self, false);
+    if (!sent->is_marker) confirmed_raise(self, sent->position);
+    // Reading stops while the queue is full, and some entries wait until it is empty.
+    if (self->state == REPLICATOR_STARTED && (!self->has_entries || !self->in_flight))
+        rt_flush_later(self->loop, &self->flush);
+}
+
+static void on_sent(struct client_send *send, client_result result, const struct client_id *id) {
+    struct replicated_send *own = rt_container_of(send, struct replicated_send, send);
+    struct broker_replicator *self = own->replicator;
+    char why[128];
+    self->in_flight--;
+    self->in_flight_bytes -= own->stored.bytes + ENTRY_COST;
+    rt_list_remove(&own->link);
+    const struct replicated_send sent = *own;
+    rt_free(own);
+    replicator_memory_release(self);
+    bool is_stored = sent.position.ledger >= 0;
+    bool is_copy = !result && is_stored && !sent.is_marker && id->ledger < 0;
+    if (is_copy && (sent.is_new || self->doubts_copies)) {
+        doubt_set(self, true);
+        return replicator_fail(
+            self,
+            "the other cluster takes new messages for copies, as after a restore or a new "
+            "installation here; upgrade Geminga there, or for Apache Pulsar run "
+            "'namespaces set-deduplication --disable' there");
+    }
+    if (!result) return confirmed(self, &sent);
+    if (!is_stored || self->state != REPLICATOR_STARTED) return;
+    snprintf(why, sizeof(why), "the other cluster has refused a message: %s",
+             client_result_name(result));
+    replicator_fail(self, why);
+}
+
+// Returns false if the replicator has to wait.
+static bool is_throttled(struct broker_replicator *self, bool converts) {
+    uint64_t wait_ns = broker_rate_wait(&self->sent, &self->limit, rt_loop_now(self->topic->loop));
+    if (!wait_ns && converts) wait_ns = broker_pulsar_form_pause_ns(self->topic);
+    if (wait_ns) rt_timer_after(&self->timer, wait_ns);
+    return wait_ns != 0;
+}
+
+static client_result entry_send(struct broker_replicator *self, const struct managed_entry *entry,
+                                const struct broker_entry_facts *facts, struct rt_bytes schema) {
+    struct client_entry copy = {.bytes = entry->payload,
+                                .ledger = entry->position.ledger,
+                                .entry = entry->position.entry,
+                                .ledger_ms = replication_entry_date(self, entry),
+                                .replicated_from = rt_bytes_of(self->topic->topics->spaces.cluster),
+                                .schema_version = schema};
+    if (entry->ordinal && self->confirmed.ledger >= 0 && (facts->is_marker || !self->has_resumed))
+        replication_entry_history_add(self, &copy);
+    struct replicated_send *sent = RT_NEW(struct replicated_send);
+    sent->position = entry->position;
+    sent->replicator = self;
+    sent->ordinal = entry->ordinal;
+    sent->published_ms = facts->publish_ms;
+    sent->is_marker = facts->is_marker;
+    sent->is_new = entry->ordinal > self->offered;
+    sent->stored = (struct broker_stored){entry->payload.size, facts->messages, facts->is_chunk};
+    client_result result = client_producer_send_entry(self->producer, &copy, &sent->send, on_sent);
+    if (result) {
+        rt_free(sent);
+        return result;
+    }
+    rt_list_push_back(&self->sends, &sent->link);
+    self->has_resumed |= !facts->is_marker;
+    if (sent->is_new) self->offered = entry->ordinal;
+    if (!self->in_flight) replicator_patience_begin(self);
+    self->in_flight++;
+    self->in_flight_bytes += sent->stored.bytes + ENTRY_COST;
+    self->busy_ns = rt_loop_now(self->loop);
+    broker_dispatch_rate_take(self->topic, &self->sent, &self->limit, 1, entry->payload.size);
+    return CLIENT_OK;
+}
+
+// It waits for the receipts of the entries before, so that this one is the first of the backlog
+// when an operator skips it.
+static void unsendable_report(struct broker_replicator *self, const struct managed_entry *entry,
+                              client_result result) {
+    char why[256];
+    if (self->in_flight) return;
+    snprintf(why, sizeof(why),
+             "entry %lld:%lld cannot be sent: %s; 'topics skip -s pulsar.repl.%s -n 1' passes it",
+             (long long)entry->position.ledger, (long long)entry->position.entry,
+             client_result_text(result), self->cluster);
+    if (result == CLIENT_TOO_BIG || result == CLIENT_INVALID)
+        replicator_stand(self, result == CLIENT_TOO_BIG ? REPLICATION_REMOTE : REPLICATION_LOCAL,
+                         why);
+    else
+        replicator_fail(self, client_result_text(result));
+}
+
+// Later entries wait, too, because the other cluster must get them in order.
+static void undecided_report(struct broker_replicator *self, const struct managed_entry *entry) {
+    char why[256];
+    if (self->in_flight) return;
+    snprintf(why, sizeof(why),
+             "entry %lld:%lld is of an open transaction; set transactionCoordinatorEnabled=true, "
+             "or 'topics skip -s pulsar.repl.%s -n 1' passes it",
+             (long long)entry->position.ledger, (long long)entry->position.entry, self->cluster);
+    replicator_stand(self, REPLICATION_LOCAL, why);
+}
+
+// Returns false if the entry cannot be sent now.
+bool replicator_entry_handle(struct broker_replicator *self, const struct managed_entry *entry) {
+    struct broker_entry_facts facts;
+    struct rt_bytes schema = {0}, remote = {0};
+    const struct broker_acks *acks = managed_cursor_acks(self->cursor->cursor);
+    if (entry->ordinal ? broker_acks_has(acks, entry->ordinal) : acks->done != self->compacted.done)
+        return true;
+    if (self->doubts_copies && self->in_flight) return false;
+    enum broker_sight sight = replication_entry_sight(self, entry, &facts, &schema);
+    if (sight == BROKER_SIGHT_WAITS) rt_timer_after(&self->timer, WAIT_MS * RT_NS_PER_MS);
+    if (sight == BROKER_SIGHT_WAITS) return false;
+    if (sight == BROKER_SIGHT_SKIPPED) {
+        replicator_entry_ack(self, entry->ordinal);
+        return true;
+    }
+    if (sight == BROKER_SIGHT_LATER) {
+        undecided_report(self, entry);
+        return false;
+    }
+    if (!replication_schemas_find(&self->schemas, schema, &remote)) {
+        // It may be refused, and then this entry has to be the first of the backlog.
+        if (self->in_flight || replication_schemas_are_busy(&self->schemas)) return false;
+        replicator_patience_begin(self);
+        replication_schemas_copy(&self->schemas, self->producer, schema);
+        return false;
+    }
+    if (is_throttled(self, facts.needs_conversion)) return false;
+    struct managed_entry copy = *entry;
+    copy.payload = replication_entry_copy(self, entry, &facts);
+    if (!copy.payload.size) replicator_entry_ack(self, entry->ordinal);
+    client_result result = copy.payload.size ? entry_send(self, &copy, &facts, remote) : CLIENT_OK;
+    rt_slice_drop(&copy.payload);
+    if (!result) return true;
+    if (result == CLIENT_QUEUE_FULL) return false;  // has_room follows
+    unsendable_report(self, entry, result);
+    return false;
+}
+
+bool replicator_has_room(const struct broker_replicator *self) {
+    return self->in_flight < self->queue_size || self->in_flight_bytes < SMALL_BYTES;
+}
+
+// Entries that wait for another cluster keep their memory. While it is away, those of all topics
+// must leave enough for clients. on_sent goes on.
+bool replicator_is_memory_scarce(const struct broker_replicator *self) {
+    return rt_budget_is_scarce(rt_flight_budget(self->loop, self->topic->account));
+}
+
+// As in Pulsar, messages are lost while the producer is not open or its queue is full, and while a
+// new schema is registered.
+void broker_replicator_pass(struct broker_replicator *self, const struct broker_entry_facts *facts,
+                            struct rt_slice entry) {
+    const struct managed_entry passing = {.payload = entry, .position = {-1, -1}};
+    struct rt_bytes schema = {0}, remote = {0};
+    if (!replication_entry_is_for(facts->parts.metadata, self->cluster, &schema)) return;
+    if (self->is_idle) {
+        self->is_idle = false;
+        replicator_start(self);
+    }
+    bool is_scarce = replicator_is_memory_scarce(self);
+    bool is_full = !replicator_has_room(self) || (self->in_flight && is_scarce);
+    if (self->state != REPLICATOR_STARTED || is_full) {
+        self->dropped++;
+    } else if (!replication_schemas_find(&self->schemas, schema, &remote)) {
+        self->dropped++;
+        replication_schemas_copy(&self->schemas, self->producer, schema);
+    } else if (is_scarce && !replication_memory_take(&self->user, entry.size)) {
+        self->dropped++;
+    } else {
+        client_result result = entry_send(self, &passing, facts, remote);
+        self->dropped += result != CLIENT_OK;
+        replicator_memory_release(self);
+        if (result && result != CLIENT_QUEUE_FULL)
+            replicator_fail(self, client_result_text(result));
+    }
+}
