@@ -52,6 +52,13 @@ struct broker_config_offload {
     bool bucket_in_host;
 };
 
+// Backups (geminga.backup...). An empty text: not set.
+struct broker_config_backup {
+    char *url, *key_file, *key_id, *key_secret;
+    uint64_t interval_s, kept_s;
+    int64_t kept, bytes_per_s;
+};
+
 struct broker_config_functions {
     bool expects_worker;   // functionsWorkerEnabled
     bool stores_packages;  // enablePackagesManagement
@@ -243,6 +250,7 @@ struct broker_config {
 
     struct broker_config_load load;
     struct broker_config_offload offload;
+    struct broker_config_backup backup;
     struct broker_config_functions functions;
 
     // The values of the keys that listeners bring (broker/node/listener_table.h). broker_options

@@ -11,6 +11,7 @@
 #include "broker/topic/topic.h"
 #include "runtime/http/http.h"
 
+struct backup_service;
 struct broker_admin;
 struct broker_load_manager;
 struct broker_service;
@@ -49,6 +50,7 @@ struct broker_admin_site {
     // One site for each loop that has topics; they differ in `topics` and `config`. The attached
     // site is the first.
     struct broker_tenant_meter *tenant_meter;  // only the first loop uses it
+    struct backup_service *backups;            // the same
     const struct broker_admin_site *shards;
     unsigned shard_count;
 };
