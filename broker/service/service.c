@@ -47,6 +47,10 @@ struct meta_records *broker_service_records(const struct broker_service *service
     return service->topics->storage->context.records;
 }
 
+struct rt_list *broker_service_gap_sources(const struct broker_service *service) {
+    return &service->topics->gap_sources;
+}
+
 // DEADLINES
 
 const char broker_no_metadata[] = "The metadata service cannot be reached";

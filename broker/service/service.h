@@ -84,6 +84,9 @@ bool broker_service_is_stopping(const struct broker_service *service);
 // The session of this loop with the metadata service, for the files of broker/service.
 struct meta_records *broker_service_records(const struct broker_service *service);
 
+// The list of struct broker_gap_source (broker/gaps.h) of this loop.
+struct rt_list *broker_service_gap_sources(const struct broker_service *service);
+
 // An operation holds a reference, so that the service does not finish closing under it.
 void broker_service_ref(struct broker_service *service);
 void broker_service_unref(struct broker_service *service);

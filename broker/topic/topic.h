@@ -193,6 +193,7 @@ struct broker_topics {
     // One more than the highest number of a partition that was ever loaded.
     uint32_t partition_bound;
     struct broker_bundle_loads bundle_loads;
+    struct rt_list gap_sources;                    // broker/gaps.h
     struct rt_list departures;                     // departures.h
     void (*released)(struct broker_topic *topic);  // broker_topic_released
     // Topics that are being loaded, also for a whole bundle, except while a topic waits for its

@@ -57,6 +57,7 @@ void broker_topics_init(struct broker_topics *topics, struct broker_storage *sto
     }
     broker_bundle_loads_init(topics);
     broker_departures_init(topics);
+    rt_list_init(&topics->gap_sources);
     rt_timer_init(&topics->stats, topics->loop, stats_fire, "broker.stats");
     broker_walk_add(topics, &topics->stats_walk);
     stats_fire(&topics->stats);

@@ -12,6 +12,7 @@
 #include "runtime/log.h"
 
 struct meta_records;
+struct offload_custody;
 struct offload_settings_item;
 struct offload_store;
 
@@ -32,14 +33,15 @@ struct offload_leftover {
 struct offload_counts {
     uint64_t uploaded_bytes, uploads, upload_errors, write_errors;
     uint64_t read_bytes, read_errors;
-    uint64_t deleted, delete_errors;
+    uint64_t deleted, delete_errors, deferred;
 };
 
 struct offload_storage {
     struct rt_loop *loop;
-    char *cluster, *version;       // for the metadata of objects
-    struct meta_records *records;  // has the identities (identities.h); NULL: there are none
-    char *instance_path;           // of the cluster's
+    char *cluster, *version;          // for the metadata of objects
+    struct meta_records *records;     // has the identities (identities.h); NULL: there are none
+    char *instance_path;              // of the cluster's
+    struct offload_custody *custody;  // custody.h; NULL without `records`
     struct offload_cache cache;
     struct offload_counts counts;
     struct rt_log_limit log;  // for errors of reads and deletions
