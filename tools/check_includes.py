@@ -36,7 +36,7 @@ ORDER = {
     "runtime": (".", "accounts", "compression", "damage", "digest", "text", "config", "metrics", "login",
                 "tls", "http", "real", "sim"),
     "proto": (".", "protobuf", "pulsar", "bookkeeper", "zookeeper", "kafka", "mqtt", "amqp"),
-    "cli": ("shared", "zk", "messages", "perf", "admin", "users", "status", "bookie", "servers", "migrate", "keeper",
+    "cli": ("shared", "zk", "messages", "perf", "admin", "users", "status", "region", "bookie", "servers", "migrate", "keeper",
             "."),
     "broker/storage": ("objects", "log", "offload", "."),
     "broker/cluster": ("placement", "unit_table", "owners"),

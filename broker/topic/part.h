@@ -140,6 +140,10 @@ struct broker_part_kind {
     void (*end)(struct broker_part *part);  // frees it: nothing is under way any more
     // Whether the feature serves a client now, so that the topic counts as used.
     bool (*uses)(const struct broker_part *part);
+    // The namespace is about to get another active cluster. Asked in both clusters, again and again
+    // until no feature objects. Sends or applies at once what is due, and returns what is still
+    // under way, as a static text for operators; NULL: nothing.
+    const char *(*drains)(struct broker_part *part);
     // Called every two minutes (retentionCheckIntervalInSeconds).
     void (*look_after)(struct broker_part *part);
     // Entries up to the ordinal `*consumed` are about to be trimmed. Lowers it to the last entry

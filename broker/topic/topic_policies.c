@@ -2,6 +2,7 @@
 // changed. They are in __change_events. Policies that an earlier release stored in the metadata
 // count until they have been moved there (broker/catalog/topic_policies/migration.h).
 #include "broker/catalog/policies/policies.h"
+#include "broker/catalog/policies/standby.h"
 #include "broker/catalog/topic_policies/event.h"
 #include "broker/catalog/topic_policies/migration.h"
 #include "broker/half_names.h"
@@ -66,6 +67,8 @@ static void overrides_apply(const struct broker_topic *topic, struct broker_sett
 
 void broker_topic_override(const struct broker_topic *topic, struct broker_settings *settings) {
     overrides_apply(topic, settings);
+    if (settings->standby && broker_standby_exempts(&topic->name))
+        settings->standby = BROKER_STANDBY_OFF;
     half_settings_force(&topic->name, settings);
     if (broker_topic_is_queue(topic)) queue_settings_force(settings);
 }

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "broker/catalog/policies/standby.h"
 #include "broker/names.h"
 #include "runtime/log.h"
 
@@ -19,6 +20,7 @@ static void namespace_free(struct broker_namespace *namespace) {
     rt_arena_fini(&namespace->arena);
     rt_buf_fini(&namespace->record);
     json_decref(namespace->properties);
+    rt_free(namespace->standby);
     rt_free(namespace);
 }
 
@@ -53,6 +55,15 @@ static bool is_of_other_clusters(const struct broker_namespace *namespace, const
            !broker_json_has_text(json_object_get(record, "allowed_clusters"), namespaces->cluster);
 }
 
+static enum broker_standby_role role_of(const struct broker_namespace *namespace) {
+    const struct broker_namespaces *namespaces = namespace->namespaces;
+    if (!namespace->standby) return BROKER_STANDBY_OFF;
+    json_int_t doubted = json_integer_value(json_object_get(namespaces->doubts, namespace->name));
+    return broker_standby_role_of(namespace->standby, namespaces->cluster,
+                                  json_is_true(namespaces->doubts) ||
+                                      (uint64_t)doubted >= namespace->standby->epoch);
+}
+
 static void settings_update(struct broker_namespace *namespace) {
     json_t *record = NULL;
     namespace->settings = namespace->namespaces->settings;
@@ -63,6 +74,7 @@ static void settings_update(struct broker_namespace *namespace) {
     namespace->is_elsewhere = is_of_other_clusters(namespace, record);
     broker_policies_apply(record, namespace->namespaces->cluster, &namespace->settings,
                           &namespace->creation);
+    namespace->settings.standby = role_of(namespace);
     if (namespace->is_deleted || namespace->is_elsewhere) namespace->creation.is_allowed = false;
     json_decref(namespace->properties);
     namespace->properties = json_incref(json_object_get(record, "properties"));
@@ -110,6 +122,39 @@ bool broker_namespace_is_elsewhere(const struct broker_namespaces *namespaces,
     if (!namespaces->are_shared || broker_name_is_system(topic)) return false;
     const struct broker_namespace *namespace = namespace_of(namespaces, topic);
     return namespace && namespace->is_elsewhere;
+}
+
+// STANDBY
+
+const struct broker_standby *broker_namespace_standby(const struct broker_namespaces *namespaces,
+                                                      const struct broker_name *topic) {
+    const struct broker_namespace *namespace = namespace_of(namespaces, topic);
+    return namespace ? namespace->standby : NULL;
+}
+
+void broker_namespaces_doubt(struct broker_namespaces *namespaces, json_t *doubts) {
+    struct broker_namespace *namespace, *next;
+    if (namespaces->closed) return json_decref(doubts);
+    json_decref(namespaces->doubts);
+    namespaces->doubts = doubts;
+    HASH_ITER (hh, namespaces->items, namespace, next) {
+        if (!namespace->standby || role_of(namespace) == namespace->settings.standby) continue;
+        settings_update(namespace);
+        namespaces->changed(namespaces, namespace);
+    }
+}
+
+// Returns whether the record differs from the known one in what topics see.
+static bool standby_keep(struct broker_namespace *namespace, const struct broker_standby *read) {
+    const struct broker_standby none = {0},
+                                *known = namespace->standby ? namespace->standby : &none;
+    if (!broker_standby_is_later(read, known) && !broker_standby_is_later(known, read) &&
+        read->is_draining == known->is_draining)
+        return false;
+    rt_free(namespace->standby);
+    namespace->standby = read->epoch ? RT_NEW(struct broker_standby) : NULL;
+    if (namespace->standby) *namespace->standby = *read;
+    return true;
 }
 
 // THE BOOKIE AFFINITY GROUP
@@ -180,7 +225,8 @@ static bool needs_no_record(const struct broker_namespace *namespace) {
     return broker_namespace_needs_no_record(rt_bytes_of(name));
 }
 
-static void records_take(struct broker_namespace *namespace, struct rt_bytes local, rt_err err) {
+static void records_take(struct broker_namespace *namespace, const struct broker_standby *standby,
+                         rt_err err) {
     struct broker_namespaces *namespaces = namespace->namespaces;
     bool is_first = namespace->record.size == 0;
     bool is_missing = err == RT_ENOTFOUND && needs_no_record(namespace);
@@ -195,10 +241,12 @@ static void records_take(struct broker_namespace *namespace, struct rt_bytes loc
     if (!err) err = record_check(namespace, namespace->fresh, &kept);
     namespace->is_known = !err && !is_missing;
     struct rt_bytes record = kept.size ? rt_buf_bytes(&kept) : RT_BYTES_LITERAL("{}");
-    const char *isolation = err ? namespace->isolation : isolation_of(namespaces, local);
+    const char *isolation =
+        err ? namespace->isolation : isolation_of(namespaces, namespace->fresh_local);
+    bool has_new_role = !err && standby_keep(namespace, standby);
     // Topics may ask for the namespace again when its policies change. A namespace without a record
     // is read each time, so this would go on for ever if it counted as changed.
-    if (!err && (isolation != namespace->isolation ||
+    if (!err && (has_new_role || isolation != namespace->isolation ||
                  !rt_bytes_equal(record, rt_buf_bytes(&namespace->record)))) {
         namespace->isolation = isolation;
         rt_buf_clear(&namespace->record);
@@ -219,16 +267,43 @@ static void records_take(struct broker_namespace *namespace, struct rt_bytes loc
     reading_end(namespaces);
 }
 
+// A damaged record is an error. Counting it as absent would let both clusters accept producers.
+static void on_standby_read(struct meta_record_op *op, rt_err err) {
+    struct broker_namespace *namespace = rt_container_of(op, struct broker_namespace, op);
+    struct broker_standby standby = {0};
+    if (!err && (err = broker_standby_decode(op->data, &standby)))
+        rt_log_error("broker", "the standby record of a namespace is damaged namespace=%s",
+                     namespace->name);
+    records_take(namespace, &standby, err == RT_ENOTFOUND ? RT_OK : err);
+}
+
+static bool has_several_clusters(struct rt_bytes data) {
+    json_t *record = NULL;
+    if (broker_json_parse(data, &record, NULL)) return false;
+    size_t count = json_array_size(json_object_get(record, "replication_clusters"));
+    json_decref(record);
+    return count > 1;
+}
+
 static void on_local_read(struct meta_record_op *op, rt_err err) {
-    records_take(rt_container_of(op, struct broker_namespace, op),
-                 err ? RT_BYTES(NULL, 0) : op->data, err == RT_ENOTFOUND ? RT_OK : err);
+    struct broker_namespace *namespace = rt_container_of(op, struct broker_namespace, op);
+    struct broker_namespaces *namespaces = namespace->namespaces;
+    namespace->fresh_local = err ? RT_BYTES(NULL, 0) : op->data;
+    if (err == RT_ENOTFOUND) err = RT_OK;
+    if (err || namespaces->closed || !has_several_clusters(namespace->fresh))
+        return records_take(namespace, &(struct broker_standby){0}, err);
+    const char *path =
+        rt_arena_print(&namespace->arena, BROKER_STANDBY_PATH "/%s", namespace->name);
+    meta_record_follow(namespaces->access->records, op, rt_bytes_of(path), &namespace->arena,
+                       &namespace->watch, on_standby_read);
 }
 
 static void on_read(struct meta_record_op *op, rt_err err) {
     struct broker_namespace *namespace = rt_container_of(op, struct broker_namespace, op);
     struct broker_namespaces *namespaces = namespace->namespaces;
     namespace->fresh = err ? RT_BYTES(NULL, 0) : op->data;
-    if (err || namespaces->closed) return records_take(namespace, RT_BYTES(NULL, 0), err);
+    namespace->fresh_local = RT_BYTES(NULL, 0);
+    if (err || namespaces->closed) return records_take(namespace, &(struct broker_standby){0}, err);
     const char *path =
         rt_arena_print(&namespace->arena, "/admin/local-policies/%s", namespace->name);
     meta_record_follow(namespaces->access->records, op, rt_bytes_of(path), &namespace->arena,
@@ -316,7 +391,8 @@ static void maybe_closed(struct broker_namespaces *namespaces) {
     if (!namespaces->closed || namespaces->reading) return;
     HASH_ITER (hh, namespaces->items, namespace, next) namespace_free(namespace);
     json_decref(namespaces->isolations);
-    namespaces->isolations = NULL;
+    json_decref(namespaces->doubts);
+    namespaces->isolations = namespaces->doubts = NULL;
     rt_defer(namespaces->loop, namespaces->closed);
 }
 

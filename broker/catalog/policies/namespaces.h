@@ -14,6 +14,7 @@
 
 struct broker_name;
 struct broker_namespaces;
+struct broker_standby;
 
 struct broker_namespace {
     const char *name;  // "tenant/namespace"
@@ -21,6 +22,7 @@ struct broker_namespace {
     struct broker_creation creation;
     bool is_deleted;    // being deleted: topics are loaded only for that, and none is created
     bool is_elsewhere;  // see broker_namespace_is_elsewhere
+    struct broker_standby *standby;  // standby.h; NULL: it has no such record
 
     struct broker_namespaces *namespaces;  // private from here
     UT_hash_handle hh;
@@ -28,10 +30,11 @@ struct broker_namespace {
     struct meta_record_op op;
     struct meta_client_watch watch;
     struct rt_arena arena;
-    struct rt_buf record;   // the record as it was read last
-    json_t *properties;     // of that record; NULL: none
-    struct rt_bytes fresh;  // the record, in the arena, while the local policies are read
-    const char *isolation;  // see broker_namespace_isolation
+    struct rt_buf record;         // the record as it was read last
+    json_t *properties;           // of that record; NULL: none
+    struct rt_bytes fresh;        // the record, in the arena, while the local policies are read
+    struct rt_bytes fresh_local;  // these, while the standby record is read
+    const char *isolation;        // see broker_namespace_isolation
     struct rt_task answer;
     struct rt_timer retry;  // after a known record could not be read again
     bool is_reading, reads_again, is_answering;
@@ -52,6 +55,7 @@ struct broker_namespaces {
     void (*changed)(struct broker_namespaces *namespaces, const struct broker_namespace *namespace);
     struct broker_namespace *items;  // private from here
     json_t *isolations;              // each text that a namespace has had, since logs borrow them
+    json_t *doubts;                  // see broker_namespaces_doubt
     unsigned reading;
     struct rt_task *closed;
 };
@@ -74,6 +78,13 @@ const char *broker_namespace_isolation(const struct broker_namespaces *namespace
 // the topic gets no clients here, and keeps what it has. False if the namespace was not read.
 bool broker_namespace_is_elsewhere(const struct broker_namespaces *namespaces,
                                    const struct broker_name *topic);
+// Returns the standby record of a topic's namespace, valid during this turn. NULL: it has none, or
+// is not known. `standby` of the settings says what follows from it for this cluster.
+const struct broker_standby *broker_namespace_standby(const struct broker_namespaces *namespaces,
+                                                      const struct broker_name *topic);
+// Says in which standby namespaces this cluster may not be the active one any more. Takes `doubts`:
+// an object with the doubted epoch of each "tenant/namespace", or `true` for all.
+void broker_namespaces_doubt(struct broker_namespaces *namespaces, json_t *doubts);
 // Runs `closed` when all waiting requests have been answered.
 void broker_namespaces_close(struct broker_namespaces *namespaces, struct rt_task *closed);
 

@@ -40,6 +40,7 @@ static const struct record {
     {"/admin/local-policies", "", END_DELETION},
     {"/namespace", "", END_DELETION},
     {"/admin/listener-documents", "", DELETED},
+    {"/admin/standby", "", DELETED},
     {BROKER_FOLDERS_PATH, "", FOLDER},
     {"/admin/policies", "", NOTED},
     {"/managed-ledgers", "", KEPT},

@@ -162,6 +162,7 @@ static void deletes(struct admin_call *call) {
                                         "/side-logs",
                                         "/admin/listener-documents",
                                         "/admin/listener-records",
+                                        "/admin/standby",
                                         "/admin/policies"};
     enum { ROOTS = sizeof(roots) / sizeof(roots[0]) };
     char **paths = rt_arena_zero(call->arena, ROOTS, sizeof(*paths));

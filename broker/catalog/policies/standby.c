@@ -1,0 +1,64 @@
+#include "broker/catalog/policies/standby.h"
+
+#include <string.h>
+
+static bool epoch_take(const json_t *value, uint64_t *epoch) {
+    *epoch = (uint64_t)json_integer_value(value);
+    return json_is_integer(value) && *epoch <= BROKER_STANDBY_EPOCH_MAX;
+}
+
+rt_err broker_standby_from_json(const json_t *record, struct broker_standby *standby) {
+    const json_t *active = json_object_get(record, "active");
+    struct broker_standby read = {
+        .is_draining = json_is_true(json_object_get(record, "isDraining")),
+        .is_peer_away = json_is_true(json_object_get(record, "isPeerAway"))};
+    *standby = (struct broker_standby){0};
+    if (!json_is_string(active) || json_string_length(active) > BROKER_STANDBY_NAME_MAX ||
+        !epoch_take(json_object_get(record, "epoch"), &read.epoch) ||
+        !epoch_take(json_object_get(record, "forcedEpoch"), &read.forced_epoch) ||
+        read.forced_epoch > read.epoch || (json_string_length(active) && !read.epoch))
+        return RT_ECORRUPT;
+    memcpy(read.active, json_string_value(active), json_string_length(active));
+    *standby = read;
+    return RT_OK;
+}
+
+rt_err broker_standby_decode(struct rt_bytes data, struct broker_standby *standby) {
+    json_t *record = NULL;
+    *standby = (struct broker_standby){0};
+    if (!data.size) return RT_OK;
+    if (broker_json_parse(data, &record, NULL)) return RT_ECORRUPT;
+    rt_err err = broker_standby_from_json(record, standby);
+    json_decref(record);
+    return err;
+}
+
+json_t *broker_standby_to_json(const struct broker_standby *standby) {
+    return json_pack("{s:o, s:I, s:I, s:b, s:b}", "active",
+                     broker_json_text(rt_bytes_of(standby->active)), "epoch",
+                     (json_int_t)standby->epoch, "forcedEpoch", (json_int_t)standby->forced_epoch,
+                     "isDraining", standby->is_draining, "isPeerAway", standby->is_peer_away);
+}
+
+bool broker_standby_is_later(const struct broker_standby *a, const struct broker_standby *b) {
+    if (a->epoch != b->epoch) return a->epoch > b->epoch;
+    // A promotion wins against turning the mode off, so that its unsent tail is still set aside.
+    if (!a->active[0] || !b->active[0]) return a->active[0] && !b->active[0];
+    int order = strcmp(a->active, b->active);
+    return order ? order < 0 : a->forced_epoch > b->forced_epoch;
+}
+
+enum broker_standby_role broker_standby_role_of(const struct broker_standby *standby,
+                                                const char *local, bool is_doubted) {
+    if (!standby->active[0]) return BROKER_STANDBY_OFF;
+    if (strcmp(standby->active, local) != 0) return BROKER_STANDBY_FOLLOWS;
+    if (standby->is_draining) return BROKER_STANDBY_DRAINS;
+    return is_doubted ? BROKER_STANDBY_ASKS : BROKER_STANDBY_ACTIVE;
+}
+
+bool broker_standby_exempts(const struct broker_name *topic) {
+    const struct rt_bytes suffix = RT_BYTES_LITERAL(BROKER_UNSENT_SUFFIX), local = topic->local;
+    return broker_name_is_system(topic) ||
+           (local.size > suffix.size &&
+            rt_bytes_equal(rt_bytes_skip(local, local.size - suffix.size), suffix));
+}

@@ -1,0 +1,49 @@
+// The record of a standby namespace: which of its two clusters accepts producers, and since which
+// epoch. Each cluster has its own copy, also beside a shared configuration store. The manual is
+// docs/failover.md. Pure.
+//
+//   {"active": "east", "epoch": 3, "forcedEpoch": 2, "isDraining": false, "isPeerAway": false}
+//
+// The first three members travel between the clusters, and the later record wins
+// (broker_standby_is_later). The others say what this cluster is doing.
+#ifndef GEMINGA_BROKER_CATALOG_POLICIES_STANDBY_H
+#define GEMINGA_BROKER_CATALOG_POLICIES_STANDBY_H
+
+#include "broker/json.h"
+#include "broker/names.h"
+#include "broker/settings.h"
+
+#define BROKER_STANDBY_PATH "/admin/standby"  // followed by /TENANT/NAMESPACE
+// Ends the name of the topic that gets the messages which a former active cluster had not sent.
+#define BROKER_UNSENT_SUFFIX "-unsent"
+
+enum { BROKER_STANDBY_NAME_MAX = 255 };
+#define BROKER_STANDBY_EPOCH_MAX UINT64_C(1000000)
+
+struct broker_standby {
+    char active[BROKER_STANDBY_NAME_MAX + 1];  // "": standby mode is off
+    uint64_t epoch;                            // 0: it was never on
+    uint64_t forced_epoch;                     // of the last forced promotion; 0: there was none
+    bool is_draining;   // this cluster is the active one, and hands the namespace over
+    bool is_peer_away;  // a broker that starts accepts producers without the other one's answer
+};
+
+// Empty `data` is a namespace without a record. RT_ECORRUPT: it is no such record.
+RT_CHECK
+rt_err broker_standby_decode(struct rt_bytes data, struct broker_standby *standby);
+RT_CHECK
+rt_err broker_standby_from_json(const json_t *record, struct broker_standby *standby);
+json_t *broker_standby_to_json(const struct broker_standby *standby);
+
+// Whether `a` replaces `b`: it has the higher epoch, or with the same epoch the cluster whose name
+// sorts first.
+bool broker_standby_is_later(const struct broker_standby *a, const struct broker_standby *b);
+
+// `is_doubted`: this broker has not yet asked the other cluster for its epoch.
+enum broker_standby_role broker_standby_role_of(const struct broker_standby *standby,
+                                                const char *local, bool is_doubted);
+
+// Whether the topic takes producers in both clusters all the same: system topics, and TOPIC-unsent.
+bool broker_standby_exempts(const struct broker_name *topic);
+
+#endif

@@ -1,0 +1,26 @@
+#include "cli/region/region.h"
+
+#include "cli/shared/pulsar_run.h"
+
+int region_run(const struct cli_call *call, size_t words_min, size_t words_max,
+               int (*action)(struct region_run *run)) {
+    static const struct pulsar_short shorts[] = {{"--url", "--admin-url"}};
+    struct region_run run = {.word_count = 0};
+    const char *name = rt_arena_print(&run.arena, "region %s", call->command->name);
+    run.words = rt_arena_zero(&run.arena, (size_t)call->argc + 1, sizeof(*run.words));
+    int status = pulsar_config_load(call, name, shorts, sizeof(shorts) / sizeof(shorts[0]),
+                                    &run.flags, run.words, &run.word_count);
+    bool is_loaded = status == CLI_OK;
+    if (is_loaded && (run.word_count < words_min || run.word_count > words_max)) {
+        pulsar_complain(name, "expected %s; --help says more", call->command->usage);
+        status = CLI_USAGE;
+    }
+    if (!status) status = admin_session_open(&run.session, name, &run.flags.access);
+    if (!status) {
+        status = action(&run);
+        admin_session_close(&run.session);
+    }
+    if (is_loaded) rt_config_fini(call->command->options, &run.flags);
+    rt_arena_fini(&run.arena);
+    return status;
+}
