@@ -8,7 +8,7 @@ gem_library(gem_runtime
         config/config.c config/config_file.c config/config_flags.c config/config_given.c config/config_names.c
         config/config_parse.c config/config_print.c config/config_reference.c config/config_value.c
         config/config_memory.c config/config_other_servers.c config/nearest.c
-        digest/crc32.c digest/crc32c.c digest/crc32c_copy.c digest/crc32c_join.c digest/crc32c_wide.c digest/md5.c digest/sha1.c digest/sha256.c digest/siphash.c
+        digest/crc32.c digest/crc32c.c digest/crc32c_copy.c digest/crc32c_join.c digest/crc32c_wide.c digest/md5.c digest/seal.c digest/sha1.c digest/sha256.c digest/siphash.c
         resolve.c real/resolve_host.c real/splice_tcp.c
         http/http_body.c http/http_client.c http/http_forward.c http/http_forward_fields.c http/http_response.c http/http_url.c http/websocket_frames.c
         http/http_conn.c http/http_gate.c http/http_origin.c http/http_parse.c http/http_reply.c

@@ -38,7 +38,7 @@ ORDER = {
     "proto": (".", "protobuf", "pulsar", "bookkeeper", "zookeeper", "kafka", "mqtt", "amqp"),
     "cli": ("shared", "zk", "messages", "perf", "admin", "users", "status", "region", "bookie", "servers", "migrate", "keeper",
             "."),
-    "broker/storage": ("objects", "log", "offload", "."),
+    "broker/storage": ("objects", "log", "offload", "backup", "."),
     "broker/cluster": ("placement", "unit_table", "owners"),
     "broker/catalog": ("avro", "policies", "schemas", "topic_policies"),
     "broker/listeners/kafka": ("core", "topics", "security", "quotas", "fetch", "groups", "assigned", "shares",

@@ -1,0 +1,111 @@
+#include "broker/storage/backup/manifest.h"
+
+#include <assert.h>
+
+#include "broker/storage/backup/fields.h"
+
+#define MAGIC RT_BYTES_LITERAL("GBKM")
+enum { VERSION = 1, LISTED_LEDGER_SIZE_MIN = 11 };
+
+int64_t backup_ledger_entries(const struct backup_ledger *ledger) {
+    if (!ledger->piece_count) return 0;
+    const struct backup_piece *last = &ledger->pieces[ledger->piece_count - 1];
+    return last->first_entry + last->entries;
+}
+
+static void body_write(const struct backup_manifest *manifest, struct rt_writer *w) {
+    const uint64_t numbers[] = {
+        manifest->id,          manifest->cut_ms,        manifest->zxid,
+        manifest->next_ledger, manifest->snapshot_size, manifest->uploaded_bytes};
+    const char *const texts[] = {manifest->instance, manifest->cluster, manifest->release,
+                                 manifest->chroot, manifest->ledgers_root};
+    for (size_t i = 0; i < sizeof(numbers) / sizeof(numbers[0]); i++)
+        rt_write_varint(w, numbers[i]);
+    for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++)
+        backup_write_sized(w, rt_bytes_of(texts[i] ? texts[i] : ""));
+    rt_write_varint(w, manifest->ledger_count);
+    for (size_t i = 0; i < manifest->ledger_count; i++) {
+        const struct backup_ledger *ledger = &manifest->ledgers[i];
+        assert(i ? ledger->id > ledger[-1].id : ledger->id >= 0);
+        rt_write_varint(w, (uint64_t)(ledger->id - (i ? ledger[-1].id : 0)));
+        rt_write_be64(w, ledger->identity);
+        rt_write_varint(w, (uint64_t)ledger->length);
+        backup_pieces_write(w, ledger->pieces, ledger->piece_count);
+    }
+}
+
+rt_err backup_manifest_encode(const struct backup_manifest *manifest, struct rt_buf *out) {
+    struct rt_buf body = {0};
+    struct rt_writer w = rt_writer_into(&body);
+    size_t from = out->size;
+    body_write(manifest, &w);
+    bool fits = body.size <= BACKUP_MANIFEST_BYTES_MAX;
+    if (fits) {
+        w = rt_writer_into(out);
+        rt_write_bytes(&w, MAGIC);
+        rt_write_u8(&w, VERSION);
+        backup_compress(rt_buf_bytes(&body), out);
+        backup_sum_append(out, from);
+    }
+    rt_buf_fini(&body);
+    return fits ? RT_OK : RT_ETOOBIG;
+}
+
+static bool body_read(struct rt_bytes body, struct rt_arena *arena,
+                      struct backup_manifest *manifest) {
+    struct rt_reader r = rt_reader_over(body);
+    uint64_t *const numbers[] = {
+        &manifest->id,          &manifest->cut_ms,        &manifest->zxid,
+        &manifest->next_ledger, &manifest->snapshot_size, &manifest->uploaded_bytes};
+    const char **const texts[] = {&manifest->instance, &manifest->cluster, &manifest->release,
+                                  &manifest->chroot, &manifest->ledgers_root};
+    for (size_t i = 0; i < sizeof(numbers) / sizeof(numbers[0]); i++)
+        *numbers[i] = backup_read_up_to(&r, INT64_MAX);
+    for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++)
+        *texts[i] = rt_arena_text(arena, backup_read_sized(&r));
+    size_t count = (size_t)backup_read_up_to(&r, rt_reader_left(&r) / LISTED_LEDGER_SIZE_MIN);
+    struct backup_ledger *ledgers = rt_arena_zero(arena, count + 1, sizeof(*ledgers));
+    int64_t id = 0;
+    for (size_t i = 0; i < count; i++) {
+        uint64_t step = backup_read_up_to(&r, (uint64_t)(INT64_MAX - id));
+        if (i && !step) return false;
+        ledgers[i].id = id += (int64_t)step;
+        ledgers[i].identity = rt_read_be64(&r);
+        ledgers[i].length = (int64_t)backup_read_up_to(&r, INT64_MAX);
+        ledgers[i].pieces = backup_pieces_read(&r, arena, &ledgers[i].piece_count);
+    }
+    manifest->ledgers = ledgers;
+    manifest->ledger_count = count;
+    return rt_reader_done(&r);
+}
+
+rt_err backup_manifest_decode(struct rt_bytes bytes, struct rt_arena *arena,
+                              struct backup_manifest *manifest, struct rt_why *why) {
+    if (!rt_bytes_starts_with(bytes, MAGIC))
+        return rt_why_set(why, RT_ECORRUPT, "it is not the manifest of a backup");
+    if (!backup_sum_take(&bytes)) return rt_why_set(why, RT_ECORRUPT, "its checksum is wrong");
+    struct rt_reader r = rt_reader_over(rt_bytes_skip(bytes, MAGIC.size));
+    unsigned version = rt_read_u8(&r);
+    if (version > VERSION)
+        return rt_why_set(why, RT_EUNSUPPORTED, "its format %u needs a later release", version);
+    struct rt_buf body = {0};
+    bool is_whole = !backup_expand(rt_read_rest(&r), BACKUP_MANIFEST_BYTES_MAX, &body) &&
+                    body_read(rt_buf_bytes(&body), arena, manifest);
+    rt_buf_fini(&body);
+    return is_whole ? RT_OK : rt_why_set(why, RT_ECORRUPT, "it is malformed");
+}
+
+const struct backup_ledger *backup_manifest_find(const struct backup_manifest *manifest,
+                                                 int64_t id) {
+    size_t low = 0, high = manifest->ledger_count;
+    while (low < high) {
+        size_t middle = low + (high - low) / 2;
+        const struct backup_ledger *ledger = &manifest->ledgers[middle];
+        if (ledger->id == id) return ledger;
+        if (ledger->id < id)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    return NULL;
+}

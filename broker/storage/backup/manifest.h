@@ -1,0 +1,56 @@
+// The manifest of a backup: all its ledgers, and the pieces that have their entries. It is written
+// last, so a backup exists once its manifest does. It has no secrets and no names of topics. Pure.
+//
+// MANIFEST  4 bytes  "GBKM"
+//           u8       version, 1
+//           *        the body, compressed (fields.h)
+//           be32     CRC32C of all the above
+//
+// The body has the members of struct backup_manifest in their order: numbers as varints, texts
+// behind their size. Of each ledger follow the difference to the id before, the identity (be64),
+// the length and the pieces (piece.h).
+#ifndef GEMINGA_BROKER_STORAGE_BACKUP_MANIFEST_H
+#define GEMINGA_BROKER_STORAGE_BACKUP_MANIFEST_H
+
+#include "broker/storage/backup/piece.h"
+
+enum { BACKUP_MANIFEST_BYTES_MAX = 1 << 30 };  // of the plain body
+
+struct backup_ledger {
+    int64_t id;
+    // Tells this ledger from another with its id, as after a start from older disks.
+    uint64_t identity;
+    int64_t length;  // payload bytes of all entries
+    const struct backup_piece *pieces;
+    size_t piece_count;
+};
+int64_t backup_ledger_entries(const struct backup_ledger *ledger);
+
+struct backup_manifest {
+    uint64_t id;               // its time in ms since 1970, or more, so that ids only rise
+    uint64_t cut_ms;           // wall clock of the cut
+    uint64_t zxid;             // of the metadata at the cut
+    uint64_t next_ledger;      // no id from this one on was given out before the cut
+    uint64_t snapshot_size;    // of the object
+    uint64_t uploaded_bytes;   // of the packs that this backup has added
+    const char *instance;      // INSTANCEID of the cluster
+    const char *cluster;       // its name
+    const char *release;       // of the program that wrote the backup
+    const char *chroot;        // of the metadata, to which all paths are relative; "": none
+    const char *ledgers_root;  // "/ledgers"
+    const struct backup_ledger *ledgers;  // ascending
+    size_t ledger_count;
+};
+
+// Appends to `out`. RT_ETOOBIG: the body exceeds its limit.
+RT_CHECK
+rt_err backup_manifest_encode(const struct backup_manifest *manifest, struct rt_buf *out);
+// The result lives in the arena. RT_ECORRUPT, or RT_EUNSUPPORTED for a later version.
+RT_CHECK
+rt_err backup_manifest_decode(struct rt_bytes bytes, struct rt_arena *arena,
+                              struct backup_manifest *manifest, struct rt_why *why);
+// NULL: the backup has no such ledger.
+const struct backup_ledger *backup_manifest_find(const struct backup_manifest *manifest,
+                                                 int64_t id);
+
+#endif

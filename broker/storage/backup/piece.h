@@ -1,0 +1,58 @@
+// Pieces: consecutive entries of one ledger, the unit in which a backup is checked and read. A
+// pack is an object that consists of pieces of any ledgers, one behind the other. Pure.
+//
+// PIECE   u8       version, 1
+//         varint   ledger id, first entry, payload bytes of the ledger before that entry
+//         *        for each entry: its size as a varint, and its payload
+//         be32     CRC32C of all the above
+#ifndef GEMINGA_BROKER_STORAGE_BACKUP_PIECE_H
+#define GEMINGA_BROKER_STORAGE_BACKUP_PIECE_H
+
+#include "runtime/arena.h"
+
+enum {
+    BACKUP_PIECE_BYTES = 1 << 20,       // a piece ends with the entry that reaches this size
+    BACKUP_PIECE_BYTES_MAX = 80 << 20,  // so the largest entry fits
+    BACKUP_PACK_NUMBER_BITS = 20
+};
+
+// The id of a pack: that of the backup that wrote it, and a number within that backup.
+#define BACKUP_PACK(backup, number) ((uint64_t)(backup) << BACKUP_PACK_NUMBER_BITS | (number))
+
+// Where a piece is.
+struct backup_piece {
+    uint64_t pack, offset;
+    uint32_t size, entries;
+    int64_t first_entry;
+};
+
+struct backup_piece_writer {
+    struct rt_buf bytes;  // of the piece; the caller frees it
+    uint32_t entries;
+};
+// Begins a piece, in place of the one before.
+void backup_piece_begin(struct backup_piece_writer *writer, int64_t ledger, int64_t first_entry,
+                        int64_t length_before);
+// Returns whether the piece is full and must be ended.
+bool backup_piece_add(struct backup_piece_writer *writer, struct rt_bytes payload);
+void backup_piece_end(struct backup_piece_writer *writer);  // it has at least one entry
+
+struct backup_piece_reader {
+    int64_t entry;   // the id of the next entry
+    int64_t length;  // payload bytes of the ledger before that entry
+    struct rt_reader rest;
+};
+// Checks all of the piece. RT_ECORRUPT: the bytes are damaged, or of another ledger or range.
+// RT_EUNSUPPORTED: a later version.
+RT_CHECK
+rt_err backup_piece_open(struct rt_bytes bytes, int64_t ledger, const struct backup_piece *piece,
+                         struct backup_piece_reader *reader);
+// Takes the next entry, which borrows from the bytes. False: none is left.
+bool backup_piece_next(struct backup_piece_reader *reader, struct rt_bytes *payload);
+
+// The pieces of a ledger, from entry 0 on and without gaps: their number, then for each the
+// difference to the pack before (signed), offset, size and number of entries, all as varints.
+void backup_pieces_write(struct rt_writer *w, const struct backup_piece *pieces, size_t count);
+struct backup_piece *backup_pieces_read(struct rt_reader *r, struct rt_arena *arena, size_t *count);
+
+#endif

@@ -1,0 +1,214 @@
+#include "broker/storage/backup/snapshot.h"
+
+#include <assert.h>
+
+#include "broker/storage/backup/fields.h"
+#include "runtime/digest/sha256.h"
+#include "runtime/small_file.h"
+
+#define MAGIC RT_BYTES_LITERAL("GBKS")
+enum {
+    VERSION = 1,
+    CHECK_SIZE = 8,
+    HEADER_SIZE = 4 + 1 + BACKUP_SALT_SIZE + CHECK_SIZE + 4,
+    CHUNK_BYTES = 1 << 20,       // a chunk ends with the record that reaches this size
+    CHUNK_BYTES_MAX = 80 << 20,  // so the largest node fits
+    ACL_ENTRY_SIZE_MIN = 3
+};
+
+// KEYS
+
+rt_err backup_key_parse(struct rt_bytes text, struct backup_key *key, struct rt_why *why) {
+    while (text.size && text.data[text.size - 1] && strchr(" \t\r\n", text.data[text.size - 1]))
+        text.size--;
+    if (text.size < BACKUP_KEY_TEXT_MIN)
+        return rt_why_set(why, RT_EINVAL,
+                          "a key has at least %d bytes; `openssl rand -base64 32` makes one",
+                          BACKUP_KEY_TEXT_MIN);
+    rt_sha256_of(text, key->bytes);
+    return RT_OK;
+}
+
+rt_err backup_key_read_now(struct rt_machine *machine, const char *path, struct backup_key *key,
+                           struct rt_why *why) {
+    struct rt_buf text = {0};
+    rt_err err = rt_small_file_read_now(machine, path, &text, why);
+    if (!err && (err = backup_key_parse(rt_buf_bytes(&text), key, why)))
+        rt_why_prefix(why, err, "%s", path);
+    rt_buf_fini(&text);
+    return err;
+}
+
+static void keys_derive(const struct backup_key *key, struct rt_bytes salt, const char *instance,
+                        uint64_t id, uint8_t check[RT_SHA256_SIZE], struct rt_seal *seal) {
+    const struct rt_bytes secret = RT_BYTES(key->bytes, sizeof(key->bytes));
+    struct rt_buf text = {0};
+    struct rt_writer w = rt_writer_into(&text);
+    rt_write_bytes(&w, RT_BYTES_LITERAL("check"));
+    rt_write_bytes(&w, salt);
+    rt_hmac_sha256_of(secret, rt_buf_bytes(&text), check);
+    rt_buf_clear(&text);
+    rt_write_bytes(&w, RT_BYTES_LITERAL("seal"));
+    rt_write_bytes(&w, salt);
+    rt_write_be64(&w, id);
+    rt_write_bytes(&w, rt_bytes_of(instance));
+    rt_hmac_sha256_of(secret, rt_buf_bytes(&text), seal->key);
+    rt_buf_fini(&text);
+}
+
+static void nonce_set(struct rt_seal *seal, uint64_t number, bool is_last) {
+    struct rt_writer w = rt_writer_over(seal->nonce, sizeof(seal->nonce));
+    rt_write_be64(&w, number);
+    rt_write_be32(&w, is_last);
+}
+
+// RECORDS
+
+static void record_write(struct rt_writer *w, const struct backup_record *record) {
+    const struct proto_zk_stat *stat = &record->stat;
+    rt_write_u8(w, (uint8_t)record->kind);
+    if (record->kind == BACKUP_RECORD_LEDGER) {
+        rt_write_signed_varint(w, record->ledger);
+        return backup_write_sized(w, record->data);
+    }
+    const int64_t numbers[] = {
+        stat->czxid,   stat->mzxid,    stat->pzxid,    stat->ctime_ms, stat->mtime_ms,
+        stat->version, stat->cversion, stat->aversion, stat->children, (int64_t)record->acl.count};
+    backup_write_sized(w, record->path);
+    backup_write_sized(w, record->data);
+    for (size_t i = 0; i < sizeof(numbers) / sizeof(numbers[0]); i++)
+        rt_write_signed_varint(w, numbers[i]);
+    for (size_t i = 0; i < record->acl.count; i++) {
+        rt_write_signed_varint(w, record->acl.items[i].perms);
+        backup_write_sized(w, record->acl.items[i].id.scheme);
+        backup_write_sized(w, record->acl.items[i].id.id);
+    }
+}
+
+static void acl_read(struct rt_reader *r, struct rt_arena *arena, struct proto_zk_acls *acl) {
+    uint64_t count = (uint64_t)rt_read_signed_varint(r);
+    if (count > rt_reader_left(r) / ACL_ENTRY_SIZE_MIN) return rt_reader_fail(r);
+    struct proto_zk_acl *items = count ? rt_arena_zero(arena, count, sizeof(*items)) : NULL;
+    for (size_t i = 0; i < count; i++) {
+        items[i].perms = (int32_t)rt_read_signed_varint(r);
+        items[i].id.scheme = backup_read_sized(r);
+        items[i].id.id = backup_read_sized(r);
+    }
+    *acl = (struct proto_zk_acls){.items = items, .count = count};
+}
+
+bool backup_record_read(struct rt_reader *r, struct rt_arena *arena, struct backup_record *record) {
+    struct proto_zk_stat *stat = &record->stat;
+    uint8_t kind = rt_read_u8(r);
+    if (kind != BACKUP_RECORD_NODE && kind != BACKUP_RECORD_LEDGER) return false;
+    *record = (struct backup_record){.kind = kind};
+    if (kind == BACKUP_RECORD_LEDGER) {
+        record->ledger = rt_read_signed_varint(r);
+        record->data = backup_read_sized(r);
+        return !rt_reader_failed(r) && record->ledger >= 0;
+    }
+    int64_t *const longs[] = {&stat->czxid, &stat->mzxid, &stat->pzxid, &stat->ctime_ms,
+                              &stat->mtime_ms};
+    int32_t *const ints[] = {&stat->version, &stat->cversion, &stat->aversion, &stat->children};
+    record->path = backup_read_sized(r);
+    record->data = backup_read_sized(r);
+    for (size_t i = 0; i < sizeof(longs) / sizeof(longs[0]); i++)
+        *longs[i] = rt_read_signed_varint(r);
+    for (size_t i = 0; i < sizeof(ints) / sizeof(ints[0]); i++)
+        *ints[i] = (int32_t)rt_read_signed_varint(r);
+    acl_read(r, arena, &record->acl);
+    return !rt_reader_failed(r);
+}
+
+// WRITING
+
+void backup_snapshot_begin(struct backup_snapshot_writer *writer, const struct backup_key *key,
+                           const uint8_t salt[BACKUP_SALT_SIZE], const char *instance,
+                           uint64_t id) {
+    uint8_t check[RT_SHA256_SIZE];
+    *writer = (struct backup_snapshot_writer){0};
+    keys_derive(key, RT_BYTES(salt, BACKUP_SALT_SIZE), instance, id, check, &writer->seal);
+    struct rt_writer w = rt_writer_into(&writer->out);
+    rt_write_bytes(&w, MAGIC);
+    rt_write_u8(&w, VERSION);
+    rt_write_bytes(&w, RT_BYTES(salt, BACKUP_SALT_SIZE));
+    rt_write_bytes(&w, RT_BYTES(check, CHECK_SIZE));
+    backup_sum_append(&writer->out, 0);
+}
+
+static void chunk_write(struct backup_snapshot_writer *writer, bool is_last) {
+    struct rt_buf packed = {0};
+    struct rt_writer w = rt_writer_into(&writer->out);
+    assert(writer->chunk.size <= CHUNK_BYTES_MAX);
+    backup_compress(rt_buf_bytes(&writer->chunk), &packed);
+    nonce_set(&writer->seal, writer->number++, is_last);
+    rt_write_varint(&w, packed.size + RT_SEAL_TAG_SIZE);
+    rt_seal(&writer->seal, rt_buf_bytes(&packed), &writer->out);
+    rt_buf_clear(&writer->chunk);
+    rt_buf_fini(&packed);
+}
+
+void backup_snapshot_add(struct backup_snapshot_writer *writer,
+                         const struct backup_record *record) {
+    struct rt_writer w = rt_writer_into(&writer->chunk);
+    record_write(&w, record);
+    if (writer->chunk.size >= CHUNK_BYTES) chunk_write(writer, false);
+}
+
+void backup_snapshot_end(struct backup_snapshot_writer *writer) {
+    chunk_write(writer, true);
+}
+
+void backup_snapshot_writer_fini(struct backup_snapshot_writer *writer) {
+    rt_buf_fini(&writer->out);
+    rt_buf_fini(&writer->chunk);
+}
+
+// READING
+
+static rt_err damaged(struct rt_why *why) {
+    return rt_why_set(why, RT_ECORRUPT, "the snapshot of the metadata is damaged");
+}
+
+rt_err backup_snapshot_open(struct backup_snapshot_reader *reader, struct rt_bytes bytes,
+                            const struct backup_key *key, const char *instance, uint64_t id,
+                            struct rt_why *why) {
+    uint8_t check[RT_SHA256_SIZE];
+    *reader = (struct backup_snapshot_reader){.chunks = rt_reader_over(bytes)};
+    reader->records = rt_reader_over(RT_BYTES(NULL, 0));
+    struct rt_bytes header = rt_read_bytes(&reader->chunks, HEADER_SIZE);
+    if (!rt_bytes_starts_with(header, MAGIC) || !backup_sum_take(&header)) return damaged(why);
+    struct rt_reader r = rt_reader_over(rt_bytes_skip(header, MAGIC.size));
+    if (rt_read_u8(&r) > VERSION)
+        return rt_why_set(why, RT_EUNSUPPORTED, "the snapshot's format needs a later release");
+    keys_derive(key, rt_read_bytes(&r, BACKUP_SALT_SIZE), instance, id, check, &reader->seal);
+    if (!rt_bytes_equal(rt_read_rest(&r), RT_BYTES(check, CHECK_SIZE)))
+        return rt_why_set(why, RT_EACCESS, "the backup was made with another key");
+    return rt_reader_left(&reader->chunks) ? RT_OK : damaged(why);
+}
+
+static rt_err chunk_read(struct backup_snapshot_reader *reader) {
+    struct rt_bytes sealed = backup_read_sized(&reader->chunks);
+    nonce_set(&reader->seal, reader->number++, !rt_reader_left(&reader->chunks));
+    rt_buf_clear(&reader->packed);
+    rt_err err = rt_unseal(&reader->seal, sealed, &reader->packed);
+    if (!err) err = backup_expand(rt_buf_bytes(&reader->packed), CHUNK_BYTES_MAX, &reader->chunk);
+    if (!err) reader->records = rt_reader_over(rt_buf_bytes(&reader->chunk));
+    return err;
+}
+
+rt_err backup_snapshot_next(struct backup_snapshot_reader *reader, struct backup_record *record,
+                            struct rt_why *why) {
+    while (!rt_reader_left(&reader->records)) {
+        if (!rt_reader_left(&reader->chunks)) return RT_ENOTFOUND;
+        if (chunk_read(reader)) return damaged(why);
+    }
+    rt_arena_clear(&reader->arena);
+    return backup_record_read(&reader->records, &reader->arena, record) ? RT_OK : damaged(why);
+}
+
+void backup_snapshot_reader_fini(struct backup_snapshot_reader *reader) {
+    rt_buf_fini(&reader->packed);
+    rt_buf_fini(&reader->chunk);
+    rt_arena_fini(&reader->arena);
+}
