@@ -19,6 +19,9 @@
 #define BROKER_QUEUE_NAME_PREFIX "amqp."
 #define BROKER_QUEUE_SUBSCRIPTION "amqp"  // of a queue on its own topic
 
+// The system topic on which the MQTT sessions of a standby namespace travel.
+#define BROKER_SESSIONS_TOPIC "__mqtt_standby"
+
 // How operators are told of a queue's topic, and of the group that a mirror shows.
 #define BROKER_QUEUE_REFUSAL "It has the messages of an AMQP queue. Delete the queue instead"
 #define BROKER_MIRROR_GROUP_TEXT "Kafka group"

@@ -250,6 +250,7 @@ static void shared_fill(const struct client_unpacking *unpacking, struct client_
                     : unpacking->joined.slab ? unpacking->joined.slab
                                              : unpacking->entry.slab;
     message->producer_name = metadata->producer_name;
+    message->replicated_from = metadata->replicated_from;
     message->schema_version = metadata->schema_version;
     message->publish_time_ms = metadata->publish_time;
     message->broker_time_ms = broker->broker_timestamp;

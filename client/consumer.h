@@ -89,6 +89,7 @@ struct client_message {
     struct client_id id;
     const char *topic;
     struct rt_bytes data, key, ordering_key, producer_name, schema_version;
+    struct rt_bytes replicated_from;  // the cluster in which it was published; empty: this one
     struct rt_slab *slab;  // has `data`; a reference to it keeps the payload
     const struct proto_pulsar_property *properties;
     size_t properties_count;

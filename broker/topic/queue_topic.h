@@ -13,6 +13,9 @@
 // The topic was in use before its queue was declared, and outlives it.
 #define BROKER_QUEUE_ADOPTED_PROPERTY "geminga.queueAdopted"
 
+// With the value "local", this property of a namespace keeps its queues in their clusters.
+#define BROKER_QUEUES_PROPERTY "geminga.amqpQueues"
+
 // A queue recognises a repeated message by its identity for at least this time, which covers the
 // failover of its publisher. The next owner finds identities in so many bytes at the end of the
 // log. The topic retains that much while this number of the queue's cursor has this flag.
@@ -23,6 +26,25 @@ enum { BROKER_QUEUE_HAS_IDENTITIES = 64 };
 static inline bool broker_topic_is_queue(const struct broker_topic *topic) {
     return topic->log && topic->name.is_persistent &&
            managed_ledger_property(topic->log, BROKER_QUEUE_ID_PROPERTY).size;
+}
+
+// Takes the value of BROKER_QUEUE_ID_PROPERTY. Returns 0 for an empty one.
+static inline uint64_t broker_queue_id_parse(struct rt_bytes digits) {
+    uint64_t id = 0;
+    for (size_t i = 0; i < digits.size; i++) id = id * 10 + (uint8_t)(digits.data[i] - '0');
+    return id;
+}
+
+// Returns 0 if the topic belongs to no queue.
+static inline uint64_t broker_topic_queue_id(const struct broker_topic *topic) {
+    if (!broker_topic_is_queue(topic)) return 0;
+    return broker_queue_id_parse(managed_ledger_property(topic->log, BROKER_QUEUE_ID_PROPERTY));
+}
+
+// `properties` are those of a namespace, and may be NULL.
+static inline bool broker_queues_stay_local(const json_t *properties) {
+    const char *value = json_string_value(json_object_get(properties, BROKER_QUEUES_PROPERTY));
+    return value && strcmp(value, "local") == 0;
 }
 
 static inline bool broker_subscription_is_queue(const struct broker_subscription *subscription) {

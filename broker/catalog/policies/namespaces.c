@@ -81,12 +81,25 @@ static void settings_update(struct broker_namespace *namespace) {
     json_decref(record);
 }
 
+static void watches_tell(const struct broker_namespace *namespace) {
+    rt_list_each (node, &namespace->namespaces->watches) {
+        struct broker_namespace_watch *watch =
+            rt_container_of(node, struct broker_namespace_watch, link);
+        watch->changed(watch, namespace);
+    }
+}
+
+static void change_report(const struct broker_namespace *namespace) {
+    namespace->namespaces->changed(namespace->namespaces, namespace);
+    watches_tell(namespace);
+}
+
 void broker_namespaces_rebase(struct broker_namespaces *namespaces) {
     struct broker_namespace *namespace, *next;
     HASH_ITER (hh, namespaces->items, namespace, next) {
         if (namespace->record.size == 0) continue;
         settings_update(namespace);
-        namespaces->changed(namespaces, namespace);
+        change_report(namespace);
     }
 }
 
@@ -140,7 +153,7 @@ void broker_namespaces_doubt(struct broker_namespaces *namespaces, json_t *doubt
     HASH_ITER (hh, namespaces->items, namespace, next) {
         if (!namespace->standby || role_of(namespace) == namespace->settings.standby) continue;
         settings_update(namespace);
-        namespaces->changed(namespaces, namespace);
+        change_report(namespace);
     }
 }
 
@@ -252,7 +265,8 @@ static void records_take(struct broker_namespace *namespace, const struct broker
         rt_buf_clear(&namespace->record);
         rt_buf_append(&namespace->record, record);
         settings_update(namespace);
-        if (!is_first) namespaces->changed(namespaces, namespace);
+        if (!is_first) change_report(namespace);
+        if (is_first && namespace->standby) watches_tell(namespace);
     }
     rt_buf_fini(&kept);
     waiters_answer(namespace, err);
@@ -384,6 +398,7 @@ void broker_namespaces_init(struct broker_namespaces *namespaces, struct rt_loop
                             struct ledger_access *access) {
     *namespaces = (struct broker_namespaces){.loop = loop, .access = access, .cluster = ""};
     namespaces->creation.is_allowed = true;
+    rt_list_init(&namespaces->watches);
 }
 
 static void maybe_closed(struct broker_namespaces *namespaces) {

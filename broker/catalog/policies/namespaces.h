@@ -42,6 +42,14 @@ struct broker_namespace {
     char text[];
 };
 
+// Embedded in its owner, which adds `link` to `watches`.
+struct broker_namespace_watch {
+    // The policies of a namespace have changed, or a standby namespace was read for the first time.
+    // The callback must not add or remove a watch.
+    void (*changed)(struct broker_namespace_watch *watch, const struct broker_namespace *namespace);
+    struct rt_list link;
+};
+
 struct broker_namespaces {
     struct rt_loop *loop;
     struct ledger_access *access;
@@ -53,6 +61,7 @@ struct broker_namespaces {
     struct broker_creation creation;
     // The policies of a namespace have changed. Set by the caller.
     void (*changed)(struct broker_namespaces *namespaces, const struct broker_namespace *namespace);
+    struct rt_list watches;          // struct broker_namespace_watch
     struct broker_namespace *items;  // private from here
     json_t *isolations;              // each text that a namespace has had, since logs borrow them
     json_t *doubts;                  // see broker_namespaces_doubt

@@ -22,13 +22,6 @@ static bool is_adopted(const struct broker_topic *topic) {
     return managed_ledger_property(topic->log, BROKER_QUEUE_ADOPTED_PROPERTY).size > 0;
 }
 
-static uint64_t queue_id_of(const struct broker_topic *topic) {
-    const struct rt_bytes digits = managed_ledger_property(topic->log, BROKER_QUEUE_ID_PROPERTY);
-    uint64_t id = 0;
-    for (size_t i = 0; i < digits.size; i++) id = id * 10 + (uint8_t)(digits.data[i] - '0');
-    return id;
-}
-
 // LOADING
 
 static void on_loaded(struct broker_wait *wait, rt_err err) {
@@ -98,7 +91,7 @@ static bool mark_edit(struct managed_op *op, struct managed_draft *draft) {
     const struct backlog_placing *self = rt_container_of(op, struct backlog_placing, op);
     struct proto_ml_info *record = &draft->next;
     size_t count = 0;
-    if (queue_id_of(self->topic) != self->found_id) return false;
+    if (broker_topic_queue_id(self->topic) != self->found_id) return false;
     struct proto_ml_property *all = rt_arena_zero(
         draft->arena, record->property_count + BACKLOG_PLACING_PROPERTIES, sizeof(*all));
     for (size_t i = 0; i < record->property_count; i++) {
@@ -217,7 +210,7 @@ static void dead_queue_remove(struct backlog_placing *self) {
 static void placing_step(struct backlog_placing *self, rt_err err) {
     struct broker_topic *topic = self->topic;
     if (err || topic->state != BROKER_TOPIC_READY) return placing_end(self, RT_EAGAIN);
-    self->found_id = queue_id_of(topic);
+    self->found_id = broker_topic_queue_id(topic);
     self->subscription =
         broker_topic_subscription(topic, RT_BYTES_LITERAL(BROKER_QUEUE_SUBSCRIPTION));
     if (self->found_id && self->found_id == self->dead_id) return dead_queue_remove(self);

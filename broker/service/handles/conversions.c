@@ -69,6 +69,7 @@ struct broker_message broker_message_of_client(const struct client_message *mess
     record.sequence_id = message->sequence_id;
     record.is_null = message->is_null;
     record.producer_name = message->producer_name;
+    record.replicated_from = message->replicated_from;
     record.schema_version = message->schema_version;
     record.publish_time_ms = message->publish_time_ms;
     record.broker_time_ms = message->broker_time_ms;

@@ -41,6 +41,7 @@ struct broker_message {
     struct broker_message_id id;
     const char *topic;  // the full name, with the partition
     struct rt_bytes producer_name, schema_version;
+    struct rt_bytes replicated_from;  // the cluster in which it was published; empty: this one
     uint64_t publish_time_ms;
     uint64_t index, broker_time_ms;  // set with has_index, if the brokers number messages
     uint32_t redelivery_count;
