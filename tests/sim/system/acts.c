@@ -308,22 +308,21 @@ static void store_change(const struct step *step) {
 
 // While the other region is away, the statistics say that replication stands, and why.
 static void outage_inspect(const struct step *step) {
-    unsigned region = step->region, first = message_count;
-    if (regions_outage_end() < now_ns() + SECONDS(OUTAGE_NOTICED_S + 1)) return;
+    unsigned region = step->region, other = region_next(region), first = message_count;
+    if (run.regions > 2 || regions_outage_end() < now_ns() + SECONDS(OUTAGE_NOTICED_S + 1)) return;
     faults_await_begin();
     publish(step);
     time_pass(SECONDS(OUTAGE_NOTICED_S));
     const struct message *message = &messages[first];
-    if (first == message_count || !oracle_must_have(message, !region) || uses(TIME_TO_LIVE) ||
+    if (first == message_count || !oracle_must_have(message, other) || uses(TIME_TO_LIVE) ||
         uses(QUOTAS) || oracle_calm_ns(region) > message->queued_ns)
         return;
     unsigned partition = message->partition < 0 ? 0 : (unsigned)message->partition;
     rest(region, "GET", NULL, TOPIC_PATH "/stats", partition_name(step->topic, partition));
-    json_t *view = rest_json("replication", region_names[!region], NULL);
+    json_t *view = rest_json("replication", region_names[other], NULL);
     if (!json_object_get(view, "heldUpBy"))
         rule_broken("a standstill has a reason", "%s has been away for %u s: %.500s",
-                    region_names[!region], OUTAGE_NOTICED_S,
-                    view ? json_dumps(view, 0) : "nothing");
+                    region_names[other], OUTAGE_NOTICED_S, view ? json_dumps(view, 0) : "nothing");
 }
 
 // SERVERS

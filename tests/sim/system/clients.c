@@ -514,5 +514,5 @@ void roamers_begin(void) {
 
 void roamer_move(unsigned topic) {
     consumer_stop(roamer_place(topic));
-    roamer_regions[topic] = !roamer_regions[topic];
+    roamer_regions[topic] = region_next(roamer_regions[topic]);
 }

@@ -42,8 +42,10 @@ static void clients_end(void) {
 // cannot help either.
 static void regions_leave_alone(void) {
     if (!uses(REPLICATION)) return;
-    uint64_t calm_ns =
-        oracle_calm_ns(EAST) > oracle_calm_ns(WEST) ? oracle_calm_ns(EAST) : oracle_calm_ns(WEST);
+    uint64_t calm_ns = 0;
+    for (unsigned r = 0; r < run.regions; r++) {
+        if (oracle_calm_ns(r) > calm_ns) calm_ns = oracle_calm_ns(r);
+    }
     bool has_transactions = uses(TRANSACTIONS) || uses(KAFKA_TRANSACTIONS);
     time_pass(patience_ns(ALONE_S, calm_ns > now_ns() ? 10 : has_transactions ? 6 : 2));
     regions_separate(true);

@@ -14,7 +14,7 @@ static struct fault {
     uint64_t from_ns, until_ns;
     bool is_over;
 } faults[STEPS_MAX];
-static unsigned fault_count, separations;
+static unsigned fault_count, separations, isolations[REGIONS];
 
 // SERVERS
 
@@ -127,29 +127,46 @@ static void nothing_repair(const struct step *step) {
     (void)step;
 }
 
+static void region_links_set(unsigned from, unsigned to) {
+    bool is_cut = separations || isolations[from] || isolations[to];
+    for (unsigned i = 0; i < BROKERS_MAX * BROKERS_MAX; i++)
+        link_set(region_broker(from, i / BROKERS_MAX), region_broker(to, i), is_cut);
+    for (unsigned i = 0; uses(PROXY) && i < BROKERS_MAX; i++)
+        link_set(region_broker(from, i), region_proxy(to), is_cut);
+}
+
+static void regions_links_set(void) {
+    for (unsigned from = 0; from < run.regions; from++) {
+        for (unsigned to = region_next(from); to != from; to = region_next(to))
+            region_links_set(from, to);
+    }
+}
+
 void regions_separate(bool are_separate) {
     separations = are_separate ? separations + 1 : separations - 1;
-    for (unsigned i = 0; run.regions > 1 && i < BROKERS_MAX * BROKERS_MAX; i++)
-        link_set(region_broker(EAST, i / BROKERS_MAX), region_broker(WEST, i), separations > 0);
-    for (unsigned i = 0; run.regions > 1 && uses(PROXY) && i < REGIONS * BROKERS_MAX; i++)
-        link_set(region_broker(i % REGIONS, i / REGIONS), region_proxy(!(i % REGIONS)),
-                 separations > 0);
+    regions_links_set();
+}
+
+// Of three regions, two may stay connected.
+static void outage_set(const struct step *step, bool is_cut) {
+    if (run.regions < 3 || step->number % 4 == 0) return regions_separate(is_cut);
+    isolations[step->region] = is_cut ? isolations[step->region] + 1 : isolations[step->region] - 1;
+    regions_links_set();
 }
 
 static void regions_cut(const struct step *step) {
-    (void)step;
-    regions_separate(true);
+    outage_set(step, true);
 }
 
 static void regions_heal(const struct step *step) {
-    (void)step;
-    regions_separate(false);
+    outage_set(step, false);
 }
 
 static void regions_reset(const struct step *step) {
-    struct rt_sim_node *west =
-        uses(PROXY) ? region_proxy(WEST) : region_broker(WEST, step->number / BROKERS_MAX);
-    rt_sim_reset_connections(run.sim, region_broker(EAST, step->number), west);
+    unsigned from = run.regions > 2 ? step->region : EAST, to = region_next(from);
+    struct rt_sim_node *other =
+        uses(PROXY) ? region_proxy(to) : region_broker(to, step->number / BROKERS_MAX);
+    rt_sim_reset_connections(run.sim, region_broker(from, step->number), other);
 }
 
 // THE OBJECT STORE

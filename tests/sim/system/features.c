@@ -115,8 +115,14 @@ static void offload_check_end(unsigned region) {
 
 // REPLICATION
 
+static const char *clusters_text(void) {
+    static const char *const lists[REGIONS] = {"[\"east\"]", "[\"east\",\"west\"]",
+                                               "[\"east\",\"west\",\"north\"]"};
+    return lists[run.regions - 1];
+}
+
 static void replication_prepare_space(unsigned region) {
-    rest_insist(region, "POST", "[\"east\",\"west\"]", SPACE_PATH "/replication");
+    rest_insist(region, "POST", clusters_text(), SPACE_PATH "/replication");
 }
 
 // At first the consumer creates the subscription, in one region.
@@ -260,16 +266,17 @@ static void rights_give(unsigned region) {
 }
 
 void space_prepare(unsigned region) {
-    const char *other = region_names[!region];
     char body[200];
-    snprintf(body, sizeof(body),
-             "{\"serviceUrl\":\"http://x1.%s:8080\",\"brokerServiceUrl\":\"%s\"}", other,
-             region_service_url(!region));
-    if (uses(REPLICATION)) rest_insist(region, "PUT", body, "/admin/v2/clusters/%s", other);
+    for (unsigned other = region_next(region); other != region; other = region_next(other)) {
+        snprintf(body, sizeof(body),
+                 "{\"serviceUrl\":\"http://x1.%s:8080\",\"brokerServiceUrl\":\"%s\"}",
+                 region_names[other], region_service_url(other));
+        rest_insist(region, "PUT", body, "/admin/v2/clusters/%s", region_names[other]);
+    }
     // Clients of Kafka and AMQP also create and change topics, which only an administrator may.
     bool administers = has_trait(AUTHORIZATION) && (uses(KAFKA) || uses(AMQP));
-    snprintf(body, sizeof(body), "{\"allowedClusters\":[\"east\"%s],\"adminRoles\":[%s]}",
-             uses(REPLICATION) ? ",\"west\"" : "", administers ? "\"application\"" : "");
+    snprintf(body, sizeof(body), "{\"allowedClusters\":%s,\"adminRoles\":[%s]}", clusters_text(),
+             administers ? "\"application\"" : "");
     rest_insist(region, "PUT", body, "/admin/v2/tenants/shop");
     rest_insist(region, "PUT", NULL, SPACE_PATH);
     if (has_trait(AUTHORIZATION)) rights_give(region);

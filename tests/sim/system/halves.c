@@ -309,8 +309,10 @@ void halves_unload(unsigned region, unsigned topic) {
 
 static bool is_unsettled(const struct message *message) {
     if (!message->is_half || halves[message - messages].is_decided) return false;
-    return oracle_must_have(message, message->region) ||
-           (run.regions > 1 && oracle_must_have(message, !message->region));
+    for (unsigned r = 0; r < run.regions; r++) {
+        if (oracle_must_have(message, r)) return true;
+    }
+    return false;
 }
 
 // No client stays, so brokers have to move the committed messages by themselves.

@@ -26,9 +26,11 @@ struct rt_sim_node *region_member(unsigned region, unsigned number) {
 }
 
 const char *region_metadata_address(unsigned region) {
-    if (!has_trait(PRODUCTION)) return region == EAST ? "m1.east:2181" : "m1.west:2181";
-    return region == EAST ? "m1.east:2181,m2.east:2181,m3.east:2181"
-                          : "m1.west:2181,m2.west:2181,m3.west:2181";
+    static const char *const addresses[REGIONS][2] = {
+        {"m1.east:2181", "m1.east:2181,m2.east:2181,m3.east:2181"},
+        {"m1.west:2181", "m1.west:2181,m2.west:2181,m3.west:2181"},
+        {"m1.north:2181", "m1.north:2181,m2.north:2181,m3.north:2181"}};
+    return addresses[region][has_trait(PRODUCTION)];
 }
 
 static void restart_run(struct rt_sim_event *event, struct rt_sim *sim) {

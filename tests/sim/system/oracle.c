@@ -31,6 +31,8 @@ static struct region_facts {
     struct presence backup[MESSAGES_MAX];
 } facts[REGIONS];
 
+#define EACH_OTHER(r, region) \
+    for (unsigned(r) = region_next(region); (r) != (region); (r) = region_next(r))
 #define EACH_MESSAGE(m) for (struct message * (m) = messages; (m) < messages + message_count; (m)++)
 
 const char *message_text(const struct message *message) {
@@ -66,7 +68,7 @@ static void outcome_await(struct audience_place place) {
 static void backlogs_excuse(struct message *message, unsigned region) {
     for (unsigned a = 0; a < AUDIENCES; a++)
         message->in[region].fates[a].is_excused |= !audience_rows[a].is_reader;
-    if (message->region == region) message->in[!region].is_excused = true;
+    EACH_OTHER(r, region) message->in[r].is_excused |= message->region == region;
 }
 
 void oracle_limits_apply(void) {
@@ -607,13 +609,15 @@ static void presence_forget(struct presence *presence) {
 
 void oracle_log_replaced(unsigned region, unsigned topic, bool drops_unsent) {
     EACH_MESSAGE(m) {
-        struct presence *other = &m->in[!region];
         if (m->topic != topic) continue;
         presence_forget(&m->in[region]);
-        // The new topic does not know a move that is repeated, and replicates it again.
-        other->may_be_twice |= m->is_half && m->region == region;
-        if (m->region == region && drops_unsent && !other->position.is_known)
-            other->is_excused = true;
+        EACH_OTHER(r, region) {
+            struct presence *other = &m->in[r];
+            // The new topic does not know a move that is repeated, and replicates it again.
+            other->may_be_twice |= m->is_half && m->region == region;
+            if (m->region == region && drops_unsent && !other->position.is_known)
+                other->is_excused = true;
+        }
     }
 }
 
@@ -635,13 +639,16 @@ void oracle_back_up(unsigned region) {
 void oracle_restore(unsigned region) {
     oracle_limits_apply();
     EACH_MESSAGE(m) {
-        struct presence *presence = &m->in[region], *other = &m->in[!region];
+        struct presence *presence = &m->in[region];
         const struct presence *saved = &facts[region].backup[m - messages];
         bool is_saved = m->queued_ns < facts[region].backup_ns && !saved->is_excused;
-        other->may_be_twice |= m->region == region;
+        EACH_OTHER(r, region) {
+            struct presence *other = &m->in[r];
+            other->may_be_twice |= m->region == region;
+            other->is_excused |= !is_saved && m->region == region && !other->position.is_known;
+        }
         if (!is_saved) {
             presence_forget(presence);
-            other->is_excused |= m->region == region && !other->position.is_known;
             continue;
         }
         presence->may_be_twice |= m->region != region;

@@ -7,10 +7,11 @@
 #include "tests/sim/system/mqtt/acts.h"
 
 enum { STEPS_MIN = 8, PRODUCTION_PERCENT = 55, THREE_REPLICAS_PERCENT = 35 };
+enum { THIRD_REGION_PERCENT = 20 };  // of the seeds with replication
 static_assert(FEATURES <= 64, "a plan has one bit for each feature");
 
 const char *const trait_names[TRAIT_COUNT] = {"production's shape", "three replicas",
-                                              "authorization"};
+                                              "authorization", "a third region"};
 
 static const struct act *row_find(const struct act *rows, unsigned count, const char *name) {
     for (const struct act *act = rows; act < rows + count; act++) {
@@ -90,6 +91,15 @@ void plan_draw_features(struct plan *plan, uint64_t seed, uint64_t given_feature
         if (!(row->needs & ~plan->features) && is_chosen(seed, row->name, row->percent))
             plan->features |= WITH(f);
     }
+    bool may_have_third = !(plan->features & (WITH(MQTT) | WITH(AMQP)));
+    if (may_have_third && plan->features & WITH(REPLICATION) &&
+        is_chosen(seed, trait_names[3], THIRD_REGION_PERCENT))
+        plan->traits |= THIRD_REGION;
+}
+
+unsigned plan_regions(const struct plan *plan) {
+    if (!(plan->features & WITH(REPLICATION))) return 1;
+    return plan->traits & THIRD_REGION ? 3 : 2;
 }
 
 void plan_draw_steps(struct plan *plan, const struct act *own, unsigned own_count) {
@@ -103,6 +113,9 @@ void plan_draw_steps(struct plan *plan, const struct act *own, unsigned own_coun
     rt_random_split(&random, plan->seed, "steps");
     plan->step_count = STEPS_MIN + below(&random, STEPS_MAX - STEPS_MIN + 1);
     for (unsigned i = 0; i < plan->step_count; i++) plan->steps[i] = step_draw(&choice, &random);
+    for (unsigned i = 0; plan->traits & THIRD_REGION && i < plan->step_count; i++) {
+        if (!below(&random, 4)) plan->steps[i].region = NORTH;
+    }
 }
 
 void plan_draw(struct plan *plan, uint64_t seed, uint64_t given_features) {
@@ -137,7 +150,7 @@ void plan_print(const struct plan *plan, FILE *out) {
     fputc('\n', out);
     for (unsigned i = 0; i < plan->step_count; i++) {
         const struct step *step = &plan->steps[i];
-        unsigned region = plan->features & WITH(REPLICATION) ? step->region : EAST;
+        unsigned region = step->region % plan_regions(plan);
         fprintf(out, "  %2u. %s: %s (", i + 1, region_names[region], step->act->name);
         if (step->act->repair)
             fprintf(out, "for %u ms", step->duration_ms);

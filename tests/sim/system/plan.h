@@ -7,7 +7,7 @@
 #include <stdint.h>
 #include <stdio.h>
 
-enum { REGIONS = 2, TOPICS = 2, STEPS_MAX = 48 };
+enum { REGIONS = 3, TOPICS = 2, STEPS_MAX = 48 };
 
 // Each has a row in features.c, behind the features that it needs.
 enum feature {
@@ -87,7 +87,8 @@ enum trait {
     PRODUCTION = 1 << 0,  // three metadata servers, three bookies, two replicas, two brokers
     THREE_REPLICAS = 1 << 1,
     AUTHORIZATION = 1 << 2,
-    TRAIT_COUNT = 3
+    THIRD_REGION = 1 << 3,  // takes effect with replication
+    TRAIT_COUNT = 4
 };
 extern const char *const trait_names[TRAIT_COUNT];
 
@@ -252,6 +253,7 @@ void plan_draw_features(struct plan *plan, uint64_t seed, uint64_t given_feature
 void plan_draw_steps(struct plan *plan, const struct act *own, unsigned own_count);
 void plan_remove_feature(struct plan *plan, enum feature feature);  // with all that need it
 void plan_remove_trait(struct plan *plan, unsigned trait);
+unsigned plan_regions(const struct plan *plan);
 void plan_print(const struct plan *plan, FILE *out);
 
 // shrink.c: each run has a process of its own, so a failed assertion is a verdict, too.

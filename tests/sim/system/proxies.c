@@ -34,11 +34,12 @@ static void front_boot(struct rt_sim_program *program, struct rt_machine *machin
 }
 
 void region_proxy_create(unsigned region) {
+    static const char *const names[REGIONS] = {"p.east", "p.west", "p.north"};
     struct front *self = &fronts[region];
     self->region = region;
     self->program.boot = front_boot;
-    self->sim_node = rt_sim_node_add(run.sim, region == EAST ? "p.east" : "p.west",
-                                     uses(TWO_LOOPS) ? 2 : 1, &self->program);
+    self->sim_node =
+        rt_sim_node_add(run.sim, names[region], uses(TWO_LOOPS) ? 2 : 1, &self->program);
     rt_sim_start(self->sim_node);
 }
 
@@ -47,6 +48,7 @@ struct rt_sim_node *region_proxy(unsigned region) {
 }
 
 const char *region_service_url(unsigned region) {
-    if (!uses(PROXY)) return region_brokers_url(region);
-    return region == EAST ? "pulsar://p.east:6650" : "pulsar://p.west:6650";
+    static const char *const urls[REGIONS] = {"pulsar://p.east:6650", "pulsar://p.west:6650",
+                                              "pulsar://p.north:6650"};
+    return uses(PROXY) ? urls[region] : region_brokers_url(region);
 }

@@ -19,7 +19,7 @@ static const struct {
                             [OF_DELETIONS] = {"deletions", 60}};
 
 struct run run;
-const char *const region_names[REGIONS] = {"east", "west"};
+const char *const region_names[REGIONS] = {"east", "west", "north"};
 // Names of topics and subscriptions are parts of each other, so that joined names are ambiguous.
 const char *const topic_names[TOPICS] = {"orders", "orders-eu"};
 const char shadow_name[] = "orders-shadow";
@@ -59,6 +59,10 @@ bool uses(enum feature feature) {
 
 bool has_trait(enum trait trait) {
     return (run.plan->traits & trait) != 0;
+}
+
+unsigned region_next(unsigned region) {
+    return (region + 1) % run.regions;
 }
 
 unsigned partition_count(unsigned topic) {
@@ -175,7 +179,7 @@ static void step_run(const struct step *planned) {
 
 void run_plan(const struct run *options) {
     run = *options;
-    run.regions = uses(REPLICATION) ? REGIONS : 1;
+    run.regions = plan_regions(run.plan);
     run.sim = rt_sim_new(&(struct rt_sim_options){.seed = run.plan->seed,
                                                   .log_to_stderr = run.is_tracing,
                                                   .skips_file_hashes = true,

@@ -280,7 +280,8 @@ void region_direct_count(unsigned region) {
 
 void region_create(unsigned region) {
     struct region *self = &regions[region];
-    self->base.suffix = region == EAST ? ".east" : ".west";
+    static const char *const suffixes[REGIONS] = {".east", ".west", ".north"};
+    self->base.suffix = suffixes[region];
     self->base.sim = run.sim;
     self->base.options.disks_fail = true;
     self->base.options.has_shards = uses(BOOKIE_SHARDS);

@@ -1,5 +1,5 @@
-// The model of the whole system: two regions and an object store in the simulator, used through
-// the clients' protocols and the admin API only. README.md describes it.
+// The model of the whole system: up to three regions and an object store in the simulator, used
+// through the clients' protocols and the admin API only. README.md describes it.
 //
 // A run has its own process. The steps run outside the simulator and advance its time when they
 // wait; clients and servers run inside. A broken rule ends the process.
@@ -23,7 +23,8 @@
 #define SPACE_PATH "/admin/v2/namespaces/" SPACE
 #define TOPIC_PATH "/admin/v2/persistent/" SPACE "/%s"
 
-enum { EAST, WEST, BROKERS_MAX = 2, BOOKIES_MAX = 3, MEMBERS_MAX = 3 };
+enum { EAST, WEST, NORTH };
+enum { BROKERS_MAX = 2, BOOKIES_MAX = 3, MEMBERS_MAX = 3 };
 enum { PARTITIONS_AT_FIRST = 2, PARTITIONS_MAX = 4 };
 
 // run.c
@@ -56,6 +57,7 @@ _Noreturn void rule_broken(const char *rule, const char *format, ...) RT_PRINTF(
 #define rule_overdue(...) (run.verdict->is_hasty = !run.is_patient, rule_broken(__VA_ARGS__))
 bool uses(enum feature feature);
 bool has_trait(enum trait trait);
+unsigned region_next(unsigned region);  // another one, if the run has several
 uint64_t now_ns(void);
 void time_pass(uint64_t duration_ns);
 void time_pass_until(uint64_t time_ns);

@@ -331,7 +331,7 @@ static void thinning_plan_draw(struct plan *plan, uint64_t seed) {
     plan_draw_steps(plan, NULL, 0);
     const struct plan drawn = *plan;
     struct step *at = plan->steps;
-    for (unsigned r = 0; r < REGIONS; r++)
+    for (unsigned r = 0; r < (plan->traits & THIRD_REGION ? 3 : 2); r++)
         *at++ = (struct step){act_find("consume all on every subscription"), .region = r};
     *at++ = (struct step){act_find("publish"), .number = LONG_DELAY + (unsigned)(seed % 100),
                           .pause_ms = 300};
