@@ -312,6 +312,7 @@ static uint32_t single_choose(struct client_producer *producer) {
 }
 
 static uint32_t route(struct client_producer *producer, const struct client_payload *payload) {
+    if (payload->has_partition) return payload->partition;
     if (producer->routed_count <= 1) return 0;
     if (payload->has_key)
         return client_route(producer->options.hashing, payload->key, producer->routed_count);
@@ -325,6 +326,8 @@ client_result client_producer_send(struct client_producer *producer,
                                    const struct client_payload *payload, struct client_send *send,
                                    client_sent_fn *done) {
     if (!producer->is_open) return CLIENT_CLOSED;
+    if (payload->has_partition && payload->partition >= producer->routed_count)
+        return CLIENT_INVALID;
     *send = (struct client_send){.done = done, .index = -1};
     rt_list_init(&send->link);
     return client_sender_send(&producer->parts[route(producer, payload)]->sender, payload, send);

@@ -85,6 +85,8 @@ struct client_payload {
     bool has_sequence_id, has_key, has_ordering_key, is_null;
     bool key_is_base64;  // the key is base64 of bytes
     bool is_single;      // the message is not batched
+    bool has_partition;  // it goes to `partition`, whatever its key; CLIENT_INVALID: there is none
+    uint32_t partition;
 };
 
 struct client_send;

@@ -2,13 +2,15 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "broker/backlog_reader.h"
+#include "broker/own_names.h"
 #include "cli/messages/message_print.h"
 #include "cli/messages/transaction_run.h"
 #include "cli/shared/pulsar_run.h"
 
 struct consume_config {
     struct pulsar_access access;
-    char *subscription, *start, *rate;
+    char *subscription, *start, *rate, *backlog_of;
     int type, mode, position;
     int64_t count, queue_size;
     uint64_t transaction_ms;
@@ -124,6 +126,12 @@ static const struct rt_option read_options[] = {
      AT(read_compacted),
      .fallback = "false",
      .help = "Read only the last message of each key, if the topic has been compacted."},
+    {.name = "backlogOf",
+     .type = RT_OPTION_TEXT,
+     AT(backlog_of),
+     .fallback = "",
+     .help = "Leave out what this subscription has acknowledged: 'amqp' for the topic of an AMQP "
+             "queue. Needs a broker of Geminga 0.4 or later."},
     SHARED_OPTIONS,
     PULSAR_ACCESS_OPTIONS,
 };
@@ -317,7 +325,11 @@ static void on_start(struct pulsar_run *run) {
     struct consume *consume = rt_container_of(run, struct consume, run);
     const struct consume_config *config = consume->config;
     struct client_consumer_options options = {.queue_size = (uint32_t)config->queue_size};
+    struct proto_pulsar_property backlog = {.key = RT_BYTES_LITERAL(BROKER_BACKLOG_OF_PROPERTY)};
     if (consume->is_reader) {
+        backlog.value = rt_bytes_of(config->backlog_of);
+        options.properties = &backlog;
+        options.properties_count = backlog.value.size ? 1 : 0;
         options.start = consume->start;
         options.start_inclusive = config->start_inclusive;
         options.read_compacted = config->read_compacted;
@@ -351,6 +363,16 @@ static void on_stop(struct pulsar_run *run) {
     finish(consume, is_endless ? CLI_OK : CLI_FAILED);
 }
 
+static void queue_export_warn(const struct consume *consume) {
+    const char *slash = strrchr(consume->topic, '/');
+    if (consume->is_reader && consume->config->json && !consume->config->backlog_of[0] &&
+        rt_bytes_starts_with(rt_bytes_of(slash ? slash + 1 : consume->topic),
+                             RT_BYTES_LITERAL(BROKER_QUEUE_NAME_PREFIX)))
+        pulsar_complain(consume->name,
+                        "warning: the topic of a queue also has acknowledged messages; to leave "
+                        "them out, add --backlog-of " BROKER_QUEUE_SUBSCRIPTION);
+}
+
 static int consume_run(struct consume *consume) {
     const struct consume_config *config = consume->config;
     char *end;
@@ -370,6 +392,7 @@ static int consume_run(struct consume *consume) {
                         config->start);
         return CLI_USAGE;
     }
+    queue_export_warn(consume);
     consume->form = config->json ? MESSAGE_JSON : config->hex ? MESSAGE_HEX : MESSAGE_TEXT;
     consume->run.start = on_start;
     consume->run.stop = on_stop;

@@ -17,10 +17,12 @@ struct produce_config {
     uint64_t transaction_ms;
     char *rate;
     bool no_batching, chunking, lines, json;
-    int compression;
+    int compression, partitioning;
 };
 
 static const char *const compressions[] = {"NONE", "LZ4", "ZLIB", "ZSTD", "SNAPPY", NULL};
+static const char *const partitionings[] = {"auto", "keep", "hash", NULL};
+enum { PARTITIONING_AUTO, PARTITIONING_KEEP, PARTITIONING_HASH };
 
 #define AT(member) .offset = offsetof(struct produce_config, member)
 static const struct rt_option options[] = {
@@ -51,6 +53,14 @@ static const struct rt_option options[] = {
      .fallback = "false",
      .help = "Each line of a file is a message as 'read --json' prints it, with its key, "
              "properties and event time. Disables batching."},
+    {.name = "partitioning",
+     .type = RT_OPTION_CHOICE,
+     AT(partitioning),
+     .fallback = "auto",
+     .choices = partitionings,
+     .help = "With --json: keep sends each message to the partition that it was read from, hash to "
+             "the one that Pulsar's clients choose for its key. auto is keep if the highest "
+             "partition in the files is the topic's last one."},
     {.name = "numProduce",
      .type = RT_OPTION_INT,
      AT(times),
@@ -146,7 +156,7 @@ struct produce {
     struct rt_timer pace;
     struct rt_task closed;
     uint64_t total, sent, ended, stored, started_ns;
-    bool is_closing;
+    bool is_closing, keeps_partitions;
     client_result failure;
     struct pulsar_txn txn;
     bool is_lost;  // the transaction was not committed, so no message counts
@@ -261,6 +271,7 @@ static bool payload_next(struct produce *produce, struct client_payload *payload
         if (!produce->next_json) produce->next_json = message_files_next(&produce->json_files);
         if (!produce->next_json) return false;
         *payload = *produce->next_json;
+        payload->has_partition &= produce->keeps_partitions;
     } else {
         *payload =
             (struct client_payload){.data = produce->bodies[produce->sent % produce->body_count],
@@ -318,11 +329,36 @@ static void on_room(struct client_producer_owner *owner) {
     send_more(rt_container_of(owner, struct produce, owner));
 }
 
+// Kafka's clients hash keys in other ways than Pulsar's, so a key stays in its partition only if
+// that is kept. Returns false after printing an error.
+static bool partitioning_choose(struct produce *produce) {
+    uint32_t from = produce->json_files.partitions;
+    uint32_t to = client_producer_partitions(produce->producer);
+    int wanted = produce->config->partitioning;
+    if (wanted == PARTITIONING_KEEP && from > 1 && from > to) {
+        pulsar_complain("produce", "the files name %u partitions, and %s has %u; nothing was sent",
+                        from, produce->topic, to);
+        return false;
+    }
+    produce->keeps_partitions =
+        to && (wanted == PARTITIONING_KEEP || (wanted == PARTITIONING_AUTO && from == to));
+    if (wanted == PARTITIONING_AUTO && from && to > 1 && from != to)
+        pulsar_complain("produce",
+                        "warning: the files name %u partitions, and %s has %u, so keys are hashed "
+                        "as Pulsar's clients do, not as Kafka's; see --partitioning",
+                        from, produce->topic, to);
+    return true;
+}
+
 static void on_opened(struct client_producer_owner *owner, client_result result, const char *why) {
     struct produce *produce = rt_container_of(owner, struct produce, owner);
     if (result) {
         produce->failure = result;
         pulsar_run_explain(&produce->run, result, why);
+        return finish(produce);
+    }
+    if (!partitioning_choose(produce)) {
+        produce->failure = CLIENT_INVALID;
         return finish(produce);
     }
     if (client_producer_is_unretained(produce->producer))
@@ -434,6 +470,10 @@ static int produce_run(struct produce *produce) {
         pulsar_complain("produce",
                         "--json takes content, key and properties from --files (-f); "
                         "leave out --messages, --key and --properties");
+        return CLI_USAGE;
+    }
+    if (!config->json && config->partitioning != PARTITIONING_AUTO) {
+        pulsar_complain("produce", "--partitioning needs --json");
         return CLI_USAGE;
     }
     if (!pulsar_properties_parse(config->properties, &produce->arena, &produce->properties,

@@ -106,7 +106,11 @@ bool message_files_add(struct message_files *files, const char *path) {
     if (!file) return false;
     files->files = rt_realloc(files->files, (files->file_count + 1) * sizeof(FILE *));
     files->files[files->file_count++] = file;
-    while ((err = message_read(files, file, &line_number, &why)) == RT_OK) files->message_count++;
+    while ((err = message_read(files, file, &line_number, &why)) == RT_OK) {
+        files->message_count++;
+        if (files->message.has_partition && files->message.partition >= files->partitions)
+            files->partitions = files->message.partition + 1;
+    }
     if (err == RT_ENOTFOUND && fseek(file, 0, SEEK_SET) == 0) return true;
     pulsar_complain(command_name, "%s:%llu: %s; nothing was sent", path,
                     (unsigned long long)line_number, why.text);

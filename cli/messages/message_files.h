@@ -13,6 +13,7 @@ struct message_files {
     FILE **files;
     size_t file_count, current;
     uint64_t message_count;
+    uint32_t partitions;  // one more than the highest that a message names; 0: none does
     struct rt_buf line;
     struct rt_arena arena;
     struct client_payload message;

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "broker/names.h"
 #include "cli/zk/zk_print.h"
 #include "runtime/text/base64.h"
 #include "runtime/utf8.h"
@@ -185,6 +186,14 @@ static rt_err properties_decode(const struct decoding *decoding, struct client_p
     return RT_OK;
 }
 
+static void partition_decode(const struct decoding *decoding, struct client_payload *payload) {
+    const char *topic = json_string_value(member_of(decoding, "topic"));
+    struct broker_name name;
+    if (!topic || broker_name_parse(rt_bytes_of(topic), &name) || name.partition < 0) return;
+    payload->has_partition = true;
+    payload->partition = (uint32_t)name.partition;
+}
+
 static rt_err object_decode(const struct decoding *decoding, struct client_payload *payload) {
     const json_t *time = member_of(decoding, "eventTime");
     const json_t *is_base64 = member_of(decoding, "keyIsBase64");
@@ -202,6 +211,7 @@ static rt_err object_decode(const struct decoding *decoding, struct client_paylo
         err = field_decode(decoding, "orderingKey", &payload->has_ordering_key,
                            &payload->ordering_key);
     if (!err) err = properties_decode(decoding, payload);
+    partition_decode(decoding, payload);
     payload->is_null = !has_content;
     payload->key_is_base64 = payload->has_key && json_is_true(is_base64);
     payload->event_time_ms = (uint64_t)json_integer_value(time);

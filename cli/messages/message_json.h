@@ -9,7 +9,7 @@
 //   eventTime                   milliseconds since 1970
 //
 // A message without content has a null value. The other members describe where and when the message
-// was stored; a new message gets its own.
+// was stored; a new message gets its own, but for the partition that `topic` names.
 #ifndef GEMINGA_CLI_MESSAGES_MESSAGE_JSON_H
 #define GEMINGA_CLI_MESSAGES_MESSAGE_JSON_H
 

@@ -90,7 +90,7 @@ gem_fuzz_target(kafka_transactions SOURCES kafka/fuzz_kafka_transactions.c
 gem_fuzz_target(message_json
     SOURCES fuzz_message_json.c ${PROJECT_SOURCE_DIR}/cli/messages/message_json.c
         ${PROJECT_SOURCE_DIR}/cli/zk/zk_print.c
-    DEPENDS gem::jansson gem_proto gem_runtime)
+    DEPENDS gem_broker_base gem::jansson gem_proto gem_runtime)
 gem_fuzz_target(kafka_groups SOURCES kafka/fuzz_kafka_groups.c DEPENDS gem_broker_kafka gem::jansson gem_runtime)
 gem_fuzz_target(kafka_sasl SOURCES kafka/fuzz_kafka_sasl.c DEPENDS gem_broker_kafka gem::jansson gem_runtime)
 gem_fuzz_target(nng_request SOURCES fuzz_nng_request.c

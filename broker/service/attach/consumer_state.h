@@ -23,9 +23,10 @@ struct consumer_joining {
     uint64_t begin;  // the ordinal of the first entry within rollback_s; 0: not searched yet
     struct broker_search search;
     struct subscription_properties properties;
-    bool has_created;      // the subscription did not exist when the consumer asked for it
-    struct rt_list link;   // in `challengers` of the consumer that it conflicts with
-    attachment_fn *retry;  // runs when that consumer has left
+    struct rt_buf backlog_of;  // broker/backlog_reader.h; empty: none
+    bool has_created;          // the subscription did not exist when the consumer asked for it
+    struct rt_list link;       // in `challengers` of the consumer that it conflicts with
+    attachment_fn *retry;      // runs when that consumer has left
     // Failover has chosen before the consumer was ready, which has to be reported first.
     bool has_activation, is_active;
 };
@@ -40,6 +41,7 @@ struct service_consumer {
     // struct consumer_joining: new consumers that conflict with this one, and wait for the probe.
     struct rt_list challengers;
     int32_t partition;
+    bool reads_backlog;  // its acknowledgements began as those of another subscription
 };
 
 static inline struct service_consumer *consumer_of(const struct attachment *attachment) {

@@ -63,6 +63,7 @@ void service_consumer_confirm_alive(struct service_consumer *consumer) {
 
 void consumer_joining_free(struct consumer_joining *joining) {
     if (joining) subscription_properties_fini(&joining->properties);
+    if (joining) rt_buf_fini(&joining->backlog_of);
     rt_free(joining);
 }
 

@@ -191,7 +191,7 @@ struct last_request {
     struct service_last_message *result;
     struct managed_read read;
     struct rt_timer retry;
-    bool reads_compacted;
+    bool reads_compacted, reads_backlog;
     unsigned rejected;
 };
 
@@ -219,6 +219,11 @@ static void last_read(struct last_request *self, uint64_t ordinal) {
     struct broker_topic *topic = self->request.topic;
     struct proto_ml_position position = {-1, -1};
     int32_t index = -1;
+    const struct broker_subscription *reader =
+        self->reads_backlog ? request_find_subscription(&self->request) : NULL;
+    const struct broker_acks *acks = reader ? broker_subscription_acks(reader) : NULL;
+    while (acks && ordinal > acks->done && broker_acks_has(acks, ordinal)) ordinal--;
+    if (acks && ordinal <= acks->done) return last_answer(self, position, index);
     bool is_compacted =
         self->reads_compacted && broker_compaction_last(topic, ordinal, &position, &index);
     if (is_compacted || ordinal <= broker_ledger_list_first(managed_ledger_spans(topic->log)))
@@ -280,6 +285,7 @@ void service_consumer_find_last(struct service_consumer *consumer,
     self->request.fini = last_fini;
     self->result = last;
     self->reads_compacted = consumer->core.reads_compacted;
+    self->reads_backlog = consumer->reads_backlog;
     rt_timer_init(&self->retry, topic->loop, last_retry, "broker.last_id");
     if (self->reads_compacted && broker_compaction_is_away(topic))
         request_fail(&self->request, BROKER_REASON_STORAGE,

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "broker/backlog_reader.h"
 #include "broker/config/config.h"
 #include "broker/half_names.h"
 #include "broker/own_names.h"
@@ -140,6 +141,25 @@ static bool is_within_topic_limits(struct service_consumer *self, bool is_new,
            (!is_new || !self->joining->is_durable || broker_limits_subscription(topic, refusal));
 }
 
+// Returns NULL if the topic lacks the subscription whose backlog the reader wants.
+static struct broker_subscription *reader_create(struct service_consumer *self) {
+    struct broker_topic *topic = self->attachment.topic;
+    const struct rt_bytes name = rt_buf_bytes(&self->attachment.setup->subscription);
+    const struct rt_bytes other = rt_buf_bytes(&self->joining->backlog_of);
+    uint64_t done = start_of(self->joining, topic), first = 0;
+    if (!other.size) return broker_topic_subscribe_reader(topic, name, done);
+    const struct broker_subscription *model = broker_topic_subscription(topic, other);
+    if (!model) return NULL;
+    const struct broker_acks *acks = broker_subscription_acks(model);
+    if (acks->done > done) done = acks->done;
+    struct broker_subscription *reader = broker_topic_subscribe_reader(topic, name, done);
+    while ((first = broker_acks_next_acked(acks, done + 1)) != 0) {
+        done = broker_acks_next_open(acks, first) - 1;
+        broker_acks_add_range(reader->own, first, done);
+    }
+    return reader;
+}
+
 static void subscribe(struct attachment *attachment) {
     struct service_consumer *self = consumer_of(attachment);
     struct consumer_joining *joining = self->joining;
@@ -158,8 +178,10 @@ static void subscribe(struct attachment *attachment) {
     if (joining->rollback_s && !joining->begin) return search_begin(attachment);
     if (!subscription && !joining->is_durable) {
         if (search_piece(attachment)) return;
-        subscription = broker_topic_subscribe_reader(
-            topic, rt_buf_bytes(&attachment->setup->subscription), start_of(joining, topic));
+        subscription = reader_create(self);
+        if (!subscription)
+            return attachment_refuse(attachment, BROKER_REASON_NO_SUBSCRIPTION,
+                                     "The subscription whose backlog is wanted does not exist");
         set_place(self, subscription);
     }
     if (subscription) return consumer_join(self, subscription);
@@ -323,6 +345,12 @@ static void copy_options(struct service_consumer *self,
     joining->rollback_s = options->rollback_s;
     subscription_properties_copy(&joining->properties, options->subscription_properties,
                                  options->subscription_property_count);
+    for (size_t i = 0; i < common->property_count && !joining->is_durable; i++) {
+        if (!joining->backlog_of.size &&
+            rt_bytes_equal(common->properties[i].key, RT_BYTES_LITERAL(BROKER_BACKLOG_OF_PROPERTY)))
+            rt_buf_append(&joining->backlog_of, common->properties[i].value);
+    }
+    self->reads_backlog = joining->backlog_of.size > 0;
     rt_list_init(&joining->link);
     rt_buf_append(&self->name, common->name);
     rt_buf_append(&setup->subscription, options->subscription);
