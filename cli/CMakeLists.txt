@@ -12,6 +12,7 @@ gem_program(geminga ""
     admin/admin_amqp.c admin/admin_amqp_commands.c
     admin/admin_mqtt.c admin/admin_mqtt_commands.c
     admin/admin_half_commands.c admin/admin_dead_letters.c admin/admin_queue_commands.c admin/admin_queue_settings.c
+    backup/cmd_restore.c backup/cmd_restore_adopt.c backup/cmd_restore_topics.c backup/topics_plan.c
     bookie/bookie_cluster.c bookie/bookie_commands.c bookie/bookie_cookie.c bookie/bookie_decommission.c
     bookie/bookie_drain.c bookie/bookie_dump_journal.c bookie/bookie_ledgers.c bookie/bookie_metadata.c
     bookie/bookie_rebuild.c bookie/bookie_remote.c bookie/bookie_stored.c bookie/bookie_tool.c
@@ -40,7 +41,7 @@ gem_program(geminga ""
     shared/client_conf_file.c shared/pause.c shared/unknown_word.c
     status/cmd_doctor.c status/cmd_status.c status/doctor_host.c status/doctor_server.c status/status_advice.c
     status/status_brokers.c status/status_damage.c status/status_findings.c status/status_json.c
-    status/status_access.c status/status_view.c status/status_memory.c status/status_reach.c
+    status/status_access.c status/status_custody.c status/status_view.c status/status_memory.c status/status_reach.c
     shared/password.c users/cmd_import.c users/cmd_rules.c users/cmd_users.c users/import.c users/users.c
     users/import_rabbitmq.c
     users/import_mosquitto.c users/mosquitto_conf.c

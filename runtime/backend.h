@@ -139,7 +139,8 @@ struct rt_file_backend {
     rt_err (*rename)(struct rt_machine *machine, const char *from, const char *to);
     rt_err (*remove)(struct rt_machine *machine, const char *path);
     rt_err (*exists)(struct rt_machine *machine, const char *path, bool *exists);
-    uint64_t (*stamp)(const char *path);  // may be NULL
+    uint64_t (*stamp)(const char *path);     // may be NULL
+    uint64_t (*identity)(const char *path);  // may be NULL
     rt_err (*space)(struct rt_machine *machine, const char *path, struct rt_disk_space *space);
     rt_err (*lock)(struct rt_machine *machine, const char *path, struct rt_dir_lock **lock,
                    struct rt_why *why);

@@ -9,6 +9,7 @@
 #include "broker/parts/parts.h"
 #include "broker/parts/replication/replication.h"
 #include "broker/parts/upkeep/upkeep.h"
+#include "broker/storage/offload/custody.h"
 #include "broker/storage/offload/identities.h"
 #include "broker/storage/shared_store.h"
 
@@ -58,7 +59,7 @@ static void topics_configure(struct broker_shard *shard) {
         (enum proto_ml_compression)config->cursor_codec, config->cursor_codec_min};
 }
 
-static void offload_configure(struct broker_shard *shard) {
+static void offload_configure(struct broker_shard *shard, unsigned index) {
     const struct broker_config *config = &shard->config;
     const struct offload_limits limits = {
         .cluster = config->cluster,
@@ -69,6 +70,9 @@ static void offload_configure(struct broker_shard *shard) {
     offload_folder_adopt(shard->storage.offload,
                          offload_settings_of(shard->storage.offload, &(struct offload_layers){0}),
                          false);
+    offload_custody_open(shard->storage.offload,
+                         config->process.home ? config->process.home : config->metadata,
+                         index == 0);
 }
 
 // Configures on which bookies new ledgers are placed.
@@ -149,9 +153,9 @@ rt_err broker_shard_open(struct broker_shard *shard, struct rt_loop *loop,
     placement_configure(shard);
     shard->count = shard_count;
     shard->storage.tails.bytes_max /= shard_count;
+    offload_configure(shard, index);
     broker_topics_init(&shard->topics, &shard->storage, broker_parts);
     topics_configure(shard);
-    offload_configure(shard);
     shard->dynamic = (struct broker_dynamic){.config = &shard->config, .changed = on_dynamic};
     broker_dynamic_open(&shard->dynamic, loop, &shard->storage.access);
     if (shard->config.transacts) {

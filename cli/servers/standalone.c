@@ -1,6 +1,7 @@
 #include "cli/servers/standalone.h"
 
 #include <assert.h>
+#include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -10,6 +11,7 @@
 #include "meta/client/servers.h"
 #include "meta/server/replica/identity.h"
 #include "runtime/address.h"
+#include "runtime/file_stamp.h"
 #include "runtime/log.h"
 #include "runtime/mem.h"
 
@@ -347,6 +349,9 @@ rt_err standalone_open_now(struct standalone *node, struct rt_machine *machine,
     node->opened_ns = rt_loop_clock(node->loop);
     err = directory_take(node, options->data_dir, why);
     if (err) return err;
+    uint64_t identity = rt_file_identity_now(machine, options->data_dir);
+    if (identity) snprintf(node->home, sizeof(node->home), "directory-%016" PRIx64, identity);
+    options->broker->process.home = node->home;
     standalone_bookie_make_room_now(machine, options->bookie, options->data_dir);
     err = http_open(node, options, why);
     if (!err) err = meta_open(node, options, why);

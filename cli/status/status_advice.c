@@ -344,6 +344,7 @@ void status_findings_make(const struct status_facts *facts, struct status_findin
     }
     majority_check(findings, facts->servers);
     status_damage_check(facts, findings->problems);
+    status_custody_check(facts, findings->problems);
     bookies_check(findings->problems, facts);
     status_views_check(facts, findings->problems);
     servers_check(findings, facts->servers);

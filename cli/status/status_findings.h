@@ -24,8 +24,9 @@ static inline const char *status_holder_of(const json_t *row) {
 }
 
 // Append problems.
-void status_views_check(const struct status_facts *facts, json_t *problems);   // status_reach.c
-void status_damage_check(const struct status_facts *facts, json_t *problems);  // status_damage.c
+void status_views_check(const struct status_facts *facts, json_t *problems);    // status_reach.c
+void status_damage_check(const struct status_facts *facts, json_t *problems);   // status_damage.c
+void status_custody_check(const struct status_facts *facts, json_t *problems);  // status_custody.c
 
 void status_memory_check(const struct status_facts *facts, json_t *notes);  // status_memory.c
 // status_access.c

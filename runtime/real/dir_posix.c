@@ -204,6 +204,21 @@ uint64_t real_file_stamp(const char *path) {
     return stamp;
 }
 
+// Some file systems number their inodes anew at each mount, so the time of creation is preferred.
+// The value is stored, so the formula must not change.
+uint64_t real_file_identity(const char *path) {
+    enum { MIXER = 1000003 };
+    char whole[PATH_MAX];
+    struct statx status;
+    if (!realpath(path, whole) || statx(AT_FDCWD, whole, 0, STATX_BTIME | STATX_INO, &status) != 0)
+        return 0;
+    uint64_t identity = status.stx_ino;
+    if (status.stx_mask & STATX_BTIME && status.stx_btime.tv_sec)
+        identity = (uint64_t)status.stx_btime.tv_sec * 1000000000 + status.stx_btime.tv_nsec;
+    for (const char *at = whole; *at; at++) identity = identity * MIXER + (unsigned char)*at;
+    return identity;
+}
+
 rt_err real_dir_space(struct rt_machine *machine, const char *path, struct rt_disk_space *space) {
     (void)machine;
     struct statvfs status;

@@ -336,6 +336,7 @@ const struct rt_file_backend *real_file_backend(void) {
         .remove = real_path_remove,
         .exists = real_path_exists,
         .stamp = real_file_stamp,
+        .identity = real_file_identity,
         .space = real_dir_space,
         .lock = real_dir_lock,
         .unlock = real_dir_unlock,

@@ -128,7 +128,8 @@ def clean_up(work, cluster, folder):
         return sum(ledger.get("offloaded", False) for ledger in held) >= len(held) - 2
 
     def objects():
-        return [path for path in folder.rglob("*") if path.is_file() and path.name != ".objects"]
+        return [path for path in folder.rglob("*") if path.is_file() and path.name != ".objects"
+                and "geminga-claim-" not in path.name]
 
     wait_until("the ledgers are offloaded", moved, END_S)
     work.check()

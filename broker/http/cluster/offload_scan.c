@@ -53,7 +53,8 @@ static void on_scanned(struct offload_scan *scan, rt_err err) {
     offload_scan_fini(scan);
     if (!err) return admin_reply_json(&self->call, out);
     json_decref(out);
-    admin_refuse(&self->call, err == RT_EINVAL ? 412 : 503, "%s", scan->why.text);
+    admin_refuse(&self->call, err == RT_EINVAL || err == RT_ELOCKED ? 412 : 503, "%s",
+                 scan->why.text);
 }
 
 static void on_policies(struct admin_call *call, rt_err err) {

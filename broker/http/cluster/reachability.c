@@ -7,6 +7,7 @@
 #include "broker/http/cluster/metadata_survey.h"
 #include "broker/service/reach/reach.h"
 #include "broker/storage/log/managed_stats.h"
+#include "broker/storage/offload/custody.h"
 
 enum { PATIENCE_MS = 3000, STALLED_MS = 5000 };
 
@@ -126,6 +127,12 @@ static void get_reachability(struct admin_call *call) {
     const struct rt_buf *open_ports = call->site->config->process.open_ports;
     if (open_ports && open_ports->size)
         field_text(self->answer, "openPorts", rt_buf_bytes(open_ports));
+    const struct offload_storage *storage = call->site->topics->storage->offload;
+    if (offload_custody_is_denied(storage))
+        json_object_set_new(self->answer, "copy",
+                            json_pack("{s:s, s:b}", "reason", offload_custody_reason(storage),
+                                      "isCertain",
+                                      offload_custody_state(storage) == OFFLOAD_CUSTODY_COPY));
     json_object_set_new(self->answer, "metadataServers", json_object());
     json_object_set_new(self->answer, "bookies", json_object());
     self->left = 1;

@@ -17,6 +17,7 @@
 #include "broker/http/metrics/metric_rows.h"
 #include "broker/http/metrics/offload_metrics.h"
 #include "broker/http/metrics/transaction_metrics.h"
+#include "broker/storage/offload/custody.h"
 #include "runtime/metrics/metrics.h"
 
 enum { PIECE_SIZE = 64 << 10, SLICE = 200 };  // SLICE: topics that are collected in one turn
@@ -113,6 +114,9 @@ static void broker_print(struct scrape *scrape) {
         {"geminga_broker_stalled_topics",
          "Topics with messages to store that have stored none for 5 s",
          (double)scrape->totals.stalled},
+        {"geminga_cluster_is_copy",
+         "1 while the cluster is taken for a copy of another one, and changes no objects",
+         offload_custody_is_denied(scrape->call.site->topics->storage->offload) ? 1 : 0},
         {"pulsar_broker_subscriptions_count", "Subscriptions", (double)totals.subscriptions},
         {"pulsar_broker_producers_count", "Producers", (double)totals.producers},
         {"pulsar_broker_consumers_count", "Consumers", (double)totals.consumers},

@@ -14,6 +14,7 @@ void admin_offload_count(const struct broker_topics *topics, struct offload_coun
     counts->read_errors += own->read_errors;
     counts->deleted += own->deleted;
     counts->delete_errors += own->delete_errors;
+    counts->deferred += own->deferred;
 }
 
 void admin_offload_print(const struct offload_counts *counts, const char *labels,
@@ -33,6 +34,7 @@ void admin_offload_print(const struct offload_counts *counts, const char *labels
         {"delete_offload_ops_total", "Deletions of offloaded ledgers", ",status=\"succeed\"",
          counts->deleted},
         {"delete_offload_ops_total", NULL, ",status=\"failed\"", counts->delete_errors},
+        {"delete_offload_ops_total", NULL, ",status=\"deferred\"", counts->deferred},
     };
     for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
         if (rows[i].help)

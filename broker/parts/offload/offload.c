@@ -5,6 +5,7 @@
 #include "broker/catalog/topic_policies/topic_policies.h"
 #include "broker/parts/offsets/offsets.h"
 #include "broker/storage/log/loading_reads.h"
+#include "broker/storage/offload/custody.h"
 #include "broker/storage/offload/identities.h"
 #include "broker/storage/offload/routes.h"
 #include "runtime/log.h"
@@ -102,6 +103,7 @@ static void topic_check(struct broker_offload *self) {
     const struct offload_settings *settings = self->settings;
     if (topic->state != BROKER_TOPIC_READY || !settings || !*settings->driver) return;
     if (managed_ledger_is_shadow(topic->log)) return;
+    if (offload_custody_is_denied(topic->topics->storage->context.offload)) return;
     if (self->run || rt_loop_now(topic->loop) < self->next_ns || broker_topic_is_system(topic))
         return;
     if (offload_is_due(&topic->topics->storage->context, topic->log, settings))
@@ -189,10 +191,24 @@ static void offload_look_after(struct broker_part *part) {
         release_start(self);
 }
 
+// The cluster claims the store of the topic's newest objects before it changes any of them, also if
+// an earlier release has written them.
+static void store_follow(struct broker_offload *self) {
+    struct offload_storage *storage = self->part.topic->topics->storage->context.offload;
+    const struct proto_ml_info *info = managed_ledger_stored(self->part.topic->log);
+    struct offload_routes routes;
+    size_t count = info->ledger_count;
+    while (count && !info->ledgers[count - 1].offload.complete) count--;
+    if (!count || offload_place_lender(&info->ledgers[count - 1].offload.driver).size) return;
+    offload_routes_find(storage, self->settings, &info->ledgers[count - 1].offload.driver, &routes);
+    if (routes.items[0].store) offload_custody_follow(storage, routes.items[0].store);
+}
+
 static void folder_identify(struct broker_offload *self) {
     struct broker_topic *topic = self->part.topic;
     if (self->identified == self->settings) return;
     self->identified = self->settings;
+    store_follow(self);
     if (offload_folder_is_inherited(self->settings, managed_ledger_stored(topic->log)))
         offload_folder_adopt(topic->topics->storage->context.offload, self->settings, true);
 }

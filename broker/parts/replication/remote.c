@@ -5,6 +5,7 @@
 
 #include "broker/parts/replication/memory_share.h"
 #include "broker/parts/replication/tenant_clusters.h"
+#include "broker/storage/offload/custody.h"
 #include "runtime/log.h"
 #include "runtime/machine.h"
 
@@ -17,6 +18,8 @@ struct replication_remotes {
     struct replication_remote *items;  // uthash by name
     struct rt_buf own;                 // record that replaces those of all clusters; empty: none
     struct replication_tenants tenants;
+    struct offload_custody_watch custody;
+    bool is_silent;  // the cluster is a copy of another one, or that is not known yet
     bool is_closing;
 };
 
@@ -63,6 +66,27 @@ static void maybe_free(struct replication_remotes *remotes) {
     broker_topics_drop(topics);
 }
 
+// Shadow topics are in this cluster, so a copy serves them.
+static bool is_silenced(const struct replication_remotes *remotes) {
+    return remotes->is_silent && !remotes->own.size;
+}
+
+static void on_custody(struct offload_custody_watch *watch) {
+    struct replication_remotes *remotes =
+        rt_container_of(watch, struct replication_remotes, custody);
+    enum offload_custody_state state = offload_custody_state(remotes->topics->storage->offload);
+    bool was_silenced = is_silenced(remotes);
+    remotes->is_silent = state == OFFLOAD_CUSTODY_UNREAD || state == OFFLOAD_CUSTODY_COPY;
+    if (is_silenced(remotes) == was_silenced) return;
+    for (struct replication_remote *remote = remotes->items; remote; remote = remote->hh.next) {
+        rt_list_each_safe (node, &remote->users) {
+            struct replication_remote_user *user =
+                rt_container_of(node, struct replication_remote_user, link);
+            user->changed(user);
+        }
+    }
+}
+
 // CLIENTS
 
 static void peer_free(struct replication_peer *peer) {
@@ -85,7 +109,8 @@ static void peer_maybe_close(struct replication_peer *peer) {
 }
 
 struct replication_peer *replication_peer_hold(struct replication_remote_user *user) {
-    struct replication_peer *peer = user->objection ? NULL : user->remote->peer;
+    bool is_barred = user->objection || is_silenced(user->remote->remotes);
+    struct replication_peer *peer = is_barred ? NULL : user->remote->peer;
     if (peer) peer->users++;
     return peer;
 }
@@ -257,6 +282,9 @@ void replication_remote_leave(struct replication_remote_user *user) {
 const char *replication_remote_trouble(const struct replication_remote_user *user) {
     const struct replication_remote *remote = user->remote;
     if (user->objection) return user->objection;
+    if (is_silenced(remote->remotes) &&
+        offload_custody_is_denied(remote->remotes->topics->storage->offload))
+        return "this cluster is a copy, and replicates nothing until: geminga restore adopt";
     if (remote->trouble[0]) return remote->trouble;
     return remote->peer ? client_trouble(remote->peer->client) : "its record is being read";
 }
@@ -282,6 +310,9 @@ struct replication_remotes *replication_remotes_new(struct broker_topics *topics
     remotes->topics = topics;
     remotes->loop = topics->loop;
     remotes->tenants = (struct replication_tenants){.topics = topics, .changed = on_tenant};
+    remotes->custody.changed = on_custody;
+    offload_custody_watch(topics->storage->offload, &remotes->custody);
+    on_custody(&remotes->custody);
     return remotes;
 }
 
@@ -310,6 +341,7 @@ uint64_t replication_pause_ms(unsigned failures) {
 void replication_remotes_close(struct replication_remotes *remotes) {
     struct replication_remote *remote, *next;
     broker_topics_hold(remotes->topics);
+    rt_list_remove(&remotes->custody.link);
     replication_tenants_close(&remotes->tenants);
     HASH_ITER (hh, remotes->items, remote, next) {
         rt_timer_cancel(&remote->retry);

@@ -18,6 +18,12 @@ enum broker_txn_state { BROKER_TXN_OPEN, BROKER_TXN_COMMITTED, BROKER_TXN_ABORTE
 // Properties of a terminated topic that say how transactions ended: this, "coordinator:number", and
 // the value "commit" or "abort".
 #define BROKER_TXN_OUTCOME_KEY "geminga.transaction."
+// The property with the position at which no transaction was open (preparation.c).
+#define BROKER_TXN_START_KEY "geminga.transactions"
+// The property with the last ledger that was restored from another installation. The coordinators
+// here use the ids of its transactions again, so these get a bit that no coordinator's number has.
+#define BROKER_TXN_RESTORED_KEY "geminga.restoredUpTo"
+#define BROKER_TXN_FOREIGN (UINT64_C(1) << 62)
 
 struct broker_txn_marker;
 struct broker_txn_call;
@@ -50,6 +56,7 @@ struct broker_txn_buffer {
     // All markers from this ordinal on are known; 0: none. Transactions with messages before it may
     // have been aborted, which replay.c finds out when such a message is to be delivered.
     uint64_t known_from;
+    int64_t restored_last;  // BROKER_TXN_RESTORED_KEY; -1: none
     // Requests that wait until it is known which transactions are open.
     struct rt_list waiting;
     bool is_closing;
@@ -89,6 +96,14 @@ struct broker_txn_buffer {
     // What was waited for has come: broker_txn_buffer_advance.
     void (*advance)(struct broker_txn_buffer *self);
 };
+
+static inline struct broker_txn_id broker_txn_id_of(const struct broker_txn_buffer *self,
+                                                    const struct managed_entry *entry,
+                                                    const struct broker_entry_facts *facts) {
+    struct broker_txn_id id = facts->txn;
+    if (entry->position.ledger <= self->restored_last) id.most |= BROKER_TXN_FOREIGN;
+    return id;
+}
 
 struct broker_txn_buffer *broker_txn_buffer_new(void);
 void broker_txn_buffer_free(struct broker_txn_buffer *self);

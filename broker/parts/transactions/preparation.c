@@ -22,7 +22,7 @@
 // SEARCHES_MAX: after so many attempts to read the former snapshot the log is read instead.
 enum { RETRY_MS = 1000, SEARCHES_MAX = 3 };
 
-static const char start_key[] = "geminga.transactions";
+static const char start_key[] = BROKER_TXN_START_KEY;
 
 static struct broker_snapshots *snapshots_of(const struct broker_txn_buffer *self) {
     struct broker_common *common = broker_common_of(self->part.topic->topics, self->part.kind);

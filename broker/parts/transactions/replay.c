@@ -96,6 +96,7 @@ static void take(struct broker_txn_buffer *self, const struct managed_entry *ent
     struct broker_entry_facts facts;
     bool is_early = self->known_from != 0;
     if (broker_entry_facts(rt_slice_bytes(entry->payload), &facts) || !facts.has_txn) return;
+    facts.txn = broker_txn_id_of(self, entry, &facts);
     bool commits = facts.marker == BROKER_TXN_COMMIT_MARKER;
     bool is_end = commits || facts.marker == BROKER_TXN_ABORT_MARKER;
     bool is_message = !facts.is_marker && self->part.topic->settings.transacts;

@@ -12,6 +12,7 @@
 // messages stay unacknowledged, because another broker may still end them, and all others are
 // delivered.
 #include "broker/parts/transactions/transactions.h"
+#include "broker/config/log_configs.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -48,6 +49,18 @@ static uint64_t age_ms(const struct broker_txn_buffer *self, const struct broker
     return (rt_loop_now(self->part.topic->loop) - txn->age.since_ns) / RT_NS_PER_MS;
 }
 
+static void on_foreign_aborted(struct broker_txn_end *end, rt_err err) {
+    (void)err;  // the next inquiry tries again
+    rt_free(end);
+}
+
+// No coordinator here knows a transaction of another installation, so it can never be committed.
+static void foreign_abort(struct broker_topic *topic, const struct broker_txn_id *id) {
+    struct broker_txn_end *end = RT_NEW(struct broker_txn_end);
+    *end = (struct broker_txn_end){.id = *id, .low_watermark = -1, .done = on_foreign_aborted};
+    broker_txn_end_on_topic(topic, end);
+}
+
 static void inquiry_fire(struct rt_timer *timer) {
     struct broker_txn_buffer *self = rt_container_of(timer, struct broker_txn_buffer, inquiry);
     struct broker_topic *topic = self->part.topic;
@@ -63,7 +76,10 @@ static void inquiry_fire(struct rt_timer *timer) {
         struct broker_txn *txn = rt_container_of(node, struct broker_txn, link);
         // A damaged entry may have been the marker of a commit, which an abort would undo.
         if (count++ == BROKER_TXN_INQUIRIES_MAX || txn->first < self->damaged) break;
-        if (!txn->marker) broker_txn_inquire(topic, NULL, &txn->id, &txn->age);
+        if (!txn->marker && txn->id.most & BROKER_TXN_FOREIGN)
+            foreign_abort(topic, &txn->id);
+        else if (!txn->marker)
+            broker_txn_inquire(topic, NULL, &txn->id, &txn->age);
     }
     if (self->reported == oldest->first || age_ms(self, oldest) < REPORT_MS) return;
     self->reported = oldest->first;
@@ -90,6 +106,8 @@ void broker_txn_confirm_open(struct broker_topics *topics, const char *name,
 static struct broker_txn_buffer *buffer_add(struct broker_topic *topic) {
     struct broker_txn_buffer *self = broker_txn_buffer_new();
     broker_part_add(topic, &self->part, &broker_part_transactions);
+    const struct rt_bytes restored = managed_ledger_property(topic->log, BROKER_TXN_RESTORED_KEY);
+    if (!broker_log_integer_parse(restored, &self->restored_last)) self->restored_last = -1;
     self->advance = broker_txn_buffer_advance;
     rt_timer_init(&self->inquiry, topic->loop, inquiry_fire, "broker.txn_inquiry");
     broker_txn_replay_init(self);
@@ -234,9 +252,10 @@ enum broker_sight broker_txn_sight(struct broker_topic *topic, const struct mana
         broker_txn_replay(self, needs_all ? broker_ledger_list_first(spans) + 1 : entry->ordinal);
         return BROKER_SIGHT_WAITS;
     }
-    const struct broker_txn *txn = broker_txn_find(self, &facts->txn);
+    const struct broker_txn_id id = broker_txn_id_of(self, entry, facts);
+    const struct broker_txn *txn = broker_txn_find(self, &id);
     if (txn && (txn->state == BROKER_TXN_ABORTED || txn->former_abort)) return BROKER_SIGHT_SKIPPED;
-    if (broker_txn_outcome_unknown_from(self, &facts->txn)) {
+    if (broker_txn_outcome_unknown_from(self, &id)) {
         if (topic->topics->skips_lost) return BROKER_SIGHT_SKIPPED;
         broker_topic_retry(topic);  // the setting is dynamic
         return BROKER_SIGHT_WAITS;
@@ -261,7 +280,7 @@ static bool awaits_outcome(const struct broker_txn_buffer *self,
     if (subscription->read_at >= read->count ||
         broker_entry_facts(rt_slice_bytes(read->entries[subscription->read_at].payload), &facts))
         return false;
-    *id = facts.txn;
+    *id = broker_txn_id_of(self, &read->entries[subscription->read_at], &facts);
     return facts.has_txn && broker_txn_outcome_unknown_from(self, id);
 }
 

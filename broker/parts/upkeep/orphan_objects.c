@@ -5,7 +5,8 @@
 #include "broker/json.h"
 #include "broker/parts/upkeep/orphans.h"
 #include "broker/storage/log/intent.h"
-#include "broker/storage/offload/storage.h"
+#include "broker/storage/offload/custody.h"
+#include "broker/storage/offload/routes.h"
 #include "proto/zookeeper/zookeeper_path.h"
 #include "runtime/log.h"
 
@@ -42,7 +43,9 @@ static void on_erased(struct managed_source_erase *erase, rt_err err) {
     rt_free(erasure);
     if (!self) return;
     self->objects.erasure = NULL;
-    self->objects.has_failed |= err && err != RT_ENOTFOUND;
+    // A deletion that is not permitted yet does not expire.
+    if (err == RT_ELOCKED) self->objects.is_pending = true;
+    self->objects.has_failed |= err && err != RT_ENOTFOUND && err != RT_ELOCKED;
     // The credentials may have been deleted with the namespace.
     self->objects.is_hopeless |= err == RT_EACCESS && self->objects.lacks_namespace;
     erase_next(self);
@@ -63,7 +66,9 @@ static void erase_next(struct broker_orphans *self) {
     while (sweep->next < sweep->intent.ledger_count && !sweep->has_failed) {
         const struct proto_ml_ledger *item = &sweep->intent.ledgers[sweep->next++];
         const struct managed_source_kind *tiered = managed_source_tiered(self->context, item);
-        if (managed_info_has_attempt(&sweep->topic, item)) continue;
+        // A topic that was restored from these objects has them under other ids.
+        if (offload_attempt_find(&sweep->topic, item->offload.uid_msb, item->offload.uid_lsb))
+            continue;
         sweep->has_failed = !tiered;
         if (!tiered) break;
         struct broker_orphan_erasure *erasure = RT_NEW(struct broker_orphan_erasure);
@@ -201,6 +206,7 @@ static void intent_next(struct broker_orphans *self) {
 
 void broker_orphan_objects_sweep(struct broker_orphans *self) {
     self->objects = (struct broker_orphan_objects){0};
+    if (offload_custody_is_denied(self->context->offload)) return sweep_end(self);
     self->awaits = BROKER_ORPHANS_AT_RECORD;
     meta_record_list(self->context->records, &self->record, rt_bytes_of(MANAGED_INTENTS_PATH),
                      &self->objects.listing, NULL, on_listed);

@@ -39,6 +39,7 @@ static void on_erased(struct managed_source_erase *erase, rt_err err) {
     struct deletion *deletion = rt_container_of(erase, struct deletion, erase);
     struct managed_ledger *owner = deletion->owner;
     if (!err || err == RT_ENOTFOUND) return deletion_end(deletion, true);
+    if (err == RT_ELOCKED && deletion->source->erase_later) return deletion_end(deletion, false);
     if (owner && ++deletion->attempts < ATTEMPTS_MAX && !owner->is_closing) {
         uint64_t pause_ms = (uint64_t)PAUSE_FIRST_MS << deletion->attempts;
         if (pause_ms > PAUSE_MAX_MS) pause_ms = PAUSE_MAX_MS;

@@ -4,6 +4,9 @@
 // A cluster is a COPY if `geminga restore` has made it, or if the claim in a store shows that
 // another cluster has gone on from the same metadata. It is in DOUBT if its metadata is in another
 // place than before: it may be a copy whose original is stopped. `geminga restore adopt` ends both.
+// A cluster in doubt writes no claim, so the original keeps the custody whenever it starts again.
+// The holder renews its claims at each start and every minute, so that they soon differ from what
+// a snapshot of its disks knows (custody_record.h).
 //
 // Loop: the storage's.
 #ifndef GEMINGA_BROKER_STORAGE_OFFLOAD_CUSTODY_H
@@ -13,7 +16,7 @@
 
 // The record, in the cluster's own metadata store.
 #define OFFLOAD_CUSTODY_PATH "/admin/custody"
-// Claims are objects below this prefix. The cluster that has the custody rewrites them.
+// The key of a claim is this prefix and the lineage of the cluster.
 #define OFFLOAD_CLAIM_PREFIX "geminga-claim-"
 
 enum offload_custody_state {
@@ -24,6 +27,20 @@ enum offload_custody_state {
 };
 // The state as last read. Use offload_custody_ask before changing objects.
 enum offload_custody_state offload_custody_state(const struct offload_storage *storage);
+// Whether that state is DOUBT or COPY; then the reason is a clause for people, otherwise "".
+bool offload_custody_is_denied(const struct offload_storage *storage);
+const char *offload_custody_reason(const struct offload_storage *storage);
+// Whether this cluster has taken the place of the one with this instance id.
+bool offload_custody_inherits(const struct offload_storage *storage, struct rt_bytes instance);
+// Changes the record before the first ledger of that cluster is borrowed (routes.h). Pure.
+void offload_custody_note_borrowing(json_t *record, const char *instance);
+
+// Is told when the state has changed. It ends with rt_list_remove(&watch->link).
+struct offload_custody_watch {
+    void (*changed)(struct offload_custody_watch *watch);
+    struct rt_list link;
+};
+void offload_custody_watch(struct offload_storage *storage, struct offload_custody_watch *watch);
 
 // Asks whether objects in `store` may be written and deleted now. RT_OK: they may. RT_ELOCKED: the
 // cluster is a copy, or in doubt. After any other error the answer is not known. Holds the storage.
@@ -37,6 +54,20 @@ struct offload_custody_ask {
     struct rt_list link;  // private
 };
 void offload_custody_ask(struct offload_custody_ask *ask);
+// Asks now and every minute. The store is one of the storage's own (storage.h).
+void offload_custody_follow(struct offload_storage *storage, struct object_store *store);
+
+// For `geminga restore adopt`: changes the record, which the caller stores. Unless `is_forced`,
+// returns RT_EBUSY if a rival has renewed its claim so recently that it may be running.
+RT_CHECK
+rt_err offload_custody_adopt(const struct offload_storage *storage, json_t *record, bool is_forced,
+                             struct rt_why *why);
+
+// Begins to follow the record and the store of broker.conf, once the storage is identified and
+// configured. Without this call the custody is always held. `home` says where the metadata is: the
+// list of its servers, or a word for the data directory of a standalone. Only a loop with `logs`
+// reports changes of the state. It ends when the storage is closed.
+void offload_custody_open(struct offload_storage *storage, const char *home, bool logs);
 
 // For `geminga restore`, which stores the result at OFFLOAD_CUSTODY_PATH before a broker can start.
 // `record` is what the backup has at that path, or empty; `instance` is the instance id of the

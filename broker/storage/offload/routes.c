@@ -1,10 +1,13 @@
 #include "broker/storage/offload/routes.h"
 
+#include <inttypes.h>
+#include <stdlib.h>
 #include <string.h>
 
 // Properties of our own. Pulsar's brokers keep and ignore them.
 static const char folder_id_key[] = "gemingaFolderId", operators_key[] = "gemingaBrokerEndpoint";
 static const char in_host_key[] = "gemingaBucketInHost";
+static const char lender_key[] = "gemingaSourceInstance", ledger_key[] = "gemingaSourceLedger";
 
 static bool is_folder(const char *driver) {
     return strcasecmp(driver, "filesystem") == 0;
@@ -55,6 +58,44 @@ struct proto_ml_offload_driver offload_place_make(const struct offload_storage *
         .name = rt_bytes_of(settings->driver), .properties = items, .property_count = count};
 }
 
+void offload_place_borrow(struct proto_ml_offload_driver *place, const char *instance,
+                          int64_t ledger, struct rt_arena *arena) {
+    size_t count = place->property_count;
+    struct proto_ml_property *items = rt_arena_zero(arena, count + 2, sizeof(*items));
+    memcpy(items, place->properties, count * sizeof(*items));
+    items[count] = property_of(lender_key, instance);
+    items[count + 1] = property_of(ledger_key, rt_arena_print(arena, "%" PRId64, ledger));
+    place->properties = items;
+    place->property_count = count + 2;
+}
+
+struct rt_bytes offload_place_lender(const struct proto_ml_offload_driver *place) {
+    for (size_t i = 0; i < place->property_count; i++) {
+        if (rt_bytes_equal(place->properties[i].key, rt_bytes_of(lender_key)))
+            return place->properties[i].value;
+    }
+    return (struct rt_bytes){0};
+}
+
+int64_t offload_ledger_id(const struct proto_ml_ledger *ledger) {
+    struct rt_arena arena = {0};
+    const char *text = property_or(&ledger->offload.driver, ledger_key, NULL, &arena);
+    int64_t id = text ? strtoll(text, NULL, 10) : ledger->ledger;
+    rt_arena_fini(&arena);
+    return id;
+}
+
+const struct proto_ml_ledger *offload_attempt_find(const struct proto_ml_info *info,
+                                                   int64_t uid_msb, int64_t uid_lsb) {
+    for (size_t i = 0; i < info->ledger_count; i++) {
+        const struct proto_ml_ledger *item = &info->ledgers[i];
+        if (item->has_offload && item->offload.uid_msb == uid_msb &&
+            item->offload.uid_lsb == uid_lsb)
+            return item;
+    }
+    return NULL;
+}
+
 bool offload_folder_is_inherited(const struct offload_settings *settings,
                                  const struct proto_ml_info *info) {
     bool is_inherited = false;
@@ -63,7 +104,7 @@ bool offload_folder_is_inherited(const struct offload_settings *settings,
         const struct proto_ml_offload *offload = &info->ledgers[i].offload;
         struct rt_arena arena = {0};
         const char *folder = property_or(&offload->driver, "storageBasePath", "", &arena);
-        is_inherited = offload->complete &&
+        is_inherited = offload->complete && !offload_place_lender(&offload->driver).size &&
                        !property_or(&offload->driver, folder_id_key, NULL, &arena) &&
                        is_same_folder(folder, settings->folder, &arena);
         rt_arena_fini(&arena);

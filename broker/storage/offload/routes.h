@@ -34,6 +34,17 @@ void offload_routes_find(struct offload_storage *storage, const struct offload_s
 struct proto_ml_offload_driver offload_place_make(const struct offload_storage *storage,
                                                   const struct offload_settings *settings,
                                                   const char *folder_id, struct rt_arena *arena);
+// A BORROWED ledger was restored from the objects of another installation. It has a new id, so its
+// place names the one in the keys. Its objects are deleted only after an adoption (custody.h).
+void offload_place_borrow(struct proto_ml_offload_driver *place, const char *instance,
+                          int64_t ledger, struct rt_arena *arena);
+struct rt_bytes offload_place_lender(const struct proto_ml_offload_driver *place);  // or empty
+// Returns the id that the keys of the ledger's objects have.
+int64_t offload_ledger_id(const struct proto_ml_ledger *ledger);
+// Returns the ledger whose objects have this uid, whatever its id; NULL: none.
+const struct proto_ml_ledger *offload_attempt_find(const struct proto_ml_info *info,
+                                                   int64_t uid_msb, int64_t uid_lsb);
+
 // Whether the record has a ledger in the folder of the settings that is older than the folder's id.
 bool offload_folder_is_inherited(const struct offload_settings *settings,
                                  const struct proto_ml_info *info);

@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "broker/storage/offload/custody.h"
 #include "broker/storage/offload/identities.h"
 #include "broker/storage/offload/routes.h"
 #include "runtime/log.h"
@@ -21,6 +22,7 @@ struct offload_attempt {
     struct managed_source_erase erase;
     int64_t entries;  // as the topic's record says
     struct offload_identities identities;
+    struct offload_custody_ask custody;
     struct offload_upload upload;
     struct meta_record_op record;
     bool is_waiting, is_uploading;
@@ -331,13 +333,14 @@ static void on_begun(struct managed_op *op, rt_err err) {
 
 // BEGINNING
 
-static void on_identified(struct offload_identities *identities, rt_err err) {
-    struct offload_attempt *attempt =
-        rt_container_of(identities, struct offload_attempt, identities);
+// A store whose claim cannot be read is no reason to keep ledgers on the bookies: new objects
+// replace none.
+static void on_custody(struct offload_custody_ask *ask, rt_err err) {
+    struct offload_attempt *attempt = rt_container_of(ask, struct offload_attempt, custody);
+    const struct offload_identities *identities = &attempt->identities;
     struct offload_run *run = attempt->run;
     if (!run) return attempt_free(attempt);
-    run->context->offload->counts.upload_errors += err != RT_OK;
-    if (err) return ledger_failed(run, err, identities->why.text);
+    if (err == RT_ELOCKED) return ledger_failed(run, err, ask->why.text);
     struct rt_random *random = rt_loop_random(run->context->loop);
     uint64_t msb = rt_random_u64(random), lsb = rt_random_u64(random);
     attempt->ledger.has_offload = true;
@@ -348,6 +351,23 @@ static void on_identified(struct offload_identities *identities, rt_err err) {
         .driver = offload_place_make(run->context->offload, run->settings, identities->folder,
                                      &attempt->arena)};
     record_change(run, attempt_begin, on_begun);
+}
+
+static void on_identified(struct offload_identities *identities, rt_err err) {
+    struct offload_attempt *attempt =
+        rt_container_of(identities, struct offload_attempt, identities);
+    struct offload_run *run = attempt->run;
+    if (!run) return attempt_free(attempt);
+    struct offload_storage *storage = run->context->offload;
+    const struct object_mark mark = {.id = *identities->folder ? identities->folder : NULL};
+    attempt->custody = (struct offload_custody_ask){.storage = storage, .done = on_custody};
+    if (!err)
+        err = offload_store_at(storage, run->settings, mark, &attempt->custody.store,
+                               &identities->why);
+    storage->counts.upload_errors += err != RT_OK;
+    if (err) return ledger_failed(run, err, identities->why.text);
+    offload_custody_ask(&attempt->custody);
+    offload_custody_follow(storage, attempt->custody.store);
 }
 
 static void attempt_new(struct offload_run *run) {
@@ -365,6 +385,9 @@ static void attempt_new(struct offload_run *run) {
 static void on_last_erased(struct managed_source_erase *erase, rt_err err) {
     struct offload_attempt *attempt = rt_container_of(erase, struct offload_attempt, erase);
     if (!attempt->run) return attempt_free(attempt);
+    if (err == RT_ELOCKED)  // the record goes on naming them
+        return ledger_failed(attempt->run, err,
+                             "the objects of the last attempt may not be deleted");
     erase_repeat_if_failed(attempt, err);
     attempt_new(attempt->run);
 }

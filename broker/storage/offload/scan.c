@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "broker/storage/offload/routes.h"
 #include "broker/storage/offload/upload.h"
 #include "proto/zookeeper/zookeeper_path.h"
 
@@ -47,13 +48,10 @@ static bool is_old(const struct offload_scan *scan, const struct offload_scan_ob
 }
 
 static enum offload_scan_status compare(const struct lane *lane, const struct proto_ml_info *info) {
+    const struct proto_ml_ledger *item = offload_attempt_find(info, lane->uid_msb, lane->uid_lsb);
+    if (item) return item->offload.complete ? OFFLOAD_SCAN_NAMED : OFFLOAD_SCAN_UNFINISHED;
     for (size_t i = 0; i < info->ledger_count; i++) {
-        const struct proto_ml_ledger *item = &info->ledgers[i];
-        if (item->ledger != lane->object->ledger) continue;
-        if (!item->has_offload || item->offload.uid_msb != lane->uid_msb ||
-            item->offload.uid_lsb != lane->uid_lsb)
-            return OFFLOAD_SCAN_OTHER_ATTEMPT;
-        return item->offload.complete ? OFFLOAD_SCAN_NAMED : OFFLOAD_SCAN_UNFINISHED;
+        if (info->ledgers[i].ledger == lane->object->ledger) return OFFLOAD_SCAN_OTHER_ATTEMPT;
     }
     return OFFLOAD_SCAN_NO_LEDGER;
 }
@@ -96,13 +94,16 @@ static void on_metadata(struct object_get *get, rt_err err) {
     if (!cluster || !topic)
         return object_end(lane, OFFLOAD_SCAN_UNKNOWN, "its metadata names no cluster or no topic");
     lane->object->topic = rt_arena_text(&lane->scan->arena, rt_bytes_of(topic));
+    const char *instance = object_get_field(get, OFFLOAD_INSTANCE_FIELD);
+    lane->object->cluster = rt_arena_text(&lane->scan->arena, rt_bytes_of(cluster));
+    if (instance) lane->object->instance = rt_arena_text(&lane->scan->arena, rt_bytes_of(instance));
     if (strcmp(cluster, context->offload->cluster) != 0)
         return object_end(lane, OFFLOAD_SCAN_UNKNOWN,
                           rt_arena_print(&lane->arena, "it belongs to the cluster %s", cluster));
-    const char *instance = object_get_field(get, OFFLOAD_INSTANCE_FIELD);
     const char *own = lane->scan->identities.cluster;
     lane->is_unproven = !instance && *own;
-    if (instance && strcmp(instance, own) != 0)
+    if (instance && strcmp(instance, own) != 0 &&
+        !offload_custody_inherits(context->offload, rt_bytes_of(instance)))
         return object_end(lane, OFFLOAD_SCAN_UNKNOWN,
                           "it belongs to another cluster or installation of the same name");
     struct rt_bytes path =
@@ -155,16 +156,19 @@ static void on_listed(struct object_list *list, rt_err err) {
     scan->why = list->why;
     if (err) return scan_fail(scan, err);
     scan->objects = rt_arena_zero(&scan->arena, list->entry_count + 1, sizeof(*scan->objects));
-    scan->count = list->entry_count;
     scan->next = list->next ? rt_arena_text(&scan->arena, rt_bytes_of(list->next)) : NULL;
-    for (size_t i = 0; i < scan->count; i++) {
+    for (size_t i = 0; i < list->entry_count; i++) {
         const struct object_entry *entry = &list->entries[i];
-        scan->objects[i] = (struct offload_scan_object){
+        if (rt_bytes_starts_with(rt_bytes_of(entry->key), RT_BYTES_LITERAL(OFFLOAD_CLAIM_PREFIX)))
+            continue;
+        scan->objects[scan->count++] = (struct offload_scan_object){
             .key = rt_arena_text(&scan->arena, rt_bytes_of(entry->key)),
             .size = entry->size,
             .modified_ms = entry->modified_ms,
             .ledger = -1,
             .topic = "",
+            .cluster = "",
+            .instance = "",
             .reason = ""};
     }
     rt_timer_init(&scan->deadline, scan->context->loop, on_deadline, "offload.scan");
@@ -194,6 +198,15 @@ static void on_root(struct meta_record_op *root, rt_err err) {
     list(scan);
 }
 
+static void on_custody(struct offload_custody_ask *ask, rt_err err) {
+    struct offload_scan *scan = rt_container_of(ask, struct offload_scan, custody);
+    scan->why = ask->why;
+    if (err) return scan_fail(scan, err);
+    if (scan->deletes_older) return list(scan);
+    meta_record_read(scan->context->records, &scan->root, RT_BYTES_LITERAL("/managed-ledgers"),
+                     &scan->arena, NULL, on_root);
+}
+
 static void on_identified(struct offload_identities *identities, rt_err err) {
     struct offload_scan *scan = rt_container_of(identities, struct offload_scan, identities);
     struct offload_storage *storage = scan->context->offload;
@@ -203,9 +216,10 @@ static void on_identified(struct offload_identities *identities, rt_err err) {
         offload_store_at(storage, scan->settings, (struct object_mark){0}, &scan->store,
                          &scan->why))
         return scan_fail(scan, RT_EINVAL);
-    if (!scan->deletes || scan->deletes_older) return list(scan);
-    meta_record_read(scan->context->records, &scan->root, RT_BYTES_LITERAL("/managed-ledgers"),
-                     &scan->arena, NULL, on_root);
+    if (!scan->deletes) return list(scan);
+    scan->custody =
+        (struct offload_custody_ask){.storage = storage, .store = scan->store, .done = on_custody};
+    offload_custody_ask(&scan->custody);
 }
 
 void offload_scan_start(struct offload_scan *scan) {

@@ -16,6 +16,7 @@
 #define GEMINGA_BROKER_STORAGE_OFFLOAD_SCAN_H
 
 #include "broker/storage/log/managed.h"
+#include "broker/storage/offload/custody.h"
 #include "broker/storage/offload/identities.h"
 
 enum offload_scan_status {
@@ -29,9 +30,10 @@ enum offload_scan_status {
 
 struct offload_scan_object {
     const char *key;
-    uint64_t size, modified_ms;  // since 1970; 0: unknown
-    int64_t ledger;              // -1: the key is not that of an offloaded ledger
-    const char *topic;           // name of the managed ledger; "": unknown
+    uint64_t size, modified_ms;      // since 1970; 0: unknown
+    int64_t ledger;                  // -1: the key is not that of an offloaded ledger
+    const char *topic;               // name of the managed ledger; "": unknown
+    const char *cluster, *instance;  // that wrote it; "": unknown
     enum offload_scan_status status;
     const char *reason;  // why it is unknown, or was not deleted; "": none
     bool is_deleted;
@@ -42,7 +44,7 @@ struct offload_scan {
     const struct managed_context *context;
     const struct offload_settings *settings;  // with a driver
     const char *after;  // `next` of the page before, NULL: the first page; borrowed until done
-    bool deletes;       // deletes orphans that are older than age_min_ms
+    bool deletes;       // deletes orphans that are older than age_min_ms; RT_ELOCKED in a copy
     uint64_t age_min_ms;
     bool deletes_older;  // also orphans that are older than the cluster's metadata
     void (*done)(struct offload_scan *scan, rt_err err);
@@ -58,6 +60,7 @@ struct offload_scan {
     struct meta_record_op root;
     uint64_t founded_ms;  // when the cluster's metadata was created
     struct offload_identities identities;
+    struct offload_custody_ask custody;
     struct rt_timer deadline;
     size_t at;
     unsigned lanes;

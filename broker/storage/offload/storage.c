@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "broker/storage/offload/custody_internal.h"
 #include "runtime/hash.h"
 
 enum { CACHE_BYTES = 64 << 20, UPLOADS = 2 };
@@ -225,6 +226,7 @@ static void storage_free(struct offload_storage *storage) {
         rt_arena_fini(&item->arena);
         rt_free(item);
     }
+    if (storage->custody) offload_custody_free(storage->custody);
     json_decref(storage->broker);
     rt_free(storage->cluster);
     rt_free(storage->version);

@@ -8,4 +8,7 @@
 extern const struct managed_source_kind
     *const offload_sources[];  // with the bookies; ends with NULL
 
+// Returns what the index says about a ledger that one of these rows has opened.
+const struct proto_ledger_metadata *offload_source_metadata(const struct managed_source *source);
+
 #endif

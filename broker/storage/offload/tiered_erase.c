@@ -1,7 +1,11 @@
 // Deletes both objects of an offloaded ledger, and what an unfinished attempt has left.
+//
+// RT_ELOCKED means "not now": the cluster is a copy, or the ledger is borrowed. The intent
+// (broker/storage/log/intent.h) stays, and its sweep deletes the objects later.
 #include <inttypes.h>
 
 #include "broker/storage/log/managed.h"
+#include "broker/storage/offload/custody.h"
 #include "broker/storage/offload/tiered_internal.h"
 
 enum { PAUSE_FIRST_MS = 10000, PAUSE_MAX_MS = 3600 * 1000, TRIES = 48, LEFTOVERS_MAX = 10000 };
@@ -12,6 +16,7 @@ struct erasing;
 struct route_erasing {
     struct erasing *erasing;
     struct offload_route route;
+    struct offload_custody_ask ask;
     struct object_delete delete;
     bool is_done;
 };
@@ -23,6 +28,7 @@ struct erasing {
     struct offload_keys keys;
     const char *names[2];
     bool has_uploads;  // the attempt may be unfinished
+    bool is_borrowed;  // from another installation, which may still need the objects
     struct route_erasing routes[OFFLOAD_ROUTES_MAX];
     unsigned route_count, pending;
     void (*done)(struct erasing *self, rt_err err);
@@ -39,7 +45,10 @@ static struct erasing *erasing_new(const struct managed_source_erase *erase) {
     self->storage = erase->context->offload;
     self->ledger = erase->ledger->ledger;
     self->has_uploads = !offload->complete;
-    offload_keys_make(&self->keys, offload->uid_msb, offload->uid_lsb, self->ledger);
+    offload_keys_make(&self->keys, offload->uid_msb, offload->uid_lsb,
+                      offload_ledger_id(erase->ledger));
+    const struct rt_bytes lender = offload_place_lender(&offload->driver);
+    self->is_borrowed = lender.size && !offload_custody_inherits(self->storage, lender);
     self->names[0] = self->keys.index;
     self->names[1] = self->keys.data;
     offload_routes_find(self->storage, erase->offload, &offload->driver, &routes);
@@ -61,7 +70,8 @@ static const struct offload_route *route_failed(const struct erasing *self) {
     }
     for (unsigned i = 0; i < self->route_count && !failed; i++) {
         const struct offload_route *route = &self->routes[i].route;
-        if (!route->is_recorded && route->err == RT_EUNREACHABLE) failed = route;
+        if (!route->is_recorded && (route->err == RT_EUNREACHABLE || route->err == RT_ELOCKED))
+            failed = route;
     }
     return failed;
 }
@@ -69,6 +79,10 @@ static const struct offload_route *route_failed(const struct erasing *self) {
 static void try_drop(struct erasing *self) {
     if (--self->pending) return;
     const struct offload_route *failed = route_failed(self);
+    if (failed && failed->err == RT_ELOCKED) {
+        self->storage->counts.deferred++;
+        return self->done(self, RT_ELOCKED);
+    }
     self->storage->counts.deleted += !failed;
     self->storage->counts.delete_errors += failed != NULL;
     if (failed && rt_log_allows(&self->storage->log, "offload"))
@@ -94,6 +108,17 @@ static void on_deleted(struct object_delete *delete, rt_err err) {
     try_drop(self);
 }
 
+static void on_asked(struct offload_custody_ask *ask, rt_err err) {
+    struct route_erasing *own = rt_container_of(ask, struct route_erasing, ask);
+    struct erasing *self = own->erasing;
+    own->delete = (struct object_delete){
+        .keys = self->names, .key_count = 2, .uploads = self->has_uploads, .done = on_deleted};
+    if (!err) return object_delete(own->route.store, &own->delete);
+    own->route.err = err;
+    own->route.why = ask->why;
+    try_drop(self);
+}
+
 static void try_begun(struct rt_task *task) {
     try_drop(rt_container_of(task, struct erasing, task));
 }
@@ -103,11 +128,12 @@ static void objects_delete(struct erasing *self, void (*done)(struct erasing *se
     self->pending = 1;
     for (unsigned i = 0; i < self->route_count; i++) {
         struct route_erasing *own = &self->routes[i];
-        if (own->is_done || !own->route.store) continue;
+        if (self->is_borrowed) own->route.err = RT_ELOCKED;
+        if (own->is_done || !own->route.store || self->is_borrowed) continue;
         self->pending++;
-        own->delete = (struct object_delete){
-            .keys = self->names, .key_count = 2, .uploads = self->has_uploads, .done = on_deleted};
-        object_delete(own->route.store, &own->delete);
+        own->ask = (struct offload_custody_ask){
+            .storage = self->storage, .store = own->route.store, .done = on_asked};
+        offload_custody_ask(&own->ask);
     }
     rt_task_init(&self->task, try_begun, "offload.erase");
     rt_defer(self->storage->loop, &self->task);
@@ -131,9 +157,9 @@ void offload_tiered_erase(struct managed_source_erase *erase) {
 
 // LATER, while the broker runs
 
-static void leftover_end(struct erasing *self, bool is_deleted) {
+static void leftover_end(struct erasing *self, bool is_settled) {
     struct offload_storage *storage = self->storage;
-    if (!is_deleted)
+    if (!is_settled)
         rt_log_warn("offload", "objects of a deleted ledger stay, delete them by hand key=%s",
                     self->keys.data);
     rt_timer_cancel(&self->again);
@@ -144,7 +170,8 @@ static void leftover_end(struct erasing *self, bool is_deleted) {
 }
 
 static void on_left_deleted(struct erasing *self, rt_err err) {
-    if (!err || ++self->tries == TRIES || self->storage->closed) return leftover_end(self, !err);
+    if (!err || err == RT_ELOCKED) return leftover_end(self, true);
+    if (++self->tries == TRIES || self->storage->closed) return leftover_end(self, false);
     uint64_t pause_ms = self->tries < 10 ? (uint64_t)PAUSE_FIRST_MS << self->tries : PAUSE_MAX_MS;
     rt_timer_after(&self->again,
                    (pause_ms < PAUSE_MAX_MS ? pause_ms : PAUSE_MAX_MS) * RT_NS_PER_MS);

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "broker/storage/log/managed.h"
+#include "broker/storage/offload/tiered.h"
 #include "broker/storage/offload/tiered_internal.h"
 #include "runtime/log.h"
 
@@ -202,7 +203,7 @@ void offload_tiered_open(struct managed_source_open *open) {
     struct offload_routes routes;
     struct offload_keys keys;
     offload_routes_find(storage, settings, &offload->driver, &routes);
-    offload_keys_make(&keys, offload->uid_msb, offload->uid_lsb, open->ledger->ledger);
+    offload_keys_make(&keys, offload->uid_msb, offload->uid_lsb, offload_ledger_id(open->ledger));
     *search = (struct tiered_search){
         .storage = storage, .open = open, .ledger = open->ledger->ledger, .pending = routes.count};
     // docs/protocols/pulsar-offload.md, 9
@@ -221,6 +222,10 @@ void offload_tiered_open(struct managed_source_open *open) {
                                   .search = search};
         route_begin(tiered);
     }
+}
+
+const struct proto_ledger_metadata *offload_source_metadata(const struct managed_source *source) {
+    return &rt_container_of(source, struct tiered, source)->index.ledger;
 }
 
 // CLOSING

@@ -111,6 +111,10 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations: {summary: "{{ $labels.topic }} is not replicated to {{ $labels.remote_cluster }}"}
+      - alert: GemingaClusterIsCopy
+        expr: geminga_cluster_is_copy > 0
+        labels: {severity: warning}
+        annotations: {summary: "Cluster {{ $labels.cluster }} is taken for a copy of another one"}
       - alert: GemingaSlowStorage
         expr: increase(pulsar_storage_write_latency_overflow[5m]) > 0
         labels: {severity: warning}

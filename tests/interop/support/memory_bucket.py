@@ -33,7 +33,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
             self.wfile.write(data)
 
     def carry_out(self, key, body):
-        objects = self.server.objects
+        objects = self.server.claims if key.startswith("geminga-claim-") else self.server.objects
         if self.command == "PUT":
             objects[key] = body, {name: value for name, value in self.headers.items() if "-meta-" in name}
             return 200, {}, b""
@@ -59,7 +59,7 @@ class MemoryBucket(http.server.ThreadingHTTPServer):
         super().__init__(("127.0.0.1", 0), Handler)
         self.url = f"http://127.0.0.1:{self.server_port}"
         self.key_id = key_id  # the only one that is accepted
-        self.objects, self.signers, self.denied = {}, [], ()
+        self.objects, self.claims, self.signers, self.denied = {}, {}, [], ()
         self.is_awake = threading.Event()
         self.is_awake.set()
         threading.Thread(target=self.serve_forever, args=(0.02,), daemon=True).start()

@@ -368,6 +368,8 @@ static void restore(const struct step *step) {
     machines_restore(step->region);
     store_restore(step->region);
     region_start(step->region);
+    if (uses(OFFLOAD))
+        rest_insist(step->region, "POST", NULL, "/admin/v2/restore/adopt?force=true");
 }
 
 static void reinstall(const struct step *step) {

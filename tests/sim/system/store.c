@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "broker/storage/offload/custody.h"
 #include "runtime/digest/md5.h"
 #include "tests/sim/system/system.h"
 
@@ -42,6 +43,11 @@ static struct object *object_find(const char *name) {
         if (at->is_there && strcmp(at->name, name) == 0) return at;
     }
     return NULL;
+}
+
+// A claim is rewritten every minute, and outlasts its cluster.
+static bool is_claim(const char *name) {
+    return strstr(name, OFFLOAD_CLAIM_PREFIX) != NULL;
 }
 
 static void object_finish(struct object *object) {
@@ -155,7 +161,9 @@ static void request_serve(struct request *request) {
         rt_buf_print(&request->reply->body, "<Result><UploadId>%u</UploadId></Result>",
                      store.count);
     } else if (strcmp(method, "PUT") == 0) {
-        struct object *object = object_begin(request);
+        struct object *object = is_claim(request->name) ? object_find(request->name) : NULL;
+        if (object) rt_buf_clear(&object->data);
+        if (!object) object = object_begin(request);
         body_append(request, object);
         object_finish(object);
     } else if (strcmp(method, "DELETE") == 0) {
@@ -204,7 +212,8 @@ bool store_has_worked_since(uint64_t time_ns) {
 
 void store_back_up(unsigned region) {
     for (unsigned i = 0; i < store.count; i++)
-        store.objects[i].is_backed_up[region] = store.objects[i].is_there;
+        store.objects[i].is_backed_up[region] =
+            store.objects[i].is_there && !is_claim(store.objects[i].name);
 }
 
 void store_restore(unsigned region) {
@@ -220,7 +229,7 @@ void store_disown(void) {
 
 const char *store_find_leftover(void) {
     for (const struct object *at = store.objects; at < store.objects + store.count; at++) {
-        if (at->is_there && !at->is_disowned) return at->name;
+        if (at->is_there && !at->is_disowned && !is_claim(at->name)) return at->name;
     }
     return NULL;
 }

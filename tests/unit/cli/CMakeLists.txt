@@ -9,6 +9,7 @@ gem_unit_test(cli
         ${PROJECT_SOURCE_DIR}/cli/admin/admin_mqtt_commands.c
         ${PROJECT_SOURCE_DIR}/cli/admin/admin_queue_commands.c
         test_canary_count.c ${PROJECT_SOURCE_DIR}/cli/perf/canary_count.c
+        test_topics_plan.c ${PROJECT_SOURCE_DIR}/cli/backup/topics_plan.c
         test_loops.c ${PROJECT_SOURCE_DIR}/cli/servers/loops.c
         test_perf_payloads.c ${PROJECT_SOURCE_DIR}/cli/perf/perf_payloads.c
         ${PROJECT_SOURCE_DIR}/cli/zk/zk_print.c
@@ -19,5 +20,6 @@ gem_unit_test(cli
         ${PROJECT_SOURCE_DIR}/cli/shared/print_report.c ${PROJECT_SOURCE_DIR}/cli/status/status_json.c
         ${PROJECT_SOURCE_DIR}/cli/status/status_damage.c ${PROJECT_SOURCE_DIR}/cli/status/status_findings.c
         ${PROJECT_SOURCE_DIR}/cli/status/status_access.c
+        ${PROJECT_SOURCE_DIR}/cli/status/status_custody.c
         ${PROJECT_SOURCE_DIR}/cli/status/status_memory.c ${PROJECT_SOURCE_DIR}/cli/status/status_reach.c
     DEPENDS gem_broker_topic gem_client gem_proto gem_runtime)

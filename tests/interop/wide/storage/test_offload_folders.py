@@ -68,7 +68,7 @@ class Folders(PlacesCase):
             self.assertEqual(count, 1)
             path.write_text(text.replace("/persistent/t", "/persistent/theirs"))
         page = self.check(200, "DELETE", f"namespaces/{self.space}/scanOffloadedLedgers?olderThanMetadata=true")
-        self.assertEqual((page["total"], page["unknown"], len(list(share.glob("[!.]*")))), (4, 4, 4))
+        self.assertEqual((page["total"], page["unknown"], len(list(share.glob("[!.]*-ledger-*")))), (4, 4, 4))
 
     def test_a_driver_without_a_usable_place_stops_the_start(self):
         for *lines, key in (("managedLedgerOffloadDriver=aws-s3", "managedLedgerOffloadBucket"),

@@ -17,7 +17,7 @@ class S3(OffloadCase):
 
     def names(self):
         with LOCAL.open(f"{self.store}/bucket?list-type=2") as answer:
-            return re.findall("<Key>([^<]*)</Key>", answer.read().decode())
+            return re.findall("<Key>(?!geminga-claim-)([^<]*)</Key>", answer.read().decode())
 
     def test_offloaded_ledgers_leave_the_bookies_and_are_read_back(self):
         self.move_and_read_back()

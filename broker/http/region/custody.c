@@ -1,0 +1,29 @@
+// Lets a cluster that is taken for a copy replace its original (broker/storage/offload/custody.h).
+#include "broker/storage/offload/custody.h"
+
+#include "broker/http/region/region.h"
+
+static bool adopt(struct admin_call *call, json_t *record) {
+    struct rt_why why;
+    if (!offload_custody_adopt(call->site->topics->storage->offload, record,
+                               admin_query_is_true(call, "force", false), &why))
+        return true;
+    admin_refuse(call, 409, "Not adopted: %s", why.text);
+    return false;
+}
+
+// A cluster without a record shares no objects with another one.
+static void on_adopted(struct admin_call *call, rt_err err) {
+    admin_finish(call, err == RT_ENOTFOUND ? RT_OK : err);
+}
+
+static void post_adopt(struct admin_call *call) {
+    if (admin_query_is_true(call, "force", false)) call->audit_detail = "forced";
+    if (admin_path(call, OFFLOAD_CUSTODY_PATH)) admin_update(call, adopt, on_adopted);
+}
+
+static const struct admin_route routes[] = {
+    {"POST", "/admin/v2/restore/adopt", ADMIN_SUPERUSER, post_adopt,
+     .help = "Let this copy of a cluster delete objects, replicate and take backups"},
+};
+const struct admin_table admin_custody = ADMIN_TABLE(routes);

@@ -1,0 +1,17 @@
+// The routes about the loss of a region or a cluster. Private to broker/http.
+#ifndef GEMINGA_BROKER_HTTP_REGION_REGION_H
+#define GEMINGA_BROKER_HTTP_REGION_REGION_H
+
+#include "broker/http/call/call.h"
+
+extern const struct admin_table admin_custody, admin_salvage, admin_salvaged_topics;
+
+// Returns the settings of the store that the parameter `from` names, or without it those of
+// broker.conf. NULL: the call was refused.
+const struct offload_settings *admin_salvage_settings(struct admin_call *call);
+// Fills the record of a ledger that exists only as the objects with this key. `ledger->ledger` is
+// the id in the key. Returns false if it is not the key of an offloaded ledger.
+bool admin_salvage_ledger(struct admin_call *call, const struct offload_settings *settings,
+                          const char *key, const char *instance, struct proto_ml_ledger *ledger);
+
+#endif

@@ -1,0 +1,319 @@
+// Creates a topic or a partition of offloaded ledgers that another installation has left.
+//
+// The ledgers get new ids, since this cluster may use theirs for other data. Their places name the
+// former ids and the installation (broker/storage/offload/routes.h). Only missing records are
+// created, and each is marked, so a repeated request completes an interrupted one.
+#include <inttypes.h>
+#include <string.h>
+
+#include "broker/config/log_configs.h"
+#include "broker/half_names.h"
+#include "broker/http/call/fields.h"
+#include "broker/http/region/region.h"
+#include "broker/partitions.h"
+#include "broker/parts/offsets/state.h"
+#include "broker/parts/transactions/buffer.h"
+#include "broker/storage/offload/custody.h"
+
+#define MARK "geminga.restoredFrom"
+#define SUBSCRIPTION "restored"
+
+// Transactions that were open at the end of the last ledger began at most this long before it.
+enum { TRANSACTION_MS = 15 * 60 * 1000, INSTANCE_MAX = 63 };
+
+struct topic_call {
+    struct admin_call call;
+    struct broker_name name;
+    const char *instance, *log_path;
+    bool is_dry_run;
+    bool is_log;  // the topic, or one of its partitions, has offsets
+    int64_t partitions;
+    int64_t end_offset;  // of this partition; -1: it has no offsets
+    struct proto_ml_ledger *ledgers;
+    size_t count, numbered;
+    size_t replayed;  // the first ledger in which a transaction may have stayed open
+    struct ledger_store_op id;
+    bool is_numbering;
+};
+
+static struct topic_call *topic_call_of(struct admin_call *call) {
+    return rt_container_of(call, struct topic_call, call);
+}
+
+static void answer(struct admin_call *call, const char *state) {
+    admin_reply_json(call, json_pack("{s:s}", "state", state));
+}
+
+static void record_create(struct admin_call *call, const struct proto_pb_message *message,
+                          const void *value, broker_step_fn *next) {
+    struct rt_buf record = {0};
+    struct rt_writer w = rt_writer_into(&record);
+    proto_pb_encode(message, value, &w);
+    broker_steps_create(&call->steps, rt_buf_bytes(&record), next);
+    rt_buf_fini(&record);
+}
+
+// THE SUBSCRIPTION that keeps the messages of a topic without offsets
+
+static void on_subscribed(struct broker_steps *steps, rt_err err) {
+    struct admin_call *call = rt_container_of(steps, struct admin_call, steps);
+    if (err && err != RT_EEXIST) return admin_refuse_err(call, err, NULL);
+    answer(call, topic_call_of(call)->numbered ? "restored" : "present");
+}
+
+static void subscribe(struct admin_call *call) {
+    struct topic_call *self = topic_call_of(call);
+    const struct proto_ml_cursor cursor = {.cursor_ledger = -1,
+                                           .mark_delete = {-1, -1},
+                                           .has_mark_delete_ledger = true,
+                                           .has_mark_delete_entry = true};
+    if (self->is_log || self->is_dry_run) return on_subscribed(&call->steps, RT_OK);
+    if (admin_path(call, "%s/" SUBSCRIPTION, self->log_path))
+        record_create(call, &proto_ml_cursor_message, &cursor, on_subscribed);
+}
+
+// THE LOG
+
+static void on_log_created(struct broker_steps *steps, rt_err err) {
+    struct admin_call *call = rt_container_of(steps, struct admin_call, steps);
+    if (err == RT_EEXIST) return answer(call, "exists");
+    if (err) return admin_refuse_err(call, err, NULL);
+    topic_call_of(call)->numbered = 1;  // also without ledgers
+    subscribe(call);
+}
+
+static struct proto_ml_property property_of(const char *key, const char *value) {
+    return (struct proto_ml_property){rt_bytes_of(key), rt_bytes_of(value)};
+}
+
+// Clients may know the offsets of the lost messages behind the last ledger, so new ones get others.
+static const char *frontier_text(struct topic_call *self) {
+    const struct proto_ml_ledger *last = &self->ledgers[self->count - 1];
+    const struct broker_offset_frontier frontier = {.position = {last->ledger, last->entries - 1},
+                                                    .offset =
+                                                        self->end_offset + BROKER_OFFSETS_WIDE_GAP};
+    struct rt_buf text = {0};
+    broker_offset_frontier_encode(&frontier, &text);
+    const char *kept = rt_arena_text(self->call.arena, rt_buf_bytes(&text));
+    rt_buf_fini(&text);
+    return kept;
+}
+
+static void log_create(struct topic_call *self) {
+    struct proto_ml_property properties[5] = {property_of(MARK, self->instance)};
+    struct proto_ml_info info = {.ledgers = self->ledgers,
+                                 .ledger_count = self->count,
+                                 .properties = properties,
+                                 .property_count = 1};
+    if (self->count) {
+        struct rt_arena *arena = self->call.arena;
+        int64_t first = self->ledgers[self->replayed].ledger;
+        int64_t last = self->ledgers[self->count - 1].ledger;
+        properties[info.property_count++] =
+            property_of(BROKER_TXN_START_KEY, rt_arena_print(arena, "%" PRId64 ":-1", first));
+        properties[info.property_count++] =
+            property_of(BROKER_TXN_RESTORED_KEY, rt_arena_print(arena, "%" PRId64, last));
+    }
+    if (self->count && self->end_offset >= 0)
+        properties[info.property_count++] = property_of(BROKER_OFFSETS_MARK, frontier_text(self));
+    if (self->is_log && !self->partitions)
+        properties[info.property_count++] =
+            property_of(BROKER_LOG_CONFIG_PREFIX "retention.ms", "-1");
+    if (admin_path(&self->call, "%s", self->log_path))
+        record_create(&self->call, &proto_ml_info_message, &info, on_log_created);
+}
+
+static void ledger_number(struct topic_call *self);
+
+static void on_id(struct ledger_store_op *op, rt_err err) {
+    struct topic_call *self = rt_container_of(op, struct topic_call, id);
+    self->is_numbering = false;
+    if (err) return admin_refuse_err(&self->call, err, NULL);
+    self->ledgers[self->numbered++].ledger = op->ledger;
+    ledger_number(self);
+}
+
+static void ledger_number(struct topic_call *self) {
+    if (self->numbered == self->count) return log_create(self);
+    if (admin_is_closing(self->call.admin))
+        return admin_refuse_err(&self->call, RT_ECANCELED, NULL);
+    self->is_numbering = true;
+    ledger_store_next_id(self->call.site->topics->storage->context.store, &self->id, on_id);
+}
+
+static void numbering_cancel(struct admin_call *call) {
+    if (topic_call_of(call)->is_numbering) ledger_store_cancel(&topic_call_of(call)->id);
+}
+
+static bool borrow(struct admin_call *call, json_t *record) {
+    offload_custody_note_borrowing(record, topic_call_of(call)->instance);
+    return true;
+}
+
+static void on_borrowed(struct admin_call *call, rt_err err) {
+    if (err) return admin_refuse_err(call, err, NULL);
+    call->cancel = numbering_cancel;
+    ledger_number(topic_call_of(call));
+}
+
+static bool log_is_marked(struct topic_call *self) {
+    struct rt_bytes record;
+    enum proto_ml_compression compression;
+    struct proto_ml_info info = {0};
+    if (broker_record_decompress(self->call.steps.record.data, self->call.arena, &record,
+                                 &compression) ||
+        proto_pb_decode(&proto_ml_info_message, record, self->call.arena, &info))
+        return false;
+    for (size_t i = 0; i < info.property_count; i++) {
+        if (rt_bytes_equal(info.properties[i].key, RT_BYTES_LITERAL(MARK)))
+            return rt_bytes_equal(info.properties[i].value, rt_bytes_of(self->instance));
+    }
+    return false;
+}
+
+// A record that was never loaded may still lack its subscription.
+static void on_log(struct admin_call *call, rt_err err) {
+    struct topic_call *self = topic_call_of(call);
+    if (err && err != RT_ENOTFOUND) return admin_refuse_err(call, err, NULL);
+    if (!err && !log_is_marked(self)) return answer(call, "exists");
+    if (!err) return call->steps.record.version ? answer(call, "present") : subscribe(call);
+    if (self->is_dry_run) return answer(call, "restored");
+    if (admin_path(call, OFFLOAD_CUSTODY_PATH)) admin_update_or_create(call, borrow, on_borrowed);
+}
+
+static void log_read(struct admin_call *call) {
+    if (admin_path(call, "%s", topic_call_of(call)->log_path)) admin_read(call, on_log);
+}
+
+// THE PARTITIONED TOPIC. A name belongs either to one, or to a topic without partitions.
+
+static bool whole_path(struct admin_call *call) {
+    struct rt_buf path = {0};
+    broker_partitions_path(&topic_call_of(call)->name, &path);
+    bool is_valid = admin_path(call, "%.*s", (int)path.size, (const char *)path.data);
+    rt_buf_fini(&path);
+    return is_valid;
+}
+
+static void on_whole_created(struct admin_call *call, rt_err err) {
+    if (err == RT_EEXIST) return answer(call, "exists");
+    if (err) return admin_refuse_err(call, err, NULL);
+    log_read(call);
+}
+
+static void on_plain(struct admin_call *call, rt_err err) {
+    struct topic_call *self = topic_call_of(call);
+    if (!err) return answer(call, "exists");
+    if (err != RT_ENOTFOUND) return admin_refuse_err(call, err, NULL);
+    if (self->is_dry_run) return log_read(call);
+    json_t *properties = json_pack("{s:s}", MARK, self->instance);
+    json_t *record = json_pack("{s:I, s:b, s:o}", "partitions", (json_int_t)self->partitions,
+                               "deleted", 0, "properties", properties);
+    if (self->is_log) {
+        field_text(properties, BROKER_OFFSETS_MARK, RT_BYTES_LITERAL("true"));
+        field_text(properties, BROKER_LOG_CONFIG_PREFIX "retention.ms", RT_BYTES_LITERAL("-1"));
+    }
+    if (whole_path(call)) admin_create(call, record, on_whole_created);
+    json_decref(record);
+}
+
+static void on_whole(struct admin_call *call, rt_err err) {
+    struct topic_call *self = topic_call_of(call);
+    if (err && err != RT_ENOTFOUND) return admin_refuse_err(call, err, NULL);
+    if (!self->partitions) return err ? log_read(call) : answer(call, "exists");
+    if (err) {
+        size_t suffix = self->name.local.size - broker_partitions_local(&self->name).size;
+        if (admin_path(call, "%.*s", (int)(strlen(self->log_path) - suffix), self->log_path))
+            admin_read(call, on_plain);
+        return;
+    }
+    const struct broker_partitions whole = broker_partitions_read(call->steps.record.data);
+    json_t *record = admin_record(call);
+    if (!record) return;
+    bool is_own =
+        strcmp(field_text_of(json_object_get(record, "properties"), MARK), self->instance) == 0;
+    json_decref(record);
+    if (!is_own || whole.is_deleted || (uint32_t)self->name.partition >= whole.count)
+        return answer(call, "exists");
+    log_read(call);
+}
+
+static void on_namespace(struct admin_call *call, rt_err err) {
+    err = admin_space_err(call, err);
+    if (err) return admin_finish_space(call, err);
+    if (whole_path(call)) admin_read(call, on_whole);
+}
+
+// THE REQUEST
+
+static int64_t number_or(const json_t *object, const char *key, int64_t fallback) {
+    const json_t *value = json_object_get(object, key);
+    return json_is_integer(value) ? json_integer_value(value) : fallback;
+}
+
+// Returns false if one of them is invalid.
+static bool ledgers_take(struct topic_call *self, const struct offload_settings *settings,
+                         const json_t *list) {
+    self->count = json_array_size(list);
+    self->ledgers = rt_arena_zero(self->call.arena, self->count + 1, sizeof(*self->ledgers));
+    const json_t *last = json_array_get(list, self->count - 1);
+    int64_t last_ms = number_or(last, "createdMs", 0);
+    self->end_offset = number_or(last, "endOffset", -1);
+    for (size_t i = 0; i < self->count; i++) {
+        const json_t *item = json_array_get(list, i);
+        struct proto_ml_ledger *ledger = &self->ledgers[i];
+        if (!admin_salvage_ledger(&self->call, settings, field_text_of(item, "key"), self->instance,
+                                  ledger))
+            return false;
+        ledger->entries = number_or(item, "entries", 0);
+        ledger->size = number_or(item, "size", -1);
+        ledger->closed_ms = ledger->offload.time_ms = number_or(item, "modifiedMs", 0);
+        if (ledger->closed_ms <= 0) ledger->closed_ms = ledger->offload.time_ms = 1;
+        ledger->has_entries = ledger->has_size = ledger->has_closed_ms = true;
+        ledger->offload.has_time_ms = true;
+        if (ledger->entries <= 0 || ledger->entries > UINT32_MAX || ledger->size < 0) return false;
+        if (last_ms > TRANSACTION_MS && number_or(item, "createdMs", 0) < last_ms - TRANSACTION_MS)
+            self->replayed = i;
+    }
+    return self->end_offset < INT64_C(1) << 60;
+}
+
+static const char *objection_of(struct topic_call *self) {
+    const struct broker_name *name = &self->name;
+    uint32_t most = broker_partitions_max(self->call.site->config->partitions_max);
+    if (!name->is_persistent || broker_topic_is_internal(name) ||
+        broker_half_role_of(name, NULL) != BROKER_HALF_NONE)
+        return "The broker's own topics and those of half messages cannot be restored";
+    if (!*self->instance || strlen(self->instance) > INSTANCE_MAX) return "`instance` is invalid";
+    if (name->partition < 0 ? self->partitions != 0 : self->partitions <= name->partition)
+        return "`partitions` does not fit the name of the topic";
+    return self->partitions > most ? "The topic has more partitions than are permitted" : NULL;
+}
+
+static void put_topic(struct admin_call *call) {
+    struct topic_call *self = topic_call_of(call);
+    struct rt_buf path = {0};
+    if (!admin_topic(call, &self->name) || !admin_body(call)) return;
+    const struct offload_settings *settings = admin_salvage_settings(call);
+    if (!settings) return;
+    self->instance = rt_arena_text(call->arena, rt_bytes_of(field_text_of(call->body, "instance")));
+    self->partitions = number_or(call->body, "partitions", 0);
+    self->is_log = json_is_true(json_object_get(call->body, "hasOffsets"));
+    self->is_dry_run = admin_query_is_true(call, "dryRun", false);
+    const char *objection = objection_of(self);
+    if (objection) return admin_refuse(call, 412, "%s", objection);
+    if (!ledgers_take(self, settings, json_object_get(call->body, "ledgers")))
+        return admin_refuse(call, 400, "Each of `ledgers` needs its key, entries and size");
+    broker_name_managed(&self->name, &path);
+    self->log_path =
+        rt_arena_print(call->arena, "/managed-ledgers/%.*s", (int)path.size, (char *)path.data);
+    rt_buf_fini(&path);
+    if (admin_space_path(call)) admin_read(call, on_namespace);
+}
+
+static const struct admin_route routes[] = {
+    {"PUT", "/admin/v2/:domain/:tenant/:namespace/:topic/restoredLedgers", ADMIN_SUPERUSER,
+     put_topic, sizeof(struct topic_call),
+     "Create a topic or a partition of offloaded ledgers that another installation has left"},
+};
+const struct admin_table admin_salvaged_topics = ADMIN_TABLE(routes);

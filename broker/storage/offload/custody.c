@@ -1,0 +1,249 @@
+// Follows the record of the custody, and renews the claims of the stores that this loop uses.
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "broker/storage/offload/custody_internal.h"
+
+// The state is UNREAD until the store of broker.conf has answered, but for GREETING_MS at most:
+// replication must not depend on the object storage.
+enum { RETRY_MS = 5000, GREETING_MS = 3000, RIVAL_PERIODS = 3 };
+
+struct followed {
+    struct offload_custody_ask ask;
+    struct rt_list link;
+    bool is_asking, is_greeting;
+};
+
+// THE STATE
+
+enum offload_custody_state offload_custody_state(const struct offload_storage *storage) {
+    return storage && storage->custody ? storage->custody->state : OFFLOAD_CUSTODY_HELD;
+}
+
+bool offload_custody_is_denied(const struct offload_storage *storage) {
+    enum offload_custody_state state = offload_custody_state(storage);
+    return state == OFFLOAD_CUSTODY_DOUBT || state == OFFLOAD_CUSTODY_COPY;
+}
+
+const char *offload_custody_reason(const struct offload_storage *storage) {
+    if (!offload_custody_is_denied(storage)) return "";
+    return offload_custody_explain(storage->custody->record, storage->custody->home);
+}
+
+bool offload_custody_inherits(const struct offload_storage *storage, struct rt_bytes instance) {
+    const json_t *record = storage->custody ? storage->custody->record : NULL;
+    const json_t *formers = json_object_get(record, "formers");
+    for (size_t i = 0; i < json_array_size(formers); i++) {
+        const char *former = json_string_value(json_array_get(formers, i));
+        if (former && rt_bytes_equal(rt_bytes_of(former), instance)) return true;
+    }
+    return false;
+}
+
+void offload_custody_watch(struct offload_storage *storage, struct offload_custody_watch *watch) {
+    rt_list_init(&watch->link);
+    if (storage && storage->custody) rt_list_push_back(&storage->custody->watches, &watch->link);
+}
+
+static void state_log(const struct offload_custody *self, bool was_denied) {
+    if (offload_custody_is_denied(self->storage))
+        rt_log_error(
+            "offload",
+            "%s; it deletes and offloads nothing in object storage and takes no backups%s. "
+            "If the original is gone for good, run: geminga restore adopt",
+            offload_custody_reason(self->storage),
+            self->state == OFFLOAD_CUSTODY_COPY ? ", and replicates nothing" : "");
+    else if (was_denied)
+        rt_log_info("offload", "this cluster was adopted, and is no longer taken for a copy");
+}
+
+static void followed_ask_all(struct offload_custody *self);
+
+static void state_settle(struct offload_custody *self) {
+    if (!self->is_read || self->storage->closed) return;
+    enum offload_custody_state state = offload_custody_judge(self->record, self->home);
+    bool was_denied = offload_custody_is_denied(self->storage);
+    bool waits = self->record && !self->is_greeted && state != OFFLOAD_CUSTODY_COPY;
+    if (state == self->state || (waits && self->state == OFFLOAD_CUSTODY_UNREAD)) return;
+    self->state = state;
+    if (self->logs) state_log(self, was_denied);
+    if (was_denied && state == OFFLOAD_CUSTODY_HELD) followed_ask_all(self);
+    rt_list_each_safe (node, &self->watches) {
+        struct offload_custody_watch *watch =
+            rt_container_of(node, struct offload_custody_watch, link);
+        watch->changed(watch);
+    }
+}
+
+rt_err offload_custody_adopt(const struct offload_storage *storage, json_t *record, bool is_forced,
+                             struct rt_why *why) {
+    const struct offload_custody *self = storage->custody;
+    int64_t now_ms = offload_custody_now_ms(self), age_ms = now_ms - self->rival_ms;
+    if (!is_forced && json_object_get(record, "copy") &&
+        age_ms < (int64_t)RIVAL_PERIODS * OFFLOAD_CLAIM_PERIOD_MS)
+        return rt_why_set(why, RT_EBUSY,
+                          "the original has used the object storage %" PRId64
+                          " s ago and may be running; an adopted copy would delete its objects",
+                          age_ms > 0 ? age_ms / 1000 : 0);
+    offload_custody_note_adoption(record, self->home,
+                                  now_ms > self->rival_epoch ? now_ms : self->rival_epoch + 1);
+    return RT_OK;
+}
+
+// THE RECORD
+
+static void record_read(struct offload_custody *self);
+static void greeting_begin(struct offload_custody *self);
+
+static void record_take(struct offload_custody *self, const struct meta_record_op *op, rt_err err) {
+    if (err && err != RT_ENOTFOUND) return rt_timer_after(&self->retry, RETRY_MS * RT_NS_PER_MS);
+    json_decref(self->record);
+    self->record = err ? NULL : offload_custody_record_of(op->data);
+    if (!self->is_read) {
+        rt_timer_after(&self->patience, GREETING_MS * RT_NS_PER_MS);
+        greeting_begin(self);
+    }
+    self->is_read = true;
+    state_settle(self);
+    if (self->reads_again) record_read(self);
+}
+
+static void on_record(struct meta_record_op *op, rt_err err) {
+    struct offload_custody *self = rt_container_of(op, struct offload_custody, op);
+    self->is_reading = false;
+    if (!self->storage->closed) record_take(self, op, err);
+    offload_storage_drop(self->storage);
+}
+
+static void record_read(struct offload_custody *self) {
+    self->reads_again = self->is_reading;
+    if (self->is_reading || self->storage->closed) return;
+    self->is_reading = true;
+    rt_arena_clear(&self->arena);
+    offload_storage_hold(self->storage);
+    meta_record_follow(self->storage->records, &self->op, RT_BYTES_LITERAL(OFFLOAD_CUSTODY_PATH),
+                       &self->arena, &self->watch, on_record);
+}
+
+static void on_changed(struct meta_client_watch *watch, const struct proto_zk_event *event) {
+    (void)event;  // this also happens when the session has ended
+    record_read(rt_container_of(watch, struct offload_custody, watch));
+}
+
+static void retry_fire(struct rt_timer *timer) {
+    record_read(rt_container_of(timer, struct offload_custody, retry));
+}
+
+// STORES THAT ARE FOLLOWED
+
+static void greeting_end(struct offload_custody *self) {
+    self->is_greeted = true;
+    rt_timer_cancel(&self->patience);
+    state_settle(self);
+}
+
+static void patience_fire(struct rt_timer *timer) {
+    greeting_end(rt_container_of(timer, struct offload_custody, patience));
+}
+
+// A rival's claim changes the record, and the state follows that.
+static void on_followed(struct offload_custody_ask *ask, rt_err err) {
+    struct followed *followed = rt_container_of(ask, struct followed, ask);
+    struct offload_custody *self = ask->storage->custody;
+    bool awaits_record = err == RT_ELOCKED && self->rival_ms;
+    followed->is_asking = false;
+    if (followed->is_greeting && !awaits_record) greeting_end(self);
+}
+
+static void followed_ask(struct followed *followed) {
+    if (followed->is_asking) return;
+    followed->is_asking = true;
+    offload_custody_ask(&followed->ask);
+}
+
+static void followed_ask_all(struct offload_custody *self) {
+    rt_list_each (node, &self->followed) followed_ask(rt_container_of(node, struct followed, link));
+}
+
+static struct followed *followed_need(struct offload_custody *self, struct object_store *store) {
+    rt_list_each (node, &self->followed) {
+        struct followed *known = rt_container_of(node, struct followed, link);
+        if (known->ask.store == store) return known;
+    }
+    struct followed *followed = rt_arena_zero(&self->lasting, 1, sizeof(*followed));
+    followed->ask =
+        (struct offload_custody_ask){.storage = self->storage, .store = store, .done = on_followed};
+    rt_list_push_back(&self->followed, &followed->link);
+    followed_ask(followed);
+    return followed;
+}
+
+void offload_custody_follow(struct offload_storage *storage, struct object_store *store) {
+    if (storage->custody && !storage->closed) followed_need(storage->custody, store);
+}
+
+static void on_greeting_identified(struct offload_identities *identities, rt_err err) {
+    struct offload_custody *self = rt_container_of(identities, struct offload_custody, identities);
+    const struct object_mark mark = {.id = *identities->folder ? identities->folder : NULL};
+    struct object_store *store;
+    if (err || self->storage->closed ||
+        offload_store_at(self->storage, identities->settings, mark, &store, &identities->why))
+        return greeting_end(self);
+    struct followed *followed = followed_need(self, store);
+    followed->is_greeting = true;
+    followed_ask(followed);
+}
+
+// A cluster without a record has never claimed a store; its topics tell which stores it uses.
+static void greeting_begin(struct offload_custody *self) {
+    const struct offload_settings *settings =
+        offload_settings_of(self->storage, &(struct offload_layers){0});
+    if (!self->record || !*settings->driver) return greeting_end(self);
+    self->identities = (struct offload_identities){.storage = self->storage,
+                                                   .settings = settings,
+                                                   .needs_mark = true,
+                                                   .done = on_greeting_identified};
+    offload_identities_find(&self->identities);
+}
+
+// The loops of a cluster look at different moments, so mostly one of them renews a claim.
+static void period_fire(struct rt_timer *timer) {
+    struct offload_custody *self = rt_container_of(timer, struct offload_custody, period);
+    uint64_t half_ms = OFFLOAD_CLAIM_PERIOD_MS / 2;
+    uint64_t pause_ms = half_ms + rt_random_below(rt_loop_random(self->storage->loop), half_ms);
+    rt_timer_after(timer, pause_ms * RT_NS_PER_MS);
+    followed_ask_all(self);
+}
+
+// OPENING AND CLOSING
+
+static void storage_closes(struct offload_leftover *leftover) {
+    struct offload_custody *self = rt_container_of(leftover, struct offload_custody, leftover);
+    rt_list_remove(&leftover->link);
+    rt_timer_cancel(&self->retry);
+    rt_timer_cancel(&self->patience);
+    rt_timer_cancel(&self->period);
+    meta_records_unwatch(self->storage->records, &self->watch);
+    if (self->is_reading) meta_record_cancel(&self->op);
+}
+
+void offload_custody_open(struct offload_storage *storage, const char *home, bool logs) {
+    struct offload_custody *self = storage->custody = RT_NEW(struct offload_custody);
+    *self = (struct offload_custody){.storage = storage,
+                                     .logs = logs,
+                                     .watch.fired = on_changed,
+                                     .leftover.stop = storage_closes};
+    self->home = rt_arena_text(&self->lasting, rt_bytes_of(home));
+    self->opened_ms = offload_custody_now_ms(self);
+    (void)snprintf(self->run, sizeof(self->run), "%016" PRIx64,
+                   rt_random_u64(rt_loop_random(storage->loop)));
+    rt_list_init(&self->rounds);
+    rt_list_init(&self->watches);
+    rt_list_init(&self->followed);
+    rt_list_push_back(&storage->leftovers, &self->leftover.link);
+    rt_timer_init(&self->retry, storage->loop, retry_fire, "offload.custody_retry");
+    rt_timer_init(&self->patience, storage->loop, patience_fire, "offload.custody_greeting");
+    rt_timer_init(&self->period, storage->loop, period_fire, "offload.custody");
+    period_fire(&self->period);
+    record_read(self);
+}

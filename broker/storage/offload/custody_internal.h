@@ -1,0 +1,49 @@
+// The custody of one loop. Private to custody*.c, and to storage.c, which frees it.
+#ifndef GEMINGA_BROKER_STORAGE_OFFLOAD_CUSTODY_INTERNAL_H
+#define GEMINGA_BROKER_STORAGE_OFFLOAD_CUSTODY_INTERNAL_H
+
+#include "broker/storage/offload/custody_record.h"
+#include "broker/storage/offload/identities.h"
+
+enum { OFFLOAD_CLAIM_PERIOD_MS = 60000 };
+
+struct offload_custody {
+    struct offload_storage *storage;
+    struct rt_arena lasting;  // has `home` and the items of `followed`
+    const char *home;
+    char run[OFFLOAD_RUN_SIZE];
+    int64_t opened_ms;                 // wall clock
+    char lineage[OFFLOAD_ID_SIZE];     // "": not known yet
+    int64_t rival_ms, rival_epoch;     // of the latest claim of a rival that was seen; 0: none
+    struct rt_list rounds;             // of custody_ask.c, one for each store that is being asked
+    enum offload_custody_state state;  // the others are private to custody.c
+    json_t *record;                    // as last read; NULL: there is none
+    bool logs, is_reading, reads_again;
+    bool is_read, is_greeted;  // the record, and the store of broker.conf, were looked at
+    struct meta_record_op op;
+    struct meta_client_watch watch;
+    struct rt_arena arena;
+    struct offload_identities identities;
+    struct rt_timer retry, patience, period;
+    struct rt_list watches, followed;
+    struct offload_leftover leftover;
+};
+
+static inline int64_t offload_custody_now_ms(const struct offload_custody *custody) {
+    return (int64_t)(rt_machine_wall_ns(rt_loop_machine(custody->storage->loop)) / RT_NS_PER_MS);
+}
+
+static inline void offload_custody_free(struct offload_custody *custody) {
+    json_decref(custody->record);
+    rt_arena_fini(&custody->arena);
+    rt_arena_fini(&custody->lasting);
+    rt_free(custody);
+}
+
+// A damaged record counts as that of a copy, until an adoption replaces it. Returns a reference.
+static inline json_t *offload_custody_record_of(struct rt_bytes bytes) {
+    json_t *record = offload_custody_decode(bytes);
+    return record ? record : json_pack("{s:{}}", "copy");
+}
+
+#endif

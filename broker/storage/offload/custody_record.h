@@ -1,0 +1,52 @@
+// The record of the custody and the claims in stores (custody.h). Both are JSON objects. Pure.
+//
+// A CLAIM says which cluster has used a store last:
+//
+//   {"epoch":0,"number":7,"run":"5f1c…","time":1700000000000}
+//
+// A run is the life of one loop of a broker. Its random id is only in that loop's memory, so a copy
+// of the cluster cannot continue it. The RECORD names each claim before it is written:
+//
+//   lineage  name and founding time of the first cluster; it ends the key of the claim
+//   lenders  instance ids of the clusters that this one was restored from, wholly or in part
+//   formers  the same, after an adoption
+//   epoch    raised by each adoption; a claim of a lower epoch is taken over
+//   home     where the metadata was at the last claim: words with commas between them
+//   number   of the last claim
+//   runs     the number of the last claim of each recent run
+//   floor    claims up to this number belong to runs that are no longer listed
+//   copy     only in a copy: {"reason":"restored" or "claimed","since":MS,"epoch":that of a rival}
+//
+// So a claim that the record does not name was written by a rival: a cluster that has gone on from
+// the same metadata.
+#ifndef GEMINGA_BROKER_STORAGE_OFFLOAD_CUSTODY_RECORD_H
+#define GEMINGA_BROKER_STORAGE_OFFLOAD_CUSTODY_RECORD_H
+
+#include "broker/storage/offload/custody.h"
+
+enum { OFFLOAD_RUN_SIZE = 17, OFFLOAD_CLAIM_SIZE_MAX = 1024 };
+
+struct offload_claim {
+    int64_t epoch, number, time_ms;
+    char run[OFFLOAD_RUN_SIZE];
+};
+// RT_ECORRUPT: it is no claim.
+RT_CHECK
+rt_err offload_claim_decode(struct rt_bytes bytes, struct offload_claim *claim);
+void offload_claim_encode(const struct offload_claim *claim, struct rt_buf *out);
+
+// Returns the record, or NULL if the bytes are none. In all functions, a NULL record is that of a
+// cluster that has never claimed a store.
+json_t *offload_custody_decode(struct rt_bytes bytes);
+enum offload_custody_state offload_custody_judge(const json_t *record, const char *home);
+const char *offload_custody_explain(const json_t *record, const char *home);  // "": it is held
+bool offload_claim_is_of_rival(const json_t *record, const struct offload_claim *claim);
+
+// These change the record. The first fills epoch and number of the claim, whose run is set.
+void offload_custody_note_claim(json_t *record, const char *lineage, const char *home,
+                                struct offload_claim *claim);
+void offload_custody_note_rival(json_t *record, const char *lineage,
+                                const struct offload_claim *claim, int64_t now_ms);
+void offload_custody_note_adoption(json_t *record, const char *home, int64_t now_ms);
+
+#endif

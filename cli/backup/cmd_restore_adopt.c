@@ -1,0 +1,63 @@
+// `geminga restore adopt`: a copy of a cluster takes the place of its original.
+#include <stdio.h>
+
+#include "cli/admin/admin_session.h"
+#include "cli/backup/restore_online.h"
+#include "cli/shared/pulsar_run.h"
+
+static const char command_name[] = "restore adopt";
+
+struct adopt_config {
+    struct admin_access access;
+    bool is_forced;
+};
+
+static const struct rt_option options[] = {
+    {.name = "force",
+     .type = RT_OPTION_BOOL,
+     .offset = offsetof(struct adopt_config, is_forced),
+     .fallback = "false",
+     .help = "Adopt although the original has used its object storage in the last 3 minutes."},
+    ADMIN_ACCESS_OPTIONS};
+static const struct rt_option_table table = {
+    .name = "restore", .options = options, .count = sizeof(options) / sizeof(options[0])};
+
+static int adopt(struct admin_session *session, bool is_forced) {
+    const char *path = is_forced ? "restore/adopt?force=true" : "restore/adopt";
+    if (!admin_ask(session, "POST", path, RT_BYTES(NULL, 0))) return CLI_FAILED;
+    if (session->status == 204) {
+        puts("This cluster is the original now: it deletes objects, replicates and takes backups.");
+        return CLI_OK;
+    }
+    (void)admin_answer_show(session, "POST");  // it is an error
+    if (session->status == 409)
+        pulsar_complain(command_name, "stop the original for good, then repeat this with --force");
+    return CLI_FAILED;
+}
+
+static int run(const struct cli_call *call) {
+    static const struct pulsar_short shorts[] = {{"--url", "--admin-url"}};
+    struct adopt_config config = {0};
+    struct admin_session session;
+    int status = pulsar_config_load(call, command_name, shorts, 1, &config, NULL, NULL);
+    if (status) return status;
+    status = admin_session_open(&session, command_name, &config.access);
+    if (!status) {
+        status = adopt(&session, config.is_forced);
+        admin_session_close(&session);
+    }
+    rt_config_fini(&table, &config);
+    return status;
+}
+
+const struct cli_command restore_command_adopt = {
+    .name = "adopt",
+    .summary = "Let a restored or copied cluster take the place of its original.",
+    .usage = "[FLAGS]",
+    .about =
+        "Until then the copy deletes and offloads nothing in object storage, replicates nothing "
+        "and takes no backups. Afterwards it also deletes what it has put off. Never adopt a "
+        "rehearsal: it would delete objects that the original needs.",
+    .options = &table,
+    .run = run,
+};

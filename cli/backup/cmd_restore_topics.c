@@ -1,0 +1,348 @@
+// `geminga restore topics`: makes topics of the offloaded ledgers that a lost cluster has left. A
+// broker reads the store and writes the records; this command groups the objects and decides.
+#include <stdio.h>
+#include <string.h>
+
+#include "broker/partitions.h"
+#include "cli/backup/restore_online.h"
+#include "cli/backup/topics_plan.h"
+#include "cli/shared/pulsar_run.h"
+#include "cli/users/users.h"
+#include "runtime/terminal.h"
+
+static const char command_name[] = "restore topics";
+
+enum { INSPECTIONS_AT_ONCE = 8 };
+
+struct topics_config {
+    struct admin_access access;
+    char *from, *instance;
+    bool is_dry_run;
+};
+
+static const struct rt_option options[] = {
+    {.name = "from",
+     .type = RT_OPTION_TEXT,
+     .offset = offsetof(struct topics_config, from),
+     .fallback = "",
+     .help = "The store, as the brokers reach it: s3://BUCKET?endpoint=URL, gs://BUCKET, "
+             "azure://CONTAINER, oss://BUCKET or a folder. Default: that of broker.conf."},
+    {.name = "instance",
+     .type = RT_OPTION_TEXT,
+     .offset = offsetof(struct topics_config, instance),
+     .fallback = "",
+     .help = "The installation whose objects are restored, if the store has those of several."},
+    {.name = "dryRun",
+     .type = RT_OPTION_BOOL,
+     .offset = offsetof(struct topics_config, is_dry_run),
+     .fallback = "false",
+     .help = "Print what would be restored and what is missing, and change nothing."},
+    ADMIN_ACCESS_OPTIONS};
+static const struct rt_option_table table = {
+    .name = "restore", .options = options, .count = sizeof(options) / sizeof(options[0])};
+
+struct restoring {
+    struct topics_config config;
+    struct admin_session session;
+    const char **words;  // namespaces and topics; NULL follows
+    size_t word_count;
+    struct rt_arena arena;
+    const char *from;  // encoded
+    // By installation, topic, partition ("-1": none) and key of the data object.
+    json_t *installations;
+    const char *instance;
+    unsigned restored, present, failed;
+};
+
+static const char *text_of(const json_t *object, const char *key) {
+    const char *text = json_string_value(json_object_get(object, key));
+    return text ? text : "";
+}
+
+static json_t *member_need(json_t *object, const char *key) {
+    if (!json_object_get(object, key)) json_object_set_new(object, key, json_object());
+    return json_object_get(object, key);
+}
+
+static void line_print(const char *before, const char *text) {
+    fputs(before, stdout);
+    rt_terminal_print_inline(stdout, rt_bytes_of(text));
+    putchar('\n');
+}
+
+// LISTING
+
+// Parses "tenant/namespace/persistent/encoded".
+static bool name_parse(struct rt_arena *arena, const char *managed, struct broker_name *name) {
+    static const char domain[] = "/persistent/";
+    const char *local = strrchr(managed, '/');
+    size_t size = local ? (size_t)(local + 1 - managed) : 0, domain_size = strlen(domain);
+    struct rt_buf full = {0};
+    if (size <= domain_size || strncmp(managed + size - domain_size, domain, domain_size) != 0)
+        return false;
+    rt_buf_print(&full, "persistent://%.*s/", (int)(size - domain_size), managed);
+    rt_err err = broker_name_decode(rt_bytes_of(local + 1), &full);
+    struct rt_bytes kept = rt_arena_copy(arena, rt_buf_bytes(&full));
+    rt_buf_fini(&full);
+    return !err && broker_label_is_valid(kept) && !broker_name_parse(kept, name);
+}
+
+static bool is_wanted(const struct restoring *self, const struct broker_name *name,
+                      const char *whole) {
+    for (size_t i = 0; i < self->word_count; i++) {
+        struct rt_buf full = {0};
+        broker_name_complete(rt_bytes_of(self->words[i]), &full);
+        bool is_named = rt_bytes_equal(rt_buf_bytes(&full), rt_bytes_of(whole)) ||
+                        rt_bytes_equal(rt_bytes_of(self->words[i]), broker_name_namespace(name));
+        rt_buf_fini(&full);
+        if (is_named) return true;
+    }
+    return !self->word_count;
+}
+
+// Objects of Pulsar and of early releases name only their cluster.
+static void object_take(struct restoring *self, json_t *object, struct rt_arena *arena) {
+    const char *key = text_of(object, "key"), *index = strstr(key, "-index");
+    const char *instance = text_of(object, "instance");
+    struct broker_name name;
+    if (!name_parse(arena, text_of(object, "managedLedgerName"), &name)) {
+        line_print("", rt_arena_print(arena, "%s: NOT restored, its topic is not known: %s", key,
+                                      text_of(object, "reason")));
+        self->failed++;
+        return;
+    }
+    size_t suffix = name.local.size - broker_partitions_local(&name).size;
+    const char *whole = rt_arena_text(arena, RT_BYTES(name.full.data, name.full.size - suffix));
+    if (!is_wanted(self, &name, whole)) return;
+    if (!*instance) instance = rt_arena_print(arena, "cluster-%s", text_of(object, "cluster"));
+    json_t *topic = member_need(member_need(self->installations, instance), whole);
+    json_t *log = member_need(topic, rt_arena_print(arena, "%d", name.partition));
+    json_object_set(log, index ? rt_arena_text(arena, RT_BYTES(key, (size_t)(index - key))) : key,
+                    object);
+}
+
+static bool objects_list(struct restoring *self) {
+    const char *after = "";
+    while (after) {
+        struct rt_arena arena = {0};
+        json_t *page =
+            admin_get(&self->session,
+                      rt_arena_print(&arena, "restore/objects?from=%s%s", self->from, after), true);
+        const json_t *objects = json_object_get(page, "objects");
+        for (size_t i = 0; i < json_array_size(objects); i++)
+            object_take(self, json_array_get(objects, i), &arena);
+        const char *next = users_encode(&arena, text_of(page, "next"));
+        after = *next ? rt_arena_print(&self->arena, "&after=%s", next) : NULL;
+        rt_arena_fini(&arena);
+        if (!page) return false;
+        json_decref(page);
+    }
+    return true;
+}
+
+// Returns the topics of the installation to restore, or NULL after printing an error.
+static json_t *installation_choose(struct restoring *self) {
+    json_t *all = self->installations, *topics;
+    const char *instance;
+    self->instance = self->config.instance;
+    if (!*self->instance && json_object_size(all) == 1)
+        self->instance = json_object_iter_key(json_object_iter(all));
+    if (json_object_get(all, self->instance)) return json_object_get(all, self->instance);
+    if (!json_object_size(all)) {
+        pulsar_complain(command_name, "the store has no offloaded ledger%s",
+                        self->word_count ? " of these topics" : "");
+        return NULL;
+    }
+    pulsar_complain(command_name, "choose one of these installations with --instance");
+    json_object_foreach(all, instance, topics) {
+        fputs("  ", stderr);
+        rt_terminal_print_inline(stderr, rt_bytes_of(instance));
+        fprintf(stderr, ": %zu topics\n", json_object_size(topics));
+    }
+    return NULL;
+}
+
+// ONE TOPIC
+
+// Adds sizes and offsets to the attempts. Returns false if one of them could not be read.
+static bool attempts_inspect(struct restoring *self, json_t *attempts, struct rt_arena *arena) {
+    struct admin_question questions[INSPECTIONS_AT_ONCE];
+    bool is_complete = true;
+    for (size_t at = 0; at < json_array_size(attempts) && is_complete;) {
+        size_t count = 0;
+        for (; count < INSPECTIONS_AT_ONCE && at + count < json_array_size(attempts); count++) {
+            const char *key = text_of(json_array_get(attempts, at + count), "key");
+            questions[count] = (struct admin_question){
+                .path = rt_arena_print(arena, "restore/objects/%s?from=%s",
+                                       users_encode(arena, key), self->from)};
+        }
+        admin_get_all(&self->session, questions, count, self->config.access.timeout_s * 1000);
+        for (size_t i = 0; i < count; i++, at++) {
+            json_t *answer = questions[i].answer;
+            if (!answer && is_complete) answer = admin_get(&self->session, questions[i].path, true);
+            is_complete &= json_object_update(json_array_get(attempts, at), answer) == 0;
+            json_decref(answer);
+        }
+    }
+    return is_complete;
+}
+
+// Returns {"ledgers", "gaps"} for one partition, or NULL after printing an error.
+static json_t *log_plan(struct restoring *self, json_t *log, struct rt_arena *arena) {
+    json_t *attempts = json_array(), *attempt, *plan = NULL;
+    const char *key;
+    json_object_foreach(log, key, attempt) json_array_append(attempts, attempt);
+    if (attempts_inspect(self, attempts, arena)) {
+        json_t *gaps = json_array();
+        plan =
+            json_pack("{s:o, s:o}", "ledgers", restore_topics_plan(attempts, gaps), "gaps", gaps);
+    }
+    json_decref(attempts);
+    return plan;
+}
+
+static const json_t *last_ledger_of(const json_t *plan) {
+    const json_t *ledgers = json_object_get(plan, "ledgers");
+    return json_array_get(ledgers, json_array_size(ledgers) - 1);
+}
+
+static void log_print(const struct restoring *self, const char *full, const json_t *plan,
+                      const char *state, struct rt_arena *arena) {
+    const json_t *ledgers = json_object_get(plan, "ledgers"), *gaps = json_object_get(plan, "gaps");
+    json_int_t entries = 0;
+    for (size_t i = 0; i < json_array_size(ledgers); i++)
+        entries += json_integer_value(json_object_get(json_array_get(ledgers, i), "entries"));
+    if (strcmp(state, "restored") == 0)
+        line_print("", rt_arena_print(arena, "%s: %s, ledgers: %zu, entries: %" JSON_INTEGER_FORMAT,
+                                      full, self->config.is_dry_run ? "to be restored" : state,
+                                      json_array_size(ledgers), entries));
+    else if (strcmp(state, "present") == 0)
+        return line_print("", rt_arena_print(arena, "%s: was restored before", full));
+    else
+        return line_print(
+            "", rt_arena_print(arena, "%s: NOT restored%s", full,
+                               *state ? ": a topic of this name exists, and is left alone" : ""));
+    for (size_t i = 0; i < json_array_size(gaps); i++)
+        line_print("  missing: ", json_string_value(json_array_get(gaps, i)));
+}
+
+// `request` has the members that all partitions share. Returns false if it was not restored.
+static bool log_restore(struct restoring *self, const char *full, json_t *plan, json_t *request,
+                        struct rt_arena *arena) {
+    struct broker_name name;
+    json_t *answer = NULL;
+    if (!broker_name_parse(rt_bytes_of(full), &name)) {
+        const struct rt_bytes space = broker_name_namespace(&name);
+        json_t *body = json_copy(request);
+        json_object_set(body, "ledgers", json_object_get(plan, "ledgers"));
+        const char *path = rt_arena_print(
+            arena, "persistent/%.*s/%s/restoredLedgers?from=%s&dryRun=%s", (int)space.size,
+            (const char *)space.data, users_encode(arena, rt_arena_text(arena, name.local)),
+            self->from, self->config.is_dry_run ? "true" : "false");
+        answer = users_send(&self->session, "PUT", path, body);
+    }
+    const char *state = text_of(answer, "state");
+    bool is_new = strcmp(state, "restored") == 0, is_present = strcmp(state, "present") == 0;
+    log_print(self, full, plan, state, arena);
+    self->restored += is_new;
+    self->present += is_present;
+    self->failed += !is_new && !is_present;
+    json_decref(answer);
+    return is_new || is_present;
+}
+
+static int partitions_count(json_t *topic) {
+    const char *key;
+    json_t *log;
+    long count = 0;
+    json_object_foreach(topic, key, log) {
+        long partition = strtol(key, NULL, 10);
+        if (partition >= count)
+            count = partition < BROKER_PARTITIONS_MAX ? partition + 1 : BROKER_PARTITIONS_MAX + 1;
+    }
+    return (int)count;
+}
+
+// All partitions are read before the first is created, so a store that fails leaves no half topic.
+static void topic_restore(struct restoring *self, const char *whole, json_t *topic) {
+    struct rt_arena arena = {0};
+    int count = partitions_count(topic), first = count ? 0 : -1;
+    json_t *plans = json_array();
+    bool goes_on = true, has_offsets = false;
+    for (int partition = first; partition < count && goes_on; partition++) {
+        json_t *log = json_object_get(topic, rt_arena_print(&arena, "%d", partition));
+        json_t *plan = log_plan(self, log, &arena);
+        has_offsets |= json_object_get(last_ledger_of(plan), "endOffset") != NULL;
+        goes_on = json_array_append_new(plans, plan) == 0;
+    }
+    if (!goes_on) line_print("", rt_arena_print(&arena, "%s: NOT restored", whole));
+    self->failed += !goes_on;
+    json_t *request = json_pack("{s:s, s:i, s:b}", "instance", self->instance, "partitions", count,
+                                "hasOffsets", has_offsets);
+    unsigned restored = self->restored;
+    for (int partition = first; partition < count && goes_on; partition++) {
+        const char *full =
+            count ? rt_arena_print(&arena, "%s-partition-%d", whole, partition) : whole;
+        goes_on = log_restore(self, full, json_array_get(plans, (size_t)(partition - first)),
+                              request, &arena) ||
+                  partition > 0;
+    }
+    if (count && self->restored > restored) {
+        printf("  missing: partitions from %d on, if there were any\n", count);
+        if (json_object_get(topic, "-1"))
+            puts("  missing: the ledgers of a topic of this name without partitions are left out");
+    }
+    json_decref(request);
+    json_decref(plans);
+    rt_arena_fini(&arena);
+}
+
+// THE COMMAND
+
+static int restore(struct restoring *self) {
+    const char *whole;
+    json_t *topic;
+    self->from = users_encode(&self->arena, self->config.from);
+    json_t *topics = objects_list(self) ? installation_choose(self) : NULL;
+    if (!topics) return CLI_FAILED;
+    json_object_foreach(topics, whole, topic) topic_restore(self, whole, topic);
+    printf("Topics and partitions: %u %s, %u restored before, %u not restored.\n", self->restored,
+           self->config.is_dry_run ? "to be restored" : "restored", self->present, self->failed);
+    if (self->restored && !self->config.is_dry_run)
+        puts(
+            "They keep all messages: by retention.ms=-1 if they have offsets, otherwise by the "
+            "subscription `restored`.\nTheir objects are not deleted before: geminga restore "
+            "adopt");
+    return self->failed ? CLI_FAILED : CLI_OK;
+}
+
+static int run(const struct cli_call *call) {
+    static const struct pulsar_short shorts[] = {{"--url", "--admin-url"}};
+    struct restoring self = {.installations = json_object()};
+    self.words = rt_arena_zero(&self.arena, (size_t)call->argc + 1, sizeof(*self.words));
+    int status = pulsar_config_load(call, command_name, shorts, 1, &self.config, self.words,
+                                    &self.word_count);
+    bool is_loaded = status == CLI_OK;
+    if (!status) status = admin_session_open(&self.session, command_name, &self.config.access);
+    if (!status) {
+        status = restore(&self);
+        admin_session_close(&self.session);
+    }
+    if (is_loaded) rt_config_fini(&table, &self.config);
+    json_decref(self.installations);
+    rt_arena_fini(&self.arena);
+    return status;
+}
+
+const struct cli_command restore_command_topics = {
+    .name = "topics",
+    .summary = "Make topics of the offloaded ledgers that a lost cluster has left.",
+    .usage = "[TENANT/NAMESPACE | TOPIC ...] [FLAGS]",
+    .about =
+        "The messages stay in the store and keep Kafka's offsets. The namespaces must exist. No "
+        "topic is overwritten, so the command can be repeated. It names what is missing.\n"
+        "Example:\n"
+        "  geminga restore topics --from s3://offload --dry-run",
+    .options = &table,
+    .run = run,
+};

@@ -1,0 +1,19 @@
+// Whether the cluster is taken for a copy of another one.
+#include "cli/status/status_findings.h"
+
+void status_custody_check(const struct status_facts *facts, json_t *problems) {
+    const char *id;
+    json_t *view;
+    json_object_foreach(facts->views, id, view) {
+        const json_t *copy = json_object_get(view, "copy");
+        if (!copy) continue;
+        json_t *finding = status_finding_add(
+            problems, "copy",
+            "Broker %s says that %s. It deletes and offloads nothing in object storage%s and takes "
+            "no backups. Adopt it only if the original is gone for good.",
+            id, status_text_of(copy, "reason"),
+            json_is_true(json_object_get(copy, "isCertain")) ? ", replicates nothing" : "");
+        json_object_set_new(finding, "command", json_string("geminga restore adopt"));
+        return;
+    }
+}

@@ -1,0 +1,238 @@
+"""Copies of a cluster that share its object storage, and topics that are restored from offloaded objects alone."""
+
+import contextlib
+import json
+import shutil
+import signal
+import subprocess
+import tempfile
+import unittest
+from pathlib import Path
+
+import pulsar
+from confluent_kafka import OFFSET_BEGINNING, Consumer, KafkaError, Producer, TopicPartition, admin
+
+from tests.interop.support.kafka_servers import KafkaStandalone
+from tests.interop.support.regions import introduce, replicate
+from tests.interop.support.servers import START_TIMEOUT_S, program, wait_until
+
+TOPICS = "persistent/public/default"
+DEFERRED = 'brk_ledgeroffloader_delete_offload_ops_total{cluster="east",status="deferred'
+
+
+def geminga(server, *words, status=0):
+    done = subprocess.run([program(), *words, "--admin-url", server.http], capture_output=True, text=True,
+                          timeout=START_TIMEOUT_S, check=False)
+    assert status is None or done.returncode == status, done.stdout + done.stderr
+    return done.stdout + done.stderr
+
+
+def copy_problems(server):
+    problems = json.loads(geminga(server, "status", "--json", status=None))["problems"]
+    return [problem["text"] for problem in problems if problem["kind"] == "copy"]
+
+
+def client_of(server):
+    return contextlib.closing(pulsar.Client(server.url, logger=pulsar.ConsoleLogger(pulsar.LoggerLevel.Error)))
+
+
+def texts_of(server, topic, count):
+    with client_of(server) as client:
+        reader = client.create_reader(topic, pulsar.MessageId.earliest)
+        return [reader.read_next(START_TIMEOUT_S * 1000).data().decode() for _ in range(count)]
+
+
+def publish(server, topic, texts):
+    with client_of(server) as client:
+        producer = client.create_producer(topic)
+        for text in texts:
+            producer.send(text.encode())
+
+
+def offload(server, topic):
+    """Closes the last ledger, and waits until all are in the store."""
+    server.ask("PUT", f"{TOPICS}/{topic}/unload")
+    wait_until("the ledgers are offloaded", lambda: all(
+        ledger["offloaded"] for ledger in server.ask("GET", f"{TOPICS}/{topic}/internalStats")["ledgers"]))
+
+
+class StoreCase(unittest.TestCase):
+    def setUp(self):
+        self.store = Path(self.enterContext(tempfile.TemporaryDirectory()))
+
+    def server(self, *config, name="east"):
+        return KafkaStandalone(["managedLedgerOffloadDriver=filesystem", f"fileSystemURI=file://{self.store}",
+                                "managedLedgerOffloadAutoTriggerSizeThresholdBytes=0", "managedLedgerOffloadDeletionLagMs=0",
+                                "retentionCheckIntervalInSeconds=1", "geminga.orphanSweepIntervalSeconds=1", *config], name)
+
+    def objects(self):
+        return sorted(path.name for path in self.store.glob("[!.]*-ledger-*"))
+
+
+class Copies(StoreCase):
+    def server(self, *config, name="east"):
+        return super().server("defaultRetentionTimeInMinutes=-1", "defaultRetentionSizeInMB=-1", *config, name=name)
+
+    def test_a_copy_changes_nothing_whenever_its_original_starts_and_catches_up_after_an_adoption(self):
+        original, copy = self.enterContext(self.server()), self.server()
+        publish(original, "kept", ["a", "b"])
+        offload(original, "kept")
+        publish(original, "other", ["c"])
+        original.end(signal.SIGTERM)
+        shutil.copytree(f"{original.folder.name}/data", f"{copy.folder.name}/data")
+        before = {path.name: path.read_bytes() for path in self.store.iterdir()}
+
+        self.enterContext(copy)
+        wait_until("the copy is in doubt", lambda: copy_problems(copy))
+        self.assertIn("may be a copy", copy_problems(copy)[0])
+        self.assertEqual(texts_of(copy, "other", 1), ["c"])
+        copy.ask("DELETE", f"{TOPICS}/kept?force=true")
+        wait_until("the deletion is put off", lambda: copy.metric(DEFERRED))
+        self.assertIn("may be a copy", geminga(copy, "admin", "namespaces", "scan-offloaded-ledgers", "public/default",
+                                               "--delete-orphans", status=1))
+        self.assertEqual({path.name: path.read_bytes() for path in self.store.iterdir()}, before)
+
+        claim, = self.store.glob("geminga-claim-*")
+        original.start()
+        wait_until("the original renews its claim", lambda: claim.read_bytes() != before[claim.name])
+        self.assertEqual(texts_of(original, "kept", 2), ["a", "b"])
+        self.assertEqual((copy_problems(original), original.metric("geminga_cluster_is_copy")), ([], 0))
+        copy.restart()
+        wait_until("the copy is known", lambda: "is a copy" in "".join(copy_problems(copy)))
+        self.assertEqual(copy.metric("geminga_cluster_is_copy"), 1)
+        self.assertIn("geminga restore adopt", copy.whole_log())
+
+        self.assertIn("may be running", geminga(copy, "restore", "adopt", status=1))
+        kept = [name for name in before if "-ledger-" in name]
+        self.assertLessEqual(set(kept), {path.name for path in self.store.iterdir()})
+        geminga(copy, "restore", "adopt", "--force")
+        wait_until("the objects are deleted", lambda: not set(kept) & set(self.objects()))
+        self.assertEqual(copy_problems(copy), [])
+        offload(copy, "other")
+        original.restart()
+        wait_until("the former original stands back", lambda: copy_problems(original))
+
+    def test_disks_that_are_put_back_in_place_replicate_only_after_an_adoption(self):
+        east, west = self.enterContext(self.server()), self.enterContext(self.server(name="west"))
+        introduce([east, west])
+        replicate([east, west])
+        publish(east, "t", ["old"])
+        offload(east, "t")
+        east.end(signal.SIGTERM)
+        data, snapshot = Path(east.folder.name, "data"), Path(east.folder.name, "snapshot")
+        shutil.copytree(data, snapshot)
+        claim, = self.store.glob("geminga-claim-east-*")
+        before = claim.read_bytes()
+        east.start()
+        wait_until("the original renews its claim", lambda: claim.read_bytes() != before)
+        east.end(signal.SIGTERM)
+        for path in data.iterdir():
+            shutil.rmtree(path) if path.is_dir() else path.unlink()
+        shutil.copytree(snapshot, data, dirs_exist_ok=True)
+
+        east.start()
+        publish(east, "t", ["new"])
+
+        def replicator():
+            return east.ask("GET", f"{TOPICS}/t/stats")["replication"]["west"]
+        wait_until("replication is held up", lambda: "is a copy" in replicator().get("heldUpBy", ""))
+        self.assertEqual((replicator()["connected"], replicator()["msgOutCount"]), (False, 0))
+        geminga(east, "restore", "adopt", "--force")
+        self.assertEqual(texts_of(west, "t", 2), ["old", "new"])
+        self.assertEqual(copy_problems(west), [])
+
+
+class RestoredTopics(StoreCase):
+    @staticmethod
+    def settings(server, **more):
+        return {"bootstrap.servers": server.bootstrap, "log_level": 0, **more}
+
+    def records(self, server, partition):
+        """(offset, value) of the committed records."""
+        own = {"group.id": "g", "enable.partition.eof": True, "enable.auto.commit": False, "fetch.wait.max.ms": 10}
+        found = []
+        with contextlib.closing(Consumer(self.settings(server, **own))) as consumer:
+            consumer.assign([TopicPartition("log", partition, OFFSET_BEGINNING)])
+            while not (message := consumer.poll(START_TIMEOUT_S)).error():
+                found.append((message.offset(), message.value().decode()))
+        self.assertEqual(message.error().code(), KafkaError._PARTITION_EOF)
+        return found
+
+    def produce(self, server, partition, values):
+        producer = Producer(self.settings(server, **{"enable.idempotence": True}))
+        for value in values:
+            producer.produce("log", value, partition=partition)
+        self.assertEqual(producer.flush(START_TIMEOUT_S), 0)
+
+    def transact(self, server, *endings):
+        """Each ending is commit, abort or open, and the value of the transaction's record."""
+        producer = Producer(self.settings(server, **{"transactional.id": "x"}))
+        producer.list_topics("log", START_TIMEOUT_S)
+        producer.init_transactions(START_TIMEOUT_S)
+        for ending in endings:
+            producer.begin_transaction()
+            producer.produce("log", ending, partition=2)
+            producer.flush(START_TIMEOUT_S)
+            if ending != "open":
+                getattr(producer, f"{ending}_transaction")(START_TIMEOUT_S)
+
+    def lose_cluster(self):
+        with self.server() as lost:
+            tool = admin.AdminClient(self.settings(lost))
+            tool.create_topics([admin.NewTopic("log", 3)])["log"].result(START_TIMEOUT_S)
+            for values in ("ab", "cde", "f"):
+                self.produce(lost, 0, values)
+                offload(lost, "log-partition-0")
+            self.transact(lost, "abort", "commit", "open")
+            offload(lost, "log-partition-2")
+            for topic in ("plain ü", "taken"):
+                path = topic.replace(" ü", "%20%C3%BC")
+                lost.ask("PUT", f"{TOPICS}/{path}/subscription/s")
+                publish(lost, topic, ["p", "q"])
+                offload(lost, path)
+            return lost.ask("GET", f"{TOPICS}/log-partition-0/internalStats")["ledgers"][1]["ledgerId"]
+
+    def test_topics_come_back_with_their_offsets_and_each_gap_is_named(self):
+        middle = self.lose_cluster()
+        next(self.store.glob(f"[!.]*-ledger-{middle}-index")).unlink()
+        objects = self.objects()
+        new = self.enterContext(KafkaStandalone(["retentionCheckIntervalInSeconds=1", "geminga.orphanSweepIntervalSeconds=1"],
+                                                "east"))
+        new.ask("PUT", f"{TOPICS}/taken/subscription/s")
+        for number in range(8):  # these ledgers have the ids of the lost ones
+            publish(new, "taken", [str(number)])
+            new.ask("PUT", f"{TOPICS}/taken/unload")
+        command = ("restore", "topics", "--from", str(self.store))
+        self.assertIn("to be restored", geminga(new, *command, "log", "--dry-run"))
+        self.assertEqual(new.ask("GET", f"{TOPICS}/partitioned"), [])
+        self.assertIn("no offloaded ledger", geminga(new, *command, "other/space", status=1))
+
+        output = geminga(new, *command, status=1)
+        for line in (f"ledger {middle}: one of its two objects is missing", "offsets 2 to 4", "offsets from 6 on",
+                     "all messages: the store has no ledger", "partitions from 3 on", "taken: NOT restored: a topic of this name",
+                     "4 restored, 0 restored before, 1 not restored"):
+            self.assertIn(line, output)
+        self.assertEqual(self.records(new, 0), [(0, "a"), (1, "b"), (5, "f")])
+        self.assertEqual(self.records(new, 2), [(2, "commit")])
+        self.produce(new, 0, "g")
+        self.transact(new, "commit", "commit", "commit")
+        self.assertIn("0 restored, 4 restored before", geminga(new, *command, "log", "plain ü"))
+        new.restart()
+        self.assertEqual(self.records(new, 0), [(0, "a"), (1, "b"), (5, "f"), (2 ** 40 + 6, "g")])
+        self.assertEqual([value for _, value in self.records(new, 2)], ["commit"] * 4)
+        self.assertEqual(texts_of(new, "plain ü", 2), ["p", "q"])
+        self.assertEqual(new.ask("GET", f"{TOPICS}/plain%20%C3%BC/stats")["subscriptions"]["restored"]["msgBacklog"], 2)
+
+        new.ask("DELETE", f"{TOPICS}/plain%20%C3%BC?force=true")
+        new.ask("DELETE", f"{TOPICS}/log/partitions?force=true")
+        wait_until("the deletions are put off", lambda: new.metric(DEFERRED) >= 4)
+        self.assertEqual(self.objects(), objects)
+        geminga(new, *command, "plain ü")
+        geminga(new, "restore", "adopt")
+        wait_until("the objects of the three ledgers are deleted", lambda: len(self.objects()) == len(objects) - 6)
+        self.assertEqual(texts_of(new, "plain ü", 2), ["p", "q"])
+        self.assertEqual(texts_of(new, "taken", 8), list("01234567"))
+
+
+if __name__ == "__main__":
+    unittest.main()
