@@ -249,6 +249,7 @@ static void shared_fill(const struct client_unpacking *unpacking, struct client_
     message->slab = unpacking->plain.slab    ? unpacking->plain.slab
                     : unpacking->joined.slab ? unpacking->joined.slab
                                              : unpacking->entry.slab;
+    message->entry = rt_slice_bytes(unpacking->entry);
     message->producer_name = metadata->producer_name;
     message->replicated_from = metadata->replicated_from;
     message->schema_version = metadata->schema_version;

@@ -90,7 +90,8 @@ struct client_message {
     const char *topic;
     struct rt_bytes data, key, ordering_key, producer_name, schema_version;
     struct rt_bytes replicated_from;  // the cluster in which it was published; empty: this one
-    struct rt_slab *slab;  // has `data`; a reference to it keeps the payload
+    struct rt_bytes entry;            // that has the message, as the broker has sent it
+    struct rt_slab *slab;             // has `data`; a reference to it keeps the payload
     const struct proto_pulsar_property *properties;
     size_t properties_count;
     uint64_t publish_time_ms, event_time_ms, sequence_id;

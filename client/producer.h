@@ -120,7 +120,9 @@ struct client_entry {
     int64_t gone_ledger, gone_entry;            // up to here the source has nothing for it any more
     struct rt_bytes replicated_from;            // cluster of the source topic
     struct rt_bytes schema_version;  // in the destination; empty: the one that the entry has
-    bool is_shadow;                  // the destination is a shadow topic, which needs the position
+    // Of the entry in the source topic (broker/forms/version.h); 0: it has none.
+    uint64_t time_us, offset_plus_one;
+    bool is_shadow;  // the destination is a shadow topic, which needs the position
     // The entry is for this cluster and is sent as it is, to `partition` (0 if the topic has none).
     // The members above do not apply, and any client and producer name will do.
     bool is_final;

@@ -14,7 +14,9 @@ enum {
     MARKER_TYPE = 20,
     TXNID_LEAST_BITS = 22,
     TXNID_MOST_BITS = 23,
-    TOTAL_CHUNK_MSG_SIZE = 28
+    TOTAL_CHUNK_MSG_SIZE = 28,
+    SOURCE_TIME = 1010,  // our own two; broker/forms/version.c reads them
+    SOURCE_OFFSET = 1011
 };
 
 enum { REPLICATION_MARKER_FIRST = 10, REPLICATION_MARKER_LAST = 13 };
@@ -31,13 +33,16 @@ static void bytes_write(struct rt_writer *w, uint32_t number, struct rt_bytes by
     rt_write_bytes(w, bytes);
 }
 
+static void number_write(struct rt_writer *w, uint32_t number, uint64_t value) {
+    rt_write_varint(w, number << 3 | PROTO_PB_VARINT);
+    rt_write_varint(w, value);
+}
+
 static void history_write(struct rt_writer *w, const struct client_entry *source) {
     const int64_t numbers[] = {source->confirmed_ledger, source->confirmed_entry,
                                source->gone_ledger, source->gone_entry};
-    for (uint32_t i = 0; i < sizeof(numbers) / sizeof(numbers[0]); i++) {
-        rt_write_varint(w, (HISTORY_FIRST + i) << 3 | PROTO_PB_VARINT);
-        rt_write_varint(w, (uint64_t)numbers[i]);
-    }
+    for (uint32_t i = 0; i < sizeof(numbers) / sizeof(numbers[0]); i++)
+        number_write(w, HISTORY_FIRST + i, (uint64_t)numbers[i]);
 }
 
 // The receiving cluster recognises copies by the position of the entry in its source topic.
@@ -49,13 +54,12 @@ static void origin_write(struct rt_writer *w, const struct client_entry *source)
     struct proto_pulsar_property property = {.key = rt_bytes_of(position_key),
                                              .value = rt_buf_bytes(&position)};
     proto_pb_encode(&proto_pulsar_property_message, &property, &property_writer);
-    if (source->ledger_ms) {
-        rt_write_varint(&property_writer, LEDGER_DATE << 3 | PROTO_PB_VARINT);
-        rt_write_varint(&property_writer, source->ledger_ms);
-    }
+    if (source->ledger_ms) number_write(&property_writer, LEDGER_DATE, source->ledger_ms);
     if (source->has_history) history_write(&property_writer, source);
     bytes_write(w, PROPERTIES, rt_buf_bytes(&encoded));
     bytes_write(w, REPLICATED_FROM, source->replicated_from);
+    if (source->time_us) number_write(w, SOURCE_TIME, source->time_us);
+    if (source->offset_plus_one) number_write(w, SOURCE_OFFSET, source->offset_plus_one);
     rt_buf_fini(&position);
     rt_buf_fini(&encoded);
 }
@@ -106,8 +110,7 @@ static void numbering_write(struct rt_writer *w, const struct client_entry *sour
     rt_buf_print(&name, "-ledger-%lld-%llu", (long long)source->ledger,
                  (unsigned long long)source->ledger_ms);
     bytes_write(w, PRODUCER_NAME, rt_buf_bytes(&name));
-    rt_write_varint(w, SEQUENCE_ID << 3 | PROTO_PB_VARINT);
-    rt_write_varint(w, (uint64_t)source->entry);
+    number_write(w, SEQUENCE_ID, (uint64_t)source->entry);
     rt_buf_fini(&name);
 }
 
@@ -136,7 +139,8 @@ static rt_err metadata_write(struct rt_bytes metadata, const struct client_entry
         field_read(&item, made);
         if (source->is_final) continue;
         if (item.number == REPLICATED_FROM || item.number == TXNID_LEAST_BITS ||
-            item.number == TXNID_MOST_BITS || is_former_position(&item))
+            item.number == TXNID_MOST_BITS || item.number == SOURCE_TIME ||
+            item.number == SOURCE_OFFSET || is_former_position(&item))
             continue;
         if (item.number == SCHEMA_VERSION && source->schema_version.size)
             bytes_write(w, SCHEMA_VERSION, source->schema_version);

@@ -57,7 +57,8 @@ APART = {
     "broker/parts": ("parts.h", "parts.c", "replication/replication.h", "replication/remote.h",
                      "replication/cluster_data.h", "replication/schema_versions.h", "replication/shadows.h",
                      "queues/shared/holders.h", "offsets/offsets.h", "offsets/recount.h", "compaction/compaction.h",
-                     "dedup/move_mark.h", "replication/shadow_access.h"),
+                     "dedup/move_mark.h", "replication/settling.h",
+                     "clock.h", "offsets/end_marker.h", "replication/shadow_access.h"),
     "broker/coordinators": (),
     "broker/listeners": (),
 }

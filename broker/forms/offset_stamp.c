@@ -7,6 +7,7 @@
 enum {
     OFFSET_FIELD = 1000,
     BOUND_FIELD = 1001,
+    TAKES_NONE_FIELD = 1004,
     WIRE_TYPE_BITS = 3,
     BROKER_METADATA_MAGIC = 0x0e02
 };
@@ -15,11 +16,12 @@ bool broker_offset_stamp_read(const struct proto_pulsar_entry *entry,
                               struct broker_offset_stamp *stamp) {
     struct rt_reader r = rt_reader_over(entry->broker_metadata);
     struct proto_pb_item item;
-    *stamp = (struct broker_offset_stamp){-1, -1};
+    *stamp = (struct broker_offset_stamp){.offset = -1, .timestamp_bound = -1};
     while (proto_pb_next_inline(&r, &item)) {
         if (item.wire != PROTO_PB_VARINT) continue;
         if (item.number == OFFSET_FIELD) stamp->offset = (int64_t)item.value;
         if (item.number == BOUND_FIELD) stamp->timestamp_bound = (int64_t)(item.value - 1);
+        if (item.number == TAKES_NONE_FIELD) stamp->takes_none = item.value != 0;
     }
     return stamp->offset >= 0;
 }
@@ -30,6 +32,9 @@ void broker_offset_stamp_write(const struct broker_offset_stamp *stamp, struct r
     rt_write_varint(fields, (uint64_t)stamp->offset);
     rt_write_varint(fields, BOUND_FIELD << WIRE_TYPE_BITS | PROTO_PB_VARINT);
     rt_write_varint(fields, (uint64_t)stamp->timestamp_bound + 1);
+    if (!stamp->takes_none) return;
+    rt_write_varint(fields, TAKES_NONE_FIELD << WIRE_TYPE_BITS | PROTO_PB_VARINT);
+    rt_write_varint(fields, 1);
 }
 
 void broker_offset_stamp_insert(const struct broker_offset_stamp *stamp, struct rt_bytes entry,

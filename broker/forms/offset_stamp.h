@@ -1,25 +1,27 @@
-// The offset of an entry, as two fields of its broker entry metadata (broker/parts/offsets). Pure.
+// The offset of an entry, as fields of its broker entry metadata (broker/parts/offsets). Pure.
 //
 //   1000  varint  the offset of the entry's first message
 //   1001  varint  one more than `timestamp_bound`
+//   1004  varint  1: the entry is a marker that takes no offset; only in standby namespaces
 #ifndef GEMINGA_BROKER_FORMS_OFFSET_STAMP_H
 #define GEMINGA_BROKER_FORMS_OFFSET_STAMP_H
 
 #include "proto/pulsar/pulsar.h"
 
-enum { BROKER_OFFSET_STAMP_SIZE_MAX = 24 };
+enum { BROKER_OFFSET_STAMP_SIZE_MAX = 27 };
 
 struct broker_offset_stamp {
     int64_t offset;
     // No record of this entry, or of an earlier stamped one in its ledger, has a later timestamp.
     // At least -1.
     int64_t timestamp_bound;
+    bool takes_none;  // `offset` is that of the next entry
 };
 
 // Returns false if the entry was stored before its topic had offsets.
 bool broker_offset_stamp_read(const struct proto_pulsar_entry *entry,
                               struct broker_offset_stamp *stamp);
-// Appends the two fields.
+// Appends the fields.
 void broker_offset_stamp_write(const struct broker_offset_stamp *stamp, struct rt_writer *fields);
 // Appends a copy of an entry that has no stamp, with the stamp.
 void broker_offset_stamp_insert(const struct broker_offset_stamp *stamp, struct rt_bytes entry,

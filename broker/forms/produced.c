@@ -4,6 +4,7 @@
 
 #include "broker/forms/kafka_entry.h"
 #include "broker/forms/pulsar_batch.h"
+#include "broker/forms/version.h"
 
 enum { USUAL_HEAD_SIZE = 256 };
 
@@ -81,7 +82,8 @@ static struct broker_batch_verdict records_check(struct broker_form_scratch *scr
     struct rt_reader r;
     struct proto_kafka_record record;
     int64_t largest = PROTO_KAFKA_ABSENT;
-    int32_t index = 0;
+    int32_t index = 0, least = 0;
+    bool has_gaps = batch->count <= batch->last_offset_delta;  // only a replica may
     struct broker_batch_verdict all = VALID;
     bool has_limit = rules->plain_max && rules->plain_max < BROKER_FORM_PLAIN_MAX;
     rt_err err =
@@ -92,7 +94,10 @@ static struct broker_batch_verdict records_check(struct broker_form_scratch *scr
     rt_buf_clear(&scratch->built);
     for (; index < batch->count && proto_kafka_record_next(&r, &record); index++) {
         int64_t timestamp = proto_kafka_batch_timestamp(batch, &record);
-        if (record.offset_delta != index) return invalid("Offset deltas must count up from 0");
+        if (has_gaps ? record.offset_delta < least || record.offset_delta > batch->last_offset_delta
+                     : record.offset_delta != index)
+            return invalid("Offset deltas must count up from 0");
+        least = record.offset_delta + 1;
         const struct broker_batch_verdict one = record_check(&record, timestamp, rules);
         if (one.error) bad_record_add(&all, one, index, &scratch->built);
         if (timestamp > largest) largest = timestamp;
@@ -125,10 +130,13 @@ struct broker_batch_verdict broker_batch_check(struct broker_form_scratch *scrat
 }
 
 // Apache's brokers with KoP replicate Kafka entries as they are, those with control batches too.
-static const char *replica_refusal(struct proto_kafka_batch *batch) {
+// A batch that keeps its offsets may lack the records that a compaction has removed.
+static const char *replica_refusal(struct proto_kafka_batch *batch, bool keeps_offsets) {
     struct broker_form_scratch scratch = {0};
     const struct broker_batch_rules rules = {0};
-    if (!proto_kafka_batch_is_intact(batch) || batch->count != batch->last_offset_delta + 1)
+    int32_t offsets = batch->last_offset_delta + 1;
+    if (!proto_kafka_batch_is_intact(batch) || batch->count > offsets ||
+        batch->count < (keeps_offsets ? 1 : offsets))
         return "The Kafka batch in the entry is damaged";
     const char *message = records_check(&scratch, &rules, batch).message;
     broker_form_scratch_fini(&scratch);
@@ -139,7 +147,9 @@ const char *broker_form_refusal(const struct proto_pulsar_entry *entry) {
     const struct form_metadata metadata = form_metadata_read(entry);
     struct proto_kafka_batch batch;
     bool is_kafka = form_batch_of(entry, &metadata, &batch);
-    if (metadata.is_replicated) return is_kafka ? replica_refusal(&batch) : NULL;
+    if (metadata.is_replicated && is_kafka)
+        return replica_refusal(&batch, broker_original_read(entry->metadata).offset >= 0);
+    if (metadata.is_replicated) return NULL;
     if (!is_kafka && !metadata.mark.size) return NULL;
     return "A Kafka batch can only be published with Kafka's protocol";
 }

@@ -114,3 +114,44 @@ rt_err broker_form_keep_records(struct broker_form_scratch *scratch,
     rt_buf_append(out, records.batch.records);
     return RT_OK;
 }
+
+static void metadata_recount(struct rt_bytes metadata, int32_t count, struct rt_buf *out) {
+    struct rt_reader r = rt_reader_over(metadata);
+    struct rt_writer w = rt_writer_into(out);
+    struct proto_pb_item item;
+    for (const uint8_t *begin = r.at; proto_pb_next(&r, &item); begin = r.at) {
+        if (item.number == PROTO_METADATA_NUM_MESSAGES)
+            form_write_number(&w, PROTO_METADATA_NUM_MESSAGES, (uint64_t)count);
+        else
+            rt_buf_append(out, RT_BYTES(begin, (size_t)(r.at - begin)));
+    }
+}
+
+rt_err broker_form_pack_records(struct broker_form_scratch *scratch,
+                                const struct proto_pulsar_entry *entry, uint32_t skipped,
+                                bool renumbers, struct rt_buf *out) {
+    struct broker_records records;
+    struct proto_kafka_batch *batch = &records.batch;
+    struct proto_kafka_record record;
+    const struct form_metadata metadata = form_metadata_read(entry);
+    if (!form_batch_of(entry, &metadata, batch)) return RT_ECORRUPT;
+    if (!skipped && (!renumbers || batch->count == batch->last_offset_delta + 1)) return RT_OK;
+    if (broker_records_open(&records, scratch, entry) || !proto_kafka_batch_is_intact(batch))
+        return RT_ECORRUPT;
+    rt_buf_clear(&scratch->built);
+    for (batch->count = 0; proto_kafka_record_next(&records.reader, &record);) {
+        if ((uint32_t)record.offset_delta < skipped) continue;
+        if (renumbers) record.offset_delta = batch->count;
+        proto_kafka_record_encode(&record, &scratch->built);
+        batch->count++;
+    }
+    if (rt_reader_failed(&records.reader)) return RT_ECORRUPT;
+    if (!batch->count) return RT_ENOTFOUND;
+    if (renumbers) batch->last_offset_delta = batch->count - 1;
+    form_batch_pack(scratch, batch, rt_buf_bytes(&scratch->built));
+    size_t start = form_kafka_head_begin(out);
+    metadata_recount(entry->metadata, batch->last_offset_delta + 1, out);
+    form_kafka_head_end(out, start, batch);
+    rt_buf_append(out, batch->records);
+    return RT_OK;
+}

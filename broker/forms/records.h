@@ -44,4 +44,12 @@ rt_err broker_form_keep_records(struct broker_form_scratch *scratch,
                                 const struct proto_pulsar_entry *entry, const bool *keeps,
                                 struct rt_buf *out);
 
+// For another cluster: appends a copy of a Kafka entry without the records below the offset delta
+// `skipped`. With `renumbers` the others get consecutive offsets. Appends nothing if that changes
+// nothing. The errors are as above.
+RT_CHECK
+rt_err broker_form_pack_records(struct broker_form_scratch *scratch,
+                                const struct proto_pulsar_entry *entry, uint32_t skipped,
+                                bool renumbers, struct rt_buf *out);
+
 #endif

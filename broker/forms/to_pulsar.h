@@ -16,6 +16,7 @@ struct broker_pulsar_wishes {
     struct rt_bytes partition;
     bool is_exact;          // Kafka's readers can get the same records from it
     bool keeps_compressed;  // it is compressed if the batch is
+    bool adds_mark;         // as with entryFormat=pulsar
 };
 
 // Appends the converted entry, with the same broker entry metadata. The record with offset delta i

@@ -10,10 +10,12 @@
 #define BROKER_PARTS(X) \
     X(offload)          \
     X(split)            \
+    X(clock)            \
     X(dedup)            \
     X(idempotence)      \
     X(halves)           \
     X(entry_metadata)   \
+    X(equal_offsets)    \
     X(offsets)          \
     X(transactions)     \
     X(pending_acks)     \

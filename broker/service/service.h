@@ -38,6 +38,10 @@ struct broker_service {
     // NULL.
     const char *partitioned_name;
 
+    // Set by Kafka's listener. Otherwise Kafka's batches from other clusters are converted before
+    // they are stored.
+    bool stores_kafka_form;
+
     struct broker_logins *logins;  // checks credentials; only `loop` uses it
 
     struct broker_topics *topics;  // private to broker/service from here

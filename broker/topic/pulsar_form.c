@@ -70,8 +70,9 @@ static struct rt_slice entry_convert(struct converter *self, const struct broker
     const struct broker_pulsar_wishes wishes = {.size_max =
                                                     topic->topics->spaces.settings.message_size_max,
                                                 .partition = rt_bytes_of(topic->full),
-                                                .is_exact = use == BROKER_FOR_STORAGE,
-                                                .keeps_compressed = use == BROKER_FOR_STORAGE};
+                                                .is_exact = use != BROKER_FOR_CONSUMER,
+                                                .keeps_compressed = use != BROKER_FOR_CONSUMER,
+                                                .adds_mark = use == BROKER_FOR_OWN_LOG};
     if (!rt_timer_is_armed(&self->expiry)) rt_timer_after(&self->expiry, KEPT_MS * RT_NS_PER_MS);
     rt_buf_clear(&self->output);
     rt_err err = broker_form_to_pulsar(&self->scratch, parts, &wishes, &self->output);

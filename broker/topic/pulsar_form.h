@@ -13,6 +13,7 @@ struct managed_entry;
 enum broker_form_use {
     BROKER_FOR_CONSUMER,
     BROKER_FOR_STORAGE,  // in another topic, where it can be converted back without loss
+    BROKER_FOR_OWN_LOG   // the same in this topic, with the mark of its first form
 };
 
 // Returns a reference to the entry in Pulsar's form, and makes `facts` those of the result. An

@@ -14,6 +14,7 @@
 #define GEMINGA_BROKER_CATALOG_TOPIC_POLICIES_EVENT_H
 
 #include "broker/catalog/avro/avro.h"
+#include "broker/forms/version.h"
 #include "broker/names.h"
 
 #define TOPIC_EVENTS "__change_events"
@@ -42,8 +43,9 @@ enum topic_event_action {
 struct topic_event {
     enum topic_event_action action;
     bool is_global;
-    struct rt_buf topic;  // full name
-    json_t *policies;     // NULL: none
+    struct rt_buf topic;            // full name
+    json_t *policies;               // NULL: none
+    struct broker_version version;  // set by the reader
 };
 // Reads a message. `schema`: that of its writer; `value` is empty for null. RT_ECORRUPT: the
 // message is damaged. The caller frees the result with topic_event_fini, also after an error.

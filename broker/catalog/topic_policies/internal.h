@@ -17,8 +17,9 @@
 // TABLE
 
 struct policy_item {
-    UT_hash_handle hh;    // by the full name of the topic
-    json_t *policies[2];  // of this cluster, of all clusters; NULL: none
+    UT_hash_handle hh;              // by the full name of the topic
+    json_t *policies[2];            // of this cluster, of all clusters; NULL: none
+    struct broker_version version;  // of those of all clusters, also after their removal
     char topic[];
 };
 struct policy_table {

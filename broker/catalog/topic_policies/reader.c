@@ -30,6 +30,7 @@ struct policy_reader {
     struct rt_buf key, value, extra;
     struct broker_schema_op op;
     int64_t version;
+    struct broker_version written;  // the version of its value
     bool is_fetching;
     struct event_schema *schemas;
 };
@@ -116,6 +117,7 @@ static void event_apply(struct policy_reader *reader, const struct broker_avro_s
     if (err)
         rt_log_error("broker", "policies of a topic are damaged and ignored namespace=%s key=%.*s",
                      space->name, (int)key.size, (const char *)key.data);
+    event.version = reader->written;
     struct policy_table *table = reader->is_whole ? &space->table : &reader->table;
     if (!err && policy_table_apply(table, &event) && reader->is_whole) {
         rt_buf_append(&event.topic, RT_BYTES("", 1));
@@ -191,6 +193,10 @@ static void event_take(struct policy_reader *reader, const struct client_message
     bool has_version = value.size && message->schema_version.size &&
                        broker_schema_version_read(message->schema_version, &reader->version);
     if (!has_version) reader->version = -1;
+    struct proto_pulsar_entry entry;
+    reader->written = proto_pulsar_entry_decode(message->entry, &entry)
+                          ? (struct broker_version){0}
+                          : broker_version_of(&entry, rt_bytes_of(reader->all->cluster));
     const struct broker_avro_schema *schema = schema_of(reader, reader->version);
     if (schema)
         event_apply(reader, schema, message->key, value, extra);
@@ -260,11 +266,15 @@ static void reader_open(struct policy_space *space) {
     struct rt_buf topic = {0};
     policy_space_event_topic(space, &topic);
     const char *const names[] = {(const char *)topic.data};
+    const struct proto_pulsar_property labels = {RT_BYTES_LITERAL(BROKER_LABELS_PROPERTY),
+                                                 RT_BYTES_LITERAL("true")};
     const struct client_consumer_options options = {.topics = names,
                                                     .topic_count = 1,
                                                     .start = CLIENT_EARLIEST,
                                                     .start_inclusive = true,
-                                                    .read_compacted = true};
+                                                    .read_compacted = true,
+                                                    .properties = &labels,
+                                                    .properties_count = 1};
     reader->owner = (struct client_consumer_owner){
         .opened = on_opened, .arrived = on_arrived, .ended = on_ended};
     reader->all = space->all;

@@ -24,18 +24,23 @@ bool policy_table_apply(struct policy_table *table, const struct topic_event *ev
     struct policy_item *item = find(table, topic);
     json_t *before = item ? item->policies[event->is_global] : NULL;
     json_t *after = event->action == TOPIC_EVENT_REMOVE ? NULL : event->policies;
-    if (event->action == TOPIC_EVENT_IGNORE || before == after) return false;
+    bool has_changed = before != after && !json_equal(before, after);
+    if (event->action == TOPIC_EVENT_IGNORE) return false;
     if (event->action == TOPIC_EVENT_SET_IF_ABSENT && before) return false;
-    if (before && after && json_equal(before, after)) return false;
+    if (event->is_global && item && !broker_version_replaces(event->version, item->version))
+        return false;
     if (!item) {
         item = rt_alloc_zero(1, sizeof(*item) + topic.size + 1);
         memcpy(item->topic, topic.data, topic.size);
         HASH_ADD_KEYPTR(hh, table->items, item->topic, topic.size, item);
     }
-    item->policies[event->is_global] = json_incref(after);
-    json_decref(before);
-    if (!item->policies[0] && !item->policies[1]) item_free(table, item);
-    return true;
+    if (event->is_global) item->version = event->version;
+    if (has_changed) {
+        item->policies[event->is_global] = json_incref(after);
+        json_decref(before);
+    }
+    if (!item->policies[0] && !item->policies[1] && !item->version.time_us) item_free(table, item);
+    return has_changed;
 }
 
 void policy_table_fini(struct policy_table *table) {

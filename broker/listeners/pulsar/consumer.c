@@ -2,6 +2,7 @@
 // 11.
 #include "broker/listeners/pulsar/consumer.h"
 
+#include "broker/forms/version.h"
 #include "broker/listeners/pulsar/access.h"
 #include "broker/listeners/pulsar/commands.h"
 #include "broker/listeners/pulsar/migrated.h"
@@ -73,7 +74,7 @@ static void on_deliver(void *context, const struct service_delivery *delivery) {
     const struct proto_pulsar_entry *parts = delivery->parts;
     size_t added = parts->has_checksum ? 0 : SUM_SIZE;
     size_t offset = (size_t)(parts->message.data - delivery->entry.data);
-    size_t shown = conn->takes_entry_metadata ? offset : 0;
+    size_t shown = consumer->takes_entry_metadata ? offset : 0;
     const struct proto_pulsar_command command = {
         .type = PROTO_PULSAR_MESSAGE,
         .message = {.consumer_id = consumer->id,
@@ -247,7 +248,11 @@ static void consumer_create(struct broker_conn *conn,
                                        .request = request->request_id,
                                        .epoch = request->consumer_epoch,
                                        .has_epoch = request->has_consumer_epoch,
+                                       .takes_entry_metadata = conn->takes_entry_metadata,
                                        .is_loading = true};
+    for (size_t i = 0; i < request->metadata_count; i++)
+        consumer->takes_entry_metadata |=
+            rt_bytes_equal(request->metadata[i].key, RT_BYTES_LITERAL(BROKER_LABELS_PROPERTY));
     HASH_ADD(hh, conn->consumers, id, sizeof(consumer->id), consumer);
     conn->attached++;
     broker_conn_hold(conn);

@@ -13,7 +13,7 @@ struct conn_consumer {
     uint64_t request;  // request id of SUBSCRIBE
     uint64_t epoch;
     int32_t partition;
-    bool has_epoch;
+    bool has_epoch, takes_entry_metadata;
     bool is_loading;  // it counts in conn->loads
 };
 

@@ -60,7 +60,7 @@ struct selection {
     int64_t compacted_at_ms;  // 0: the entry has no such field
     uint32_t present, kept, tombstones;
     int64_t final_delta;  // the offset delta of the topic's last offset
-    bool keeps_expired_tombstone;
+    bool needs_tombstones, keeps_expired_tombstone;
 };
 
 static int64_t compacted_at_of(const struct proto_pulsar_entry *entry) {
@@ -94,10 +94,11 @@ static void records_select(struct broker_cleanup *self, const struct broker_ordi
     bool *keeps = memset(self->keeps.data, 0, selection->facts.messages);
     for (; proto_kafka_record_next(&records.reader, &record); selection->present++) {
         bool is_tombstone = record.key.data && !record.value.data;
-        bool has_expired = is_tombstone && drops_tombstones;
+        bool has_expired = is_tombstone && drops_tombstones && !selection->needs_tombstones;
         if (!broker_ordinal_set_has(survivors, ++*number) ||
             (has_expired && record.offset_delta != selection->final_delta))
             continue;
+        self->has_needed_tombstone |= is_tombstone && drops_tombstones && !has_expired;
         selection->keeps_expired_tombstone |= has_expired;
         keeps[record.offset_delta] = true;
         selection->kept++;
@@ -139,7 +140,8 @@ static void broker_metadata_write(const struct broker_cleanup *self, struct sele
     const struct proto_pulsar_entry *parts = &selection->facts.parts;
     struct broker_offset_stamp stamp;
     if (!broker_offset_stamp_read(parts, &stamp))
-        broker_offset_stamp_write(&(struct broker_offset_stamp){offset, INT64_MAX}, &added);
+        broker_offset_stamp_write(
+            &(struct broker_offset_stamp){.offset = offset, .timestamp_bound = INT64_MAX}, &added);
     if (selection->tombstones && !selection->compacted_at_ms) {
         selection->compacted_at_ms = self->now_ms;
         rt_write_varint(&added, COMPACTED_AT_FIELD << WIRE_TYPE_BITS | PROTO_PB_VARINT);
@@ -169,7 +171,8 @@ static void summary_add(struct broker_cleanup *self, const struct selection *sel
 
 void broker_cleanup_write(struct broker_cleanup *self, const struct broker_cleanup_input *input,
                           uint64_t *number, struct rt_buf *out) {
-    struct selection selection = {.final_delta = self->end_offset - 1 - input->offset};
+    struct selection selection = {.final_delta = self->end_offset - 1 - input->offset,
+                                  .needs_tombstones = input->needs_tombstones};
     size_t begin = out->size;
     if (broker_entry_facts(input->entry, &selection.facts)) return;
     selection.compacted_at_ms = compacted_at_of(&selection.facts.parts);

@@ -33,6 +33,7 @@ struct broker_cleanup {
     int64_t start_offset;  // entries below it are left out
     int64_t end_offset;    // the high watermark of the topic
     struct broker_cleanup_summary summary;  // result
+    bool has_needed_tombstone;              // result: one has expired, but stays for other clusters
 
     struct broker_form_scratch scratch;  // private from here
     struct broker_entry_messages messages;
@@ -47,6 +48,7 @@ struct broker_cleanup_input {
     struct rt_bytes entry;
     int64_t offset;
     const struct broker_ordinal_set *survivors;
+    bool needs_tombstones;  // another cluster may still send older values of their keys
 };
 // Appends what remains of the entry, which may be nothing.
 void broker_cleanup_write(struct broker_cleanup *self, const struct broker_cleanup_input *input,

@@ -6,10 +6,18 @@
 
 // A run writes everything again, so it waits until a limit is exceeded by this fraction.
 enum { SLACK_DIVISOR = 4 };
+enum { NEEDED_TOMBSTONE_MS = 60000 };  // between runs that only other clusters make futile
 
 bool broker_cleanup_is_on(const struct broker_topic *topic) {
     return broker_topic_is_read_by_offset(topic) && broker_topic_log_configs(topic).compacts &&
            !managed_ledger_is_shadow(topic->log);
+}
+
+// A promotion of the other cluster may make void what it has not got.
+uint64_t broker_compaction_limit(const struct broker_topic *topic) {
+    uint64_t last = broker_topic_last_readable(topic);
+    uint64_t sent = topic->settings.standby ? replication_last_sent(topic) : last;
+    return sent < last ? sent : last;
 }
 
 static int64_t now_ms_of(const struct broker_topic *topic) {
@@ -51,8 +59,7 @@ static struct dirty_log dirty_log_of(const struct broker_compaction *compaction,
             broker_ledger_list_find(managed_ledger_spans(topic->log), ledger->ledger);
         uint64_t end = span ? span->before + span->entries : 0;
         if (end <= dirty.end) continue;
-        if (end > broker_topic_last_readable(topic) ||
-            !is_older(topic, ledger->closed_ms, lag_min_ms))
+        if (end > broker_compaction_limit(topic) || !is_older(topic, ledger->closed_ms, lag_min_ms))
             break;
         if (!dirty.first_closed_ms) dirty.first_closed_ms = ledger->closed_ms;
         dirty.end = end;
@@ -100,7 +107,9 @@ static bool ledger_is_due(const struct broker_compaction *compaction, int64_t to
     const struct broker_cleanup_summary *summary = &compaction->summary;
     const struct broker_retention retention = broker_topic_retention(compaction->part.topic);
     int64_t excess = excess_bytes_of(compaction, retention.bytes);
-    return age_is_due(compaction, summary->oldest_tombstone_ms, tombstone_ms) ||
+    bool pauses = compaction->has_needed_tombstone &&
+                  !is_older(compaction->part.topic, summary->made_ms, NEEDED_TOMBSTONE_MS);
+    return (!pauses && age_is_due(compaction, summary->oldest_tombstone_ms, tombstone_ms)) ||
            age_is_due(compaction, summary->oldest_ms, retention.ms) ||
            (excess > retention.bytes / SLACK_DIVISOR &&
             excess - 2 * BROKER_CLEANUP_ENTRY_OVERHEAD > summary->first_entry_bytes);
@@ -129,8 +138,8 @@ rt_err broker_cleanup_plan(const struct broker_compaction *compaction,
     if (start_offset_of(topic) < 0 || !broker_offsets_bounds(topic, &bounds)) return RT_EAGAIN;
     // A run that an operator has asked for takes the open ledger, too.
     if (!compaction->is_scheduled && !configs.compaction_lag_min_ms &&
-        broker_topic_last_readable(topic) > dirty.end)
-        dirty.end = broker_topic_last_readable(topic);
+        broker_compaction_limit(topic) > dirty.end)
+        dirty.end = broker_compaction_limit(topic);
     // The cursor never moves back, so the run must reach it.
     if (dirty.end < broker_subscription_acks(compaction->cursor)->done) return RT_ENOTFOUND;
     if (dirty.end == dirty.done && !compaction->compacted) return RT_ENOTFOUND;

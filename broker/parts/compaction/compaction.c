@@ -225,6 +225,8 @@ static void on_stored(struct managed_op *op, rt_err err) {
     if (self->is_external && self->named != run->output.id) forget(self, self->named);
     if (self->cursor) self->named = run->output.id;
     self->kept = run->stream.end;
+    self->has_needed_tombstone = run->cleanup.has_needed_tombstone;
+    if (self->settled[0].arrived <= self->kept) self->settled[0] = self->settled[1];
     if (run->is_cleanup && self->cursor) self->summary = run->cleanup.summary;
     self->figures.removed = run->removed;
     self->figures.removed_total += run->removed;
@@ -307,7 +309,7 @@ static void on_run(struct broker_compaction_run *run, rt_err err) {
 // Like broker_cleanup_plan, by Pulsar's rules.
 static rt_err run_plan(const struct broker_compaction *self, struct broker_compaction_run *run) {
     struct broker_topic *topic = self->part.topic;
-    uint64_t last = broker_topic_last_readable(topic);
+    uint64_t last = broker_compaction_limit(topic);
     uint64_t done = broker_subscription_acks(self->cursor)->done;
     const struct broker_ledger_list *spans = managed_ledger_spans(topic->log);
     // The former compacted ledger may have been deleted. The log may still have some of its keys.
@@ -361,6 +363,8 @@ static void run_begin(struct broker_compaction *self) {
     run->stream.cursor = self->cursor;
     if (self->compacted) run->stream.former = broker_compacted_hold(self->compacted);
     run->key_bytes_max = broker_compaction_key_bytes(topic->topics);
+    run->has_partners = replication_has_partners(topic);
+    memcpy(run->settled, self->settled, sizeof(run->settled));
     run->done = on_run;
     broker_compaction_run_begin(run);
 }
@@ -384,12 +388,26 @@ static void cursor_create(struct broker_compaction *self) {
                            broker_ledger_list_first(managed_ledger_spans(topic->log)), &self->wait);
 }
 
+static void on_settled(struct broker_topic *topic, const struct replication_settled *settled) {
+    struct broker_compaction *self = broker_compaction_of(topic);
+    self->settling = NULL;
+    if (settled) self->settled[1] = *settled;
+    advance(self);
+}
+
 // Begins the run that is due, when the cursor exists and nothing else is under way.
 static void advance(struct broker_compaction *self) {
-    if (!self->is_due || self->is_creating || self->is_opening || self->is_cleaning) return;
+    if (!self->is_due || self->is_creating || self->is_opening || self->is_cleaning ||
+        self->settling)
+        return;
     bool is_ready = self->part.topic->state == BROKER_TOPIC_READY;
     if (is_ready && !self->cursor) return cursor_create(self);
-    self->is_due = false;
+    if (is_ready && !self->has_asked) {
+        self->has_asked = true;
+        self->settling = replication_settling_start(self->part.topic, on_settled);
+        if (self->settling) return;
+    }
+    self->is_due = self->has_asked = false;
     if (!is_ready)
         return broker_compaction_run_end(self, RT_ECANCELED, "The topic is being closed");
     run_begin(self);
@@ -491,6 +509,7 @@ static void compaction_close(struct broker_part *part, bool deletes) {
     (void)deletes;
     rt_timer_cancel(&self->retry);
     broker_compaction_unqueue(self);
+    if (self->settling) replication_settling_cancel(self->settling);
     if (self->run && !self->is_external) broker_compaction_run_cancel(self->run);
 }
 

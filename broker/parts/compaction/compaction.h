@@ -49,9 +49,14 @@ struct broker_compaction {
     struct broker_cleanup_summary summary;  // if it does
     bool is_scheduled;                      // cleanup.policy has started the run
     struct rt_timer cleanup_check;
-    bool is_due;                        // a run begins when nothing else is under way
-    struct broker_compaction_run *run;  // NULL: none is under way
-    struct broker_ending *adoption;     // waits for the end of an external run; NULL: nothing
+    bool is_due;  // a run begins when nothing else is under way
+    // What the other clusters have said: an answer that no run could use yet, and the latest one.
+    struct replication_settled settled[2];
+    struct replication_settling *settling;  // they are being asked; NULL: not now
+    bool has_asked;                         // for the run that is due
+    bool has_needed_tombstone;              // the last run has kept an expired one for them
+    struct broker_compaction_run *run;      // NULL: none is under way
+    struct broker_ending *adoption;         // waits for the end of an external run; NULL: nothing
     struct broker_ownership_check check;
     struct broker_compacted_open open;
     struct managed_op op;
@@ -117,6 +122,8 @@ void broker_compaction_monitor_stop(struct broker_common *common);
 void broker_compaction_queue(struct broker_compaction *compaction);
 void broker_compaction_unqueue(struct broker_compaction *compaction);  // it ended, or was cancelled
 size_t broker_compaction_key_bytes(const struct broker_topics *topics);
+// Returns the last ordinal that a run may read.
+uint64_t broker_compaction_limit(const struct broker_topic *topic);
 // Checks the topic's cleanup.policy from now on, for as long as that matters.
 void broker_compaction_follow_policy(struct broker_compaction *compaction);
 void broker_compaction_check_policy(struct rt_timer *cleanup_check);

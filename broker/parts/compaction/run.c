@@ -22,7 +22,38 @@ static void finish(struct broker_compaction_run *self, rt_err err) {
     self->done(self, err);
 }
 
+static struct broker_version version_of(const struct broker_compaction_run *self,
+                                        const struct managed_entry *entry, bool *is_copy) {
+    struct proto_pulsar_entry parts;
+    *is_copy = false;
+    if (proto_pulsar_entry_decode(rt_slice_bytes(entry->payload), &parts))
+        return (struct broker_version){0};
+    *is_copy = broker_original_read(parts.metadata).time_us != 0;
+    return broker_version_of(&parts, rt_bytes_of(self->stream.topic->topics->spaces.cluster));
+}
+
 // FINDING THE SURVIVORS
+
+static void version_note(struct broker_compaction_run *self, const struct managed_entry *entry) {
+    bool is_copy;
+    self->survivors->version = version_of(self, entry, &is_copy);
+    self->has_met_version |= is_copy;
+}
+
+// Only the first pass shows that a topic without partners has values of other clusters.
+static void versions_begin(struct broker_compaction_run *self) {
+    struct broker_survivors *former = self->survivors;
+    self->survivors = broker_survivors_new(former->seed, former->bytes_max);
+    self->survivors->has_versions = true;
+    broker_chunks_finish(&self->chunks, &former->kept);
+    broker_survivors_free(former);
+}
+
+static void pass_begin(struct broker_compaction_run *self) {
+    self->number = 0;
+    broker_unit_rows_free(&self->units);
+    broker_compaction_stream_begin(&self->stream);
+}
 
 static bool counts(struct broker_compaction_run *self, const struct broker_entry_message *message) {
     struct rt_buf key = {0};
@@ -56,7 +87,7 @@ static void message_look_at(struct broker_compaction_run *self,
                                     entry->form == BROKER_ENTRY_SINGLE);
     if (entry->form == BROKER_ENTRY_OPAQUE || (!message->has_key && self->keeps_keyless))
         (void)broker_ordinal_set_add(&survivors->kept, number);
-    else if (message->has_key && message->is_empty)
+    else if (message->has_key && message->is_empty && !survivors->has_versions)
         broker_survivors_remove(survivors, message->key);
     else if (message->has_key)
         broker_survivors_add(survivors, message->key, number);
@@ -82,19 +113,34 @@ static void pass_end(struct rt_task *task) {
     if (self->stream.is_cancelled) return finish(self, RT_ECANCELED);
     // An open transaction may be in front of all new entries.
     if (self->stream.end < self->stream.first && !self->is_cleanup) return finish(self, RT_OK);
+    if (self->has_met_version && !self->survivors->has_versions) {
+        versions_begin(self);
+        return pass_begin(self);
+    }
     if (broker_survivors_mark(self->survivors))
         return rt_defer(self->stream.topic->loop, &self->task);
     self->is_writing = !broker_survivors_again(self->survivors);
-    if (!self->is_writing) {
-        self->number = 0;
-        broker_unit_rows_free(&self->units);
-        return broker_compaction_stream_begin(&self->stream);
-    }
+    if (!self->is_writing) return pass_begin(self);
     broker_chunks_finish(&self->chunks, &self->survivors->kept);
     write_begin(self);
 }
 
 // WRITING
+
+// Whether an older value of a key that the entry deletes may still come, behind this run.
+static bool needs_tombstones(const struct broker_compaction_run *self,
+                             const struct managed_entry *entry) {
+    bool is_copy;
+    uint64_t time_us = self->has_partners ? version_of(self, entry, &is_copy).time_us : 0;
+    if (!time_us) return false;  // any value replaces it
+    for (size_t i = 0; i < sizeof(self->settled) / sizeof(*self->settled); i++) {
+        const struct replication_settled *settled = &self->settled[i];
+        if (settled->arrived <= self->stream.end && time_us <= settled->time_us &&
+            broker_position_compare(entry->position, settled->sent) <= 0)
+            return false;
+    }
+    return true;
+}
 
 static void entry_append(struct broker_compaction_run *self, struct proto_ml_position position,
                          struct rt_bytes message) {
@@ -131,8 +177,16 @@ static void entry_write(struct broker_compaction_run *self, const struct managed
     bool *kept = rt_arena_zero(&messages->arena, messages->count, sizeof(*kept));
     uint32_t kept_count = 0, present = 0;
     struct rt_buf rewritten = {0};
+    bool drops_tombstones = self->survivors->has_versions && !messages->is_chunk &&
+                            messages->form != BROKER_ENTRY_OPAQUE && !needs_tombstones(self, entry);
     for (uint32_t i = 0; i < messages->count; i++) {
         kept[i] = broker_ordinal_set_has(&self->survivors->kept, ++self->number);
+        if (kept[i] && drops_tombstones && messages->items[i].has_key &&
+            messages->items[i].is_empty) {
+            kept[i] = false;
+            self->removed++;
+            self->keys--;
+        }
         kept_count += kept[i];
         present += !messages->items[i].is_removed;
     }
@@ -166,7 +220,8 @@ static void on_output(struct broker_compaction_output *output, rt_err err) {
 
 static void entry_clean(struct broker_compaction_run *self, const struct managed_entry *entry) {
     const struct broker_cleanup_input input = {rt_slice_bytes(entry->payload), self->stream.offset,
-                                               &self->survivors->kept};
+                                               &self->survivors->kept,
+                                               self->is_writing && needs_tombstones(self, entry)};
     struct rt_buf remains = {0};
     uint64_t before = self->number;
     self->last_read = entry->position;
@@ -197,6 +252,7 @@ static bool take(struct broker_compaction_stream *stream, const struct managed_e
     rt_charge_set(&self->key_charge, state_of(self), self->survivors->bytes);
     self->read_entries++;
     self->read_bytes += entry->payload.size;
+    if (!self->is_writing) version_note(self, entry);
     if (self->is_cleanup) {
         entry_clean(self, entry);
         return true;
@@ -229,6 +285,7 @@ void broker_compaction_run_begin(struct broker_compaction_run *self) {
     uint64_t seed[2];
     rt_machine_entropy(rt_loop_machine(loop), seed, sizeof(seed));
     self->survivors = broker_survivors_new(seed, key_bytes_allowed(self));
+    self->survivors->has_versions = self->has_partners;
     self->stream.take = take;
     self->stream.ended = ended;
     self->output = (struct broker_compaction_output){

@@ -16,6 +16,7 @@
 #include "broker/parts/compaction/output.h"
 #include "broker/parts/compaction/stream.h"
 #include "broker/parts/compaction/survivors.h"
+#include "broker/parts/replication/settling.h"
 #include "runtime/account.h"
 
 struct broker_compaction_run;
@@ -28,13 +29,17 @@ struct broker_compaction_run {
     bool is_by_event_time;                   // the newest event of a key survives
     bool is_cleanup;  // `cleanup` decides what survives, in place of Pulsar's rules
     struct broker_cleanup cleanup;
+    // The topic is replicated. Then a tombstone stays until one of `settled` covers it.
+    bool has_partners;
+    struct replication_settled settled[2];
     broker_compaction_done_fn *done;
     uint64_t read_entries, read_bytes, keys, removed;  // results
     unsigned passes;
     uint64_t began_ns;
-    bool is_writing;  // private from here
-    uint64_t number;  // of the last message
-    uint64_t total;   // messages of the pass before; 0: this is the first one
+    bool is_writing;       // private from here
+    bool has_met_version;  // of another cluster
+    uint64_t number;       // of the last message
+    uint64_t total;        // messages of the pass before; 0: this is the first one
     struct proto_ml_position last_read;
     struct broker_survivors *survivors;
     struct rt_charge key_charge;

@@ -72,13 +72,15 @@ static struct broker_key_slot *slot_of(const struct broker_key_table *table, uin
 }
 
 static size_t table_bytes(const struct broker_key_table *table) {
-    return table->capacity * (sizeof(*table->slots) + (table->times ? sizeof(*table->times) : 0));
+    return table->capacity * (sizeof(*table->slots) + (table->times ? sizeof(*table->times) : 0) +
+                              (table->versions ? sizeof(*table->versions) : 0));
 }
 
 static void table_drop(struct broker_survivors *self, struct broker_key_table *table) {
     self->bytes -= table_bytes(table);
     rt_free(table->slots);
     rt_free(table->times);
+    rt_free(table->versions);
     *table = (struct broker_key_table){0};
 }
 
@@ -93,6 +95,8 @@ static void table_grow(struct broker_survivors *self, struct broker_key_table *t
     table->capacity = table->used + table->used / 2 + CAPACITY_FIRST;
     table->slots = rt_alloc_zero(table->capacity, sizeof(*table->slots));
     table->times = self->has_times ? rt_alloc_zero(table->capacity, sizeof(*table->times)) : NULL;
+    if (self->has_versions)
+        table->versions = rt_alloc_zero(table->capacity, sizeof(*table->versions));
     for (uint32_t i = 0; i < old.capacity; i++) {
         const struct broker_key_slot *slot = &old.slots[i];
         uint64_t number = slot->rest & NUMBER_MASK;
@@ -100,11 +104,13 @@ static void table_grow(struct broker_survivors *self, struct broker_key_table *t
         struct broker_key_slot *moved = slot_of(table, slot->hash, slot->rest & ~NUMBER_MASK);
         *moved = *slot;
         if (old.times) table->times[moved - table->slots] = old.times[i];
+        if (old.versions) table->versions[moved - table->slots] = old.versions[i];
     }
     self->bytes += table_bytes(table);
     self->bytes -= table_bytes(&old);
     rt_free(old.slots);
     rt_free(old.times);
+    rt_free(old.versions);
 }
 
 // Leaves the highest ranges to later passes until the memory suffices.
@@ -115,11 +121,15 @@ static void ranges_shed(struct broker_survivors *self) {
 
 // THE STREAM
 
-// Whether the slot's message has a newer event time than the next one. A removed key has none.
+// Whether the slot's message is newer than the next one. A removed key has no event time.
 static bool is_newer(const struct broker_survivors *self, const struct broker_key_table *table,
                      const struct broker_key_slot *slot) {
+    size_t at = (size_t)(slot - table->slots);
+    uint64_t time_ms = table->times ? table->times[at] : self->time_ms;
+    if (table->versions && time_ms == self->time_ms &&
+        broker_versions_compete(self->version, table->versions[at]))
+        return !broker_version_replaces(self->version, table->versions[at]);
     if (!table->times || (slot->rest & NUMBER_MASK) == REMOVED) return false;
-    uint64_t time_ms = table->times[slot - table->slots];
     return self->replaces_equal ? time_ms > self->time_ms : time_ms >= self->time_ms;
 }
 
@@ -137,6 +147,7 @@ static void put(struct broker_survivors *self, struct rt_bytes key, uint64_t num
     bool is_new = !(slot->rest & NUMBER_MASK);
     if (is_new ? number == REMOVED : is_newer(self, table, slot)) return;
     if (table->times) table->times[slot - table->slots] = self->time_ms;
+    if (table->versions) table->versions[slot - table->slots] = self->version;
     table->used += is_new;
     *slot = (struct broker_key_slot){hash[0], rest | number};
     ranges_shed(self);
@@ -149,6 +160,7 @@ void broker_survivors_add(struct broker_survivors *survivors, struct rt_bytes ke
 }
 
 void broker_survivors_remove(struct broker_survivors *survivors, struct rt_bytes key) {
+    assert(!survivors->has_versions);
     put(survivors, key, REMOVED);
 }
 

@@ -15,6 +15,7 @@
 #ifndef GEMINGA_BROKER_PARTS_COMPACTION_SURVIVORS_H
 #define GEMINGA_BROKER_PARTS_COMPACTION_SURVIVORS_H
 
+#include "broker/forms/version.h"
 #include "broker/topic/ordinal_set.h"
 #include "runtime/bytes.h"
 
@@ -24,19 +25,22 @@ struct broker_key_slot;
 struct broker_key_table {  // the keys of one range of hashes
     struct broker_key_slot *slots;
     uint64_t *times;  // the event time of each slot's message; NULL: they do not matter
+    struct broker_version *versions;  // the same for their versions
     uint32_t capacity, used;
 };
 
 struct broker_survivors {
     struct broker_ordinal_set kept;  // the result: numbers of messages
     uint64_t seed[2];
-    size_t bytes, bytes_max;  // of all tables
-    unsigned first, end;      // ranges of this pass
-    unsigned marked;          // ranges whose messages are in `kept`
-    unsigned passes;          // including this one
-    uint64_t keys;            // with a surviving message
-    uint64_t time_ms;         // event time of the next message
+    size_t bytes, bytes_max;        // of all tables
+    unsigned first, end;            // ranges of this pass
+    unsigned marked;                // ranges whose messages are in `kept`
+    unsigned passes;                // including this one
+    uint64_t keys;                  // with a surviving message
+    uint64_t time_ms;               // event time of the next message
+    struct broker_version version;  // of the next message
     bool has_times, replaces_equal;
+    bool has_versions;  // set before the first message; then a key takes twice the memory
     struct broker_key_table tables[BROKER_KEY_RANGES];
 };
 
@@ -51,6 +55,9 @@ void broker_survivors_remove(struct broker_survivors *survivors, struct rt_bytes
 // also those of the same time. Without a call the order of the numbers decides.
 void broker_survivors_event_time(struct broker_survivors *survivors, uint64_t time_ms,
                                  bool replaces_equal);
+
+// With `has_versions` the caller sets `version` before each message, and removes no key. Between
+// clusters the later event time wins, if there are any, and then the newer version.
 
 // After each pass: moves some of its messages to `kept`. Returns true if it has to be called again,
 // in a later turn, because there may be many.

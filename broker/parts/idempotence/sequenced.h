@@ -26,6 +26,7 @@ struct broker_sequenced {
     // Its connection's previous batch for this partition ended right in front of it.
     bool is_sequel;
     bool has_txn;
+    bool is_copy;  // the producer has sent it to the other cluster of a standby namespace
     struct broker_txn_id txn;
     struct broker_sequence_range range;  // a duplicate gets that of its original
     enum broker_sequence_verdict verdict;

@@ -101,7 +101,10 @@ static enum broker_sequence_verdict verdict_of(const struct broker_idempotent *p
     if (batch->epoch < producer->epoch) return BROKER_SEQUENCE_OLD_EPOCH;
     if (first == (batch->epoch == producer->epoch ? range_end(&producer->batches[0]) : 0))
         return BROKER_SEQUENCE_NEXT;
-    return batch->is_sequel ? BROKER_SEQUENCE_TOO_EARLY : BROKER_SEQUENCE_OUT_OF_ORDER;
+    if (batch->is_sequel) return BROKER_SEQUENCE_TOO_EARLY;
+    uint32_t distance = ((uint32_t)first - (uint32_t)range_end(&producer->batches[0])) & INT32_MAX;
+    bool is_ahead = batch->epoch > producer->epoch || distance < INT32_MAX / 2;
+    return producer->is_elsewhere && is_ahead ? BROKER_SEQUENCE_NEXT : BROKER_SEQUENCE_OUT_OF_ORDER;
 }
 
 void broker_idempotents_judge(struct broker_idempotents *table, struct broker_sequenced *batch) {
@@ -125,6 +128,7 @@ static void batch_note(struct broker_idempotents *table, struct broker_idempoten
     if (!batch->has_txn || !continues_txn)
         producer->txn_offset = batch->has_txn ? batch->range.offset : -1;
     producer->txn = batch->txn;
+    producer->is_elsewhere = batch->is_copy;
     if (producer->epoch != batch->epoch) producer->batch_count = 0;
     if (producer->batch_count < BROKER_IDEMPOTENT_BATCHES) producer->batch_count++;
     memmove(producer->batches + 1, producer->batches,
@@ -166,12 +170,14 @@ void broker_idempotents_replay(struct broker_idempotents *table,
 //
 //   version, producer id, epoch, first offset of the transaction + 1, the two halves of its id
 //   for each batch, the newest first: first sequence, count, offset, timestamp + 1
+//
+// The version is 2 if the newest batch is a copy. Release 0.3 forgets such a producer.
 
-enum { SNAPSHOT_VERSION = 1 };
+enum { SNAPSHOT_VERSION = 1, ELSEWHERE_VERSION = 2 };
 
 static void producer_encode(const struct broker_idempotent *producer, struct rt_buf *out) {
     struct rt_writer w = rt_writer_into(out);
-    rt_write_varint(&w, SNAPSHOT_VERSION);
+    rt_write_varint(&w, producer->is_elsewhere ? ELSEWHERE_VERSION : SNAPSHOT_VERSION);
     rt_write_varint(&w, (uint64_t)producer->id);
     rt_write_varint(&w, (uint16_t)producer->epoch);
     rt_write_varint(&w, (uint64_t)producer->txn_offset + 1);
@@ -188,7 +194,9 @@ static void producer_encode(const struct broker_idempotent *producer, struct rt_
 
 static bool producer_decode(struct rt_bytes bytes, struct broker_idempotent *producer) {
     struct rt_reader r = rt_reader_over(bytes);
-    if (rt_read_varint(&r) != SNAPSHOT_VERSION) return false;
+    uint64_t version = rt_read_varint(&r);
+    if (version != SNAPSHOT_VERSION && version != ELSEWHERE_VERSION) return false;
+    producer->is_elsewhere = version == ELSEWHERE_VERSION;
     producer->id = (int64_t)rt_read_varint(&r);
     producer->epoch = (int16_t)rt_read_varint(&r);
     producer->txn_offset = (int64_t)(rt_read_varint(&r) - 1);

@@ -17,6 +17,7 @@ struct broker_idempotent {
     int64_t id;
     uint64_t written_ms;  // wall clock
     int16_t epoch;
+    bool is_elsewhere;  // its newest batch is a copy, and later ones may be lost with that cluster
     uint8_t batch_count;  // 0: its first batch is being stored
     struct broker_sequence_range batches[BROKER_IDEMPOTENT_BATCHES];  // the newest first
     // The transaction of the newest batch, and its first offset. -1: that batch is in none.

@@ -5,6 +5,7 @@
 
 #include "broker/forms/offset_stamp.h"
 #include "broker/parts/compaction/compaction.h"
+#include "broker/parts/offsets/end_marker.h"
 #include "broker/parts/offsets/log_start.h"
 #include "broker/parts/offsets/record.h"
 #include "broker/parts/offsets/survey.h"
@@ -29,7 +30,7 @@ enum {
 struct publish_note {
     int64_t timestamp;
     uint8_t window;
-    bool has_stamp;
+    bool has_stamp, takes_none;
 };
 
 static struct broker_offsets *offsets_of(const struct broker_part *part) {
@@ -343,7 +344,7 @@ static enum broker_turn offsets_publish(struct broker_part *part, struct broker_
 }
 
 static struct broker_offset_stamp stamp_take(struct broker_offsets *self, uint32_t count) {
-    struct broker_offset_stamp stamp = {self->next, self->stored_timestamp};
+    struct broker_offset_stamp stamp = {self->next, self->stored_timestamp, !count};
     for (unsigned i = 0; i < 2; i++) {
         const struct broker_timestamp_window *window = &self->windows[i];
         if (window->count && window->timestamp > stamp.timestamp_bound)
@@ -353,6 +354,14 @@ static struct broker_offset_stamp stamp_take(struct broker_offsets *self, uint32
     return stamp;
 }
 
+// The two clusters of a standby namespace have different markers. Elsewhere each takes an offset,
+// because release 0.3 could not read the topic otherwise.
+static bool takes_none(const struct broker_publish *publish) {
+    const struct broker_entry_facts *facts = publish->facts;
+    return publish->topic->settings.standby && facts->is_marker &&
+           !(facts->is_replicated && broker_entry_is_end_marker(facts));
+}
+
 static void offsets_stamp(struct broker_part *part, struct broker_publish *publish,
                           struct rt_writer *fields) {
     struct broker_offsets *self = offsets_of(part);
@@ -360,11 +369,12 @@ static void offsets_stamp(struct broker_part *part, struct broker_publish *publi
     if (!self->is_known) return;
     if (!self->windows[!self->window].count) self->window = !self->window;
     *note = (struct publish_note){broker_entry_latest_timestamp(publish->facts),
-                                  (uint8_t)self->window, true};
+                                  (uint8_t)self->window, true, takes_none(publish)};
     struct broker_timestamp_window *window = &self->windows[self->window];
     if (!window->count++ || note->timestamp > window->timestamp)
         window->timestamp = note->timestamp;
-    struct broker_offset_stamp stamp = stamp_take(self, publish->facts->messages);
+    struct broker_offset_stamp stamp =
+        stamp_take(self, note->takes_none ? 0 : publish->facts->messages);
     publish->offset = stamp.offset;
     broker_offset_stamp_write(&stamp, fields);
 }
@@ -388,9 +398,9 @@ static void offsets_stored(struct broker_part *part, struct broker_publish *publ
     self->windows[note->window].count--;
     if (!publish->is_appended) self->next = publish->offset;
     if (err) return;
+    int64_t end = publish->offset + (note->takes_none ? 0 : publish->stored.messages);
     entry_stored(self, (struct broker_segment){.ledger = publish->add.position.ledger,
-                                               .end = {publish->add.ordinal,
-                                                       publish->offset + publish->stored.messages},
+                                               .end = {publish->add.ordinal, end},
                                                .timestamp_bound = note->timestamp});
 }
 

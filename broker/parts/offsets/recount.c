@@ -55,7 +55,7 @@ static void on_read(struct managed_read *read, rt_err err) {
     for (unsigned i = 0; !err && i < read->count && i < read->count_max; i++, self->passed++) {
         struct broker_entry_facts facts;
         if (!broker_entry_facts(rt_slice_bytes(read->entries[i].payload), &facts))
-            self->next.offset -= broker_offsets_taken(&facts, false);
+            self->next.offset -= broker_offsets_taken(&facts, NULL);
     }
     entries_read(self, lost ? 1 : READ_COUNT_MAX);
 }

@@ -4,6 +4,7 @@
 #ifndef GEMINGA_BROKER_PARTS_OFFSETS_STATE_H
 #define GEMINGA_BROKER_PARTS_OFFSETS_STATE_H
 
+#include "broker/forms/offset_stamp.h"
 #include "broker/parts/offsets/offsets.h"
 #include "broker/parts/offsets/segments.h"
 #include "broker/topic/entry.h"
@@ -82,10 +83,10 @@ static inline bool broker_offsets_lack_start(const struct broker_offsets *self) 
            broker_ledger_list_first(broker_offsets_spans(self));
 }
 
-// Returns how many offsets an entry takes.
+// Returns how many offsets an entry takes. `stamp` is NULL if it has none.
 static inline uint32_t broker_offsets_taken(const struct broker_entry_facts *facts,
-                                            bool has_stamp) {
-    return facts->is_marker && !has_stamp ? 0 : facts->messages;
+                                            const struct broker_offset_stamp *stamp) {
+    return facts->is_marker && (!stamp || stamp->takes_none) ? 0 : facts->messages;
 }
 
 // Returns the ordinal in front of the oldest open transaction, or else of the last known entry.

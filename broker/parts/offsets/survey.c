@@ -99,7 +99,7 @@ static void entry_count(struct broker_offset_survey *self, const struct managed_
     bool has_stamp = is_decoded && broker_offset_stamp_read(&facts.parts, &stamp);
     if (has_stamp) stamp_align(self, stamp.offset);
     int64_t end = has_stamp ? stamp.offset : self->into->end.offset;
-    if (is_decoded) end += broker_offsets_taken(&facts, has_stamp);
+    if (is_decoded) end += broker_offsets_taken(&facts, has_stamp ? &stamp : NULL);
     bool is_full = !has_stamp && self->segment_bytes >= SEGMENT_BYTES_MIN &&
                    self->segment_entries >= self->segment_entries_min;
     const struct broker_segment more = {.ledger = self->ledger,
@@ -168,9 +168,10 @@ static void on_probed(struct managed_read *read, rt_err err) {
     }
     if (read->first == first) self->first_offset = stamp.offset;
     if (read->first < self->last) return entries_read(self, self->last, 1, on_probed);
-    const struct broker_segment all = {.ledger = self->ledger,
-                                       .end = {self->last, stamp.offset + facts.messages},
-                                       .timestamp_bound = stamp.timestamp_bound};
+    const struct broker_segment all = {
+        .ledger = self->ledger,
+        .end = {self->last, stamp.offset + broker_offsets_taken(&facts, &stamp)},
+        .timestamp_bound = stamp.timestamp_bound};
     stamp_align(self, self->first_offset);
     broker_segments_extend(self->into, all, false);
     survey_end(self, RT_OK);

@@ -88,7 +88,7 @@ int64_t broker_offsets_count_entry(const struct broker_topic *topic, uint64_t or
         *next = segments->items[i].begin.offset;
     bool has_stamp = broker_offset_stamp_read(&facts->parts, &stamp);
     int64_t offset = has_stamp ? stamp.offset : *next;
-    *next = offset + broker_offsets_taken(facts, has_stamp);
+    *next = offset + broker_offsets_taken(facts, has_stamp ? &stamp : NULL);
     return offset;
 }
 
@@ -116,9 +116,9 @@ static void on_probed(struct managed_read *read, rt_err err) {
     }
     bool is_early = walk->timestamp_min && walk->place.compacted_ledger == IN_LOG &&
                     stamp.timestamp_bound < walk->timestamp_min;
-    if (is_early || stamp.offset + facts.messages <= walk->from.offset) {
-        walk->place.point =
-            (struct broker_offset_point){read->first, stamp.offset + facts.messages};
+    int64_t end = stamp.offset + broker_offsets_taken(&facts, &stamp);
+    if (is_early || end <= walk->from.offset) {
+        walk->place.point = (struct broker_offset_point){read->first, end};
     } else {
         walk->high = (struct broker_offset_point){read->first - 1, stamp.offset};
         if (stamp.offset <= walk->from.offset) walk->place.point = walk->high;
@@ -138,7 +138,7 @@ static rt_err entry_visit(struct broker_walk_read *step, const struct managed_en
         bool has_stamp = broker_offset_stamp_read(&entry.facts.parts, &stamp);
         if (!has_stamp && !step->segment.is_counted) return RT_EUNSUPPORTED;
         entry.offset = has_stamp ? stamp.offset : end->offset;
-        end->offset = entry.offset + broker_offsets_taken(&entry.facts, has_stamp);
+        end->offset = entry.offset + broker_offsets_taken(&entry.facts, has_stamp ? &stamp : NULL);
         bool is_wanted = end->offset > walk->from.offset;
         if (is_in_log) {
             // An entry that was lost when it was counted has no offsets, even if it is back.

@@ -2,7 +2,9 @@
 
 #include <assert.h>
 
+#include "broker/forms/records.h"
 #include "broker/parts/compaction/compaction.h"
+#include "broker/parts/offsets/end_marker.h"
 #include "broker/parts/offsets/offsets.h"
 #include "broker/parts/replication/policy.h"
 #include "broker/storage/log/ledger_dates.h"
@@ -35,6 +37,9 @@ enum broker_sight replication_entry_sight(struct broker_replicator *self,
         return BROKER_SIGHT_SKIPPED;
     }
     if (facts->is_marker && entry->ordinal <= self->passed) return BROKER_SIGHT_SKIPPED;
+    if (broker_entry_is_end_marker(facts) && !facts->is_replicated &&
+        broker_replicator_has_additions(self))
+        return BROKER_SIGHT_SENT;
     if (facts->is_marker && !is_foreign_marker(facts) && self->on_marker &&
         replication_entry_is_from(facts->parts.metadata, self->cluster))
         self->on_marker(self, entry, facts);
@@ -48,23 +53,40 @@ enum broker_sight replication_entry_sight(struct broker_replicator *self,
     return sight;
 }
 
-struct rt_slice replication_entry_copy(const struct broker_replicator *self,
-                                       const struct managed_entry *entry,
-                                       struct broker_entry_facts *facts) {
-    uint32_t deleted = broker_offsets_count_deleted(self->topic, self->cursor, entry, facts);
-    struct rt_slice copy = broker_pulsar_form_hold(self->topic, entry, BROKER_FOR_STORAGE, facts);
-    struct rt_buf packed = {0};
-    if (!facts->is_batch || (entry->ordinal && !deleted)) return copy;
-    bool has_messages = broker_entry_pack(rt_slice_bytes(copy), deleted, &packed);
-    if (has_messages && !packed.size) return copy;
+// Takes over `packed`. Without bytes in it the result is `copy`.
+static struct rt_slice copy_replace(const struct broker_replicator *self, struct rt_slice copy,
+                                    struct rt_buf *packed, struct broker_entry_facts *facts) {
+    if (!packed->size) return copy;
     rt_slice_drop(&copy);
-    if (!has_messages) return (struct rt_slice){0};
     copy = rt_slice_copy(rt_loop_slabs(self->loop), &rt_loop_machine(self->loop)->budget,
-                         rt_buf_bytes(&packed));
-    rt_buf_fini(&packed);
+                         rt_buf_bytes(packed));
+    rt_buf_fini(packed);
     rt_err err = broker_entry_facts(rt_slice_bytes(copy), facts);
     assert(!err);
     return copy;
+}
+
+struct rt_slice replication_entry_copy(const struct broker_replicator *self,
+                                       const struct managed_entry *entry,
+                                       struct replication_keeping keeps,
+                                       struct broker_entry_facts *facts) {
+    uint32_t deleted = broker_offsets_count_deleted(self->topic, self->cursor, entry, facts);
+    struct rt_buf packed = {0};
+    if (facts->needs_conversion && keeps.form) {
+        struct broker_form_scratch scratch = {0};
+        rt_err err =
+            broker_form_pack_records(&scratch, &facts->parts, deleted, !keeps.offsets, &packed);
+        broker_form_scratch_fini(&scratch);
+        if (err == RT_ENOTFOUND) return (struct rt_slice){0};
+        if (!err) return copy_replace(self, rt_slice_hold(entry->payload), &packed, facts);
+    }
+    struct rt_slice copy = broker_pulsar_form_hold(self->topic, entry, BROKER_FOR_STORAGE, facts);
+    if (!facts->is_batch || (entry->ordinal && !deleted)) return copy;
+    if ((keeps.offsets ? broker_entry_blank : broker_entry_pack)(rt_slice_bytes(copy), deleted,
+                                                                 &packed))
+        return copy_replace(self, copy, &packed, facts);
+    rt_slice_drop(&copy);
+    return (struct rt_slice){0};
 }
 
 uint64_t replication_entry_date(const struct broker_replicator *self,

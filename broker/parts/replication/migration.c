@@ -6,8 +6,6 @@
 #include "broker/parts/replication/replication.h"
 #include "runtime/log.h"
 
-extern const struct broker_part_kind broker_part_migration;  // declared in broker/parts/parts.h
-
 enum { RETRY_S = 5 };
 
 // What the topics of a loop share: the record with the policies of this cluster.

@@ -5,11 +5,10 @@
 #include "broker/parts/replication/policy.h"
 #include "broker/parts/replication/reloading.h"
 #include "broker/parts/replication/replicated_subscriptions.h"
+#include "broker/parts/replication/replicator_private.h"
 #include "broker/storage/log/ledger_dates.h"
 #include "broker/topic/queue_topic.h"
 #include "runtime/log.h"
-
-extern const struct broker_part_kind broker_part_replication;  // declared in broker/parts/parts.h
 
 enum { SNAPSHOT_MS = 1000, CURSOR_RETRY_MS = 1000 };
 
@@ -120,8 +119,7 @@ static bool is_shadow(const struct broker_topic *topic) {
     return topic->log && managed_ledger_is_shadow(topic->log);
 }
 
-// Returns NULL if the cursor has no replicator.
-static struct broker_replicator *replicator_of(const struct broker_subscription *cursor) {
+struct broker_replicator *broker_replicator_of(const struct broker_subscription *cursor) {
     const char *cluster = broker_replication_cluster(cursor);
     const struct replication *self = cluster ? replication_of(cursor->topic) : NULL;
     return self ? replicator_find(self, cluster) : NULL;
@@ -136,7 +134,7 @@ const char *broker_replication_cluster(const struct broker_subscription *cursor)
 
 bool broker_replication_view(const struct broker_subscription *cursor,
                              struct broker_replication_view *view) {
-    const struct broker_replicator *replicator = replicator_of(cursor);
+    const struct broker_replicator *replicator = broker_replicator_of(cursor);
     *view = (struct broker_replication_view){.trouble = "the replicator has not started"};
     if (!replicator) return broker_replication_cluster(cursor) != NULL;
     view->is_connected = replicator->state == REPLICATOR_STARTED;
@@ -237,7 +235,7 @@ static enum broker_sight replication_sees(struct broker_subscription *subscripti
 // CURSORS
 
 static void replication_moved(struct broker_subscription *cursor) {
-    struct broker_replicator *replicator = replicator_of(cursor);
+    struct broker_replicator *replicator = broker_replicator_of(cursor);
     if (replicator) broker_replicator_rewind(replicator);
 }
 

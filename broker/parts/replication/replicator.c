@@ -19,7 +19,9 @@ enum {
 // THE END
 
 void replicator_maybe_free(struct broker_replicator *self) {
-    if (!self->is_closing || self->state != REPLICATOR_WAITING || self->is_reading) return;
+    if (!self->is_closing || self->state != REPLICATOR_WAITING || self->is_reading ||
+        self->counted.is_asking)
+        return;
     rt_timer_cancel(&self->timer);
     rt_flush_forget(self->loop, &self->flush);
     replication_remote_leave(&self->user);

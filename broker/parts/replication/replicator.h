@@ -21,6 +21,7 @@
 #ifndef GEMINGA_BROKER_PARTS_REPLICATION_REPLICATOR_H
 #define GEMINGA_BROKER_PARTS_REPLICATION_REPLICATOR_H
 
+#include "broker/parts/offsets/offsets.h"
 #include "broker/parts/replication/compacted_backlog.h"
 #include "broker/parts/replication/remote.h"
 #include "broker/parts/replication/remote_topic.h"
@@ -75,6 +76,13 @@ struct broker_replicator {
     uint64_t offered;                    // entries after this ordinal were never sent
     uint64_t passed;  // markers up to this ordinal are over, though the cursor was reset
     struct replication_compacted_backlog compacted;
+    struct {  // the offsets of the last entry without a stamp that a standby was to get
+        struct broker_offset_query query;
+        uint64_t ordinal;
+        int64_t first, end;  // `end` -1: they are not known, but `first` is
+        bool is_asking;
+        void (*done)(struct broker_replicator *self, rt_err err);
+    } counted;
 
     uint64_t next;             // the first ordinal that was not read yet
     struct managed_read read;  // entries that were read and are to be sent

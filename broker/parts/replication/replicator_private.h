@@ -9,6 +9,10 @@ enum {
     WAIT_MS = 1000      // before a look at an entry that has to wait
 };
 
+struct replicated_offsets {
+    int64_t first, end;
+};
+
 struct replicated_send {
     struct client_send send;
     struct rt_list link;
@@ -20,6 +24,9 @@ struct replicated_send {
     bool is_marker;
     bool is_new;  // it was never sent before
 };
+
+// replication.c. Returns NULL if the cursor has no replicator.
+struct broker_replicator *broker_replicator_of(const struct broker_subscription *cursor);
 
 // replicator.c
 void replicator_start(struct broker_replicator *self);
@@ -36,6 +43,11 @@ void replicator_entry_ack(struct broker_replicator *self, uint64_t ordinal);
 bool replicator_entry_handle(struct broker_replicator *self, const struct managed_entry *entry);
 bool replicator_has_room(const struct broker_replicator *self);
 bool replicator_is_memory_scarce(const struct broker_replicator *self);
+
+// replicator_offsets.c. Finds the offsets that the entry is to have in a standby; -1 in both: none.
+// Returns false if they are being counted, and `counted.done` follows.
+bool replicator_offsets_find(struct broker_replicator *self, const struct managed_entry *entry,
+                             struct replicated_offsets *offsets);
 
 // replicator_read.c
 bool replicator_has_backlog(const struct broker_replicator *self);

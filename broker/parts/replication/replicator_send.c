@@ -1,6 +1,8 @@
 // The sending side of a replicator: an entry from its sight to the other cluster's receipt.
 #include <stdio.h>
 
+#include "broker/forms/version.h"
+#include "broker/parts/offsets/end_marker.h"
 #include "broker/parts/replication/copy_doubt.h"
 #include "broker/parts/replication/entry_sight.h"
 #include "broker/parts/replication/policy.h"
@@ -82,14 +84,18 @@ static bool is_throttled(struct broker_replicator *self, bool converts) {
     return wait_ns != 0;
 }
 
+// `copy` has the schema, the time and the offset.
 static client_result entry_send(struct broker_replicator *self, const struct managed_entry *entry,
-                                const struct broker_entry_facts *facts, struct rt_bytes schema) {
-    struct client_entry copy = {.bytes = entry->payload,
-                                .ledger = entry->position.ledger,
-                                .entry = entry->position.entry,
-                                .ledger_ms = replication_entry_date(self, entry),
-                                .replicated_from = rt_bytes_of(self->topic->topics->spaces.cluster),
-                                .schema_version = schema};
+                                const struct broker_entry_facts *facts, struct client_entry copy) {
+    copy =
+        (struct client_entry){.bytes = entry->payload,
+                              .ledger = entry->position.ledger,
+                              .entry = entry->position.entry,
+                              .ledger_ms = replication_entry_date(self, entry),
+                              .replicated_from = rt_bytes_of(self->topic->topics->spaces.cluster),
+                              .schema_version = copy.schema_version,
+                              .time_us = copy.time_us,
+                              .offset_plus_one = copy.offset_plus_one};
     if (entry->ordinal && self->confirmed.ledger >= 0 && (facts->is_marker || !self->has_resumed))
         replication_entry_history_add(self, &copy);
     struct replicated_send *sent = RT_NEW(struct replicated_send);
@@ -144,6 +150,49 @@ static void undecided_report(struct broker_replicator *self, const struct manage
     replicator_stand(self, REPLICATION_LOCAL, why);
 }
 
+// Returns false if the entry has to be sent again.
+static bool result_take(struct broker_replicator *self, const struct managed_entry *entry,
+                        client_result result) {
+    if (result && result != CLIENT_QUEUE_FULL) unsendable_report(self, entry, result);
+    return !result;  // has_room follows a full queue
+}
+
+static client_result copy_send(struct broker_replicator *self, const struct managed_entry *entry,
+                               struct broker_entry_facts facts, struct client_entry labels,
+                               bool keeps_form) {
+    const struct replication_keeping keeps = {keeps_form, labels.offset_plus_one != 0};
+    struct managed_entry copy = *entry;
+    copy.payload = replication_entry_copy(self, entry, keeps, &facts);
+    if (!copy.payload.size) replicator_entry_ack(self, entry->ordinal);
+    client_result result = copy.payload.size ? entry_send(self, &copy, &facts, labels) : CLIENT_OK;
+    rt_slice_drop(&copy.payload);
+    return result;
+}
+
+// A standby learns where the offsets of the entry end, in case no other entry follows.
+static bool entry_skip(struct broker_replicator *self, const struct managed_entry *entry,
+                       struct replicated_offsets offsets) {
+    struct broker_entry_facts facts;
+    struct managed_entry marker = *entry;
+    if (offsets.end == offsets.first || !entry->ordinal) {
+        replicator_entry_ack(self, entry->ordinal);
+        return true;
+    }
+    marker.payload = broker_end_marker_make(rt_loop_slabs(self->loop), offsets.end,
+                                            broker_stats_now_ms(self->topic->topics), &facts);
+    client_result result = entry_send(self, &marker, &facts, (struct client_entry){0});
+    rt_slice_drop(&marker.payload);
+    return result_take(self, entry, result);
+}
+
+static void on_counted(struct broker_replicator *self, rt_err err) {
+    if (self->state != REPLICATOR_STARTED) return replicator_maybe_free(self);
+    if (err)
+        return replicator_stand(self, REPLICATION_LOCAL,
+                                "the offsets of old entries are not counted yet");
+    replicator_go_on(self);
+}
+
 // Returns false if the entry cannot be sent now.
 bool replicator_entry_handle(struct broker_replicator *self, const struct managed_entry *entry) {
     struct broker_entry_facts facts;
@@ -152,13 +201,14 @@ bool replicator_entry_handle(struct broker_replicator *self, const struct manage
     if (entry->ordinal ? broker_acks_has(acks, entry->ordinal) : acks->done != self->compacted.done)
         return true;
     if (self->doubts_copies && self->in_flight) return false;
+    struct replicated_offsets offsets = {-1, -1};
+    self->counted.done = on_counted;
+    if (broker_replicator_has_additions(self) && !replicator_offsets_find(self, entry, &offsets))
+        return false;
     enum broker_sight sight = replication_entry_sight(self, entry, &facts, &schema);
     if (sight == BROKER_SIGHT_WAITS) rt_timer_after(&self->timer, WAIT_MS * RT_NS_PER_MS);
     if (sight == BROKER_SIGHT_WAITS) return false;
-    if (sight == BROKER_SIGHT_SKIPPED) {
-        replicator_entry_ack(self, entry->ordinal);
-        return true;
-    }
+    if (sight == BROKER_SIGHT_SKIPPED) return entry_skip(self, entry, offsets);
     if (sight == BROKER_SIGHT_LATER) {
         undecided_report(self, entry);
         return false;
@@ -170,16 +220,17 @@ bool replicator_entry_handle(struct broker_replicator *self, const struct manage
         replication_schemas_copy(&self->schemas, self->producer, schema);
         return false;
     }
-    if (is_throttled(self, facts.needs_conversion)) return false;
-    struct managed_entry copy = *entry;
-    copy.payload = replication_entry_copy(self, entry, &facts);
-    if (!copy.payload.size) replicator_entry_ack(self, entry->ordinal);
-    client_result result = copy.payload.size ? entry_send(self, &copy, &facts, remote) : CLIENT_OK;
-    rt_slice_drop(&copy.payload);
-    if (!result) return true;
-    if (result == CLIENT_QUEUE_FULL) return false;  // has_room follows
-    unsendable_report(self, entry, result);
-    return false;
+    bool keeps_form = facts.needs_conversion && broker_replicator_has_additions(self);
+    if (is_throttled(self, facts.needs_conversion && !keeps_form)) return false;
+    const struct client_entry labels = {
+        .schema_version = remote,
+        .time_us = facts.is_marker ? 0 : broker_clock_label_read(&facts.parts),
+        .offset_plus_one = facts.is_marker ? 0 : (uint64_t)(offsets.first + 1)};
+    client_result result = copy_send(self, entry, facts, labels, keeps_form);
+    // The conversion compresses a batch that is too large.
+    if (result == CLIENT_TOO_BIG && keeps_form)
+        result = copy_send(self, entry, facts, labels, false);
+    return result_take(self, entry, result);
 }
 
 bool replicator_has_room(const struct broker_replicator *self) {
@@ -213,7 +264,8 @@ void broker_replicator_pass(struct broker_replicator *self, const struct broker_
     } else if (is_scarce && !replication_memory_take(&self->user, entry.size)) {
         self->dropped++;
     } else {
-        client_result result = entry_send(self, &passing, facts, remote);
+        client_result result =
+            entry_send(self, &passing, facts, (struct client_entry){.schema_version = remote});
         self->dropped += result != CLIENT_OK;
         replicator_memory_release(self);
         if (result && result != CLIENT_QUEUE_FULL)

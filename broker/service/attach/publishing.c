@@ -7,6 +7,7 @@
 #include "broker/own_names.h"
 #include "broker/parts/queues/shared/mover.h"
 #include "broker/service/attach/producer_state.h"
+#include "broker/topic/pulsar_form.h"
 #include "proto/pulsar/metadata_fields.h"
 #include "runtime/planted.h"
 
@@ -172,17 +173,28 @@ static bool is_mover(const struct broker_producer *producer) {
     return rt_bytes_starts_with(producer->name, RT_BYTES_LITERAL(QUEUE_MOVER_PREFIX));
 }
 
-static void submit(struct broker_producer *producer, struct broker_publish *core,
+// Apache's brokers may take over a topic of a cluster that has no entries in Kafka's form.
+static bool is_converted(const struct service_producer *producer,
+                         const struct broker_entry_facts *facts) {
+    return facts->needs_conversion && facts->is_replicated &&
+           !producer->attachment.service->stores_kafka_form;
+}
+
+static void submit(struct service_producer *attached, struct broker_publish *core,
                    const struct service_publish *publish, struct broker_entry_facts *facts,
                    bool adds_txn) {
+    struct broker_producer *producer = &attached->core;
     if (publish->shadowed) {
         const struct broker_stored stored = {publish->entry.size, facts->messages, facts->is_chunk};
         return broker_producer_publish_copy(producer, core, &stored, *publish->shadowed,
                                             on_published);
     }
-    if (!adds_txn)
+    if (!adds_txn && !is_converted(attached, facts))
         return broker_producer_publish(producer, core, facts, publish->entry, on_published);
-    struct rt_slice copy = copy_with_txn(producer->topic->loop, facts, publish->txn);
+    const struct managed_entry sent = {.payload = publish->entry, .position = {-1, -1}};
+    struct rt_slice copy =
+        adds_txn ? copy_with_txn(producer->topic->loop, facts, publish->txn)
+                 : broker_pulsar_form_hold(producer->topic, &sent, BROKER_FOR_OWN_LOG, facts);
     broker_producer_publish(producer, core, facts, copy, on_published);
     rt_slice_drop(&copy);
 }
@@ -216,7 +228,7 @@ rt_err service_producer_publish(struct service_producer *producer,
     struct pending_publish *pending = publish_new(producer);
     pending->origin = origin;
     pending->source = source;
-    submit(core, &pending->core, publish, &facts, adds_txn);
+    submit(producer, &pending->core, publish, &facts, adds_txn);
     if (pending->core.err == RT_EREFUSED && is_mover(core)) core->is_stopped = true;
     *note = (answers_early ? schedule_early_receipt(pending) : pending)->note;
     return RT_OK;

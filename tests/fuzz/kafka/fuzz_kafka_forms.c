@@ -5,6 +5,7 @@
 #include "broker/forms/produced.h"
 #include "broker/forms/records.h"
 #include "broker/forms/to_pulsar.h"
+#include "broker/forms/version.h"
 #include "tests/fuzz/fuzz.h"
 
 static void records_check(struct broker_form_scratch *scratch,
@@ -26,6 +27,18 @@ static void records_check(struct broker_form_scratch *scratch,
     assert((uint32_t)records.batch.last_offset_delta < broker_form_summarize(entry).count);
 }
 
+// What a replicator makes of a Kafka entry is one, too.
+static void packing_check(struct broker_form_scratch *scratch,
+                          const struct proto_pulsar_entry *entry) {
+    struct proto_pulsar_entry copy;
+    struct rt_buf packed = {0};
+    if (!broker_form_pack_records(scratch, entry, 1, false, &packed)) {
+        rt_err err = proto_pulsar_entry_decode(rt_buf_bytes(&packed), &copy);
+        assert(!err && broker_form_is_kafka(&copy));
+    }
+    rt_buf_fini(&packed);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     const struct broker_pulsar_wishes wishes = {.is_exact = true};
     struct broker_form_scratch scratch = {0};
@@ -35,6 +48,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     if (proto_pulsar_entry_decode(RT_BYTES(data, size), &entry)) return 0;
     assert(broker_form_refusal(&entry) ||
            broker_form_summarize(&entry).producer_id == PROTO_KAFKA_ABSENT);
+    assert(broker_version_of(&entry, RT_BYTES_LITERAL("east")).origin >> BROKER_ORIGIN_BITS == 0);
+    assert(broker_original_read(entry.metadata).offset >= -1);
+    packing_check(&scratch, &entry);
     if (!broker_form_find_time(&scratch, &entry, (struct broker_record_time){1, 2}, &found))
         assert(found.offset_delta >= 1 && found.timestamp >= 2);
     if (!broker_form_to_pulsar(&scratch, &entry, &wishes, &converted)) {

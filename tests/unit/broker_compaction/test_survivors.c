@@ -110,3 +110,23 @@ Test(broker_survivors, the_hash_is_siphash) {
     cr_expect_eq(hash[0], UINT64_C(0xe6a825ba047f81a3), "%llx", (unsigned long long)hash[0]);
     cr_expect_eq(hash[1], UINT64_C(0x930255c71472f66d), "%llx", (unsigned long long)hash[1]);
 }
+
+Test(broker_survivors, the_newest_version_survives_in_any_order_of_arrival) {
+    static const struct broker_version versions[] = {{10, 1}, {30, 2}, {20, 3}};
+    enum { KEYS = 50000, NEWEST = 1 };
+    struct broker_survivors *survivors = broker_survivors_new(seed, 1 << 20);
+    char text[32];
+    survivors->has_versions = true;
+    do {
+        for (uint64_t i = 0; i < 3 * (uint64_t)KEYS; i++) {
+            survivors->version = versions[(i / KEYS + i % KEYS) % 3];
+            broker_survivors_add(survivors, key_of(i % KEYS, text, sizeof(text)), i + 1);
+        }
+        while (broker_survivors_mark(survivors)) continue;
+    } while (broker_survivors_again(survivors));
+    cr_expect_gt(survivors->passes, 1);
+    for (uint64_t i = 0; i < 3 * (uint64_t)KEYS; i++)
+        cr_assert_eq(broker_ordinal_set_has(&survivors->kept, i + 1),
+                     (i / KEYS + i % KEYS) % 3 == NEWEST);
+    broker_survivors_free(survivors);
+}

@@ -2,6 +2,7 @@
 #include <criterion/criterion.h>
 
 #include "broker/forms/offset_stamp.h"
+#include "broker/parts/offsets/end_marker.h"
 #include "broker/parts/offsets/segments.h"
 
 static const struct broker_ledger_span first = {7, 10, 5}, second = {9, 15, 3};
@@ -104,8 +105,8 @@ Test(broker_offset_stamp, stands_behind_pulsars_index_and_leaves_the_entry_intac
     proto_pulsar_entry_encode(&metadata, RT_BYTES_LITERAL(""), &w);
     cr_assert(!proto_pulsar_entry_decode(rt_buf_bytes(&plain), &parts));
     cr_expect(!broker_offset_stamp_read(&parts, &stamp));
-    broker_offset_stamp_insert(&(struct broker_offset_stamp){300, -1}, rt_buf_bytes(&plain),
-                               &stamped);
+    broker_offset_stamp_insert(&(struct broker_offset_stamp){.offset = 300, .timestamp_bound = -1},
+                               rt_buf_bytes(&plain), &stamped);
     cr_assert(!proto_pulsar_entry_decode(rt_buf_bytes(&stamped), &parts));
     cr_expect(rt_bytes_equal(parts.broker_metadata,
                              RT_BYTES_LITERAL("\x10\x05\xc0\x3e\xac\x02\xc8\x3e\x00")));
@@ -114,4 +115,15 @@ Test(broker_offset_stamp, stands_behind_pulsars_index_and_leaves_the_entry_intac
     cr_expect(stamp.offset == 300 && stamp.timestamp_bound == -1);
     rt_buf_fini(&plain);
     rt_buf_fini(&stamped);
+}
+
+Test(broker_end_marker, has_its_offset_in_eight_bytes) {
+    struct broker_entry_facts facts = {0};
+    const struct rt_bytes payload = RT_BYTES_LITERAL("\0\0\0\2\0\0\0\5");
+    for (size_t size = 0; size <= payload.size; size++) {
+        facts.parts.payload = RT_BYTES(payload.data, size);
+        cr_expect_eq(broker_end_marker_read(&facts), size < 8 ? 0 : (INT64_C(2) << 32) + 5);
+    }
+    facts.parts.payload = RT_BYTES_LITERAL("\x7f\0\0\0\0\0\0\0");
+    cr_expect_eq(broker_end_marker_read(&facts), 0);
 }

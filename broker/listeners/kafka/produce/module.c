@@ -14,6 +14,7 @@ static const struct kafka_handler handlers[] = {
 
 static void module_open(struct kafka_server *server) {
     server->states[KAFKA_PRODUCE] = RT_NEW(struct broker_form_scratch);
+    server->service->stores_kafka_form = server->settings->entry_format != KAFKA_FORMAT_PULSAR;
 }
 
 static void module_destroy(struct kafka_server *server) {

@@ -7,8 +7,8 @@
 //   topic         bytes
 //   properties    bytes, with HAS_PROPERTIES
 //   client, role  bytes each, with HAS_PUBLISHER
-//   extension     bytes, with HAS_EXTENSION: the tag 1 and the origin as bytes; whatever else it
-//                 has belongs to a later release, and is skipped
+//   extension     bytes, with HAS_EXTENSION: the tag 1 and the origin as bytes, then perhaps
+//                 the tag 3 and will_since_ms. The rest is of a later release, and is skipped
 //   payload       bytes
 //
 // The highest flag is refused. It is left for a layout that this release must not read.
@@ -25,7 +25,7 @@ enum {
     HAS_EXTENSION = 0x40,
     OTHER_LAYOUT = 0x80,
 };
-enum { ORIGIN_TAG = 1, MS_PER_S = 1000 };
+enum { ORIGIN_TAG = 1, WILL_TAG = 3, MS_PER_S = 1000 };
 
 struct mqtt_message mqtt_message_of(const struct proto_mqtt_content *content,
                                     struct rt_bytes properties, struct rt_buf *scratch) {
@@ -82,7 +82,7 @@ static unsigned flags_of(const struct mqtt_message *message) {
     if (message->expires) flags |= EXPIRES;
     if (message->properties.size) flags |= HAS_PROPERTIES;
     if (message->client.size || message->role.size) flags |= HAS_PUBLISHER;
-    if (message->origin.size) flags |= HAS_EXTENSION;
+    if (message->origin.size || message->will_since_ms) flags |= HAS_EXTENSION;
     return flags;
 }
 
@@ -100,12 +100,15 @@ static struct rt_bytes read_field(struct rt_reader *r) {
 }
 
 static size_t extension_size(const struct mqtt_message *message) {
-    return 1 + field_size(message->origin);
+    return 1 + field_size(message->origin) +
+           (message->will_since_ms ? 1 + proto_mqtt_varint_size(message->will_since_ms) : 0);
 }
 
-static struct rt_bytes origin_of(struct rt_bytes extension) {
+static void extension_read(struct rt_bytes extension, struct mqtt_message *message) {
     struct rt_reader r = rt_reader_over(extension);
-    return rt_read_u8(&r) == ORIGIN_TAG ? read_field(&r) : RT_BYTES(NULL, 0);
+    if (rt_read_u8(&r) != ORIGIN_TAG) return;
+    message->origin = read_field(&r);
+    if (rt_read_u8(&r) == WILL_TAG) message->will_since_ms = rt_read_varint(&r);
 }
 
 size_t mqtt_message_size(const struct mqtt_message *message) {
@@ -134,6 +137,8 @@ void mqtt_message_write_head(struct rt_writer *w, const struct mqtt_message *mes
         rt_write_varint(w, extension_size(message));
         rt_write_u8(w, ORIGIN_TAG);
         write_field(w, message->origin);
+        if (message->will_since_ms) rt_write_u8(w, WILL_TAG);
+        if (message->will_since_ms) rt_write_varint(w, message->will_since_ms);
     }
     rt_write_varint(w, message->payload.size);
 }
@@ -156,7 +161,7 @@ void mqtt_message_read(struct rt_reader *r, struct mqtt_message *message) {
         message->client = read_field(r);
         message->role = read_field(r);
     }
-    if (flags & HAS_EXTENSION) message->origin = origin_of(read_field(r));
+    if (flags & HAS_EXTENSION) extension_read(read_field(r), message);
     message->payload = read_field(r);
     if (flags & OTHER_LAYOUT || message->qos > PROTO_MQTT_QOS_MAX || expiry_s > UINT32_MAX ||
         message->topic.size > PROTO_MQTT_STRING_MAX)

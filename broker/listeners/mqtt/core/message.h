@@ -17,8 +17,9 @@ struct mqtt_message {
     // The full name of the data topic from which it was read, or MQTT_DEFAULT_ORIGIN for the
     // default topic. Empty: it is not stored yet, or release 0.3 has copied it.
     struct rt_bytes origin;
-    uint64_t published_ms;  // wall clock; 0 in a will until it is due
-    uint32_t expiry_s;      // counts from published_ms, if `expires`
+    uint64_t published_ms;   // wall clock; 0 in a will until it is due
+    uint64_t will_since_ms;  // of a retained will: when its connection began; else 0
+    uint32_t expiry_s;       // counts from published_ms, if `expires`
     uint8_t qos;
     bool retain, expires;
 };

@@ -7,6 +7,7 @@
 #ifndef GEMINGA_BROKER_LISTENERS_MQTT_FEED_FEED_H
 #define GEMINGA_BROKER_LISTENERS_MQTT_FEED_FEED_H
 
+#include "broker/forms/version.h"
 #include "broker/listeners/mqtt/core/message.h"
 #include "runtime/list.h"
 
@@ -41,6 +42,7 @@ struct mqtt_offer {
     struct rt_bytes space;
     uint64_t source;  // a hash of the partition's name, which may be stored
     struct mqtt_position position;
+    struct broker_version version;  // of a message with RETAIN
     // An earlier owner of the shard may have been offered the message, so it is not sent at QoS 0.
     bool is_catching_up;
     // The receiver's own pointer for this namespace, which saves it a lookup. NULL at first.

@@ -2,6 +2,7 @@
 
 #include <assert.h>
 
+#include "broker/config/config.h"
 #include "broker/listeners/mqtt/feed/access.h"
 #include "broker/listeners/mqtt/rules/conversion.h"
 #include "runtime/hash.h"
@@ -42,6 +43,7 @@ static struct mqtt_item *item_add(struct mqtt_page *page, struct mqtt_position p
     struct mqtt_item *item = &page->items[page->count++];
     item->position = position;
     item->kind = kind;
+    item->version = (struct broker_version){0};
     page->bytes += sizeof(*item);
     return item;
 }
@@ -65,6 +67,14 @@ static void message_add(struct mqtt_page *page, struct mqtt_position position,
     page->bytes += size;
 }
 
+// Sets the version of the last item.
+static void version_add(struct mqtt_page *page, const struct broker_fetched_entry *entry) {
+    struct proto_pulsar_entry parts;
+    if (proto_pulsar_entry_decode(rt_slice_bytes(entry->bytes), &parts)) return;
+    page->items[page->count - 1].version =
+        broker_version_of(&parts, rt_bytes_of(page->source->shards->service->config->cluster));
+}
+
 // Returns false, and sets the end of the page, if the rest of the batch does not fit.
 static bool entry_decode(struct mqtt_page *page, struct broker_entry_decoder *decoder,
                          const struct broker_fetched_entry *entry, const struct mqtt_rules *rules,
@@ -77,6 +87,7 @@ static bool entry_decode(struct mqtt_page *page, struct broker_entry_decoder *de
     if (err == RT_EAGAIN) {
         item_add(page, whole, MQTT_ITEM_CHUNK)->chunk = rt_slice_hold(entry->bytes);
         page->bytes += entry->bytes.size;
+        version_add(page, entry);
         return true;
     }
     while (!err && (stored = broker_entry_next_message(decoder, &err)) != NULL) {
@@ -89,10 +100,12 @@ static bool entry_decode(struct mqtt_page *page, struct broker_entry_decoder *de
             return false;
         }
         if (mqtt_message_from_broker(&page->source->conversion, rules, page->source->partition,
-                                     stored, &message))
+                                     stored, &message)) {
             message_add(page, position, &message);
-        else
+            if (message.retain) version_add(page, entry);
+        } else {
             item_add(page, position, MQTT_ITEM_SKIPPED);
+        }
     }
     if (err) item_add(page, whole, MQTT_ITEM_SKIPPED);
     return true;

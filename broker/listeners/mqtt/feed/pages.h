@@ -20,6 +20,7 @@ enum mqtt_item_kind {
 struct mqtt_item {
     struct mqtt_position position;
     enum mqtt_item_kind kind;
+    struct broker_version version;  // of a chunk, and of a message with RETAIN
     union {
         struct mqtt_message message;
         struct rt_slice chunk;

@@ -33,12 +33,14 @@ static void skipped_count(const struct mqtt_tap *tap) {
     if (shard->index == 0) mqtt_count(shard->shards->server, MQTT_STATISTIC_SKIPPED, 1);
 }
 
-static void message_offer(struct mqtt_tap *tap, const struct mqtt_message *message) {
+static void message_offer(struct mqtt_tap *tap, const struct mqtt_message *message,
+                          struct broker_version version) {
     struct mqtt_feed *feed = tap->feed;
     struct mqtt_offer offer = {.message = message,
                                .space = feed->space,
                                .source = tap->source,
                                .position = tap->position,
+                               .version = version,
                                .work = &feed->work,
                                .is_catching_up = !is_after(tap->position, tap->inherited)};
     feed->work += message->payload.size / BYTES_PER_WORK;
@@ -66,7 +68,7 @@ static void chunk_join(struct mqtt_tap *tap, const struct mqtt_item *item, bool 
     if (!is_new || (!whole && !err)) return;
     if (whole && mqtt_message_from_broker(&conversion, tap->feed->watch.rules,
                                           rt_buf_bytes(&tap->name), whole, &message))
-        message_offer(tap, &message);
+        message_offer(tap, &message, item->version);
     else
         skipped_count(tap);
     mqtt_conversion_fini(&conversion);
@@ -75,7 +77,8 @@ static void chunk_join(struct mqtt_tap *tap, const struct mqtt_item *item, bool 
 static void item_take(struct mqtt_tap *tap, const struct mqtt_item *item) {
     bool is_new = is_after(item->position, tap->position);
     if (is_new) tap->position = item->position;
-    if (item->kind == MQTT_ITEM_MESSAGE && is_new) return message_offer(tap, &item->message);
+    if (item->kind == MQTT_ITEM_MESSAGE && is_new)
+        return message_offer(tap, &item->message, item->version);
     if (item->kind == MQTT_ITEM_SKIPPED && is_new) return skipped_count(tap);
     if (item->kind == MQTT_ITEM_CHUNK && is_after(item->position, tap->reader.after))
         chunk_join(tap, item, is_new);

@@ -6,12 +6,15 @@
 #include "broker/listeners/mqtt/feed/feed.h"
 
 struct mqtt_retained_value {
-    struct mqtt_payload *payload;  // NULL: a recent deletion
+    struct mqtt_payload *payload;  // NULL: a deletion
     uint64_t source;               // with `position`, as in struct mqtt_offer
     struct mqtt_position position;
     uint64_t published_ms;
     uint64_t deadline_ms;  // UINT64_MAX: never; 0: the topic is forgotten at once
     uint8_t qos;
+    // With `published_ms` these are its version (broker/forms/version.h). Origin 0: it has none.
+    uint16_t microseconds;
+    uint32_t origin;
 };
 
 // A node of a treap.

@@ -13,6 +13,9 @@
 
 enum { MQTT_RETAINED_VISITS_MAX = 4096 };  // topics that one callback looks at
 
+// For this long a deletion wins against older messages that come from another partition.
+enum { MQTT_DELETION_KEPT_MS = 5 * 60 * 1000 };
+
 // A namespace. It lives as long as the shard.
 struct mqtt_retained_space {
     UT_hash_handle hh;
@@ -26,6 +29,7 @@ struct mqtt_retained_space {
     struct mqtt_usage pages;   // in flight: pages that are being answered or fetched
     size_t answer_count;       // that have selected their messages, and are not sent yet
     struct mqtt_rules_watch watch;
+    uint64_t deletions_kept_ms;  // how long those with a version stay; 0: there is room for all
 
     // The fetches of this shard's sessions.
     struct mqtt_retained_channel *channels;  // uthash by shard, while they have fetches
@@ -89,6 +93,7 @@ bool mqtt_retained_write_images(void *state, bool is_first_step);
 // Whether a message from the feed may be retained. If not, that is counted and logged.
 bool mqtt_retained_admit(struct mqtt_retained_space *space, struct rt_bytes topic);
 bool mqtt_retained_has_room_for_deletion(const struct mqtt_retained_space *space);
+bool mqtt_retained_has_many_deletions(const struct mqtt_retained_space *space);
 void mqtt_retained_room_serve(struct mqtt_retained *retained,
                               struct broker_remote_request *request);
 void mqtt_retained_room_answers_fini(struct mqtt_retained *retained);

@@ -1,21 +1,49 @@
 // The part of a shard for retained messages: what it takes from the feed, and what operators do.
 #include "broker/listeners/mqtt/retained/internal.h"
 
-// For this long a deletion wins against older messages that come from another partition.
-enum { DELETION_KEPT_MS = 5 * 60 * 1000 };
+enum { US_PER_MS = 1000 };
 
-static uint64_t deletion_deadline_ms(const struct mqtt_retained_space *space, uint64_t now_ms) {
-    return mqtt_retained_has_room_for_deletion(space) ? now_ms + DELETION_KEPT_MS : 0;
+// Another cluster may send an older value at any time, so a deletion with a version has no
+// deadline.
+static uint64_t deletion_deadline_ms(const struct mqtt_retained_space *space,
+                                     const struct mqtt_retained_value *value, uint64_t now_ms) {
+    if (!mqtt_retained_has_room_for_deletion(space)) return 0;
+    return value->origin ? UINT64_MAX : now_ms + MQTT_DELETION_KEPT_MS;
 }
 
 // OFFERS
 
-// A partition offers its messages in order. Between partitions only their times can be compared.
-static bool is_outdated(const struct mqtt_retained_space *space, const struct mqtt_offer *offer) {
-    const struct mqtt_retained_topic *topic =
-        mqtt_retained_find(&space->index, offer->message->topic);
-    return topic && topic->value.source != offer->source &&
-           topic->value.published_ms > offer->message->published_ms;
+static struct broker_version version_of(const struct mqtt_retained_topic *topic) {
+    if (!topic || !topic->value.origin) return (struct broker_version){0};
+    return (struct broker_version){
+        topic->value.published_ms * US_PER_MS + topic->value.microseconds, topic->value.origin};
+}
+
+// A will is as old as its connection, or else that of a region which returns would replace what the
+// device has published elsewhere meanwhile. It is never older than a value of its own cluster.
+static struct broker_version version_offered(const struct mqtt_offer *offer,
+                                             struct broker_version held) {
+    const struct mqtt_message *message = offer->message;
+    struct broker_version version = offer->version;
+    uint64_t age_ms = message->will_since_ms && message->will_since_ms < message->published_ms
+                          ? message->published_ms - message->will_since_ms
+                          : 0;
+    if (age_ms < version.time_us / US_PER_MS) version.time_us -= age_ms * US_PER_MS;
+    if (version.time_us && version.origin == held.origin && version.time_us < held.time_us)
+        version.time_us = held.time_us;
+    return version;
+}
+
+// A partition offers the messages of a cluster in order. Between partitions only their times can be
+// compared.
+static bool is_outdated(const struct mqtt_retained_topic *topic, const struct mqtt_offer *offer,
+                        struct broker_version version) {
+    const struct broker_version held = version_of(topic);
+    if (broker_versions_compete(version, held)) return !broker_version_replaces(version, held);
+    if (!topic || topic->value.source == offer->source) return false;
+    return held.time_us && version.time_us
+               ? held.time_us > offer->version.time_us
+               : topic->value.published_ms > offer->message->published_ms;
 }
 
 static void on_offer(struct mqtt_shard *shard, const struct mqtt_offer *offer) {
@@ -24,15 +52,23 @@ static void on_offer(struct mqtt_shard *shard, const struct mqtt_offer *offer) {
     if (!*offer->cache) *offer->cache = mqtt_retained_space_get(self, offer->space);
     struct mqtt_retained_space *space = *offer->cache;
     mqtt_retained_arrived(space, message->topic);
-    if (!mqtt_shard_has(shard, offer->space, message->topic) || is_outdated(space, offer)) return;
+    if (!mqtt_shard_has(shard, offer->space, message->topic)) return;
+    const struct mqtt_retained_topic *held = mqtt_retained_find(&space->index, message->topic);
+    const struct broker_version version = version_offered(offer, version_of(held));
+    if (is_outdated(held, offer, version)) return;
     uint64_t now_ms = mqtt_retained_now_ms(self);
     // A producer whose clock is ahead must not keep others from replacing its message.
     struct mqtt_retained_value value = {
         .source = offer->source,
         .position = offer->position,
         .published_ms = message->published_ms < now_ms ? message->published_ms : now_ms,
-        .deadline_ms = deletion_deadline_ms(space, now_ms),
         .qos = message->qos};
+    if (version.time_us) {
+        value.published_ms = version.time_us / US_PER_MS;
+        value.microseconds = (uint16_t)(version.time_us % US_PER_MS);
+        value.origin = version.origin;
+    }
+    value.deadline_ms = deletion_deadline_ms(space, &value, now_ms);
     if (message->payload.size && !mqtt_message_has_expired(message, now_ms)) {
         if (!mqtt_retained_admit(space, message->topic)) return;
         value.payload = mqtt_payload_add(shard, message);
@@ -79,7 +115,7 @@ bool mqtt_retained_delete(struct mqtt_shard *shard, struct rt_bytes space, struc
     if (!old || !mqtt_retained_is_live(old, now_ms)) return false;
     struct mqtt_retained_value value = old->value;
     value.payload = NULL;
-    value.deadline_ms = deletion_deadline_ms(found, now_ms);
+    value.deadline_ms = deletion_deadline_ms(found, &value, now_ms);
     mqtt_retained_set(found, topic, &value);
     return true;
 }

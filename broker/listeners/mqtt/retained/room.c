@@ -70,6 +70,10 @@ bool mqtt_retained_has_room_for_deletion(const struct mqtt_retained_space *space
     return space->deletion_bytes < limit_of(space) / DELETIONS_DIVISOR;
 }
 
+bool mqtt_retained_has_many_deletions(const struct mqtt_retained_space *space) {
+    return space->deletion_bytes > limit_of(space) / DELETIONS_DIVISOR / 2;
+}
+
 struct room_answer {
     struct rt_list link;
     struct mqtt_retained_space *space;

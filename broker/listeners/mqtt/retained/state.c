@@ -7,6 +7,8 @@
 
 enum { RECORD_SET = 1, RECORD_CLEAR = 2 };
 enum { SWEEP_PAUSE_MS = 5000, SWEEP_STEP_MS = 100 };
+enum { MICROSECOND_BITS = 32 - BROKER_ORIGIN_BITS };
+#define DELETIONS_KEPT_MAX_MS (UINT64_C(30) * 24 * 3600 * 1000)
 
 // TOPICS
 
@@ -69,9 +71,38 @@ static void deadline_note(struct mqtt_retained *self, uint64_t deadline_ms) {
     if (deadline_ms < self->sweep_due_ms) self->sweep_due_ms = deadline_ms;
 }
 
+// Deletions with a version stay for the sake of other clusters. When they take half of their room,
+// each sweep forgets younger ones than the sweep before.
+static void deletions_limit(struct mqtt_retained *self) {
+    for (struct mqtt_retained_space *space = self->spaces; space; space = space->hh.next) {
+        uint64_t kept_ms =
+            space->deletions_kept_ms ? space->deletions_kept_ms / 4 : DELETIONS_KEPT_MAX_MS;
+        if (kept_ms < MQTT_DELETION_KEPT_MS) kept_ms = MQTT_DELETION_KEPT_MS;
+        space->deletions_kept_ms = mqtt_retained_has_many_deletions(space) ? kept_ms : 0;
+        if (space->deletions_kept_ms) self->sweep_due_ms = 0;
+    }
+}
+
+static void topic_sweep(struct mqtt_retained_space *space, struct mqtt_retained_topic *topic,
+                        uint64_t now_ms) {
+    struct mqtt_retained_value value = topic->value;
+    uint64_t age_ms =
+        now_ms > value.published_ms ? now_ms - value.published_ms : value.published_ms - now_ms;
+    if (value.origin && !value.payload && space->deletions_kept_ms &&
+        age_ms > space->deletions_kept_ms)
+        return topic_remove(space, topic);
+    if (value.deadline_ms > now_ms) return deadline_note(space->retained, value.deadline_ms);
+    if (!value.origin || !mqtt_retained_has_room_for_deletion(space))
+        return topic_remove(space, topic);
+    value.payload = NULL;
+    value.deadline_ms = UINT64_MAX;
+    value_replace(space, topic, &value);
+}
+
 static void sweep_fire(struct rt_timer *timer) {
     struct mqtt_retained *self = rt_container_of(timer, struct mqtt_retained, sweep_timer);
     uint64_t now_ms = mqtt_retained_now_ms(self);
+    if (!self->sweep.space) deletions_limit(self);
     if (!self->sweep.space && self->sweep_due_ms <= now_ms) {
         self->sweep_due_ms = UINT64_MAX;
         walk_begin(&self->sweep, self->spaces);
@@ -79,10 +110,7 @@ static void sweep_fire(struct rt_timer *timer) {
     for (size_t visits = 0; visits < MQTT_RETAINED_VISITS_MAX; visits++) {
         struct mqtt_retained_topic *topic = walk_next(&self->sweep);
         if (!topic) return rt_timer_after(timer, SWEEP_PAUSE_MS * RT_NS_PER_MS);
-        if (topic->value.deadline_ms <= now_ms)
-            topic_remove(self->sweep.space, topic);
-        else
-            deadline_note(self, topic->value.deadline_ms);
+        topic_sweep(self->sweep.space, topic, now_ms);
     }
     rt_timer_after(timer, SWEEP_STEP_MS * RT_NS_PER_MS);
 }
@@ -153,7 +181,8 @@ static void set_write(struct rt_writer *w, const struct mqtt_retained_space *spa
     rt_write_be64(w, value->source);
     rt_write_signed_varint(w, value->position.ledger);
     rt_write_signed_varint(w, value->position.entry);
-    rt_write_varint(w, value->position.index);
+    uint64_t version = (uint64_t)value->origin << MICROSECOND_BITS | value->microseconds;
+    rt_write_varint(w, version << 32 | value->position.index);
     rt_write_varint(w, value->published_ms);
     rt_write_varint(w, value->deadline_ms + 1);  // "never" takes one byte
     rt_write_u8(w, value->qos);
@@ -167,7 +196,10 @@ static rt_err set_apply(struct mqtt_retained_space *space, struct rt_reader *r) 
     value.source = rt_read_be64(r);
     value.position.ledger = rt_read_signed_varint(r);
     value.position.entry = rt_read_signed_varint(r);
-    value.position.index = (uint32_t)rt_read_varint(r);
+    uint64_t index = rt_read_varint(r);
+    value.position.index = (uint32_t)index;
+    value.microseconds = (uint16_t)(index >> 32 & ((1 << MICROSECOND_BITS) - 1));
+    value.origin = (uint32_t)(index >> (32 + MICROSECOND_BITS));
     value.published_ms = rt_read_varint(r);
     value.deadline_ms = rt_read_varint(r) - 1;
     value.qos = rt_read_u8(r);

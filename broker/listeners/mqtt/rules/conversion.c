@@ -25,6 +25,7 @@ enum field {
     CONTENT_TYPE,
     RESPONSE_TOPIC,
     CORRELATION,
+    WILL_SINCE,
     FIELDS
 };
 #define NAME(text) \
@@ -39,6 +40,7 @@ static const struct rt_bytes field_names[FIELDS] = {
     [CONTENT_TYPE] = NAME("mqtt.contentType"),
     [RESPONSE_TOPIC] = NAME("mqtt.responseTopic"),
     [CORRELATION] = NAME("mqtt.correlation"),
+    [WILL_SINCE] = NAME("mqtt.willSince"),
 };
 
 // Brokers act on properties that begin like this, so a device's own ones get USER_PREFIX.
@@ -132,6 +134,10 @@ void mqtt_message_to_broker(struct mqtt_conversion *conversion, const struct mqt
     if (message->expires)
         property_add(conversion, field_names[EXPIRY],
                      rt_bytes_of(rt_arena_print(&conversion->arena, "%u", message->expiry_s)));
+    if (message->will_since_ms)
+        property_add(conversion, field_names[WILL_SINCE],
+                     rt_bytes_of(rt_arena_print(&conversion->arena, "%llu",
+                                                (unsigned long long)message->will_since_ms)));
     for (struct proto_mqtt_property property; proto_mqtt_next_property(&r, &property);)
         forwarded_add(conversion, &property);
     *out = (struct broker_message){
@@ -192,15 +198,22 @@ static struct rt_bytes name_by_rules(const struct mqtt_document *document, struc
     return RT_BYTES(NULL, 0);
 }
 
-static bool number_parse(struct rt_bytes text, uint32_t max, uint32_t *number) {
+static bool long_parse(struct rt_bytes text, uint64_t max, uint64_t *number) {
     uint64_t value = 0;
     for (size_t i = 0; i < text.size; i++) {
         if (text.data[i] < '0' || text.data[i] > '9') return false;
         value = value * 10 + (uint64_t)(text.data[i] - '0');
         if (value > max) return false;
     }
-    *number = (uint32_t)value;
+    *number = value;
     return text.size > 0;
+}
+
+static bool number_parse(struct rt_bytes text, uint32_t max, uint32_t *number) {
+    uint64_t value = *number;
+    bool is_valid = long_parse(text, max, &value);
+    *number = (uint32_t)value;
+    return is_valid;
 }
 
 // Returns the name of the partition's topic. `index` is left alone if the topic has no partitions.
@@ -232,7 +245,7 @@ static struct rt_bytes name_find(const struct mqtt_rules *rules, struct rt_bytes
 static void field_take(struct mqtt_conversion *conversion, enum field field, struct rt_bytes value,
                        bool is_device, struct mqtt_message *out) {
     struct rt_writer w = rt_writer_into(&conversion->properties);
-    uint32_t number;
+    uint32_t number = 0;
     switch (field) {
     case QOS:
         if (number_parse(value, 2, &number)) out->qos = (uint8_t)number;
@@ -264,6 +277,7 @@ static void field_take(struct mqtt_conversion *conversion, enum field field, str
             proto_mqtt_put_bytes(&w, PROTO_MQTT_CORRELATION_DATA,
                                  rt_buf_bytes(&conversion->base64));
         break;
+    case WILL_SINCE: (void)long_parse(value, UINT64_MAX / 1000, &out->will_since_ms); break;
     case FIELDS: break;
     }
 }
@@ -299,7 +313,7 @@ static void properties_take(struct mqtt_conversion *conversion,
                             const struct broker_message *message, bool is_device,
                             struct mqtt_message *out) {
     // An application that copies a device's properties into its answer must not trigger No Local.
-    unsigned ignored = is_device ? 0 : 1u << CLIENT | 1u << ROLE;
+    unsigned ignored = is_device ? 0 : 1u << CLIENT | 1u << ROLE | 1u << WILL_SINCE;
     for (size_t i = 0; i < message->properties_count; i++) {
         const struct proto_pulsar_property *property = &message->properties[i];
         enum field field = rt_bytes_starts_with(property->key, OWN_PREFIX) ? QOS : FIELDS;

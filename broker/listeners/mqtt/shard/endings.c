@@ -62,6 +62,7 @@ static void will_publish(struct mqtt_engine *engine, struct mqtt_session *sessio
     will.client = actor.client;
     will.role = actor.role;
     will.published_ms = mqtt_engine_wall_ms(engine);
+    if (will.retain) will.will_since_ms = session->connected_ms;
     assert(served->watch.rules);
     if (mqtt_session_check(session, BROKER_OP_WRITE, will.topic))
         mqtt_session_warn(session, "will was not permitted");

@@ -1,0 +1,46 @@
+#include "broker/forms/version.h"
+
+#include "broker/forms/metadata.h"
+#include "proto/protobuf/item_inline.h"
+#include "runtime/digest/crc32c.h"
+
+enum { CLOCK_FIELD = 1003, SOURCE_TIME_FIELD = 1010, SOURCE_OFFSET_FIELD };
+
+struct broker_original broker_original_read(struct rt_bytes metadata) {
+    struct broker_original original = {.offset = -1};
+    struct rt_reader r = rt_reader_over(metadata);
+    struct proto_pb_item item;
+    while (proto_pb_next_inline(&r, &item)) {
+        if (item.number == PROTO_METADATA_REPLICATED_FROM && item.wire == PROTO_PB_LENGTH)
+            original.cluster = item.bytes;
+        if (item.wire != PROTO_PB_VARINT || item.value > BROKER_ORIGINAL_NUMBER_MAX) continue;
+        if (item.number == SOURCE_TIME_FIELD) original.time_us = item.value;
+        if (item.number == SOURCE_OFFSET_FIELD) original.offset = (int64_t)item.value - 1;
+    }
+    // A copy that is published again, as a dead letter is, still has the fields.
+    return original.cluster.data ? original : (struct broker_original){.offset = -1};
+}
+
+uint64_t broker_clock_label_read(const struct proto_pulsar_entry *entry) {
+    struct rt_reader r = rt_reader_over(entry->broker_metadata);
+    struct proto_pb_item item;
+    while (proto_pb_next_inline(&r, &item)) {
+        if (item.number == CLOCK_FIELD && item.wire == PROTO_PB_VARINT)
+            return item.value <= 2 * BROKER_ORIGINAL_NUMBER_MAX ? item.value : 0;
+    }
+    return 0;
+}
+
+void broker_clock_label_write(uint64_t time_us, struct rt_writer *fields) {
+    form_write_number(fields, CLOCK_FIELD, time_us);
+}
+
+struct broker_version broker_version_of(const struct proto_pulsar_entry *entry,
+                                        struct rt_bytes local) {
+    const struct broker_original original = broker_original_read(entry->metadata);
+    bool is_copy = original.cluster.data != NULL;
+    uint32_t sum = rt_crc32c(0, is_copy ? original.cluster : local);
+    return (struct broker_version){.time_us =
+                                       is_copy ? original.time_us : broker_clock_label_read(entry),
+                                   .origin = 1 + sum % ((UINT32_C(1) << BROKER_ORIGIN_BITS) - 1)};
+}

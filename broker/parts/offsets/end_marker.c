@@ -1,0 +1,31 @@
+#include "broker/parts/offsets/end_marker.h"
+
+#include <assert.h>
+
+#include "broker/forms/version.h"
+
+struct rt_slice broker_end_marker_make(struct rt_slab_pool *pool, int64_t end, uint64_t now_ms,
+                                       struct broker_entry_facts *facts) {
+    const struct proto_pulsar_metadata metadata = {.producer_name =
+                                                       RT_BYTES_LITERAL("pulsar.marker"),
+                                                   .publish_time = now_ms,
+                                                   .marker_type = BROKER_END_MARKER,
+                                                   .has_marker_type = true};
+    uint8_t payload[sizeof(uint64_t)];
+    struct rt_buf bytes = {0};
+    struct rt_writer number = rt_writer_over(payload, sizeof(payload)), w = rt_writer_into(&bytes);
+    rt_write_be64(&number, (uint64_t)end);
+    proto_pulsar_entry_encode(&metadata, RT_BYTES(payload, sizeof(payload)), &w);
+    rt_write_bytes(&w, RT_BYTES(payload, sizeof(payload)));
+    struct rt_slice entry = rt_slice_copy(pool, NULL, rt_buf_bytes(&bytes));
+    rt_buf_fini(&bytes);
+    rt_err err = broker_entry_facts(rt_slice_bytes(entry), facts);
+    assert(!err);
+    return entry;
+}
+
+int64_t broker_end_marker_read(const struct broker_entry_facts *facts) {
+    struct rt_reader r = rt_reader_over(facts->parts.payload);
+    uint64_t end = rt_read_be64(&r);
+    return !rt_reader_failed(&r) && end <= BROKER_ORIGINAL_NUMBER_MAX ? (int64_t)end : 0;
+}

@@ -1,0 +1,231 @@
+// Equal offsets in both clusters of a standby namespace. This feature is asked just before the one
+// that stamps entries, and moves the next offset forward, never back. See README.md.
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "broker/catalog/policies/standby.h"
+#include "broker/forms/version.h"
+#include "broker/gaps.h"
+#include "broker/parts/offsets/end_marker.h"
+#include "broker/parts/offsets/state.h"
+#include "broker/topic/log_rules.h"
+#include "runtime/log.h"
+
+// The last forced promotion that the offsets of the topic take into account.
+#define EPOCH_KEY "geminga.offsetsEpoch"
+
+// More than the unsent tail of a partition can have.
+#define PROMOTION_LEAP (INT64_C(1) << 32)
+// More than the copies that are on their way, once there is no backlog.
+enum { REQUEST_LEAP = 1 << 20 };
+
+struct equal_offsets {
+    struct broker_part part;
+    uint64_t epoch;  // EPOCH_KEY, as it is to be stored
+    bool has_epoch, is_saving, is_saved;
+    const struct broker_publish *leaper;  // has leaped, and is being stored; NULL: none
+    struct managed_op save;
+    char text[24];
+
+    struct broker_gap_source gap;  // is listed while copies get other offsets
+    int64_t requested;             // the end that the active cluster was asked to leap to
+    struct rt_timer timer;
+    struct broker_producer producer;  // of the request; the topic does not know it
+    struct broker_publish request;
+    bool is_requesting;
+};
+
+static struct equal_offsets *equal_of(const struct broker_part *part) {
+    return rt_container_of(part, struct equal_offsets, part);
+}
+
+// Returns the first offset that a copy had in its cluster; -1: it names none.
+static int64_t original_offset(const struct broker_entry_facts *facts) {
+    if (!facts->is_replicated) return -1;
+    if (broker_entry_is_end_marker(facts)) return broker_end_marker_read(facts) - 1;
+    return facts->is_marker ? -1 : broker_original_read(facts->parts.metadata).offset;
+}
+
+// AFTER A FORCED PROMOTION the first new message leaps over the offsets that the lost cluster may
+// have given out. The epoch is stored after that message, so a crash can only repeat the leap.
+
+static uint64_t forced_epoch_of(const struct broker_topic *topic) {
+    const struct broker_standby *record =
+        broker_namespace_standby(&topic->topics->spaces, &topic->name);
+    return record ? record->forced_epoch : 0;
+}
+
+static void on_saved(struct managed_op *op, rt_err err) {
+    struct equal_offsets *self = rt_container_of(op, struct equal_offsets, save);
+    self->is_saving = false;
+    if (err) self->is_saved = false;  // the next entry tries again
+    broker_topic_drop(self->part.topic);
+}
+
+static void epoch_take(struct equal_offsets *self, uint64_t epoch) {
+    if (self->has_epoch && self->epoch >= epoch) return;
+    self->epoch = epoch;
+    self->has_epoch = true;
+    self->is_saved = false;
+}
+
+static void epoch_save(struct equal_offsets *self) {
+    struct broker_topic *topic = self->part.topic;
+    if (!broker_offsets_of(topic) && !broker_topic_is_read_by_offset(topic)) return;
+    if (topic->settings.standby == BROKER_STANDBY_FOLLOWS) epoch_take(self, forced_epoch_of(topic));
+    if (!self->has_epoch || self->is_saved || self->is_saving || self->leaper ||
+        topic->state != BROKER_TOPIC_READY)
+        return;
+    self->is_saving = self->is_saved = true;
+    snprintf(self->text, sizeof(self->text), "%" PRIu64, self->epoch);
+    broker_topic_hold(topic);
+    managed_ledger_set_property(topic->log, &self->save, RT_BYTES_LITERAL(EPOCH_KEY),
+                                rt_bytes_of(self->text), on_saved);
+}
+
+// An empty topic without an epoch was created after the promotion.
+static void promotion_leap(struct equal_offsets *self, struct broker_offsets *offsets,
+                           const struct broker_publish *publish) {
+    uint64_t forced = forced_epoch_of(self->part.topic);
+    if (forced > self->epoch && (self->has_epoch || offsets->next)) {
+        offsets->next = (offsets->next / PROMOTION_LEAP + 2) * PROMOTION_LEAP;
+        self->leaper = publish;
+    }
+    epoch_take(self, forced);
+}
+
+// A STANDBY THAT IS AHEAD gives copies offsets of its own, and asks the active cluster to leap.
+
+static void on_requested(struct broker_publish *publish, rt_err err) {
+    struct equal_offsets *self = rt_container_of(publish, struct equal_offsets, request);
+    self->is_requesting = self->producer.is_stopped = false;
+    if (err) self->requested = 0;
+    broker_topic_drop(self->part.topic);
+}
+
+static void request_write(struct rt_timer *timer) {
+    struct equal_offsets *self = rt_container_of(timer, struct equal_offsets, timer);
+    struct broker_topic *topic = self->part.topic;
+    struct broker_entry_facts facts;
+    if (self->is_requesting || topic->state != BROKER_TOPIC_READY) return;
+    self->is_requesting = true;
+    self->requested = broker_offsets_of(topic)->next + REQUEST_LEAP;
+    struct rt_slice entry = broker_end_marker_make(rt_loop_slabs(topic->loop), self->requested,
+                                                   broker_stats_now_ms(topic->topics), &facts);
+    broker_topic_hold(topic);
+    broker_producer_publish(&self->producer, &self->request, &facts, entry, on_requested);
+    rt_slice_drop(&entry);
+}
+
+static void on_throttled(struct broker_producer *producer, uint64_t wait_ns) {
+    (void)producer;
+    (void)wait_ns;
+}
+
+static void gap_tell(struct broker_gap_source *source, struct broker_gap_report *report) {
+    const struct broker_topic *topic =
+        rt_container_of(source, struct equal_offsets, gap)->part.topic;
+    if (topic->settings.standby != BROKER_STANDBY_FOLLOWS) return;
+    report->add(report, &(struct broker_gap){.kind = BROKER_GAP_CONFLICT,
+                                             .space = broker_name_namespace(&topic->name),
+                                             .subject = rt_bytes_of(topic->full),
+                                             .count = 1});
+}
+
+static void difference_note(struct equal_offsets *self, int64_t there, int64_t here) {
+    struct broker_topic *topic = self->part.topic;
+    if (here >= self->requested) rt_timer_after(&self->timer, 0);
+    if (!rt_list_is_empty(&self->gap.link)) return;
+    rt_list_push_back(&topic->topics->gap_sources, &self->gap.link);
+    rt_log_warn("broker",
+                "offsets differ from those of the active cluster until it has left a gap topic=%s "
+                "there=%" PRId64 " here=%" PRId64,
+                topic->full, there, here);
+}
+
+static void difference_end(struct equal_offsets *self, int64_t offset) {
+    if (rt_list_is_empty(&self->gap.link)) return;
+    rt_list_remove(&self->gap.link);
+    rt_log_info("broker", "offsets are equal in both clusters topic=%s from=%" PRId64,
+                self->part.topic->full, offset);
+}
+
+// PUBLISHING
+
+static enum broker_turn equal_publish(struct broker_part *part, struct broker_publish *publish,
+                                      struct rt_bytes entry) {
+    const struct broker_entry_facts *facts = publish->facts;
+    int64_t offset = part->topic->settings.standby ? original_offset(facts) : -1;
+    (void)entry;
+    if (offset < 0) return BROKER_TURN_GOES_ON;
+    if (!broker_offsets_require(part->topic)) return BROKER_TURN_WAITS;
+    bool is_passed = facts->is_marker && offset < broker_offsets_of(part->topic)->next;
+    return is_passed ? BROKER_TURN_DUPLICATE : BROKER_TURN_GOES_ON;
+}
+
+static void equal_labels(struct broker_part *part, struct broker_publish *publish,
+                         struct rt_writer *fields) {
+    struct equal_offsets *self = equal_of(part);
+    struct broker_offsets *offsets = broker_offsets_of(part->topic);
+    const struct broker_entry_facts *facts = publish->facts;
+    (void)fields;
+    if (!part->topic->settings.standby || !offsets || !offsets->is_known) return;
+    int64_t offset = original_offset(facts);
+    if (!facts->is_replicated && !facts->is_marker) promotion_leap(self, offsets, publish);
+    if (offset < 0) return;
+    if (offset < offsets->next) return difference_note(self, offset, offsets->next);
+    offsets->next = offset;
+    difference_end(self, offset);
+}
+
+static void equal_stored(struct broker_part *part, struct broker_publish *publish, rt_err err) {
+    struct equal_offsets *self = equal_of(part);
+    if (self->leaper == publish && err) self->epoch = 0;  // the next message leaps
+    if (self->leaper == publish) self->leaper = NULL;
+    if (!err && part->topic->settings.standby) epoch_save(self);
+}
+
+// THE TOPIC'S LIFE
+
+static struct equal_offsets *equal_add(struct broker_topic *topic) {
+    static const struct broker_producer_events events = {.throttled = on_throttled};
+    struct equal_offsets *self = RT_NEW(struct equal_offsets);
+    struct rt_bytes stored = managed_ledger_property(topic->log, EPOCH_KEY);
+    broker_part_add(topic, &self->part, &broker_part_equal_offsets);
+    self->has_epoch = self->is_saved = stored.size && stored.size < sizeof(self->text);
+    if (self->has_epoch) memcpy(self->text, stored.data, stored.size);
+    self->epoch = strtoull(self->text, NULL, 10);
+    self->gap.tell = gap_tell;
+    self->producer = (struct broker_producer){.events = &events,
+                                              .name = RT_BYTES_LITERAL("pulsar.marker"),
+                                              .is_unnumbered = true,
+                                              .topic = topic,
+                                              .state = BROKER_PRODUCER_IN};
+    rt_list_init(&self->producer.link);
+    rt_list_init(&self->producer.publishes);
+    rt_list_init(&self->gap.link);
+    rt_timer_init(&self->timer, topic->loop, request_write, "broker.equal_offsets");
+    return self;
+}
+
+static void equal_configure(struct broker_topic *topic) {
+    if (!topic->settings.standby || !topic->log || managed_ledger_is_shadow(topic->log)) return;
+    struct broker_part *part = broker_part_of(topic, &broker_part_equal_offsets);
+    epoch_save(part ? equal_of(part) : equal_add(topic));
+}
+
+static void equal_end(struct broker_part *part) {
+    struct equal_offsets *self = equal_of(part);
+    rt_timer_cancel(&self->timer);
+    rt_list_remove(&self->gap.link);
+    rt_free(self);
+}
+
+const struct broker_part_kind broker_part_equal_offsets = {
+    .name = "equal_offsets",
+    .configure = equal_configure,
+    .end = equal_end,
+    .publish = equal_publish,
+    .labels = equal_labels,
+    .stored = equal_stored,
+};
