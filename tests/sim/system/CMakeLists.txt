@@ -1,10 +1,10 @@
-# The model of the whole system: two regions and an object store.
+# The model of the whole system: up to three regions and an object store.
 gem_sim_test(system
     SOURCES
-        acts.c audiences.c clients.c damage.c disks.c disturbances.c ending.c faults.c features.c fetchers.c halves.c library.c
+        acts.c audiences.c clients.c damage.c disks.c disturbances.c ending.c faults.c features.c fetchers.c halves.c last_values.c library.c
         listener.c machines.c metadata.c nng_clients.c nng_one_way.c nng_wire.c oracle.c plan.c proxies.c
         queue_changes.c queue_rules.c queue_setup.c queue_trace.c replica_faults.c rest.c run.c servers.c
-        shrink.c store.c test_system.c tools.c ../ledger/nodes.c
+        shrink.c store.c test_last_values.c test_system.c tools.c ../ledger/nodes.c
         kafka/acts.c kafka/consumers.c kafka/offsets.c kafka/process.c kafka/producers.c
         kafka/sharers.c ../kafka/link.c ../kafka/requests.c
         mqtt/acts.c mqtt/bugs.c mqtt/delivery_rules.c mqtt/ending.c mqtt/fleet.c mqtt/history.c mqtt/pulsar_clients.c

@@ -7,6 +7,7 @@
 #include "tests/sim/system/halves.h"
 #include "tests/sim/system/kafka/acts.h"
 #include "tests/sim/system/kafka/offsets.h"
+#include "tests/sim/system/last_values.h"
 #include "tests/sim/system/machines.h"
 #include "tests/sim/system/mqtt/acts.h"
 #include "tests/sim/system/nng_clients.h"
@@ -348,6 +349,7 @@ static void region_halt(unsigned region, enum disk_job job) {
     }
     oracle_fault(region, SECONDS(3), now_ns() + SECONDS(RECOVERY_S));
     run.has_lost_server |= job != DISKS_ERASE;
+    if (job != DISKS_BACK_UP) last_values_excuse();
     region_disks(region, job);
 }
 
@@ -415,6 +417,9 @@ const struct act act_rows[] = {
     {"reset a subscription", reset, .weight = 3},
     {"skip a backlog", skip, .weight = 1},
     {"compact", compact, WITH(COMPACTION), .weight = 4, .is_usual = true},
+    {"write a last value", last_value_write, WITH(COMPACTION) | WITH(REPLICATION), .weight = 10},
+    {"compact the last values", last_values_compact, WITH(COMPACTION) | WITH(REPLICATION),
+     .weight = 3},
     {"offload", offload, WITH(OFFLOAD), .weight = 2},
     {"delete the topic and create it again", topic_recreate, .weight = 1},
     {"add a partition", partitions_add, WITH(PARTITIONS), .weight = 1},

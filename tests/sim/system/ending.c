@@ -6,6 +6,7 @@
 #include "tests/sim/system/clients.h"
 #include "tests/sim/system/halves.h"
 #include "tests/sim/system/kafka/acts.h"
+#include "tests/sim/system/last_values.h"
 #include "tests/sim/system/together/together.h"
 
 enum { ALONE_S = 60 };  // for the regions to catch up
@@ -217,6 +218,7 @@ void ending_run(void) {
     halves_settle();
     if (uses(TOGETHER)) together_settle();
     clients_end();
+    last_values_settle();
     regions_leave_alone();
     deliveries_await(false);
     deliveries_await(true);

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "tests/sim/system/kafka/acts.h"
+#include "tests/sim/system/last_values.h"
 #include "tests/sim/system/machines.h"
 #include "tests/sim/system/queues.h"
 #include "tests/sim/system/together/together.h"
@@ -171,7 +172,8 @@ const struct feature_row feature_rows[FEATURES] = {
     [TRANSACTIONS] = {"transactions", .percent = 35,
                       .flag = "--transactionCoordinatorEnabled=true"},
     [RETENTION] = {"retention", .percent = 60, .prepare_space = retention_prepare_space},
-    [COMPACTION] = {"compaction", .percent = 30},
+    [COMPACTION] = {"compaction", .percent = 30, .prepare_space = last_values_prepare,
+                    .check_end = last_values_check_end},
     [OFFLOAD] = {"offload", .percent = 35, .check_end = offload_check_end},
     [OFFLOAD_BY_POLICY] = {"offload by policy", .percent = 50, .needs = WITH(OFFLOAD),
                            .prepare_space = offload_prepare_space},

@@ -1,0 +1,69 @@
+// Plans for the last values of keys that several regions write.
+#include <criterion/criterion.h>
+
+#include "tests/sim/system/last_values.h"
+#include "tests/sim/system/oracle.h"
+
+enum { KEY_A, KEY_B };
+
+static void plan_expect(struct plan plan) {
+    plan.features |= WITH(COMPACTION) | WITH(REPLICATION);
+    while (plan.steps[plan.step_count].act) plan.step_count++;
+    for (plan.seed = 1; plan.seed <= 2; plan.seed++) {
+        struct verdict verdict = plan_judge(&plan, 0, true);
+        cr_expect_str_empty(verdict.rule, "seed %u: %s: %s", (unsigned)plan.seed, verdict.rule,
+                            verdict.text);
+    }
+}
+
+static struct step write_in(unsigned region, unsigned number) {
+    return (struct step){act_find("write a last value"), region, .number = number, .pause_ms = 500};
+}
+
+static struct step compaction_in(unsigned region) {
+    return (struct step){act_find("compact the last values"), region, .pause_ms = 4000};
+}
+
+static struct step outage_of(unsigned region, unsigned duration_ms) {
+    return (struct step){act_find("cut the regions apart"), region, .number = 1,
+                         .duration_ms = duration_ms, .pause_ms = 10};
+}
+
+Test(sim_system, a_late_value_replaces_neither_a_newer_one_nor_a_compacted_deletion) {
+    plan_expect(
+        (struct plan){.steps = {write_in(EAST, KEY_A), outage_of(EAST, 20000),
+                                write_in(EAST, KEY_A), write_in(EAST, KEY_B), write_in(WEST, KEY_A),
+                                write_in(WEST, LAST_VALUE_DELETES + KEY_B), compaction_in(WEST),
+                                compaction_in(EAST)}});
+}
+
+Test(sim_system, a_deletion_outlasts_compactions_while_a_third_region_is_away) {
+    plan_expect((struct plan){
+        .traits = THIRD_REGION,
+        .steps = {write_in(EAST, KEY_A), outage_of(NORTH, 20000), write_in(NORTH, KEY_A),
+                  write_in(WEST, LAST_VALUE_DELETES + KEY_A), compaction_in(EAST),
+                  write_in(EAST, KEY_B), compaction_in(EAST), compaction_in(WEST)}});
+}
+
+static void clock_set_back(const struct step *step) {
+    rt_sim_clock_jump(region_broker(step->region, 0), -(int64_t)SECONDS(60));
+}
+
+static void topic_unload(const struct step *step) {
+    rest_insist(step->region, "PUT", NULL, LAST_VALUES_PATH "/unload");
+}
+
+Test(sim_system, a_later_value_wins_though_the_clock_of_its_region_is_a_minute_behind) {
+    static const struct act sets_back = {"set the clock back", clock_set_back, .weight = 1};
+    static const struct act unloads = {"unload the last values", topic_unload, .weight = 1};
+    plan_expect((struct plan){.steps = {{&sets_back, WEST},
+                                        write_in(EAST, KEY_A),
+                                        write_in(EAST, KEY_B),
+                                        compaction_in(WEST),
+                                        {&unloads, WEST, .pause_ms = 500},
+                                        write_in(WEST, KEY_A),
+                                        outage_of(EAST, 8000),
+                                        write_in(EAST, KEY_B),
+                                        {&sets_back, WEST, .pause_ms = 6000},
+                                        write_in(WEST, KEY_B)}});
+}
