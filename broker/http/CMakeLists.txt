@@ -16,7 +16,7 @@ gem_library(gem_broker_admin
         cluster/accounts.c metrics/group_metrics.c metrics/load_metrics.c metrics/metric_rows.c metrics/metrics.c
         metrics/offload_metrics.c metrics/otlp.c metrics/otlp_topics.c metrics/telemetry.c
         metrics/telemetry_settings.c metrics/topic_metrics.c metrics/transaction_metrics.c
-        namespaces/bundle_split.c namespaces/bundles.c namespaces/hash_positions.c namespaces/local.c
+        namespaces/bundle_split.c namespaces/bundles.c namespaces/definitions.c namespaces/hash_positions.c namespaces/local.c
         namespaces/namespace_call.c namespaces/namespace_policies.c namespaces/namespace_removal.c
         namespaces/namespaces.c namespaces/offload_policies.c namespaces/policy_check.c
         namespaces/permissions.c namespaces/tenant_limits.c namespaces/tenant_spaces.c namespaces/tenants.c
@@ -34,7 +34,7 @@ gem_library(gem_broker_admin
         search/chunks.c search/found.c search/query.c search/search_call.c search/step.c search/walk.c
         trace/trace_call.c trace/trace_events.c trace/trace_ids.c trace/trace_states.c
         transactions/topic_transactions.c transactions/transaction_positions.c transactions/transactions.c
-    DEPENDS gem_broker_backup_format gem_broker_documents gem_broker_reach gem_broker_manage gem_broker_topic_policies
+    DEPENDS gem_broker_backup_format gem_broker_definitions gem_broker_documents gem_broker_reach gem_broker_manage gem_broker_topic_policies
         gem_autorecovery gem_broker_transactions gem_broker_console gem_broker_websocket gem_broker_compaction gem_broker_avro gem_broker_auth gem_broker_schemas gem_broker_load_manager gem_broker_owners gem_broker_config gem_broker_parts gem_broker_topic gem_meta_client gem_runtime gem::jansson)
 
 gem_folders(console)

@@ -12,6 +12,7 @@
 #include "broker/http/cluster/reachability.h"
 #include "broker/http/cluster/users.h"
 #include "broker/http/metrics/telemetry.h"
+#include "broker/http/namespaces/definitions.h"
 #include "broker/http/region/region.h"
 #include "broker/http/stats/rate_history.h"
 #include "runtime/http/http_origin.h"
@@ -81,7 +82,8 @@ static const struct admin_table *const tables[] = {&admin_custody,
                                                    &admin_rate_history,
                                                    &admin_damage,
                                                    &admin_reachability,
-                                                   &admin_users};
+                                                   &admin_users,
+                                                   &admin_definitions};
 enum { TABLES = sizeof(tables) / sizeof(tables[0]) };
 
 const struct admin_table *const *admin_tables(size_t *count) {

@@ -11,6 +11,7 @@
 #include "broker/parts/replication/shadows.h"
 #include "broker/parts/transactions/transactions.h"
 #include "broker/service/backlogs/removal.h"
+#include "broker/service/definitions/definitions.h"
 #include "broker/service/holds/holds.h"
 #include "broker/service/identity/user_source.h"
 #include "broker/service/reach/reach.h"
@@ -159,6 +160,7 @@ static void is_serving(struct broker_node *node) {
         node->sites[i].load_manager = broker_balance_manager(node->balance);
     if (node->options.admin) broker_admin_attach(node->options.admin, node->sites);
     node_reach_start(node);
+    broker_definitions_start(node->management.definitions);
     node->options.serving(node);
 }
 
@@ -196,6 +198,7 @@ static void listeners_open(struct broker_node *node) {
     struct rt_why why = {{0}};
     if (start_is_over(node)) return;
     rt_loop_may_block(node->loop);
+    broker_definitions_open(node->services[0]);
     rt_err err = node_listeners_open(&node->listeners, &common, node->config,
                                      node->options.test_listener, &why);
     if (err) return node->options.failed(node, err, why.text);
@@ -406,6 +409,7 @@ static void shards_closed(struct broker_node *node) {
     broker_group_shares_free(node->group_shares);
     broker_policy_events_free(node->policy_events);
     node_listeners_fini(&node->listeners);
+    broker_definitions_free(node->management.definitions);
     broker_management_fini(&node->management);
     rt_free(node->sites);
     rt_free(node->services);
@@ -561,6 +565,7 @@ static void listeners_drained(struct rt_task *task) {
 static void close_run(struct rt_task *task) {
     struct broker_node *node = rt_container_of(task, struct broker_node, closing);
     broker_reach_stop(node->services[0]);
+    broker_definitions_stop(node->management.definitions);
     rt_task_init(task, listeners_drained, "broker.listeners_drained");
     node_listeners_drain(&node->listeners, task);
 }

@@ -55,6 +55,7 @@ gem_fuzz_target(trace_records SOURCES broker/fuzz_trace_records.c ${PROJECT_SOUR
 gem_fuzz_target(tenant_report SOURCES broker/fuzz_tenant_report.c DEPENDS gem_broker_service gem_runtime)
 gem_fuzz_target(keeper SOURCES broker/fuzz_keeper.c DEPENDS gem_keeper gem::jansson gem_runtime RUNS 3000)
 gem_fuzz_target(cgroup SOURCES fuzz_cgroup.c DEPENDS gem_runtime)
+gem_fuzz_target(definition SOURCES broker/fuzz_definition.c DEPENDS gem_broker_base gem_runtime gem::jansson)
 gem_fuzz_target(half_record SOURCES broker/fuzz_half_record.c DEPENDS gem_broker_parts gem_client gem_proto gem_runtime)
 gem_fuzz_target(damage_list SOURCES runtime/fuzz_damage_list.c DEPENDS gem_runtime)
 gem_fuzz_target(pattern SOURCES fuzz_pattern.c DEPENDS gem_runtime)

@@ -185,6 +185,12 @@ gem_sim_test(replication
         gem_meta_node gem_meta_client gem_sim gem_proto gem_runtime
     TIMEOUT 900)
 
+# Clusters that exchange the configs and deletions of topics.
+gem_sim_test(definitions
+    SOURCES test_definitions.c regions/operator.c regions/servers.c regions/clients.c ledger/founder.c ledger/nodes.c ledger/stack.c
+    DEPENDS gem_broker_node gem_broker_config gem_client gem_bookie_repairer gem_ledger gem_bookie_node
+        gem_meta_node gem_meta_client gem_sim gem_proto gem_runtime gem::jansson)
+
 # How long topics are away when their broker is killed.
 gem_sim_test(failover
     SOURCES test_failover.c ledger/founder.c ledger/nodes.c ledger/stack.c

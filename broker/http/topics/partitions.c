@@ -54,6 +54,7 @@ static void put_partitions(struct admin_call *call) {
     request->partitions = count_of(call->body);
     request->value = json_incref(json_object_get(call->body, "properties"));
     request->is_local = admin_query_is_true(call, "createLocalTopicOnly", false);
+    request->key = admin_query(call, "copyOf");
     admin_manage_run(request, admin_manage_reply);
 }
 

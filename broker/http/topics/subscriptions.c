@@ -6,6 +6,7 @@
 #include "broker/own_names.h"
 #include "broker/parts/queues/shared/queue_settings.h"
 #include "broker/parts/replication/replicated_subscriptions.h"
+#include "broker/service/manage/notes.h"
 #include "broker/topic/limits.h"
 #include "broker/topic/properties.h"
 
@@ -17,6 +18,20 @@ struct subscription_call {
 
 static struct subscription_call *own_of(struct topic_call *self) {
     return rt_container_of(self, struct subscription_call, topic);
+}
+
+// The settings of a replicated subscription travel to other clusters.
+static void noted_reply(struct topic_call *self, bool is_explicit) {
+    struct admin_call *call = &self->call;
+    const struct rt_bytes subscription = admin_subscription(call);
+    struct broker_name topic;
+    if (admin_topic_of(call, &topic))
+        broker_topic_note(call->site->service, &topic, &subscription, is_explicit);
+    admin_reply_empty(call);
+}
+
+static void change_reply(struct topic_call *self) {
+    noted_reply(self, false);
 }
 
 // LISTING the subscriptions of all partitions
@@ -149,7 +164,7 @@ static void made_merge(struct topic_call *self, json_t *answer) {
 // The request succeeds if at least one partition did not have the subscription yet.
 static void made(struct topic_call *self) {
     if (own_of(self)->has_made)
-        admin_reply_empty(&self->call);
+        change_reply(self);
     else
         admin_refuse(&self->call, 409, "%s for topic", self->needless);
 }
@@ -185,7 +200,7 @@ static void each_remove(struct topic_call *self) {
 }
 
 static void delete_subscription(struct admin_call *call) {
-    topic_run(call, TOPIC_EVERY | TOPIC_NON_PERSISTENT, each_remove, NULL);
+    topic_run(call, TOPIC_EVERY | TOPIC_NON_PERSISTENT, each_remove, change_reply);
 }
 
 // PROPERTIES
@@ -203,9 +218,13 @@ static void each_set_properties(struct topic_call *self) {
     topic_cursor_store(self, subscription, topic_next);
 }
 
+static void properties_changed(struct topic_call *self) {
+    noted_reply(self, true);
+}
+
 static void put_properties(struct admin_call *call) {
     if (properties_body(call) && settings_are_valid(call, call->body))
-        topic_run(call, TOPIC_EVERY, each_set_properties, NULL);
+        topic_run(call, TOPIC_EVERY, each_set_properties, properties_changed);
 }
 
 static void each_get_properties(struct topic_call *self) {
@@ -279,7 +298,7 @@ static void set_replicated(struct admin_call *call) {
     if (!admin_body(call)) return;
     if (!json_is_boolean(call->body))
         return admin_refuse(call, 400, "The body must be true or false");
-    topic_run(call, TOPIC_EVERY, each_set_replicated, NULL);
+    topic_run(call, TOPIC_EVERY, each_set_replicated, change_reply);
 }
 
 #define SUBSCRIPTION_PATH TOPIC_PATH "/subscription/:subscription"

@@ -47,6 +47,7 @@ static void put_topic(struct admin_call *call) {
     if (!request || !admin_manage_body(request) || !admin_properties_take(call, call->body)) return;
     request->value = json_incref(call->body);
     request->is_local = admin_query_is_true(call, "createLocalTopicOnly", false);
+    request->key = admin_query(call, "copyOf");
     admin_manage_run(request, admin_manage_reply);
 }
 

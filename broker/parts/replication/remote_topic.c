@@ -4,16 +4,20 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "broker/json.h"
+#include "broker/definition.h"
 #include "broker/partitions.h"
 #include "broker/parts/parts.h"
 #include "broker/topic/log_rules.h"
 #include "broker/topic/properties.h"
+#include "broker/topic_identity.h"
 #include "runtime/log.h"
 
 static void end(struct replication_remote_topic *self, const char *why) {
     rt_buf_fini(&self->request.answer);
     rt_arena_fini(&self->arena);
+    json_decref(self->identity);
+    json_decref(self->deletion);
+    self->identity = self->deletion = NULL;
     self->done(self, why);
 }
 
@@ -44,8 +48,22 @@ static json_t *configs_of(const struct replication_remote_topic *self) {
     return all;
 }
 
+// With its configs from the beginning, the topic is never seen there without them.
+static void creation_print(const struct replication_remote_topic *self, struct rt_buf *body) {
+    json_t *all = broker_topic_own_properties(self->topic);
+    json_t *value = broker_topic_shared_properties(all);
+    if (self->partitions)
+        value =
+            json_pack("{sI so}", "partitions", (json_int_t)self->partitions, "properties", value);
+    broker_json_print(value, body);
+    json_decref(value);
+    json_decref(all);
+}
+
 static void body_print(const struct replication_remote_topic *self, struct rt_buf *body) {
-    if (self->step == TOPIC_CONFIGURING) {
+    if (self->step == TOPIC_CREATING && self->knows_identities) {
+        creation_print(self, body);
+    } else if (self->step == TOPIC_CONFIGURING) {
         json_t *configs = configs_of(self);
         broker_json_print(configs, body);
         json_decref(configs);
@@ -55,21 +73,30 @@ static void body_print(const struct replication_remote_topic *self, struct rt_bu
     rt_buf_append(body, RT_BYTES("", 1));
 }
 
+static void identity_print(const struct replication_remote_topic *self, const char *before,
+                           const char *member, struct rt_buf *path) {
+    rt_buf_print(path, "%s", before);
+    broker_name_encode(rt_bytes_of(json_string_value(json_object_get(self->identity, member))),
+                       path);
+}
+
 static void ask(struct replication_remote_topic *self, enum replication_topic_step step) {
-    static const char *const methods[] = {[TOPIC_COMPARING] = "GET",
-                                          [TOPIC_CREATING] = "PUT",
-                                          [TOPIC_GROWING] = "POST",
-                                          [TOPIC_READING_CONFIGS] = "GET",
-                                          [TOPIC_CONFIGURING] = "PUT"};
+    static const char *const methods[] = {
+        [TOPIC_IDENTIFYING] = "GET", [TOPIC_COMPARING] = "GET",       [TOPIC_CREATING] = "PUT",
+        [TOPIC_GROWING] = "POST",    [TOPIC_READING_CONFIGS] = "GET", [TOPIC_CONFIGURING] = "PUT"};
     struct rt_buf path = {0}, body = {0};
     self->step = step;
     path_print(self, &path);
-    if (step >= TOPIC_READING_CONFIGS)
+    if (step == TOPIC_IDENTIFYING)
+        identity_print(self, "/identity?cluster=", "cluster", &path);
+    else if (step >= TOPIC_READING_CONFIGS)
         rt_buf_print(&path, "/properties");
     else if (step == TOPIC_COMPARING || self->partitions)
         rt_buf_print(&path, "/partitions");
     // Otherwise the other cluster would pass the call on to this one in turn.
     if (step == TOPIC_CREATING) rt_buf_print(&path, "?createLocalTopicOnly=true");
+    if (step == TOPIC_CREATING && self->knows_identities)
+        identity_print(self, "&copyOf=", "id", &path);
     if (step == TOPIC_GROWING) rt_buf_print(&path, "?updateLocalTopicOnly=true");
     rt_buf_append(&path, RT_BYTES("", 1));
     body_print(self, &body);
@@ -82,11 +109,10 @@ static void ask(struct replication_remote_topic *self, enum replication_topic_st
 }
 
 static void refused(struct replication_remote_topic *self) {
-    static const char *const wishes[] = {[TOPIC_COMPARING] = "read partitions",
-                                         [TOPIC_CREATING] = "create the topic",
-                                         [TOPIC_GROWING] = "add partitions",
-                                         [TOPIC_READING_CONFIGS] = "read properties",
-                                         [TOPIC_CONFIGURING] = "set properties"};
+    static const char *const wishes[] = {
+        [TOPIC_IDENTIFYING] = "identify the topic",  [TOPIC_COMPARING] = "read partitions",
+        [TOPIC_CREATING] = "create the topic",       [TOPIC_GROWING] = "add partitions",
+        [TOPIC_READING_CONFIGS] = "read properties", [TOPIC_CONFIGURING] = "set properties"};
     int status = self->request.status;
     json_t *answer = NULL;
     RT_IGNORE(broker_json_parse(rt_buf_bytes(&self->request.answer), &answer,
@@ -143,17 +169,39 @@ static void partitions_compare(struct replication_remote_topic *self) {
     end(self, self->why);
 }
 
+// Apache's brokers and earlier releases lack the route. Other refusals come again at the next step.
+static void identities_compare(struct replication_remote_topic *self) {
+    const int status = self->request.status;
+    json_t *answer = NULL;
+    if (!status || status >= 500) return refused(self);
+    if (status == 200)
+        RT_IGNORE(
+            broker_json_parse(rt_buf_bytes(&self->request.answer), &answer, NULL));  // as above
+    const json_t *theirs = json_object_get(answer, "topic");
+    bool is_deleted = broker_deletion_covers(json_object_get(answer, "deletion"), self->identity);
+    bool is_successor = json_is_true(json_object_get(answer, "followsDeletions")) &&
+                        broker_deletion_covers(self->deletion, theirs);
+    self->knows_identities = theirs != NULL;
+    self->existed = json_is_object(theirs);
+    json_decref(answer);
+    if (is_deleted) return end(self, "the topic was deleted there for all clusters");
+    if (is_successor) return end(self, "the deleted topic of this name still exists there");
+    ask(self, TOPIC_COMPARING);
+}
+
 static void on_answer(struct replication_web_request *request) {
     struct replication_remote_topic *self =
         rt_container_of(request, struct replication_remote_topic, request);
     bool is_ok = request->status >= 200 && request->status < 300;
     if (self->is_cancelled) return end(self, "cancelled");
+    if (self->step == TOPIC_IDENTIFYING) return identities_compare(self);
     // A replicator of another partition has created it, or a client, perhaps in another form.
     if (self->step == TOPIC_CREATING && request->status == 409 && !self->has_collided) {
         self->has_collided = true;
         return ask(self, TOPIC_COMPARING);
     }
     if (self->step == TOPIC_COMPARING && request->status == 404) {
+        if (self->existed) return end(self, "the topic has just been deleted there");
         if (self->creates) return ask(self, TOPIC_CREATING);
         return end(self,
                    "the topic does not exist there, and "
@@ -167,14 +215,67 @@ static void on_answer(struct replication_web_request *request) {
     configs_check(self);
 }
 
+// THE LOCAL RECORDS: the partitioned topic or else the log, then the last deletion
+
+// Returns false after ending the check.
+static bool record_is_read(struct replication_remote_topic *self, rt_err err) {
+    self->is_asking = false;
+    if (self->is_cancelled)
+        end(self, "cancelled");
+    else if (err && err != RT_ENOTFOUND)
+        end(self, "the partitions here could not be read");
+    else
+        return true;
+    return false;
+}
+
+static void on_deletion(struct meta_record_op *op, rt_err err) {
+    struct replication_remote_topic *self =
+        rt_container_of(op, struct replication_remote_topic, record);
+    if (!record_is_read(self, err)) return;
+    if (!err) self->deletion = broker_deletion_of_record(op->data);
+    ask(self, TOPIC_IDENTIFYING);
+}
+
+static void deletion_read(struct replication_remote_topic *self, json_t *properties) {
+    const struct broker_topic *topic = self->topic;
+    struct rt_buf path = {0};
+    self->identity =
+        broker_topic_identity(properties, self->record.made_ms, topic->topics->spaces.cluster);
+    json_decref(properties);
+    broker_definition_path(broker_name_namespace(&topic->name), BROKER_KIND_DELETIONS,
+                           rt_arena_text(&self->arena, broker_partitions_local(&topic->name)),
+                           &path);
+    self->is_asking = true;
+    meta_record_read(topic->topics->storage->context.records, &self->record, rt_buf_bytes(&path),
+                     &self->arena, NULL, on_deletion);
+    rt_buf_fini(&path);
+}
+
+static void on_log(struct meta_record_op *op, rt_err err) {
+    struct replication_remote_topic *self =
+        rt_container_of(op, struct replication_remote_topic, record);
+    if (!record_is_read(self, err)) return;
+    if (err) return end(self, "the topic has been deleted");
+    deletion_read(self, broker_topic_own_properties(self->topic));
+}
+
 static void on_partitions(struct meta_record_op *op, rt_err err) {
     struct replication_remote_topic *self =
         rt_container_of(op, struct replication_remote_topic, record);
-    self->is_asking = false;
-    if (self->is_cancelled) return end(self, "cancelled");
-    if (err && err != RT_ENOTFOUND) return end(self, "the partitions here could not be read");
+    const struct broker_name *name = &self->topic->name;
+    struct rt_buf path = {0};
+    if (!record_is_read(self, err)) return;
     if (!err) self->partitions = broker_partitions_read(op->data).count;
-    ask(self, TOPIC_COMPARING);
+    if (broker_topic_is_internal(name) || (name->partition >= 0) != (self->partitions > 0))
+        return ask(self, TOPIC_COMPARING);
+    if (self->partitions) return deletion_read(self, broker_topic_own_properties(self->topic));
+    rt_buf_print(&path, "/managed-ledgers/");
+    broker_name_managed(name, &path);
+    self->is_asking = true;
+    meta_record_stat(self->topic->topics->storage->context.records, op, rt_buf_bytes(&path),
+                     on_log);
+    rt_buf_fini(&path);
 }
 
 static bool has_offsets(const struct broker_topic *topic) {
@@ -193,6 +294,7 @@ void replication_remote_topic_check(struct replication_remote_topic *self,
     self->cluster = cluster;
     self->creates = creates;
     self->is_cancelled = self->has_collided = self->has_created = false;
+    self->knows_identities = self->existed = false;
     self->has_offsets = has_offsets(topic);
     self->is_asking = true;
     self->partitions = 0;

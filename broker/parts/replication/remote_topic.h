@@ -2,7 +2,8 @@
 // partitions, or without any. See docs/protocols/pulsar-geo-replication.md, 3.3.
 //
 // The readers of a topic with offsets have no cursors, so the other cluster is told to keep its
-// messages. A topic that is created there also gets the configs.
+// messages. A topic that is created there also gets the configs. A topic that was deleted for all
+// clusters (broker/topic_identity.h) is not created again, and gets no messages of its successor.
 //
 // Loop: the topic's.
 #ifndef GEMINGA_BROKER_PARTS_REPLICATION_REMOTE_TOPIC_H
@@ -17,6 +18,7 @@ struct replication_remote_topic {
     struct broker_topic *topic;  // private from here
     const struct replication_cluster_data *cluster;
     enum replication_topic_step {
+        TOPIC_IDENTIFYING,
         TOPIC_COMPARING,
         TOPIC_CREATING,
         TOPIC_GROWING,
@@ -28,6 +30,9 @@ struct replication_remote_topic {
     bool has_created;
     bool has_offsets;     // when the check began
     uint32_t partitions;  // here
+    // This topic's identity, and the last deletion of its name that this cluster knows of.
+    json_t *identity, *deletion;
+    bool knows_identities, existed;  // the other cluster does; the topic did there
     struct meta_record_op record;
     struct rt_arena arena;
     struct replication_web_request request;

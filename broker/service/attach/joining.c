@@ -4,6 +4,7 @@
 // docs/protocols/pulsar-wire-behaviour.md, 3.6.
 #include "broker/parts/replication/replicated_subscriptions.h"
 #include "broker/service/attach/consumer_state.h"
+#include "broker/service/manage/notes.h"
 #include "broker/topic/limits.h"
 
 static const struct broker_refusal exclusive = {BROKER_REASON_CONSUMER_BUSY,
@@ -119,6 +120,11 @@ void consumer_join(struct service_consumer *self, struct broker_subscription *su
                                  "The subscription has another filter: change its properties "
                                  "through the admin API");
     if (joining->is_replicated) broker_subscription_replicate(subscription);
+    if (joining->is_replicated && !subscription->consumer_count &&
+        (joining->has_created || joining->properties.has_setting)) {
+        const struct rt_bytes name = rt_bytes_of(subscription->name);
+        broker_topic_note(self->attachment.service, &subscription->topic->name, &name, false);
+    }
     struct service_consumer *rival = find_rival(self, subscription);
     if (rival) {
         joining->retry = join_again;

@@ -6,8 +6,10 @@
 // deletion, the client gets the same refusal, and the broker completes the deletion later.
 #include <assert.h>
 
+#include "broker/parts/replication/replicated_subscriptions.h"
 #include "broker/service/attach/consumer_state.h"
 #include "broker/service/attach/request.h"
+#include "broker/service/manage/notes.h"
 #include "broker/topic/queue_topic.h"
 
 struct unsubscribe_request {
@@ -15,13 +17,20 @@ struct unsubscribe_request {
     struct broker_ending ending;
     struct service_consumer *consumer;  // has a reference while the request waits to begin
     bool is_forced;
+    struct rt_buf topic, subscription;  // the names of a replicated subscription
 };
 
 static void on_deleted(struct broker_ending *ending, rt_err err) {
     const struct broker_refusal refusal = {broker_reason_of(err),
                                            "Failed to delete the subscription"};
-    request_finish(&rt_container_of(ending, struct unsubscribe_request, ending)->request,
-                   err ? &refusal : NULL);
+    struct unsubscribe_request *self = rt_container_of(ending, struct unsubscribe_request, ending);
+    const struct rt_bytes subscription = rt_buf_bytes(&self->subscription);
+    struct broker_name topic;
+    if (self->topic.size && !broker_name_parse(rt_buf_bytes(&self->topic), &topic))
+        broker_topic_note(self->request.service, &topic, &subscription, false);
+    rt_buf_fini(&self->topic);
+    rt_buf_fini(&self->subscription);
+    request_finish(&self->request, err ? &refusal : NULL);
 }
 
 static void on_no_metadata(struct broker_deadline *deadline, rt_err err) {
@@ -45,6 +54,10 @@ static void delete_subscription(struct unsubscribe_request *self) {
     consumer_close(consumer, &(struct service_closure){.cause = SERVICE_CLOSED_UNSUBSCRIBED});
     if (!is_durable) return request_finish(&self->request, NULL);
     broker_deadline_start(&self->request.deadline, self->request.service, 0, on_no_metadata);
+    if (broker_subscription_is_replicated(subscription)) {
+        rt_buf_append(&self->topic, subscription->topic->name.full);
+        rt_buf_append(&self->subscription, rt_bytes_of(subscription->name));
+    }
     broker_subscription_disconnect(subscription);
     broker_topic_unsubscribe(subscription, &self->ending);
 }

@@ -11,34 +11,39 @@
 #ifndef GEMINGA_BROKER_SERVICE_DEFINITIONS_DEFINITIONS_H
 #define GEMINGA_BROKER_SERVICE_DEFINITIONS_DEFINITIONS_H
 
-#include "broker/json.h"
+#include "broker/definition.h"
 #include "broker/service/service.h"
-
-enum { BROKER_DEFINITION_KEY_MAX = 2048, BROKER_DEFINITION_BYTES_MAX = 320 << 10 };
 
 // KINDS
 
 // One kind in one namespace, while this broker is the keeper. It runs one operation at a time.
 struct broker_definition_lane {
     struct broker_service *service;
-    const char *space;  // "tenant/namespace"
-    void *context;      // as it was registered
-    void *state;        // the kind's own
+    const char *space;       // "tenant/namespace"
+    const json_t *clusters;  // the names of the other clusters that it lists; may change
+    void *context;           // as it was registered
+    void *state;             // the kind's own
 
     const char *key;  // of `read` and `apply`: UTF-8
     // `apply`: the new value, borrowed; NULL: a tombstone. `read` sets a new reference, or leaves
     // NULL if there is no such definition. A value has to read the same in all clusters.
     json_t *value;
     int64_t changed_ms;  // `apply`: when the change was made, by the clock of its cluster
-    bool is_copy;        // `read` may set it: the value came from another cluster in another way
+    // `read` sets these if the definition belongs to a subject, such as a topic: when the subject
+    // was made here, and whether another cluster has made it. Without the subject, `read` ends with
+    // RT_ENOTFOUND.
+    int64_t made_ms;
+    bool is_copy;
 };
 
 struct broker_definition_kind {
     const char *name;  // static, and the same in all releases: "amqp"
-    // It travels only if the operator asks for it.
+    // It travels only if the operator asks for it, and then replaces what a cluster had before.
     bool is_optional;
     // It is also accepted from a cluster that the namespace does not list here.
     bool is_one_way;
+    // After `apply`, `read` may give something else. That is not sent, and is no conflict.
+    bool is_translated;
 
     void (*open)(struct broker_definition_lane *lane);  // may be NULL
     // No operation follows, and broker_definition_changed must not be called any more. An operation
@@ -50,8 +55,7 @@ struct broker_definition_kind {
     // Calls broker_definition_found for each local key. Runs at first, and then now and then.
     void (*list)(struct broker_definition_lane *lane);
     // The result has every `apply` that has ended. A missing value must be certain, since it
-    // deletes the definition everywhere. NULL, like `list`: the kind has only
-    // broker_definition_put.
+    // deletes the definition everywhere. NULL, like `list`: the kind has only events.
     void (*read)(struct broker_definition_lane *lane);
     // May run twice. The value is from another cluster, and has to be checked. After an error it is
     // repeated, with growing pauses, and reported; RT_ENOTFOUND, for something that the definition
@@ -68,5 +72,45 @@ void broker_definition_done(struct broker_definition_lane *lane, rt_err err, con
 void broker_definition_found(struct broker_definition_lane *lane, const char *key);
 // The key may have been created, changed or deleted here, also by `apply`. At any time.
 void broker_definition_changed(struct broker_definition_lane *lane, const char *key);
+// Any key may have changed: `list` runs again, and every key is read.
+void broker_definition_rescan(struct broker_definition_lane *lane);
+
+// NOTES, for kinds that cannot watch their records. Any loop of any broker.
+
+// Tells the keeper that the key may have changed. `is_explicit`: a user has just set the value. A
+// note that is lost delays the change until the next `list`. A key that ends with '/' also stands
+// for those that begin with it. Does nothing unless the namespace is replicated.
+void broker_definitions_note(struct broker_service *service, struct rt_bytes space,
+                             const char *kind, const char *key, bool is_explicit);
+
+// Whether `cluster` has stored every definition of the namespace that this broker knows of, and
+// those that have arrived here are applied as far as they can be. Any broker.
+bool broker_definitions_are_drained(const struct broker_service *service, const char *space,
+                                    const char *cluster);
+
+// FOR broker/http: the receiving side
+
+// The body and the answer are described in README.md.
+struct broker_definitions_intake {
+    const char *space, *cluster;  // borrowed until `done`, like the records
+    const json_t *records;        // NULL: the other cluster only compares
+    // Called once, perhaps before the start has returned. Takes `answer`. RT_EINVAL: the records
+    // are malformed. RT_EAGAIN: the sender has to repeat the request.
+    void (*done)(struct broker_definitions_intake *intake, rt_err err, json_t *answer);
+};
+void broker_definitions_take(struct broker_service *service,
+                             struct broker_definitions_intake *intake);
+// Returns the names of the kinds that this broker has, each with whether it is optional.
+json_t *broker_definitions_kinds(const struct broker_service *service);
+
+// FOR broker/node
+
+// Before the listeners open. The result is in the service's `management`.
+struct broker_definitions;
+void broker_definitions_open(struct broker_service *first);
+void broker_definitions_start(struct broker_definitions *self);  // the broker serves
+// What is in flight holds the service. These two accept NULL.
+void broker_definitions_stop(struct broker_definitions *self);
+void broker_definitions_free(struct broker_definitions *self);
 
 #endif

@@ -23,6 +23,7 @@ gem_library(gem_broker_manage
         queue_topics.c
         remote_partitions.c
         shadow_source.c
+        shared_deletion.c
         steps.c
         stored_policies.c
         topic_cleanup.c

@@ -1,12 +1,15 @@
 // Creates topics. A persistent topic is an empty record with its properties, and is loaded when a
 // client connects. A partitioned topic is a record with the number of partitions, and an ordinary
 // topic for each partition.
+#include <string.h>
+
 #include "broker/service/manage/new_topics.h"
 #include "broker/service/manage/operations.h"
 #include "broker/service/manage/owner.h"
 #include "broker/service/manage/remote_partitions.h"
 #include "broker/service/manage/shadow_source.h"
 #include "broker/service/manage/topic_walk.h"
+#include "broker/topic_identity.h"
 
 // Transactions create their topics themselves.
 static bool name_is_free(struct broker_manage_request *request, const struct broker_name *topic) {
@@ -17,6 +20,17 @@ static bool name_is_free(struct broker_manage_request *request, const struct bro
 
 static void refuse_existing(struct manage_job *job) {
     manage_refuse(job, BROKER_MANAGE_EXISTS, "This topic already exists");
+}
+
+// Follows the check that the properties have none of the broker's.
+static void original_note(struct manage_job *job) {
+    enum { ID_SIZE_MAX = 128 };
+    struct broker_manage_request *request = job->request;
+    if (!request->is_local || !request->key || strlen(request->key) > ID_SIZE_MAX) return;
+    json_t *properties = json_is_object(request->value) ? json_copy(request->value) : json_object();
+    json_object_set_new(properties, BROKER_TOPIC_COPY_OF, json_string(request->key));
+    json_decref(request->value);
+    request->value = properties;
 }
 
 // A TOPIC WITHOUT PARTITIONS
@@ -87,6 +101,7 @@ static void partitioned_topic_read(struct manage_job *job) {
 }
 
 static void plain_limit_check(struct manage_job *job) {
+    original_note(job);
     new_topics_check_limit(job, 1, partitioned_topic_read);
 }
 
@@ -130,6 +145,7 @@ static void plain_topic_read(struct manage_job *job) {
 }
 
 static void partitioned_limit_check(struct manage_job *job) {
+    original_note(job);
     new_topics_check_limit(job, job->partitions, plain_topic_read);
 }
 

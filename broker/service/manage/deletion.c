@@ -8,9 +8,11 @@
 #include "broker/service/manage/bulk_end.h"
 #include "broker/service/manage/operations.h"
 #include "broker/service/manage/owner.h"
+#include "broker/service/manage/shared_deletion.h"
 #include "broker/service/manage/topic_cleanup.h"
 #include "broker/service/manage/topic_walk.h"
 #include "broker/topic/queue_topic.h"
+#include "broker/topic_identity.h"
 
 struct deletion {
     struct manage_job job;
@@ -183,7 +185,20 @@ static void partitions_delete(struct manage_job *job) {
 
 // THE MARK in the record
 
+static bool is_meant(struct manage_job *job, const json_t *record) {
+    json_t *identity =
+        broker_topic_identity(json_object_get(record, "properties"), job->steps.record.made_ms,
+                              broker_service_cluster(job->service));
+    bool is = !job->request->value || broker_deletion_covers(job->request->value, identity);
+    json_decref(identity);
+    return is;
+}
+
 static bool mark_set(struct broker_steps *steps, json_t *record) {
+    if (!is_meant(manage_job_of(steps), record)) {
+        broker_steps_refuse(steps, BROKER_MANAGE_EXISTS, "Another topic has the name now");
+        return false;
+    }
     manage_job_of(steps)->partitions = broker_partitions_read(steps->record.data).count;
     json_object_set_new(record, "deleted", json_true());
     return true;
@@ -331,6 +346,15 @@ static void on_record(struct broker_steps *steps, rt_err err) {
     manage_visit_all(job, loaded_partitions_look, next_owner_ask);
 }
 
+// A deletion from another cluster may arrive long after it was made, so it leaves the policies and
+// grants of a missing topic alone.
+static void deletion_begin(struct manage_job *job) {
+    const struct broker_manage_request *request = job->request;
+    if (!request->value) job->undo = topic_cleanup_complete;
+    if (request->action == BROKER_MANAGE_DELETE_PARTITIONED && request->is_forced) return mark(job);
+    if (manage_partitions_path(job)) broker_steps_read(&job->steps, on_record);
+}
+
 // System topics hold what only superusers may change, such as the resource groups of topics. A
 // forced deletion also removes a record whose number of partitions is invalid.
 static void delete_run(struct manage_job *job) {
@@ -341,9 +365,8 @@ static void delete_run(struct manage_job *job) {
         return manage_refuse(job, BROKER_MANAGE_IN_USE,
                              "The topic is the log of a state machine. Use force to delete it with "
                              "all of its state");
-    job->undo = topic_cleanup_complete;
-    if (request->action == BROKER_MANAGE_DELETE_PARTITIONED && request->is_forced) return mark(job);
-    if (manage_partitions_path(job)) broker_steps_read(&job->steps, on_record);
+    if (request->is_global) return shared_deletion_announce(job, deletion_begin);
+    deletion_begin(job);
 }
 
 const struct manage_operation manage_delete = {delete_run, sizeof(struct deletion), NULL};

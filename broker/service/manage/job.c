@@ -3,6 +3,9 @@
 #include <assert.h>
 #include <string.h>
 
+#include "broker/config/log_configs.h"
+#include "broker/service/manage/notes.h"
+
 // OTHER LOOPS
 
 static void on_arrived(struct rt_task *task) {
@@ -58,6 +61,20 @@ static void on_returned(struct rt_task *task) {
     broker_service_unref(caller);
 }
 
+// The retention of its source is set on a copy by a replicator, which is no change by a user.
+static void change_note(struct manage_job *job) {
+    const struct broker_manage_request *request = job->request;
+    const enum broker_manage_action action = request->action;
+    const struct rt_bytes all = RT_BYTES_LITERAL("");
+    bool creates = action == BROKER_MANAGE_CREATE || action == BROKER_MANAGE_CREATE_PARTITIONED;
+    bool deletes = action >= BROKER_MANAGE_DELETE && action <= BROKER_MANAGE_DELETE_PARTITIONED;
+    bool sets = action == BROKER_MANAGE_SET_PROPERTIES || action == BROKER_MANAGE_REMOVE_PROPERTY;
+    if (job->result->error || job->name.partition >= 0 || !(creates || deletes || sets)) return;
+    bool is_by_user = !json_is_string(json_object_get(request->value, BROKER_LOG_SOURCE_RETENTION));
+    broker_topic_note(job->service, &job->name, NULL, sets && is_by_user);
+    if (deletes) broker_topic_note(job->service, &job->name, &all, false);
+}
+
 static void job_end(struct manage_job *job) {
     struct broker_management *management = job->management;
     struct rt_loop *loop = job->service->loop;
@@ -65,6 +82,7 @@ static void job_end(struct manage_job *job) {
     assert(!job->steps.is_running && !job->is_asking_peer);
     job->undo = NULL;
     if (undo) return undo(job);
+    change_note(job);
     json_decref(job->scratch);
     rt_list_remove(&job->link);
     rt_task_init(&job->travel, on_returned, "manage.done");

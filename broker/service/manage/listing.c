@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "broker/service/manage/operations.h"
+#include "broker/topic_identity.h"
 
 // LISTS of managed ledgers, where each partition has one, or of records of partitioned topics
 
@@ -91,6 +92,9 @@ static void on_partitions(struct broker_steps *steps, rt_err err) {
     json_t *record = broker_steps_record(steps);
     if (!record) return;
     if (!json_object_get(record, "deleted")) json_object_set_new(record, "deleted", json_false());
+    json_t *properties = json_object_get(record, "properties");
+    if (!json_object_del(properties, BROKER_TOPIC_COPY_OF) && !json_object_size(properties))
+        json_object_del(record, "properties");
     job->result->value = record;
     job->result->partitions = broker_partitions_read(steps->record.data).count;
     manage_finish(job);

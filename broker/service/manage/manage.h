@@ -42,7 +42,9 @@ enum broker_manage_action {
     // the first one. The same number completes a growth that was interrupted.
     BROKER_MANAGE_GROW,
 
-    // `topic`, `is_forced`. Its schema, its policies in this cluster and its grants go with it.
+    // `topic`, `is_forced`, `is_global`. Its schema, its policies in this cluster and its grants go
+    // with it. With a deletion of broker/topic_identity.h as `value`, another partitioned topic
+    // than that one is refused with BROKER_MANAGE_EXISTS.
     BROKER_MANAGE_DELETE,
     BROKER_MANAGE_DELETE_PLAIN,        // the same, but refuses a partitioned topic
     BROKER_MANAGE_DELETE_PARTITIONED,  // the same, but refuses any other
@@ -110,7 +112,7 @@ struct broker_manage_request {
     const char *tenant, *space;  // `space` is the name of a namespace within the tenant
     json_t *value;               // the request takes over this reference
     int64_t partitions;
-    const char *key;           // of a property
+    const char *key;           // of a property; for a creation with `is_local`, the original's id
     const char *policy;        // as in the path of the admin API: "retention", "messageTTL"
     const char *subscription;  // for the policy "dispatchRate" of one subscription; else NULL
     const char *quota_kind;    // for "backlogQuota": "message_age"; NULL: "destination_storage"
@@ -118,7 +120,7 @@ struct broker_manage_request {
     bool lists_non_persistent, lists_system;
     bool is_local;    // the other clusters of a replicated topic are not asked to do the same
     bool is_forced;   // deletes the topic although it has clients or is replicated
-    bool is_global;   // the policy is that for all clusters
+    bool is_global;   // the policy, or the deletion, is that for all clusters
     bool is_applied;  // without a policy of the topic, gets that of the namespace or the broker
     bool is_dry_run;  // gives the results, and changes nothing
     void (*done)(struct broker_manage_request *request);  // called once, in a later turn

@@ -13,6 +13,10 @@ struct broker_management {
     struct broker_peer_client peers;
     struct broker_urls own_urls;  // borrowed; NULL until the broker registers
     bool is_stopping;
+    // Set before the listeners open, so any loop may read them. notes.h calls the function.
+    struct broker_definitions *definitions;
+    void (*note)(struct broker_service *service, struct rt_bytes space, const char *kind,
+                 const char *key, bool is_explicit);
 
     struct rt_list jobs;     // private from here
     struct rt_task *closed;  // is deferred when the last job has ended

@@ -25,7 +25,8 @@ static const char *key_of(const struct manage_job *job) {
 // Configs are set and removed in one step, so that no mix of old and new ones ever deletes data.
 static bool is_removed_config(const char *key, const json_t *value) {
     return json_is_null(value) &&
-           rt_bytes_starts_with(rt_bytes_of(key), RT_BYTES_LITERAL(BROKER_LOG_CONFIG_PREFIX));
+           (rt_bytes_starts_with(rt_bytes_of(key), RT_BYTES_LITERAL(BROKER_LOG_CONFIG_PREFIX)) ||
+            rt_bytes_starts_with(rt_bytes_of(key), RT_BYTES_LITERAL("queue.")));
 }
 
 static void refuse_internal(struct manage_job *job, const char *key) {

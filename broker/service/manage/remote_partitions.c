@@ -6,6 +6,7 @@
 #include "broker/parts/replication/web_request.h"
 #include "broker/service/manage/owner.h"
 #include "broker/service/manage/stored_policies.h"
+#include "broker/topic_identity.h"
 #include "runtime/log.h"
 
 enum { PATIENCE_MS = 5000 };
@@ -23,6 +24,7 @@ struct remote {
 struct remote_partitions {
     struct manage_job *job;
     bool grows;
+    const char *query;  // names the id of a new topic
     struct remote *remotes;
     size_t count, read, running;
     struct rt_timer patience;
@@ -71,8 +73,9 @@ static void on_answer(struct replication_web_request *request) {
 
 // Without the query the other cluster would pass the request back.
 static const char *path_of(const struct remote_partitions *all) {
-    return rt_arena_print(all->job->arena, "%s/partitions?%sLocalTopicOnly=true",
-                          manage_admin_path(all->job), all->grows ? "update" : "create");
+    return rt_arena_print(all->job->arena, "%s/partitions?%sLocalTopicOnly=true%s",
+                          manage_admin_path(all->job), all->grows ? "update" : "create",
+                          all->query);
 }
 
 // Without its configs, the copy of a Kafka topic would keep no message.
@@ -82,7 +85,7 @@ static void request_send(struct remote *remote, bool sends_configs) {
     struct rt_buf body = {0};
     json_t *value = json_integer(job->partitions);
     if (sends_configs)
-        value = json_pack("{s:o, s:O}", "partitions", value, "properties", job->request->value);
+        value = json_pack("{s:o, s:O}", "partitions", value, "properties", job->scratch);
     broker_json_print(value, &body);
     remote->is_requesting = true;
     remote->sends_configs = sends_configs;
@@ -111,7 +114,7 @@ static void requests_send(struct remote_partitions *all) {
         struct remote *remote = &all->remotes[i];
         if (!remote->cluster.web_url) continue;
         all->running++;
-        request_send(remote, json_object_get(job->request->value, BROKER_LOG_NONCE) != NULL);
+        request_send(remote, !all->grows && json_object_size(job->scratch));
     }
     request_end(all);
 }
@@ -166,6 +169,24 @@ static bool has_failed(struct broker_steps *steps, rt_err err) {
     return true;
 }
 
+// Puts the properties for the copies into the job's `scratch`.
+static void on_own_record(struct broker_steps *steps, rt_err err) {
+    struct manage_job *job = manage_job_of(steps);
+    json_t *properties = job->request->value;
+    if (has_failed(steps, err)) return;
+    if (err) return manage_finish(job);  // it has been deleted already
+    json_t *identity = broker_topic_identity(properties, steps->record.made_ms,
+                                             broker_service_cluster(job->service));
+    const char *id = json_string_value(json_object_get(identity, "id"));
+    if (job->name.is_persistent)
+        state_of(job)->query = rt_arena_print(job->arena, "&copyOf=%s", manage_encode(job, id));
+    json_decref(identity);
+    job->scratch = json_object_get(properties, BROKER_LOG_NONCE)
+                       ? json_incref(properties)
+                       : broker_topic_shared_properties(properties);
+    cluster_next(state_of(job));
+}
+
 static void on_tenant(struct broker_steps *steps, rt_err err) {
     struct manage_job *job = manage_job_of(steps);
     struct remote_partitions *all = state_of(job);
@@ -178,7 +199,8 @@ static void on_tenant(struct broker_steps *steps, rt_err err) {
     }
     all->count = kept;
     json_decref(allowed);
-    cluster_next(all);
+    if (all->grows) return cluster_next(all);
+    if (manage_partitions_path(job)) broker_steps_read(steps, on_own_record);
 }
 
 // Takes ownership of `list`. A list without this cluster replicates nothing.
@@ -227,6 +249,7 @@ static void begin(struct manage_job *job, bool grows) {
     job->remote_partitions = rt_arena_zero(job->arena, 1, sizeof(struct remote_partitions));
     job->remote_partitions->job = job;
     job->remote_partitions->grows = grows;
+    job->remote_partitions->query = "";
     if (grows && job->name.is_persistent)
         return stored_policies_read(job, false, on_local_policies);
     space_ask(job);

@@ -32,7 +32,7 @@ class Region(Standalone):
     def ask(self, method, path, body=None):
         """Sends a request to the admin API. Returns the decoded answer, or None if it is empty."""
         request = urllib.request.Request(
-            f"{self.http}/admin/v2/{path}", method=method,
+            f"{self.http}{path if path.startswith('/') else '/admin/v2/' + path}", method=method,
             data=None if body is None else json.dumps(body).encode(),
             headers={"Content-Type": "application/json"})
         with urllib.request.urlopen(request, timeout=START_TIMEOUT_S) as answer:

@@ -241,8 +241,8 @@ void kafka_create_partitions_handle(struct kafka_request *request) {
 // whether it exists.
 
 static void topic_delete(struct kafka_subject *subject) {
-    static const struct broker_manage_request deletion = {.action = BROKER_MANAGE_DELETE,
-                                                          .is_forced = true};
+    static const struct broker_manage_request deletion = {
+        .action = BROKER_MANAGE_DELETE, .is_global = true, .is_forced = true};
     struct proto_kafka_delete_topics_response *response = subject->request->response;
     struct proto_kafka_uuid *id = &response->responses[index_of(subject)].topic_id;
     if (!kafka_topic_id_is_zero(id) && memcmp(id, &subject->topic.id, sizeof(*id)) != 0)

@@ -2,6 +2,7 @@
 #include "broker/config/config.h"
 #include "broker/listeners/mqtt/operating/job.h"
 #include "broker/listeners/mqtt/rules/value.h"
+#include "broker/service/definitions/definitions.h"
 #include "broker/service/identity/further.h"
 #include "runtime/machine.h"
 
@@ -111,6 +112,10 @@ static void on_stored(struct broker_document_edit *edit, enum broker_manage_erro
     if (error) return mqtt_job_refuse(job, error, "%s", why);
     rt_log_info("mqtt", "changed a namespace namespace=%s operation=%s", job->call->space,
                 job->call->operation);
+    bool has_rules = json_object_get(job->result, "rules") != NULL;
+    broker_definitions_note(job->server->service, job->space,
+                            has_rules ? MQTT_RULES_KIND : MQTT_PERMISSIONS_KIND,
+                            has_rules ? "rules" : "permissions", true);
     ends_find(job);
 }
 
@@ -118,6 +123,17 @@ static void members_store(struct mqtt_job *job) {
     job->edit = (struct broker_document_edit){.change = members_change, .done = on_stored};
     broker_document_edit_start(&job->edit, job->server->service, MQTT_DOCUMENT_NAME,
                                job->call->space);
+}
+
+void mqtt_job_store_members(struct mqtt_job *job, json_t *members) {
+    struct mqtt_document document;
+    struct rt_why why = {{0}};
+    job->result = members;
+    bool removes = json_is_null(json_object_get(members, "rules")) ||
+                   json_is_null(json_object_get(members, "permissions"));
+    if (!removes && mqtt_document_parse(members, job->space, &job->arena, &document, &why))
+        return mqtt_job_refuse(job, BROKER_MANAGE_MALFORMED, "%s", why.text);
+    members_store(job);
 }
 
 // Makes the body the new value of a member. Returns false after refusing the job.

@@ -70,6 +70,12 @@ void mqtt_job_remove_rules(struct mqtt_job *job);
 void mqtt_job_get_permissions(struct mqtt_job *job);
 void mqtt_job_set_permissions(struct mqtt_job *job);
 void mqtt_job_remove_permissions(struct mqtt_job *job);
+// Checks and stores these members of the document, which it takes. Null removes one.
+void mqtt_job_store_members(struct mqtt_job *job, json_t *members);
+// replicated.c
+#define MQTT_RULES_KIND "mqtt-rules"
+#define MQTT_PERMISSIONS_KIND "mqtt-permissions"
+void mqtt_replicated_kinds_register(struct mqtt_server *server);
 // contents.c
 void mqtt_job_list_sessions(struct mqtt_job *job);
 void mqtt_job_get_session(struct mqtt_job *job);

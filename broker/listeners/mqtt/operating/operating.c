@@ -46,6 +46,7 @@ void mqtt_operating_open(struct mqtt_server *server) {
     struct mqtt_operating *self = server->operating = RT_NEW(struct mqtt_operating);
     *self = (struct mqtt_operating){{.listener = MQTT_LISTENER, .run = call_run}, server};
     broker_remote_handler_add(server->service, &handler);
+    mqtt_replicated_kinds_register(server);
     broker_operator_door_open(&self->door, server->service);
 }
 

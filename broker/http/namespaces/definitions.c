@@ -1,0 +1,229 @@
+#include "broker/http/namespaces/definitions.h"
+
+#include <string.h>
+
+#include "broker/service/definitions/definitions.h"
+#include "broker/service/identity.h"
+#include "broker/service/survey.h"
+#include "broker/topic_identity.h"
+
+struct definitions_call {
+    struct admin_call call;
+    admin_handler *next;
+    const char *space;
+    bool lists_cluster;  // the one that asks
+    struct broker_definitions_intake intake;
+    struct broker_name topic;
+    struct broker_record_watch watch;
+    const char *identity;  // of the topic, as JSON
+};
+
+static struct definitions_call *self_of(struct admin_call *call) {
+    return rt_container_of(call, struct definitions_call, call);
+}
+
+// THE NAMESPACE
+
+static void space_read(struct admin_call *call, rt_err err) {
+    struct definitions_call *self = self_of(call);
+    if (err) return admin_finish_space(call, err);
+    json_t *record = admin_record(call);
+    if (!record) return;
+    json_t *partners = broker_definition_partners(record, call->site->cluster);
+    const char *cluster = admin_query(call, "cluster");
+    bool is_deleted = json_is_true(json_object_get(record, "deleted"));
+    self->lists_cluster = cluster && broker_json_has_text(partners, cluster);
+    json_decref(partners);
+    json_decref(record);
+    if (is_deleted) return admin_refuse(call, 404, "The namespace is being deleted");
+    self->next(call);
+}
+
+static void space_require(struct admin_call *call, admin_handler *next) {
+    const char *tenant = admin_param(call, "tenant"), *space = admin_param(call, "namespace");
+    if (!admin_name_is_valid(tenant) || !admin_name_is_valid(space))
+        return admin_refuse(call, 412, "Namespace name is not valid");
+    self_of(call)->space = rt_arena_print(call->arena, "%s/%s", tenant, space);
+    self_of(call)->next = next;
+    if (admin_space_path(call)) admin_read(call, space_read);
+}
+
+static bool options_path(struct admin_call *call) {
+    return admin_path(call, BROKER_DEFINITIONS_ROOT "/%s/" BROKER_DEFINITION_OPTIONS,
+                      self_of(call)->space);
+}
+
+// Sets `options` to NULL if there are none. Returns false after refusing the call.
+static bool options_take(struct admin_call *call, rt_err err, json_t **options) {
+    *options = err ? NULL : admin_record(call);
+    if (err && err != RT_ENOTFOUND) admin_refuse_err(call, err, NULL);
+    return err ? err == RT_ENOTFOUND : *options != NULL;
+}
+
+// WHICH KINDS TRAVEL
+
+static void options_reply(struct admin_call *call, rt_err err) {
+    json_t *options, *kinds = NULL, *is_optional;
+    const char *kind;
+    if (!options_take(call, err, &options)) return;
+    kinds = broker_definitions_kinds(call->site->service);
+    json_object_foreach(kinds, kind, is_optional) {
+        bool travels = broker_definition_kind_travels(options, kind, json_is_true(is_optional));
+        json_object_set_new(kinds, kind, json_boolean(travels));
+    }
+    json_decref(options);
+    admin_reply_json(call, kinds);
+}
+
+static void options_get(struct admin_call *call) {
+    if (options_path(call)) admin_read(call, options_reply);
+}
+
+static void get_options(struct admin_call *call) {
+    space_require(call, options_get);
+}
+
+// Returns the first member of the body's list that is no kind, or NULL.
+static const char *unknown_kind(struct admin_call *call, const char *member) {
+    const json_t *list = json_object_get(call->body, member);
+    json_t *kinds = broker_definitions_kinds(call->site->service);
+    const char *unknown = list && !json_is_array(list) ? member : NULL;
+    for (size_t i = 0; !unknown && i < json_array_size(list); i++) {
+        const char *kind = json_string_value(json_array_get(list, i));
+        if (!kind || !json_object_get(kinds, kind)) unknown = kind ? kind : member;
+    }
+    json_decref(kinds);
+    return unknown;
+}
+
+static void options_put(struct admin_call *call) {
+    if (!admin_body(call)) return;
+    json_t *include = json_object_get(call->body, "include");
+    json_t *exclude = json_object_get(call->body, "exclude");
+    if (!json_is_object(call->body) ||
+        json_object_size(call->body) != (size_t)(include != NULL) + (exclude != NULL))
+        return admin_refuse(call, 400,
+                            "The body must be {\"include\": [KIND], \"exclude\": [KIND]}");
+    const char *unknown = unknown_kind(call, "include");
+    if (!unknown) unknown = unknown_kind(call, "exclude");
+    if (unknown)
+        return admin_refuse(call, 412, "'%.100s' is no kind of definitions, or no list of them",
+                            unknown);
+    if (options_path(call)) admin_put(call, json_incref(call->body), admin_finish);
+}
+
+static void put_options(struct admin_call *call) {
+    space_require(call, options_put);
+}
+
+// RECORDS OF ANOTHER CLUSTER
+
+static void on_taken(struct broker_definitions_intake *intake, rt_err err, json_t *answer) {
+    struct admin_call *call = &rt_container_of(intake, struct definitions_call, intake)->call;
+    if (err == RT_EINVAL) return admin_refuse(call, 400, "The body is no list of definitions");
+    if (err) return admin_refuse(call, 503, "The definitions are not stored yet: try again");
+    admin_reply_json(call, answer);
+}
+
+static void records_take(struct admin_call *call) {
+    struct definitions_call *self = self_of(call);
+    if (!admin_body(call)) return;
+    self->intake = (struct broker_definitions_intake){
+        .space = self->space,
+        .cluster = admin_param(call, "cluster"),
+        .records = strcmp(call->route->method, "POST") == 0 ? call->body : NULL,
+        .done = on_taken};
+    call->audit_detail =
+        rt_arena_print(call->arena, "%zu definitions", json_array_size(call->body));
+    broker_definitions_take(call->site->service, &self->intake);
+}
+
+static void exchange(struct admin_call *call) {
+    struct broker_principal principal;
+    broker_principal_init(&principal, call->site->service, NULL);
+    broker_principal_assume(&principal, call->role, call->proxy);
+    broker_principal_set_role_lists(&principal, call->lists);
+    bool may_replicate = broker_principal_may_replicate(&principal);
+    broker_principal_fini(&principal);
+    if (may_replicate) return space_require(call, records_take);
+    admin_refuse(call, 403, "The role is not in geminga.replicatorRoles");
+}
+
+// THE IDENTITY OF A TOPIC. The deletion is read after the topic, since it is written before the
+// topic is deleted.
+
+static void identity_reply(struct admin_call *call, bool deletes, json_t *deletion) {
+    json_t *identity = NULL;
+    RT_IGNORE(broker_json_parse(rt_bytes_of(self_of(call)->identity), &identity, NULL));  // ours
+    admin_reply_json(call, json_pack("{so? so? sb}", "topic", identity, "deletion", deletion,
+                                     "followsDeletions", deletes));
+}
+
+static void on_deletion(struct broker_steps *steps, rt_err err) {
+    struct admin_call *call = rt_container_of(steps, struct admin_call, steps);
+    if (err && err != RT_ENOTFOUND) return admin_refuse_err(call, err, NULL);
+    identity_reply(call, true, err ? NULL : broker_deletion_of_record(steps->record.data));
+}
+
+static void deletion_read(struct admin_call *call, rt_err err) {
+    struct definitions_call *self = self_of(call);
+    struct rt_buf path = {0};
+    json_t *options;
+    if (!options_take(call, err, &options)) return;
+    bool travels = broker_definition_kind_travels(options, BROKER_KIND_DELETIONS, false);
+    json_decref(options);
+    if (!travels) return identity_reply(call, false, NULL);
+    broker_definition_path(rt_bytes_of(self->space), BROKER_KIND_DELETIONS,
+                           rt_arena_text(call->arena, self->topic.local), &path);
+    call->steps.path = rt_arena_text(call->arena, rt_buf_bytes(&path));
+    rt_buf_fini(&path);
+    broker_steps_read_current(&call->steps, on_deletion);
+}
+
+static void on_topic(struct broker_record_watch *watch, rt_err err,
+                     const struct broker_topic_record *record) {
+    struct definitions_call *self = rt_container_of(watch, struct definitions_call, watch);
+    struct admin_call *call = &self->call;
+    struct rt_buf text = {0};
+    broker_record_watch_end(watch);
+    if (err && err != RT_ENOTFOUND)
+        return admin_refuse_err(call, err == RT_ECORRUPT ? err : RT_ETIMEDOUT, NULL);
+    json_t *identity =
+        err ? NULL
+            : broker_topic_identity(record->properties, record->made_ms, call->site->cluster);
+    broker_json_print(identity, &text);
+    self->identity = rt_arena_text(call->arena, rt_buf_bytes(&text));
+    rt_buf_fini(&text);
+    json_decref(identity);
+    if (!self->lists_cluster) return identity_reply(call, false, NULL);
+    if (options_path(call)) admin_read(call, deletion_read);
+}
+
+static void topic_read(struct admin_call *call) {
+    struct definitions_call *self = self_of(call);
+    self->watch.read = on_topic;
+    broker_record_watch_start(&self->watch, call->site->service, &self->topic);
+}
+
+static void get_identity(struct admin_call *call) {
+    struct definitions_call *self = self_of(call);
+    if (!admin_topic(call, &self->topic)) return;
+    if (self->topic.partition < 0) return space_require(call, topic_read);
+    admin_refuse(call, 412, "A partition has the identity of its partitioned topic");
+}
+
+#define SPACE_PATH "/admin/v2/namespaces/:tenant/:namespace"
+#define CALL sizeof(struct definitions_call)
+static const struct admin_route routes[] = {
+    {"GET", SPACE_PATH "/replicatedDefinitions", ADMIN_OF_TENANT, get_options, CALL,
+     "Get which kinds of definitions are replicated"},
+    {"POST", SPACE_PATH "/replicatedDefinitions", ADMIN_SUPERUSER, put_options, CALL,
+     "Choose the kinds of definitions that are replicated"},
+    {"GET", SPACE_PATH "/definitions/:cluster", ADMIN_SUPERUSER, exchange, CALL,
+     "For another cluster: get the digests of the replicated definitions"},
+    {"POST", SPACE_PATH "/definitions/:cluster", ADMIN_SUPERUSER, exchange, CALL,
+     "For another cluster: store its definitions"},
+    {"GET", "/admin/v2/persistent/:tenant/:namespace/:topic/identity", ADMIN_LOOKUP, get_identity,
+     CALL, "For another cluster: get the identity of a topic, and its last deletion"},
+};
+const struct admin_table admin_definitions = ADMIN_TABLE(routes);

@@ -1,0 +1,133 @@
+// The rules and the permission patterns of a namespace as definitions that travel to its other
+// clusters. Each kind has one key, the member of the document. Former rules stay here: they name
+// positions in this cluster's topics.
+#include "broker/listeners/mqtt/operating/job.h"
+#include "broker/listeners/mqtt/rules/value.h"
+#include "broker/service/definitions/definitions.h"
+#include "broker/service/manage/steps.h"
+
+struct operation {
+    struct broker_definition_lane *lane;
+    struct broker_steps steps;
+    struct broker_operator_call call;
+    struct rt_arena arena;
+    bool is_canceled;
+};
+
+static void operation_end(struct operation *self, rt_err err, const char *why) {
+    self->lane->state = NULL;
+    broker_definition_done(self->lane, err, why);
+    rt_arena_fini(&self->arena);
+    rt_free(self);
+}
+
+static void on_refused(struct broker_steps *steps, enum broker_manage_error error,
+                       const char *why) {
+    (void)error;
+    operation_end(rt_container_of(steps, struct operation, steps), RT_EFAILED, why);
+}
+
+static struct operation *operation_new(struct broker_definition_lane *lane) {
+    struct operation *self = lane->state = RT_NEW(struct operation);
+    self->lane = lane;
+    self->steps = (struct broker_steps){.service = lane->service,
+                                        .arena = &self->arena,
+                                        .is_stopping = &self->is_canceled,
+                                        .refused = on_refused};
+    return self;
+}
+
+static void lane_close(struct broker_definition_lane *lane) {
+    struct operation *self = lane->state;
+    if (!self) return;
+    self->is_canceled = true;
+    if (!self->call.abandon) return broker_steps_cancel(&self->steps);
+    self->call.abandon(&self->call);
+    operation_end(self, RT_ECANCELED, NULL);
+}
+
+// Returns the members that the key stands for, with null for those that `document` lacks.
+static json_t *members_of(const char *key, const json_t *document) {
+    json_t *members = json_pack("{sO?}", key, json_object_get(document, key));
+    if (strcmp(key, "rules") == 0)
+        json_object_set_new(members, "rulesSetBy",
+                            json_pack("O?", json_object_get(document, "rulesSetBy")));
+    return members;
+}
+
+// READING
+
+static void on_document(struct broker_steps *steps, rt_err err) {
+    struct operation *self = rt_container_of(steps, struct operation, steps);
+    if (err) return operation_end(self, err == RT_ENOTFOUND ? RT_OK : err, NULL);
+    json_t *document = broker_steps_record(steps);
+    if (!document) return;
+    if (json_object_get(document, self->lane->key))
+        self->lane->value = members_of(self->lane->key, document);
+    json_decref(document);
+    operation_end(self, RT_OK, NULL);
+}
+
+// A key of the other kind must not pass, since only one of them is replicated by default.
+static void member_read(struct broker_definition_lane *lane, const char *key) {
+    if (strcmp(lane->key, key) != 0) return broker_definition_done(lane, RT_ENOTFOUND, NULL);
+    struct operation *self = operation_new(lane);
+    self->steps.path =
+        rt_arena_print(&self->arena, BROKER_DOCUMENTS_PATH "/%s/" MQTT_DOCUMENT_NAME, lane->space);
+    broker_steps_read_current(&self->steps, on_document);
+}
+
+// APPLYING. A rule for another tenant's topic is suspended here unless its setter may use it.
+
+static void on_stored(struct broker_operator_call *call, enum broker_manage_error error,
+                      const char *why, json_t *answer) {
+    json_decref(answer);
+    operation_end(rt_container_of(call, struct operation, call), error ? RT_EFAILED : RT_OK, why);
+}
+
+static void member_apply(struct broker_definition_lane *lane) {
+    struct operation *self = operation_new(lane);
+    self->call = (struct broker_operator_call){
+        .operation = "replication", .space = lane->space, .done = on_stored};
+    struct mqtt_job *job = mqtt_job_new(lane->context, &self->call);
+    mqtt_job_store_members(job, members_of(lane->key, lane->value));
+}
+
+// THE KINDS
+
+static void member_list(struct broker_definition_lane *lane, const char *key) {
+    broker_definition_found(lane, key);
+    broker_definition_done(lane, RT_OK, NULL);
+}
+
+static void rules_list(struct broker_definition_lane *lane) {
+    member_list(lane, "rules");
+}
+
+static void rules_read(struct broker_definition_lane *lane) {
+    member_read(lane, "rules");
+}
+
+static void permissions_list(struct broker_definition_lane *lane) {
+    member_list(lane, "permissions");
+}
+
+static void permissions_read(struct broker_definition_lane *lane) {
+    member_read(lane, "permissions");
+}
+
+void mqtt_replicated_kinds_register(struct mqtt_server *server) {
+    static const struct broker_definition_kind kinds[] = {{.name = MQTT_RULES_KIND,
+                                                           .close = lane_close,
+                                                           .list = rules_list,
+                                                           .read = rules_read,
+                                                           .apply = member_apply},
+                                                          {.name = MQTT_PERMISSIONS_KIND,
+                                                           .is_optional = true,
+                                                           .close = lane_close,
+                                                           .list = permissions_list,
+                                                           .read = permissions_read,
+                                                           .apply = member_apply}};
+    for (size_t i = 0; !server->index && i < sizeof(kinds) / sizeof(kinds[0]); i++)
+        broker_definitions_register(server->service, &kinds[i], server);
+}

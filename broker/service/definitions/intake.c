@@ -1,0 +1,107 @@
+// Takes the records that another cluster sends. Any broker does that: it stores those that are
+// newer than its own, and the keeper applies them.
+#include <string.h>
+
+#include "broker/service/definitions/state.h"
+#include "broker/service/manage/management.h"
+
+struct taking {
+    struct broker_definitions_intake *intake;
+    struct definitions_space *space;
+    json_t *refused;  // the reason for each kind
+    size_t added;
+};
+
+static bool is_listed(const struct taking *self) {
+    return broker_json_has_text(self->space->clusters, self->intake->cluster);
+}
+
+// A kind that this broker lacks is stored: the keeper or a third cluster may have it.
+static const char *refusal_of(const struct taking *self, const char *name) {
+    const struct broker_definitions *all = self->space->all;
+    struct broker_definition_kind kind = {.name = name};
+    for (size_t i = 0; i < all->kind_count; i++) {
+        if (strcmp(all->kinds[i].kind->name, name) == 0) kind = *all->kinds[i].kind;
+    }
+    if (!definitions_kind_travels(self->space, &kind)) return "it is not switched on there";
+    if (!kind.is_one_way && !is_listed(self))
+        return "the namespace there does not list this cluster";
+    return NULL;
+}
+
+static void record_take(struct taking *self, struct broker_definition *record,
+                        struct definitions_write *write) {
+    const struct definitions_table *table = &self->space->table;
+    const struct broker_definition *stored = definitions_find(table, record->kind, record->key);
+    const char *refusal = refusal_of(self, record->kind);
+    if (stored ? !broker_definition_is_newer(record, stored)
+               : definitions_has_expired(table, record))
+        return;
+    if (!refusal && !stored && table->count + self->added >= DEFINITIONS_MAX)
+        refusal = "the namespace there has too many definitions";
+    if (refusal) {
+        json_object_set_new(self->refused, record->kind, json_string(refusal));
+        return;
+    }
+    self->added += !stored;
+    if (stored) record->here = stored->here;
+    record->here.is_pending = true;
+    definitions_write_record(write, record);
+}
+
+static bool are_valid(const json_t *records) {
+    bool is_valid = json_is_array(records) && json_array_size(records) <= DEFINITIONS_BATCH_MAX;
+    json_t *names = json_object();
+    for (size_t i = 0; is_valid && i < json_array_size(records); i++) {
+        char name[BROKER_DEFINITION_NAME_SIZE];
+        struct broker_definition record;
+        is_valid = !broker_definition_read(json_array_get(records, i), false, &record);
+        if (!is_valid) break;
+        broker_definition_name(record.kind, record.key, name);
+        is_valid =
+            !json_object_get(names, name) &&
+            (!record.value || json_dumpb(record.value, NULL, 0, JSON_COMPACT | JSON_ENCODE_ANY) <=
+                                  BROKER_DEFINITION_BYTES_MAX);
+        json_object_set_new(names, name, json_null());
+        broker_definition_fini(&record);
+    }
+    json_decref(names);
+    return is_valid;
+}
+
+static json_t *answer_of(const struct taking *self) {
+    const struct definitions_table *table = &self->space->table;
+    json_t *buckets = json_array();
+    for (size_t i = 0; i < DEFINITIONS_BUCKETS; i++)
+        json_array_append_new(buckets, json_integer(table->buckets[i]));
+    int64_t options = broker_definition_digest(definitions_json(table, BROKER_DEFINITION_OPTIONS));
+    return json_pack("{so sO s[bIb]}", "buckets", buckets, "refused", self->refused, "terms",
+                     is_listed(self), (json_int_t)options, table->count >= DEFINITIONS_MAX);
+}
+
+static void on_stored(void *owner, rt_err err) {
+    struct taking *self = owner;
+    self->intake->done(self->intake, err ? RT_EAGAIN : RT_OK, err ? NULL : answer_of(self));
+    json_decref(self->refused);
+    rt_free(self);
+}
+
+void broker_definitions_take(struct broker_service *service,
+                             struct broker_definitions_intake *intake) {
+    struct broker_definitions *all = service->management->definitions;
+    struct definitions_space *space = definitions_space_find(all, rt_bytes_of(intake->space));
+    if (intake->records && !are_valid(intake->records))
+        return intake->done(intake, RT_EINVAL, NULL);
+    if (!space && all->survey) definitions_survey_admit(all, intake->space);
+    if (!space || !space->table.is_loaded) return intake->done(intake, RT_EAGAIN, NULL);
+    struct taking *self = RT_NEW(struct taking);
+    struct definitions_write *write = definitions_write_new(&space->table);
+    *self = (struct taking){.intake = intake, .space = space, .refused = json_object()};
+    for (size_t i = 0; i < json_array_size(intake->records); i++) {
+        struct broker_definition record;
+        if (broker_definition_read(json_array_get(intake->records, i), false, &record)) continue;
+        record_take(self, &record, write);
+        broker_definition_fini(&record);
+    }
+    definitions_write_start(write, on_stored, self);
+}

@@ -1,0 +1,414 @@
+// A lane takes the keys of one kind in turn: it reads the local value, settles it with the record,
+// stores the record, and applies it. After applying it reads the key again, which ends the matter.
+#include <stdio.h>
+#include <string.h>
+
+#include "broker/service/definitions/settle.h"
+#include "broker/service/definitions/state.h"
+#include "runtime/backoff.h"
+
+// Each key that is tried again lengthens the longest pause.
+enum { RETRY_FIRST_MS = 100, RETRY_MAX_MS = 2000, RETRY_KEY_MS = 20 };
+
+enum phase { IDLE, LISTING, READING, STORING, APPLYING };
+
+struct lane {
+    struct broker_definition_lane face;
+    const struct broker_definition_kind *kind;
+    struct definitions_space *space;  // NULL: the lane is closed, and its operation in flight
+    struct rt_list link;
+    // Sets of keys. In `noted` the value says whether a user has set the definition.
+    json_t *noted, *listed;
+    json_t *failed;  // to be tried again: [the reason to report or null, whether a user has set it]
+    bool wants_list, has_list_failed;
+
+    enum phase phase;
+    char *key;
+    bool is_explicit;
+    struct broker_definition record;  // while it is stored and applied
+    enum definition_step step;
+    int64_t applied;  // the digest that has just been applied, while the key is read again
+
+    struct rt_task task;
+    bool is_deferred;
+    struct rt_timer retry;
+    unsigned failures;
+    struct rt_arena arena;
+};
+
+static struct lane *lane_of(struct broker_definition_lane *face) {
+    return rt_container_of(face, struct lane, face);
+}
+
+static void step_soon(struct lane *self) {
+    if (self->is_deferred || self->phase != IDLE) return;
+    self->is_deferred = true;
+    rt_defer(self->face.service->loop, &self->task);
+}
+
+static void key_note(struct lane *self, const char *key, bool is_explicit) {
+    is_explicit |= json_is_true(json_object_get(self->noted, key));
+    json_object_set_new(self->noted, key, json_boolean(is_explicit));
+    step_soon(self);
+}
+
+// ENDING THE WORK ON A KEY
+
+static void retry_later(struct lane *self) {
+    const struct rt_backoff pause = {RETRY_FIRST_MS,
+                                     RETRY_MAX_MS + RETRY_KEY_MS * json_object_size(self->failed)};
+    struct rt_random *random = rt_loop_random(self->face.service->loop);
+    if (!rt_timer_is_armed(&self->retry))
+        rt_timer_after(&self->retry, rt_backoff_ns(pause, ++self->failures, random));
+}
+
+// `why` NULL: the failure is usual, and not reported.
+static void failure_keep(struct lane *self, const char *why) {
+    const json_t *former = json_object_get(self->failed, self->key);
+    const char *former_why = json_string_value(json_array_get(former, 0));
+    if (why && !former_why && rt_log_allows(&self->face.service->log_limit, "broker"))
+        rt_log_warn("broker", "a definition is not replicated namespace=%s kind=%s key=%s why=%s",
+                    self->face.space, self->kind->name, self->key, why);
+    json_t *reason = why ? broker_json_text(rt_bytes_of(why)) : json_null();
+    json_object_set_new(self->failed, self->key, json_pack("[o b]", reason, self->is_explicit));
+    retry_later(self);
+}
+
+static void key_end(struct lane *self, bool has_failed, const char *why) {
+    if (self->space && has_failed) failure_keep(self, why);
+    if (!has_failed) json_object_del(self->failed, self->key);
+    if (!json_object_size(self->failed) && !self->has_list_failed) self->failures = 0;
+    broker_definition_fini(&self->record);
+    rt_free(self->key);
+    self->key = NULL;
+    self->applied = 0;
+    self->phase = IDLE;
+    step_soon(self);
+}
+
+static void on_retry(struct rt_timer *timer) {
+    struct lane *self = rt_container_of(timer, struct lane, retry);
+    const char *key;
+    json_t *failure;
+    json_object_foreach(self->failed, key, failure) {
+        if (json_is_true(json_array_get(failure, 1)))
+            key_note(self, key, true);
+        else
+            json_object_set_new(self->listed, key, json_null());
+    }
+    self->wants_list |= self->has_list_failed;
+    step_soon(self);
+}
+
+// STORING AND APPLYING
+
+static void apply_start(struct lane *self) {
+    self->phase = APPLYING;
+    self->face.value = self->record.value;
+    self->face.changed_ms = self->record.changed_ms;
+    self->kind->apply(&self->face);
+}
+
+static void on_stored(void *owner, rt_err err) {
+    struct lane *self = owner;
+    if (err || !self->space) return key_end(self, true, err == RT_EAGAIN ? NULL : rt_err_text(err));
+    self->is_explicit = false;
+    if (self->step == DEFINITION_APPLY) return apply_start(self);
+    key_end(self, self->step == DEFINITION_WAIT, NULL);
+}
+
+static bool is_same(const struct broker_definition *a, const struct broker_definition *b) {
+    const struct broker_definition_here *x = &a->here, *y = &b->here;
+    return a->version == b->version && x->base == y->base && x->next == y->next &&
+           x->made_ms == y->made_ms && x->is_pending == y->is_pending &&
+           x->is_shared == y->is_shared && x->is_own == y->is_own;
+}
+
+static bool is_in_conflict(const struct lane *self, const struct broker_definition *record) {
+    return record && definition_is_in_conflict(record) &&
+           (!self->kind->is_translated || record->here.is_own);
+}
+
+static void record_store(struct lane *self, const struct broker_definition *former) {
+    struct definitions_table *table = &self->space->table;
+    if (!self->record.version || (former && is_same(former, &self->record)))
+        return on_stored(self, RT_OK);
+    if (!former && table->count >= DEFINITIONS_MAX)
+        return key_end(self, true, "the namespace has too many definitions");
+    if (is_in_conflict(self, &self->record) && !is_in_conflict(self, former))
+        rt_log_warn("broker",
+                    "a definition differs from that of another cluster, and is left alone "
+                    "namespace=%s kind=%s key=%s cluster=%s",
+                    self->face.space, self->kind->name, self->key, self->record.origin);
+    struct definitions_write *write = definitions_write_new(table);
+    self->phase = STORING;
+    definitions_write_record(write, &self->record);
+    definitions_write_start(write, on_stored, self);
+}
+
+// READING
+
+// Returns the stored record, or NULL, and makes `record` a copy that can be changed.
+static const struct broker_definition *record_load(struct lane *self) {
+    const struct broker_definition *stored =
+        definitions_find(&self->space->table, self->kind->name, self->key);
+    broker_definition_fini(&self->record);
+    if (stored) {
+        broker_definition_copy(&self->record, stored);
+        return stored;
+    }
+    self->record = (struct broker_definition){.kind = rt_strdup(self->kind->name),
+                                              .key = rt_strdup(self->key),
+                                              .digest = BROKER_DIGEST_ABSENT};
+    return NULL;
+}
+
+// An event has no local value: it is done when it has been applied.
+static void event_settle(struct lane *self) {
+    const struct broker_definition *stored = record_load(self);
+    struct broker_definition *record = &self->record;
+    if (!record->value || record->digest == self->applied) record->here.is_pending = false;
+    self->step = record->here.is_pending ? DEFINITION_APPLY : DEFINITION_REST;
+    record_store(self, stored);
+}
+
+static void read_start(struct lane *self) {
+    self->phase = READING;
+    self->face.key = self->key;
+    self->face.value = NULL;
+    self->face.made_ms = 0;
+    self->face.is_copy = false;
+    if (self->kind->read) return self->kind->read(&self->face);
+    event_settle(self);
+}
+
+static void value_settle(struct lane *self, json_t *value, bool lacks_subject) {
+    const struct broker_definition *stored = record_load(self);
+    const struct definition_sight sight = {.value = value,
+                                           .made_ms = self->face.made_ms,
+                                           .lacks_subject = lacks_subject,
+                                           .is_copy = self->face.is_copy,
+                                           .is_explicit = self->is_explicit,
+                                           .overwrites = self->kind->is_optional,
+                                           .is_translated = self->kind->is_translated,
+                                           .is_applied = stored && stored->digest == self->applied,
+                                           .publishes = json_array_size(self->face.clusters) > 0,
+                                           .cluster = definitions_cluster(self->space),
+                                           .now_ms = definitions_now_ms(self->face.service)};
+    if (value &&
+        json_dumpb(value, NULL, 0, JSON_COMPACT | JSON_ENCODE_ANY) > BROKER_DEFINITION_BYTES_MAX)
+        return key_end(self, true, "its value is larger than 320 KiB");
+    // Another value than the applied one is a change of this cluster, and must not be overwritten.
+    if (self->applied) self->record.here.base = self->record.here.next = self->applied;
+    self->step = definition_settle(&self->record, &sight);
+    record_store(self, stored);
+}
+
+static void read_end(struct lane *self, rt_err err, const char *why) {
+    json_t *value = self->face.value;
+    if (!self->space || (err && err != RT_ENOTFOUND))
+        key_end(self, true, why);
+    else
+        value_settle(self, err ? NULL : value, err != RT_OK);
+    json_decref(value);
+}
+
+static void apply_end(struct lane *self, rt_err err, const char *why) {
+    if (err || !self->space) return key_end(self, true, err == RT_ENOTFOUND ? NULL : why);
+    self->applied = self->record.digest;
+    // Another key may have waited for this one.
+    if (json_object_size(self->failed) && self->failures > 1) {
+        self->failures = 0;
+        rt_timer_cancel(&self->retry);
+        retry_later(self);
+    }
+    self->phase = IDLE;
+    step_soon(self);
+}
+
+// LISTING
+
+static void list_end(struct lane *self, rt_err err) {
+    self->phase = IDLE;
+    self->has_list_failed = err != RT_OK;
+    if (err && self->space) retry_later(self);
+    step_soon(self);
+}
+
+// The keys of the table are read too, since a listing does not show what has been deleted.
+static void list_start(struct lane *self) {
+    self->wants_list = false;
+    for (struct definitions_entry *at = self->space->table.entries; at; at = at->hh.next) {
+        const struct broker_definition *record = &at->record;
+        bool is_open = record->here.is_pending || record->here.base > BROKER_DIGEST_ABSENT;
+        if (record->version && is_open && strcmp(record->kind, self->kind->name) == 0)
+            json_object_set_new(self->listed, record->key, json_null());
+    }
+    if (!self->kind->list || !json_array_size(self->face.clusters)) return list_end(self, RT_OK);
+    self->phase = LISTING;
+    self->kind->list(&self->face);
+}
+
+// WHAT KINDS CALL
+
+void broker_definition_done(struct broker_definition_lane *lane, rt_err err, const char *why) {
+    struct lane *self = lane_of(lane);
+    if (err && !why) why = rt_err_text(err);
+    if (self->phase == LISTING) return list_end(self, err);
+    if (self->phase == READING) return read_end(self, err, why);
+    apply_end(self, err, why);
+}
+
+void broker_definition_found(struct broker_definition_lane *lane, const char *key) {
+    json_object_set_new(lane_of(lane)->listed, key, json_null());
+}
+
+void broker_definition_changed(struct broker_definition_lane *lane, const char *key) {
+    key_note(lane_of(lane), key, false);
+}
+
+void broker_definition_rescan(struct broker_definition_lane *lane) {
+    lane_of(lane)->wants_list = true;
+    step_soon(lane_of(lane));
+}
+
+// THE LIFE OF A LANE
+
+static void lane_free(struct lane *self) {
+    struct broker_service *service = self->face.service;
+    broker_definition_fini(&self->record);
+    json_decref(self->noted);
+    json_decref(self->listed);
+    json_decref(self->failed);
+    json_decref((json_t *)(uintptr_t)self->face.clusters);
+    rt_arena_fini(&self->arena);
+    rt_free(self->key);
+    rt_free(self);
+    broker_service_unref(service);
+}
+
+static bool key_take(struct lane *self) {
+    void *next = json_object_iter(json_object_size(self->noted) ? self->noted : self->listed);
+    if (!next) return false;
+    self->key = rt_strdup(json_object_iter_key(next));
+    self->is_explicit = json_is_true(json_object_iter_value(next));
+    json_object_del(self->noted, self->key);
+    json_object_del(self->listed, self->key);
+    return true;
+}
+
+static void on_step(struct rt_task *task) {
+    struct lane *self = rt_container_of(task, struct lane, task);
+    self->is_deferred = false;
+    if (!self->space) return lane_free(self);
+    if (self->key) return read_start(self);
+    if (self->wants_list) return list_start(self);
+    if (!key_take(self)) return rt_flush_later(self->face.service->loop, &self->space->review);
+    if (!*self->key || strlen(self->key) > BROKER_DEFINITION_KEY_MAX)
+        return key_end(self, *self->key, "its name is too long");
+    read_start(self);
+}
+
+static void lane_open(struct definitions_space *space, const struct registered_kind *row) {
+    struct lane *self = RT_NEW(struct lane);
+    self->face = (struct broker_definition_lane){
+        .service = space->all->service,
+        .space = rt_arena_text(&self->arena, rt_bytes_of(space->name)),
+        .clusters = json_incref(space->clusters),
+        .context = row->context};
+    self->kind = row->kind;
+    self->space = space;
+    self->noted = json_object();
+    self->listed = json_object();
+    self->failed = json_object();
+    rt_task_init(&self->task, on_step, "definitions.lane");
+    rt_timer_init(&self->retry, self->face.service->loop, on_retry, "definitions.retry");
+    rt_list_push_back(&space->lanes, &self->link);
+    broker_service_ref(self->face.service);
+    if (self->kind->open) self->kind->open(&self->face);
+    broker_definition_rescan(&self->face);
+}
+
+static void lane_close(struct lane *self) {
+    self->space = NULL;
+    rt_list_remove(&self->link);
+    rt_timer_cancel(&self->retry);
+    if (self->kind->close) self->kind->close(&self->face);
+    step_soon(self);
+}
+
+// THE LANES OF A SPACE
+
+static struct lane *lane_find(const struct definitions_space *space, const char *kind) {
+    rt_list_each (node, &space->lanes) {
+        struct lane *lane = rt_container_of(node, struct lane, link);
+        if (strcmp(lane->kind->name, kind) == 0) return lane;
+    }
+    return NULL;
+}
+
+void definitions_lanes_review(struct definitions_space *space) {
+    for (size_t i = 0; i < space->all->kind_count; i++) {
+        const struct registered_kind *row = &space->all->kinds[i];
+        struct lane *lane = lane_find(space, row->kind->name);
+        bool is_wanted = space->is_keeper && definitions_kind_travels(space, row->kind) &&
+                         (row->kind->is_one_way || json_array_size(space->clusters));
+        if (lane && !is_wanted) lane_close(lane);
+        if (!lane && is_wanted) lane_open(space, row);
+    }
+}
+
+void definitions_lanes_rescan(struct definitions_space *space) {
+    rt_list_each (node, &space->lanes)
+        broker_definition_rescan(&rt_container_of(node, struct lane, link)->face);
+}
+
+void definitions_lanes_note(struct definitions_space *space, const char *kind, const char *key,
+                            bool is_explicit) {
+    struct lane *lane = lane_find(space, kind);
+    size_t size = strlen(key);
+    if (!lane || !size) return;
+    key_note(lane, key, is_explicit);
+    if (key[size - 1] != '/') return;
+    for (const struct definitions_entry *at = space->table.entries; at; at = at->hh.next) {
+        const struct broker_definition *record = &at->record;
+        if (record->version && strncmp(record->key, key, size) == 0 &&
+            strcmp(record->kind, kind) == 0)
+            key_note(lane, record->key, false);
+    }
+}
+
+bool definitions_lanes_are_idle(const struct definitions_space *space) {
+    rt_list_each (node, &space->lanes) {
+        const struct lane *lane = rt_container_of(node, struct lane, link);
+        bool is_retry = lane->key && json_object_get(lane->failed, lane->key);
+        if ((lane->key && !is_retry) || lane->phase == LISTING || lane->wants_list ||
+            json_object_size(lane->noted))
+            return false;
+    }
+    return true;
+}
+
+void definitions_lanes_tell(const struct definitions_space *space,
+                            struct broker_gap_report *report) {
+    char subject[2 * DEFINITIONS_WHY_SIZE];
+    rt_list_each (node, &space->lanes) {
+        const struct lane *lane = rt_container_of(node, struct lane, link);
+        const char *key;
+        json_t *failure;
+        json_object_foreach(lane->failed, key, failure) {
+            const char *why = json_string_value(json_array_get(failure, 0));
+            if (!why) continue;
+            snprintf(subject, sizeof(subject), "%s %s: %s", lane->kind->name, key, why);
+            definitions_gap_add(space, report, BROKER_GAP_DEFINITION, subject, 1);
+        }
+    }
+    for (const struct definitions_entry *at = space->table.entries; at; at = at->hh.next) {
+        const struct broker_definition *record = &at->record;
+        const struct lane *lane = record->version ? lane_find(space, record->kind) : NULL;
+        if (!lane || !is_in_conflict(lane, record)) continue;
+        snprintf(subject, sizeof(subject), "%s %s differs from %s", record->kind, record->key,
+                 record->origin);
+        definitions_gap_add(space, report, BROKER_GAP_CONFLICT, subject, 1);
+    }
+}

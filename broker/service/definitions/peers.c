@@ -1,0 +1,332 @@
+// Sends a namespace's records to one other cluster. Changes of this cluster are sent at once. Each
+// answer has the digests of the other cluster's buckets, and a bucket that still differs at the
+// next comparison is sent whole. That reaches a cluster that was away or restored, and passes on
+// the records of a third one.
+#include <stdio.h>
+#include <string.h>
+
+#include "broker/parts/replication/web_request.h"
+#include "broker/service/definitions/state.h"
+#include "broker/storage/offload/custody.h"
+#include "broker/topic/topic.h"
+#include "runtime/backoff.h"
+
+enum { COMPARE_MS = 5000, BATCH_BYTES = 256 << 10 };
+static const struct rt_backoff retries = {100, 5000};
+
+struct peer {
+    struct broker_service *service;
+    struct definitions_space *space;  // NULL: the peer is closed, and its request in flight
+    struct rt_list link;
+    const char *name, *record_text;  // of the cluster
+    struct replication_cluster_data cluster;
+    struct rt_why flaw;  // of the cluster's record
+    struct rt_arena arena;
+
+    json_t *unsent, *flying;  // sets of names of records
+    struct replication_web_request request;
+    struct rt_timer timer;
+    struct rt_task closed;
+    bool is_requesting, is_confirming;
+    bool is_compared;  // since the last failure
+    unsigned failures;
+    char trouble[DEFINITIONS_WHY_SIZE];  // of the last request; "": none
+    bool lacks_route;
+    json_t *terms;    // on which the other cluster accepts kinds
+    json_t *refused;  // the set of the kinds that it has refused on these terms
+    int64_t repaired[DEFINITIONS_BUCKETS];  // both digests when a bucket was last sent whole
+};
+
+static void on_answer(struct replication_web_request *request);
+
+// SENDING
+
+static json_t *batch_take(struct peer *self) {
+    json_t *records = json_array();
+    size_t size = 0;
+    void *next;
+    while (json_array_size(records) < DEFINITIONS_BATCH_MAX && size < BATCH_BYTES &&
+           (next = json_object_iter(self->unsent))) {
+        const char *name = json_object_iter_key(next);
+        const struct definitions_entry *entry = definitions_entry(&self->space->table, name);
+        if (entry && entry->record.version) {
+            json_t *record = broker_definition_json(&entry->record, false);
+            size += json_dumpb(record, NULL, 0, JSON_COMPACT);
+            json_array_append_new(records, record);
+            json_object_set_new(self->flying, name, json_null());
+        }
+        json_object_del(self->unsent, name);
+    }
+    return records;
+}
+
+static void failure_note(struct peer *self, const char *why) {
+    bool is_lasting = ++self->failures == 6;
+    json_object_update(self->unsent, self->flying);
+    json_object_clear(self->flying);
+    self->is_compared = false;
+    snprintf(self->trouble, sizeof(self->trouble), "%s", why);
+    if (is_lasting)
+        rt_log_warn("broker", "definitions are not replicated namespace=%s cluster=%s why=%s",
+                    self->space->name, self->name, why);
+    rt_timer_after(&self->timer,
+                   rt_backoff_ns(retries, self->failures, rt_loop_random(self->service->loop)));
+}
+
+static void on_timer(struct rt_timer *timer) {
+    struct peer *self = rt_container_of(timer, struct peer, timer);
+    struct rt_buf path = {0}, body = {0};
+    enum offload_custody_state custody =
+        offload_custody_state(self->service->topics->storage->offload);
+    if (custody == OFFLOAD_CUSTODY_UNREAD || custody == OFFLOAD_CUSTODY_COPY)
+        return failure_note(self, "this cluster is a copy that has not been adopted");
+    if (!self->cluster.web_url) return failure_note(self, self->flaw.text);
+    json_t *records = self->failures ? json_array() : batch_take(self);
+    bool has_records = json_array_size(records) > 0;
+    if (has_records) broker_json_print(records, &body);
+    rt_buf_append(&body, RT_BYTES("", 1));
+    rt_buf_print(&path, "/admin/v2/namespaces/%s/definitions/", self->space->name);
+    broker_name_encode(rt_bytes_of(definitions_cluster(self->space)), &path);
+    rt_buf_append(&path, RT_BYTES("", 1));
+    self->is_requesting = true;
+    self->request.done = on_answer;
+    replication_web_request(&self->request, self->service->loop, &self->cluster,
+                            has_records ? "POST" : "GET", (const char *)path.data,
+                            (const char *)body.data);
+    json_decref(records);
+    rt_buf_fini(&path);
+    rt_buf_fini(&body);
+}
+
+// COMPARING
+
+// Returns whether the terms have changed, so that refused records may be accepted now.
+static bool terms_take(struct peer *self, const json_t *answer) {
+    json_t *terms = json_object_get(answer, "terms");
+    bool have_changed = !json_equal(terms, self->terms);
+    json_decref(self->terms);
+    self->terms = json_incref(terms);
+    if (have_changed) {
+        json_object_clear(self->refused);
+        memset(self->repaired, 0, sizeof(self->repaired));
+    }
+    json_object_update(self->refused, json_object_get(answer, "refused"));
+    return have_changed;
+}
+
+// A bucket stays different if the other cluster refuses records or does not send its own. It is
+// not sent again while sending it has changed neither digest. Each answer counts for that, since a
+// restore may bring a former digest back.
+static void buckets_compare(struct peer *self, const json_t *buckets, bool repairs) {
+    const struct definitions_table *table = &self->space->table;
+    uint64_t differing = 0;
+    for (size_t i = 0; i < DEFINITIONS_BUCKETS; i++) {
+        uint64_t theirs = (uint64_t)json_integer_value(json_array_get(buckets, i));
+        uint64_t ours = (uint64_t)table->buckets[i];
+        int64_t both = theirs == ours ? 0 : (int64_t)((theirs * 31 + ours) >> 1 | 1);
+        if (both == self->repaired[i]) continue;
+        if (both && repairs) differing |= UINT64_C(1) << i;
+        self->repaired[i] = repairs ? both : 0;
+    }
+    for (struct definitions_entry *at = table->entries; differing && at; at = at->hh.next) {
+        if (at->record.version && differing >> definitions_bucket(at->name) & 1)
+            json_object_set_new(self->unsent, at->name, json_null());
+    }
+    self->is_compared |= repairs;
+}
+
+static void answer_take(struct peer *self, const json_t *answer) {
+    bool was_comparison = !json_object_size(self->flying);
+    json_object_clear(self->flying);
+    if (self->failures >= 6)
+        rt_log_info("broker", "definitions are replicated again namespace=%s cluster=%s",
+                    self->space->name, self->name);
+    self->failures = 0;
+    self->trouble[0] = '\0';
+    bool repairs = terms_take(self, answer) || was_comparison;
+    buckets_compare(self, json_object_get(answer, "buckets"), repairs);
+    rt_timer_after(&self->timer, json_object_size(self->unsent) ? 0 : COMPARE_MS * RT_NS_PER_MS);
+    definitions_peers_confirm(self->space);
+}
+
+static void refusal_take(struct peer *self, const json_t *answer) {
+    const char *reason = json_string_value(json_object_get(answer, "reason"));
+    const int status = self->request.status;
+    char why[DEFINITIONS_WHY_SIZE];
+    self->lacks_route =
+        status == 405 || (status == 404 && (!reason || strcmp(reason, BROKER_NO_ROUTE) == 0));
+    if (self->lacks_route) return failure_note(self, "it runs Apache Pulsar or an older Geminga");
+    if (self->request.lacks_token) return failure_note(self, "there is no token for it");
+    if (!status) return failure_note(self, "its admin API does not answer");
+    snprintf(why, sizeof(why), "its admin API answered %d: %s", status, reason ? reason : "");
+    failure_note(self, why);
+}
+
+// THE LIFE OF A PEER
+
+static void on_closed(struct rt_task *task) {
+    struct peer *self = rt_container_of(task, struct peer, closed);
+    struct broker_service *service = self->service;
+    json_decref(self->unsent);
+    json_decref(self->flying);
+    json_decref(self->terms);
+    json_decref(self->refused);
+    rt_arena_fini(&self->arena);
+    rt_free(self);
+    broker_service_unref(service);
+}
+
+static void peer_maybe_free(struct peer *self) {
+    if (self->is_requesting || self->is_confirming) return;
+    rt_task_init(&self->closed, on_closed, "definitions.peer_closed");
+    if (self->cluster.credentials)
+        return client_credentials_close(self->cluster.credentials, &self->closed);
+    rt_defer(self->service->loop, &self->closed);
+}
+
+static void on_answer(struct replication_web_request *request) {
+    struct peer *self = rt_container_of(request, struct peer, request);
+    json_t *answer = NULL;
+    RT_IGNORE(broker_json_parse(rt_buf_bytes(&request->answer), &answer, NULL));  // it is refused
+    rt_buf_fini(&request->answer);
+    self->is_requesting = self->lacks_route = false;
+    if (!self->space)
+        peer_maybe_free(self);
+    else if (request->status == 200 &&
+             json_array_size(json_object_get(answer, "buckets")) == DEFINITIONS_BUCKETS)
+        answer_take(self, answer);
+    else
+        refusal_take(self, answer);
+    json_decref(answer);
+}
+
+static void cluster_read(struct peer *self) {
+    struct replication_cluster_data *cluster = &self->cluster;
+    rt_err err =
+        *self->record_text ? RT_OK : rt_why_set(&self->flaw, RT_EINVAL, "it has no record");
+    if (!err)
+        err = replication_cluster_data_read(rt_bytes_of(self->record_text), self->service->config,
+                                            &self->arena, cluster, &self->flaw);
+    if (!err && !cluster->web_url)
+        err = rt_why_set(&self->flaw, RT_EINVAL, "its record has no serviceUrl");
+    if (!err)
+        err = client_credentials_open(self->service->loop, cluster->auth_plugin,
+                                      cluster->auth_params, &cluster->credentials, &self->flaw);
+    if (err) *cluster = (struct replication_cluster_data){0};
+}
+
+static const char *record_text_of(const struct definitions_space *space, const char *name) {
+    const char *text = json_string_value(json_object_get(space->all->clusters, name));
+    return text ? text : "";
+}
+
+static void peer_open(struct definitions_space *space, const char *name) {
+    struct peer *self = RT_NEW(struct peer);
+    self->service = space->all->service;
+    self->space = space;
+    self->name = rt_arena_text(&self->arena, rt_bytes_of(name));
+    self->record_text = rt_arena_text(&self->arena, rt_bytes_of(record_text_of(space, name)));
+    self->unsent = json_object();
+    self->flying = json_object();
+    self->refused = json_object();
+    cluster_read(self);
+    broker_service_ref(self->service);
+    rt_list_push_back(&space->peers, &self->link);
+    rt_timer_init(&self->timer, self->service->loop, on_timer, "definitions.peer");
+    rt_timer_after(&self->timer, 0);
+}
+
+static void peer_close(struct peer *self) {
+    self->space = NULL;
+    rt_list_remove(&self->link);
+    rt_timer_cancel(&self->timer);
+    if (self->is_requesting) replication_web_request_cancel(&self->request);
+    peer_maybe_free(self);
+}
+
+// THE PEERS OF A SPACE
+
+static bool has_peer(const struct definitions_space *space, const char *name) {
+    rt_list_each (node, &space->peers) {
+        if (strcmp(rt_container_of(node, struct peer, link)->name, name) == 0) return true;
+    }
+    return false;
+}
+
+void definitions_peers_review(struct definitions_space *space) {
+    for (struct rt_list *node = space->peers.next, *next; node != &space->peers; node = next) {
+        struct peer *peer = rt_container_of(node, struct peer, link);
+        next = node->next;
+        if (!space->is_keeper || !broker_json_has_text(space->clusters, peer->name) ||
+            strcmp(peer->record_text, record_text_of(space, peer->name)) != 0)
+            peer_close(peer);
+    }
+    for (size_t i = 0; space->is_keeper && i < json_array_size(space->clusters); i++) {
+        const char *name = json_string_value(json_array_get(space->clusters, i));
+        if (!has_peer(space, name)) peer_open(space, name);
+    }
+}
+
+void definitions_peers_send(struct definitions_space *space, const char *name) {
+    rt_list_each (node, &space->peers) {
+        struct peer *peer = rt_container_of(node, struct peer, link);
+        json_object_set_new(peer->unsent, name, json_null());
+        if (!peer->is_requesting && !peer->failures) rt_timer_after(&peer->timer, 0);
+    }
+}
+
+static void on_confirmed(void *owner, rt_err err) {
+    struct peer *self = owner;
+    self->is_confirming = false;
+    if (!self->space) return peer_maybe_free(self);
+    if (!err) definitions_peers_confirm(self->space);
+}
+
+static void peer_confirm(struct peer *self) {
+    struct definitions_table *table = &self->space->table;
+    const int64_t digest = definitions_table_digest(table);
+    struct rt_buf name = {0};
+    rt_buf_print(&name, DEFINITIONS_SENT_PREFIX "%s%c", self->name, 0);
+    const json_t *stored = definitions_json(table, (const char *)name.data);
+    if (!json_is_integer(stored) || json_integer_value(stored) != digest) {
+        struct definitions_write *write = definitions_write_new(table);
+        self->is_confirming = true;
+        definitions_write_add(write, (const char *)name.data, json_integer(digest));
+        definitions_write_start(write, on_confirmed, self);
+    }
+    rt_buf_fini(&name);
+}
+
+void definitions_peers_confirm(struct definitions_space *space) {
+    if (!definitions_lanes_are_idle(space)) return;
+    rt_list_each (node, &space->peers) {
+        struct peer *peer = rt_container_of(node, struct peer, link);
+        if (peer->is_compared && !peer->is_confirming && !json_object_size(peer->unsent) &&
+            !json_object_size(peer->flying))
+            peer_confirm(peer);
+    }
+}
+
+void definitions_peers_tell(const struct definitions_space *space,
+                            struct broker_gap_report *report) {
+    char subject[2 * DEFINITIONS_WHY_SIZE];
+    rt_list_each (node, &space->peers) {
+        const struct peer *peer = rt_container_of(node, struct peer, link);
+        size_t count = json_object_size(peer->unsent) + json_object_size(peer->flying);
+        const char *kind;
+        json_t *why;
+        snprintf(subject, sizeof(subject), "%s%s%s", peer->name, *peer->trouble ? ": " : "",
+                 peer->trouble);
+        if (peer->lacks_route || !peer->cluster.web_url)
+            definitions_gap_add(space, report, BROKER_GAP_PARTNER, subject, 1);
+        else if (count || *peer->trouble)
+            report->add(report,
+                        &(struct broker_gap){BROKER_GAP_DEFINITION, rt_bytes_of(space->name),
+                                             rt_bytes_of(subject), count, !peer->is_compared});
+        json_object_foreach(peer->refused, kind, why) {
+            snprintf(subject, sizeof(subject), "%s refuses the kind %s: %s", peer->name, kind,
+                     json_is_string(why) ? json_string_value(why) : "");
+            definitions_gap_add(space, report, BROKER_GAP_DEFINITION, subject, 1);
+        }
+    }
+}

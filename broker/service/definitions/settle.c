@@ -1,0 +1,129 @@
+#include "broker/service/definitions/settle.h"
+
+#include <string.h>
+
+struct comparison {
+    struct broker_definition *record;
+    const struct definition_sight *sight;
+    int64_t local;    // the digest
+    bool is_fresh;    // this subject has never been read
+    bool is_changed;  // by a user of this cluster
+    bool has_arrived;
+};
+
+static enum definition_step publish(const struct comparison *c, enum broker_definition_form form) {
+    const struct definition_sight *sight = c->sight;
+    bool is_change = form == BROKER_DEFINITION_SET || form == BROKER_DEFINITION_REMOVED;
+    if (!sight->publishes) return DEFINITION_REST;
+    broker_definition_change(c->record, form, sight->value, sight->cluster, sight->now_ms);
+    c->record->here.is_shared |= is_change;
+    return DEFINITION_REST;
+}
+
+static enum definition_step apply(const struct comparison *c) {
+    struct broker_definition_here *here = &c->record->here;
+    here->is_pending = true;
+    here->is_own = false;
+    here->next = c->record->digest;
+    return DEFINITION_APPLY;
+}
+
+static enum definition_step keep_own(const struct comparison *c) {
+    c->record->here.is_own = true;
+    return DEFINITION_REST;
+}
+
+// The record of a subject that no cluster has any more must not stay for ever. So a cluster that
+// loses the subject says so, and a cluster that still has it answers with its value.
+static enum definition_step subject_miss(const struct comparison *c) {
+    struct broker_definition *record = c->record;
+    bool has_lost = record->here.base && !record->here.is_pending && c->sight->publishes;
+    record->here = (struct broker_definition_here){0};
+    if (!record->value) return DEFINITION_REST;
+    if (has_lost) return publish(c, BROKER_DEFINITION_MISSING);
+    record->here.is_pending = true;
+    return DEFINITION_WAIT;
+}
+
+// A value that was set right after its subject's creation may have been published as found, which
+// does not reach copies that were made in between.
+static enum definition_step agree(const struct comparison *c) {
+    struct broker_definition *record = c->record;
+    record->here.is_shared |= c->has_arrived || record->here.is_own;
+    record->here.is_own = false;
+    if (c->sight->is_explicit && record->form == BROKER_DEFINITION_FOUND &&
+        strcmp(record->origin, c->sight->cluster) == 0)
+        return publish(c, BROKER_DEFINITION_SET);
+    return DEFINITION_REST;
+}
+
+// Whether the local value may be replaced: it is one that the changes began with or went through.
+static bool follows(const struct comparison *c) {
+    const struct broker_definition *record = c->record;
+    return record->here.is_shared || c->sight->is_copy || c->sight->overwrites || !record->first ||
+           record->first == c->local;
+}
+
+// There is a local value, and the record is missing or a tombstone.
+static enum definition_step value_announce(const struct comparison *c) {
+    enum broker_definition_form form = c->record->form;
+    if (c->has_arrived && form == BROKER_DEFINITION_REMOVED)
+        return follows(c) ? apply(c) : keep_own(c);
+    if (c->has_arrived && form == BROKER_DEFINITION_ENDED) return DEFINITION_REST;
+    if (c->is_fresh ? c->sight->is_copy : !c->has_arrived) return DEFINITION_REST;
+    return publish(c, BROKER_DEFINITION_FOUND);
+}
+
+// The local value and that of the record differ. A subject that was created here, or whose value
+// was only found elsewhere, may be another one than the record means.
+static enum definition_step values_reconcile(const struct comparison *c) {
+    bool is_found = c->record->form == BROKER_DEFINITION_FOUND && c->sight->made_ms;
+    if (is_found || !c->has_arrived) return c->sight->is_copy ? DEFINITION_REST : keep_own(c);
+    return follows(c) ? apply(c) : keep_own(c);
+}
+
+static enum definition_step difference_settle(const struct comparison *c) {
+    const struct definition_sight *sight = c->sight;
+    if (c->record->here.is_own) return sight->value ? DEFINITION_REST : apply(c);
+    if (c->is_changed && !sight->publishes) return keep_own(c);
+    if (c->is_changed)
+        return publish(c, sight->value ? BROKER_DEFINITION_SET : BROKER_DEFINITION_REMOVED);
+    if (!sight->value) return apply(c);
+    return c->record->value ? values_reconcile(c) : value_announce(c);
+}
+
+// What such a kind makes of a record counts as equal to it, also if `apply` was interrupted.
+static bool translation_rests(const struct comparison *c) {
+    struct broker_definition_here *here = &c->record->here;
+    if (here->next) here->base = c->local;
+    if (c->sight->is_applied)
+        *here = (struct broker_definition_here){
+            .base = c->local, .made_ms = here->made_ms, .is_shared = true};
+    return !here->is_pending && here->base == c->local;
+}
+
+enum definition_step definition_settle(struct broker_definition *record,
+                                       const struct definition_sight *sight) {
+    struct broker_definition_here *here = &record->here;
+    struct comparison c = {.record = record,
+                           .sight = sight,
+                           .local = broker_definition_digest(sight->value),
+                           .is_fresh = !here->base || here->made_ms != sight->made_ms,
+                           .has_arrived = here->is_pending};
+    if (sight->lacks_subject) return subject_miss(&c);
+    if (sight->is_translated && !c.is_fresh && translation_rests(&c)) return DEFINITION_REST;
+    if (c.is_fresh) *here = (struct broker_definition_here){.made_ms = sight->made_ms};
+    c.is_changed = c.is_fresh ? sight->is_explicit && sight->value
+                              : c.local != here->base && c.local != here->next;
+    here->is_shared |= c.local == here->next;
+    here->base = c.local;
+    here->next = 0;
+    here->is_pending = false;
+    return c.local == record->digest ? agree(&c) : difference_settle(&c);
+}
+
+bool definition_is_in_conflict(const struct broker_definition *record) {
+    const struct broker_definition_here *here = &record->here;
+    bool is_meant = record->value || record->form == BROKER_DEFINITION_REMOVED;
+    return is_meant && here->base && !here->is_pending && here->base != record->digest;
+}

@@ -1,0 +1,195 @@
+// A namespace whose definitions travel: which broker is its keeper, and what a changed record sets
+// off there.
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "broker/service/definitions/state.h"
+#include "broker/service/rpc/brokers.h"
+
+enum { TICK_MS = 1000, SCAN_MS = 10 * 60 * 1000 };
+
+struct definitions_space *definitions_space_find(const struct broker_definitions *all,
+                                                 struct rt_bytes name) {
+    struct definitions_space *space = NULL;
+    HASH_FIND(hh, all->spaces, name.data, name.size, space);
+    return space;
+}
+
+static void review_soon(struct definitions_space *self) {
+    rt_flush_later(self->all->service->loop, &self->review);
+}
+
+// THE LOCK is an ephemeral record with the keeper's name and a token. A lock with this broker's
+// name and another token is from before a restart, whose session may last for a while.
+
+static bool holds_lock(const struct definitions_space *self) {
+    const json_t *lock = definitions_json(&self->table, DEFINITIONS_LOCK);
+    return json_integer_value(json_object_get(lock, "token")) == self->token;
+}
+
+static void on_written(void *owner, rt_err err) {
+    struct definitions_space *self = owner;
+    self->is_writing = false;
+    if (!err) review_soon(self);
+}
+
+static void lock_write(struct definitions_space *self, json_t *lock) {
+    struct definitions_write *write = definitions_write_new(&self->table);
+    self->is_writing = true;
+    definitions_write_add(write, DEFINITIONS_LOCK, lock);
+    definitions_write_start(write, on_written, self);
+}
+
+static void lock_try(struct definitions_space *self) {
+    const struct definitions_entry *lock = definitions_entry(&self->table, DEFINITIONS_LOCK);
+    struct rt_buf text = {0};
+    broker_remote_own_name(self->all->service, &text);
+    json_t *name = broker_json_text(rt_buf_bytes(&text));
+    if (!lock)
+        lock_write(self, json_pack("{sO sI}", "broker", name, "token", (json_int_t)self->token));
+    else if (json_equal(json_object_get(lock->json, "broker"), name))
+        lock_write(self, NULL);
+    json_decref(name);
+    rt_buf_fini(&text);
+}
+
+// NOTES of other brokers are records, which the keeper deletes.
+
+static void note_take(struct definitions_space *self, const struct definitions_entry *entry) {
+    const char *kind = json_string_value(json_object_get(entry->json, "kind"));
+    const char *key = json_string_value(json_object_get(entry->json, "key"));
+    if (strncmp(entry->name, DEFINITIONS_NOTE_PREFIX, strlen(DEFINITIONS_NOTE_PREFIX)) != 0) return;
+    if (kind && key)
+        definitions_lanes_note(self, kind, key,
+                               json_is_true(json_object_get(entry->json, "explicit")));
+}
+
+// The notes stay until the lanes have read their keys, so that other brokers see unfinished work.
+static void notes_delete(struct definitions_space *self) {
+    if (!self->table.note_count || self->is_writing || !definitions_lanes_are_idle(self)) return;
+    struct definitions_write *write = definitions_write_new(&self->table);
+    size_t count = 0;
+    for (struct definitions_entry *at = self->table.entries; at; at = at->hh.next) {
+        if (strncmp(at->name, DEFINITIONS_NOTE_PREFIX, strlen(DEFINITIONS_NOTE_PREFIX)) != 0)
+            continue;
+        definitions_write_add(write, at->name, NULL);
+        if (++count == DEFINITIONS_BATCH_MAX) break;
+    }
+    self->is_writing = true;
+    definitions_write_start(write, on_written, self);
+}
+
+void definitions_space_note(struct definitions_space *self, const char *kind, const char *key,
+                            bool is_explicit) {
+    char name[BROKER_DEFINITION_NAME_SIZE];
+    if (self->is_keeper) return definitions_lanes_note(self, kind, key, is_explicit);
+    json_t *note = json_pack("{ss ss sb}", "kind", kind, "key", key, "explicit", is_explicit);
+    if (!note) return;  // the key is no UTF-8
+    struct definitions_write *write = definitions_write_new(&self->table);
+    snprintf(name, sizeof(name), DEFINITIONS_NOTE_PREFIX "%016" PRIx64,
+             rt_random_u64(rt_loop_random(self->all->service->loop)));
+    definitions_write_add(write, name, note);
+    definitions_write_start(write, NULL, NULL);
+}
+
+// THE KEEPER
+
+static void role_take(struct definitions_space *self, bool is_keeper) {
+    bool is_new = is_keeper && !self->is_keeper;
+    self->is_keeper = is_keeper;
+    definitions_lanes_review(self);
+    definitions_peers_review(self);
+    for (struct definitions_entry *at = self->table.entries; is_new && at; at = at->hh.next)
+        note_take(self, at);
+}
+
+static void on_review(struct rt_flush *flush) {
+    struct definitions_space *self = rt_container_of(flush, struct definitions_space, review);
+    if (!self->table.is_loaded) return;
+    role_take(self, holds_lock(self));
+    if (!self->is_keeper && !self->is_writing) return lock_try(self);
+    if (!self->is_keeper) return;
+    notes_delete(self);
+    definitions_peers_confirm(self);
+}
+
+static void on_entry(struct definitions_table *table, const struct definitions_entry *entry,
+                     bool is_new) {
+    struct definitions_space *self = rt_container_of(table, struct definitions_space, table);
+    review_soon(self);
+    if (!entry || !self->is_keeper) return;
+    const struct broker_definition *record = &entry->record;
+    if (!record->version) return note_take(self, entry);
+    if (is_new && record->here.is_pending)
+        definitions_lanes_note(self, record->kind, record->key, false);
+    else if (is_new && strcmp(record->origin, definitions_cluster(self)) == 0)
+        definitions_peers_send(self, entry->name);
+}
+
+static void tombstones_drop(struct definitions_space *self) {
+    struct definitions_write *write = definitions_write_new(&self->table);
+    size_t count = 0;
+    for (struct definitions_entry *at = self->table.entries; at; at = at->hh.next) {
+        if (!definitions_has_expired(&self->table, &at->record)) continue;
+        definitions_write_add(write, at->name, NULL);
+        if (++count % DEFINITIONS_BATCH_MAX) continue;
+        definitions_write_start(write, NULL, NULL);
+        write = definitions_write_new(&self->table);
+    }
+    definitions_write_start(write, NULL, NULL);
+}
+
+// The scan finds changes whose notes were lost.
+static void on_tick(struct rt_timer *timer) {
+    struct definitions_space *self = rt_container_of(timer, struct definitions_space, tick);
+    uint64_t now_ns = rt_loop_now(self->all->service->loop);
+    rt_timer_after(timer, TICK_MS * RT_NS_PER_MS);
+    review_soon(self);
+    if (!self->is_keeper || now_ns - self->scanned_ns < SCAN_MS * RT_NS_PER_MS) return;
+    self->scanned_ns = now_ns;
+    definitions_lanes_rescan(self);
+    tombstones_drop(self);
+}
+
+// OPENING AND CLOSING
+
+static struct definitions_space *space_open(struct broker_definitions *all, const char *name) {
+    struct rt_loop *loop = all->service->loop;
+    struct definitions_space *self = rt_alloc_zero(1, sizeof(*self) + strlen(name) + 1);
+    memcpy(self->name, name, strlen(name));
+    HASH_ADD_KEYPTR(hh, all->spaces, self->name, strlen(name), self);
+    self->all = all;
+    self->clusters = json_array();
+    self->token = (int64_t)(rt_random_u64(rt_loop_random(loop)) >> 1 | 1);
+    self->scanned_ns = rt_loop_now(loop);
+    self->table.changed = on_entry;
+    rt_list_init(&self->lanes);
+    rt_list_init(&self->peers);
+    rt_flush_init(&self->review, on_review, "definitions.review");
+    rt_timer_init(&self->tick, loop, on_tick, "definitions.tick");
+    rt_timer_after(&self->tick, TICK_MS * RT_NS_PER_MS);
+    definitions_table_open(&self->table, all->service, name);
+    return self;
+}
+
+void definitions_space_set(struct broker_definitions *all, const char *name, json_t *clusters) {
+    struct definitions_space *self = definitions_space_find(all, rt_bytes_of(name));
+    if (!self) self = space_open(all, name);
+    if (!json_equal(self->clusters, clusters)) definitions_lanes_rescan(self);
+    json_array_clear(self->clusters);
+    json_array_extend(self->clusters, clusters);
+    json_decref(clusters);
+    review_soon(self);
+}
+
+void definitions_space_close(struct definitions_space *self) {
+    role_take(self, false);
+    if (holds_lock(self)) lock_write(self, NULL);
+    definitions_table_close(&self->table);
+    rt_timer_cancel(&self->tick);
+    rt_flush_forget(self->all->service->loop, &self->review);
+    HASH_DEL(self->all->spaces, self);
+    json_decref(self->clusters);
+    rt_free(self);
+}

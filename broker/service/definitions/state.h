@@ -1,0 +1,161 @@
+// What the files of this folder share. Private.
+#ifndef GEMINGA_BROKER_SERVICE_DEFINITIONS_STATE_H
+#define GEMINGA_BROKER_SERVICE_DEFINITIONS_STATE_H
+
+#include "broker/gaps.h"
+#include "broker/service/definitions/definitions.h"
+#include "broker/service/documents/folder.h"
+#include "runtime/arena.h"
+#include "runtime/hash.h"
+
+#define DEFINITIONS_LOCK BROKER_DEFINITIONS_PREFIX "keeper"
+#define DEFINITIONS_NOTE_PREFIX BROKER_DEFINITIONS_PREFIX "n."
+#define DEFINITIONS_SENT_PREFIX BROKER_DEFINITIONS_PREFIX "s."
+
+enum {
+    DEFINITIONS_MAX = 100000,  // of a namespace, tombstones included
+    DEFINITIONS_KINDS_MAX = 16,
+    DEFINITIONS_BUCKETS = 32,
+    DEFINITIONS_BATCH_MAX = 256,
+    DEFINITIONS_WHY_SIZE = 256
+};
+
+struct broker_definitions {
+    struct broker_service *service;
+    struct registered_kind {
+        const struct broker_definition_kind *kind;
+        void *context;
+    } kinds[DEFINITIONS_KINDS_MAX];
+    size_t kind_count;
+    struct definitions_survey *survey;  // NULL before the start and after the stop
+    json_t *clusters;                   // the text of each other cluster's record, by name
+    struct definitions_space *spaces;   // uthash by name
+    struct broker_gap_source gaps;
+};
+
+// A record of the namespace's folder.
+struct definitions_entry {
+    UT_hash_handle hh;
+    int32_t stored_version;
+    struct broker_definition record;  // of a definition that can be read; else zeroed
+    json_t *json;                     // of any other record; NULL: it is damaged
+    int64_t stamp;                    // the record's part in the digest of its bucket
+    char name[];
+};
+
+// The table of one namespace, which every broker follows.
+struct definitions_table {
+    struct broker_service *service;
+    struct broker_folder *folder;
+    struct definitions_entry *entries;  // uthash by name
+    int64_t buckets[DEFINITIONS_BUCKETS];
+    size_t count, note_count;
+    struct rt_list writes;
+    bool is_loaded;
+    // `entry` is NULL when the table has been loaded. `is_new`: the definition has another version.
+    void (*changed)(struct definitions_table *table, const struct definitions_entry *entry,
+                    bool is_new);
+};
+
+struct definitions_space {
+    UT_hash_handle hh;
+    struct broker_definitions *all;
+    json_t *clusters;  // the others that it lists and that its tenant may use
+    struct definitions_table table;
+    struct rt_flush review;
+    struct rt_timer tick;
+    int64_t token;  // in the lock of this broker
+    bool is_keeper;
+    bool is_writing;  // the lock, or the deletion of notes
+    uint64_t scanned_ns;
+    struct rt_list lanes, peers;  // of the keeper
+    char name[];
+};
+
+// table.c
+
+typedef void definitions_written_fn(void *owner, rt_err err);
+struct definitions_write;
+
+void definitions_table_open(struct definitions_table *self, struct broker_service *service,
+                            const char *space);
+// Writes in flight end with RT_ECANCELED.
+void definitions_table_close(struct definitions_table *self);
+struct definitions_entry *definitions_entry(const struct definitions_table *self, const char *name);
+const json_t *definitions_json(const struct definitions_table *self, const char *name);
+// Returns NULL if there is no such definition.
+const struct broker_definition *definitions_find(const struct definitions_table *self,
+                                                 const char *kind, const char *key);
+size_t definitions_bucket(const char *name);
+int64_t definitions_table_digest(const struct definitions_table *self);
+int64_t definitions_now_ms(const struct broker_service *service);
+bool definitions_has_expired(const struct definitions_table *self,
+                             const struct broker_definition *record);
+
+// All edits of a write are made, or none: each record must still be as this broker knows it.
+struct definitions_write *definitions_write_new(struct definitions_table *self);
+// Takes `json`. NULL deletes the record, which has to exist.
+void definitions_write_add(struct definitions_write *write, const char *name, json_t *json);
+void definitions_write_record(struct definitions_write *write,
+                              const struct broker_definition *record);
+// `done` may be NULL, and may run before the call returns.
+void definitions_write_start(struct definitions_write *write, definitions_written_fn *done,
+                             void *owner);
+
+// lanes.c
+
+// Opens and closes lanes, so that a keeper has one for each kind that travels.
+void definitions_lanes_review(struct definitions_space *space);
+void definitions_lanes_rescan(struct definitions_space *space);
+void definitions_lanes_note(struct definitions_space *space, const char *kind, const char *key,
+                            bool is_explicit);
+bool definitions_lanes_are_idle(const struct definitions_space *space);
+void definitions_lanes_tell(const struct definitions_space *space,
+                            struct broker_gap_report *report);
+
+// peers.c
+
+// Opens and closes peers, so that a keeper has one for each other cluster.
+void definitions_peers_review(struct definitions_space *space);
+void definitions_peers_send(struct definitions_space *space, const char *name);
+// Stores, for each peer that has every record, the digest of the table.
+void definitions_peers_confirm(struct definitions_space *space);
+void definitions_peers_tell(const struct definitions_space *space,
+                            struct broker_gap_report *report);
+
+// space.c
+
+struct definitions_space *definitions_space_find(const struct broker_definitions *all,
+                                                 struct rt_bytes name);
+// Opens the space if it is not open. Takes `clusters`.
+void definitions_space_set(struct broker_definitions *all, const char *name, json_t *clusters);
+void definitions_space_close(struct definitions_space *self);
+void definitions_space_note(struct definitions_space *self, const char *kind, const char *key,
+                            bool is_explicit);
+
+// survey.c
+
+void definitions_survey_start(struct broker_definitions *all);
+void definitions_survey_stop(struct broker_definitions *all);
+// Opens the space, if the namespace exists, although it may list no other cluster.
+void definitions_survey_admit(struct broker_definitions *all, const char *space);
+
+static inline const char *definitions_cluster(const struct definitions_space *space) {
+    return broker_service_cluster(space->all->service);
+}
+
+static inline bool definitions_kind_travels(const struct definitions_space *space,
+                                            const struct broker_definition_kind *kind) {
+    return broker_definition_kind_travels(
+        definitions_json(&space->table, BROKER_DEFINITION_OPTIONS), kind->name, kind->is_optional);
+}
+
+static inline void definitions_gap_add(const struct definitions_space *space,
+                                       struct broker_gap_report *report, enum broker_gap_kind kind,
+                                       const char *subject, uint64_t count) {
+    const struct broker_gap gap = {kind, rt_bytes_of(space->name), rt_bytes_of(subject), count,
+                                   false};
+    report->add(report, &gap);
+}
+
+#endif

@@ -1,0 +1,133 @@
+#include "broker/service/definitions/subject.h"
+
+#include <string.h>
+
+#include "broker/service/queue_names.h"
+#include "broker/topic/topic.h"
+
+static void on_refused(struct broker_steps *steps, enum broker_manage_error error,
+                       const char *why) {
+    (void)error;
+    subject_end(rt_container_of(steps, struct subject, steps), RT_EFAILED, why);
+}
+
+struct subject *subject_new(struct broker_definition_lane *lane) {
+    struct subject *self = lane->state = RT_NEW(struct subject);
+    self->lane = lane;
+    self->steps = (struct broker_steps){.service = lane->service,
+                                        .arena = &self->arena,
+                                        .is_stopping = &self->is_canceled,
+                                        .refused = on_refused};
+    broker_principal_init(&self->principal, lane->service, NULL);
+    broker_principal_assume_broker(&self->principal);
+    return self;
+}
+
+void subject_end(struct subject *self, rt_err err, const char *why) {
+    self->lane->state = NULL;
+    broker_definition_done(self->lane, err, why);
+    broker_manage_fini(&self->request);
+    broker_principal_fini(&self->principal);
+    json_decref(self->record.properties);
+    json_decref(self->names);
+    json_decref(self->scratch);
+    rt_arena_fini(&self->arena);
+    rt_free(self);
+}
+
+void subject_cancel(struct broker_definition_lane *lane) {
+    struct subject *self = lane->state;
+    if (!self) return;
+    self->is_canceled = true;
+    broker_steps_cancel(&self->steps);
+    if (self->is_asking) broker_peer_request_cancel(&self->http);
+}
+
+// MANAGING
+
+static void on_managed(struct broker_manage_request *request) {
+    struct subject *self = rt_container_of(request, struct subject, request);
+    self->next(self);
+}
+
+static void request_start(struct subject *self, struct broker_manage_request request,
+                          void (*done)(struct broker_manage_request *request)) {
+    broker_manage_fini(&self->request);
+    self->request = request;
+    self->request.topic = self->name.full;
+    self->request.is_vouched = true;
+    self->request.done = done;
+    if (self->is_canceled) return subject_end(self, RT_ECANCELED, NULL);
+    broker_manage_start(&self->request, &self->principal);
+}
+
+void subject_manage(struct subject *self, struct broker_manage_request request, subject_fn *next) {
+    self->next = next;
+    request_start(self, request, on_managed);
+}
+
+// LISTING
+
+static void on_wholes(struct broker_wholes_query *query, rt_err err, const struct rt_bytes *locals,
+                      size_t count) {
+    struct subject *self = rt_container_of(query, struct subject, wholes);
+    if (err) return subject_end(self, err, NULL);
+    self->names = json_array();
+    for (size_t i = 0; i < count; i++)
+        json_array_append_new(self->names,
+                              json_stringn((const char *)locals[i].data, locals[i].size));
+    self->next(self);
+}
+
+void subject_list(struct subject *self, subject_fn *next) {
+    self->next = next;
+    self->wholes.done = on_wholes;
+    broker_survey_wholes(self->lane->service, self->lane->space, &self->wholes);
+}
+
+// READING: the record, then the list of clusters in the topic's local or else global policies
+
+bool subject_name(struct subject *self, struct rt_bytes local) {
+    const char *full = rt_arena_print(&self->arena, "persistent://%s/%.*s", self->lane->space,
+                                      (int)local.size, (const char *)local.data);
+    return !broker_name_parse(rt_bytes_of(full), &self->name) &&
+           rt_bytes_equal(self->name.local, local) && self->name.partition < 0 &&
+           !broker_topic_is_internal(&self->name);
+}
+
+static void policies_read(struct subject *self, bool is_global);
+
+static void on_policies(struct broker_manage_request *request) {
+    struct subject *self = rt_container_of(request, struct subject, request);
+    const json_t *listed = json_object_get(request->result.value, "replicationClusters");
+    if (request->result.error) return subject_end(self, RT_EFAILED, request->result.why);
+    if (!json_array_size(listed) && !request->is_global) return policies_read(self, true);
+    self->is_apart = !broker_definition_list_covers(listed, self->lane->clusters);
+    self->next(self);
+}
+
+static void policies_read(struct subject *self, bool is_global) {
+    const struct broker_manage_request request = {.action = BROKER_MANAGE_READ_POLICIES,
+                                                  .is_global = is_global};
+    request_start(self, request, on_policies);
+}
+
+static void on_record(struct broker_record_watch *watch, rt_err err,
+                      const struct broker_topic_record *record) {
+    struct subject *self = rt_container_of(watch, struct subject, watch);
+    broker_record_watch_end(watch);
+    if (err && err != RT_ENOTFOUND) return subject_end(self, err, NULL);
+    self->exists = !err;
+    if (err) return self->next(self);
+    self->record = *record;
+    json_incref(record->properties);
+    self->is_apart = broker_queue_deletion_refusal(record->properties) != NULL;
+    if (self->is_apart) return self->next(self);
+    policies_read(self, false);
+}
+
+void subject_read(struct subject *self, subject_fn *next) {
+    self->next = next;
+    self->watch.read = on_record;
+    broker_record_watch_start(&self->watch, self->lane->service, &self->name);
+}

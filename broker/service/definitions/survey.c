@@ -1,0 +1,182 @@
+// Finds the namespaces that are replicated. While there is no other cluster, it follows only the
+// list of clusters, and of a tenant that may use one cluster only its record.
+#include <string.h>
+
+#include "broker/service/definitions/followed.h"
+#include "broker/service/definitions/state.h"
+
+#define CLUSTERS "/admin/clusters"
+#define POLICIES "/admin/policies"
+
+// A cluster, a tenant or a namespace.
+struct item {
+    UT_hash_handle hh;
+    struct broker_definitions *all;
+    struct item *tenant;  // of a namespace
+    struct followed *record, *list;
+    struct item *spaces;  // of a tenant
+    json_t *allowed;      // the clusters of a tenant; NULL: its record has not been read
+    bool is_admitted;     // another cluster sends definitions to the namespace
+    char name[];
+};
+
+struct definitions_survey {
+    struct followed *cluster_list, *tenant_list;
+    struct item *clusters, *tenants;
+};
+
+static json_t *record_parse(const struct meta_record_op *op) {
+    json_t *record = NULL;
+    if (op) RT_IGNORE(broker_json_parse(op->data, &record, NULL));  // then nothing is sent
+    return record;
+}
+
+static const char *own_cluster(const struct broker_definitions *all) {
+    return broker_service_cluster(all->service);
+}
+
+// `root` ends where `name` begins.
+static struct item *item_ensure(struct broker_definitions *all, struct item **items,
+                                const char *root, struct rt_bytes name, followed_fn *changed) {
+    struct item *item = NULL;
+    struct rt_buf path = {0};
+    HASH_FIND(hh, *items, name.data, name.size, item);
+    if (item) return item;
+    item = rt_alloc_zero(1, sizeof(*item) + name.size + 1);
+    memcpy(item->name, name.data, name.size);
+    HASH_ADD_KEYPTR(hh, *items, item->name, name.size, item);
+    rt_buf_print(&path, "%s%s%c", root, item->name, 0);
+    item->all = all;
+    item->record = followed_start(all->service, (const char *)path.data, false, changed, item);
+    rt_buf_fini(&path);
+    return item;
+}
+
+static void item_free(struct item **items, struct item *item) {
+    while (item->spaces) item_free(&item->spaces, item->spaces);
+    struct definitions_space *space =
+        item->tenant ? definitions_space_find(item->all, rt_bytes_of(item->name)) : NULL;
+    if (space) definitions_space_close(space);
+    HASH_DEL(*items, item);
+    followed_end(item->record);
+    followed_end(item->list);
+    json_decref(item->allowed);
+    rt_free(item);
+}
+
+// NAMESPACES
+
+static void on_space(void *owner, const struct meta_record_op *op) {
+    struct item *self = owner;
+    if (!op) return item_free(&self->tenant->spaces, self);
+    if (!self->tenant->allowed) return;
+    json_t *record = record_parse(op);
+    json_t *clusters = broker_definition_partners(record, own_cluster(self->all));
+    for (size_t i = json_array_size(clusters); i--;) {
+        const char *name = json_string_value(json_array_get(clusters, i));
+        if (!broker_json_has_text(self->tenant->allowed, name)) json_array_remove(clusters, i);
+    }
+    bool is_open = !json_is_true(json_object_get(record, "deleted")) &&
+                   (json_array_size(clusters) || self->is_admitted);
+    struct definitions_space *space = definitions_space_find(self->all, rt_bytes_of(self->name));
+    if (is_open) definitions_space_set(self->all, self->name, json_incref(clusters));
+    if (!is_open && space) definitions_space_close(space);
+    json_decref(clusters);
+    json_decref(record);
+}
+
+static struct item *space_ensure(struct item *tenant, struct rt_bytes name) {
+    struct item *item = item_ensure(tenant->all, &tenant->spaces, POLICIES "/", name, on_space);
+    item->tenant = tenant;
+    return item;
+}
+
+// TENANTS
+
+static void on_spaces(void *owner, const struct meta_record_op *op) {
+    struct item *self = owner;
+    struct rt_buf name = {0};
+    for (size_t i = 0; op && i < op->name_count; i++) {
+        name.size = 0;
+        rt_buf_print(&name, "%s/", self->name);
+        rt_buf_append(&name, op->names[i]);
+        (void)space_ensure(self, rt_buf_bytes(&name));
+    }
+    rt_buf_fini(&name);
+}
+
+static void on_tenant(void *owner, const struct meta_record_op *op) {
+    struct item *self = owner;
+    struct rt_buf path = {0};
+    if (!op) return item_free(&self->all->survey->tenants, self);
+    json_t *record = record_parse(op), *allowed = json_array();
+    json_array_extend(allowed, json_object_get(record, "allowedClusters"));
+    json_decref(record);
+    bool has_changed = !json_equal(allowed, self->allowed);
+    json_decref(self->allowed);
+    self->allowed = allowed;
+    for (struct item *at = self->spaces; has_changed && at; at = at->hh.next)
+        followed_refresh(at->record);
+    if (self->list || json_array_size(allowed) < 2) return;
+    rt_buf_print(&path, POLICIES "/%s%c", self->name, 0);
+    self->list = followed_start(self->all->service, (const char *)path.data, true, on_spaces, self);
+    rt_buf_fini(&path);
+}
+
+static struct item *tenant_ensure(struct broker_definitions *all, struct rt_bytes name) {
+    return item_ensure(all, &all->survey->tenants, POLICIES "/", name, on_tenant);
+}
+
+static void on_tenants(void *owner, const struct meta_record_op *op) {
+    for (size_t i = 0; op && i < op->name_count; i++) (void)tenant_ensure(owner, op->names[i]);
+}
+
+// CLUSTERS. Peers notice a changed record within a second.
+
+static void on_cluster(void *owner, const struct meta_record_op *op) {
+    struct item *self = owner;
+    struct broker_definitions *all = self->all;
+    if (op) {
+        json_object_set_new(all->clusters, self->name, broker_json_text(op->data));
+        return;
+    }
+    json_object_del(all->clusters, self->name);
+    item_free(&all->survey->clusters, self);
+}
+
+static void on_clusters(void *owner, const struct meta_record_op *op) {
+    struct broker_definitions *all = owner;
+    struct definitions_survey *self = all->survey;
+    for (size_t i = 0; op && i < op->name_count; i++) {
+        if (rt_bytes_equal(op->names[i], RT_BYTES_LITERAL("global")) ||
+            rt_bytes_equal(op->names[i], rt_bytes_of(own_cluster(all))))
+            continue;
+        (void)item_ensure(all, &self->clusters, CLUSTERS "/", op->names[i], on_cluster);
+    }
+    if (self->clusters && !self->tenant_list)
+        self->tenant_list = followed_start(all->service, POLICIES, true, on_tenants, all);
+}
+
+// STARTING AND STOPPING
+
+void definitions_survey_start(struct broker_definitions *all) {
+    all->survey = RT_NEW(struct definitions_survey);
+    all->survey->cluster_list = followed_start(all->service, CLUSTERS, true, on_clusters, all);
+}
+
+void definitions_survey_admit(struct broker_definitions *all, const char *space) {
+    struct item *tenant = tenant_ensure(all, RT_BYTES(space, strcspn(space, "/")));
+    struct item *item = space_ensure(tenant, rt_bytes_of(space));
+    item->is_admitted = true;
+    followed_refresh(item->record);
+}
+
+void definitions_survey_stop(struct broker_definitions *all) {
+    struct definitions_survey *self = all->survey;
+    followed_end(self->cluster_list);
+    followed_end(self->tenant_list);
+    while (self->clusters) item_free(&self->clusters, self->clusters);
+    while (self->tenants) item_free(&self->tenants, self->tenants);
+    rt_free(self);
+    all->survey = NULL;
+}

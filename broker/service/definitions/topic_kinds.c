@@ -1,0 +1,106 @@
+// The configs and settings of topics, and their deletions. The key is the topic's local name. All
+// configs of a topic are one value, since a mix of old and new ones could delete messages.
+#include "broker/service/definitions/kinds.h"
+#include "broker/service/definitions/subject.h"
+#include "broker/topic_identity.h"
+
+static void topic_read(struct broker_definition_lane *lane, subject_fn *next) {
+    struct subject *self = subject_new(lane);
+    if (subject_name(self, rt_bytes_of(lane->key))) return subject_read(self, next);
+    subject_end(self, RT_ENOTFOUND, NULL);
+}
+
+static void on_managed(struct subject *self) {
+    const struct broker_manage_result *result = &self->request.result;
+    rt_err err = result->error == BROKER_MANAGE_NOT_FOUND ? RT_ENOTFOUND : RT_EFAILED;
+    subject_end(self, result->error ? err : RT_OK, result->why);
+}
+
+// CONFIGS
+
+static void on_listed(struct subject *self) {
+    for (size_t i = 0; i < json_array_size(self->names); i++)
+        broker_definition_found(self->lane, json_string_value(json_array_get(self->names, i)));
+    subject_end(self, RT_OK, NULL);
+}
+
+static void topics_list(struct broker_definition_lane *lane) {
+    subject_list(subject_new(lane), on_listed);
+}
+
+static void configs_report(struct subject *self) {
+    struct broker_definition_lane *lane = self->lane;
+    if (!self->exists || self->is_apart) return subject_end(self, RT_ENOTFOUND, NULL);
+    lane->value = broker_topic_shared_properties(self->record.properties);
+    lane->made_ms = self->record.made_ms;
+    lane->is_copy = json_object_get(self->record.properties, BROKER_TOPIC_COPY_OF) != NULL;
+    subject_end(self, RT_OK, NULL);
+}
+
+static void configs_read(struct broker_definition_lane *lane) {
+    topic_read(lane, configs_report);
+}
+
+static void configs_set(struct subject *self) {
+    json_t *wanted = broker_topic_shared_properties(self->lane->value), *value;
+    const char *key;
+    self->scratch = wanted;
+    if (!self->exists || self->is_apart) return subject_end(self, RT_ENOTFOUND, NULL);
+    if (!json_equal(wanted, self->lane->value))
+        return subject_end(self, RT_EINVAL, "the value is no set of configs");
+    json_t *changes = broker_topic_shared_properties(self->record.properties);
+    json_object_foreach(changes, key, value) json_object_set_new(changes, key, json_null());
+    json_object_update(changes, wanted);
+    const struct broker_manage_request request = {.action = BROKER_MANAGE_SET_PROPERTIES,
+                                                  .value = json_deep_copy(changes)};
+    json_decref(changes);
+    subject_manage(self, request, on_managed);
+}
+
+static void configs_apply(struct broker_definition_lane *lane) {
+    topic_read(lane, configs_set);
+}
+
+const struct broker_definition_kind definitions_of_topics = {.name = BROKER_KIND_TOPICS,
+                                                             .is_one_way = true,
+                                                             .close = subject_cancel,
+                                                             .list = topics_list,
+                                                             .read = configs_read,
+                                                             .apply = configs_apply};
+
+// DELETIONS
+
+static void on_deleted(struct subject *self) {
+    enum broker_manage_error error = self->request.result.error;
+    if (error != BROKER_MANAGE_NOT_FOUND && error != BROKER_MANAGE_WRONG_KIND &&
+        error != BROKER_MANAGE_EXISTS) {
+        if (!error)
+            rt_log_info("broker", "deleted a topic that another cluster has deleted topic=%.*s",
+                        (int)self->name.full.size, (const char *)self->name.full.data);
+        return on_managed(self);
+    }
+    subject_end(self, RT_OK, NULL);
+}
+
+// A partitioned topic whose deletion was interrupted reads as missing. The request compares the
+// identity again when it marks the record.
+static void topic_delete(struct subject *self) {
+    const char *cluster = broker_service_cluster(self->lane->service);
+    self->scratch = broker_topic_identity(self->record.properties, self->record.made_ms, cluster);
+    if (self->exists &&
+        (self->is_apart || !broker_deletion_covers(self->lane->value, self->scratch)))
+        return subject_end(self, RT_OK, NULL);
+    bool is_plain = self->exists && !self->record.partitions;
+    const struct broker_manage_request request = {
+        .action = is_plain ? BROKER_MANAGE_DELETE_PLAIN : BROKER_MANAGE_DELETE_PARTITIONED,
+        .value = json_deep_copy(self->lane->value),
+        .is_forced = true};
+    subject_manage(self, request, on_deleted);
+}
+
+static void deletion_apply(struct broker_definition_lane *lane) {
+    topic_read(lane, topic_delete);
+}
+
+const struct broker_definition_kind definitions_of_deletions = {
+    .name = BROKER_KIND_DELETIONS, .close = subject_cancel, .apply = deletion_apply};

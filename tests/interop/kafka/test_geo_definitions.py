@@ -1,0 +1,194 @@
+"""Definitions travel between two regions. Kills, clocks and a third region are in tests/sim/test_definitions.c."""
+
+import shutil
+import signal
+import subprocess
+import urllib.error
+
+import pulsar
+from confluent_kafka import admin
+
+from tests.interop.kafka.test_kafka_topics import PATH, TopicCase, result
+from tests.interop.support.kafka_servers import KafkaStandalone
+from tests.interop.support.region_pair import QUIET
+from tests.interop.support.regions import introduce, replicate
+from tests.interop.support.servers import program, wait_until
+
+SPACE = "namespaces/public/default"
+CONFIG = ["numIOThreads=2", "mqttListeners=mqtt://127.0.0.1:0", "replicatedSubscriptionsSnapshotFrequencyMillis=100"]
+
+
+def get(region, path):
+    """Returns None for 404."""
+    try:
+        return region.ask("GET", path)
+    except urllib.error.HTTPError as error:
+        error.close()
+        if error.code not in (404, 503):
+            raise
+        return None
+
+
+class Definitions(TopicCase):
+    @classmethod
+    def setUpClass(cls):
+        cls.east, cls.west = cls.regions = [cls.enterClassContext(KafkaStandalone(CONFIG, name))
+                                            for name in ("east", "west")]
+        cls.server = cls.east
+        introduce(cls.regions)
+        replicate(cls.regions)
+
+    def await_value(self, region, path, value):
+        wait_until(f"{path} is {value} in {region.name}", lambda: get(region, path) == value)
+
+    def await_config(self, region, value, topic=None):
+        path = f"persistent/{topic}/properties" if topic else f"{PATH}/{self.topic}/properties"
+        wait_until(f"the retention is {value} in {region.name}",
+                   lambda: (get(region, path) or {}).get("kafka.retention.ms") == value)
+
+    def partitions(self, region):
+        return (get(region, f"{PATH}/{self.topic}/partitions") or {}).get("partitions")
+
+    def namespace(self, listing):
+        for region in self.regions:
+            region.ask("PUT", f"namespaces/public/{self.topic}",
+                       {"replication_clusters": ["east", "west"] if region in listing else [region.name]})
+        return f"public/{self.topic}"
+
+    def pass_a_change(self, space):
+        """Returns when what east has sent before has arrived."""
+        self.create(1, {"retention.ms": "1"}, f"{space}/marker")
+        self.east.ask("PUT", f"persistent/{space}/marker/properties", {"kafka.retention.ms": "2"})
+        self.await_config(self.west, "2", f"{space}/marker")
+
+    def assert_refused(self, status, *request):
+        with self.assertRaises(urllib.error.HTTPError) as caught:
+            self.west.ask(*request)
+        caught.exception.close()
+        self.assertEqual(caught.exception.code, status, request)
+
+    def test_configs_and_settings_travel_both_ways(self):
+        self.create(2, {"retention.ms": "3000"})
+        self.alter({"retention.ms": "-1"})
+        self.await_config(self.west, "-1")
+        self.west.ask("PUT", f"{PATH}/{self.topic}/properties", {"queue.ttl": "1h", "owner": "west"})
+        self.await_value(self.east, f"{PATH}/{self.topic}/properties", {"kafka.retention.ms": "-1", "queue.ttl": "1h"})
+        self.east.ask("DELETE", f"{PATH}/{self.topic}/properties?key=queue.ttl")
+        self.await_value(self.west, f"{PATH}/{self.topic}/properties", {"kafka.retention.ms": "-1", "owner": "west"})
+
+    def test_one_direction_carries_configs_until_the_receiver_sets_its_own_and_no_deletions(self):
+        space = self.namespace([self.east])
+        topic = self.topic = f"{space}/t"
+        self.create(1, {"retention.ms": "5000"})
+        self.alter({"retention.ms": "-1"})
+        self.await_config(self.west, "-1", topic)
+        self.west.ask("PUT", f"persistent/{topic}/properties", {"kafka.retention.ms": "7"})
+        self.alter({"retention.ms": "8"})
+        wait_until("the difference is logged", lambda: f"left alone namespace={space}" in self.west.whole_log())
+        self.delete()
+        self.pass_a_change(space)
+        self.await_config(self.west, "7", topic)
+
+    def test_configs_that_differed_before_are_left_alone(self):
+        space = self.namespace([])
+        for region in self.regions:
+            region.ask("PUT", f"persistent/{space}/t", {"kafka.retention.ms": str(region.port)})
+        replicate(self.regions, space)
+        wait_until("the difference is logged", lambda: f"left alone namespace={space}" in self.east.whole_log())
+        self.pass_a_change(space)
+        for region in self.regions:
+            self.await_config(region, str(region.port), f"{space}/t")
+
+    def test_a_deleted_topic_goes_everywhere_and_its_successor_has_its_own_partitions(self):
+        self.create(3, {"retention.ms": "-1"})
+        self.produce([(b"k", b"old")])
+        self.server = self.west
+        self.produce([(b"k", b"old")])
+        self.delete()
+        self.create(1)
+        self.server = self.east
+        self.produce([(b"k", b"new")])
+        wait_until("west has the successor", lambda: self.partitions(self.west) == 1)
+        self.server = self.west
+        wait_until("the new record has arrived", self.read)
+        self.assertEqual([value for _, _, value in self.read()], [b"new"])
+        self.assertEqual((self.partitions(self.east), self.own_configs()), (1, {}))
+
+    def test_kafka_deletes_a_topic_of_pulsar_everywhere_and_pulsars_api_only_here(self):
+        self.east.ask("PUT", f"{PATH}/{self.topic}/partitions", 2)
+        self.west.ask("DELETE", f"{PATH}/{self.topic}/partitions?force=true")
+        self.pass_a_change(self.namespace(self.regions))
+        self.assertEqual(self.partitions(self.east), 2)
+        self.produce([(b"k", b"v")])
+        wait_until("the replicator has created the topic", lambda: self.partitions(self.west) == 2)
+        other = admin.AdminClient({"bootstrap.servers": self.west.bootstrap, "log_level": 0})
+        result(other.delete_topics([self.topic]))
+        wait_until("it is gone", lambda: not any(self.partitions(region) for region in self.regions))
+
+    def test_the_filter_of_a_replicated_subscription_travels(self):
+        client = pulsar.Client(self.east.url, logger=QUIET)
+        self.addCleanup(client.close)
+        self.east.ask("PUT", f"{PATH}/{self.topic}/partitions", 2)
+        client.subscribe(self.topic, "a b", replicate_subscription_state_enabled=True).close()
+        path = f"{PATH}/{self.topic}/subscription/a%2520b/properties"
+        self.east.ask("PUT", path, {"queue.tags": "red", "owner": "east"})
+        self.await_value(self.west, path, {"queue.tags": "red"})
+        self.west.ask("PUT", path, {})
+        self.await_value(self.east, path, {"owner": "east"})
+
+    def test_settings_of_a_namespace_and_mqtt_rules_travel(self):
+        space = self.namespace(self.regions)
+        rules, path = [{"filter": "cars/#", "topic": "cars"}], f"/admin/v3/mqtt/{space}/rules"
+        self.east.ask("PUT", f"namespaces/{space}/properties", {"queue.retry.max": "3", "owner": "east"})
+        self.east.ask("PUT", path, rules)
+        self.await_value(self.west, f"namespaces/{space}/properties", {"queue.retry.max": "3"})
+        self.await_value(self.west, path, rules)
+        self.west.ask("DELETE", f"namespaces/{space}/property/queue.retry.max")
+        self.west.ask("DELETE", path)
+        self.await_value(self.east, f"namespaces/{space}/properties", {"owner": "east"})
+        self.await_value(self.east, path, [])
+
+    def test_users_rules_and_grants_travel_only_when_both_regions_ask(self):
+        space = self.namespace(self.regions)
+        grants, rules = f"namespaces/{space}/permissions", f"namespaces/{space}/rules"
+        self.east.ask("PUT", "users/ann", {"password": "a long password", "tags": ["monitoring"]})
+        self.east.ask("POST", f"{grants}/ann", ["consume"])
+        rule = {"mosquitto": [{"access": "read", "topic": "a/#"}]}
+        self.east.ask("POST", rules, [{"principal": "User:ann", "add": rule}])
+        for region in self.regions:
+            self.assertEqual((get(self.west, "users/ann"), get(self.west, grants)), (None, {}))
+            subprocess.run([program(), "admin", "--admin-url", region.http, "namespaces", "set-replicated-definitions",
+                            space, "--include", "users,rules,grants"], check=True)
+            if region is self.east:
+                self.pass_a_change(space)
+        for path in ("users/ann", grants, rules):
+            self.await_value(self.west, path, get(self.east, path))
+        self.west.ask("DELETE", "users/ann")
+        self.west.ask("DELETE", f"{grants}/ann")
+        for path, value in (("users/ann", None), (grants, {}), (rules, get(self.west, rules))):
+            self.await_value(self.east, path, value)
+
+    def test_bad_requests_are_refused(self):
+        self.assert_refused(412, "POST", f"{SPACE}/replicatedDefinitions", {"include": ["everything"]})
+        self.assert_refused(400, "POST", f"{SPACE}/replicatedDefinitions", {"with": ["users"]})
+        self.assert_refused(400, "POST", f"{SPACE}/definitions/east", [{"format": 2}])
+        self.assert_refused(404, "POST", "namespaces/public/missing/definitions/east", [])
+
+    def test_a_restored_region_gets_what_it_has_missed_also_its_own_changes(self):
+        data, backup = (f"{self.west.folder.name}/{name}" for name in ("data", "backup"))
+        self.create(1, {"retention.ms": "1000"})
+        self.create(1, name="deleted")
+        self.west.end(signal.SIGKILL)
+        shutil.copytree(data, backup)
+        self.west.start()
+        self.west.ask("PUT", f"{PATH}/{self.topic}/properties", {"kafka.retention.ms": "-1"})
+        result(self.admin.delete_topics(["deleted"]))
+        self.await_config(self.east, "-1")
+        self.await_value(self.west, f"{PATH}/deleted/partitions", None)
+        self.west.end(signal.SIGKILL)
+        shutil.rmtree(data)
+        shutil.move(backup, data)
+        self.west.start()
+        self.await_config(self.west, "-1")
+        self.await_value(self.west, f"{PATH}/deleted/partitions", None)
+        self.assertIsNone(get(self.east, f"{PATH}/deleted/partitions"))

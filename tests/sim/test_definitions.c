@@ -1,0 +1,298 @@
+// Three clusters whose clocks are a minute apart change the configs of topics, delete topics and
+// create them again, while their processes are killed and the network between them fails.
+#include <criterion/criterion.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "broker/node/node_internal.h"
+#include "broker/service/definitions/definitions.h"
+#include "broker/service/manage/manage.h"
+#include "tests/lib/seeds.h"
+#include "tests/sim/regions/regions.h"
+
+enum { SEEDS = 4, TOPICS = 3, ROUNDS = 30, SLICE_MS = 200, PATIENCE_S = 120, TEXT_SIZE = 256 };
+enum { EAST, WEST, NORTH };
+
+static const char replay[] = "GEMINGA_SEED=%llu build/tests/sim/sim_definitions";
+static const char *const names[REGIONS_MAX] = {"east", "west", "north"};
+static const char *const suffixes[REGIONS_MAX] = {".east", ".west", ".north"};
+static struct regions regions;
+static unsigned long long seed_now;
+
+#define CHECK(condition, ...)                                                           \
+    cr_assert((condition) && !rt_sim_failed(regions.sim), "seed %llu: %s %s", seed_now, \
+              #condition, rt_sim_failed(regions.sim) ? rt_sim_failure(regions.sim) : "")
+
+// REQUESTS run on the loop of a region's broker. A kill leaves their outcome unknown.
+
+struct order {
+    struct rt_task task;
+    struct rt_sim_condition ended;
+    struct region *region;
+    struct broker_manage_request request;
+    char topic[16], value[TEXT_SIZE], answer[TEXT_SIZE];
+    enum broker_manage_error error;
+    bool is_done, is_drained;
+};
+static struct order orders[4096];
+static size_t order_count;
+
+static void on_done(struct broker_manage_request *request) {
+    struct order *self = rt_container_of(request, struct order, request);
+    self->error = request->result.error;
+    json_dumpb(request->result.value, self->answer, TEXT_SIZE - 1, JSON_COMPACT | JSON_SORT_KEYS);
+    broker_manage_fini(request);
+    self->is_done = true;
+}
+
+static void order_run(struct rt_task *task) {
+    struct order *self = rt_container_of(task, struct order, task);
+    struct broker_node *node = self->region->broker.node;
+    struct broker_principal principal;
+    if (!node || !node->management.service) {
+        self->is_done = true;
+        return;
+    }
+    self->is_drained = true;
+    for (unsigned i = 0; i < REGIONS_MAX; i++)
+        self->is_drained &=
+            i == self->region->index ||
+            broker_definitions_are_drained(node->services[0], "public/default", names[i]);
+    self->request.value = json_loads(self->value, 0, NULL);
+    broker_principal_init(&principal, node->services[0], NULL);
+    broker_principal_assume_broker(&principal);
+    broker_manage_start(&self->request, &principal);
+    broker_principal_fini(&principal);
+}
+
+static bool has_ended(struct rt_sim_condition *condition) {
+    return rt_container_of(condition, struct order, ended)->is_done;
+}
+
+static const struct order *ask(unsigned at, enum broker_manage_action action, const char *topic,
+                               int64_t partitions, const char *value) {
+    struct region *region = &regions.items[at];
+    CHECK(order_count < sizeof(orders) / sizeof(orders[0]));
+    struct order *self = &orders[order_count++];
+    *self = (struct order){
+        .ended.done = has_ended, .region = region, .error = BROKER_MANAGE_UNAVAILABLE};
+    snprintf(self->topic, sizeof(self->topic), "%s", topic);
+    snprintf(self->value, sizeof(self->value), "%s", value);
+    self->request = (struct broker_manage_request){.action = action,
+                                                   .topic = rt_bytes_of(self->topic),
+                                                   .partitions = partitions,
+                                                   .is_forced = true,
+                                                   .is_global = action == BROKER_MANAGE_DELETE,
+                                                   .done = on_done};
+    if (!rt_sim_is_running(region->broker.sim_node) || !region->broker.node) return self;
+    rt_task_init(&self->task, order_run, "test.order");
+    rt_post(region->broker.loop, &self->task);
+    rt_sim_run_until(regions.sim, &self->ended, 7 * RT_NS_PER_S);
+    return self;
+}
+
+static const char *configs(unsigned at, const char *topic) {
+    const struct order *order = ask(at, BROKER_MANAGE_GET_PROPERTIES, topic, 0, "");
+    return order->error == BROKER_MANAGE_NOT_FOUND ? "missing" : order->answer;
+}
+
+static const char *retention(unsigned number, char text[TEXT_SIZE]) {
+    snprintf(text, TEXT_SIZE, "{\"kafka.retention.ms\":\"%u\"}", number);
+    return text;
+}
+
+static bool retention_set(unsigned at, const char *topic, unsigned number) {
+    char text[TEXT_SIZE];
+    return !ask(at, BROKER_MANAGE_SET_PROPERTIES, topic, 0, retention(number, text))->error;
+}
+
+static bool retention_is(unsigned at, const char *topic, unsigned number) {
+    char text[TEXT_SIZE];
+    return strcmp(configs(at, topic), retention(number, text)) == 0;
+}
+
+static bool create(unsigned at, const char *topic, int64_t partitions, unsigned number) {
+    char text[TEXT_SIZE];
+    snprintf(text, sizeof(text), "{\"geminga.kafkaNonce\":\"%s-%u\",\"kafka.retention.ms\":\"%u\"}",
+             topic, number, number);
+    return !ask(at, BROKER_MANAGE_CREATE_PARTITIONED, topic, partitions, text)->error;
+}
+
+// Returns when each cluster says that the others have all its definitions.
+static void drain(void) {
+    unsigned calm = 0;
+    for (unsigned second = 0; second < PATIENCE_S && calm < 2; second++) {
+        bool is_drained = true;
+        rt_sim_run_for(regions.sim, RT_NS_PER_S);
+        for (unsigned i = 0; i < REGIONS_MAX; i++)
+            is_drained &= ask(i, BROKER_MANAGE_DESCRIBE, "t0", 0, "")->is_drained;
+        calm = is_drained ? calm + 1 : 0;
+    }
+    CHECK(calm == 2);
+}
+
+// THE CLUSTERS
+
+static void records_write(struct region *region) {
+    char path[64], text[TEXT_SIZE], url[64];
+    for (unsigned i = 0; i < REGIONS_MAX; i++) {
+        if (i == region->index) continue;
+        snprintf(path, sizeof(path), "/admin/clusters/%s", names[i]);
+        snprintf(
+            text, sizeof(text), "{\"serviceUrl\":\"http://%s:8080\",\"brokerServiceUrl\":\"%s\"}",
+            rt_sim_node_name(regions.items[i].broker.sim_node), region_url(&regions.items[i], url));
+        CHECK(region_record_write(region, path, text));
+    }
+    CHECK(region_record_write(region, "/admin/policies/public",
+                              "{\"allowedClusters\":[\"east\",\"west\",\"north\"]}"));
+    CHECK(region_record_write(region, "/admin/policies/public/default",
+                              "{\"bundles\":{\"boundaries\":[\"0x00000000\",\"0xffffffff\"],"
+                              "\"numBundles\":1},"
+                              "\"replication_clusters\":[\"east\",\"west\",\"north\"]}"));
+    rt_sim_crash(region->operator.sim_node, RT_SIM_KILL);
+}
+
+static void regions_build(uint64_t seed) {
+    memset(&regions, 0, sizeof(regions));
+    order_count = 0;
+    seed_now = seed;
+    regions.count = REGIONS_MAX;
+    regions.sim = rt_sim_new(&(struct rt_sim_options){
+        .seed = seed, .replay = replay, .log_to_stderr = getenv("GEMINGA_TEST_LOG") != NULL});
+    for (unsigned i = 0; i < REGIONS_MAX; i++) {
+        struct region *region = &regions.items[i];
+        region->regions = &regions;
+        region->index = i;
+        region->name = names[i];
+        region->base.suffix = suffixes[i];
+        region->base.sim = regions.sim;
+        world_service_init(&region->base);
+        CHECK(world_found(&region->base));
+        world_bookie_init(&region->base, 0);
+        rt_sim_start(region->base.sim_nodes[0]);
+        region_broker_init(region);
+        region_operator_init(region);
+        rt_sim_clock_jump(region->broker.sim_node, (int64_t)((i + seed) % 3 * 60 * RT_NS_PER_S));
+    }
+    for (unsigned i = 0; i < REGIONS_MAX; i++) records_write(&regions.items[i]);
+    for (unsigned i = 0; i < REGIONS_MAX; i++) rt_sim_start(regions.items[i].broker.sim_node);
+    drain();
+}
+
+static void cut_off(unsigned at) {
+    const struct region *region = &regions.items[at];
+    struct rt_sim_node *const side[] = {region->base.service.sim_node, region->base.sim_nodes[0],
+                                        region->broker.sim_node};
+    rt_sim_partition(regions.sim, side, sizeof(side) / sizeof(side[0]));
+}
+
+// TESTS
+
+Test(sim_definitions, two_clusters_go_on_while_the_third_is_away_and_pass_changes_on) {
+    regions_build(1);
+    CHECK(create(EAST, "t0", 2, 1) && create(EAST, "t1", 3, 1));
+    cut_off(NORTH);
+    CHECK(retention_set(WEST, "t0", 2) && !ask(EAST, BROKER_MANAGE_DELETE, "t1", 0, "")->error);
+    rt_sim_run_for(regions.sim, RT_NS_PER_S);
+    CHECK(retention_is(EAST, "t0", 2) && strcmp(configs(WEST, "t1"), "missing") == 0);
+    CHECK(!ask(WEST, BROKER_MANAGE_DESCRIBE, "t0", 0, "")->is_drained);
+    CHECK(create(WEST, "t1", 1, 5) && retention_is(NORTH, "t0", 1));
+    rt_sim_heal_all(regions.sim);
+    cut_off(WEST);
+    rt_sim_run_for(regions.sim, 30 * RT_NS_PER_S);
+    CHECK(retention_is(NORTH, "t0", 2) && !retention_is(NORTH, "t1", 1));
+    CHECK(retention_is(EAST, "t1", 5) && retention_is(WEST, "t1", 5));
+    rt_sim_free(regions.sim);
+}
+
+static uint64_t disk_calls(void) {
+    uint64_t count = 0;
+    for (unsigned i = 0; i < REGIONS_MAX; i++)
+        count += rt_sim_disk_calls(regions.items[i].base.service.sim_node, RT_ENOSPACE);
+    return count;
+}
+
+Test(sim_definitions, nothing_is_written_while_nothing_changes) {
+    regions_build(2);
+    CHECK(create(EAST, "t0", 1, 1) && retention_set(EAST, "t0", 2));
+    drain();
+    rt_sim_run_for(regions.sim, 60 * RT_NS_PER_S);
+    uint64_t before = disk_calls();
+    rt_sim_run_for(regions.sim, 30 * RT_NS_PER_S);
+    cr_expect_eq(disk_calls(), before);
+    CHECK(retention_is(WEST, "t0", 2) && retention_is(NORTH, "t0", 2));
+    rt_sim_free(regions.sim);
+}
+
+// "gone" is deleted until that has succeeded once, and then created again. Returns how far that is.
+static unsigned succession_advance(unsigned at, unsigned stage) {
+    if (stage == 1) return create(at, "gone", 1, 2) ? 2 : 1;
+    if (stage == 2) return 2;
+    enum broker_manage_error error = ask(at, BROKER_MANAGE_DELETE, "gone", 0, "")->error;
+    return !error || error == BROKER_MANAGE_NOT_FOUND;
+}
+
+static unsigned trouble(unsigned deleter) {
+    struct rt_random *random = rt_sim_random(regions.sim);
+    unsigned stage = 0;
+    for (unsigned round = 0; round < ROUNDS; round++) {
+        unsigned at = (unsigned)rt_random_below(random, REGIONS_MAX);
+        struct region *region = &regions.items[at];
+        char topic[] = {'t', (char)('0' + rt_random_below(random, TOPICS)), 0};
+        uint64_t draw = rt_random_below(random, 16);
+        (void)retention_set((unsigned)rt_random_below(random, REGIONS_MAX), topic, 10 + round);
+        if (draw > 12) stage = succession_advance(deleter, stage);
+        rt_sim_run_for(regions.sim, rt_random_below(random, 2)
+                                        ? rt_random_below(random, 20) * RT_NS_PER_MS
+                                        : SLICE_MS * RT_NS_PER_MS);
+        if (draw == 0) cut_off(at);
+        if (draw == 1) rt_sim_heal_all(regions.sim);
+        if (draw == 2) region_broker_stop(&region->broker);
+        if (draw != 3 && draw != 4 && draw != 15) continue;
+        struct rt_sim_node *node =
+            draw == 3 ? region->base.service.sim_node : region->broker.sim_node;
+        rt_sim_crash(node, RT_SIM_KILL);
+        rt_sim_start(node);
+    }
+    rt_sim_heal_all(regions.sim);
+    return stage;
+}
+
+static void ends_check(unsigned deleter) {
+    for (char topic[] = "t0"; topic[1] < '0' + TOPICS; topic[1]++) {
+        const char *first = configs(EAST, topic);
+        CHECK(*first == '{' && strcmp(first, configs(WEST, topic)) == 0);
+        CHECK(strcmp(first, configs(NORTH, topic)) == 0);
+    }
+    CHECK(retention_is(deleter, "gone", 2));
+    for (unsigned i = 0; i < REGIONS_MAX; i++) {
+        const struct order *order = ask(i, BROKER_MANAGE_DESCRIBE, "gone", 0, "");
+        CHECK(order->error == BROKER_MANAGE_NOT_FOUND ||
+              (strstr(order->answer, "\"kafka.retention.ms\":\"2\"") &&
+               strstr(order->answer, "\"partitions\":1")));
+    }
+    for (unsigned i = 0; i < REGIONS_MAX; i++) {
+        CHECK(retention_set(i, "t0", 100 + i));
+        rt_sim_run_for(regions.sim, RT_NS_PER_S);
+        for (unsigned k = 0; k < REGIONS_MAX; k++) CHECK(retention_is(k, "t0", 100 + i));
+    }
+}
+
+Test(sim_definitions, all_clusters_end_equal_and_a_deleted_topic_stays_deleted, .timeout = 100000,
+     .description = TEST_SEEDED) {
+    struct test_seeds seeds = test_seeds_begin(SEEDS, NULL, 0);
+    for (uint64_t seed = 0; test_seeds_next(&seeds, &seed);) {
+        unsigned deleter = (unsigned)(seed / 3 % REGIONS_MAX);
+        regions_build(seed);
+        CHECK(create(EAST, "t0", 1, 1) && create(WEST, "t1", 2, 1) && create(NORTH, "t2", 1, 1));
+        CHECK(create(EAST, "gone", 3, 1));
+        unsigned stage = trouble(deleter);
+        rt_sim_run_for(regions.sim, 15 * RT_NS_PER_S);
+        drain();
+        for (unsigned i = 0; i < 2; i++) stage = succession_advance(deleter, stage);
+        drain();
+        ends_check(deleter);
+        rt_sim_free(regions.sim);
+    }
+}
