@@ -14,6 +14,7 @@
     X(dedup)            \
     X(idempotence)      \
     X(halves)           \
+    X(standby)          \
     X(entry_metadata)   \
     X(equal_offsets)    \
     X(offsets)          \

@@ -28,11 +28,13 @@ struct reading {
     void (*done)(struct broker_topic *topic, rt_err err);
 };
 
-// Half messages belong to one cluster, and only their verdicts may remove them or hold them back.
-// They are deduplicated by their ids, and their delivery times count in the target.
+// Half messages belong to one cluster, unless their namespace has a standby, and only their
+// verdicts may remove them or hold them back. They are deduplicated by their ids, and their
+// delivery times count in the target.
 static void half_settings_force(const struct broker_name *name, struct broker_settings *settings) {
     enum broker_half_role role = broker_half_role_of(name, NULL);
-    if (role == BROKER_HALF_COMPANION || role == BROKER_HALF_LETTERS) settings->replicates = false;
+    if ((role == BROKER_HALF_COMPANION || role == BROKER_HALF_LETTERS) && !settings->standby)
+        settings->replicates = false;
     if (role != BROKER_HALF_COMPANION) return;
     settings->deduplicates = settings->delays = settings->transacts = settings->has_shadows = false;
     settings->ignores_quotas = settings->creates_subscriptions = true;
@@ -52,6 +54,16 @@ static void queue_settings_force(struct broker_settings *settings) {
     if (settings->quota_s_policy == BROKER_QUOTA_EVICT) settings->quota_s = -1;
 }
 
+// What expires or is deleted in the active cluster arrives as a result.
+static void standby_settings_force(const struct broker_name *name,
+                                   struct broker_settings *settings) {
+    if (broker_standby_exempts(name) || broker_topic_is_internal(name))
+        settings->standby = BROKER_STANDBY_OFF;
+    if (!broker_settings_are_passive(settings)) return;
+    settings->deletes_idle = false;
+    settings->ttl_s = settings->subscription_expiry_min = 0;
+}
+
 static void overrides_apply(const struct broker_topic *topic, struct broker_settings *settings) {
     json_t *record = NULL;
     // Brokers themselves write to these topics, and do not encrypt.
@@ -67,8 +79,7 @@ static void overrides_apply(const struct broker_topic *topic, struct broker_sett
 
 void broker_topic_override(const struct broker_topic *topic, struct broker_settings *settings) {
     overrides_apply(topic, settings);
-    if (settings->standby && broker_standby_exempts(&topic->name))
-        settings->standby = BROKER_STANDBY_OFF;
+    if (settings->standby) standby_settings_force(&topic->name, settings);
     half_settings_force(&topic->name, settings);
     if (broker_topic_is_queue(topic)) queue_settings_force(settings);
 }

@@ -2,6 +2,8 @@
 
 static const struct cli_command *const parts[] = {
     &region_command_standby,
+    &region_command_switch,
+    &region_command_promote,
 };
 static const size_t part_count = sizeof(parts) / sizeof(parts[0]);
 

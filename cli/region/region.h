@@ -9,7 +9,7 @@ struct region_flags {
     struct admin_access access;
     char *to, *active;
     uint64_t timeout_s;
-    bool is_json, is_off, aborts;
+    bool is_json, is_off, is_forced, aborts;
 };
 
 #define REGION_TEXT(label, member, text)                                                          \
@@ -38,6 +38,7 @@ struct region_run {
 int region_run(const struct cli_call *call, size_t words_min, size_t words_max,
                int (*action)(struct region_run *run));
 
-extern const struct cli_command region_command_standby;
+extern const struct cli_command region_command_standby, region_command_switch,
+    region_command_promote;
 
 #endif

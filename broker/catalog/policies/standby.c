@@ -16,6 +16,7 @@ rt_err broker_standby_from_json(const json_t *record, struct broker_standby *sta
     if (!json_is_string(active) || json_string_length(active) > BROKER_STANDBY_NAME_MAX ||
         !epoch_take(json_object_get(record, "epoch"), &read.epoch) ||
         !epoch_take(json_object_get(record, "forcedEpoch"), &read.forced_epoch) ||
+        !epoch_take(json_object_get(record, "deposedEpoch"), &read.deposed_epoch) ||
         read.forced_epoch > read.epoch || (json_string_length(active) && !read.epoch))
         return RT_ECORRUPT;
     memcpy(read.active, json_string_value(active), json_string_length(active));
@@ -34,10 +35,11 @@ rt_err broker_standby_decode(struct rt_bytes data, struct broker_standby *standb
 }
 
 json_t *broker_standby_to_json(const struct broker_standby *standby) {
-    return json_pack("{s:o, s:I, s:I, s:b, s:b}", "active",
+    return json_pack("{s:o, s:I, s:I, s:I, s:b, s:b}", "active",
                      broker_json_text(rt_bytes_of(standby->active)), "epoch",
                      (json_int_t)standby->epoch, "forcedEpoch", (json_int_t)standby->forced_epoch,
-                     "isDraining", standby->is_draining, "isPeerAway", standby->is_peer_away);
+                     "deposedEpoch", (json_int_t)standby->deposed_epoch, "isDraining",
+                     standby->is_draining, "isPeerAway", standby->is_peer_away);
 }
 
 bool broker_standby_is_later(const struct broker_standby *a, const struct broker_standby *b) {
@@ -50,9 +52,9 @@ bool broker_standby_is_later(const struct broker_standby *a, const struct broker
 
 enum broker_standby_role broker_standby_role_of(const struct broker_standby *standby,
                                                 const char *local, bool is_doubted) {
+    if (standby->is_draining) return BROKER_STANDBY_DRAINS;
     if (!standby->active[0]) return BROKER_STANDBY_OFF;
     if (strcmp(standby->active, local) != 0) return BROKER_STANDBY_FOLLOWS;
-    if (standby->is_draining) return BROKER_STANDBY_DRAINS;
     return is_doubted ? BROKER_STANDBY_ASKS : BROKER_STANDBY_ACTIVE;
 }
 

@@ -2,7 +2,8 @@
 // epoch. Each cluster has its own copy, also beside a shared configuration store. The manual is
 // docs/failover.md. Pure.
 //
-//   {"active": "east", "epoch": 3, "forcedEpoch": 2, "isDraining": false, "isPeerAway": false}
+//   {"active": "east", "epoch": 3, "forcedEpoch": 2, "deposedEpoch": 0, "isDraining": false,
+//    "isPeerAway": false}
 //
 // The first three members travel between the clusters, and the later record wins
 // (broker_standby_is_later). The others say what this cluster is doing.
@@ -24,7 +25,10 @@ struct broker_standby {
     char active[BROKER_STANDBY_NAME_MAX + 1];  // "": standby mode is off
     uint64_t epoch;                            // 0: it was never on
     uint64_t forced_epoch;                     // of the last forced promotion; 0: there was none
-    bool is_draining;   // this cluster is the active one, and hands the namespace over
+    // In this epoch this cluster was active, until the other one was promoted; 0: it has handed the
+    // namespace over, or has it.
+    uint64_t deposed_epoch;
+    bool is_draining;   // this cluster hands the namespace over; also while the mode is off
     bool is_peer_away;  // a broker that starts accepts producers without the other one's answer
 };
 

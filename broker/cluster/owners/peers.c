@@ -1,5 +1,6 @@
 #include "broker/cluster/owners/peers.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 #include "broker/config/config.h"
@@ -322,6 +323,22 @@ const struct broker_peer *broker_peers_choose(struct broker_peers *peers, const 
 // Reports of Pulsar's brokers have no brokerId.
 bool broker_peer_takes_bundles(const struct broker_peer *peer) {
     return peer && (peer->peers->is_extensible || json_object_get(peer->record, "brokerId"));
+}
+
+static const char *version_of(const struct broker_peer *peer) {
+    const json_t *field = json_object_get(peer->record, "brokerVersionString");
+    const char *version =
+        json_string_value(field ? field : json_object_get(peer->record, "brokerVersion"));
+    return version ? version : "";
+}
+
+bool broker_peer_is_older(const struct broker_peer *peer, long minor) {
+    return strncmp(version_of(peer), "0.", 2) == 0 &&
+           strtol(version_of(peer) + 2, NULL, 10) < minor;
+}
+
+bool broker_peer_is_pulsars(const struct broker_peer *peer) {
+    return !broker_peer_takes_bundles(peer) || strtol(version_of(peer), NULL, 10) >= 2;
 }
 
 void broker_peers_promise(struct broker_peers *peers, const char *name,

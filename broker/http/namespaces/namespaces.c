@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "broker/auth/tables/tables.h"
+#include "broker/catalog/policies/standby.h"
 #include "broker/http/call/bundle_list.h"
 #include "broker/http/call/known_rules.h"
 #include "broker/http/namespaces/namespace_call.h"
@@ -226,8 +227,30 @@ static bool replication_change(struct admin_call *call, json_t *record) {
            json_object_set(record, "replication_clusters", call->body) == 0;
 }
 
+// With other clusters the standby record would not count, and both would accept producers.
+static bool replication_keep(struct admin_call *call, json_t *record) {
+    const json_t *listed = json_object_get(record, "replication_clusters");
+    if (json_array_size(listed) != 2 || (!broker_first_not_allowed(listed, call->body) &&
+                                         !broker_first_not_allowed(call->body, listed)))
+        return replication_change(call, record);
+    admin_refuse(call, 409,
+                 "A standby namespace keeps its two clusters: run 'geminga region standby --off'");
+    return false;
+}
+
+static void standby_read(struct admin_call *call, rt_err err) {
+    struct broker_standby standby = {0};
+    if (!err) err = broker_standby_decode(call->steps.record.data, &standby);
+    if (err && err != RT_ENOTFOUND) return admin_refuse_err(call, err, NULL);
+    bool is_on = standby.active[0] || standby.is_draining;
+    if (admin_space_path(call))
+        admin_update(call, is_on ? replication_keep : replication_change, admin_finish_space);
+}
+
 static void replication_write(struct admin_call *call) {
-    if (admin_space_path(call)) admin_update(call, replication_change, admin_finish_space);
+    if (admin_path(call, BROKER_STANDBY_PATH "/%s/%s", admin_param(call, "tenant"),
+                   admin_param(call, "namespace")))
+        admin_read(call, standby_read);
 }
 
 static void post_replication(struct admin_call *call) {

@@ -6,6 +6,10 @@
 #include "broker/json.h"
 #include "broker/settings.h"
 
+// Why the active cluster of a standby namespace refuses a message. Replicators know it by this
+// text.
+#define REPLICATION_OLD_EPOCH "This cluster is the active one, and takes no messages of the other"
+
 struct replication_policy {
     json_t *clusters;  // names, usually with the local cluster; NULL: none. The caller frees it.
     struct broker_rate_limit rate;

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "broker/half_names.h"
 #include "broker/parts/replication/policy.h"
 #include "broker/parts/replication/reloading.h"
 #include "broker/parts/replication/replicated_subscriptions.h"
@@ -62,6 +63,10 @@ void broker_replication_configure(struct broker_topics *topics,
     replication_remotes_configure(common_of(topics)->remotes, config);
 }
 
+struct replication_remotes *broker_replication_remotes(const struct broker_topics *topics) {
+    return common_of(topics)->remotes;
+}
+
 // REPLICATORS of a topic
 
 static struct replication *replication_of(const struct broker_topic *topic) {
@@ -119,10 +124,24 @@ static bool is_shadow(const struct broker_topic *topic) {
     return topic->log && managed_ledger_is_shadow(topic->log);
 }
 
+// Two clusters that both accept verdicts would both deliver a half message.
+static bool has_local_halves(const struct broker_topic *topic) {
+    return !topic->settings.standby && broker_half_role_of(&topic->name, NULL) != BROKER_HALF_NONE;
+}
+
 struct broker_replicator *broker_replicator_of(const struct broker_subscription *cursor) {
     const char *cluster = broker_replication_cluster(cursor);
     const struct replication *self = cluster ? replication_of(cursor->topic) : NULL;
     return self ? replicator_find(self, cluster) : NULL;
+}
+
+uint64_t broker_replication_take_refused(struct broker_topic *topic, const char *cluster) {
+    const struct replication *self = replication_of(topic);
+    struct broker_replicator *replicator = self ? replicator_find(self, cluster) : NULL;
+    uint64_t refused = replicator ? replicator->refused : 0;
+    if (!refused) return 0;
+    replicator->refused = 0;
+    return broker_acks_has(broker_subscription_acks(replicator->cursor), refused) ? 0 : refused;
 }
 
 // WHAT OPERATORS SEE
@@ -386,7 +405,7 @@ static void replicators_update(struct broker_topic *topic) {
     policy_of(topic, &policy);
     // These topics have cursors from earlier releases, or from the moment before they became
     // queues.
-    if (is_shadow(topic) || broker_topic_is_queue(topic)) {
+    if (is_shadow(topic) || has_local_halves(topic) || broker_topic_is_queue(topic)) {
         removed_end(self, &(struct replication_policy){0});
     } else if (replication_policy_is_known(&policy, topic->topics->spaces.cluster)) {
         removed_end(self, &policy);

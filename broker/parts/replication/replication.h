@@ -29,6 +29,12 @@ bool broker_replication_view(const struct broker_subscription *cursor,
 // Returns the remote cluster of a replicator's cursor, or NULL.
 const char *broker_replication_cluster(const struct broker_subscription *cursor);
 
+// Returns the ordinal of a message that the cluster has refused because it is the active one, and
+// forgets it. 0: there is none. The topic is woken when there is one.
+uint64_t broker_replication_take_refused(struct broker_topic *topic, const char *cluster);
+// For requests to other clusters that concern no topic.
+struct replication_remotes *broker_replication_remotes(const struct broker_topics *topics);
+
 // A marker was stored, which may be an answer for a snapshot of replicated subscriptions, although
 // this topic lacks earlier messages of that cluster. No consumer here can have read them.
 void broker_replication_void_snapshot(struct broker_topic *topic);

@@ -186,7 +186,12 @@ static void on_opened(struct client_producer_owner *owner, client_result result,
 }
 
 static void on_interrupted(struct client_producer_owner *owner, const char *why) {
-    replicator_fail(rt_container_of(owner, struct broker_replicator, events), why);
+    struct broker_replicator *self = rt_container_of(owner, struct broker_replicator, events);
+    bool is_of_old_epoch = self->cursor && self->in_flight && strstr(why, REPLICATION_OLD_EPOCH);
+    if (is_of_old_epoch)
+        self->refused = rt_container_of(self->sends.next, struct replicated_send, link)->ordinal;
+    replicator_fail(self, why);
+    if (is_of_old_epoch) broker_topic_wake(self->topic);
 }
 
 static void on_ended(struct client_producer_owner *owner, client_result result, const char *why) {

@@ -74,7 +74,8 @@ struct broker_replicator {
     bool has_resumed;                    // this producer has sent a message
     bool is_from_start;                  // it began with the first entry of the topic
     uint64_t offered;                    // entries after this ordinal were never sent
-    uint64_t passed;  // markers up to this ordinal are over, though the cursor was reset
+    uint64_t refused;  // the entry that an active cluster has refused last; 0: none
+    uint64_t passed;   // markers up to this ordinal are over, though the cursor was reset
     struct replication_compacted_backlog compacted;
     struct {  // the offsets of the last entry without a stamp that a standby was to get
         struct broker_offset_query query;

@@ -47,8 +47,8 @@ static void on_credentials(struct client_credentials_request *credentials, rt_er
                                                 .tls = &self->cluster->tls,
                                                 .first_host =
                                                     rt_random_u64(rt_loop_random(self->loop)),
-                                                .open_timeout_ms = PATIENCE_MS,
-                                                .timeout_ms = PATIENCE_MS,
+                                                .open_timeout_ms = self->patience_ms,
+                                                .timeout_ms = self->patience_ms,
                                                 .body_size_max = ANSWER_SIZE_MAX,
                                                 .follows_redirects = true};
     self->is_sent = true;
@@ -71,13 +71,15 @@ void replication_web_request(struct replication_web_request *request, struct rt_
     while (web.size && web.data[web.size - 1] == '/') web.size--;
     rt_buf_append(&url, web);
     rt_buf_print(&url, "%s%c", path, 0);
-    *request = (struct replication_web_request){.done = request->done,
-                                                .answer = request->answer,
-                                                .loop = loop,
-                                                .cluster = cluster,
-                                                .method = method,
-                                                .url = rt_strdup((const char *)url.data),
-                                                .body = rt_strdup(body)};
+    *request = (struct replication_web_request){
+        .done = request->done,
+        .patience_ms = request->patience_ms ? request->patience_ms : PATIENCE_MS,
+        .answer = request->answer,
+        .loop = loop,
+        .cluster = cluster,
+        .method = method,
+        .url = rt_strdup((const char *)url.data),
+        .body = rt_strdup(body)};
     rt_buf_fini(&url);
     if (!credentials) {
         rt_err err = client_credentials_open(loop, cluster->auth_plugin, cluster->auth_params,

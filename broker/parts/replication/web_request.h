@@ -11,6 +11,7 @@
 struct replication_web_request {
     // Called once, in a later turn.
     void (*done)(struct replication_web_request *request);
+    uint64_t patience_ms;  // for the answer; 0: 15 s
     int status;            // result; 0: no answer
     struct rt_buf answer;  // result: the body; freed by the caller
     bool lacks_token;      // result: the request was not sent, because no token could be had

@@ -58,11 +58,7 @@ static bool peer_may_be_older(const struct broker_peer *peer,
     if (!peer->is_listed || peer->is_former) return false;
     if (!peer->record) return true;
     if (!json_object_get(json_object_get(peer->record, "protocols"), query->listener)) return false;
-    const json_t *field = json_object_get(peer->record, "brokerVersionString");
-    const char *version =
-        json_string_value(field ? field : json_object_get(peer->record, "brokerVersion"));
-    return version && strncmp(version, "0.", 2) == 0 &&
-           strtol(version + 2, NULL, 10) < query->minor;
+    return broker_peer_is_older(peer, query->minor);
 }
 
 static void release_back(struct rt_task *task) {

@@ -1,6 +1,7 @@
 #include "broker/listeners/kafka/produce/writer.h"
 
 #include <assert.h>
+#include <stdio.h>
 #include <string.h>
 
 #include "broker/listeners/kafka/produce/outcomes.h"
@@ -125,8 +126,18 @@ static void on_ready(void *context) {
     first_pause_end(&self->first_pause);
 }
 
+// Clients show the message of such an error, which names for example the active cluster.
 static void on_refused(void *context, const struct broker_refusal *refusal) {
-    writer_leave(context, refusal->reason);
+    struct kafka_writer *self = context;
+    while (refusal->reason == BROKER_REASON_NOT_ALLOWED && !rt_list_is_empty(&self->queue)) {
+        struct kafka_batch *batch = batch_of(rt_list_pop_front(&self->queue));
+        struct kafka_outcome outcome = kafka_outcome_of_reason(refusal->reason);
+        char *kept = batch->parcel->refusal;
+        if (!kept[0]) snprintf(kept, sizeof(batch->parcel->refusal), "%s", refusal->why);
+        if (strcmp(kept, refusal->why) == 0) outcome.message = kept;
+        batch_end(batch, outcome);
+    }
+    writer_leave(self, refusal->reason);
 }
 
 static void on_closed(void *context, const struct service_closure *closure) {

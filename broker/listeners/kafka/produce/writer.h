@@ -29,6 +29,7 @@ struct kafka_parcel {
     bool adds_partitions;  // to the transaction, as in version 2 of its protocol
     struct broker_role_lists role_lists;
     uint64_t throttled_until_ns;  // result
+    char refusal[120];            // the first of a topic, for the answers; "": none
     // All batches have their answer. It may be called before kafka_parcel_write returns.
     void (*done)(struct kafka_parcel *parcel);
 };

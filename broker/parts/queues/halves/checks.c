@@ -226,7 +226,9 @@ void companion_carry_forward(struct broker_halves *self) {
 // THE TIMER
 
 static bool may_pick(const struct broker_halves *self) {
-    return !self->copying && self->copies + PICKS_MAX <= COPIES_MAX;
+    bool may_act = !broker_settings_are_passive(&self->part.topic->settings) ||
+                   (self->is_sharing && !companion_follows(self));
+    return may_act && !self->copying && self->copies + PICKS_MAX <= COPIES_MAX;
 }
 
 static uint64_t resend_end_ms(const struct broker_halves *self) {

@@ -6,6 +6,7 @@
 #include "broker/parts/queues/halves/companion.h"
 #include "broker/parts/queues/shared/figures.h"
 #include "broker/parts/queues/shared/queue_settings.h"
+#include "broker/parts/replication/replication.h"
 #include "broker/storage/log/ledger_dates.h"
 #include "broker/topic/blocked_reason.h"
 
@@ -82,6 +83,8 @@ static void flush_run(struct rt_flush *flush) {
         return broker_topic_close(topic);
     }
     if (!self->is_serving || topic->state != BROKER_TOPIC_READY) return;
+    // Arriving records would change the items that its moves and copies refer to.
+    if (companion_follows(self) && companion_has_own_work(self)) return broker_topic_close(topic);
     bool resumes = self->has_waiters && self->is_resume_due;
     self->is_resume_due = false;
     if (resumes) {
@@ -89,7 +92,8 @@ static void flush_run(struct rt_flush *flush) {
         companion_verdicts_resume(self);
         broker_topic_resume(topic);
     }
-    companion_moves_run(self);
+    companion_sharing_run(self);
+    if (!companion_follows(self)) companion_moves_run(self);
     companion_checks_plan(self);
 }
 
@@ -103,6 +107,8 @@ static void halves_load(struct broker_topic *topic, bool has_cursor) {
     rt_list_init(&self->appends);
     rt_list_init(&self->verdicts);
     rt_flush_init(&self->flush, flush_run, "broker.halves");
+    self->gaps.tell = companion_gaps_tell;
+    rt_list_push_back(&topic->topics->gap_sources, &self->gaps.link);
     companion_moves_init(self);
     companion_checks_init(self);
     settings_read(self);
@@ -140,6 +146,7 @@ static void halves_end(struct broker_part *part) {
     struct broker_halves *self = companion_of_part(part);
     assert(rt_list_is_empty(&self->appends) && !self->copying);
     rt_flush_forget(part->topic->loop, &self->flush);
+    rt_list_remove(&self->gaps.link);
     half_table_fini(&self->table);
     broker_ordinal_set_clear(&self->waiting_letters);
     rt_free(self);
@@ -168,7 +175,7 @@ static void halves_look_after(struct broker_part *part) {
     for (struct broker_subscription *subscription = part->topic->subscriptions; subscription;
          subscription = subscription->hh.next)
         (void)broker_subscription_pass(subscription, managed_cursor_acks(self->cursor)->done);
-    companion_carry_forward(self);
+    if (!self->is_sharing) companion_carry_forward(self);
 }
 
 struct truncation_refusal {
@@ -202,8 +209,10 @@ static bool halves_refuses(const struct broker_topic *topic, const struct broker
     const char *why = NULL;
     if (role == BROKER_HALF_INVALID)
         why = BROKER_HALF_NAME_RULE;
+    else if (producer->is_replicator && topic->settings.standby)
+        why = NULL;
     else if (role == BROKER_HALF_COMPANION && producer->is_replicator)
-        why = "Half messages are not replicated";
+        why = "Half messages are replicated only in standby namespaces";
     else if (role == BROKER_HALF_LETTERS &&
              !rt_bytes_starts_with(producer->name, RT_BYTES_LITERAL(QUEUE_MOVER_PREFIX)))
         why = "Only the broker writes the dead letters of half messages";
@@ -223,8 +232,10 @@ static enum broker_sight halves_sees(struct broker_subscription *subscription,
     struct half_record record;
     if (!self) return BROKER_SIGHT_SENT;
     if (!self->is_serving) return BROKER_SIGHT_WAITS;
-    if (strcmp(subscription->name, BROKER_HALF_CHECKS) != 0 || !half_record_read(facts, &record) ||
-        record.kind != HALF_RECORD_CHECK)
+    if (broker_replication_cluster(subscription))
+        return companion_replicator_sees(self, entry, facts);
+    if (companion_follows(self) || strcmp(subscription->name, BROKER_HALF_CHECKS) != 0 ||
+        !half_record_read(facts, &record) || record.kind != HALF_RECORD_CHECK)
         return BROKER_SIGHT_SKIPPED;
     const struct half_item *item = half_items_find(&self->table.items, record.key);
     if (item && item->stores_copy && entry->ordinal > item->message) return BROKER_SIGHT_WAITS;
@@ -278,6 +289,7 @@ const struct broker_part_kind broker_part_halves = {
     .close = halves_close,
     .end = halves_end,
     .uses = halves_uses,
+    .drains = companion_drains,
     .look_after = halves_look_after,
     .trims = halves_trims,
     .saves = halves_saves,

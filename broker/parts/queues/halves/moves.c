@@ -11,7 +11,7 @@ struct half_move {
     struct queue_move move;
     struct rt_list link;
     struct half_item *item;  // NULL: a dead letter
-    struct rt_buf id;        // only of a message with an early commit
+    struct rt_buf id;        // only if a record `moved` is to follow
 };
 
 static struct half_route *route_of(struct queue_mover_owner *owner) {
@@ -124,10 +124,10 @@ static bool commit_prepare(struct queue_mover_owner *owner, struct queue_move *c
     struct half_move *move = move_of(core);
     struct broker_entry_facts facts;
     struct half_message message = {0};
-    (void)owner;
+    const struct broker_topic *topic = route_of(owner)->companion->part.topic;
     (void)arena;
     edit->removed = removed;
-    if (!move->item->has_early_commit || move->id.size) return true;
+    if (move->id.size || !(move->item->has_early_commit || topic->settings.standby)) return true;
     if (broker_entry_facts(rt_slice_bytes(entry->payload), &facts)) return true;
     half_message_read(&facts, &message);
     if (!message.fault) rt_buf_append(&move->id, message.id);
@@ -135,7 +135,8 @@ static bool commit_prepare(struct queue_mover_owner *owner, struct queue_move *c
 }
 
 // After a reload an early commit would look as if it still waited for its message, and a message
-// that is sent again would be delivered again. So another record takes its place.
+// that is sent again would be delivered again. So another record takes its place. The same
+// record tells a standby cluster of each move.
 static bool early_commit_replace(struct broker_halves *self, const struct half_move *move) {
     const struct half_append wanted = {.record = {.kind = HALF_RECORD_MOVED,
                                                   .key = move->item->key,
@@ -175,7 +176,7 @@ static void commits_open(struct broker_halves *self) {
     (void)broker_half_target(&self->part.topic->name, &target);
     route->hashing = self->settings.hashing;
     const struct queue_mover_options options = {.target = rt_buf_bytes(&target),
-                                                .purpose = "half",
+                                                .purpose = QUEUE_MOVER_OF_HALVES,
                                                 .hashing = route->hashing,
                                                 .deduplicates = true,
                                                 .routing = routing_read(self)};

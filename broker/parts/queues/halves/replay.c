@@ -47,7 +47,9 @@ static void entry_apply(struct broker_halves *self, const struct managed_entry *
     if (is_message &&
         (half_record_read(&facts, &record) || unstamped_judge(self, &facts, &record))) {
         settled = half_table_apply(&self->table, &record, entry->ordinal);
-        if (record.kind == HALF_RECORD_LETTER)
+        if (record.kind == HALF_RECORD_LETTER && facts.is_replicated)
+            settled = (struct half_settled){{entry->ordinal}, 1};
+        else if (record.kind == HALF_RECORD_LETTER)
             (void)broker_ordinal_set_add(&self->waiting_letters, entry->ordinal);
     }
     companion_settle(self, settled);

@@ -55,6 +55,10 @@ enum broker_turn companion_publish(struct broker_part *part, struct broker_publi
     (void)entry;
     if (is_refused(publish)) return BROKER_TURN_REFUSED;
     if (!self->is_serving) return BROKER_TURN_WAITS;  // until the topic closes
+    enum broker_turn turn = BROKER_TURN_GOES_ON;
+    if ((publish->producer->is_replicator || publish->facts->is_marker) &&
+        companion_takes_replicated(self, publish, &turn))
+        return turn;
     half_message_read(publish->facts, &message);
     switch (companion_judge(self, &message, companion_now_ms(self), &wanted.record)) {
     case HALF_STORE: break;
@@ -82,6 +86,7 @@ struct rt_slice companion_stamps(struct broker_part *part, struct broker_publish
     struct broker_entry_facts facts;
     struct rt_buf stamped = {0};
     assert(append->publish == publish);
+    if (append->keeps_entry) return rt_slice_hold(entry);
     rt_err err = broker_entry_facts(rt_slice_bytes(entry), &facts);
     if (!err) err = half_record_stamp(&facts, &append->record, append->fault, &stamped);
     entry = err ? rt_slice_hold(entry)
@@ -108,6 +113,8 @@ void broker_halves_decide(struct broker_halves *self, struct broker_half_verdict
     struct half_append wanted = {.verdict = verdict};
     struct rt_buf entry = {0};
     if (!self->is_serving) return companion_verdict_finish(self, verdict, RT_EAGAIN);
+    if (broker_settings_are_passive(&self->part.topic->settings))
+        return companion_verdict_finish(self, verdict, RT_EREADONLY);
     enum half_judgement judgement =
         companion_judge(self, &message, companion_now_ms(self), &wanted.record);
     if (judgement == HALF_WAITS) {

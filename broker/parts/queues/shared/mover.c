@@ -83,6 +83,15 @@ static bool has_moves(const struct queue_mover *self) {
     return !rt_list_is_empty(&self->waiting) || !rt_list_is_empty(&self->window);
 }
 
+static bool is_of_unsent(const struct queue_mover *self) {
+    return strcmp(self->link.purpose, QUEUE_MOVER_OF_UNSENT) == 0;
+}
+
+static bool is_on_standby(const struct queue_mover *self) {
+    enum broker_standby_role role = self->link.topic->settings.standby;
+    return (role == BROKER_STANDBY_FOLLOWS || role == BROKER_STANDBY_ASKS) && !is_of_unsent(self);
+}
+
 // THE WINDOW
 
 // Takes the first waiting move into the window. `entry` NULL: it is gone.
@@ -285,7 +294,8 @@ static bool target_keeps_denials(struct queue_mover *self) {
     static const char *const origins[] = {BROKER_SHADOW_SOURCE, BROKER_QUEUE_SOURCE_PROPERTY};
     const struct broker_topic *topic = self->link.topic;
     const struct broker_auth *auth = broker_topics_auth(topic->topics);
-    if (!auth || strcmp(self->link.purpose, QUEUE_MOVER_OF_LETTERS) != 0) return true;
+    if (!auth || (strcmp(self->link.purpose, QUEUE_MOVER_OF_LETTERS) != 0 && !is_of_unsent(self)))
+        return true;
     const uint64_t generation = *broker_tables_generation(broker_auth_tables(auth));
     if (generation && generation == self->cleared_generation) return true;
     const struct rt_bytes target = rt_bytes_of(self->link.target);
@@ -390,9 +400,11 @@ static void flush_run(struct rt_flush *flush) {
     struct queue_mover *self = rt_container_of(flush, struct queue_mover, flush);
     if (!self->owner) return maybe_free(self);
     if (self->link.topic->state == BROKER_TOPIC_CLOSING) return;
-    if (!self->is_rerouting) send_more(self);
+    if (!self->is_rerouting && !is_on_standby(self)) send_more(self);
     complete_in_order(self);
     if (!self->owner) return;
+    if (has_moves(self) && is_on_standby(self))
+        return rt_timer_after(&self->read_again, READ_AGAIN_MS * RT_NS_PER_MS);
     if (has_moves(self)) return read_more(self);
     mover_link_recover(&self->link);
     if (self->link.state != MOVER_CLOSED) rt_timer_after(&self->idle, IDLE_S * RT_NS_PER_S);
@@ -465,6 +477,7 @@ const char *queue_mover_target(const struct queue_mover *mover) {
 const char *queue_mover_trouble(const struct queue_mover *mover) {
     const struct mover_link *link = &mover->link;
     if (!has_moves(mover)) return "";
+    if (is_on_standby(mover)) return "this cluster is on standby";
     if (link->trouble[0]) return link->trouble;
     if (mover->read_err) return "the next entry cannot be read from storage";
     if (rt_loop_now(mover->loop) - mover->progress_ns < PATIENCE_S * RT_NS_PER_S) return "";

@@ -1,0 +1,251 @@
+// Asks all topics of a namespace whether they are ready for a switch. The call about the namespace
+// sends a request for each bundle, which ends at its owner. Both answer:
+//
+//   {"objection": "TOPIC: WHY", "transactions": ["MOST/LEAST"], "ends": {"TOPIC": "LEDGER:ENTRY"}}
+//
+// All topics are asked, also after an objection, because the question makes them send their state.
+#include <inttypes.h>
+
+#include "broker/http/call/bundle_calls.h"
+#include "broker/http/standby/job.h"
+#include "broker/http/topics/topic_call.h"
+#include "broker/parts/queues/halves/halves.h"
+#include "broker/parts/standby/standby.h"
+#include "broker/parts/transactions/figures.h"
+
+enum { TRANSACTIONS_MAX = 100, ENDS_MAX = 2000, CHECK_PATIENCE_MS = 15000 };
+
+static const struct check {
+    const char *word;
+    enum broker_standby_check of_topic;
+    bool wants_no_halves;  // open half messages do not survive turning the mode on or off
+    bool lists_ends;       // in place of a check
+} checks[] = {{"near", .of_topic = BROKER_STANDBY_NEAR},
+              {"sent", .of_topic = BROKER_STANDBY_SENT},
+              {"alone", .of_topic = BROKER_STANDBY_SENT, .wants_no_halves = true},
+              {"settled", .of_topic = BROKER_STANDBY_SETTLED},
+              {"ends", .lists_ends = true}};
+
+struct check_call {
+    struct topic_call topic;  // its `result` has the findings
+    const struct check *check;
+    struct admin_bundle_calls shares;
+    uint32_t listed, visited;
+    size_t bundle_at;
+};
+
+static struct check_call *check_of(struct admin_call *call) {
+    return rt_container_of(topic_call_of(call), struct check_call, topic);
+}
+
+static json_t *findings_new(void) {
+    return json_pack("{s:[], s:{}}", "transactions", "ends");
+}
+
+static void objection_note(struct check_call *self, const char *subject, const char *why) {
+    if (!why || json_object_get(self->topic.result, "objection")) return;
+    const char *text = rt_arena_print(self->topic.call.arena, "%s: %s", subject, why);
+    json_object_set_new(self->topic.result, "objection", broker_json_text(rt_bytes_of(text)));
+}
+
+// ONE BUNDLE
+
+static void end_note(struct check_call *self, const struct broker_topic *topic) {
+    json_t *ends = json_object_get(self->topic.result, "ends");
+    struct rt_bytes end = broker_standby_end(topic);
+    if (end.size && json_object_size(ends) < ENDS_MAX)
+        json_object_set_new(ends, topic->full, broker_json_text(end));
+    if (!end.size && topic->settings.standby && !managed_ledger_is_shadow(topic->log))
+        objection_note(self, topic->full, "its end is not stored yet");
+}
+
+static void transaction_note(struct check_call *self, const struct broker_topic *topic) {
+    json_t *open = json_object_get(self->topic.result, "transactions");
+    struct broker_txn_figures figures;
+    if (topic->settings.standby != BROKER_STANDBY_DRAINS) return;
+    broker_txn_topic_figures(topic, &figures);
+    if (!figures.open || json_array_size(open) == TRANSACTIONS_MAX) return;
+    const char *id = rt_arena_print(self->topic.call.arena, "%" PRIu64 "/%" PRIu64,
+                                    figures.oldest.most, figures.oldest.least);
+    if (!broker_json_has_text(open, id)) json_array_append_new(open, json_string(id));
+}
+
+static void each_check(struct topic_call *call) {
+    struct check_call *self = check_of(&call->call);
+    struct broker_topic *topic = call->topic;
+    const struct broker_halves *halves = broker_halves_of(topic);
+    if (topic->state != BROKER_TOPIC_READY) return topic_next(call);
+    self->visited++;
+    if (self->check->lists_ends) {
+        end_note(self, topic);
+        return topic_next(call);
+    }
+    objection_note(self, topic->full, broker_standby_objection(topic, self->check->of_topic));
+    transaction_note(self, topic);
+    if (halves && self->check->wants_no_halves && topic->settings.standby) {
+        const struct broker_halves_summary summary = broker_halves_summary(halves);
+        if (summary.open + summary.parked + summary.moving)
+            objection_note(self, topic->full, "it has half messages without a verdict");
+    }
+    topic_next(call);
+}
+
+// Topics that have moved to another broker meanwhile were passed over.
+static void bundle_end(struct topic_call *call) {
+    struct check_call *self = check_of(&call->call);
+    if (self->visited < self->listed)
+        objection_note(self, admin_param(&call->call, "bundle"), "the topics of this bundle move");
+    topic_reply_result(call);
+}
+
+static void on_listed(struct admin_call *call, rt_err err) {
+    struct check_call *self = check_of(call);
+    if (err && err != RT_ENOTFOUND) return admin_refuse_err(call, err, NULL);
+    size_t count = err ? 0 : call->steps.record.name_count;
+    struct broker_name *names = rt_arena_zero(call->arena, count + 1, sizeof(*names));
+    struct rt_buf full = {0};
+    rt_buf_print(&full, "persistent://%s/%s/", admin_param(call, "tenant"),
+                 admin_param(call, "namespace"));
+    for (size_t i = 0, prefix = full.size; i < count; i++, full.size = prefix) {
+        struct broker_name *name = &names[self->listed];
+        if (broker_name_decode(call->steps.record.names[i], &full) ||
+            !broker_range_has(&self->shares.range, rt_buf_bytes(&full)) ||
+            broker_name_parse(rt_arena_copy(call->arena, rt_buf_bytes(&full)), name))
+            continue;
+        self->listed += !broker_name_is_of_transactions(name);
+    }
+    rt_buf_fini(&full);
+    self->topic.result = findings_new();
+    topic_run_names(&self->topic, names, self->listed, each_check, bundle_end);
+}
+
+// The list has to have the topics that other brokers have created.
+static void on_current(struct broker_steps *steps, rt_err err) {
+    struct admin_call *call = rt_container_of(steps, struct admin_call, steps);
+    if (err) return on_listed(call, err);
+    admin_list(call, on_listed);
+}
+
+static void bundle_here(struct admin_call *call) {
+    if (admin_path(call, "/managed-ledgers/%s/%s/persistent", admin_param(call, "tenant"),
+                   admin_param(call, "namespace")))
+        broker_steps_read_current(&call->steps, on_current);
+}
+
+// ALL BUNDLES
+
+void standby_forward(struct admin_call *call, struct admin_forward *forward, const char *method,
+                     const char *path) {
+    const struct broker_urls own = {"", "", admin_web_url(call->admin),
+                                    admin_web_tls_url(call->admin)};
+    admin_forward(call, forward, admin_forward_url(call, &own), method, path);
+}
+
+static void bundle_next(struct check_call *self);
+
+static void on_bundle(struct admin_forward *forward) {
+    struct check_call *self = check_of(forward->call);
+    json_t *findings = self->topic.result, *answer = NULL;
+    const char *why = "its answer cannot be read";
+    if (!admin_forward_is_ok(forward))
+        (void)broker_peer_refusal(&forward->peer, &why);
+    else
+        RT_IGNORE(broker_json_parse(forward->peer.body, &answer, NULL));
+    if (!json_is_object(answer)) objection_note(self, "A bundle cannot be checked", why);
+    json_array_extend(json_object_get(findings, "transactions"),
+                      json_object_get(answer, "transactions"));
+    if (json_object_size(json_object_get(findings, "ends")) < ENDS_MAX)
+        json_object_update(json_object_get(findings, "ends"), json_object_get(answer, "ends"));
+    json_object_update_missing(findings, answer);
+    json_decref(answer);
+    bundle_next(self);
+}
+
+static void bundle_next(struct check_call *self) {
+    struct admin_call *call = &self->topic.call;
+    struct broker_range range;
+    char bundle[BROKER_RANGE_TEXT_SIZE];
+    if (admin_is_closing(call->admin))
+        return topic_refuse(&self->topic, 503, "The broker is stopping");
+    if (!broker_bundle_at(call->body, self->bundle_at++, &range))
+        return topic_reply_result(&self->topic);
+    broker_range_print(&range, bundle);
+    self->shares.forward = (struct admin_forward){.done = on_bundle};
+    standby_forward(call, &self->shares.forward, "GET",
+                    rt_arena_print(call->arena, "/admin/v2/namespaces/%s/%s/%s/standby/check?%s",
+                                   admin_param(call, "tenant"), admin_param(call, "namespace"),
+                                   bundle, rt_http_query_text(call->http)));
+}
+
+static void on_bundles(struct admin_call *call, rt_err err) {
+    struct check_call *self = check_of(call);
+    if (err) return admin_finish_space(call, err);
+    if (rt_http_param(call->http, "bundle"))
+        return admin_bundle_calls(call, &self->shares, bundle_here);
+    self->topic.result = findings_new();
+    bundle_next(self);
+}
+
+static void get_check(struct admin_call *call) {
+    struct check_call *self = check_of(call);
+    const char *word = admin_query(call, "check");
+    for (size_t i = 0; word && i < sizeof(checks) / sizeof(checks[0]); i++) {
+        if (strcmp(word, checks[i].word) == 0) self->check = &checks[i];
+    }
+    if (!self->check) return admin_refuse(call, 400, "Give check=near|sent|alone|settled|ends");
+    if (!admin_name_is_valid(admin_param(call, "tenant")) ||
+        !admin_name_is_valid(admin_param(call, "namespace")))
+        return admin_refuse(call, 412, "A standby namespace is named TENANT/NAMESPACE");
+    admin_bundles(call, on_bundles);
+}
+
+static const struct admin_route routes[] = {
+    {"GET", STANDBY_PATH "/check", ADMIN_SUPERUSER, get_check, sizeof(struct check_call),
+     "For brokers: ask the topics of a standby namespace whether they are drained"},
+    {"GET", "/admin/v2/namespaces/:tenant/:namespace/:bundle/standby/check", ADMIN_SUPERUSER,
+     get_check, sizeof(struct check_call), "For brokers: the same for the topics of a bundle"},
+};
+const struct admin_table admin_standby_check = ADMIN_TABLE(routes);
+
+// ASKING, for the other calls
+
+// Takes the findings, or copies `failure`.
+static void check_end(struct standby_call *self, json_t *findings, const char *failure) {
+    const char *why = failure ? failure : json_string_value(json_object_get(findings, "objection"));
+    self->objection = why ? rt_arena_text(self->call.arena, rt_bytes_of(why)) : NULL;
+    json_decref(self->findings);
+    self->findings = findings;
+    standby_pause(&self->job, 0, self->checked);
+}
+
+static void on_checked(struct admin_forward *forward) {
+    struct standby_call *self = rt_container_of(forward, struct standby_call, forward);
+    const char *why = "The answer of a broker cannot be read";
+    json_t *findings = NULL;
+    if (!admin_forward_is_ok(forward))
+        (void)broker_peer_refusal(&forward->peer, &why);
+    else
+        RT_IGNORE(broker_json_parse(forward->peer.body, &findings, NULL));
+    check_end(self, findings, json_is_object(findings) ? NULL : why);
+}
+
+void standby_check(struct standby_job *job, const char *check, standby_step *next) {
+    struct standby_call *self = standby_call_of(job);
+    self->checked = next;
+    self->forward = (struct admin_forward){.done = on_checked};
+    standby_forward(&self->call, &self->forward, "GET",
+                    rt_arena_print(&job->arena, "/admin/v2/namespaces/%s/standby/check?check=%s",
+                                   job->space, check));
+}
+
+static void on_peer_checked(struct standby_job *job) {
+    const char *why = json_string_value(json_object_get(job->answer, "objection"));
+    if (why) why = rt_arena_print(&job->arena, "In cluster %s, %s", job->peer, why);
+    check_end(standby_call_of(job), NULL, job->trouble[0] ? job->trouble : why);
+}
+
+void standby_check_peer(struct standby_job *job, const char *check, standby_step *next) {
+    standby_call_of(job)->checked = next;
+    standby_ask(job, "GET", rt_arena_print(&job->arena, "/check?check=%s", check), "",
+                CHECK_PATIENCE_MS, on_peer_checked);
+}

@@ -1,0 +1,111 @@
+// Work on the standby record of one namespace, for a call or for the broker's own rounds. It does
+// one step at a time. Each step ends in a later turn, with `next` or with `failed`.
+//
+// Loop: the broker's first.
+#ifndef GEMINGA_BROKER_HTTP_STANDBY_JOB_H
+#define GEMINGA_BROKER_HTTP_STANDBY_JOB_H
+
+#include <string.h>
+
+#include "broker/catalog/policies/standby.h"
+#include "broker/http/call/forward.h"
+#include "broker/parts/replication/remote.h"
+#include "broker/parts/replication/web_request.h"
+
+#define STANDBY_PATH "/admin/v2/namespaces/:tenant/:namespace/standby"
+enum { STANDBY_PATIENCE_MS = 3000 };  // for an answer that needs only the other cluster's metadata
+
+struct standby_job;
+typedef void standby_step(struct standby_job *job);
+
+struct standby_job {
+    const struct broker_admin_site *site;
+    const char *space;  // "tenant/namespace"; borrowed
+    // The metadata service has failed, the namespace is missing, or the broker stops.
+    void (*failed)(struct standby_job *job, int status, const char *why);
+
+    // Results of standby_load.
+    char peer[BROKER_STANDBY_NAME_MAX + 1];  // "": the namespace has not this cluster and one more
+    struct broker_standby record;
+    int32_t version;  // -1: there is no record
+    bool is_stored;   // result of standby_store; false: the record had changed meanwhile
+    // Results of standby_ask. The answer is valid until the next one.
+    int status;  // 0: there was none
+    json_t *answer;
+    char trouble[400];  // "": the request has succeeded
+
+    struct broker_steps steps;  // private from here
+    struct rt_arena arena;
+    standby_step *next, *stored, *asked, *exchanged;
+    struct broker_standby wanted;
+    struct replication_remote_user user;
+    struct replication_peer *client;
+    struct replication_web_request request;
+    const char *method, *path, *body;
+    struct rt_timer timer;
+    unsigned tries;
+    bool is_requesting, has_told;
+};
+
+// The caller has set `space` and `failed`.
+void standby_job_init(struct standby_job *job, const struct broker_admin_site *site,
+                      const bool *is_stopping);
+void standby_job_fini(struct standby_job *job);
+void standby_job_cancel(struct standby_job *job);  // once `is_stopping` is set
+
+// Reads the namespace's clusters and its record. It clears the job's arena.
+void standby_load(struct standby_job *job, standby_step *next);
+// Writes the record unless it has changed since it was loaded, and then loads it again.
+void standby_store(struct standby_job *job, const struct broker_standby *wanted,
+                   standby_step *next);
+// The same for a later record of the other cluster.
+void standby_adopt(struct standby_job *job, const struct broker_standby *later, standby_step *next);
+// Sends a request to the other cluster. `suffix` follows the path of the namespace's record.
+void standby_ask(struct standby_job *job, const char *method, const char *suffix, const char *body,
+                 uint64_t patience_ms, standby_step *next);
+// After standby_load: gives the later of the two records to both clusters. `trouble` says why that
+// has failed. Otherwise `answer` is the other cluster's state.
+void standby_exchange(struct standby_job *job, standby_step *next);
+void standby_pause(struct standby_job *job, uint64_t pause_ms, standby_step *next);
+
+static inline bool standby_is_active_here(const struct standby_job *job) {
+    return strcmp(job->record.active, job->site->cluster) == 0;
+}
+// Whether a record may name this as the active cluster. "" is for none.
+static inline bool standby_names_pair(const struct standby_job *job, const char *active) {
+    return !active[0] || strcmp(active, job->peer) == 0 || strcmp(active, job->site->cluster) == 0;
+}
+// Returns the loaded record as the admin API shows it.
+json_t *standby_state(const struct standby_job *job);
+
+// CALLS
+
+struct standby_call {
+    struct admin_call call;
+    struct standby_job job;
+    struct admin_forward forward;
+    standby_step *checked;
+    json_t *findings;       // result of standby_check; NULL: it has failed
+    const char *objection;  // its first one, or why it has failed; NULL: there is none
+};
+static inline struct standby_call *standby_call_of(struct standby_job *job) {
+    return rt_container_of(job, struct standby_call, job);
+}
+// Loads the record of the namespace in the path. From then on the call is answered only by the next
+// two functions.
+void standby_call_begin(struct admin_call *call, standby_step *next);
+void standby_reply(struct standby_job *job, json_t *answer);  // takes it
+void standby_refuse(struct standby_job *job, int status, const char *format, ...) RT_PRINTF(3, 4);
+// Returns false after refusing the call, unless the namespace has this cluster and one other.
+bool standby_has_peer(struct standby_job *job);
+// Asks all topics of the namespace, in this cluster or the other one. `check` is a word of check.c.
+void standby_check(struct standby_job *job, const char *check, standby_step *next);
+void standby_check_peer(struct standby_job *job, const char *check, standby_step *next);
+// Sends a request to this broker's own admin API, which redirects it if necessary.
+void standby_forward(struct admin_call *call, struct admin_forward *forward, const char *method,
+                     const char *path);
+
+extern const struct admin_table admin_standby_state, admin_standby_check, admin_standby_switch,
+    admin_standby_promote;
+
+#endif

@@ -1,0 +1,170 @@
+// The changes that a cluster makes without the other one: a forced promotion, the end of a switch
+// that was interrupted, and turning the mode off.
+#include <stdio.h>
+
+#include "broker/http/call/fields.h"
+#include "broker/http/standby/job.h"
+
+enum { ENDS_TRIES = 10, ALONE_TRIES = 20, PAUSE_MS = 50 };
+
+struct promote_call {
+    struct standby_call base;
+    bool is_forced;  // also if the other cluster answers, or objects
+    unsigned tries;
+};
+
+static struct promote_call *promote_of(struct standby_job *job) {
+    return rt_container_of(standby_call_of(job), struct promote_call, base);
+}
+
+static json_t *state_with_trouble(const struct standby_job *job) {
+    json_t *state = standby_state(job);
+    if (job->trouble[0]) field_text(state, "peerTrouble", rt_bytes_of(job->trouble));
+    return state;
+}
+
+static void state_reply(struct standby_job *job) {
+    standby_reply(job, state_with_trouble(job));
+}
+
+// Returns false after refusing the call.
+static bool is_on(struct standby_job *job) {
+    if (job->record.active[0]) return true;
+    standby_refuse(job, 412, "Standby mode is off: both clusters accept producers");
+    return false;
+}
+
+// PROMOTING
+
+static void ends_ask(struct standby_job *job);
+
+// The promotion has taken effect, whatever the topics answer.
+static void on_ends(struct standby_job *job) {
+    struct promote_call *self = promote_of(job);
+    if (self->base.objection && ++self->tries < ENDS_TRIES)
+        return standby_pause(job, PAUSE_MS, ends_ask);
+    json_t *state = state_with_trouble(job), *ends = json_object_get(self->base.findings, "ends");
+    if (ends) json_object_set(state, "ends", ends);
+    if (self->base.objection) field_text(state, "objection", rt_bytes_of(self->base.objection));
+    standby_reply(job, state);
+}
+
+static void ends_ask(struct standby_job *job) {
+    if (!standby_is_active_here(job))
+        return standby_refuse(job, 409, "Cluster %s was promoted too, and has won", job->peer);
+    if (job->record.forced_epoch != job->record.epoch) return state_reply(job);
+    standby_check(job, "ends", on_ends);
+}
+
+static void promote(struct standby_job *job);
+
+static void on_promoted(struct standby_job *job) {
+    if (!job->is_stored) return promote(job);
+    if (job->trouble[0]) return ends_ask(job);
+    standby_exchange(job, ends_ask);
+}
+
+// A cluster that is active already keeps its epoch. So if the other one was promoted meanwhile,
+// that wins when they meet.
+static void promote(struct standby_job *job) {
+    struct broker_standby wanted = job->record;
+    if (!is_on(job)) return;
+    if (!standby_is_active_here(job)) {
+        if (!job->trouble[0] && !promote_of(job)->is_forced)
+            return standby_refuse(job, 409,
+                                  "Cluster %s is active and answers: 'geminga region switch' loses "
+                                  "nothing. --force promotes this cluster all the same",
+                                  job->peer);
+        wanted =
+            (struct broker_standby){.epoch = wanted.epoch + 1, .forced_epoch = wanted.epoch + 1};
+        snprintf(wanted.active, sizeof(wanted.active), "%s", job->site->cluster);
+    }
+    wanted.is_draining = false;
+    wanted.is_peer_away = job->trouble[0] != '\0';
+    standby_store(job, &wanted, on_promoted);
+}
+
+static void promote_loaded(struct standby_job *job) {
+    if (standby_has_peer(job)) standby_exchange(job, promote);
+}
+
+static void post_promote(struct admin_call *call) {
+    rt_container_of(call, struct promote_call, base.call)->is_forced =
+        admin_query_is_true(call, "force", false);
+    standby_call_begin(call, promote_loaded);
+}
+
+// ABORTING A SWITCH
+
+static void switch_abort(struct standby_job *job) {
+    struct broker_standby wanted = job->record;
+    wanted.is_draining = false;
+    if (job->record.is_draining) return standby_store(job, &wanted, switch_abort);
+    if (!wanted.active[0] || standby_is_active_here(job)) return state_reply(job);
+    standby_refuse(job, 409,
+                   "Cluster %s is active. A switch is aborted in the cluster that it began in, and "
+                   "only before that has handed the namespace over",
+                   wanted.active);
+}
+
+static void post_abort(struct admin_call *call) {
+    standby_call_begin(call, switch_abort);
+}
+
+// TURNING THE MODE OFF
+
+static void disable(struct standby_job *job);
+
+static void on_disabled(struct standby_job *job) {
+    if (!job->is_stored) return disable(job);
+    if (job->trouble[0]) return state_reply(job);
+    standby_exchange(job, state_reply);
+}
+
+// The brokers tell the other cluster for as long as `is_peer_away` is set.
+static void on_alone(struct standby_job *job) {
+    struct promote_call *self = promote_of(job);
+    const struct broker_standby wanted = {.epoch = job->record.epoch + 1,
+                                          .forced_epoch = job->record.forced_epoch,
+                                          .is_peer_away = true};
+    if (!self->base.objection) return standby_store(job, &wanted, on_disabled);
+    if (++self->tries < ALONE_TRIES && !job->trouble[0])
+        return standby_pause(job, PAUSE_MS, disable);
+    standby_refuse(job, 409, "%s. --force turns standby mode off all the same",
+                   self->base.objection);
+}
+
+// Afterwards an unsent tail of the other cluster would enter the topics, and both clusters would
+// check the same half messages.
+static void disable(struct standby_job *job) {
+    struct promote_call *self = promote_of(job);
+    if (!job->record.active[0]) return state_reply(job);
+    if (!standby_is_active_here(job))
+        return standby_refuse(job, 409, "Standby mode is turned off in the active cluster, %s",
+                              job->record.active);
+    self->base.objection = NULL;
+    if (self->is_forced || !job->peer[0]) return on_alone(job);
+    standby_check_peer(job, "alone", on_alone);
+}
+
+static void disable_loaded(struct standby_job *job) {
+    if (job->peer[0]) return standby_exchange(job, disable);
+    snprintf(job->trouble, sizeof(job->trouble), "The namespace has no single other cluster");
+    disable(job);
+}
+
+static void post_disable(struct admin_call *call) {
+    rt_container_of(call, struct promote_call, base.call)->is_forced =
+        admin_query_is_true(call, "force", false);
+    standby_call_begin(call, disable_loaded);
+}
+
+static const struct admin_route routes[] = {
+    {"POST", STANDBY_PATH "/promote", ADMIN_SUPERUSER, post_promote, sizeof(struct promote_call),
+     "Make this cluster the active one, without the other one"},
+    {"POST", STANDBY_PATH "/abort", ADMIN_SUPERUSER, post_abort, sizeof(struct standby_call),
+     "End a switch that has not handed the namespace over"},
+    {"POST", STANDBY_PATH "/disable", ADMIN_SUPERUSER, post_disable, sizeof(struct promote_call),
+     "Turn standby mode off: both clusters accept producers"},
+};
+const struct admin_table admin_standby_promote = ADMIN_TABLE(routes);

@@ -1,0 +1,93 @@
+// What the calls share, and the routes by which two clusters exchange their records.
+#include <stdarg.h>
+#include <stdio.h>
+
+#include "broker/http/call/http_server.h"
+#include "broker/http/standby/job.h"
+
+// CALLS
+
+static void call_end(struct standby_job *job) {
+    json_decref(standby_call_of(job)->findings);
+    standby_call_of(job)->call.cancel = NULL;
+    standby_job_fini(job);
+}
+
+void standby_reply(struct standby_job *job, json_t *answer) {
+    call_end(job);
+    admin_reply_json(&standby_call_of(job)->call, answer);
+}
+
+void standby_refuse(struct standby_job *job, int status, const char *format, ...) {
+    char why[800];
+    va_list args;
+    va_start(args, format);
+    vsnprintf(why, sizeof(why), format, args);
+    va_end(args);
+    call_end(job);
+    admin_refuse(&standby_call_of(job)->call, status, "%s", why);
+}
+
+static void on_failed(struct standby_job *job, int status, const char *why) {
+    standby_refuse(job, status, "%s", why);
+}
+
+static void call_cancel(struct admin_call *call) {
+    standby_job_cancel(&rt_container_of(call, struct standby_call, call)->job);
+}
+
+void standby_call_begin(struct admin_call *call, standby_step *next) {
+    struct standby_job *job = &rt_container_of(call, struct standby_call, call)->job;
+    const char *tenant = admin_param(call, "tenant"), *space = admin_param(call, "namespace");
+    if (!admin_name_is_valid(tenant) || !admin_name_is_valid(space))
+        return admin_refuse(call, 412, "A standby namespace is named TENANT/NAMESPACE");
+    job->space = rt_arena_print(call->arena, "%s/%s", tenant, space);
+    job->failed = on_failed;
+    call->cancel = call_cancel;
+    standby_job_init(job, call->site, &call->admin->is_closing);
+    standby_load(job, next);
+}
+
+bool standby_has_peer(struct standby_job *job) {
+    if (job->peer[0]) return true;
+    standby_refuse(job, 412,
+                   "A standby namespace replicates between exactly two clusters, of which %s is "
+                   "one: see 'namespaces set-clusters'",
+                   job->site->cluster);
+    return false;
+}
+
+// ROUTES
+
+static void state_reply(struct standby_job *job) {
+    standby_reply(job, standby_state(job));
+}
+
+static void get_state(struct admin_call *call) {
+    standby_call_begin(call, state_reply);
+}
+
+static void record_take(struct standby_job *job) {
+    const json_t *body = standby_call_of(job)->call.body;
+    const char *sender = json_string_value(json_object_get(body, "cluster"));
+    struct broker_standby theirs;
+    if (!standby_has_peer(job)) return;
+    if (!sender || strcmp(sender, job->peer) != 0)
+        return standby_refuse(job, 412, "The namespace does not replicate with the sender");
+    if (broker_standby_from_json(body, &theirs) || !standby_names_pair(job, theirs.active))
+        return standby_refuse(job, 400, "The body is no standby record of these two clusters");
+    if (!broker_standby_is_later(&theirs, &job->record)) return state_reply(job);
+    standby_adopt(job, &theirs, record_take);
+}
+
+static void put_state(struct admin_call *call) {
+    if (admin_body(call)) standby_call_begin(call, record_take);
+}
+
+static const struct admin_route routes[] = {
+    {"GET", STANDBY_PATH, ADMIN_SUPERUSER, get_state, sizeof(struct standby_call),
+     "Get which cluster of a standby namespace is active"},
+    {"PUT", STANDBY_PATH, ADMIN_SUPERUSER, put_state, sizeof(struct standby_call),
+     "For the other cluster: take its standby record if that is the later one"},
+};
+const struct admin_table admin_standby_state = ADMIN_TABLE(routes);

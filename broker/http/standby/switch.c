@@ -1,0 +1,274 @@
+// A planned switch. It runs in the cluster that gives the namespace up:
+//
+//   1. It waits, while producers go on, until replication has nearly caught up.
+//   2. It stores that it drains. Producers are closed, and open transactions are aborted.
+//   3. It waits until messages, positions and definitions have arrived and were applied.
+//   4. It stores that the other cluster is active, in the next epoch, and tells it so.
+//
+// Turning the mode on is the same, except that the other cluster's producers go on all the time, so
+// that only the messages of this one are waited for.
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "broker/http/call/fields.h"
+#include "broker/http/standby/job.h"
+
+enum {
+    TIMEOUT_S = 30,
+    TIMEOUT_MAX_S = 3600,
+    POLL_MS = 25,
+    POLL_MAX_MS = 1000,
+    COMMIT_GRACE_MS = 500,  // for transactions whose messages are all stored
+    // A topic that was found drained may get a committed half message before its companion is.
+    CLEAN_ROUNDS = 2
+};
+
+struct switch_call {
+    struct standby_call base;
+    const char *to;
+    bool enables;
+    uint64_t timeout_s, began_ns;
+    uint64_t epoch;       // in which this cluster drains
+    uint64_t drained_ns;  // since when this call knows that it does; 0: it does not yet
+    int32_t version;      // of the record during the clean rounds
+    unsigned clean_rounds;
+    size_t transaction_at, aborted;
+};
+
+static struct switch_call *switch_of(struct standby_job *job) {
+    return rt_container_of(standby_call_of(job), struct switch_call, base);
+}
+
+static uint64_t now_ns(const struct standby_job *job) {
+    return rt_loop_now(job->site->topics->loop);
+}
+
+static uint64_t ms_since(const struct standby_job *job, uint64_t since_ns) {
+    return (now_ns(job) - since_ns) / RT_NS_PER_MS;
+}
+
+static void round_begin(struct standby_job *job);
+
+// THE END
+
+static void on_told(struct standby_job *job) {
+    const struct switch_call *self = switch_of(job);
+    if (strcmp(job->record.active, self->to) != 0)
+        return standby_refuse(job, 409, "Another request has changed the active cluster meanwhile");
+    if (job->trouble[0])
+        return standby_refuse(job, 503,
+                              "%s is the active cluster here, but may not know it. %s. The brokers "
+                              "keep trying; repeat the command to see the outcome",
+                              self->to, job->trouble);
+    json_t *state = standby_state(job);
+    if (self->drained_ns) field_int(state, "pauseMs", ms_since(job, self->drained_ns));
+    field_int(state, "abortedTransactions", self->aborted);
+    standby_reply(job, state);
+}
+
+static void on_handed_over(struct standby_job *job) {
+    if (!job->is_stored) return round_begin(job);
+    standby_exchange(job, on_told);
+}
+
+static void give_up(struct standby_job *job) {
+    const struct switch_call *self = switch_of(job);
+    struct broker_standby wanted = job->record;
+    if (wanted.epoch != self->epoch) return standby_exchange(job, on_told);
+    wanted.is_draining = false;
+    if (job->record.is_draining) return standby_store(job, &wanted, give_up);
+    standby_refuse(job, 503, "Nothing has changed: after %" PRIu64 " s it was not ready. %s",
+                   self->timeout_s, self->base.objection);
+}
+
+// ROUNDS
+
+static void round_load(struct standby_job *job) {
+    standby_load(job, round_begin);
+}
+
+static void round_fail(struct standby_job *job) {
+    struct switch_call *self = switch_of(job);
+    uint64_t passed_ms = ms_since(job, self->began_ns);
+    uint64_t pause_ms =
+        POLL_MS + ms_since(job, self->drained_ns ? self->drained_ns : self->began_ns) / 20;
+    self->clean_rounds = 0;
+    if (passed_ms >= self->timeout_s * 1000) return give_up(job);
+    standby_pause(job, pause_ms < POLL_MAX_MS ? pause_ms : POLL_MAX_MS, round_load);
+}
+
+static void transaction_next(struct standby_job *job);
+
+// The transaction may have ended by itself.
+static void on_aborted(struct admin_forward *forward) {
+    struct standby_call *base = rt_container_of(forward, struct standby_call, forward);
+    switch_of(&base->job)->aborted += admin_forward_is_ok(forward);
+    standby_pause(&base->job, 0, transaction_next);
+}
+
+// A transaction whose producer is closed cannot be completed, and would hold its topics up until it
+// times out.
+static void transaction_next(struct standby_job *job) {
+    struct switch_call *self = switch_of(job);
+    const json_t *open = json_object_get(self->base.findings, "transactions");
+    const char *id = json_string_value(json_array_get(open, self->transaction_at++));
+    if (!id || ms_since(job, self->drained_ns) < COMMIT_GRACE_MS) return round_fail(job);
+    self->base.forward = (struct admin_forward){.done = on_aborted};
+    standby_forward(&self->base.call, &self->base.forward, "POST",
+                    rt_arena_print(&job->arena, "/admin/v3/transactions/abortTransaction/%s", id));
+}
+
+static void on_applied(struct standby_job *job) {
+    struct switch_call *self = switch_of(job);
+    struct broker_standby wanted = {.epoch = job->record.epoch + 1,
+                                    .forced_epoch = job->record.forced_epoch};
+    if (self->base.objection) return round_fail(job);
+    if (self->version != job->version) self->clean_rounds = 0;
+    self->version = job->version;
+    if (++self->clean_rounds < CLEAN_ROUNDS) return round_load(job);
+    memcpy(wanted.active, job->peer, sizeof(wanted.active));
+    standby_store(job, &wanted, on_handed_over);
+}
+
+static void on_drained(struct standby_job *job) {
+    struct switch_call *self = switch_of(job);
+    self->transaction_at = 0;
+    if (self->base.objection) return transaction_next(job);
+    if (self->enables) return on_applied(job);
+    standby_check_peer(job, "settled", on_applied);
+}
+
+static void on_stopped(struct standby_job *job) {
+    if (job->is_stored) switch_of(job)->epoch = job->wanted.epoch;
+    round_begin(job);
+}
+
+// Topics read no record without an epoch.
+static void on_ready(struct standby_job *job) {
+    struct broker_standby wanted = job->record;
+    if (standby_call_of(job)->objection) return round_fail(job);
+    wanted.is_draining = true;
+    if (!wanted.epoch) wanted.epoch = 1;
+    standby_store(job, &wanted, on_stopped);
+}
+
+// The other cluster may still have a tail from before a forced promotion.
+static void on_near(struct standby_job *job) {
+    if (standby_call_of(job)->objection || switch_of(job)->enables) return on_ready(job);
+    standby_check_peer(job, "sent", on_ready);
+}
+
+static void round_begin(struct standby_job *job) {
+    struct switch_call *self = switch_of(job);
+    if (!standby_has_peer(job)) return;
+    if (strcmp(job->peer, self->to) != 0)
+        return standby_refuse(job, 409, "The clusters of the namespace have changed meanwhile");
+    bool is_giver = self->enables ? !job->record.active[0] : standby_is_active_here(job);
+    if (job->record.epoch != self->epoch || !is_giver) return standby_exchange(job, on_told);
+    if (!job->record.is_draining && self->drained_ns)
+        return standby_refuse(job, 409, "The switch was aborted");
+    if (!job->record.is_draining) return standby_check(job, "near", on_near);
+    if (!self->drained_ns) self->drained_ns = now_ns(job);
+    standby_check(job, self->enables ? "alone" : "settled", on_drained);
+}
+
+// THE BEGINNING
+
+static void on_forwarded(struct standby_job *job) {
+    const char *reason = json_string_value(json_object_get(job->answer, "reason"));
+    if (!job->trouble[0]) return standby_reply(job, json_incref(job->answer));
+    if (reason) return standby_refuse(job, job->status, "%s", reason);
+    standby_refuse(job, 503, "%s. Repeat the command to see the outcome", job->trouble);
+}
+
+// The other cluster gives the namespace up, so it has to do the work.
+static void forward(struct standby_job *job) {
+    enum { SLACK_S = 30 };
+    struct switch_call *self = switch_of(job);
+    if (admin_query_is_true(&self->base.call, "forwarded", false))
+        return standby_refuse(job, 409, "The two clusters do not agree yet: try again");
+    standby_ask(job, "POST",
+                rt_arena_print(&job->arena, "/%s?to=%s&timeout=%" PRIu64 "&forwarded=true",
+                               self->enables ? "enable" : "switch", self->to, self->timeout_s),
+                "", (self->timeout_s + SLACK_S) * 1000, on_forwarded);
+}
+
+// Returns false after refusing the call.
+static bool brokers_obey(struct standby_job *job) {
+    json_t *own = standby_state(job);
+    const json_t *older = json_object_get(own, "olderBroker");
+    if (!older) older = json_object_get(job->answer, "olderBroker");
+    bool obeys = !json_is_string(older);
+    if (!obeys)
+        standby_refuse(job, 412,
+                       "Broker %s would accept producers on standby: all need Geminga 0.4",
+                       json_string_value(older));
+    json_decref(own);
+    return obeys;
+}
+
+static void on_exchanged(struct standby_job *job) {
+    struct switch_call *self = switch_of(job);
+    const struct broker_standby *record = &job->record;
+    bool is_done = strcmp(record->active, self->to) == 0;
+    if (is_done && record->is_draining)
+        return standby_refuse(job, 409, "A switch to %s is under way: repeat it, or abort it",
+                              job->peer);
+    if (is_done) return on_told(job);
+    if (!self->enables && !record->active[0])
+        return standby_refuse(job, 412, "Standby mode is off: see 'geminga region standby'");
+    if (self->enables && record->active[0])
+        return standby_refuse(job, 409, "Cluster %s is active: see 'geminga region switch'",
+                              record->active);
+    if (job->trouble[0])
+        return standby_refuse(job, job->status ? 412 : 503, "%s. Nothing has changed%s",
+                              job->trouble,
+                              self->enables || standby_is_active_here(job)
+                                  ? ""
+                                  : "; if that cluster is lost, see 'geminga region promote'");
+    if (!brokers_obey(job)) return;
+    if (strcmp(self->to, job->peer) != 0) return forward(job);
+    self->epoch = record->epoch;
+    round_begin(job);
+}
+
+static void on_loaded(struct standby_job *job) {
+    const struct switch_call *self = switch_of(job);
+    if (!standby_has_peer(job)) return;
+    if (!standby_names_pair(job, self->to))
+        return standby_refuse(job, 412, "The clusters of the namespace are %s and %s",
+                              job->site->cluster, job->peer);
+    standby_exchange(job, on_exchanged);
+}
+
+static void switch_begin(struct admin_call *call, bool enables) {
+    struct switch_call *self = rt_container_of(call, struct switch_call, base.call);
+    const char *timeout = admin_query(call, "timeout");
+    char *end = NULL;
+    self->enables = enables;
+    self->to = admin_query(call, "to");
+    self->timeout_s = timeout ? strtoull(timeout, &end, 10) : TIMEOUT_S;
+    self->began_ns = rt_loop_now(call->site->topics->loop);
+    if (!self->to || !self->to[0] || !admin_name_is_valid(self->to))
+        return admin_refuse(call, 400, "Give the name of a cluster as `to`");
+    if ((end && *end) || !self->timeout_s || self->timeout_s > TIMEOUT_MAX_S)
+        return admin_refuse(call, 400, "The timeout is 1 to %d seconds", TIMEOUT_MAX_S);
+    call->audit_detail = rt_arena_print(call->arena, "to %s", self->to);
+    standby_call_begin(call, on_loaded);
+}
+
+static void post_switch(struct admin_call *call) {
+    switch_begin(call, false);
+}
+
+static void post_enable(struct admin_call *call) {
+    switch_begin(call, true);
+}
+
+static const struct admin_route routes[] = {
+    {"POST", STANDBY_PATH "/enable", ADMIN_SUPERUSER, post_enable, sizeof(struct switch_call),
+     "Turn standby mode on: only the cluster `to` accepts producers"},
+    {"POST", STANDBY_PATH "/switch", ADMIN_SUPERUSER, post_switch, sizeof(struct switch_call),
+     "Make the cluster `to` the active one, without a loss"},
+};
+const struct admin_table admin_standby_switch = ADMIN_TABLE(routes);

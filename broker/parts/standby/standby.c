@@ -1,0 +1,380 @@
+#include "broker/parts/standby/standby.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "broker/catalog/policies/standby.h"
+#include "broker/half_names.h"
+#include "broker/own_names.h"
+#include "broker/parts/parts.h"
+#include "broker/parts/queues/shared/mover.h"
+#include "broker/parts/replication/policy.h"
+#include "broker/parts/replication/replicated_subscriptions.h"
+#include "broker/parts/replication/replication.h"
+#include "broker/parts/standby/unsent.h"
+#include "broker/parts/standby/unsent_record.h"
+#include "broker/storage/log/managed_stats.h"
+#include "broker/topic/blocked_reason.h"
+#include "broker/topic/queue_topic.h"
+
+#define PROMOTED_PROPERTY "geminga.promoted"
+
+enum {
+    CLOSE_AGAIN_MS = 5,
+    NEAR_ENTRIES = 10000  // of a backlog that a switch may have to send while producers wait
+};
+
+struct standby {
+    struct broker_part part;
+    enum broker_standby_role role;
+    char *active;           // the name of that cluster
+    struct rt_buf refusal;  // why producers are refused; ends with a 0
+    struct unsent *unsent;  // NULL: the topic never had a tail
+    // No later entry is a message that was published here. Valid with `knows_own_last`.
+    uint64_t own_last;
+    bool knows_own_last;
+    // While it drains: everything had travelled once. Consumers may go on acknowledging for long,
+    // and all topics would then never be settled at the same moment.
+    bool was_settled;
+    struct rt_timer closing;  // of producers that wait for receipts
+    bool is_noting;           // a promotion
+    struct managed_op op;
+    char note[64];
+};
+
+static struct standby *standby_of_part(const struct broker_part *part) {
+    return rt_container_of(part, struct standby, part);
+}
+
+static struct standby *standby_of(const struct broker_topic *topic) {
+    const struct broker_part *part = broker_part_of(topic, &broker_part_standby);
+    return part ? standby_of_part(part) : NULL;
+}
+
+static bool is_passive(const struct standby *self) {
+    return self->role > BROKER_STANDBY_ACTIVE;
+}
+
+static bool has_log(const struct broker_topic *topic) {
+    return topic->name.is_persistent && !managed_ledger_is_shadow(topic->log);
+}
+
+// The ids of half messages make their records safe to merge, so they have no tail.
+static bool may_have_tail(const struct broker_topic *topic) {
+    return broker_half_role_of(&topic->name, NULL) == BROKER_HALF_NONE;
+}
+
+// Returns the last ordinal that all other clusters have, or do not need.
+static uint64_t replicated_upto(const struct broker_topic *topic) {
+    uint64_t done = UINT64_MAX;
+    for (const struct broker_subscription *at = topic->cursors; at; at = at->hh.next) {
+        if (broker_replication_cluster(at) && broker_subscription_acks(at)->done < done)
+            done = broker_subscription_acks(at)->done;
+    }
+    return done;
+}
+
+// PRODUCERS
+
+// What the broker itself moves still reaches its topic during a switch: committed half messages,
+// and the messages that feed a queue. The next active cluster would move those in flight again.
+static bool is_barred(const struct standby *self, const struct broker_producer *producer) {
+    if (!is_passive(self) || producer->is_replicator) return false;
+    if (self->role != BROKER_STANDBY_DRAINS) return true;
+    if (broker_topic_is_queue(self->part.topic) && !producer->party.address[0]) return false;
+    return !rt_bytes_starts_with(producer->name,
+                                 RT_BYTES_LITERAL(QUEUE_MOVER_PREFIX QUEUE_MOVER_OF_HALVES "."));
+}
+
+// The next entry of each producer fails, and ends it behind the receipts of the earlier ones.
+// Returns whether there are any.
+static bool producers_stop(const struct standby *self) {
+    bool has_any = false;
+    rt_list_each (node, &self->part.topic->producers) {
+        struct broker_producer *producer = rt_container_of(node, struct broker_producer, link);
+        if (is_barred(self, producer)) has_any = producer->is_stopped = true;
+    }
+    return has_any;
+}
+
+static void closing_fire(struct rt_timer *timer) {
+    struct standby *self = rt_container_of(timer, struct standby, closing);
+    rt_list_each_safe (node, &self->part.topic->producers) {
+        struct broker_producer *producer = rt_container_of(node, struct broker_producer, link);
+        if (!is_barred(self, producer) || producer->state != BROKER_PRODUCER_IN ||
+            !rt_list_is_empty(&producer->publishes))
+            continue;
+        broker_topic_produced(producer);
+        producer->events->closed(producer);
+    }
+    if (producers_stop(self)) rt_timer_after(timer, CLOSE_AGAIN_MS * RT_NS_PER_MS);
+}
+
+static bool standby_refuses(const struct broker_topic *topic,
+                            const struct broker_producer *producer,
+                            struct broker_refusal *refusal) {
+    const struct standby *self = topic->settings.standby ? standby_of(topic) : NULL;
+    if (!self || !is_barred(self, producer)) return false;
+    *refusal = (struct broker_refusal){
+        self->role == BROKER_STANDBY_FOLLOWS ? BROKER_REASON_NOT_ALLOWED : BROKER_REASON_NOT_READY,
+        (const char *)self->refusal.data};
+    return true;
+}
+
+// A producer that waits for exclusive access is not checked again, and has to stay in its queue.
+static bool standby_admits(struct broker_part *part, const struct broker_producer *producer) {
+    const struct standby *self = standby_of_part(part);
+    return !self->is_noting && !is_barred(self, producer);
+}
+
+// The other cluster has to keep the messages of TOPIC-unsent, too.
+static void standby_arrives(struct broker_topic *topic, const struct broker_producer *producer) {
+    if (!rt_bytes_starts_with(producer->name,
+                              RT_BYTES_LITERAL(QUEUE_MOVER_PREFIX QUEUE_MOVER_OF_UNSENT ".")))
+        return;
+    struct broker_subscription *holder =
+        broker_topic_subscription(topic, RT_BYTES_LITERAL(UNSENT_SUBSCRIPTION));
+    if (holder) broker_subscription_replicate(holder);
+}
+
+static enum broker_turn standby_publish(struct broker_part *part, struct broker_publish *publish,
+                                        struct rt_bytes entry) {
+    struct standby *self = standby_of_part(part);
+    (void)entry;
+    if (publish->facts->is_marker) return BROKER_TURN_GOES_ON;
+    if (!publish->producer->is_replicator) self->knows_own_last = self->was_settled = false;
+    if (!publish->producer->is_replicator ||
+        strcmp(self->active, part->topic->topics->spaces.cluster) != 0 ||
+        !may_have_tail(part->topic))
+        return BROKER_TURN_GOES_ON;
+    publish->refusal = (struct broker_refusal){BROKER_REASON_NOT_ALLOWED, REPLICATION_OLD_EPOCH};
+    return BROKER_TURN_REFUSED;
+}
+
+// A FORCED PROMOTION
+
+static void on_noted(struct managed_op *op, rt_err err) {
+    struct standby *self = rt_container_of(op, struct standby, op);
+    struct broker_topic *topic = self->part.topic;
+    self->is_noting = false;
+    if (err) broker_topic_close(topic);
+    if (topic->state == BROKER_TOPIC_READY) broker_topic_admit(topic);
+    broker_topic_drop(topic);
+}
+
+static void promotion_note(struct standby *self, uint64_t epoch) {
+    struct broker_topic *topic = self->part.topic;
+    const struct broker_ledger_list *spans = managed_ledger_spans(topic->log);
+    struct proto_ml_position last = broker_position_of(spans, broker_ledger_list_last(spans));
+    if (self->is_noting) return;
+    snprintf(self->note, sizeof(self->note), "%" PRIu64 " ", epoch);
+    if (rt_bytes_starts_with(managed_ledger_property(topic->log, PROMOTED_PROPERTY),
+                             rt_bytes_of(self->note)))
+        return;
+    snprintf(self->note, sizeof(self->note), "%" PRIu64 " %" PRId64 ":%" PRId64, epoch, last.ledger,
+             last.entry);
+    self->is_noting = true;
+    broker_topic_hold(topic);
+    managed_ledger_set_property(topic->log, &self->op, RT_BYTES_LITERAL(PROMOTED_PROPERTY),
+                                rt_bytes_of(self->note), on_noted);
+}
+
+struct rt_bytes broker_standby_end(const struct broker_topic *topic) {
+    const struct standby *self = standby_of(topic);
+    if (!self || self->is_noting || self->role != BROKER_STANDBY_ACTIVE) return RT_BYTES(NULL, 0);
+    struct rt_bytes note = managed_ledger_property(topic->log, PROMOTED_PROPERTY);
+    const uint8_t *space = note.size ? memchr(note.data, ' ', note.size) : NULL;
+    return space ? rt_bytes_skip(note, (size_t)(space - note.data) + 1) : RT_BYTES(NULL, 0);
+}
+
+// SETTINGS
+
+static struct standby *standby_new(struct broker_topic *topic) {
+    struct standby *self = RT_NEW(struct standby);
+    self->active = rt_strdup("");
+    rt_timer_init(&self->closing, topic->loop, closing_fire, "broker.standby");
+    broker_part_add(topic, &self->part, &broker_part_standby);
+    return self;
+}
+
+static void standby_load(struct broker_topic *topic, bool has_cursor) {
+    (void)has_cursor;
+    if (!has_log(topic) || !managed_ledger_property(topic->log, UNSENT_PROPERTY).size) return;
+    rt_err err = unsent_open(topic, &standby_new(topic)->unsent);
+    if (err) broker_topic_fail(topic, err, "its property " UNSENT_PROPERTY " is damaged");
+}
+
+static void refusal_print(struct standby *self) {
+    rt_buf_clear(&self->refusal);
+    if (self->role == BROKER_STANDBY_FOLLOWS)
+        rt_buf_print(&self->refusal, "The namespace is on standby here: publish in cluster %s",
+                     self->active);
+    else if (self->role == BROKER_STANDBY_DRAINS)
+        rt_buf_print(&self->refusal, "The namespace is being switched to another cluster");
+    else
+        rt_buf_print(&self->refusal,
+                     "The other cluster has not said whether this one is still active; "
+                     "'geminga region promote' goes on without it");
+    rt_buf_append(&self->refusal, RT_BYTES("", 1));
+}
+
+// A shadow topic only shows the entries of its source.
+static void standby_configure(struct broker_topic *topic) {
+    struct standby *self = standby_of(topic);
+    enum broker_standby_role role = topic->settings.standby;
+    if (!self && (!role || managed_ledger_is_shadow(topic->log))) return;
+    if (!self) self = standby_new(topic);
+    const struct broker_standby *record =
+        broker_namespace_standby(&topic->topics->spaces, &topic->name);
+    if (role != self->role) self->was_settled = self->knows_own_last = false;
+    self->role = role;
+    rt_free(self->active);
+    self->active = rt_strdup(role && record ? record->active : "");
+    refusal_print(self);
+    if (producers_stop(self)) rt_timer_after(&self->closing, 0);
+    if (role == BROKER_STANDBY_ACTIVE && has_log(topic) && record &&
+        record->forced_epoch == record->epoch)
+        promotion_note(self, record->epoch);
+    if (self->unsent) unsent_run(self->unsent);
+    broker_topic_admit(topic);
+}
+
+// READERS
+
+static enum broker_sight standby_sees(struct broker_subscription *subscription,
+                                      const struct managed_entry *entry,
+                                      const struct broker_entry_facts *facts) {
+    const struct standby *self = standby_of(subscription->topic);
+    return self && self->unsent ? unsent_sees(self->unsent, entry, facts) : BROKER_SIGHT_SENT;
+}
+
+// Positions come to rest during a switch.
+static bool standby_waits(const struct broker_part *part,
+                          const struct broker_subscription *subscription) {
+    const struct standby *self = standby_of_part(part);
+    return self->role == BROKER_STANDBY_DRAINS && self->active[0] && subscription->cursor &&
+           subscription->consumer_count && !broker_subscription_feeds_queue(subscription) &&
+           !broker_label_is_own(rt_bytes_of(subscription->name));
+}
+
+static bool standby_explains(const struct broker_part *part,
+                             const struct broker_subscription *subscription,
+                             struct broker_blocked_reason *why) {
+    *why = (struct broker_blocked_reason){.block = BROKER_BLOCK_MOVED};
+    return standby_waits(part, subscription);
+}
+
+// THE UNSENT TAIL
+
+static void standby_woken(struct broker_part *part) {
+    struct standby *self = standby_of_part(part);
+    if (self->role != BROKER_STANDBY_FOLLOWS || part->topic->state != BROKER_TOPIC_READY) return;
+    uint64_t refused = broker_replication_take_refused(part->topic, self->active);
+    if (!refused || (!self->unsent && unsent_open(part->topic, &self->unsent))) return;
+    unsent_begin(self->unsent, self->active, refused);
+}
+
+static uint64_t first_needed(const struct standby *self) {
+    return self->unsent ? unsent_first_needed(self->unsent) : 0;
+}
+
+static bool standby_trims(struct broker_part *part, uint64_t *consumed) {
+    uint64_t first = first_needed(standby_of_part(part));
+    if (first && first <= *consumed) *consumed = first - 1;
+    return true;
+}
+
+static bool standby_uses(const struct broker_part *part) {
+    return first_needed(standby_of_part(part)) != 0;
+}
+
+// THE QUESTIONS OF A SWITCH
+
+// Returns `waiting` if a replicator has more entries than this left, or what holds it up.
+static const char *backlog_objection(const struct broker_topic *topic, uint64_t entries_max,
+                                     const char *waiting) {
+    struct broker_replication_view view;
+    for (const struct broker_subscription *at = topic->cursors; at; at = at->hh.next) {
+        if (!broker_replication_view(at, &view)) continue;
+        uint64_t backlog = broker_subscription_backlog(at);
+        if (backlog && view.trouble[0]) return view.trouble;
+        if (backlog > entries_max) return waiting;
+    }
+    return NULL;
+}
+
+static const char *sent_objection(struct standby *self) {
+    static const char unsent[] = "its messages have not all arrived in the other cluster";
+    const struct broker_topic *topic = self->part.topic;
+    struct managed_stats stats;
+    if (!is_passive(self)) return "its broker has not yet stopped the producers";
+    if (rt_timer_is_armed(&self->closing)) return "producers wait for their receipts";
+    if (first_needed(self) && unsent_trouble(self->unsent)[0]) return unsent_trouble(self->unsent);
+    if (first_needed(self)) return "its unsent messages are being copied";
+    managed_ledger_stats(topic->log, &stats);
+    uint64_t last = broker_ledger_list_last(managed_ledger_spans(topic->log)) + stats.pending_adds;
+    if (!self->knows_own_last || last < self->own_last) self->own_last = last;
+    self->knows_own_last = true;
+    if (replicated_upto(topic) >= self->own_last) return NULL;
+    if (topic->held_from) return "a transaction is open";
+    const char *why = backlog_objection(topic, 0, unsent);
+    return why ? why : unsent;
+}
+
+const char *broker_standby_objection(struct broker_topic *topic, enum broker_standby_check check) {
+    struct standby *self = topic->settings.standby ? standby_of(topic) : NULL;
+    const struct broker_standby *record =
+        broker_namespace_standby(&topic->topics->spaces, &topic->name);
+    if (topic->state != BROKER_TOPIC_READY) return "it is being closed";
+    if (check == BROKER_STANDBY_NEAR)
+        return backlog_objection(topic, NEAR_ENTRIES, "its replication backlog is large");
+    if (!record) return "its broker has not yet read the standby record";
+    if (!topic->settings.standby && !broker_standby_exempts(&topic->name) &&
+        !broker_topic_is_internal(&topic->name))
+        return "its broker has not yet stopped the producers";
+    const char *why = self ? sent_objection(self) : NULL;
+    if (why || check == BROKER_STANDBY_SENT || (self && self->was_settled)) return why;
+    for (struct broker_part *part = topic->parts; part; part = part->next) {
+        const char *of_part = part->kind->drains ? part->kind->drains(part) : NULL;
+        if (!why) why = of_part;
+    }
+    if (!why) why = backlog_objection(topic, 0, "positions have not all arrived");
+    if (self) self->was_settled = !why && self->role == BROKER_STANDBY_DRAINS;
+    return why;
+}
+
+// LIFE
+
+static void standby_close(struct broker_part *part, bool deletes) {
+    struct standby *self = standby_of_part(part);
+    (void)deletes;
+    rt_timer_cancel(&self->closing);
+    if (self->unsent) unsent_close(self->unsent);
+}
+
+static void standby_end(struct broker_part *part) {
+    struct standby *self = standby_of_part(part);
+    if (self->unsent) unsent_free(self->unsent);
+    rt_buf_fini(&self->refusal);
+    rt_free(self->active);
+    rt_free(self);
+}
+
+const struct broker_part_kind broker_part_standby = {
+    .name = "standby",
+    .load = standby_load,
+    .configure = standby_configure,
+    .arrives = standby_arrives,
+    .refuses = standby_refuses,
+    .sees = standby_sees,
+    .close = standby_close,
+    .end = standby_end,
+    .uses = standby_uses,
+    .trims = standby_trims,
+    .admits = standby_admits,
+    .publish = standby_publish,
+    .waits = standby_waits,
+    .woken = standby_woken,
+    .explains = standby_explains,
+};

@@ -1,0 +1,22 @@
+// What a topic does in a standby namespace, and how it answers the questions of a switch.
+//
+// Loop: the topic's.
+#ifndef GEMINGA_BROKER_PARTS_STANDBY_STANDBY_H
+#define GEMINGA_BROKER_PARTS_STANDBY_STANDBY_H
+
+#include "broker/topic/topic.h"
+
+enum broker_standby_check {
+    BROKER_STANDBY_NEAR,  // replication works, and its backlog is small
+    // Producers are stopped, and the other cluster has their messages, or TOPIC-unsent does.
+    BROKER_STANDBY_SENT,
+    BROKER_STANDBY_SETTLED  // the same, and positions and all other state have travelled
+};
+// Returns why the topic fails the check, for operators; NULL: it passes. Valid in this turn.
+const char *broker_standby_objection(struct broker_topic *topic, enum broker_standby_check check);
+
+// Returns the last entry at the latest forced promotion of this cluster, as "LEDGER:ENTRY". Empty:
+// there was none, or it is not stored yet.
+struct rt_bytes broker_standby_end(const struct broker_topic *topic);
+
+#endif

@@ -1,0 +1,33 @@
+// The unsent tail of a topic: messages that were published here, and had not reached the other
+// cluster when that was promoted. A log cannot be cut at its end, so they stay in it, and readers
+// skip them like the messages of an aborted transaction. A mover copies them to TOPIC-unsent.
+//
+// Loop: the topic's.
+#ifndef GEMINGA_BROKER_PARTS_STANDBY_UNSENT_H
+#define GEMINGA_BROKER_PARTS_STANDBY_UNSENT_H
+
+#include "broker/topic/topic.h"
+
+#define UNSENT_SUBSCRIPTION "unsent"  // keeps the messages of TOPIC-unsent
+
+struct unsent;
+
+// Reads the topic's property, if it has one. RT_ECORRUPT: that is damaged.
+RT_CHECK
+rt_err unsent_open(struct broker_topic *topic, struct unsent **opened);
+void unsent_close(struct unsent *self);
+void unsent_free(struct unsent *self);
+
+// `cluster` has refused this entry. It begins a tail, which ends with the last entry of the log.
+// Does nothing if a tail has it, or while the property is being written.
+void unsent_begin(struct unsent *self, const char *cluster, uint64_t ordinal);
+// Goes on with copying. To be called when the topic has become ready.
+void unsent_run(struct unsent *self);
+
+enum broker_sight unsent_sees(const struct unsent *self, const struct managed_entry *entry,
+                              const struct broker_entry_facts *facts);
+// Returns the first ordinal that is still to be copied; 0: there is none.
+uint64_t unsent_first_needed(const struct unsent *self);
+const char *unsent_trouble(const struct unsent *self);  // why copying stands still; "": it does not
+
+#endif
