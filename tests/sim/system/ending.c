@@ -7,6 +7,7 @@
 #include "tests/sim/system/halves.h"
 #include "tests/sim/system/kafka/acts.h"
 #include "tests/sim/system/last_values.h"
+#include "tests/sim/system/standby/standby.h"
 #include "tests/sim/system/together/together.h"
 
 enum { ALONE_S = 60 };  // for the regions to catch up
@@ -214,6 +215,7 @@ void ending_run(void) {
     trace("ENDING");
     faults_repair_all();
     kafka_switch_on();
+    if (has_trait(STANDBY)) standby_settle();
     for (unsigned r = 0; r < run.regions; r++) limits_lift(r);
     halves_settle();
     if (uses(TOGETHER)) together_settle();
@@ -223,5 +225,6 @@ void ending_run(void) {
     deliveries_await(false);
     deliveries_await(true);
     for (unsigned r = 0; r < run.regions; r++) features_check(r);
+    if (has_trait(STANDBY)) standby_end();
     (uses(TOGETHER) ? together_finish : everything_delete)();
 }

@@ -11,7 +11,7 @@ enum { THIRD_REGION_PERCENT = 20 };  // of the seeds with replication
 static_assert(FEATURES <= 64, "a plan has one bit for each feature");
 
 const char *const trait_names[TRAIT_COUNT] = {"production's shape", "three replicas",
-                                              "authorization", "a third region"};
+                                              "authorization", "a third region", "a standby"};
 
 static const struct act *row_find(const struct act *rows, unsigned count, const char *name) {
     for (const struct act *act = rows; act < rows + count; act++) {

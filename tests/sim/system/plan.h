@@ -88,7 +88,8 @@ enum trait {
     THREE_REPLICAS = 1 << 1,
     AUTHORIZATION = 1 << 2,
     THIRD_REGION = 1 << 3,  // takes effect with replication
-    TRAIT_COUNT = 4
+    STANDBY = 1 << 4,       // never drawn: one test gives it to all its seeds
+    TRAIT_COUNT = 5
 };
 extern const char *const trait_names[TRAIT_COUNT];
 
@@ -208,6 +209,19 @@ enum amqp_reached {
     AMQP_REACHED_KINDS
 };
 
+// The same for the rules of standby namespaces.
+enum standby_reached {
+    STANDBY_SWITCH,
+    STANDBY_INTERRUPTED,
+    STANDBY_ABORTED_TXN,
+    STANDBY_POSITION,
+    STANDBY_PROMOTION,
+    STANDBY_REFUSED,
+    STANDBY_UNSENT,
+    STANDBY_HALF,
+    STANDBY_REACHED_KINDS
+};
+
 // The same for the rules of the console.
 enum console_reached { CONSOLE_MATCH, CONSOLE_CURSOR, CONSOLE_CHARTED, CONSOLE_REACHED_KINDS };
 
@@ -227,7 +241,7 @@ struct verdict {
     unsigned direct_entries;  // that the bookies have written directly since their last start
     unsigned reached[REACHED_KINDS], kafka_reached[KAFKA_REACHED_KINDS];
     unsigned mqtt_reached[MQTT_REACHED_KINDS], amqp_reached[AMQP_REACHED_KINDS];
-    unsigned console_reached[CONSOLE_REACHED_KINDS];
+    unsigned console_reached[CONSOLE_REACHED_KINDS], standby_reached[STANDBY_REACHED_KINDS];
     unsigned confirmed[PROTOCOLS], passed[PROTOCOLS][PROTOCOLS];  // from a sender to a receiver
 };
 

@@ -5,6 +5,7 @@
 #include "tests/sim/system/amqp/acts.h"
 #include "tests/sim/system/clients.h"
 #include "tests/sim/system/mqtt/acts.h"
+#include "tests/sim/system/standby/standby.h"
 #include "tests/sim/system/together/together.h"
 
 enum { POLL_MS = 20, HASTY_S = 8 };
@@ -159,6 +160,7 @@ static void system_build(void) {
     }
     if (uses(REPLICATED_SUBSCRIPTIONS)) roamers_begin();
     if (uses(TOGETHER)) together_prepare();
+    if (has_trait(STANDBY)) standby_prepare();
 }
 
 static void step_run(const struct step *planned) {

@@ -1,0 +1,41 @@
+// The model of the whole system with a standby namespace. ../test_system.c names the environment
+// variables.
+#include <criterion/criterion.h>
+
+#include "tests/lib/seeds.h"
+#include "tests/sim/system/standby/standby.h"
+
+enum { SEEDS = 24 };
+
+Test(sim_system, standby_has_one_writer_over_switches_and_promotions, .timeout = 100000,
+     .description = TEST_SEEDED) {
+    static const char *const situations[STANDBY_REACHED_KINDS] = {
+        [STANDBY_SWITCH] = "switches",
+        [STANDBY_INTERRUPTED] = "switches that a fault has interrupted",
+        [STANDBY_ABORTED_TXN] = "transactions that a switch has aborted",
+        [STANDBY_POSITION] = "acknowledgements that a switch has taken along",
+        [STANDBY_PROMOTION] = "promotions",
+        [STANDBY_REFUSED] = "messages that a standby has refused",
+        [STANDBY_UNSENT] = "unsent messages",
+        [STANDBY_HALF] = "delivered half messages"};
+    unsigned long long reached[STANDBY_REACHED_KINDS] = {0}, failures = 0;
+    struct test_seeds seeds = test_seeds_begin(SEEDS, NULL, 0);
+    for (uint64_t seed = 0; test_seeds_next(&seeds, &seed);) {
+        struct plan plan;
+        standby_plan_draw(&plan, seed);
+        plan_narrow(&plan);
+        struct verdict verdict = plan_judge(&plan, 0, true);
+        for (unsigned r = 0; r < STANDBY_REACHED_KINDS; r++)
+            reached[r] += verdict.standby_reached[r];
+        if (!verdict.rule[0]) continue;
+        failures++;
+        if (!plan_report_failure(&plan, &verdict)) break;
+    }
+    for (unsigned r = 0; r < STANDBY_REACHED_KINDS; r++) {
+        fprintf(stderr, "%8llu %s\n", reached[r], situations[r]);
+        cr_expect(failures || !seeds_must_cover(seeds.count) || reached[r], "there were no %s",
+                  situations[r]);
+    }
+    recoveries_print();
+    cr_assert_eq(failures, 0, "%llu seeds have broken a rule", failures);
+}
