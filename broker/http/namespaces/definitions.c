@@ -3,7 +3,6 @@
 #include <string.h>
 
 #include "broker/service/definitions/definitions.h"
-#include "broker/service/identity.h"
 #include "broker/service/survey.h"
 #include "broker/topic_identity.h"
 
@@ -130,7 +129,7 @@ static void records_take(struct admin_call *call) {
     if (!admin_body(call)) return;
     self->intake = (struct broker_definitions_intake){
         .space = self->space,
-        .cluster = admin_param(call, "cluster"),
+        .cluster = admin_param(call, "sender"),
         .records = strcmp(call->route->method, "POST") == 0 ? call->body : NULL,
         .done = on_taken};
     call->audit_detail =
@@ -139,14 +138,7 @@ static void records_take(struct admin_call *call) {
 }
 
 static void exchange(struct admin_call *call) {
-    struct broker_principal principal;
-    broker_principal_init(&principal, call->site->service, NULL);
-    broker_principal_assume(&principal, call->role, call->proxy);
-    broker_principal_set_role_lists(&principal, call->lists);
-    bool may_replicate = broker_principal_may_replicate(&principal);
-    broker_principal_fini(&principal);
-    if (may_replicate) return space_require(call, records_take);
-    admin_refuse(call, 403, "The role is not in geminga.replicatorRoles");
+    space_require(call, records_take);
 }
 
 // THE IDENTITY OF A TOPIC. The deletion is read after the topic, since it is written before the
@@ -219,9 +211,9 @@ static const struct admin_route routes[] = {
      "Get which kinds of definitions are replicated"},
     {"POST", SPACE_PATH "/replicatedDefinitions", ADMIN_SUPERUSER, put_options, CALL,
      "Choose the kinds of definitions that are replicated"},
-    {"GET", SPACE_PATH "/definitions/:cluster", ADMIN_SUPERUSER, exchange, CALL,
+    {"GET", SPACE_PATH "/definitions/:sender", ADMIN_SUPERUSER, exchange, CALL,
      "For another cluster: get the digests of the replicated definitions"},
-    {"POST", SPACE_PATH "/definitions/:cluster", ADMIN_SUPERUSER, exchange, CALL,
+    {"POST", SPACE_PATH "/definitions/:sender", ADMIN_SUPERUSER, exchange, CALL,
      "For another cluster: store its definitions"},
     {"GET", "/admin/v2/persistent/:tenant/:namespace/:topic/identity", ADMIN_LOOKUP, get_identity,
      CALL, "For another cluster: get the identity of a topic, and its last deletion"},

@@ -42,6 +42,8 @@ struct broker_definition_kind {
     bool is_optional;
     // It is also accepted from a cluster that the namespace does not list here.
     bool is_one_way;
+    // It is in the configuration store, so it does not travel if clusters share that.
+    bool is_in_shared_store;
     // After `apply`, `read` may give something else. That is not sent, and is no conflict.
     bool is_translated;
 

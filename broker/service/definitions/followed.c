@@ -21,9 +21,9 @@ static struct meta_records *records_of(const struct followed *self) {
 static void on_read(struct meta_record_op *op, rt_err err) {
     struct followed *self = rt_container_of(op, struct followed, op);
     bool is_known = !err || err == RT_ENOTFOUND;
+    self->is_busy = false;
     if (self->changed && is_known) self->changed(self->owner, err ? NULL : op);
     rt_arena_fini(&self->arena);
-    self->is_busy = false;
     if (!self->changed || self->is_stale) return rt_timer_after(&self->timer, 0);
     if (!is_known) rt_timer_after(&self->timer, RETRY_MS * RT_NS_PER_MS);
 }

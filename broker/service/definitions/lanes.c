@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "broker/config/config.h"
 #include "broker/service/definitions/settle.h"
 #include "broker/service/definitions/state.h"
 #include "runtime/backoff.h"
@@ -21,10 +22,11 @@ struct lane {
     json_t *noted, *listed;
     json_t *failed;  // to be tried again: [the reason to report or null, whether a user has set it]
     bool wants_list, has_list_failed;
+    bool has_rested;  // it has read all keys of its first listing
 
     enum phase phase;
     char *key;
-    bool is_explicit;
+    bool is_noted, is_explicit;
     struct broker_definition record;  // while it is stored and applied
     enum definition_step step;
     int64_t applied;  // the digest that has just been applied, while the key is read again
@@ -291,6 +293,7 @@ static bool key_take(struct lane *self) {
     void *next = json_object_iter(json_object_size(self->noted) ? self->noted : self->listed);
     if (!next) return false;
     self->key = rt_strdup(json_object_iter_key(next));
+    self->is_noted = json_object_size(self->noted) > 0;
     self->is_explicit = json_is_true(json_object_iter_value(next));
     json_object_del(self->noted, self->key);
     json_object_del(self->listed, self->key);
@@ -303,7 +306,10 @@ static void on_step(struct rt_task *task) {
     if (!self->space) return lane_free(self);
     if (self->key) return read_start(self);
     if (self->wants_list) return list_start(self);
-    if (!key_take(self)) return rt_flush_later(self->face.service->loop, &self->space->review);
+    if (!key_take(self)) {
+        self->has_rested = true;
+        return rt_flush_later(self->face.service->loop, &self->space->review);
+    }
     if (!*self->key || strlen(self->key) > BROKER_DEFINITION_KEY_MAX)
         return key_end(self, *self->key, "its name is too long");
     read_start(self);
@@ -353,6 +359,8 @@ void definitions_lanes_review(struct definitions_space *space) {
         struct lane *lane = lane_find(space, row->kind->name);
         bool is_wanted = space->is_keeper && definitions_kind_travels(space, row->kind) &&
                          (row->kind->is_one_way || json_array_size(space->clusters));
+        is_wanted &=
+            !row->kind->is_in_shared_store || !space->all->service->config->locations.shared;
         if (lane && !is_wanted) lane_close(lane);
         if (!lane && is_wanted) lane_open(space, row);
     }
@@ -381,9 +389,7 @@ void definitions_lanes_note(struct definitions_space *space, const char *kind, c
 bool definitions_lanes_are_idle(const struct definitions_space *space) {
     rt_list_each (node, &space->lanes) {
         const struct lane *lane = rt_container_of(node, struct lane, link);
-        bool is_retry = lane->key && json_object_get(lane->failed, lane->key);
-        if ((lane->key && !is_retry) || lane->phase == LISTING || lane->wants_list ||
-            json_object_size(lane->noted))
+        if (!lane->has_rested || (lane->key && lane->is_noted) || json_object_size(lane->noted))
             return false;
     }
     return true;

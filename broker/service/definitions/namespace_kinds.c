@@ -202,6 +202,7 @@ static void settings_open(struct broker_definition_lane *lane) {
 }
 
 const struct broker_definition_kind definitions_of_namespaces = {.name = "settings",
+                                                                 .is_in_shared_store = true,
                                                                  .open = settings_open,
                                                                  .close = view_close,
                                                                  .list = view_list,
@@ -284,6 +285,7 @@ static void grants_open(struct broker_definition_lane *lane) {
 
 const struct broker_definition_kind definitions_of_grants = {.name = "grants",
                                                              .is_optional = true,
+                                                             .is_in_shared_store = true,
                                                              .open = grants_open,
                                                              .close = view_close,
                                                              .list = view_list,

@@ -11,8 +11,9 @@
 #include "broker/topic/topic.h"
 #include "runtime/backoff.h"
 
-enum { COMPARE_MS = 5000, BATCH_BYTES = 256 << 10 };
-static const struct rt_backoff retries = {100, 5000};
+// Each namespace lengthens the pauses, which bounds the requests of a broker to a cluster.
+enum { COMPARE_MS = 5000, SPACE_MS = 50, RETRY_MS = 100 };
+enum { BATCH_BYTES = 256 << 10, FAILURES_LOGGED = 6 };
 
 struct peer {
     struct broker_service *service;
@@ -39,6 +40,10 @@ struct peer {
 
 static void on_answer(struct replication_web_request *request);
 
+static uint64_t pause_ms(const struct peer *self) {
+    return COMPARE_MS + (uint64_t)SPACE_MS * HASH_COUNT(self->space->all->spaces);
+}
+
 // SENDING
 
 static json_t *batch_take(struct peer *self) {
@@ -61,7 +66,8 @@ static json_t *batch_take(struct peer *self) {
 }
 
 static void failure_note(struct peer *self, const char *why) {
-    bool is_lasting = ++self->failures == 6;
+    const struct rt_backoff retries = {RETRY_MS, pause_ms(self)};
+    bool is_lasting = ++self->failures == FAILURES_LOGGED;
     json_object_update(self->unsent, self->flying);
     json_object_clear(self->flying);
     self->is_compared = false;
@@ -138,14 +144,15 @@ static void buckets_compare(struct peer *self, const json_t *buckets, bool repai
 static void answer_take(struct peer *self, const json_t *answer) {
     bool was_comparison = !json_object_size(self->flying);
     json_object_clear(self->flying);
-    if (self->failures >= 6)
+    if (self->failures >= FAILURES_LOGGED)
         rt_log_info("broker", "definitions are replicated again namespace=%s cluster=%s",
                     self->space->name, self->name);
     self->failures = 0;
     self->trouble[0] = '\0';
     bool repairs = terms_take(self, answer) || was_comparison;
     buckets_compare(self, json_object_get(answer, "buckets"), repairs);
-    rt_timer_after(&self->timer, json_object_size(self->unsent) ? 0 : COMPARE_MS * RT_NS_PER_MS);
+    rt_timer_after(&self->timer,
+                   json_object_size(self->unsent) ? 0 : pause_ms(self) * RT_NS_PER_MS);
     definitions_peers_confirm(self->space);
 }
 

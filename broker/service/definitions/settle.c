@@ -111,6 +111,11 @@ enum definition_step definition_settle(struct broker_definition *record,
                            .is_fresh = !here->base || here->made_ms != sight->made_ms,
                            .has_arrived = here->is_pending};
     if (sight->lacks_subject) return subject_miss(&c);
+    // A copy of the metadata to other servers gives every subject a new time.
+    if (record->value && c.local == here->base) {
+        here->made_ms = sight->made_ms;
+        c.is_fresh = false;
+    }
     if (sight->is_translated && !c.is_fresh && translation_rests(&c)) return DEFINITION_REST;
     if (c.is_fresh) *here = (struct broker_definition_here){.made_ms = sight->made_ms};
     c.is_changed = c.is_fresh ? sight->is_explicit && sight->value

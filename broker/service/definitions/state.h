@@ -109,6 +109,7 @@ void definitions_lanes_review(struct definitions_space *space);
 void definitions_lanes_rescan(struct definitions_space *space);
 void definitions_lanes_note(struct definitions_space *space, const char *kind, const char *key,
                             bool is_explicit);
+// Whether every change that the lanes have heard of has been tried.
 bool definitions_lanes_are_idle(const struct definitions_space *space);
 void definitions_lanes_tell(const struct definitions_space *space,
                             struct broker_gap_report *report);

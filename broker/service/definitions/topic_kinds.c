@@ -1,5 +1,6 @@
 // The configs and settings of topics, and their deletions. The key is the topic's local name. All
 // configs of a topic are one value, since a mix of old and new ones could delete messages.
+#include "broker/config/config.h"
 #include "broker/service/definitions/kinds.h"
 #include "broker/service/definitions/subject.h"
 #include "broker/topic_identity.h"
@@ -18,6 +19,12 @@ static void on_managed(struct subject *self) {
 
 // CONFIGS
 
+// A configuration store of several clusters has one record of a partitioned topic for all of them.
+static bool has_own_configs(const struct subject *self) {
+    return self->exists && !self->is_apart &&
+           !(self->record.partitions && self->lane->service->config->locations.shared);
+}
+
 static void on_listed(struct subject *self) {
     for (size_t i = 0; i < json_array_size(self->names); i++)
         broker_definition_found(self->lane, json_string_value(json_array_get(self->names, i)));
@@ -30,7 +37,7 @@ static void topics_list(struct broker_definition_lane *lane) {
 
 static void configs_report(struct subject *self) {
     struct broker_definition_lane *lane = self->lane;
-    if (!self->exists || self->is_apart) return subject_end(self, RT_ENOTFOUND, NULL);
+    if (!has_own_configs(self)) return subject_end(self, RT_ENOTFOUND, NULL);
     lane->value = broker_topic_shared_properties(self->record.properties);
     lane->made_ms = self->record.made_ms;
     lane->is_copy = json_object_get(self->record.properties, BROKER_TOPIC_COPY_OF) != NULL;
@@ -45,7 +52,7 @@ static void configs_set(struct subject *self) {
     json_t *wanted = broker_topic_shared_properties(self->lane->value), *value;
     const char *key;
     self->scratch = wanted;
-    if (!self->exists || self->is_apart) return subject_end(self, RT_ENOTFOUND, NULL);
+    if (!has_own_configs(self)) return subject_end(self, RT_ENOTFOUND, NULL);
     if (!json_equal(wanted, self->lane->value))
         return subject_end(self, RT_EINVAL, "the value is no set of configs");
     json_t *changes = broker_topic_shared_properties(self->record.properties);

@@ -1,5 +1,6 @@
 #include "broker/service/manage/shared_deletion.h"
 
+#include "broker/config/config.h"
 #include "broker/definition.h"
 #include "broker/service/manage/stored_policies.h"
 #include "broker/service/survey.h"
@@ -78,7 +79,10 @@ static void on_topic(struct broker_record_watch *watch, rt_err err,
                      const struct broker_topic_record *record) {
     struct manage_job *job = rt_container_of(watch, struct shared_deletion, watch)->job;
     broker_record_watch_end(watch);
-    if (err == RT_ENOTFOUND) return job->then(job);
+    // With a shared configuration store, this deletion removes the record for all clusters.
+    if (err == RT_ENOTFOUND ||
+        (!err && record->partitions && job->service->config->locations.shared))
+        return job->then(job);
     if (err)
         return broker_steps_refuse_err(&job->steps, err == RT_ECORRUPT ? err : RT_ETIMEDOUT, NULL);
     json_object_set_new(job->scratch, "topic",

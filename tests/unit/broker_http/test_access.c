@@ -13,6 +13,9 @@
 #define C "/admin/v2/clusters/:cluster"
 
 static const char *const superuser_routes[] = {
+    "POST " N "/replicatedDefinitions",
+    "GET " N "/definitions/:sender",
+    "POST " N "/definitions/:sender",
     "GET /admin/v3/amqp/vhosts",
     "GET /admin/v3/amqp/definitions",
     "POST /admin/v3/amqp/definitions",
@@ -105,6 +108,7 @@ static const char *const superuser_routes[] = {
     NULL};
 
 static const char *const manage_routes[] = {
+    "GET " N "/replicatedDefinitions",
     "GET /admin/v2/tenants/:tenant/limits",
     "GET /admin/v3/amqp/:tenant/:namespace/definitions",
     "POST /admin/v3/amqp/:tenant/:namespace/definitions",
@@ -257,6 +261,7 @@ static const char *const consume_routes[] = {
     NULL};
 
 static const char *const lookup_routes[] = {
+    "GET /admin/v2/persistent/:tenant/:namespace/:topic/identity",
     "GET /admin/v3/transactions/pendingAckInternalStats/:tenant/:namespace/:topic/:subscription",
     "GET /admin/v3/transactions/pendingAckStats/:tenant/:namespace/:topic/:subscription",
     "GET "

@@ -1,0 +1,87 @@
+"""Definitions travel between a cluster of two brokers and a standalone, both with tokens."""
+
+import base64
+import json
+import unittest
+import urllib.error
+import urllib.request
+
+from tests.interop.listeners.test_pulsar_access import SECRET, token
+from tests.interop.support.bookies import Cluster
+from tests.interop.support.brokers import CLUSTER, Address, Broker, Redirects
+from tests.interop.support.listener_servers import ONE_COPY, ListenerBrokers, ListenerStandalone
+from tests.interop.support.servers import START_TIMEOUT_S, wait_until
+
+SECURE = ["authenticationEnabled=true", "authorizationEnabled=true", "superUserRoles=admin,broker",
+          "authenticationProviders=org.apache.pulsar.broker.authentication.AuthenticationProviderToken",
+          f"tokenSecretKey=data:;base64,{base64.b64encode(SECRET).decode()}", "geminga.replicatorRoles=copier",
+          "brokerClientAuthenticationPlugin=org.apache.pulsar.client.impl.auth.AuthenticationToken",
+          f"brokerClientAuthenticationParameters=token:{token({'sub': 'broker'})}", "numIOThreads=2"]
+SPACE, TOPIC = "namespaces/shop/orders", "persistent/shop/orders/t"
+
+
+def ask(site, method, path, body=None, role="admin"):
+    """Returns the answer, or the status of a refusal."""
+    request = urllib.request.Request(
+        f"{site.http}/admin/v2/{path}", method=method, data=None if body is None else json.dumps(body).encode(),
+        headers={"Content-Type": "application/json", "Authorization": f"Bearer {token({'sub': role})}"})
+    try:
+        with urllib.request.build_opener(Redirects).open(request, timeout=START_TIMEOUT_S) as answer:
+            return json.loads(answer.read() or "null")
+    except urllib.error.HTTPError as error:
+        error.close()
+        return error.code
+
+
+class Keepers(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls):
+        cluster = Cluster(1)
+        cls.brokers = [Broker(cluster, Address(), [*ONE_COPY, *SECURE]) for _ in range(2)]
+        cls.enterClassContext(ListenerBrokers(cluster, cls.brokers))
+        cls.west = cls.enterClassContext(ListenerStandalone("west", SECURE))
+        cls.sites = first, second = [broker.address for broker in cls.brokers]
+        east = {"serviceUrl": f"{first.http},127.0.0.1:{second.http_port}",
+                "brokerServiceUrl": f"{first.url},127.0.0.1:{second.port}"}
+        for site, name, record in ((first, "west", cls.west.addresses()), (cls.west, CLUSTER, east)):
+            assert not ask(site, "PUT", f"clusters/{name}", record)
+            assert not ask(site, "PUT", "tenants/shop", {"adminRoles": ["owner"], "allowedClusters": [CLUSTER, "west"]})
+            assert not ask(site, "PUT", SPACE, {"replication_clusters": [CLUSTER, "west"]})
+
+    def travels(self, source, target, path, value):
+        wait_until(f"{path} is set", lambda: ask(source, "PUT", path, value) is None)
+        wait_until(f"{path} is {value}", lambda: ask(target, "GET", path) == value)
+
+    def test_changes_at_either_broker_travel_also_when_the_keeper_has_stopped(self):
+        first, second = self.sites
+        self.assertIsNone(ask(first, "PUT", f"{TOPIC}/partitions", 4))
+        for site in (first, self.west):
+            self.assertIn(ask(site, "PUT", f"{TOPIC}/subscription/s?replicated=true"), (None, 409))
+        settings, filters = f"{TOPIC}/properties", f"{TOPIC}/subscription/s/properties"
+        for number, (source, target) in enumerate(((first, self.west), (second, self.west), (self.west, first))):
+            self.travels(source, target, settings, {"queue.retry.max": str(number)})
+            self.travels(source, target, filters, {"queue.tags": f"tag{number}"})
+        for stopped, other in ((0, second), (1, first)):
+            self.assertEqual(self.brokers[stopped].end(), 0)
+            self.travels(self.west, other, settings, {"queue.retry.max": f"1{stopped}"})
+            self.travels(other, self.west, filters, {"queue.tags": f"other{stopped}"})
+            self.brokers[stopped].start()
+
+    def test_only_superusers_send_definitions_and_choose_the_kinds(self):
+        for role in ("copier", "owner"):
+            self.assertIn(ask(self.west, "POST", f"{SPACE}/definitions/{CLUSTER}", [], role), (401, 403))
+        self.assertIn(ask(self.west, "POST", f"{SPACE}/replicatedDefinitions", {"include": ["users"]}, "owner"),
+                      (401, 403))
+        self.assertFalse(ask(self.west, "GET", f"{SPACE}/replicatedDefinitions", role="owner")["users"])
+
+    def test_a_namespace_is_deleted_with_its_definitions(self):
+        space, first = "namespaces/shop/brief", self.sites[0]
+        for site in (first, self.west):
+            self.assertIsNone(ask(site, "PUT", space, {"replication_clusters": [CLUSTER, "west"]}))
+        self.travels(first, self.west, f"{space}/properties", {"queue.ttl": "1h"})
+        for site, name in ((self.west, "west"), (first, CLUSTER)):
+            self.assertIsNone(ask(site, "POST", f"{space}/replication", [name]))
+            self.assertIsNone(ask(site, "DELETE", space))
+        for site in (first, self.west):
+            self.assertIsNone(ask(site, "PUT", space, {"replication_clusters": [CLUSTER, "west"]}))
+        self.travels(self.west, first, f"{space}/properties", {"queue.retry.max": "1"})
