@@ -58,7 +58,7 @@ APART = {
                      "replication/cluster_data.h", "replication/schema_versions.h", "replication/shadows.h",
                      "queues/shared/holders.h", "offsets/offsets.h", "offsets/recount.h", "compaction/compaction.h",
                      "dedup/move_mark.h", "replication/settling.h", "replication/policy.h",
-                     "replication/replicated_subscriptions.h", "queues/shared/mover.h",
+                     "replication/replicated_subscriptions.h", "queues/shared/mover.h", "queues/retries/retries.h",
                      "queues/shared/message_properties.h", "transactions/transactions.h",
                      "clock.h", "offsets/end_marker.h", "replication/shadow_access.h"),
     "broker/coordinators": (),

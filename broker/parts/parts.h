@@ -31,6 +31,7 @@
     X(priorities)       \
     X(compaction)       \
     X(replication)      \
+    X(positions)        \
     X(shadows)          \
     X(shadow_access)    \
     X(migration)        \

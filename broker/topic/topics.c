@@ -52,12 +52,12 @@ void broker_topics_init(struct broker_topics *topics, struct broker_storage *sto
     broker_settings_init(&topics->spaces.settings);
     topics->spaces.changed = on_space_changed;
     topics->options.pending_bytes_max = SIZE_MAX / 2;  // connections have limits instead
+    rt_list_init(&topics->gap_sources);
     for (; *parts; parts++) {
         if ((*parts)->start) (*parts)->start(topics);
     }
     broker_bundle_loads_init(topics);
     broker_departures_init(topics);
-    rt_list_init(&topics->gap_sources);
     rt_timer_init(&topics->stats, topics->loop, stats_fire, "broker.stats");
     broker_walk_add(topics, &topics->stats_walk);
     stats_fire(&topics->stats);

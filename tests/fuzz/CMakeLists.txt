@@ -69,6 +69,7 @@ gem_fuzz_target(short_texts SOURCES broker/fuzz_short_texts.c
         gem::jansson gem_runtime RUNS 5000)
 gem_fuzz_target(pulsar_frame SOURCES fuzz_pulsar_frame.c DEPENDS gem_proto gem_runtime)
 gem_fuzz_target(level_record SOURCES broker/fuzz_level_record.c DEPENDS gem_broker_parts gem_broker_managed gem_runtime)
+gem_fuzz_target(reports SOURCES broker/fuzz_reports.c DEPENDS gem_broker_parts gem_broker_replication gem_broker_topic gem_proto gem_runtime)
 gem_fuzz_target(retries SOURCES broker/fuzz_retries.c DEPENDS gem_broker_parts gem_broker_topic gem_proto gem_runtime)
 gem_fuzz_target(split SOURCES broker/fuzz_split.c DEPENDS gem_broker_parts gem_broker_topic gem_proto gem_runtime)
 gem_fuzz_target(raft_message SOURCES fuzz_raft_message.c

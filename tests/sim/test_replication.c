@@ -9,7 +9,14 @@
 #include "tests/sim/regions/regions.h"
 
 // Run 500 seeds by hand: GEMINGA_SEED=1 GEMINGA_SEEDS=500 build/tests/sim/sim_replication
-enum { SEEDS = 12, TROUBLE_MS = 8000, SLICE_MS = 250, PATIENCE_S = 900, AFTER_S = 90 };
+enum {
+    SEEDS = 12,
+    HELD_STEP = 17,
+    TROUBLE_MS = 8000,
+    SLICE_MS = 250,
+    PATIENCE_S = 900,
+    AFTER_S = 90
+};
 
 static const char replay[] = "GEMINGA_SEED=%llu build/tests/sim/sim_replication";
 static const char *const names[REGIONS_MAX] = {"east", "west", "north"};
@@ -96,13 +103,16 @@ static void links_set(void) {
     }
 }
 
-static void regions_build(uint64_t seed, unsigned planted_bugs) {
+// `count` 0: two or three regions.
+static void regions_build_of(uint64_t seed, unsigned planted_bugs, unsigned count) {
     memset(&regions, 0, sizeof(regions));
     regions.sim = rt_sim_new(&(struct rt_sim_options){
         .seed = seed, .replay = replay, .log_to_stderr = getenv("GEMINGA_TEST_LOG") != NULL});
     struct rt_random *random = rt_sim_random(regions.sim);
     regions.planted_bugs = planted_bugs;
     regions.count = rt_random_below(random, 4) ? 2 : 3;
+    if (count) regions.count = count;
+    regions.held_step = seed % 3 ? 0 : HELD_STEP;
     regions.is_calm = rt_random_below(random, 4) == 0;
     regions.no_batching = rt_random_below(random, 2) != 0;
     regions.messages = 20 + (unsigned)rt_random_below(random, MESSAGES_MAX - 20);
@@ -116,6 +126,10 @@ static void regions_build(uint64_t seed, unsigned planted_bugs) {
     }
     traveller_init(&regions);
     rt_sim_start(regions.traveller.sim_node);
+}
+
+static void regions_build(uint64_t seed, unsigned planted_bugs) {
+    regions_build_of(seed, planted_bugs, 0);
 }
 
 // TROUBLE
@@ -205,18 +219,27 @@ static void stands_still(void) {
     rt_buf_fini(&why);
 }
 
-static void regions_run(uint64_t seed, unsigned planted_bugs) {
+static void regions_end(void) {
     struct rt_sim_condition complete = {is_complete};
+    regions.is_ending = true;
+    if (regions.held_step && rt_sim_is_running(regions.traveller.sim_node)) {
+        rt_sim_crash(regions.traveller.sim_node, RT_SIM_KILL);  // or it would keep what it holds
+        rt_sim_start(regions.traveller.sim_node);
+    }
+    for (unsigned i = 0; i < regions.count; i++) rt_sim_start(regions.items[i].auditor.sim_node);
+    bool is_over = rt_sim_run_until(regions.sim, &complete, PATIENCE_S * RT_NS_PER_S);
+    if (!is_over && !rt_sim_failed(regions.sim)) stands_still();
+}
+
+static void regions_run(uint64_t seed, unsigned planted_bugs) {
     regions_build(seed, planted_bugs);
     rt_sim_run_for(regions.sim, 500 * RT_NS_PER_MS);
     if (regions.is_calm)
         rt_sim_run_for(regions.sim, TROUBLE_MS * RT_NS_PER_MS);
     else
         trouble();
-    regions.is_ending = true;
-    for (unsigned i = 0; i < regions.count; i++) rt_sim_start(regions.items[i].auditor.sim_node);
-    bool is_over = rt_sim_run_until(regions.sim, &complete, PATIENCE_S * RT_NS_PER_S);
-    if (!is_over && !rt_sim_failed(regions.sim)) return stands_still();
+    regions_end();
+    if (rt_sim_failed(regions.sim)) return;
     rt_sim_run_for(regions.sim, AFTER_S * RT_NS_PER_S);  // an auditor fails if copies arrive late
 }
 
@@ -235,6 +258,47 @@ Test(sim_replication, each_message_arrives_once_and_in_order_in_each_cluster, .t
     }
     fprintf(stderr, "%u messages, %u moves of the consumer, which got %u messages again\n",
             messages, moves, again);
+}
+
+// POSITIONS
+
+// The consumer takes all that east gets, and goes on in west. Returns how many messages came again.
+static unsigned move_once(uint64_t seed, unsigned count) {
+    struct rt_sim_node *traveller;
+    regions_build_of(seed, 0, count);
+    traveller = regions.traveller.sim_node;
+    regions.traveller.stays = true;
+    regions.no_batching = true;
+    regions.messages = 30;
+    rt_sim_run_for(regions.sim, 15 * RT_NS_PER_S);
+    if (count == REGIONS_MAX) {
+        // From now on the messages of north reach only west.
+        rt_sim_cut(regions.sim, regions.items[0].broker.sim_node, regions.items[2].broker.sim_node);
+        rt_sim_cut(regions.sim, regions.items[2].broker.sim_node, regions.items[0].broker.sim_node);
+    }
+    regions.messages = 100;
+    rt_sim_run_for(regions.sim, 40 * RT_NS_PER_S);
+    cr_assert(regions.traveller.got[1][regions.messages - 1]);
+    cr_assert(count < REGIONS_MAX || !regions.traveller.got[2][regions.messages - 1]);
+    unsigned again = regions.traveller.again;
+    rt_sim_crash(traveller, RT_SIM_KILL);
+    rt_sim_start(traveller);
+    rt_sim_run_for(regions.sim, 15 * RT_NS_PER_S);
+    again = regions.traveller.again - again;
+    cr_assert(regions.traveller.got[count - 1][regions.messages - 1]);
+    rt_sim_heal_all(regions.sim);
+    regions_end();
+    cr_assert(!rt_sim_failed(regions.sim), "%s", rt_sim_failure(regions.sim));
+    rt_sim_free(regions.sim);
+    return again;
+}
+
+Test(sim_replication, unacknowledged_messages_do_not_stop_the_position) {
+    cr_expect_eq(move_once(3, 2), 0);
+}
+
+Test(sim_replication, position_travels_while_a_third_region_is_away_and_spares_its_messages) {
+    cr_expect_eq(move_once(1, REGIONS_MAX), 0);
 }
 
 static bool is_stopped(struct rt_sim_condition *condition) {

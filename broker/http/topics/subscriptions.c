@@ -5,6 +5,7 @@
 #include "broker/http/topics/topic_call.h"
 #include "broker/own_names.h"
 #include "broker/parts/queues/shared/queue_settings.h"
+#include "broker/parts/replication/positions/positions.h"
 #include "broker/parts/replication/replicated_subscriptions.h"
 #include "broker/service/manage/notes.h"
 #include "broker/topic/limits.h"
@@ -259,12 +260,17 @@ static void get_properties(struct admin_call *call) {
 
 static const struct rt_bytes replicated_number = RT_BYTES_LITERAL("pulsar.replicated.subscription");
 
+// Kafka's groups travel by themselves, if their topic does.
+static bool is_replicated(const struct broker_subscription *subscription) {
+    return replication_position_travels(subscription) &&
+           (subscription->topic->settings.replicates || !replication_is_group(subscription));
+}
+
 static void each_get_replicated(struct topic_call *self) {
     const struct broker_subscription *subscription = topic_subscription(self);
     if (!subscription) return;
     if (!self->result) self->result = json_object();
-    json_object_set_new(self->result, self->topic->full,
-                        json_boolean(broker_subscription_is_replicated(subscription)));
+    json_object_set_new(self->result, self->topic->full, json_boolean(is_replicated(subscription)));
     topic_next(self);
 }
 
@@ -280,6 +286,10 @@ static void each_set_replicated(struct topic_call *self) {
     if (!subscription) return;
     if (!subscription->cursor)
         return topic_refuse(self, 405, "A non-durable subscription cannot be replicated");
+    if (replication_is_group(subscription)) {
+        replication_group_replicate(subscription, json_is_true(self->call.body));
+        return topic_cursor_store(self, subscription, topic_next);
+    }
     if (json_is_true(self->call.body)) {
         broker_subscription_replicate(subscription);
         return topic_cursor_store(self, subscription, topic_next);

@@ -424,7 +424,11 @@ static bool dedup_admits(struct broker_part *part, const struct broker_producer 
         broker_dedup_producer_find(&self->sequences, producer->name);
     if (self->state != BROKER_DEDUP_ON || (sender && sender->pending)) return false;
     // Entries of an old replicator count for the producers that made them.
-    return !producer->is_replicator || !has_orphans(self);
+    if (!producer->is_replicator) return true;
+    if (has_orphans(self)) return false;
+    if (!sender || !sender->source || sender->stored < 0) return true;
+    const struct proto_ml_position last = {sender->stored_ledger, sender->stored};
+    return broker_replication_admits(producer, last, sender->source->stored.ledger_ms);
 }
 
 static void dedup_joined(struct broker_part *part, struct broker_producer *producer) {

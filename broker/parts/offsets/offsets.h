@@ -47,6 +47,7 @@ struct broker_offset_query {
     //   others           entries or the topic's record cannot be reached now
     void (*done)(struct broker_offset_query *query, rt_err err);
     struct broker_offset_answer answer;
+    uint32_t messages;  // result: of the entry behind the answer's position; 0: there is none
 };
 void broker_offsets_ask(struct broker_topic *topic, struct broker_offset_query *query);
 

@@ -55,6 +55,7 @@ static bool position_visit(struct broker_offset_walk *walk,
     struct inquiry *self = inquiry_of(walk);
     self->query->answer.ordinal = entry->stored->ordinal - 1;
     self->query->answer.offset = entry->offset;
+    self->query->messages = entry->facts.messages;
     self->is_found = true;
     return false;
 }
@@ -269,6 +270,7 @@ void broker_offsets_ask(struct broker_topic *topic, struct broker_offset_query *
     struct inquiry *self = RT_NEW(struct inquiry);
     (void)broker_offsets_require(topic);  // can_answer() waits for them
     query->answer = (struct broker_offset_answer){.offset = -1, .timestamp = -1};
+    query->messages = 0;
     self->query = query;
     self->offsets = broker_offsets_of(topic);
     self->walk.topic = topic;

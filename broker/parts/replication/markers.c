@@ -1,6 +1,7 @@
 #include "broker/parts/replication/markers.h"
 
 enum { LEDGER_DATE = 1000 };  // field of ClusterMessageId
+enum { IS_REPORTED = 1000 };  // field of an update; it has no bytes
 
 static void bytes_write(struct rt_writer *w, uint32_t number, struct rt_bytes bytes) {
     rt_write_varint(w, number << 3 | PROTO_PB_LENGTH);
@@ -38,23 +39,30 @@ static void positions_write(struct rt_writer *w, uint32_t number,
     }
 }
 
-void replication_marker_encode(const struct replication_marker *marker, struct rt_bytes to,
-                               uint64_t now_ms, struct rt_buf *entry) {
+void replication_marker_wrap(enum replication_marker_type type, struct rt_bytes payload,
+                             struct rt_bytes to, uint64_t now_ms, struct rt_buf *entry) {
     const struct proto_pulsar_metadata metadata = {.producer_name =
                                                        RT_BYTES_LITERAL("pulsar.marker"),
                                                    .publish_time = now_ms,
                                                    .replicate_to = &to,
                                                    .replicate_to_count = to.size ? 1 : 0,
-                                                   .marker_type = (int32_t)marker->type,
+                                                   .marker_type = (int32_t)type,
                                                    .has_marker_type = true};
+    struct rt_writer w = rt_writer_into(entry);
+    proto_pulsar_entry_encode(&metadata, payload, &w);
+    rt_write_bytes(&w, payload);
+}
+
+void replication_marker_encode(const struct replication_marker *marker, struct rt_bytes to,
+                               uint64_t now_ms, struct rt_buf *entry) {
     struct rt_buf payload = {0};
-    struct rt_writer p = rt_writer_into(&payload), w = rt_writer_into(entry);
+    struct rt_writer p = rt_writer_into(&payload);
     bytes_write(&p, 1, marker->id);
     if (marker->type == REPLICATION_REQUEST) bytes_write(&p, 2, marker->source);
     if (marker->type == REPLICATION_SNAPSHOT) position_write(&p, 2, marker->local);
     positions_write(&p, marker->type == REPLICATION_SNAPSHOT ? 3 : 2, marker);
-    proto_pulsar_entry_encode(&metadata, rt_buf_bytes(&payload), &w);
-    rt_write_bytes(&w, rt_buf_bytes(&payload));
+    if (marker->is_reported) bytes_write(&p, IS_REPORTED, RT_BYTES_LITERAL(""));
+    replication_marker_wrap(marker->type, rt_buf_bytes(&payload), to, now_ms, entry);
     rt_buf_fini(&payload);
 }
 
@@ -93,6 +101,7 @@ rt_err replication_marker_decode(uint32_t type, struct rt_bytes payload,
     while (!err && proto_pb_next(&r, &item)) {
         if (item.wire != PROTO_PB_LENGTH) return RT_EPROTO;
         if (item.number == 1) marker->id = item.bytes;
+        if (item.number == IS_REPORTED) marker->is_reported = true;
         if (item.number == 2 && type == REPLICATION_REQUEST)
             marker->source = item.bytes;
         else if (item.number == 2 && type == REPLICATION_SNAPSHOT)

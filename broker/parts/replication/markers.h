@@ -10,7 +10,8 @@ enum replication_marker_type {
     REPLICATION_REQUEST = 10,  // to all clusters: say where your topic ends
     REPLICATION_RESPONSE,      // to the cluster that has asked: the end of the topic here
     REPLICATION_SNAPSHOT,      // stays here: the answers of all clusters
-    REPLICATION_UPDATE         // to all clusters: a subscription has consumed up to these positions
+    REPLICATION_UPDATE,        // to all clusters: a subscription has consumed up to these positions
+    REPLICATION_REPORT         // Geminga's, to clusters that understand it: see positions/report.h
 };
 
 enum { REPLICATION_POSITIONS_MAX = 32 };  // clusters of a snapshot
@@ -30,11 +31,15 @@ struct replication_marker {
     // field is our own. Other brokers pass it by, and do not hand it on.
     uint64_t ledger_ms[REPLICATION_POSITIONS_MAX];
     size_t count;
+    bool is_reported;  // UPDATE, our own field: a REPORT has the position, too
 };
 
 // Appends the whole entry. `to`: the only cluster that gets it; empty: all.
 void replication_marker_encode(const struct replication_marker *marker, struct rt_bytes to,
                                uint64_t now_ms, struct rt_buf *entry);
+// The same for a payload that is encoded.
+void replication_marker_wrap(enum replication_marker_type type, struct rt_bytes payload,
+                             struct rt_bytes to, uint64_t now_ms, struct rt_buf *entry);
 // RT_EPROTO: malformed. The result borrows the payload.
 RT_CHECK
 rt_err replication_marker_decode(uint32_t type, struct rt_bytes payload,

@@ -4,6 +4,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "broker/parts/replication/positions/lacks.h"
+#include "broker/parts/replication/positions/positions.h"
 #include "broker/parts/replication/snapshot_search.h"
 #include "broker/storage/log/ledger_dates.h"
 #include "runtime/log.h"
@@ -61,7 +63,9 @@ static void snapshot_free(struct snapshot *snapshot) {
 
 bool replicated_subscription_mark(struct broker_subscription *subscription) {
     size_t count = 0;
-    if (!subscription->cursor || broker_subscription_is_replicated(subscription)) return false;
+    if (!subscription->cursor || broker_subscription_is_replicated(subscription) ||
+        replication_is_group(subscription))
+        return false;
     const struct proto_ml_number *old =
         managed_cursor_position_properties(subscription->cursor, &count);
     struct proto_ml_number *numbers = rt_alloc_zero(count + 1, sizeof(*numbers));
@@ -99,22 +103,34 @@ static void on_written(struct broker_publish *publish, rt_err err) {
     broker_topic_drop(topic);
 }
 
-static void marker_write(struct replicated_subscriptions *self,
-                         const struct replication_marker *marker, struct rt_bytes to) {
+// Frees the bytes.
+static void entry_write(struct replicated_subscriptions *self, struct rt_buf *bytes) {
     struct broker_topic *topic = self->topic;
     struct broker_entry_facts facts;
-    struct rt_buf bytes = {0};
-    if (topic->state != BROKER_TOPIC_READY) return;
-    replication_marker_encode(marker, to, broker_stats_now_ms(topic->topics), &bytes);
-    struct rt_slice entry = rt_slice_copy(rt_loop_slabs(topic->loop), NULL, rt_buf_bytes(&bytes));
-    rt_buf_fini(&bytes);
-    if (!broker_entry_facts(rt_slice_bytes(entry), &facts)) {
+    struct rt_slice entry = rt_slice_copy(rt_loop_slabs(topic->loop), NULL, rt_buf_bytes(bytes));
+    rt_buf_fini(bytes);
+    if (topic->state == BROKER_TOPIC_READY && !broker_entry_facts(rt_slice_bytes(entry), &facts)) {
         struct writing *writing = RT_NEW(struct writing);
         writing->topic = topic;
         broker_topic_hold(topic);
         broker_producer_publish(&self->producer, &writing->publish, &facts, entry, on_written);
     }
     rt_slice_drop(&entry);
+}
+
+static void marker_write(struct replicated_subscriptions *self,
+                         const struct replication_marker *marker, struct rt_bytes to) {
+    struct rt_buf bytes = {0};
+    replication_marker_encode(marker, to, broker_stats_now_ms(self->topic->topics), &bytes);
+    entry_write(self, &bytes);
+}
+
+void replicated_subscriptions_report(struct replicated_subscriptions *self,
+                                     struct rt_bytes report) {
+    struct rt_buf bytes = {0};
+    replication_marker_wrap(REPLICATION_REPORT, report, RT_BYTES(NULL, 0),
+                            broker_stats_now_ms(self->topic->topics), &bytes);
+    entry_write(self, &bytes);
 }
 
 static struct rt_bytes own_name(const struct replicated_subscriptions *self) {
@@ -261,23 +277,26 @@ struct creation {
 };
 
 static void position_take(struct broker_subscription *subscription, uint64_t ordinal) {
-    if (!subscription->is_fenced && broker_subscription_acks(subscription)->done < ordinal)
+    if (!subscription->is_fenced && !subscription->is_mirror &&
+        broker_subscription_acks(subscription)->done < ordinal)
         (void)broker_subscription_pass(subscription, ordinal);
 }
 
 static void on_created(struct broker_wait *wait, rt_err err) {
     struct creation *creation = rt_container_of(wait, struct creation, wait);
     struct broker_topic *topic = wait->topic;
-    if (!err && replicated_subscription_mark(wait->subscription))
+    if (!err && replicated_subscription_mark(wait->subscription)) {
         sent_of(creation->owner, wait->subscription->name)->is_announced = true;
+        replication_lacks_note_birth(wait->subscription);
+    }
     if (!err) position_take(wait->subscription, creation->ordinal);
     rt_free(creation);
     broker_topic_drop(topic);
 }
 
-// Returns the ordinal of a position that this cluster has once named; 0 if its log has none such.
-static uint64_t own_ordinal(struct replicated_subscriptions *self,
-                            struct proto_ml_position position, uint64_t ledger_ms) {
+uint64_t replicated_subscriptions_own_ordinal(struct replicated_subscriptions *self,
+                                              struct proto_ml_position position,
+                                              uint64_t ledger_ms) {
     const struct managed_ledger *log = self->topic->log;
     const struct broker_ledger_list *spans = managed_ledger_spans(log);
     const struct broker_ledger_span *span = broker_ledger_list_find(spans, position.ledger);
@@ -300,7 +319,10 @@ static void on_update(struct replicated_subscriptions *self,
     const struct broker_ledger_list *spans = managed_ledger_spans(topic->log);
     for (size_t i = 0; i < marker->count; i++) {
         if (!rt_bytes_equal(marker->positions[i].cluster, own_name(self))) continue;
-        uint64_t ordinal = own_ordinal(self, marker->positions[i].position, marker->ledger_ms[i]);
+        uint64_t ordinal = marker->is_reported
+                               ? 0
+                               : replicated_subscriptions_own_ordinal(
+                                     self, marker->positions[i].position, marker->ledger_ms[i]);
         struct broker_subscription *subscription = broker_topic_subscription(topic, marker->id);
         if (subscription) return position_take(subscription, ordinal);
         if (topic->state != BROKER_TOPIC_READY || !broker_subscription_is_valid(marker->id) ||
@@ -330,7 +352,8 @@ void replicated_subscriptions_marker(struct replicated_subscriptions *self, cons
     case REPLICATION_REQUEST: return on_request(self, &marker);
     case REPLICATION_RESPONSE: return on_response(self, &marker, entry);
     case REPLICATION_UPDATE: return on_update(self, &marker);
-    case REPLICATION_SNAPSHOT: return;  // never leaves its cluster
+    case REPLICATION_SNAPSHOT:  // never leaves its cluster
+    case REPLICATION_REPORT: return;
     }
 }
 
@@ -341,6 +364,27 @@ static const struct snapshot *snapshot_of(const struct replicated_subscriptions 
     size_t i = self->snapshot_count;
     while (i && self->snapshots[i - 1]->local > done) i--;
     return i ? self->snapshots[i - 1] : NULL;
+}
+
+uint64_t replicated_subscriptions_snapshot(const struct replicated_subscriptions *self,
+                                           uint64_t done, struct replication_marker *marker) {
+    const struct snapshot *snapshot = snapshot_of(self, done);
+    marker->count = 0;
+    if (snapshot) positions_copy(marker, snapshot);
+    return snapshot ? snapshot->local : 0;
+}
+
+bool replicated_subscriptions_is_searching(const struct replicated_subscriptions *self) {
+    return self->search.is_running;
+}
+
+void replicated_subscriptions_search(struct replicated_subscriptions *self, uint64_t after,
+                                     uint64_t last) {
+    snapshot_search_begin(&self->search, self->topic, after, last);
+}
+
+static void on_searched(struct snapshot_search *search) {
+    replication_positions_searched(search->topic);
 }
 
 // The position is the one before all entries, where brokers create a missing subscription.
@@ -358,6 +402,7 @@ void replicated_subscriptions_announce(struct replicated_subscriptions *self,
 
 void replicated_subscriptions_announce_again(struct replicated_subscriptions *self) {
     for (struct sent *sent = self->sent; sent; sent = sent->hh.next) sent->is_announced = false;
+    replication_positions_repeat(self->topic);
 }
 
 // As in Pulsar, only consumers move the position that travels: clearing a backlog or truncating the
@@ -385,8 +430,8 @@ static void update_send(struct replicated_subscriptions *self,
     if (sent->consumed > done) sent->consumed = done;  // it was reset
     const struct snapshot *snapshot = snapshot_of(self, sent->consumed);
     if (snapshot && sent->local < snapshot->local) {
-        struct replication_marker marker = {.type = REPLICATION_UPDATE,
-                                            .id = rt_bytes_of(subscription->name)};
+        struct replication_marker marker = {
+            .type = REPLICATION_UPDATE, .id = rt_bytes_of(subscription->name), .is_reported = true};
         positions_copy(&marker, snapshot);
         sent->local = snapshot->local;
         marker_write(self, &marker, RT_BYTES(NULL, 0));
@@ -399,7 +444,7 @@ bool replicated_subscriptions_tick(struct replicated_subscriptions *self,
                                    bool is_connected) {
     const struct broker_subscription *subscription = self->topic->subscriptions;
     uint64_t timeout_s = self->config ? self->config->replication.snapshot_timeout_s : TIMEOUT_S;
-    bool has_replicated = false;
+    bool has_replicated = replication_positions_need_snapshots(self->topic);
     for (; subscription; subscription = subscription->hh.next) {
         if (!broker_subscription_is_replicated(subscription)) continue;
         has_replicated = true;
@@ -452,6 +497,7 @@ struct replicated_subscriptions *replicated_subscriptions_new(struct broker_topi
     self->topic = topic;
     self->config = config;
     self->search.found = on_found;
+    self->search.ended = on_searched;
     self->loaded = broker_ledger_list_last(managed_ledger_spans(topic->log));
     self->producer = (struct broker_producer){.events = &events,
                                               .name = RT_BYTES_LITERAL("pulsar.marker"),

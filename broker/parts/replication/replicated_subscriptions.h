@@ -13,7 +13,8 @@
 //
 // No snapshot is made while this cluster has lost messages that another one still has.
 //
-// Only the mark-delete position travels, and only if replication runs in both directions.
+// Snapshots carry only the mark-delete position, and only if replication runs in both directions.
+// Clusters of Geminga 0.4 take it from reports instead of updates, with much more (positions/).
 //
 // Loop: the topic's.
 #ifndef GEMINGA_BROKER_PARTS_REPLICATION_REPLICATED_SUBSCRIPTIONS_H
@@ -21,14 +22,12 @@
 
 #include "broker/config/config.h"
 #include "broker/parts/replication/markers.h"
-#include "broker/topic/topic.h"
+#include "broker/parts/replication/replication.h"
 
 struct replicated_subscriptions;
 
-// Makes a durable subscription a replicated one, as clients can ask for (SUBSCRIBE). The other
-// clusters create it. Defined in replication.c, which knows them.
-void broker_subscription_replicate(struct broker_subscription *subscription);
-// Only marks its cursor. Returns false if nothing has changed.
+// As broker_subscription_replicate, but only marks its cursor. Returns false if nothing has
+// changed.
 bool replicated_subscription_mark(struct broker_subscription *subscription);
 
 // `config` NULL: Pulsar's defaults.
@@ -56,5 +55,20 @@ void replicated_subscriptions_published(struct replicated_subscriptions *self,
                                         const struct broker_publish *publish,
                                         struct rt_bytes entry);
 void replicated_subscriptions_free(struct replicated_subscriptions *self);
+
+// FOR REPORTS
+
+void replicated_subscriptions_report(struct replicated_subscriptions *self, struct rt_bytes report);
+// Returns the local ordinal of the last known snapshot up to `done`, or 0, and its positions.
+uint64_t replicated_subscriptions_snapshot(const struct replicated_subscriptions *self,
+                                           uint64_t done, struct replication_marker *marker);
+// Searches the log for one (snapshot_search.h). No search may be under way.
+void replicated_subscriptions_search(struct replicated_subscriptions *self, uint64_t after,
+                                     uint64_t last);
+bool replicated_subscriptions_is_searching(const struct replicated_subscriptions *self);
+// Returns the ordinal of a position that this cluster has once named; 0 if its log has none such.
+uint64_t replicated_subscriptions_own_ordinal(struct replicated_subscriptions *self,
+                                              struct proto_ml_position position,
+                                              uint64_t ledger_ms);
 
 #endif

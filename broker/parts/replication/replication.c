@@ -4,6 +4,8 @@
 
 #include "broker/half_names.h"
 #include "broker/parts/replication/policy.h"
+#include "broker/parts/replication/positions/lacks.h"
+#include "broker/parts/replication/positions/positions.h"
 #include "broker/parts/replication/reloading.h"
 #include "broker/parts/replication/replicated_subscriptions.h"
 #include "broker/parts/replication/replicator_private.h"
@@ -189,11 +191,14 @@ static size_t clusters_list(const struct replication *self,
     return count;
 }
 
+static uint64_t snapshot_ms_of(const struct broker_topic *topic) {
+    const struct broker_config *config = config_of(topic);
+    return config ? config->replication.snapshot_ms : SNAPSHOT_MS;
+}
+
 static void subscriptions_later(struct replication *self) {
     if (rt_timer_is_armed(&self->timer) || !copies_subscriptions(self)) return;
-    const struct broker_config *config = config_of(self->part.topic);
-    rt_timer_after(&self->timer,
-                   (config ? config->replication.snapshot_ms : SNAPSHOT_MS) * RT_NS_PER_MS);
+    rt_timer_after(&self->timer, snapshot_ms_of(self->part.topic) * RT_NS_PER_MS);
 }
 
 static void subscriptions_fire(struct rt_timer *timer) {
@@ -312,6 +317,8 @@ static void on_cursor(struct broker_wait *wait, rt_err err) {
     struct opening *opening = rt_container_of(wait, struct opening, wait);
     struct broker_topic *topic = opening->topic;
     if (err) opening_failed(opening, err);
+    if (!err && topic->state != BROKER_TOPIC_CLOSING)
+        replication_lacks_note_start(wait->subscription, wait->start);
     if (topic->state == BROKER_TOPIC_READY && err) {
         rt_timer_init(&opening->again, topic->loop, cursor_again, "broker.replication_cursor");
         return rt_timer_after(&opening->again, CURSOR_RETRY_MS * RT_NS_PER_MS);
@@ -349,6 +356,8 @@ static void replicator_add(struct replication *self, const char *cluster,
     replicator->limit = *limit;
     if (config_of(topic))
         replicator->queue_size = (unsigned)config_of(topic)->replication.queue_size;
+    if (!config_of(topic) || config_of(topic)->replication.copies_subscriptions)
+        replication_positions_add(topic, self->subscriptions, snapshot_ms_of(topic));
     replicator->on_marker = on_marker;
     replicator->on_recovery = subscriptions_announce_later;
     rt_list_push_back(&self->replicators, &replicator->link);
@@ -434,6 +443,8 @@ static void on_loaded(struct broker_wait *wait, rt_err err) {
     struct opening *opening = rt_container_of(wait, struct opening, wait);
     struct broker_topic *topic = opening->topic;
     if (err) opening_failed(opening, err);
+    if (!err && topic->state != BROKER_TOPIC_CLOSING)
+        replication_lacks_note_start(wait->subscription, wait->start);
     if (err) broker_topic_fail(topic, err, "a cursor for replication could not be created");
     opening_end(opening);
 }

@@ -35,6 +35,23 @@ uint64_t broker_replication_take_refused(struct broker_topic *topic, const char 
 // For requests to other clusters that concern no topic.
 struct replication_remotes *broker_replication_remotes(const struct broker_topics *topics);
 
+// Makes a durable subscription a replicated one, as clients can ask for (SUBSCRIBE). The other
+// clusters create it.
+void broker_subscription_replicate(struct broker_subscription *subscription);
+// The acknowledgements of a subscription travel while it has a consumer. This call lets them travel
+// that were made without one.
+void broker_subscription_note_consumed(struct broker_subscription *subscription);
+// Stored entries are hidden from now on (broker/parts/standby), and stop no position.
+void broker_replication_note_hidden(struct broker_topic *topic);
+// An entry has failed, and its new count is stored (broker/parts/queues/retries).
+void replication_note_retry(struct broker_subscription *subscription, uint64_t ordinal);
+
+// The replicator of another cluster asks for admission. `last` is its last message that this topic
+// has, and `latest_ms` the latest date of its ledgers. Returns false if it has to wait, because
+// that cluster has lost messages, which is being stored; broker_topic_admit follows.
+bool broker_replication_admits(const struct broker_producer *producer,
+                               struct proto_ml_position last, uint64_t latest_ms);
+
 // A marker was stored, which may be an answer for a snapshot of replicated subscriptions, although
 // this topic lacks earlier messages of that cluster. No consumer here can have read them.
 void broker_replication_void_snapshot(struct broker_topic *topic);

@@ -5,6 +5,7 @@
 
 #include "broker/parts/replication/copy_doubt.h"
 #include "broker/parts/replication/policy.h"
+#include "broker/parts/replication/positions/lacks.h"
 #include "broker/parts/replication/replicator_private.h"
 #include "broker/topic/delivery.h"
 
@@ -212,11 +213,16 @@ static void on_room(struct client_producer_owner *owner) {
 }
 
 static void producer_open(struct broker_replicator *self) {
-    struct rt_buf name = {0};
+    struct rt_buf name = {0}, log = {0};
     self->state = REPLICATOR_STARTING;
     rt_buf_print(&name, "pulsar.repl.%s-->%s", self->topic->topics->spaces.cluster, self->cluster);
     rt_buf_append(&name, RT_BYTES("", 1));
+    if (self->topic->log) replication_log_describe(self->topic, self->confirmed, &log);
+    const struct proto_pulsar_property property = {RT_BYTES_LITERAL(REPLICATION_LOG_PROPERTY),
+                                                   rt_buf_bytes(&log)};
     const struct client_producer_options options = {.topic = self->topic->full,
+                                                    .properties = &property,
+                                                    .properties_count = log.size ? 1 : 0,
                                                     .name = (const char *)name.data,
                                                     .no_batching = true,
                                                     .adopts_schema = self->needs_schema,
@@ -230,6 +236,7 @@ static void producer_open(struct broker_replicator *self) {
                                                   .interrupted = on_interrupted};
     self->producer = client_producer_open(self->peer->client, &options, &self->events);
     rt_buf_fini(&name);
+    rt_buf_fini(&log);
 }
 
 static void on_prepared(struct replication_remote_topic *preparing, const char *why) {

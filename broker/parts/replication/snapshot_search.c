@@ -39,6 +39,7 @@ static void on_read(struct managed_read *read, rt_err err) {
     if (goes_on && !self->has_found && self->first > self->after + 1)
         return part_read(self, self->first - 1);
     self->is_running = false;
+    self->ended(self);
     broker_topic_drop(self->topic);
 }
 

@@ -11,6 +11,7 @@
 struct snapshot_search {
     // Called for the last snapshot, and perhaps for some before it. The marker is borrowed.
     void (*found)(struct snapshot_search *self, const struct replication_marker *marker);
+    void (*ended)(struct snapshot_search *self);
     bool is_running;
     struct broker_topic *topic;  // private from here
     uint64_t after;

@@ -7,6 +7,7 @@
 #include "broker/parts/queues/shared/message_properties.h"
 #include "broker/parts/queues/shared/mover.h"
 #include "broker/parts/replication/policy.h"
+#include "broker/parts/replication/replication.h"
 #include "broker/parts/standby/unsent_record.h"
 #include "broker/parts/transactions/transactions.h"
 #include "runtime/log.h"
@@ -86,6 +87,7 @@ static void on_written(struct managed_op *op, rt_err err) {
     self->record = self->wanted;
     self->wanted = (struct unsent_record){0};
     self->is_writing = false;
+    broker_replication_note_hidden(topic);
     unsent_run(self);
     if (topic->state == BROKER_TOPIC_READY) broker_topic_wake(topic);
     broker_topic_drop(topic);

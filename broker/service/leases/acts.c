@@ -4,9 +4,11 @@
 #include <stdio.h>
 
 #include "broker/parts/compaction/compaction.h"
+#include "broker/parts/replication/positions/positions.h"
 #include "broker/parts/transactions/pending_acks.h"
 #include "broker/service/offsets/topic_access.h"
 #include "broker/storage/log/cursor_numbers.h"
+#include "broker/topic/batch_front.h"
 #include "broker/topic/limits.h"
 #include "broker/topic/log_rules.h"
 
@@ -51,6 +53,18 @@ static void on_stored(struct managed_op *op, rt_err err) {
     act_end(rt_container_of(op, struct lease_act, flush), err);
 }
 
+// OTHER CLUSTERS
+
+static void group_note(struct broker_subscription *subscription) {
+    static const int64_t yes = 1;
+    int64_t start = 0;
+    if (!subscription->topic->settings.replicates) return;
+    managed_cursor_set_number(subscription->cursor, REPLICATION_SHARE_MARK, &yes);
+    replication_group_flag(
+        subscription, REPLICATION_GROUP_READS_COMPACTED,
+        managed_cursor_number(subscription->cursor, LEASE_COMPACTED_OFFSET, &start));
+}
+
 // LEASES
 
 static void on_woken(struct lease_waiter *waiter, bool is_closed) {
@@ -88,6 +102,8 @@ static void messages_settle(struct lease_act *self, struct lease_queue *queue) {
         return act_refuse(self, BROKER_REASON_NO_CONSUMER,
                           "A message is not locked for this consumer, or not any more");
     lease_queue_advance(queue);
+    group_note(queue->consumer.subscription);
+    replication_group_moved(queue->consumer.subscription, false);
     broker_txn_cursor_flush(queue->consumer.subscription, &self->flush, on_stored);
 }
 
@@ -111,10 +127,13 @@ static void subscription_move(struct lease_act *self, struct broker_subscription
 
 static void subscription_use(struct lease_act *self, struct broker_subscription *subscription) {
     if (!subscription->cursor || subscription->is_fenced) return act_end(self, RT_EAGAIN);
+    group_note(subscription);
     if (self->order.act == BROKER_LEASE_AWAIT) return messages_await(self, subscription);
     broker_subscription_disconnect(subscription);
     subscription_move(self, subscription);
     lease_failures_erase(subscription->cursor);
+    group_note(subscription);
+    replication_group_moved(subscription, true);
     broker_txn_cursor_flush(subscription, &self->flush, on_stored);
 }
 
@@ -125,6 +144,8 @@ static void on_created(struct broker_wait *wait, rt_err err) {
     bool is_exact = !self->skipped && !(wait->mark && self->order.start.value > 0);
     if (!is_exact && !wait->subscription->consumer_count)
         subscription_move(self, wait->subscription);
+    if (wait->topic->settings.replicates)
+        replication_group_flag(wait->subscription, REPLICATION_GROUP_IS_COMMON, true);
     subscription_use(self, wait->subscription);
 }
 
@@ -192,13 +213,6 @@ static void start_find(struct lease_act *self) {
 
 // DESCRIBING AND DELETING
 
-static uint32_t first_open_index(const struct broker_batch_acks *batch) {
-    for (uint32_t i = 0; batch && i < batch->word_count; i++) {
-        if (batch->words[i]) return 64 * i + (uint32_t)__builtin_ctzll(batch->words[i]);
-    }
-    return 0;
-}
-
 // Returns `bound` unless the queue has all unacknowledged entries up to its latest.
 static int64_t lag_count(const struct lease_act *self,
                          const struct broker_subscription *subscription, int64_t bound) {
@@ -219,7 +233,8 @@ static void on_mark_found(struct broker_offset_query *query, rt_err err) {
     const struct broker_subscription *subscription = err ? NULL : subscription_find(self);
     if (!subscription) return act_end(self, err);
     const struct broker_acks *acks = broker_subscription_acks(subscription);
-    self->offset = answer->offset + first_open_index(broker_acks_batch(acks, answer->ordinal + 1));
+    self->offset =
+        answer->offset + broker_batch_acks_first_left(broker_acks_batch(acks, answer->ordinal + 1));
     int64_t compacted = 0;
     bool is_in_compacted =
         managed_cursor_number(subscription->cursor, LEASE_COMPACTED_OFFSET, &compacted);
@@ -238,6 +253,7 @@ static void subscription_delete(struct lease_act *self, struct broker_subscripti
     if (!subscription) return act_end(self, self->wait.topic->changes ? RT_EAGAIN : RT_OK);
     if (subscription->is_fenced) return act_end(self, RT_EAGAIN);
     broker_subscription_disconnect(subscription);
+    replication_group_deleted(subscription);
     self->ending.done = on_deleted;
     broker_topic_unsubscribe(subscription, &self->ending);
 }

@@ -1,19 +1,25 @@
-// A move travels as a be64 offset, a byte that is 1 for an idle group, and the subscription's name.
+// A move travels as a be64 offset, a byte with flags, and the subscription's name.
 #include "broker/service/mirrors/mirrors.h"
 
 #include "broker/parts/offsets/offsets.h"
+#include "broker/parts/offsets/walk.h"
+#include "broker/parts/replication/positions/positions.h"
+#include "broker/service/mirrors/commits.h"
+#include "broker/topic/batch_front.h"
 #include "broker/topic/mirror.h"
 #include "broker/topic/subscribing.h"
 #include "broker/topic/topic.h"
 
 #define HANDLER "mirror"
 
+enum { IS_IDLE = 1, IS_DELETED = 2 };
+
 void broker_mirror_move_start(struct broker_service *service, const struct broker_mirror_move *move,
                               struct broker_remote_call *call) {
     struct rt_buf bytes = {0};
     struct rt_writer writer = rt_writer_into(&bytes);
     rt_write_be64(&writer, (uint64_t)move->offset);
-    rt_write_u8(&writer, move->is_idle);
+    rt_write_u8(&writer, (move->is_idle ? IS_IDLE : 0) | (move->is_deleted ? IS_DELETED : 0));
     rt_write_bytes(&writer, move->subscription);
     *call = (struct broker_remote_call){.handler = HANDLER,
                                         .topic = move->topic,
@@ -29,6 +35,7 @@ struct move {
     struct broker_remote_request *request;
     struct rt_bytes name;
     struct broker_mirror_state state;
+    bool is_deleted;
     struct broker_topic *topic;
     struct broker_wait wait;
     struct broker_offset_query query;
@@ -41,24 +48,77 @@ static void move_end(struct move *move, rt_err err) {
     rt_free(move);
 }
 
+// A commit for another cluster may have waited for this move, or for the members to leave.
+static void state_set(struct move *move, struct broker_subscription *mirror) {
+    broker_mirror_set_state(mirror, move->state);
+    replication_mirror_commit_later(mirror);
+    move_end(move, RT_OK);
+}
+
+static void cursor_place(const struct move *move, struct broker_subscription *mirror, bool resets) {
+    if (resets)
+        broker_subscription_reset(mirror, move->query.answer.ordinal);
+    else
+        (void)broker_subscription_pass(mirror, move->query.answer.ordinal);
+    broker_subscription_trimmed(mirror);
+}
+
+// Returns false if the move is no commit of a client here: it answers a commit for another cluster.
+// Or it may be repeated after a crash, and must not undo a reset or deletion that has come since.
+static bool is_of_client(int64_t offset, struct replication_group *group) {
+    const int64_t waiting = REPLICATION_GROUP_GOES_BACK | REPLICATION_GROUP_IS_DELETED;
+    bool is_answer = offset == group->arrived;
+    if (!is_answer && (group->flags & waiting) && !(group->flags & REPLICATION_GROUP_HAS_WAITED)) {
+        group->flags |= REPLICATION_GROUP_HAS_WAITED;
+        return false;
+    }
+    group->flags &= ~(waiting | REPLICATION_GROUP_HAS_WAITED);
+    group->arrived = -1;
+    return !is_answer;
+}
+
+// The cursor also has what was consumed in other clusters, so it goes back only if the group does.
+static void travelling_place(struct move *move, struct broker_subscription *mirror) {
+    const struct broker_offset_answer *answer = &move->query.answer;
+    struct replication_group group = replication_group_load(mirror);
+    const int64_t offset = move->state.offset;
+    bool goes_back = offset < broker_mirror_state(mirror).offset || offset < group.arrived;
+    bool is_own = is_of_client(offset, &group);
+    replication_group_store(mirror, &group);
+    replication_group_flag(mirror, REPLICATION_GROUP_IS_BEYOND_LOG, offset > answer->bounds.end);
+    if (!is_own) return;
+    cursor_place(move, mirror, goes_back || replication_mirror_is_displaced(mirror));
+    if (offset > answer->offset && offset - answer->offset < move->query.messages)
+        broker_subscription_ack_before(mirror, answer->ordinal + 1,
+                                       (uint32_t)(offset - answer->offset), move->query.messages);
+    replication_mirror_trust(mirror);
+    replication_group_flag(
+        mirror, REPLICATION_GROUP_IS_BEHIND_LOG,
+        offset < answer->bounds.start ||
+            (offset < answer->offset && broker_offsets_are_compacted(mirror->topic)));
+    replication_group_moved(mirror, goes_back);
+}
+
 static void mirror_place(struct move *move, struct broker_subscription *mirror) {
     const struct broker_offset_answer *answer = &move->query.answer;
     if (!mirror->is_mirror) return move_end(move, RT_OK);
     if (mirror->is_fenced) return move_end(move, RT_EAGAIN);
-    if (answer->ordinal < broker_subscription_acks(mirror)->done)
-        broker_subscription_reset(mirror, answer->ordinal);
-    else
-        (void)broker_subscription_pass(mirror, answer->ordinal);
-    broker_subscription_trimmed(mirror);
+    if (mirror->topic->settings.replicates && replication_position_travels(mirror)) {
+        travelling_place(move, mirror);
+    } else {
+        cursor_place(move, mirror, answer->ordinal < broker_subscription_acks(mirror)->done);
+        if (replication_mirror_is_displaced(mirror)) replication_mirror_trust(mirror);
+    }
     if (move->state.offset > answer->bounds.end) move->state.offset = answer->bounds.end;
-    broker_mirror_set_state(mirror, move->state);
-    move_end(move, RT_OK);
+    state_set(move, mirror);
 }
 
 static void on_created(struct broker_wait *wait, rt_err err) {
     struct move *move = rt_container_of(wait, struct move, wait);
     if (err || move->topic->state != BROKER_TOPIC_READY)
         return move_end(move, err ? err : RT_EAGAIN);
+    if (wait->subscription->is_mirror && move->topic->settings.replicates)
+        replication_group_flag(wait->subscription, REPLICATION_GROUP_IS_COMMON, true);
     mirror_place(move, wait->subscription);
 }
 
@@ -78,6 +138,7 @@ static void on_removed(struct broker_ending *ending, rt_err err) {
 static void mirror_remove(struct move *move, struct broker_subscription *mirror) {
     if (!mirror) return move_end(move, broker_topic_subscribing(move->topic) ? RT_EAGAIN : RT_OK);
     if (mirror->is_fenced) return move_end(move, RT_EAGAIN);
+    if (move->is_deleted) replication_group_deleted(mirror);
     move->ending.done = on_removed;
     broker_topic_unsubscribe(mirror, &move->ending);
 }
@@ -91,10 +152,8 @@ static void on_topic(struct broker_wait *wait, rt_err err) {
     if (mirror ? !mirror->is_mirror : HASH_COUNT(topic->subscriptions) >= BROKER_MIRRORS_MAX)
         return move_end(move, RT_OK);
     if (move->state.offset < 0) return mirror_remove(move, mirror);
-    if (mirror && broker_mirror_state(mirror).offset == move->state.offset) {
-        broker_mirror_set_state(mirror, move->state);
-        return move_end(move, RT_OK);
-    }
+    if (mirror && broker_mirror_state(mirror).offset == move->state.offset)
+        return state_set(move, mirror);
     move->query = (struct broker_offset_query){.question = {.subject = BROKER_OFFSET_TO_POSITION,
                                                             .value = move->state.offset,
                                                             .reads_uncommitted = true},
@@ -107,7 +166,9 @@ static void move_run(struct broker_remote_request *request) {
     struct move *move = RT_NEW(struct move);
     move->request = request;
     move->state.offset = (int64_t)rt_read_be64(&reader);
-    move->state.is_idle = rt_read_u8(&reader);
+    uint8_t flags = rt_read_u8(&reader);
+    move->state.is_idle = flags & IS_IDLE;
+    move->is_deleted = flags & IS_DELETED;
     move->name = rt_read_rest(&reader);
     bool has_name = rt_bytes_starts_with(move->name, RT_BYTES_LITERAL(BROKER_MIRROR_PREFIX)) &&
                     broker_subscription_is_valid(move->name);
@@ -120,4 +181,5 @@ static void move_run(struct broker_remote_request *request) {
 void broker_mirrors_serve(struct broker_service *service) {
     broker_remote_handler_add(service,
                               &(struct broker_remote_handler){.name = HANDLER, .run = move_run});
+    broker_mirror_commits_serve(service);
 }

@@ -4,17 +4,15 @@
 #ifndef GEMINGA_BROKER_SERVICE_MIRRORS_MIRRORS_H
 #define GEMINGA_BROKER_SERVICE_MIRRORS_MIRRORS_H
 
+#include "broker/mirror_names.h"
 #include "broker/service/rpc/remote.h"
-
-#define BROKER_MIRROR_PREFIX "kafka."  // of the name of each mirror
-
-enum { BROKER_MIRRORS_MAX = 1000 };  // a topic with this many subscriptions gets no further mirror
 
 struct broker_mirror_move {
     struct rt_bytes topic;  // the full name of a partition, or of a topic that has none
     struct rt_bytes subscription;
-    int64_t offset;  // of the next message that the group reads; negative: the mirror is removed
-    bool is_idle;    // the group has no members
+    int64_t offset;   // of the next message that the group reads; negative: the mirror is removed
+    bool is_idle;     // the group has no members
+    bool is_deleted;  // a client has asked for the removal, so other clusters follow
 };
 
 // Called on every loop of the broker.

@@ -2,6 +2,7 @@
 
 #include <assert.h>
 
+#include "broker/storage/log/cursor_numbers.h"
 #include "broker/topic/topic.h"
 
 #define IDLE_NUMBER "geminga.mirrorIsIdle"
@@ -32,14 +33,10 @@ struct broker_mirror_state broker_mirror_state(const struct broker_subscription 
 }
 
 void broker_mirror_set_state(struct broker_subscription *mirror, struct broker_mirror_state state) {
-    const struct broker_mirror_state former = broker_mirror_state(mirror);
-    const struct proto_ml_number numbers[] = {
-        {.name = RT_BYTES_LITERAL(BROKER_MIRROR_OFFSET), .value = state.offset},
-        {.name = RT_BYTES_LITERAL(IDLE_NUMBER), .value = state.is_idle}};
+    const int64_t is_idle = state.is_idle;
     assert(mirror->is_mirror);
-    if (former.offset != state.offset || former.is_idle != state.is_idle)
-        managed_cursor_set_position_properties(mirror->cursor, numbers,
-                                               sizeof(numbers) / sizeof(numbers[0]));
+    managed_cursor_set_number(mirror->cursor, BROKER_MIRROR_OFFSET, &state.offset);
+    managed_cursor_set_number(mirror->cursor, IDLE_NUMBER, &is_idle);
 }
 
 bool broker_subscription_only_shows(const struct broker_subscription *subscription) {

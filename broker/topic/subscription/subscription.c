@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "broker/own_names.h"
+#include "broker/topic/batch_front.h"
 #include "broker/topic/events.h"
 #include "broker/topic/subscription/internal.h"
 
@@ -121,12 +122,22 @@ void broker_subscription_reset_within(struct broker_subscription *subscription, 
         (void)broker_acks_add_batch(subscription->own, ordinal, words, count);
 }
 
-void broker_subscription_reset_at(struct broker_subscription *subscription, uint64_t ordinal,
-                                  uint32_t first, uint32_t messages) {
-    if (!first || messages > BATCH_MAX) return broker_subscription_reset(subscription, ordinal - 1);
+void broker_subscription_ack_before(struct broker_subscription *subscription, uint64_t ordinal,
+                                    uint32_t first, uint32_t messages) {
+    if (!first || messages > BATCH_MAX) return;
     size_t count = (messages + 63) / 64;
     uint64_t *words = rt_alloc_zero(count + 1, sizeof(*words));
     for (uint32_t i = first; i < messages; i++) words[i / 64] |= UINT64_C(1) << i % 64;
-    broker_subscription_reset_within(subscription, ordinal, words, count);
+    if (subscription->cursor)
+        (void)managed_cursor_ack_batch(subscription->cursor, ordinal, words, count);
+    else
+        (void)broker_acks_add_batch(subscription->own, ordinal, words, count);
     rt_free(words);
+}
+
+void broker_subscription_reset_at(struct broker_subscription *subscription, uint64_t ordinal,
+                                  uint32_t first, uint32_t messages) {
+    broker_subscription_reset(subscription, ordinal - 1);
+    if (messages && subscription->topic->settings.acks_batch_indexes)
+        broker_subscription_ack_before(subscription, ordinal, first, messages);
 }

@@ -1,5 +1,6 @@
 """Two regions that replicate to each other, and what operators do to them: kill, back up, restore, install anew."""
 
+import itertools
 import logging
 import shutil
 import signal
@@ -70,6 +71,24 @@ class Site(Region):
     def subscription(self, topic):
         return self.stats(topic).get("subscriptions", {}).get("s")
 
+    def unacknowledged(self, topic, name="s"):
+        """The entries in the backlog of a subscription, without markers. None while it is missing."""
+        if name not in self.stats(topic).get("subscriptions", {}):
+            return None
+        path = f"{self.http}/admin/v2/persistent/{topic if '/' in topic else 'public/default/' + topic}"
+        count = 0
+        for place in itertools.count(1):
+            try:
+                with urllib.request.urlopen(f"{path}/subscription/{name}/position/{place}",
+                                            timeout=PATIENCE_MS / 1000) as answer:
+                    count += answer.headers["X-Pulsar-producer-name"] != "pulsar.marker"
+            except urllib.error.HTTPError as error:
+                error.close()
+                if error.code != 404:
+                    raise
+                return count
+        return None
+
     def wait_sent(self, topic):
         wait_until(f"{topic} is replicated", lambda: self.replication(topic).get("replicationBacklog") == 0)
 
@@ -118,11 +137,12 @@ def numbers(consumer, count):
 
 
 class RegionPair(unittest.TestCase):
+    site = Site
     config = ("replicatedSubscriptionsSnapshotFrequencyMillis=100",)
 
     @classmethod
     def setUpClass(cls):
-        cls.east, cls.west = sites = [Site(name, cls.config) for name in ("east", "west")]
+        cls.east, cls.west = sites = [cls.site(name, cls.config) for name in ("east", "west")]
         for site in sites:
             cls.addClassCleanup(site.folder.cleanup)
             site.start()

@@ -188,6 +188,8 @@ static bool traveller_take(struct traveller *self) {
     const struct client_message *message = client_consumer_take(self->consumer);
     unsigned writer, number;
     if (!message || !message_parse(regions_of(self), message, &writer, &number)) return false;
+    const struct regions *regions = regions_of(self);
+    if (regions->held_step && number % regions->held_step == 0 && !regions->is_ending) return true;
     self->again += self->got[writer][number];
     self->got[writer][number] = 1;
     client_consumer_ack(self->consumer, &message->id);
@@ -216,12 +218,14 @@ static void on_consumer(struct client_consumer_owner *owner, client_result resul
 
 static void arrive(struct traveller *self) {
     static const char *const topics[] = {topic};
-    const struct client_consumer_options options = {.topics = topics,
-                                                    .topic_count = 1,
-                                                    .subscription = "s",
-                                                    .initial = PROTO_PULSAR_INITIAL_EARLIEST,
-                                                    .queue_size = 10,
-                                                    .replicates_subscription = true};
+    const struct client_consumer_options options = {
+        .topics = topics,
+        .topic_count = 1,
+        .subscription = "s",
+        .type = regions_of(self)->held_step ? PROTO_PULSAR_SUB_SHARED : PROTO_PULSAR_SUB_EXCLUSIVE,
+        .initial = PROTO_PULSAR_INITIAL_EARLIEST,
+        .queue_size = 10,
+        .replicates_subscription = true};
     struct regions *regions = regions_of(self);
     self->has_left = false;
     self->client = region_client(regions, &regions->items[self->at], self->loop);
@@ -246,7 +250,7 @@ static void on_left(struct rt_task *task) {
 
 static void departure_fire(struct rt_timer *timer) {
     struct traveller *self = rt_container_of(timer, struct traveller, departure);
-    if (regions_of(self)->is_ending) return;
+    if (regions_of(self)->is_ending || self->stays) return;
     self->has_left = true;
     rt_timer_cancel(&self->pace);
     rt_task_init(&self->closed, on_left, "test.left");

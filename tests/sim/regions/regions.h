@@ -102,6 +102,7 @@ struct traveller {
     struct rt_task closed;
     unsigned at;  // region
     bool has_left;
+    bool stays;  // until it crashes
     // These survive a crash: how often it has got each message.
     unsigned char got[REGIONS_MAX][MESSAGES_MAX];
     unsigned again, moves;
@@ -115,6 +116,9 @@ struct regions {
     bool is_calm;              // only the consumer moves, nothing fails
     unsigned planted_bugs;     // BROKER_BUG_...
     bool no_batching, is_ending;
+    // The consumer shares its subscription, and until the end acknowledges no message whose number
+    // is a multiple of this one. 0: it acknowledges all.
+    unsigned held_step;
 };
 
 // servers.c

@@ -120,8 +120,10 @@ void kafka_changes_put_offset(struct kafka_changes *changes, enum kafka_section 
                       rt_bytes_skip(rt_buf_bytes(&changes->offset), name_size));
 }
 
-void kafka_changes_remove_offset(struct kafka_changes *changes, const struct kafka_offset *offset) {
+void kafka_changes_remove_offset(struct kafka_changes *changes, const struct kafka_offset *offset,
+                                 enum kafka_removal reach) {
     struct kafka_offset removal = *offset;
+    if (reach == KAFKA_REMOVAL_STAYS_HERE) removal.offset = -1;
     removal.metadata.size = 0;
     changes->removals++;
     changes->group->removals++;
@@ -137,7 +139,9 @@ static void section_remove(struct kafka_changes *changes, enum kafka_section sec
         if (each->stored_ms > until_ms) continue;
         if (section == KAFKA_SECTION_OFFSETS) {
             const struct kafka_offset offset = kafka_stored_offset(each, section);
-            kafka_changes_remove_offset(changes, &offset);
+            kafka_changes_remove_offset(changes, &offset,
+                                        until_ms == UINT64_MAX ? KAFKA_REMOVAL_TRAVELS
+                                                               : KAFKA_REMOVAL_STAYS_HERE);
         } else {
             kafka_changes_remove(changes, section, each->name);
             kafka_changes_divide(changes);

@@ -14,6 +14,9 @@ enum kafka_isolation {
     KAFKA_CHANGES_OVERLAPPING
 };
 
+// Whether other clusters remove an offset, too. They do if a client has asked for it.
+enum kafka_removal { KAFKA_REMOVAL_TRAVELS, KAFKA_REMOVAL_STAYS_HERE };
+
 struct kafka_changes *kafka_changes_begin(struct kafka_group *group,
                                           enum kafka_isolation isolation);
 void kafka_changes_put(struct kafka_changes *changes, enum kafka_section section,
@@ -25,7 +28,8 @@ void kafka_changes_put_offset(struct kafka_changes *changes, enum kafka_section 
 // What follows may go into another append, which is stored or refused by itself.
 void kafka_changes_divide(struct kafka_changes *changes);
 // These two divide after each offset or record.
-void kafka_changes_remove_offset(struct kafka_changes *changes, const struct kafka_offset *offset);
+void kafka_changes_remove_offset(struct kafka_changes *changes, const struct kafka_offset *offset,
+                                 enum kafka_removal reach);
 void kafka_changes_remove_group(struct kafka_changes *changes);  // all but its configs
 // The records of its kind, and the others that were stored until this time.
 void kafka_changes_remove_former(struct kafka_changes *changes, uint64_t end_ms);

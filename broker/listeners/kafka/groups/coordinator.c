@@ -3,6 +3,7 @@
 #include <assert.h>
 
 #include "broker/listeners/kafka/core/space_end.h"
+#include "broker/listeners/kafka/groups/mirroring.h"
 #include "broker/service/identity/space_account.h"
 
 enum { GROUP_BYTES = 1024 };  // what a group and its tables count for in the budget
@@ -87,6 +88,8 @@ static void mirror_follow(struct kafka_stored *stored, struct kafka_stored *form
     if (!former || kafka_stored_offset(former, KAFKA_SECTION_OFFSETS).offset !=
                        kafka_stored_offset(stored, KAFKA_SECTION_OFFSETS).offset)
         kafka_stored_mirror_later(stored);
+    // A planned switch to another region knows only the groups that have a mirror.
+    if (!former) kafka_mirroring_hurry(group->coordinator);
 }
 
 // RECORDS

@@ -7,7 +7,10 @@
 #include "broker/listeners/kafka/groups/formats.h"
 #include "runtime/account.h"
 
-enum { KAFKA_REVIEW_MS = 5000 };
+enum {
+    KAFKA_REVIEW_MS = 5000,
+    KAFKA_OFFSET_BYTES = 160  // about what a stored offset takes without its texts
+};
 
 // The module's state on one loop.
 struct kafka_groups {
@@ -24,6 +27,7 @@ struct kafka_coordinator {
     struct rt_list unsettled;          // groups that may have become empty or unused
     struct rt_list unmirrored;         // records whose mirrors have to be moved or removed
     struct kafka_mirroring *mirroring;
+    struct rt_list arrivals;  // commits of mirrors whose topics are being looked up
     struct rt_timer review, settle;
     struct kafka_pending_check *pending_checks;  // uthash
     struct rt_buf scratch;                       // for one function

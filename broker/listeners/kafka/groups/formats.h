@@ -10,7 +10,8 @@
 //                                               be64 order, text metadata
 //   pending      2 be64 transaction, the same   the same, be64 producer id, be16 epoch,
 //                                               text transactional id
-//   unmirrored   as of offsets                  that of the deleted offset, without metadata
+//   unmirrored   as of offsets                  that of the deleted offset, without metadata;
+//                                               offset -1: other clusters keep theirs
 //   configs      of the config                  its text, without a version byte
 //                "retention_time_ms"            that of OffsetCommit, likewise
 //   emptiness    none                           be64 time at which the last member went

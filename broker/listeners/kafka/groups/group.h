@@ -110,6 +110,7 @@ struct kafka_group {
     size_t kind_bytes;
     unsigned appends, holds;
     unsigned removals;  // of offsets, among the appends
+    unsigned arrivals;  // offsets of other clusters, among the appends
     bool was_refused;   // an append since the last review
 };
 

@@ -5,7 +5,7 @@
 #include "broker/service/mirrors/mirrors.h"
 
 // The pause after a round grows with its moves, which bounds their rate.
-enum { PAUSE_MS = 1000, PAUSE_PER_MOVE_MS = 2, SENDINGS_MAX = 16 };
+enum { PAUSE_MS = 1000, HURRIED_MS = 50, PAUSE_PER_MOVE_MS = 2, SENDINGS_MAX = 16 };
 
 struct kafka_mirroring {
     struct kafka_coordinator *coordinator;
@@ -13,6 +13,8 @@ struct kafka_mirroring {
     struct rt_list sendings;
     size_t sending_count, round_moves;
     struct rt_timer timer;
+    uint64_t rested_ns;  // when the pause for the moves of the last round ends
+    bool hurries;
 };
 
 // One move. Its record may be replaced meanwhile, and its group may go, so it has copies.
@@ -102,10 +104,11 @@ static void sending_start(struct kafka_mirroring *mirroring, const struct kafka_
     sending->name = rt_arena_copy(arena, stored->name);
     sending->section = section;
     sending->partition = (uint32_t)offset.partition;
-    sending->move =
-        (struct broker_mirror_move){.subscription = mirror_name(group, offset.topic, arena),
-                                    .offset = removes ? -1 : offset.offset,
-                                    .is_idle = group->records[KAFKA_SECTION_EMPTINESS] != NULL};
+    sending->move = (struct broker_mirror_move){
+        .subscription = mirror_name(group, offset.topic, arena),
+        .offset = removes ? -1 : offset.offset,
+        .is_deleted = section == KAFKA_SECTION_UNMIRRORED && offset.offset >= 0,
+        .is_idle = group->records[KAFKA_SECTION_EMPTINESS] != NULL};
     sending->key = (struct kafka_topic_key){.name = rt_arena_copy(arena, offset.topic),
                                             .id = offset.topic_id,
                                             .partitions_min = sending->partition + 1};
@@ -118,6 +121,11 @@ static void sending_start(struct kafka_mirroring *mirroring, const struct kafka_
     mirroring->sending_count++;
     mirroring->round_moves++;
     kafka_lookup_start(group->server, &sending->lookup);
+}
+
+static void round_later(struct kafka_mirroring *mirroring) {
+    uint64_t pause_ms = mirroring->hurries ? HURRIED_MS : PAUSE_MS;
+    rt_timer_at(&mirroring->timer, mirroring->rested_ns + pause_ms * RT_NS_PER_MS);
 }
 
 static void round_continue(struct kafka_mirroring *mirroring) {
@@ -133,14 +141,23 @@ static void round_continue(struct kafka_mirroring *mirroring) {
             sending_start(mirroring, stored,
                           offset ? KAFKA_SECTION_OFFSETS : KAFKA_SECTION_UNMIRRORED);
     }
-    if (!mirroring->sending_count)
-        rt_timer_after(&mirroring->timer,
-                       (PAUSE_MS + mirroring->round_moves * PAUSE_PER_MOVE_MS) * RT_NS_PER_MS);
+    if (mirroring->sending_count) return;
+    mirroring->rested_ns = rt_loop_now(mirroring->coordinator->server->loop) +
+                           mirroring->round_moves * PAUSE_PER_MOVE_MS * RT_NS_PER_MS;
+    round_later(mirroring);
+}
+
+void kafka_mirroring_hurry(struct kafka_coordinator *coordinator) {
+    struct kafka_mirroring *mirroring = coordinator->mirroring;
+    if (!mirroring || mirroring->hurries) return;
+    mirroring->hurries = true;
+    if (rt_timer_is_armed(&mirroring->timer)) round_later(mirroring);
 }
 
 static void round_fire(struct rt_timer *timer) {
     struct kafka_mirroring *mirroring = rt_container_of(timer, struct kafka_mirroring, timer);
     mirroring->round_moves = 0;
+    mirroring->hurries = false;
     rt_list_splice(&mirroring->due, &mirroring->coordinator->unmirrored);
     round_continue(mirroring);
 }

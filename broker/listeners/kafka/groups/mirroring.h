@@ -6,6 +6,8 @@
 #include "broker/listeners/kafka/groups/coordinator.h"
 
 void kafka_mirroring_start(struct kafka_coordinator *coordinator);
+// The next round begins soon, because a move is waited for.
+void kafka_mirroring_hurry(struct kafka_coordinator *coordinator);
 void kafka_mirroring_stop(struct kafka_coordinator *coordinator);  // also without a start
 
 #endif

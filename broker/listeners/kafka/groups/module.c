@@ -1,6 +1,7 @@
 // The module's APIs, and the coordinator as a kind of machine.
 #include "broker/listeners/kafka/groups/module.h"
 
+#include "broker/listeners/kafka/groups/arrivals.h"
 #include "broker/listeners/kafka/groups/classic/kind.h"
 #include "broker/listeners/kafka/groups/handlers.h"
 #include "broker/listeners/kafka/groups/mirroring.h"
@@ -15,6 +16,7 @@ static void *coordinator_open(struct broker_machine *machine, void *server) {
     coordinator->server = server;
     coordinator->machine = machine;
     rt_list_init(&coordinator->unmirrored);
+    rt_list_init(&coordinator->arrivals);
     kafka_upkeep_init(coordinator);
     return coordinator;
 }
@@ -38,6 +40,7 @@ static void coordinator_close(void *state) {
     struct kafka_coordinator *coordinator = state;
     kafka_mirroring_stop(coordinator);
     kafka_pending_checks_abandon(coordinator);
+    kafka_arrivals_abandon(coordinator);
     rt_list_each_safe (node, &coordinator->reviews) {
         kafka_group_free(rt_container_of(node, struct kafka_group, review_link));
     }
@@ -60,6 +63,7 @@ static void module_open(struct kafka_server *server) {
     kafka_group_kind_register(server, &kafka_classic_kind);
     broker_mirrors_serve(server->service);
     kafka_pending_handler_add(server);
+    kafka_arrivals_handler_add(server);
 }
 
 static void module_destroy(struct kafka_server *server) {

@@ -11,7 +11,6 @@
 enum {
     GROUP_NOT_FOUND_SINCE = 9,
     TXN_ADDS_GROUP_SINCE = 5,
-    OFFSET_BYTES = 160,  // about what a stored offset takes without its texts
     COMMIT_BYTES_MAX = BROKER_MACHINE_PENDING_BYTES_MAX / 2
 };
 
@@ -143,8 +142,8 @@ static bool commit_fits(struct kafka_group *group, const struct change *change) 
     for (const struct item *item = change->items; item; item = item->next) {
         if (*item->error) continue;
         struct kafka_offset offset = offset_of(group, item), former;
-        size_t bytes = OFFSET_BYTES + group->key.size + offset.topic.size + offset.metadata.size +
-                       change->txn.transactional_id.size;
+        size_t bytes = KAFKA_OFFSET_BYTES + group->key.size + offset.topic.size +
+                       offset.metadata.size + change->txn.transactional_id.size;
         total += bytes;
         if (!replaces || !kafka_group_offset(group, &offset, &former))
             growth += bytes;
@@ -331,7 +330,7 @@ static void deletion_run(struct kafka_group_call *call) {
         if (is_read)
             *item->error = PROTO_KAFKA_GROUP_SUBSCRIBED_TO_TOPIC;
         else if (kafka_group_offset(group, &offset, &stored))
-            kafka_changes_remove_offset(changes, &stored);
+            kafka_changes_remove_offset(changes, &stored, KAFKA_REMOVAL_TRAVELS);
     }
     changes_store_and_end(changes, call);
 }

@@ -110,7 +110,7 @@ static void offsets_expire(struct kafka_group *group, uint64_t retention_ms) {
             kafka_group_reads_topic(group, offset.topic))
             continue;
         if (!changes) changes = kafka_changes_begin(group, KAFKA_CHANGES_EXCLUSIVE);
-        kafka_changes_remove_offset(changes, &offset);
+        kafka_changes_remove_offset(changes, &offset, KAFKA_REMOVAL_STAYS_HERE);
     }
     changes_try(changes);
 }

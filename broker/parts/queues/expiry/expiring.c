@@ -3,6 +3,7 @@
 #include "broker/parts/parts.h"
 #include "broker/parts/queues/expiry/deadline.h"
 #include "broker/parts/queues/shared/queue_settings.h"
+#include "broker/parts/replication/replication.h"
 #include "broker/topic/events.h"
 
 enum {
@@ -11,7 +12,10 @@ enum {
     FAR = 10000,
     SLEEP_MIN_MS = 250,    // alarms that are due close to each other share one read
     SLEEP_MAX_MS = 60000,  // the wall clock may be changed
-    HELD_MS = 5000         // until the next look at an entry that a transaction holds
+    HELD_MS = 5000,        // until the next look at an entry that a transaction holds
+    // The cluster where an entry was published makes its dead letter. The others wait so long for
+    // its acknowledgement, whatever their clocks say, and make the letter if that cluster is lost.
+    ORIGIN_FIRST_MS = 120000
 };
 
 struct expiry_alarm {
@@ -47,6 +51,8 @@ static bool entry_expire(struct expiring *self, uint64_t ordinal) {
     broker_stats_expired(subscription, 1);
     BROKER_HAPPENED(subscription->topic, BROKER_EVENT_EXPIRED, ordinal, ordinal,
                     .subscription = subscription);
+    // A standby lets nothing expire.
+    if (subscription->topic->settings.standby) broker_subscription_note_consumed(subscription);
     if (!self->makes_letters || !ordinal) return true;
     if (!self->letters) self->letters = queue_dead_letters_new(subscription, &self->lettering);
     queue_dead_letters_add(self->letters, ordinal);
@@ -198,6 +204,11 @@ static bool sweep_removes(struct queue_sweeper_owner *owner, const struct manage
     if (deadline_ms == EXPIRY_NEVER || queue_dead_letters_have(self->letters, entry->ordinal))
         return false;
     expiring_look_far(self);
+    if (self->makes_letters && facts->is_replicated &&
+        !self->subscription->topic->settings.standby &&
+        deadline_ms < EXPIRY_NEVER - ORIGIN_FIRST_MS &&
+        broker_subscription_is_replicated(self->subscription))
+        deadline_ms += ORIGIN_FIRST_MS;
     if (is_expired(self, entry->ordinal, facts, deadline_ms, false) &&
         !is_held(self->subscription, entry->ordinal))
         return entry_expire(self, entry->ordinal);

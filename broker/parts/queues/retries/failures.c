@@ -3,6 +3,7 @@
 #include <assert.h>
 
 #include "broker/parts/queues/retries/retrying.h"
+#include "broker/parts/replication/replication.h"
 #include "broker/topic/chunks.h"
 
 enum {
@@ -106,6 +107,7 @@ static void on_settled(struct retry_store *store, struct retry_item *item) {
     struct retrying *self = rt_container_of(store, struct retrying, store);
     uint64_t ordinal = item->ordinal;
     retry_sweep_arm(self);
+    replication_note_retry(self->subscription, ordinal);
     if (item->is_suspect && item->cause != RETRY_CRASHED)
         (void)broker_ordinal_set_add(&self->suspects.unproven, ordinal);
     if (!item->is_dead) {

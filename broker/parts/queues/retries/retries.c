@@ -274,10 +274,39 @@ bool broker_retries_of(const struct broker_subscription *subscription, uint64_t 
     *status = (struct broker_retry_status){
         .failures = item->failures,
         .cause = item->failures ? retry_cause_name((enum retry_cause)item->cause) : NULL,
+        .cause_code = (uint8_t)item->cause,
         .due_ms = waits ? item->due_ms : 0,
         .is_suspect = item->is_suspect,
         .is_dead = item->is_dead};
     return item->failures || item->is_suspect;
+}
+
+// OTHER CLUSTERS
+
+uint64_t broker_retries_next(const struct broker_subscription *subscription, uint64_t from) {
+    const struct retrying *self = retrying_of(subscription);
+    return self ? broker_ordinal_set_next(&self->table.known, from) : 0;
+}
+
+// Only the cluster in which an entry has failed last makes its dead letter.
+bool broker_retries_adopt(struct broker_subscription *subscription, uint64_t ordinal,
+                          const struct broker_retry_status *status) {
+    struct retrying *self = retrying_of(subscription);
+    if (!self || broker_pending_of(subscription, ordinal)) return true;
+    if (!self->store.is_ready) return false;
+    const struct retry_item *own = retry_table_find(&self->table, ordinal);
+    uint32_t failures =
+        status->failures < RETRY_FAILURES_MAX ? status->failures : RETRY_FAILURES_MAX;
+    if (own ? own->is_dead || own->failures >= failures : !failures) return true;
+    struct retry_item *item = retry_table_get(&self->table, ordinal);
+    item->failures = failures & RETRY_FAILURES_MAX;
+    item->cause = status->cause_code & 3U;
+    item->due_ms = status->due_ms & RETRY_DUE_MAX_MS;
+    item->is_unstored = true;
+    (void)broker_ordinal_set_add(&self->table.kept, ordinal);
+    retry_store_change(&self->store, ordinal);
+    retry_sweep_arm(self);
+    return true;
 }
 
 const struct broker_part_kind broker_part_retries = {

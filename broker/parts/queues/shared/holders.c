@@ -5,6 +5,7 @@
 #include "broker/parts/parts.h"
 #include "broker/parts/queues/shared/mover_dead_letters.h"
 #include "broker/parts/queues/shared/mover_plan.h"
+#include "broker/parts/replication/replication.h"
 
 #define MARK RT_BYTES_LITERAL("geminga.holdsDeadLetters")
 
@@ -65,8 +66,18 @@ static void holders_arrives(struct broker_topic *topic, const struct broker_prod
     const struct rt_bytes prefix = RT_BYTES_LITERAL(QUEUE_MOVER_PREFIX QUEUE_MOVER_OF_LETTERS ".");
     struct rt_bytes name = holder_name_of(producer);
     if (!name.size || !rt_bytes_starts_with(producer->name, prefix)) return;
-    const struct broker_subscription *holder = broker_topic_subscription(topic, name);
-    if (holder && holder->cursor && !is_marked(holder->cursor)) mark(holder->cursor);
+    struct broker_subscription *holder = broker_topic_subscription(topic, name);
+    if (!holder || !holder->cursor) return;
+    if (!is_marked(holder->cursor)) mark(holder->cursor);
+    if (topic->settings.replicates) broker_subscription_replicate(holder);
+}
+
+// Other clusters get the letters, and would not keep them without the subscription.
+static void holders_configure(struct broker_topic *topic) {
+    struct broker_subscription *each = topic->settings.replicates ? topic->subscriptions : NULL;
+    for (; each; each = each->hh.next) {
+        if (each->cursor && is_marked(each->cursor)) broker_subscription_replicate(each);
+    }
 }
 
 // The subscription may have been deleted since the mover's request has created it. A reader with
@@ -96,6 +107,7 @@ static void holders_moved(struct broker_subscription *subscription) {
 }
 
 const struct broker_part_kind broker_part_holders = {.name = "holders",
+                                                     .configure = holders_configure,
                                                      .arrives = holders_arrives,
                                                      .refuses = holders_refuses,
                                                      .closes = holders_closes,

@@ -3,7 +3,7 @@
 //
 // A mover is connected only while its subscription exists: when that is deleted, the mover has to
 // connect again, which creates it. A subscription that holds dead letters is marked by a number in
-// its cursor, because it may have no consumer for months.
+// its cursor, because it may have no consumer for months. On a replicated topic it is replicated.
 //
 // Loop: the target's.
 #ifndef GEMINGA_BROKER_PARTS_QUEUES_SHARED_HOLDERS_H

@@ -7,6 +7,7 @@
 #include "broker/parts/queues/shared/mover_targets.h"
 #include "broker/parts/queues/shared/mover_transfer.h"
 #include "broker/parts/queues/shared/queue_settings.h"
+#include "broker/parts/replication/replication.h"
 #include "broker/topic/blocked_reason.h"
 #include "broker/topic/events.h"
 #include "broker/topic/properties.h"
@@ -51,6 +52,7 @@ static void on_ended(struct queue_transfer_owner *events, uint64_t ordinal,
                      const struct client_id *id) {
     struct outbox *self = rt_container_of(events, struct outbox, events);
     self->stored += id != NULL;
+    if (id) broker_subscription_note_consumed(self->subscription);
     rt_list_each (node, &self->instances) {
         struct queue_dead_letters *instance = instance_of(node);
         (void)broker_ordinal_set_remove(&instance->all, ordinal);

@@ -5,6 +5,7 @@ import unittest
 import pulsar
 
 from tests.interop.support.region_pair import RegionPair, consume, numbers
+from tests.interop.support.regions import replicate
 from tests.interop.support.servers import wait_until
 
 
@@ -162,7 +163,7 @@ class Subscriptions(RegionPair):
         self.assertLessEqual(first, 310)
         self.assertEqual(numbers(moved, 319 - first), list(range(first + 1, 320)))
 
-    def test_no_position_leaves_a_restored_region_until_it_is_filled(self):
+    def test_restored_region_acknowledges_nothing_that_it_lacks_until_it_is_filled(self):
         topic = self.namespace("refilled")
         self.east.subscribe(topic, replicate_subscription_state_enabled=True).close()
         wait_until("the subscription is there", lambda: self.west.subscription(topic))
@@ -179,7 +180,8 @@ class Subscriptions(RegionPair):
             self.west.publish(topic, [number], disable_replication=True)
             consume(consumer, 1)
             wait_until("west asks", lambda received=received: self.east.replication(topic)["msgInCount"] > received)
-        self.assertGreaterEqual(self.east.subscription(topic)["msgBacklog"], 45)
+        wait_until("the rest is acknowledged", lambda: self.east.unacknowledged(topic) <= 5)
+        self.assertEqual(self.east.unacknowledged(topic), 5)
         self.east.topic("POST", topic, "/subscription/pulsar.repl.west/resetcursor/0")
         self.assertEqual(numbers(consumer, 5), list(range(5, 10)))
         consumer.close()
@@ -191,8 +193,46 @@ class Subscriptions(RegionPair):
             self.east.publish(topic, [99])
             while numbers(consumer, 1) != [99]:
                 pass
-            return self.east.subscription(topic)["msgBacklog"] < 45
+            return self.east.unacknowledged(topic) < 5
         wait_until("positions travel again", has_travelled)
+
+    def follow(self, topic, consumer, first, left):
+        """West consumes new messages until a snapshot has travelled, and east has so many left."""
+        for number in range(first, first + 3):
+            before = snapshot_count(self.west, topic)
+            self.west.publish(topic, [number])
+            self.assertEqual(numbers(consumer, 1), [number])
+            wait_for_snapshot(self.west, topic, before)
+        wait_until("the position arrives", lambda: self.east.unacknowledged(topic) <= left)
+        consumer.close()
+
+    def test_messages_that_a_restored_region_has_lost_stay_in_the_other_one(self):
+        topic = self.namespace("own")
+        self.west.subscribe(topic, replicate_subscription_state_enabled=True).close()
+        publish_in_ledgers(self.west, topic, 0, 1)
+        self.west.back_up()
+        publish_in_ledgers(self.west, topic, 5, 2)
+        self.west.restore()
+        self.west.publish(topic, [15])
+        self.west.wait_sent(topic)
+        self.east.kill()
+        self.east.start()
+        consumer = self.west.subscribe(topic, replicate_subscription_state_enabled=True)
+        self.assertEqual(numbers(consumer, 6), [*range(5), 15])
+        self.follow(topic, consumer, 16, 10)
+        self.assertEqual(self.east.unacknowledged(topic), 10)
+        self.assertEqual(numbers(self.east.subscribe(topic), 10), list(range(5, 15)))
+
+    def test_messages_from_before_the_replication_stay_where_they_are(self):
+        topic = "public/older/t"
+        for site in (self.east, self.west):
+            site.ask("PUT", "namespaces/public/older", {"replication_clusters": [site.name]})
+        self.east.subscribe(topic, replicate_subscription_state_enabled=True).close()
+        self.east.publish(topic, range(5))
+        replicate([self.east, self.west], "public/older")
+        wait_until("the subscription is there", lambda: self.west.subscription(topic))
+        self.follow(topic, self.west.subscribe(topic, replicate_subscription_state_enabled=True), 5, 5)
+        self.assertEqual(self.east.unacknowledged(topic), 5)
 
     def test_cleared_backlog_stays_in_the_other_region(self):
         topic = self.namespace("cleared")

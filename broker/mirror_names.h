@@ -1,0 +1,9 @@
+// The names of mirrors (broker/topic/mirror.h), and how many a topic may have.
+#ifndef GEMINGA_BROKER_MIRROR_NAMES_H
+#define GEMINGA_BROKER_MIRROR_NAMES_H
+
+#define BROKER_MIRROR_PREFIX "kafka."  // of the name of each mirror
+
+enum { BROKER_MIRRORS_MAX = 1000 };  // a topic with this many subscriptions gets no further mirror
+
+#endif

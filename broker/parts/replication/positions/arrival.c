@@ -1,0 +1,124 @@
+#include "broker/parts/replication/positions/arrival.h"
+#include "broker/mirror_names.h"
+
+#include "broker/auth/grants.h"
+#include "broker/own_names.h"
+#include "broker/parts/replication/positions/lacks.h"
+#include "broker/parts/replication/replicated_subscriptions.h"
+#include "broker/topic/mirror.h"
+#include "runtime/log.h"
+
+bool arrival_may_create(const struct arrival *self, const struct broker_topic *topic) {
+    const struct rt_bytes name = self->head.bytes;
+    uint64_t class = self->head.subscription.class;
+    if (self->deleted_ms || class > REPORT_OF_SHARE_GROUP || !broker_subscription_is_valid(name) ||
+        broker_subscription_is_reserved(topic->topics, name) || broker_label_is_own(name) ||
+        broker_cursor_is_internal(name))
+        return false;
+    return class != REPORT_OF_MIRROR ||
+           (rt_bytes_starts_with(name, RT_BYTES_LITERAL(BROKER_MIRROR_PREFIX)) &&
+            !broker_topic_is_internal(&topic->name) &&
+            HASH_COUNT(topic->subscriptions) < BROKER_MIRRORS_MAX);
+}
+
+const char *arrival_mark(const struct arrival *self) {
+    uint64_t class = self->head.subscription.class;
+    if (class == REPORT_OF_PULSAR) return NULL;
+    return class == REPORT_OF_MIRROR ? BROKER_MIRROR_OFFSET : REPLICATION_SHARE_MARK;
+}
+
+void arrival_created(const struct arrival *self, struct broker_subscription *subscription) {
+    if (!subscription->cursor || positions_class_of(subscription) != self->head.subscription.class)
+        return;
+    replication_lacks_note_birth(subscription);
+    if (!replication_is_group(subscription)) {
+        (void)replicated_subscription_mark(subscription);
+        return;
+    }
+    replication_group_flag(subscription,
+                           REPLICATION_GROUP_IS_COMMON | REPLICATION_GROUP_IS_COPY |
+                               (subscription->is_mirror ? REPLICATION_GROUP_ADVANCES : 0),
+                           true);
+    replication_cursor_flush(subscription->cursor);
+}
+
+static void conflict_note(const struct arrival *self, struct broker_subscription *subscription) {
+    struct traveller *traveller = traveller_get(subscription);
+    if (!traveller->is_in_conflict)
+        rt_log_warn("broker",
+                    "another cluster has another subscription of this name, whose position is "
+                    "ignored; delete one of them topic=%s subscription=%s cluster=%.*s",
+                    subscription->topic->full, subscription->name, (int)self->cluster.size,
+                    (const char *)self->cluster.data);
+    traveller->is_in_conflict = true;
+}
+
+// The group begins again at the start of the log, and the sender tells it all that it has consumed.
+static void group_restart(struct broker_subscription *subscription, struct replication_group *group,
+                          int64_t pending) {
+    group->arrived = -1;
+    group->flags &= ~(REPLICATION_GROUP_IS_DELETED | REPLICATION_GROUP_HAS_WAITED |
+                      REPLICATION_GROUP_IS_BEHIND_LOG);
+    group->flags |= REPLICATION_GROUP_IS_COPY | (subscription->is_mirror ? pending : 0);
+    replication_group_store(subscription, group);
+    broker_subscription_reset(
+        subscription, broker_ledger_list_first(managed_ledger_spans(subscription->topic->log)));
+    replication_mirror_trust(subscription);
+    replication_cursor_flush(subscription->cursor);
+}
+
+// A deletion may have waited in a cluster that was away, while the group went on here.
+static void group_delete(const struct arrival *self, struct broker_subscription *subscription,
+                         struct replication_group *group) {
+    if ((uint64_t)group->moved_ms > self->deleted_ms || subscription->consumer_count) return;
+    if (!subscription->is_mirror) return broker_topic_unsubscribe(subscription, NULL);
+    group->epoch = 0;
+    group_restart(subscription, group, REPLICATION_GROUP_IS_DELETED);
+    traveller_commit_later(traveller_get(subscription), REPLICATION_COMMIT_PENDING);
+}
+
+bool arrival_admit(const struct arrival *self, struct broker_subscription *subscription) {
+    const struct report_item *head = &self->head;
+    if (!subscription->cursor || subscription->is_system ||
+        broker_label_is_own(rt_bytes_of(subscription->name)))
+        return false;
+    if (positions_class_of(subscription) != head->subscription.class) {
+        conflict_note(self, subscription);
+        return false;
+    }
+    if (!replication_is_group(subscription)) return true;
+    if (!replication_position_travels(subscription)) return false;
+    struct replication_group group = replication_group_load(subscription);
+    if (!head->subscription.is_common && !(group.flags & REPLICATION_GROUP_IS_COMMON)) {
+        conflict_note(self, subscription);
+        return false;
+    }
+    traveller_get(subscription)->is_in_conflict = false;
+    if (self->deleted_ms) group_delete(self, subscription, &group);
+    if (self->deleted_ms || head->subscription.epoch >= INT64_MAX) return false;
+    int64_t epoch = (int64_t)head->subscription.epoch;
+    if (epoch > group.epoch || (group.flags & REPLICATION_GROUP_IS_DELETED)) {
+        group.epoch = epoch;
+        group_restart(subscription, &group, REPLICATION_GROUP_GOES_BACK);
+    }
+    if (epoch != group.epoch) return false;
+    replication_mirror_put_back(subscription);
+    return true;
+}
+
+void arrival_applied(const struct arrival *self, struct broker_subscription *subscription,
+                     bool is_done) {
+    struct traveller *traveller = traveller_get(subscription);
+    traveller->done = broker_subscription_acks(subscription)->done;
+    if (self->has_moved) traveller->is_active &= traveller->has_news;
+    if (!replication_is_group(subscription)) return;
+    replication_mirror_trust(subscription);
+    if (self->has_moved) {
+        replication_group_flag(subscription,
+                               REPLICATION_GROUP_IS_COPY |
+                                   (subscription->is_mirror ? REPLICATION_GROUP_ADVANCES : 0),
+                               true);
+    }
+    if (is_done && self->is_complete && subscription->is_mirror)
+        traveller_commit_later(traveller, REPLICATION_COMMIT_RENEWS);
+}

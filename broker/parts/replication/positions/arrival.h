@@ -1,0 +1,25 @@
+// What a section of a report does to a subscription, besides acknowledging its entries: it creates
+// it, and resets or deletes a group. Private to this folder.
+#ifndef GEMINGA_BROKER_PARTS_REPLICATION_POSITIONS_ARRIVAL_H
+#define GEMINGA_BROKER_PARTS_REPLICATION_POSITIONS_ARRIVAL_H
+
+#include "broker/parts/replication/positions/state.h"
+
+struct arrival {
+    struct rt_bytes cluster;  // the sender
+    struct report_item head;  // REPORT_SUBSCRIPTION
+    uint64_t deleted_ms;      // 0: the group was not deleted
+    bool is_complete;
+    bool has_moved;  // it has acknowledged a message that was not acknowledged before
+};
+
+bool arrival_may_create(const struct arrival *self, const struct broker_topic *topic);
+const char *arrival_mark(const struct arrival *self);  // for struct broker_wait
+void arrival_created(const struct arrival *self, struct broker_subscription *subscription);
+// Returns whether the acknowledgements of the section count. It may be called again.
+bool arrival_admit(const struct arrival *self, struct broker_subscription *subscription);
+// Some of them were applied, or with `is_done` all.
+void arrival_applied(const struct arrival *self, struct broker_subscription *subscription,
+                     bool is_done);
+
+#endif

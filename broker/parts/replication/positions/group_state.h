@@ -1,0 +1,63 @@
+// What the cursor of a group's subscription stores for geo-replication. A group is a mirror
+// (broker/topic/mirror.h) or a share group of Kafka. Its position travels without being asked for,
+// only to Geminga 0.4, and with its resets and its deletion.
+//
+// Loop: the topic's.
+#ifndef GEMINGA_BROKER_PARTS_REPLICATION_POSITIONS_GROUP_STATE_H
+#define GEMINGA_BROKER_PARTS_REPLICATION_POSITIONS_GROUP_STATE_H
+
+#include "broker/topic/subscription.h"
+
+#define REPLICATION_SHARE_MARK "geminga.group.isShared"  // the cursor of a share group has it
+
+// The values are stored.
+enum replication_group_flag {
+    // It was created while its topic was replicated. Two groups of one name that both lack the flag
+    // may have nothing to do with each other, and are left alone.
+    REPLICATION_GROUP_IS_COMMON = 1 << 0,
+    REPLICATION_GROUP_IS_COPY = 1 << 1,  // another cluster has moved it last
+    REPLICATION_GROUP_IS_KEPT = 1 << 2,  // an operator keeps it here
+    // A share group that has compacted messages to get, which a copy would not.
+    REPLICATION_GROUP_READS_COMPACTED = 1 << 3,
+    // Messages in front of its cursor are not consumed: they are compacted or deleted.
+    REPLICATION_GROUP_IS_BEHIND_LOG = 1 << 4,
+    REPLICATION_GROUP_IS_BEYOND_LOG = 1 << 5,  // its committed offset lies behind the end
+    // What the coordinator of a mirror has yet to do for another cluster.
+    REPLICATION_GROUP_ADVANCES = 1 << 6,
+    REPLICATION_GROUP_GOES_BACK = 1 << 7,
+    REPLICATION_GROUP_IS_DELETED = 1 << 8,
+    REPLICATION_GROUP_HAS_WAITED = 1 << 9,  // a commit was ignored because of the last two
+};
+
+struct replication_group {
+    int64_t flags;
+    int64_t epoch;     // rises with each reset; acknowledgements of a lower one are ignored
+    int64_t moved_ms;  // when a client of this cluster last moved it
+    int64_t arrived;   // the offset that was last committed for another cluster; -1: none
+};
+
+bool replication_is_group(const struct broker_subscription *subscription);
+struct replication_group replication_group_load(const struct broker_subscription *subscription);
+void replication_group_store(struct broker_subscription *subscription,
+                             const struct replication_group *group);
+// Sets or clears flags.
+void replication_group_flag(struct broker_subscription *subscription, int64_t flags, bool is_set);
+
+// An operator or a quota can move a mirror without its group. It is displaced then: its cursor no
+// longer says what was consumed. These functions do nothing with other subscriptions.
+bool replication_mirror_is_displaced(const struct broker_subscription *subscription);
+void replication_mirror_trust(struct broker_subscription *subscription);     // where it is now
+void replication_mirror_put_back(struct broker_subscription *subscription);  // if it is displaced
+
+// Whether other clusters are told the position of a subscription of any kind.
+bool replication_position_travels(const struct broker_subscription *subscription);
+
+// Positions among the numbers of a cursor: NAME.ledger and NAME.entry. -1:-1 if there is none.
+struct proto_ml_position replication_cursor_position(const struct managed_cursor *cursor,
+                                                     const char *name);
+void replication_cursor_position_set(struct managed_cursor *cursor, const char *name,
+                                     struct proto_ml_position position);
+// Stores the cursor now, and tells nobody.
+void replication_cursor_flush(struct managed_cursor *cursor);
+
+#endif

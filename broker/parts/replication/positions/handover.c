@@ -1,0 +1,125 @@
+// Before a planned switch each cluster tells the whole state of its subscriptions, and waits until
+// the other one has confirmed that it is stored there.
+#include "broker/parts/replication/positions/state.h"
+
+enum {
+    POLL_GAP_MS = 30000,  // a poll after a longer pause belongs to another switch
+    CHASE_MS =
+        1500,  // so long it waits for consumers to come to rest; later changes follow by ticks
+    REPEAT_MS = 3000  // without a confirmation the state is told again
+};
+
+// THE SIDE THAT ASKS
+
+// Returns false if no position travels.
+static bool handover_begin(struct positions *self) {
+    struct broker_topic *topic = self->part.topic;
+    bool has_any = false;
+    for (struct broker_subscription *at = topic->subscriptions; at; at = at->hh.next) {
+        if (!replication_position_travels(at)) continue;
+        struct traveller *traveller = traveller_get(at);
+        has_any = true;
+        if (at->is_mirror) traveller_commit_later(traveller, REPLICATION_COMMIT_CHECKS);
+        if (topic->settings.standby != BROKER_STANDBY_FOLLOWS) traveller_note_news(traveller);
+        traveller_repeat(traveller);
+    }
+    return has_any;
+}
+
+static bool has_changed(const struct positions *self) {
+    for (struct broker_subscription *at = self->part.topic->subscriptions; at; at = at->hh.next) {
+        const struct traveller *traveller = traveller_find(at);
+        if (!replication_position_travels(at)) continue;
+        if (!traveller || traveller->has_changed || traveller->acked_ms != at->times.acked)
+            return true;
+    }
+    return false;
+}
+
+// A mirror whose group goes on committing may never show the latest offset. Then one move will do.
+static bool is_checked(struct positions *self, bool chases) {
+    if (!positions_commit(self)) return true;
+    for (struct broker_subscription *at = self->part.topic->subscriptions; at; at = at->hh.next) {
+        const struct traveller *traveller = traveller_find(at);
+        if (traveller && traveller->is_committing && (chases || !traveller->has_changed))
+            return false;
+    }
+    return true;
+}
+
+static void handover_send(struct positions *self) {
+    struct broker_topic *topic = self->part.topic;
+    for (struct broker_subscription *at = topic->subscriptions; at; at = at->hh.next) {
+        if (!replication_position_travels(at)) continue;
+        traveller_look(traveller_get(at));
+        traveller_get(at)->has_changed = false;
+    }
+    if (!reporter_run(self)) return;
+    self->request = rt_random_u64(rt_loop_random(topic->loop)) | 1;
+    self->requested_ns = rt_loop_now(topic->loop);
+    self->handover = HANDOVER_WAITS;
+    report_add(&self->report, &(struct report_item){REPORT_REQUEST, .id = self->request});
+    reporter_send(self);
+}
+
+const char *handover_poll(struct positions *self) {
+    uint64_t now_ns = rt_loop_now(self->part.topic->loop);
+    bool is_late =
+        self->handover == HANDOVER_WAITS && now_ns - self->requested_ns > REPEAT_MS * RT_NS_PER_MS;
+    bool is_first =
+        self->handover == HANDOVER_NONE || now_ns - self->polled_ns > POLL_GAP_MS * RT_NS_PER_MS;
+    if (is_first) self->began_ns = now_ns;
+    bool chases = now_ns - self->began_ns < CHASE_MS * RT_NS_PER_MS;
+    bool is_new = is_first || (self->handover == HANDOVER_CONFIRMED && chases && has_changed(self));
+    self->polled_ns = now_ns;
+    if (is_new || is_late) self->handover = handover_begin(self) ? HANDOVER_CHECKS : HANDOVER_NONE;
+    if (self->handover == HANDOVER_NONE) return NULL;
+    if (!positions_have_partner(self))
+        return self->has_only_old_partners ? NULL : "positions wait for the other cluster";
+    if (self->handover == HANDOVER_CHECKS && !is_checked(self, chases))
+        return "the offsets of Kafka's groups are being fetched";
+    if (self->handover == HANDOVER_CHECKS) self->handover = HANDOVER_SENDS;
+    if (self->handover == HANDOVER_SENDS) handover_send(self);
+    return self->handover == HANDOVER_CONFIRMED ? NULL : "positions are on their way";
+}
+
+// THE SIDE THAT CONFIRMS
+
+struct flush {
+    struct managed_op op;
+    struct positions *positions;
+};
+
+void handover_confirm_if_stored(struct positions *self) {
+    if (!self->confirming || self->flushes || self->part.topic->state != BROKER_TOPIC_READY ||
+        positions_commit(self))
+        return;
+    report_add(&self->report, &(struct report_item){REPORT_CONFIRMATION, .id = self->confirming});
+    reporter_send(self);
+    self->confirming = 0;
+}
+
+static void on_flushed(struct managed_op *op, rt_err err) {
+    struct flush *flush = rt_container_of(op, struct flush, op);
+    struct positions *self = flush->positions;
+    rt_free(flush);
+    self->flushes--;
+    if (err) self->confirming = 0;
+    handover_confirm_if_stored(self);
+    broker_topic_drop(self->part.topic);
+}
+
+void handover_confirm(struct positions *self, uint64_t id) {
+    struct broker_topic *topic = self->part.topic;
+    self->confirming = self->has_dropped ? 0 : id;
+    self->has_dropped = false;
+    for (struct broker_subscription *at = topic->subscriptions; at; at = at->hh.next) {
+        if (!traveller_find(at)) continue;
+        struct flush *flush = RT_NEW(struct flush);
+        flush->positions = self;
+        self->flushes++;
+        broker_topic_hold(topic);
+        managed_cursor_flush(at->cursor, &flush->op, on_flushed);
+    }
+    handover_confirm_if_stored(self);
+}

@@ -1,0 +1,141 @@
+// The description of a log is a list of numbers, each followed by a space: ledger and entry of the
+// confirmed message, then id, date and entries of the ledgers from that one on.
+#include "broker/parts/replication/positions/lacks.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+#include "broker/config/log_configs.h"
+#include "broker/parts/replication/positions/group_state.h"
+#include "broker/parts/replication/replication.h"
+#include "broker/storage/log/ledger_dates.h"
+#include "runtime/log.h"
+
+#define UNSENT "geminga.unsent"
+#define LOST "geminga.lost"
+#define LOST_SOURCE "geminga.lostSource"  // the last lost message, in the former log
+#define BIRTH "geminga.birth"
+
+enum { LEDGERS_MAX = 16 };
+
+void replication_log_describe(const struct broker_topic *topic, struct proto_ml_position confirmed,
+                              struct rt_buf *text) {
+    const struct broker_ledger_list *spans = managed_ledger_spans(topic->log);
+    unsigned count = 0;
+    rt_buf_print(text, "%" PRId64 " %" PRId64 " ", confirmed.ledger, confirmed.entry);
+    for (size_t i = 0; i < spans->count && count < LEDGERS_MAX; i++) {
+        const struct broker_ledger_span *span = broker_ledger_list_at(spans, i);
+        if (span->ledger < confirmed.ledger || !span->entries) continue;
+        rt_buf_print(text, "%" PRId64 " %" PRIu64 " %" PRIu64 " ", span->ledger,
+                     managed_ledger_date_of(topic->log, span->ledger), span->entries);
+        count++;
+    }
+}
+
+static bool number_take(struct rt_bytes *text, int64_t *number) {
+    const uint8_t *end = text->size ? memchr(text->data, ' ', text->size) : NULL;
+    if (!end) return false;
+    struct rt_bytes digits = RT_BYTES(text->data, (size_t)(end - text->data));
+    *text = rt_bytes_skip(*text, digits.size + 1);
+    return broker_log_integer_parse(digits, number);
+}
+
+bool replication_log_has(struct rt_bytes text, struct proto_ml_position position,
+                         uint64_t latest_ms) {
+    struct proto_ml_position confirmed;
+    int64_t ledger, date_ms, entries;
+    if (!number_take(&text, &confirmed.ledger) || !number_take(&text, &confirmed.entry) ||
+        broker_position_compare(confirmed, position) >= 0)
+        return true;
+    while (text.size) {
+        if (!number_take(&text, &ledger) || !number_take(&text, &date_ms) ||
+            !number_take(&text, &entries))
+            return true;
+        if (ledger == position.ledger)
+            return position.entry < entries && (uint64_t)date_ms <= latest_ms;
+    }
+    return false;
+}
+
+// NOTING
+
+static struct proto_ml_position end_of(const struct broker_topic *topic) {
+    const struct broker_ledger_list *spans = managed_ledger_spans(topic->log);
+    return broker_position_of(spans, broker_ledger_list_last(spans));
+}
+
+void replication_lacks_note_start(struct broker_subscription *cursor, uint64_t start) {
+    const struct broker_ledger_list *spans = managed_ledger_spans(cursor->topic->log);
+    if (start <= broker_ledger_list_first(spans)) return;
+    replication_cursor_position_set(cursor->cursor, UNSENT, broker_position_of(spans, start));
+    replication_cursor_flush(cursor->cursor);
+}
+
+static struct broker_subscription *cursor_of(const struct broker_producer *producer) {
+    struct broker_subscription *cursor = producer->topic->cursors;
+    for (; cursor; cursor = cursor->hh.next) {
+        const struct rt_bytes name = rt_bytes_of(cursor->name);
+        if (broker_replication_cluster(cursor) && rt_bytes_starts_with(producer->name, name) &&
+            rt_bytes_starts_with(rt_bytes_skip(producer->name, name.size), RT_BYTES_LITERAL("-->")))
+            break;
+    }
+    return cursor;
+}
+
+static struct rt_bytes description_of(const struct broker_producer *producer) {
+    struct rt_reader r = rt_reader_over(rt_buf_bytes(&producer->party.metadata));
+    struct proto_pulsar_property pair;
+    while (broker_party_next(&r, &pair)) {
+        if (rt_bytes_equal(pair.key, RT_BYTES_LITERAL(REPLICATION_LOG_PROPERTY))) return pair.value;
+    }
+    return RT_BYTES(NULL, 0);
+}
+
+struct broker_subscription *replication_lacks_note_loss(const struct broker_producer *producer,
+                                                        struct proto_ml_position last,
+                                                        uint64_t latest_ms) {
+    const struct broker_topic *topic = producer->topic;
+    struct broker_subscription *cursor = cursor_of(producer);
+    if (!cursor) return NULL;
+    const struct proto_ml_position noted = replication_cursor_position(cursor->cursor, LOST_SOURCE);
+    if (replication_log_has(description_of(producer), last, latest_ms) ||
+        (noted.ledger == last.ledger && noted.entry == last.entry))
+        return NULL;
+    rt_log_warn("broker",
+                "another cluster lacks messages that it has sent here, as after a restore; they "
+                "stay unacknowledged until they are consumed here topic=%s cluster=%s",
+                topic->full, broker_replication_cluster(cursor));
+    replication_cursor_position_set(cursor->cursor, LOST, end_of(topic));
+    replication_cursor_position_set(cursor->cursor, LOST_SOURCE, last);
+    return cursor;
+}
+
+void replication_lacks_note_birth(struct broker_subscription *subscription) {
+    replication_cursor_position_set(subscription->cursor, BIRTH, end_of(subscription->topic));
+}
+
+// ASKING
+
+static uint64_t ordinal_of(const struct broker_subscription *cursor, const char *name) {
+    const struct proto_ml_position position = replication_cursor_position(cursor->cursor, name);
+    if (position.ledger < 0) return 0;
+    return broker_ordinal_upto(managed_ledger_spans(cursor->topic->log), position);
+}
+
+uint64_t replication_lacks_until(const struct broker_subscription *subscription,
+                                 struct rt_bytes sender, struct rt_bytes origin) {
+    const struct broker_topic *topic = subscription->topic;
+    bool is_own = rt_bytes_equal(origin, rt_bytes_of(topic->topics->spaces.cluster));
+    uint64_t until = 0;
+    for (const struct broker_subscription *at = topic->cursors; at; at = at->hh.next) {
+        const char *cluster = broker_replication_cluster(at);
+        if (!cluster) continue;
+        bool has_unsent = (is_own || !origin.size) && rt_bytes_equal(sender, rt_bytes_of(cluster));
+        bool has_lost = !origin.size || rt_bytes_equal(origin, rt_bytes_of(cluster));
+        uint64_t unsent = has_unsent ? ordinal_of(at, UNSENT) : 0;
+        uint64_t lost = has_lost ? ordinal_of(at, LOST) : 0;
+        if (unsent > until) until = unsent;
+        if (lost > until) until = lost;
+    }
+    return until > ordinal_of(subscription, BIRTH) ? until : 0;
+}

@@ -1,0 +1,42 @@
+// Messages of this topic that another cluster lacks. A snapshot says nothing about them, so the
+// position of a subscription there must not acknowledge them here. There are two kinds, and the
+// cursor of the replicator to that cluster stores where each ends:
+//
+// - UNSENT: this cluster's messages from before the replication to it began.
+// - LOST: its own messages, which it had sent here before it was restored or installed anew. It may
+//   not have sent them to a third cluster, so these count for the positions of all clusters.
+//
+// A subscription that another cluster has created later does not wait for them.
+//
+// Loop: the topic's.
+#ifndef GEMINGA_BROKER_PARTS_REPLICATION_POSITIONS_LACKS_H
+#define GEMINGA_BROKER_PARTS_REPLICATION_POSITIONS_LACKS_H
+
+#include "broker/topic/topic.h"
+
+// The property of a replicator's producer by which it says what its log has.
+#define REPLICATION_LOG_PROPERTY "geminga.log"
+// Appends its value. `confirmed`: the last message that the other cluster has confirmed.
+void replication_log_describe(const struct broker_topic *topic, struct proto_ml_position confirmed,
+                              struct rt_buf *text);
+// Whether the described log has, or once had, the entry. `latest_ms`: no ledger is meant that is
+// newer. True if the text is malformed. Pure.
+bool replication_log_has(struct rt_bytes text, struct proto_ml_position position,
+                         uint64_t latest_ms);
+
+// The new cursor of a replicator begins behind this ordinal.
+void replication_lacks_note_start(struct broker_subscription *cursor, uint64_t start);
+// Returns the cursor that has got a new loss from the producer of a replicator, or NULL. It has to
+// be stored before that producer publishes. The arguments are those of broker_replication_admits.
+struct broker_subscription *replication_lacks_note_loss(const struct broker_producer *producer,
+                                                        struct proto_ml_position last,
+                                                        uint64_t latest_ms);
+// Another cluster has just created the subscription.
+void replication_lacks_note_birth(struct broker_subscription *subscription);
+
+// Returns the last ordinal at which the cluster `sender` may lack a message of the cluster `origin`
+// for this subscription; 0: none. `origin` empty: of any cluster.
+uint64_t replication_lacks_until(const struct broker_subscription *subscription,
+                                 struct rt_bytes sender, struct rt_bytes origin);
+
+#endif

@@ -1,0 +1,387 @@
+// The row: follows the subscriptions and new entries of a topic, and ticks.
+#include <assert.h>
+#include <string.h>
+
+#include "broker/gaps.h"
+#include "broker/parts/replication/markers.h"
+#include "broker/parts/replication/policy.h"
+#include "broker/parts/replication/positions/lacks.h"
+#include "broker/parts/replication/positions/state.h"
+#include "broker/parts/replication/replication.h"
+#include "broker/parts/replication/replicator_private.h"
+
+enum { CONFIRMING_TICK_MS = 50, MS_PER_S = 1000 };
+
+// An entry that is being stored.
+struct append {
+    const struct broker_publish *publish;  // NULL: it has ended
+    struct origin_run run;
+    struct rt_buf *report;  // the name of its cluster, then the report; NULL: it is none
+    size_t name_size;
+};
+
+// Returns NULL unless positions travel now.
+static struct positions *ready_of(const struct broker_subscription *subscription) {
+    const struct broker_topic *topic = subscription->topic;
+    bool is_ready = topic->settings.replicates && topic->state == BROKER_TOPIC_READY;
+    return is_ready && replication_position_travels(subscription) ? positions_of(topic) : NULL;
+}
+
+// SUBSCRIPTIONS
+
+static void positions_frees(struct broker_part *part, struct broker_subscription *subscription) {
+    struct traveller *self = traveller_find(subscription);
+    (void)part;
+    if (!self) return;
+    broker_note_remove(&subscription->notes, &self->note);
+    broker_acks_fini(&self->told);
+    broker_ordinal_set_clear(&self->retries);
+    broker_ordinal_set_clear(&self->partials);
+    rt_free(self);
+}
+
+static void positions_opened(struct broker_subscription *subscription) {
+    struct positions *self = positions_of(subscription->topic);
+    if (self) positions_tick_later(self);
+}
+
+static void positions_moved(struct broker_subscription *subscription) {
+    struct traveller *self = traveller_find(subscription);
+    if (self) traveller_moved(self);
+}
+
+void broker_subscription_note_consumed(struct broker_subscription *subscription) {
+    struct positions *self = ready_of(subscription);
+    if (!self) return;
+    struct traveller *traveller = traveller_get(subscription);
+    traveller->is_noted = traveller->has_changed = true;
+    if (subscription->is_mirror) traveller_note_news(traveller);
+    positions_tick_later(self);
+}
+
+void replication_note_retry(struct broker_subscription *subscription, uint64_t ordinal) {
+    struct traveller *traveller = ready_of(subscription) ? traveller_get(subscription) : NULL;
+    if (traveller) traveller_look(traveller);
+    if (!traveller || !traveller->is_active) return;
+    (void)broker_ordinal_set_add(&traveller->retries, ordinal);
+    traveller->has_news = traveller->has_changed = true;
+}
+
+// GROUPS
+
+void replication_group_moved(struct broker_subscription *subscription, bool goes_back) {
+    if (!replication_is_group(subscription) || !ready_of(subscription)) return;
+    struct replication_group group = replication_group_load(subscription);
+    int64_t now_ms = (int64_t)broker_stats_now_ms(subscription->topic->topics);
+    group.moved_ms = now_ms - now_ms % MS_PER_S;  // or each call would change the cursor
+    group.flags &= ~REPLICATION_GROUP_IS_COPY;
+    if (goes_back) group.epoch = now_ms > group.epoch ? now_ms : group.epoch + 1;
+    replication_group_store(subscription, &group);
+    if (goes_back) {
+        traveller_moved(traveller_get(subscription));
+        replication_cursor_flush(subscription->cursor);
+    }
+    broker_subscription_note_consumed(subscription);
+}
+
+void replication_group_replicate(struct broker_subscription *subscription, bool is_wanted) {
+    replication_group_flag(subscription, REPLICATION_GROUP_IS_KEPT, !is_wanted);
+    if (is_wanted) replication_group_flag(subscription, REPLICATION_GROUP_IS_COMMON, true);
+    if (!ready_of(subscription)) return;
+    traveller_get(subscription)->is_in_conflict = false;
+    traveller_repeat(traveller_get(subscription));
+    broker_subscription_note_consumed(subscription);
+}
+
+void replication_group_deleted(struct broker_subscription *subscription) {
+    struct positions *self = replication_is_group(subscription) ? ready_of(subscription) : NULL;
+    if (!self) return;
+    reporter_begin(self, subscription);
+    report_add(&self->report,
+               &(struct report_item){REPORT_DELETED,
+                                     .time_ms = broker_stats_now_ms(subscription->topic->topics)});
+    reporter_send(self);
+}
+
+void replication_serve_mirrors(struct broker_topics *topics, replication_commit_fn *commit,
+                               void *context) {
+    struct positions_common *self = positions_common_of(topics);
+    if (!self) return;
+    self->commit = commit;
+    self->context = context;
+}
+
+void replication_mirror_committed(struct broker_subscription *mirror, bool is_done) {
+    struct traveller *traveller = traveller_find(mirror);
+    if (!traveller) return;
+    struct positions *self = positions_of(mirror->topic);
+    if (!is_done) traveller_commit_later(traveller, traveller->commit);
+    traveller->is_committing = false;
+    if (self->confirming) rt_timer_after(&self->tick, CONFIRMING_TICK_MS * RT_NS_PER_MS);
+}
+
+void replication_mirror_commit_later(struct broker_subscription *mirror) {
+    if (ready_of(mirror)) traveller_commit_later(traveller_get(mirror), REPLICATION_COMMIT_PENDING);
+}
+
+// THE TICK
+
+static void tick_fire(struct rt_timer *timer) {
+    struct positions *self = rt_container_of(timer, struct positions, tick);
+    struct broker_topic *topic = self->part.topic;
+    if (topic->state != BROKER_TOPIC_READY) return positions_tick_later(self);
+    self->has_travellers = false;
+    for (struct broker_subscription *at = topic->subscriptions; at; at = at->hh.next) {
+        if (!ready_of(at)) continue;
+        self->has_travellers = true;
+        traveller_look(traveller_get(at));
+    }
+    if (self->has_travellers && positions_have_partner(self)) (void)reporter_run(self);
+    reporter_send(self);
+    bool is_committing = positions_commit(self);
+    handover_confirm_if_stored(self);
+    if (self->has_travellers || is_committing) positions_tick_later(self);
+}
+
+// After an error the next tick reads again.
+static void on_read(struct origins *origins, rt_err err) {
+    struct positions *self = rt_container_of(origins, struct positions, origins);
+    bool reports = !err && positions_have_partner(self);
+    // They take turns at going first, and so at reading.
+    bool reports_first = reports && (self->reports_first = !self->reports_first);
+    if (reports_first) (void)reporter_run(self);
+    intake_read_ended(self, err);
+    if (reports && !reports_first) (void)reporter_run(self);
+}
+
+void replication_positions_searched(struct broker_topic *topic) {
+    struct positions *self = positions_of(topic);
+    if (self && topic->state == BROKER_TOPIC_READY && positions_have_partner(self))
+        (void)reporter_run(self);
+}
+
+void broker_replication_note_hidden(struct broker_topic *topic) {
+    struct positions *self = positions_of(topic);
+    if (self) origins_forget(&self->origins);
+}
+
+void replication_positions_repeat(struct broker_topic *topic) {
+    struct positions *self = positions_of(topic);
+    if (!self) return;
+    for (struct broker_subscription *at = topic->subscriptions; at; at = at->hh.next) {
+        if (traveller_find(at)) traveller_repeat(traveller_find(at));
+    }
+    positions_tick_later(self);
+}
+
+bool replication_positions_need_snapshots(const struct broker_topic *topic) {
+    struct positions *self = positions_of(topic);
+    return self && self->has_travellers && positions_have_partner(self);
+}
+
+// NEW ENTRIES
+
+// Returns the name of the cluster that has sent the entry, if this topic is replicated to it, too.
+static struct rt_bytes partner_of(const struct broker_publish *publish) {
+    const struct broker_subscription *cursor = publish->topic->cursors;
+    for (; cursor && publish->producer->is_replicator; cursor = cursor->hh.next) {
+        const char *cluster = broker_replication_cluster(cursor);
+        if (cluster && replication_entry_is_from(publish->facts->parts.metadata, cluster))
+            return rt_bytes_of(cluster);
+    }
+    return RT_BYTES(NULL, 0);
+}
+
+// Whether an entry of a transaction is void is known only later, so it is read then.
+static void positions_labels(struct broker_part *part, struct broker_publish *publish,
+                             struct rt_writer *fields) {
+    struct positions *self = rt_container_of(part, struct positions, part);
+    const struct broker_entry_facts *facts = publish->facts;
+    bool is_report = facts->is_marker && facts->marker == REPLICATION_REPORT;
+    const struct rt_bytes partner = is_report ? partner_of(publish) : RT_BYTES(NULL, 0);
+    (void)fields;
+    if (facts->is_marker) positions_tick_later(self);
+    if (!partner.size && (!self->has_travellers || (facts->has_txn && !facts->is_marker))) return;
+    struct append append = {publish, origins_of_entry(&self->origins, facts),
+                            .name_size = partner.size};
+    if (partner.size) {
+        append.report = RT_NEW(struct rt_buf);
+        rt_buf_append(append.report, partner);
+        rt_buf_append(append.report, facts->parts.payload);
+    }
+    rt_buf_append(&self->appends, RT_BYTES(&append, sizeof(append)));
+}
+
+static void append_end(struct positions *self, struct append *append, rt_err err) {
+    const struct managed_add *add = &append->publish->add;
+    append->publish = NULL;
+    if (!err) origins_add(&self->origins, append->run, add->ordinal, add->position);
+    if (!append->report) return;
+    const struct rt_bytes bytes = rt_buf_bytes(append->report);
+    if (!err && self->part.topic->state == BROKER_TOPIC_READY)
+        intake_add(self, RT_BYTES(bytes.data, append->name_size),
+                   rt_bytes_skip(bytes, append->name_size));
+    rt_buf_fini(append->report);
+    rt_free(append->report);
+}
+
+// Appends end in their order, but one that the log does not take ends at once.
+static void positions_stored(struct broker_part *part, struct broker_publish *publish, rt_err err) {
+    struct positions *self = rt_container_of(part, struct positions, part);
+    struct append *all = (void *)self->appends.data;
+    size_t count = self->appends.size / sizeof(*all), *done = &self->appends_done;
+    if (*done == count) return;
+    struct append *append = &all[publish->is_appended ? *done : count - 1];
+    if (append->publish != publish) return;
+    append_end(self, append, err);
+    if (publish->is_appended)
+        ++*done;
+    else
+        count--;
+    if (2 * *done >= count) {
+        memmove(all, all + *done, (count - *done) * sizeof(*all));
+        count -= *done;
+        *done = 0;
+    }
+    self->appends.size = count * sizeof(*all);
+}
+
+// REPLICATORS OF OTHER CLUSTERS
+
+struct loss_flush {
+    struct managed_op op;
+    struct positions *positions;
+};
+
+static void on_loss_stored(struct managed_op *op, rt_err err) {
+    struct loss_flush *flush = rt_container_of(op, struct loss_flush, op);
+    struct broker_topic *topic = flush->positions->part.topic;
+    (void)err;  // the topic has another owner, or the cursor is gone
+    flush->positions->loss_flushes--;
+    rt_free(flush);
+    broker_topic_admit(topic);
+    broker_topic_drop(topic);
+}
+
+// The next message of a restored cluster would hide what it has lost.
+bool broker_replication_admits(const struct broker_producer *producer,
+                               struct proto_ml_position last, uint64_t latest_ms) {
+    struct positions *self = positions_of(producer->topic);
+    if (!self) return true;
+    struct broker_subscription *cursor = replication_lacks_note_loss(producer, last, latest_ms);
+    if (cursor) {
+        struct loss_flush *flush = RT_NEW(struct loss_flush);
+        flush->positions = self;
+        self->loss_flushes++;
+        broker_topic_hold(producer->topic);
+        managed_cursor_flush(cursor->cursor, &flush->op, on_loss_stored);
+    }
+    return !self->loss_flushes;
+}
+
+// GAPS
+
+static void topic_gaps_tell(const struct broker_topic *topic, struct broker_gap_report *report) {
+    struct broker_gap gap = {.space = broker_name_namespace(&topic->name), .count = 1};
+    for (const struct broker_subscription *at = topic->subscriptions; at; at = at->hh.next) {
+        if (!traveller_find(at) || !traveller_find(at)->is_in_conflict) continue;
+        gap.kind = BROKER_GAP_CONFLICT;
+        gap.subject = rt_bytes_of(at->name);
+        report->add(report, &gap);
+    }
+    for (const struct broker_subscription *at = topic->cursors; at; at = at->hh.next) {
+        const struct broker_replicator *replicator = broker_replicator_of(at);
+        if (!replicator || replicator->state != REPLICATOR_STARTED ||
+            broker_replicator_has_additions(replicator))
+            continue;
+        gap.kind = BROKER_GAP_PARTNER;
+        gap.subject = rt_bytes_of(replicator->cluster);
+        report->add(report, &gap);
+    }
+}
+
+static void gaps_tell(struct broker_gap_source *source, struct broker_gap_report *report) {
+    const struct positions_common *self = rt_container_of(source, struct positions_common, gaps);
+    for (const struct broker_topic *at = self->common.topics->items; at; at = at->hh.next) {
+        if (at->state == BROKER_TOPIC_READY && positions_of(at)) topic_gaps_tell(at, report);
+    }
+}
+
+// LIFE
+
+static void positions_start(struct broker_topics *topics) {
+    struct positions_common *self = RT_NEW(struct positions_common);
+    self->gaps.tell = gaps_tell;
+    rt_list_push_back(&topics->gap_sources, &self->gaps.link);
+    broker_common_add(topics, &self->common, &broker_part_positions);
+}
+
+static void positions_stop(struct broker_common *common) {
+    struct positions_common *self = rt_container_of(common, struct positions_common, common);
+    rt_list_remove(&self->gaps.link);
+    rt_free(self);
+}
+
+void replication_positions_add(struct broker_topic *topic,
+                               struct replicated_subscriptions *snapshots, uint64_t tick_ms) {
+    if (!topic->name.is_persistent || positions_of(topic)) return;
+    struct positions *self = RT_NEW(struct positions);
+    self->snapshots = snapshots;
+    self->tick_ms = tick_ms;
+    self->role = topic->settings.standby;
+    self->origins = (struct origins){.topic = topic, .ended = on_read};
+    rt_timer_init(&self->tick, topic->loop, tick_fire, "broker.positions");
+    broker_part_add(topic, &self->part, &broker_part_positions);
+    positions_tick_later(self);
+}
+
+static void positions_configure(struct broker_topic *topic) {
+    struct positions *self = positions_of(topic);
+    if (!self || self->role == topic->settings.standby) return;
+    self->role = topic->settings.standby;
+    self->handover = HANDOVER_NONE;
+}
+
+static const char *positions_drains(struct broker_part *part) {
+    return handover_poll(rt_container_of(part, struct positions, part));
+}
+
+static void positions_look_after(struct broker_part *part) {
+    struct positions *self = rt_container_of(part, struct positions, part);
+    origins_sweep(&self->origins);
+    if (!self->appends.size) rt_buf_fini(&self->appends);
+}
+
+static void positions_close(struct broker_part *part, bool deletes) {
+    struct positions *self = rt_container_of(part, struct positions, part);
+    (void)deletes;
+    rt_timer_cancel(&self->tick);
+    intake_close(self);
+}
+
+static void positions_end(struct broker_part *part) {
+    struct positions *self = rt_container_of(part, struct positions, part);
+    assert(!self->appends.size);
+    rt_timer_cancel(&self->tick);
+    intake_free(self);
+    origins_fini(&self->origins);
+    report_writer_fini(&self->report);
+    rt_buf_fini(&self->appends);
+    rt_free(self);
+}
+
+const struct broker_part_kind broker_part_positions = {
+    .name = "positions",
+    .start = positions_start,
+    .stop = positions_stop,
+    .configure = positions_configure,
+    .opened = positions_opened,
+    .moved = positions_moved,
+    .close = positions_close,
+    .end = positions_end,
+    .drains = positions_drains,
+    .look_after = positions_look_after,
+    .labels = positions_labels,
+    .stored = positions_stored,
+    .frees = positions_frees,
+};

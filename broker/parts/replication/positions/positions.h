@@ -1,0 +1,50 @@
+// The row `positions`: exact positions of subscriptions between clusters of Geminga 0.4. README.md
+// says how they travel. All functions do nothing on a topic that is not replicated.
+//
+// Loop: the topic's.
+#ifndef GEMINGA_BROKER_PARTS_REPLICATION_POSITIONS_POSITIONS_H
+#define GEMINGA_BROKER_PARTS_REPLICATION_POSITIONS_POSITIONS_H
+
+#include "broker/parts/replication/positions/group_state.h"
+#include "broker/topic/topic.h"
+
+struct replicated_subscriptions;
+
+// A client of this cluster has moved a group. `goes_back`: to messages that it had consumed.
+void replication_group_moved(struct broker_subscription *subscription, bool goes_back);
+// An operator says whether a group is the same as those of its name in other clusters.
+void replication_group_replicate(struct broker_subscription *subscription, bool is_wanted);
+// A client of this cluster deletes a group. To be called before its subscription is deleted.
+void replication_group_deleted(struct broker_subscription *subscription);
+
+// MIRRORS. Their offsets belong to coordinators, which only the service can reach.
+
+enum replication_commit {
+    REPLICATION_COMMIT_PENDING,  // what the flags of the group ask for, if anything
+    REPLICATION_COMMIT_CHECKS,   // and the mirror has to show the coordinator's offset
+    REPLICATION_COMMIT_RENEWS    // and the offset must not expire: the group is used elsewhere
+};
+// Has the coordinator do that, and calls replication_mirror_committed in a later turn. Returns
+// false instead if there is nothing to do.
+typedef bool replication_commit_fn(void *context, struct broker_subscription *mirror,
+                                   enum replication_commit commit);
+void replication_serve_mirrors(struct broker_topics *topics, replication_commit_fn *commit,
+                               void *context);
+// `is_done` false: the commit is repeated.
+void replication_mirror_committed(struct broker_subscription *mirror, bool is_done);
+// The coordinator has moved the mirror, and may take a commit now that it has refused.
+void replication_mirror_commit_later(struct broker_subscription *mirror);
+
+// FOR THE REST OF broker/parts/replication
+
+// Adds the row to a topic. `snapshots` lasts as long as the topic.
+void replication_positions_add(struct broker_topic *topic,
+                               struct replicated_subscriptions *snapshots, uint64_t tick_ms);
+// Another cluster may have lost what it was told: it is new in the list, or was away.
+void replication_positions_repeat(struct broker_topic *topic);
+// Whether a group needs snapshots, and a cluster takes its position.
+bool replication_positions_need_snapshots(const struct broker_topic *topic);
+void replication_positions_searched(
+    struct broker_topic *topic);  // a search for snapshots has ended
+
+#endif

@@ -1,0 +1,132 @@
+// The state of the row `positions` on a topic and its subscriptions. Private to this folder.
+#ifndef GEMINGA_BROKER_PARTS_REPLICATION_POSITIONS_STATE_H
+#define GEMINGA_BROKER_PARTS_REPLICATION_POSITIONS_STATE_H
+
+#include "broker/gaps.h"
+#include "broker/parts/parts.h"
+#include "broker/parts/replication/positions/origins.h"
+#include "broker/parts/replication/positions/positions.h"
+
+#define POSITIONS_TOLD "geminga.positionIsTold"  // a report has once covered the whole log
+
+// Of a subscription whose position travels, or for which one has arrived.
+struct traveller {
+    struct broker_note note;
+    struct broker_subscription *subscription;
+
+    // Sending.
+    struct broker_acks told;                      // the other clusters know these acknowledgements
+    struct broker_ordinal_set retries, partials;  // entries whose state is to be told
+    uint64_t snapshot;                            // local ordinal of the last one that was told
+    uint64_t searched;                            // the log was searched for snapshots up to here
+    uint64_t passed;                              // a message follows this ordinal
+    uint64_t acked_ms;                            // times.acked, when it was last looked at
+    uint64_t done;                                // its mark-delete position, likewise
+    uint64_t told_ns, read_turn;
+    bool is_active;     // it is consumed in this cluster
+    bool has_news;      // it may have something to tell
+    bool is_noted;      // by broker_subscription_note_consumed, since it was last looked at
+    bool has_changed;   // since the last request of a handover
+    bool repeats;       // it tells its whole state
+    bool has_searched;  // since it last told all
+    bool is_begun;      // it has told items that no REPORT_COMPLETE has followed
+
+    // Receiving.
+    uint64_t sifted;  // positions were applied up to here, except to what the sender lacks
+    bool is_in_conflict;
+    bool needs_commit, is_committing;  // of a mirror
+    enum replication_commit commit;
+};
+
+enum handover_step {
+    HANDOVER_NONE,
+    HANDOVER_CHECKS,  // until the mirrors show the offsets of their coordinators
+    HANDOVER_SENDS,
+    HANDOVER_WAITS,
+    HANDOVER_CONFIRMED
+};
+
+struct positions {
+    struct broker_part part;
+    struct replicated_subscriptions *snapshots;
+    struct origins origins;
+    struct rt_buf appends;  // struct append: entries that are being stored
+    size_t appends_done;
+    struct rt_timer tick;
+    uint64_t tick_ms;
+    bool has_travellers;  // at the last tick
+    bool has_only_old_partners;
+    bool reports_first;  // after the last read
+
+    struct report_writer report;
+    uint64_t read_turns;
+
+    struct intake *intake;  // NULL: no report is waiting
+    bool has_dropped;       // a part of a report, since the last request
+    uint64_t confirming;    // the id of a request; 0: none
+    unsigned flushes;       // of cursors, for that request
+    unsigned loss_flushes;  // of cursors with a new loss (lacks.h)
+
+    enum handover_step handover;
+    enum broker_standby_role role;  // of the topic during that handover
+    uint64_t request, began_ns, polled_ns, requested_ns;
+};
+
+struct positions_common {
+    struct broker_common common;
+    struct broker_gap_source gaps;
+    replication_commit_fn *commit;  // NULL: this broker has no coordinators of groups
+    void *context;
+};
+
+// These three return NULL if there is none.
+static inline struct positions_common *positions_common_of(const struct broker_topics *topics) {
+    struct broker_common *common = broker_common_of(topics, &broker_part_positions);
+    return common ? rt_container_of(common, struct positions_common, common) : NULL;
+}
+
+static inline struct positions *positions_of(const struct broker_topic *topic) {
+    struct broker_part *part = broker_part_of(topic, &broker_part_positions);
+    return part ? rt_container_of(part, struct positions, part) : NULL;
+}
+
+static inline struct traveller *traveller_find(const struct broker_subscription *subscription) {
+    struct broker_note *note = broker_note_of(subscription->notes, &broker_part_positions);
+    return note ? rt_container_of(note, struct traveller, note) : NULL;
+}
+
+// travellers.c
+struct traveller *traveller_get(struct broker_subscription *subscription);
+enum report_class positions_class_of(const struct broker_subscription *subscription);
+// Whether a cluster takes reports now.
+bool positions_have_partner(struct positions *self);
+void positions_tick_later(struct positions *self);
+// Starts the commits that mirrors need. Returns whether any is needed or under way.
+bool positions_commit(struct positions *self);
+void traveller_commit_later(struct traveller *traveller, enum replication_commit commit);
+// Notes what the subscription has to tell since the last call.
+void traveller_look(struct traveller *traveller);
+void traveller_note_news(struct traveller *traveller);
+void traveller_repeat(struct traveller *traveller);
+void traveller_moved(struct traveller *traveller);  // its cursor was reset
+
+// reporter.c
+// Adds news to the report, and sends it if nothing is left. Returns false if entries have to be
+// read first; it is called again then.
+bool reporter_run(struct positions *self);
+void reporter_begin(struct positions *self, const struct broker_subscription *subscription);
+void reporter_send(struct positions *self);
+
+// intake.c
+// Takes a report that came from this cluster and is stored.
+void intake_add(struct positions *self, struct rt_bytes cluster, struct rt_bytes report);
+void intake_read_ended(struct positions *self, rt_err err);
+void intake_close(struct positions *self);
+void intake_free(struct positions *self);
+
+// handover.c
+const char *handover_poll(struct positions *self);  // as `drains` in broker/topic/part.h
+void handover_confirm(struct positions *self, uint64_t id);
+void handover_confirm_if_stored(struct positions *self);
+
+#endif

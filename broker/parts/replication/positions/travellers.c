@@ -1,0 +1,149 @@
+// The state of each subscription whose position travels: what it has to tell, and the commits that
+// a mirror needs.
+#include "broker/parts/queues/retries/retries.h"
+#include "broker/parts/replication/positions/state.h"
+#include "broker/parts/replication/replication.h"
+#include "broker/parts/replication/replicator_private.h"
+#include "broker/storage/log/cursor_numbers.h"
+#include "broker/topic/mirror.h"
+
+enum {
+    REPEATED_MAX = 100000,  // entries in front of the position that are told again
+    RENEWAL_S = 3600  // a group with members is told so often, so that its copies do not expire
+};
+
+enum report_class positions_class_of(const struct broker_subscription *subscription) {
+    if (subscription->is_mirror) return REPORT_OF_MIRROR;
+    return replication_is_group(subscription) ? REPORT_OF_SHARE_GROUP : REPORT_OF_PULSAR;
+}
+
+// A replicator that rests connects again when a report is written.
+bool positions_have_partner(struct positions *self) {
+    bool is_connected = false, has_new = false, rests = false;
+    for (struct broker_subscription *at = self->part.topic->cursors; at; at = at->hh.next) {
+        const struct broker_replicator *replicator = broker_replicator_of(at);
+        if (!replicator) continue;
+        is_connected |= replicator->state == REPLICATOR_STARTED;
+        has_new |= broker_replicator_has_additions(replicator);
+        rests |= replicator->is_idle;
+    }
+    if (is_connected) self->has_only_old_partners = !has_new && !rests;
+    return has_new || (rests && !self->has_only_old_partners);
+}
+
+void positions_tick_later(struct positions *self) {
+    if (rt_timer_is_armed(&self->tick) || self->part.topic->state == BROKER_TOPIC_CLOSING) return;
+    rt_timer_after(&self->tick, self->tick_ms * RT_NS_PER_MS);
+}
+
+// WHAT THERE IS TO TELL
+
+static void partials_note(struct traveller *self) {
+    const struct broker_batch_acks *batch = broker_subscription_acks(self->subscription)->batches;
+    for (; batch; batch = batch->hh.next)
+        (void)broker_ordinal_set_add(&self->partials, batch->ordinal);
+}
+
+static void traveller_start(struct traveller *self) {
+    const struct broker_subscription *subscription = self->subscription;
+    int64_t is_told = 0;
+    (void)managed_cursor_number(subscription->cursor, POSITIONS_TOLD, &is_told);
+    broker_acks_init(&self->told, is_told ? broker_subscription_acks(subscription)->done : 0);
+    self->done = broker_subscription_acks(subscription)->done;
+    if (!replication_mirror_is_displaced(subscription))
+        replication_mirror_trust(self->subscription);
+    self->is_active = subscription->is_mirror &&
+                      !(replication_group_load(subscription).flags & REPLICATION_GROUP_IS_COPY);
+    traveller_repeat(self);
+}
+
+void traveller_repeat(struct traveller *self) {
+    uint64_t told = self->told.done;
+    if (!self->repeats)
+        broker_acks_reset(&self->told, told > REPEATED_MAX ? told - REPEATED_MAX : 0);
+    self->repeats = true;
+    self->snapshot = 0;
+    self->has_news |= self->is_active;
+    if (!self->is_active) return;
+    partials_note(self);
+    for (uint64_t at = 0; (at = broker_retries_next(self->subscription, at + 1));)
+        (void)broker_ordinal_set_add(&self->retries, at);
+}
+
+// The copy of a group begins again at the start of its log. Other subscriptions stay where they are
+// in other clusters.
+void traveller_moved(struct traveller *self) {
+    bool is_group = replication_is_group(self->subscription);
+    broker_acks_reset(&self->told,
+                      is_group ? 0 : broker_subscription_acks(self->subscription)->done);
+    broker_ordinal_set_clear(&self->retries);
+    broker_ordinal_set_clear(&self->partials);
+    self->snapshot = self->searched = self->passed = self->sifted = 0;
+    self->has_searched = false;
+    self->repeats |= is_group;
+    self->has_news = self->is_active = false;
+}
+
+void traveller_note_news(struct traveller *self) {
+    bool was_active = self->is_active;
+    self->is_active = self->has_news = true;
+    self->done = broker_subscription_acks(self->subscription)->done;
+    if (!was_active && self->repeats) traveller_repeat(self);
+    if (replication_is_group(self->subscription)) partials_note(self);
+}
+
+// As in Pulsar, what an operator skips stays here, until a consumer goes on from there.
+void traveller_look(struct traveller *self) {
+    const struct broker_subscription *subscription = self->subscription;
+    if (subscription->is_mirror) {
+        uint64_t age_ns = rt_loop_now(subscription->topic->loop) - self->told_ns;
+        self->is_begun |= self->is_active && age_ns > RENEWAL_S * RT_NS_PER_S &&
+                          !broker_mirror_state(subscription).is_idle;
+        self->has_news |= self->is_active;  // it may have passed a snapshot
+    } else if (subscription->consumer_count || self->is_noted ||
+               subscription->times.acked != self->acked_ms) {
+        traveller_note_news(self);
+    } else if (self->done != broker_subscription_acks(subscription)->done) {
+        self->is_active = self->has_news = false;
+    }
+    self->has_changed |= subscription->times.acked != self->acked_ms;
+    self->acked_ms = subscription->times.acked;
+    self->is_noted = false;
+}
+
+struct traveller *traveller_get(struct broker_subscription *subscription) {
+    struct traveller *self = traveller_find(subscription);
+    if (self) return self;
+    self = RT_NEW(struct traveller);
+    self->subscription = subscription;
+    self->needs_commit = subscription->is_mirror;  // the last owner may have left one
+    broker_note_add(&subscription->notes, &self->note,
+                    positions_of(subscription->topic)->part.kind);
+    traveller_start(self);
+    return self;
+}
+
+// COMMITS OF MIRRORS
+
+void traveller_commit_later(struct traveller *traveller, enum replication_commit commit) {
+    bool is_open = traveller->needs_commit || traveller->is_committing;
+    if (!is_open || commit > traveller->commit) traveller->commit = commit;
+    traveller->needs_commit = true;
+    positions_tick_later(positions_of(traveller->subscription->topic));
+}
+
+bool positions_commit(struct positions *self) {
+    const struct positions_common *common = positions_common_of(self->part.topic->topics);
+    bool is_busy = false;
+    if (!common || !common->commit) return false;
+    for (struct broker_subscription *at = self->part.topic->subscriptions; at; at = at->hh.next) {
+        struct traveller *traveller = traveller_find(at);
+        if (!traveller) continue;
+        if (traveller->needs_commit && !traveller->is_committing) {
+            traveller->needs_commit = false;
+            traveller->is_committing = common->commit(common->context, at, traveller->commit);
+        }
+        is_busy |= traveller->is_committing;
+    }
+    return is_busy;
+}

@@ -1,0 +1,155 @@
+// A commit travels as a byte for the act, be64 shown offset, be64 offset, be32 partition, and the
+// topic's name.
+#include "broker/service/mirrors/commits.h"
+
+#include "broker/mirror_names.h"
+#include "broker/partitions.h"
+#include "broker/parts/offsets/offsets.h"
+#include "broker/parts/replication/positions/positions.h"
+#include "broker/service/rpc/remote.h"
+#include "broker/topic/batch_front.h"
+#include "broker/topic/mirror.h"
+
+enum { PENDING = REPLICATION_GROUP_ADVANCES | REPLICATION_GROUP_GOES_BACK };
+
+bool broker_mirror_commit_decode(struct rt_bytes bytes, struct broker_mirror_commit *commit) {
+    struct rt_reader reader = rt_reader_over(bytes);
+    uint8_t act = rt_read_u8(&reader);
+    commit->act = (enum broker_mirror_act)act;
+    commit->shown = (int64_t)rt_read_be64(&reader);
+    commit->offset = (int64_t)rt_read_be64(&reader);
+    commit->partition = rt_read_be32(&reader);
+    commit->topic = rt_read_rest(&reader);
+    return commit->topic.size && act <= BROKER_MIRROR_REMOVES && commit->partition < INT32_MAX &&
+           (act != BROKER_MIRROR_COMMITS || commit->offset >= 0);
+}
+
+// The topic is not held while the coordinator is asked, so the mirror is looked up by name.
+struct committing {
+    struct broker_service *service;
+    struct rt_arena arena;
+    struct rt_bytes topic, name;
+    struct broker_mirror_commit commit;
+    int64_t epoch;
+    uint64_t done;  // of the mirror, when the offset was asked for
+    struct broker_offset_query query;
+    struct broker_remote_call call;
+};
+
+static struct broker_subscription *mirror_of(const struct committing *self) {
+    if (broker_service_is_stopping(self->service)) return NULL;
+    struct broker_topic *topic = broker_topic_find(self->service->topics, self->topic);
+    if (!topic || topic->state != BROKER_TOPIC_READY) return NULL;
+    struct broker_subscription *mirror = broker_topic_subscription(topic, self->name);
+    return mirror && mirror->is_mirror ? mirror : NULL;
+}
+
+static void committing_end(struct committing *self, bool is_done) {
+    struct broker_subscription *mirror = mirror_of(self);
+    rt_arena_fini(&self->arena);
+    rt_free(self);
+    if (mirror) replication_mirror_committed(mirror, is_done);
+}
+
+static void on_verdict(struct broker_remote_call *call, const struct broker_refusal *refusal,
+                       struct rt_bytes answer) {
+    struct committing *self = rt_container_of(call, struct committing, call);
+    struct broker_subscription *mirror = mirror_of(self);
+    if (!mirror || refusal || answer.size != 1) return committing_end(self, false);
+    uint8_t verdict = answer.data[0];
+    struct replication_group group = replication_group_load(mirror);
+    if (verdict == BROKER_MIRROR_UNCHANGED && self->commit.act == BROKER_MIRROR_COMMITS) {
+        group.arrived = -1;
+        replication_group_store(mirror, &group);
+    }
+    if (verdict == BROKER_MIRROR_ABSENT && (group.flags & REPLICATION_GROUP_IS_DELETED) &&
+        !mirror->is_fenced)
+        broker_topic_unsubscribe(mirror, NULL);
+    committing_end(self, verdict != BROKER_MIRROR_OUTDATED);
+}
+
+static void coordinator_ask(struct committing *self, const struct broker_subscription *mirror) {
+    const struct broker_name *topic = &mirror->topic->name;
+    struct rt_buf key = {0}, bytes = {0};
+    struct rt_writer writer = rt_writer_into(&bytes);
+    rt_buf_append(&key, broker_name_namespace(topic));
+    rt_buf_print(&key, " %s", mirror->name + sizeof(BROKER_MIRROR_PREFIX) - 1);
+    rt_write_u8(&writer, (uint8_t)self->commit.act);
+    rt_write_be64(&writer, (uint64_t)broker_mirror_state(mirror).offset);
+    rt_write_be64(&writer, (uint64_t)self->commit.offset);
+    rt_write_be32(&writer, topic->partition < 0 ? 0 : (uint32_t)topic->partition);
+    rt_write_bytes(&writer, broker_partitions_local(topic));
+    self->call = (struct broker_remote_call){.handler = BROKER_MIRROR_COMMIT_HANDLER,
+                                             .key = rt_buf_bytes(&key),
+                                             .bytes = rt_buf_bytes(&bytes),
+                                             .done = on_verdict};
+    broker_remote_call_start(self->service, &self->call);
+    rt_buf_fini(&key);
+    rt_buf_fini(&bytes);
+}
+
+// In front of the log there may be compacted records, of which nothing is known to be consumed.
+static int64_t offset_of(const struct broker_subscription *mirror,
+                         const struct broker_offset_answer *answer) {
+    const struct broker_acks *acks = broker_subscription_acks(mirror);
+    uint32_t consumed = broker_batch_acks_first_left(broker_acks_batch(acks, acks->done + 1));
+    bool has_begun =
+        consumed || acks->done > broker_ledger_list_first(managed_ledger_spans(mirror->topic->log));
+    int64_t offset = has_begun ? answer->offset + consumed : answer->bounds.start;
+    return offset < answer->bounds.start ? answer->bounds.start : offset;
+}
+
+static void on_offset(struct broker_offset_query *query, rt_err err) {
+    struct committing *self = rt_container_of(query, struct committing, query);
+    struct broker_subscription *mirror = mirror_of(self);
+    if (!mirror || err || broker_subscription_acks(mirror)->done != self->done)
+        return committing_end(self, false);
+    struct replication_group group = replication_group_load(mirror);
+    int64_t shown = broker_mirror_state(mirror).offset, offset = offset_of(mirror, &query->answer);
+    if (offset < 0 || group.epoch != self->epoch) return committing_end(self, false);
+    if (offset > shown || (offset < shown && (group.flags & REPLICATION_GROUP_GOES_BACK))) {
+        self->commit.act = BROKER_MIRROR_COMMITS;
+        self->commit.offset = offset;
+    } else {
+        group.flags &= ~PENDING;
+    }
+    // The move for the last commit has not come yet, and has to be recognized.
+    if (group.arrived >= 0 && self->commit.act == BROKER_MIRROR_COMMITS)
+        self->commit.offset = offset < group.arrived ? offset : group.arrived;
+    if (self->commit.act == BROKER_MIRROR_COMMITS) group.arrived = self->commit.offset;
+    replication_group_store(mirror, &group);
+    coordinator_ask(self, mirror);
+}
+
+static bool commit_start(void *service, struct broker_subscription *mirror,
+                         enum replication_commit reason) {
+    const struct replication_group group = replication_group_load(mirror);
+    bool is_pending = (group.flags & PENDING) && !replication_mirror_is_displaced(mirror);
+    bool is_deleted = group.flags & REPLICATION_GROUP_IS_DELETED;
+    bool has_work = is_pending || is_deleted || reason != REPLICATION_COMMIT_PENDING;
+    if (!has_work || (group.flags & REPLICATION_GROUP_IS_BEYOND_LOG)) return false;
+    struct committing *self = RT_NEW(struct committing);
+    self->service = service;
+    self->topic = rt_arena_copy(&self->arena, rt_bytes_of(mirror->topic->full));
+    self->name = rt_arena_copy(&self->arena, rt_bytes_of(mirror->name));
+    self->epoch = group.epoch;
+    self->done = broker_subscription_acks(mirror)->done;
+    self->commit.act =
+        reason == REPLICATION_COMMIT_RENEWS ? BROKER_MIRROR_RENEWS : BROKER_MIRROR_CHECKS;
+    if (is_deleted) self->commit.act = BROKER_MIRROR_REMOVES;
+    if (is_deleted || !is_pending) {
+        coordinator_ask(self, mirror);
+        return true;
+    }
+    const struct broker_ledger_list *spans = managed_ledger_spans(mirror->topic->log);
+    self->query = (struct broker_offset_query){
+        .question = {BROKER_OFFSET_BEHIND_POSITION,
+                     .position = broker_position_of(spans, self->done), .reads_uncommitted = true},
+        .done = on_offset};
+    broker_offsets_ask(mirror->topic, &self->query);
+    return true;
+}
+
+void broker_mirror_commits_serve(struct broker_service *service) {
+    replication_serve_mirrors(service->topics, commit_start, service);
+}

@@ -1,0 +1,40 @@
+// The way back: a position that another cluster has sent to a mirror becomes an offset of this
+// cluster, and the coordinator of the group commits it.
+//
+// Loop: that of any service.
+#ifndef GEMINGA_BROKER_SERVICE_MIRRORS_COMMITS_H
+#define GEMINGA_BROKER_SERVICE_MIRRORS_COMMITS_H
+
+#include "broker/service/service.h"
+
+// The handler of the coordinators. The key of a call is "TENANT/NAMESPACE GROUP".
+#define BROKER_MIRROR_COMMIT_HANDLER "kafka.mirrorCommit"
+
+// The values travel between brokers.
+enum broker_mirror_act {
+    BROKER_MIRROR_CHECKS,   // only compares
+    BROKER_MIRROR_RENEWS,   // the offset must not expire
+    BROKER_MIRROR_COMMITS,  // unless the group has members
+    BROKER_MIRROR_REMOVES   // likewise
+};
+// The only byte of an answer.
+enum broker_mirror_verdict {
+    BROKER_MIRROR_CHANGED,    // and stored; a move follows
+    BROKER_MIRROR_UNCHANGED,  // there is nothing to do, or the group has members
+    BROKER_MIRROR_ABSENT,     // the group has no offset that could be removed
+    BROKER_MIRROR_OUTDATED    // the mirror does not show the group's offset; a move follows
+};
+
+struct broker_mirror_commit {
+    enum broker_mirror_act act;
+    int64_t shown;  // the offset that the mirror shows; -1: none
+    int64_t offset;
+    uint32_t partition;
+    struct rt_bytes topic;  // Kafka's name, in the namespace of the group
+};
+// The result borrows the bytes.
+bool broker_mirror_commit_decode(struct rt_bytes bytes, struct broker_mirror_commit *commit);
+
+void broker_mirror_commits_serve(struct broker_service *service);
+
+#endif
