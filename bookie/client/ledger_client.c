@@ -71,6 +71,7 @@ struct ledger_client *ledger_client_open(struct rt_loop *loop,
 
 void ledger_client_close(struct ledger_client *client, struct rt_task *closed) {
     assert(rt_list_is_empty(&client->ledgers) && rt_list_is_empty(&client->creations));
+    assert(!client->is_paused);
     client->closed = closed;
     ledger_spaces_close(client);
     rt_timer_cancel(&client->tick);

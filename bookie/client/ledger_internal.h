@@ -18,6 +18,8 @@ struct ledger_client {
     struct rt_timer space_due;
     bool space_again;  // the timer is due early because a bookie did not answer
     struct bookie_registry_listener listener;
+    bool is_paused, has_completed;  // cut.h; an add has completed since the pause began
+    struct rt_buf held;             // answers to adds that have arrived during the pause
     unsigned holds;
     struct rt_task *closed;
 };
@@ -125,6 +127,7 @@ rt_err ledger_err_of(enum bookies_result result);
 
 void ledger_writer_start(struct ledger *ledger, const struct ledger_writer_options *options);
 void ledger_writer_pump(struct ledger *ledger);
+void ledger_answers_release(struct ledger_client *client);  // those of `held`, in their order
 RT_CHECK
 rt_err ledger_write_again(struct ledger *ledger, struct rt_slice payload, int64_t length);
 // Replaces the bookies in the slots of `change`. If the metadata have to be written for that,

@@ -48,12 +48,9 @@ static void request_give(struct outgoing *outgoing, struct outgoing_request *req
     rt_free(request);
 }
 
-static void answered(struct bookies_op *op, enum bookies_result result,
-                     const struct bookies_answer *answer) {
-    struct outgoing_request *request = rt_container_of(op, struct outgoing_request, op);
+static void answer_take(struct outgoing_request *request, enum bookies_result result) {
     struct outgoing *outgoing = request->outgoing;
     struct ledger *ledger = outgoing->ledger;
-    (void)answer;  // an answer to an add has no content
     if (result == BOOKIES_CLOSED) ledger_writer_stop(ledger->writer, RT_ECLOSED);
     ledger_writer_answered(ledger->writer, &outgoing->write, request->slot, request->generation,
                            ledger_err_of(result));
@@ -61,6 +58,29 @@ static void answered(struct bookies_op *op, enum bookies_result result,
     outgoing_free_if_idle(outgoing);
     ledger_writer_pump(ledger);
     ledger_drop(ledger);
+}
+
+struct held_answer {
+    struct outgoing_request *request;
+    enum bookies_result result;
+};
+
+static void answered(struct bookies_op *op, enum bookies_result result,
+                     const struct bookies_answer *answer) {
+    const struct held_answer held = {rt_container_of(op, struct outgoing_request, op), result};
+    struct ledger_client *client = held.request->outgoing->ledger->client;
+    (void)answer;  // an answer to an add has no content
+    if (!client->is_paused) return answer_take(held.request, result);
+    rt_buf_append(&client->held, RT_BYTES(&held, sizeof(held)));
+}
+
+void ledger_answers_release(struct ledger_client *client) {
+    struct rt_buf held = client->held;
+    const struct held_answer *answers = (const void *)held.data;
+    client->held = (struct rt_buf){0};
+    for (size_t i = 0; i < held.size / sizeof(*answers); i++)
+        answer_take(answers[i].request, answers[i].result);
+    rt_buf_fini(&held);
 }
 
 static void send_one(struct ledger *ledger, const struct ledger_send *send) {
@@ -96,6 +116,7 @@ static void send_all(struct ledger *ledger) {
 static void add_complete(struct outgoing *outgoing) {
     struct ledger_add *add = outgoing->add;
     rt_err err = outgoing->write.err;
+    if (add && !err) outgoing->ledger->client->has_completed = true;
     outgoing->is_reported = true;
     outgoing_free_if_idle(outgoing);
     if (add) add->done(add, err);

@@ -33,6 +33,10 @@ bool proto_underreplicated_name_parse(struct rt_bytes name, int64_t *ledger);
 void proto_check_time_encode(int64_t time_ms, struct rt_buf *out);
 int64_t proto_check_time_decode(struct rt_bytes bytes);
 
+// The pin of a backup, an ephemeral record. While it exists, bookies keep the entries of ledgers
+// that have been deleted since its creation. Only Geminga reads it.
+#define PROTO_PIN_PATH "/underreplication/pin"
+
 // The record of the bookies that are being drained: their ids, one in each line. Its bookies stay
 // read-only, and auto-recovery moves their replicas to others. Only Geminga reads it.
 #define PROTO_DRAINS_PATH "/underreplication/drains"

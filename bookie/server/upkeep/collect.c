@@ -1,6 +1,6 @@
 // A collection runs LIST and SYNC for a batch of local ledgers, RANGE until all of them were
-// compared with the metadata, and ASK, ROOT, DELETE until all missing ones were handled. Then it
-// continues with the next batch.
+// compared with the metadata, and ASK, ROOT, PIN, DELETE until all missing ones were handled. Then
+// it continues with the next batch.
 #include "bookie/server/upkeep/collect.h"
 
 #include <assert.h>
@@ -16,6 +16,9 @@ static void suspects_next(struct bookie_collector *collector);
 static void finish(struct bookie_collector *collector, rt_err err) {
     rt_buf_fini(&collector->list.ids);
     rt_buf_fini(&collector->missing);
+    rt_buf_fini(err ? &collector->spared : &collector->spared_before);
+    if (!err) collector->spared_before = collector->spared;
+    collector->spared = (struct rt_buf){0};
     collector->is_running = false;
     collector->done(collector, err);
 }
@@ -42,13 +45,33 @@ static void removed(struct bookie_removal *removal, rt_err err) {
     suspect_over(suspect->collector, err);
 }
 
-static void root_checked(struct bookie_metadata_session *metadata, rt_err err) {
+struct spared {
+    int64_t ledger, pin;
+};
+
+// Called with ascending ids.
+static bool spares(struct bookie_collector *collector, int64_t ledger) {
+    const struct spared *before = (const void *)collector->spared_before.data;
+    size_t count = collector->spared_before.size / sizeof(*before), *at = &collector->spared_next;
+    const struct spared now = {ledger, collector->metadata.pin};
+    if (!now.pin || collector->ignores_pin) return false;
+    while (*at < count && before[*at].ledger < ledger) ++*at;
+    if (*at < count && before[*at].ledger == ledger && before[*at].pin != now.pin) return false;
+    rt_buf_append(&collector->spared, RT_BYTES(&now, sizeof(now)));
+    return true;
+}
+
+static void pin_found(struct bookie_metadata_session *metadata, rt_err err) {
     struct bookie_collector *collector =
         rt_container_of(metadata, struct bookie_collector, metadata);
     if (collector->metadata.is_over) return;
     if (err) return finish(collector, err);
-    for (unsigned i = 0; i < collector->suspect_count; i++)
-        collector->pending += collector->suspects[i].is_absent;
+    for (unsigned i = 0; i < collector->suspect_count; i++) {
+        struct bookie_suspect *suspect = &collector->suspects[i];
+        suspect->is_absent = suspect->is_absent && !spares(collector, suspect->read.ledger);
+        collector->pending += suspect->is_absent;
+    }
+    if (collector->pending == 0) return suspects_next(collector);
     for (unsigned i = 0; i < collector->suspect_count; i++) {
         struct bookie_suspect *suspect = &collector->suspects[i];
         if (!suspect->is_absent) continue;
@@ -57,6 +80,13 @@ static void root_checked(struct bookie_metadata_session *metadata, rt_err err) {
         suspect->removal.done = removed;
         bookie_removal_start(&suspect->removal);
     }
+}
+
+static void root_checked(struct bookie_metadata_session *metadata, rt_err err) {
+    if (metadata->is_over) return;
+    if (err) return finish(rt_container_of(metadata, struct bookie_collector, metadata), err);
+    metadata->done = pin_found;
+    bookie_metadata_session_find_pin(metadata);
 }
 
 // READING THE METADATA OF MISSING LEDGERS
@@ -155,12 +185,15 @@ void bookie_collector_start(struct bookie_collector *collector) {
     assert(!collector->is_running && !collector->metadata.is_over);
     collector->is_running = true;
     collector->ledgers = collector->deleted = 0;
+    collector->spared_next = 0;
     collector->err = RT_OK;
     collector->metadata.options = collector->options;
     piece_start(collector, 0);
 }
 
 void bookie_collector_fini(struct bookie_collector *collector) {
+    rt_buf_fini(&collector->spared_before);
+    rt_buf_fini(&collector->spared);
     rt_buf_fini(&collector->list.ids);
     rt_buf_fini(&collector->missing);
 }

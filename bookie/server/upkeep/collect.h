@@ -9,6 +9,10 @@
 //   4. After that, the metadata root must exist and belong to this bookie's cluster.
 //   5. Any error or unexpected reply ends the collection, and nothing more is deleted.
 //
+// A BACKUP that is running may still need a deleted ledger. So the ledger is spared while the pin
+// lasts under which it was first found missing; a later backup cannot know it. A bookie with a full
+// disk spares nothing, since a failed backup is better than an outage.
+//
 // Rules 1 to 4 are applied to batches of local ledgers, so the memory does not depend on their
 // number. The core remembers deleted ledgers that were fenced, and keeps them fenced.
 //
@@ -34,6 +38,7 @@ struct bookie_collector {
     const struct bookie_upkeep_options *options;
     void (*done)(struct bookie_collector *collector, rt_err err);
     bool is_running;
+    bool ignores_pin;  // set by the owner before a start
     // In this collection: ledgers that exist in the metadata, and deleted ones.
     uint64_t ledgers, deleted;
     struct bookie_metadata_session metadata;  // its is_over stops the collection
@@ -41,6 +46,10 @@ struct bookie_collector {
     size_t next;            // index into list.ids
     struct rt_buf missing;  // of int64_t: local ledgers that were missing in the listings
     size_t missing_next;
+    // Ledgers that the last complete collection and this one have spared, ascending, with their
+    // pins.
+    struct rt_buf spared_before, spared;
+    size_t spared_next;  // index into spared_before
     struct bookie_suspect suspects[BOOKIE_SUSPECTS];
     unsigned suspect_count, pending;
     rt_err err;

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "proto/bookkeeper/underreplication.h"
 #include "runtime/log.h"
 
 enum { PATH_SIZE = 512 };
@@ -277,4 +278,21 @@ void bookie_metadata_session_check_root(struct bookie_metadata_session *metadata
     if (!client) return refuse(metadata, NULL);
     meta_client_get(client, &metadata->op, under_root(metadata, path, "/LAYOUT"), NULL,
                     layout_read);
+}
+
+// THE PIN OF A BACKUP
+
+static void pin_found(struct meta_client_op *op, rt_err err, const struct proto_zk_reply *reply) {
+    struct bookie_metadata_session *metadata =
+        rt_container_of(op, struct bookie_metadata_session, op);
+    metadata->pin = err ? 0 : reply->body.stat.czxid;
+    metadata->done(metadata, is_absence(op, err) ? RT_OK : err);
+}
+
+void bookie_metadata_session_find_pin(struct bookie_metadata_session *metadata) {
+    struct meta_client *client = bookie_metadata_session_client(metadata);
+    char path[PATH_SIZE];
+    if (!client) return refuse(metadata, NULL);
+    meta_client_exists(client, &metadata->op, under_root(metadata, path, PROTO_PIN_PATH), NULL,
+                       pin_found);
 }

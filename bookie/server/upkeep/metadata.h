@@ -30,6 +30,7 @@ struct bookie_metadata_session {
     void (*done)(struct bookie_metadata_session *metadata, rt_err err);
     int64_t range;  // the range that was listed last: id / BOOKIE_RANGE
     bool is_long;   // the long paths are being listed
+    int64_t pin;    // the zxid that has created the pin of a backup; 0: there is none
     uint8_t known[BOOKIE_RANGE / 8];
 };
 
@@ -44,6 +45,7 @@ bool bookie_metadata_session_knows(const struct bookie_metadata_session *metadat
 // LAYOUT means hierarchical), and the metadata is not migrating to another store. RT_EINVAL: one of
 // these is not true.
 void bookie_metadata_session_check_root(struct bookie_metadata_session *metadata);
+void bookie_metadata_session_find_pin(struct bookie_metadata_session *metadata);  // sets `pin`
 
 // Reads the metadata of one ledger. Any number of these requests can be in progress.
 struct bookie_metadata_read {

@@ -139,6 +139,7 @@ static void collect_begin(struct bookie_upkeep *upkeep) {
     upkeep->wants_collection = false;
     rt_timer_cancel(&upkeep->gc_timer);
     upkeep->collect_since_ns = rt_loop_now(upkeep->loop);
+    upkeep->collector.ignores_pin = upkeep->is_full;
     bookie_collector_start(&upkeep->collector);
 }
 

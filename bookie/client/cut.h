@@ -1,0 +1,29 @@
+// What a backup needs of the ledger client: a moment at which no add completes, the ends of the
+// open ledgers at that moment, and reads of ledgers that may have been deleted since.
+//
+// Loop: the client's.
+#ifndef GEMINGA_BOOKIE_CLIENT_CUT_H
+#define GEMINGA_BOOKIE_CLIENT_CUT_H
+
+#include "bookie/client/ledger.h"
+
+struct ledger_cut_end {
+    int64_t id, last_entry, length;
+};
+
+// Holds back the bookies' answers to adds, as a slow network would. Appends a struct ledger_cut_end
+// to `ends` for each open ledger that this client writes. The caller resumes before it closes the
+// client.
+void ledger_client_pause(struct ledger_client *client, struct rt_buf *ends);
+// Returns false if an add has completed during the pause, as after a change of an ensemble. The
+// ends are then outdated.
+bool ledger_client_resume(struct ledger_client *client);
+
+// Returns a handle for reading the entries up to `end`, without asking the metadata service.
+// `metadata` and `version` are from a moment at which these entries were confirmed.
+RT_CHECK
+rt_err ledger_open_known(struct ledger_client *client, const struct ledger_cut_end *end,
+                         const struct proto_ledger_metadata *metadata, int32_t version,
+                         struct ledger **ledger, struct rt_why *why);
+
+#endif

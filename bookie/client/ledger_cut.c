@@ -1,0 +1,44 @@
+// Pauses the completion of adds for a backup.
+#include <assert.h>
+
+#include "bookie/client/cut.h"
+#include "bookie/client/ledger_internal.h"
+
+void ledger_client_pause(struct ledger_client *client, struct rt_buf *ends) {
+    assert(!client->is_paused && !client->held.size);
+    client->is_paused = true;
+    client->has_completed = false;
+    rt_list_each (link, &client->ledgers) {
+        const struct ledger *ledger = rt_container_of(link, struct ledger, link);
+        if (!ledger->writer || ledger->recovers) continue;
+        const struct ledger_end *confirmed = &ledger->writer->confirmed;
+        const struct ledger_cut_end end = {ledger->id, confirmed->last_entry, confirmed->length};
+        rt_buf_append(ends, RT_BYTES(&end, sizeof(end)));
+    }
+}
+
+bool ledger_client_resume(struct ledger_client *client) {
+    bool was_still = !client->has_completed;
+    assert(client->is_paused);
+    client->is_paused = false;
+    ledger_answers_release(client);
+    return was_still;
+}
+
+rt_err ledger_open_known(struct ledger_client *client, const struct ledger_cut_end *end,
+                         const struct proto_ledger_metadata *metadata, int32_t version,
+                         struct ledger **opened, struct rt_why *why) {
+    const struct ledger_shape shape = {metadata->ensemble_size, metadata->write_quorum,
+                                       metadata->ack_quorum};
+    struct proto_ledger_metadata closed = *metadata;
+    rt_err err = ledger_shape_check(&shape, why);
+    if (err) return err;
+    closed.state = PROTO_LEDGER_CLOSED;
+    closed.last_entry = end->last_entry;
+    closed.length = end->length;
+    struct ledger *ledger = *opened = ledger_new(client, end->id);
+    ledger_set_metadata(ledger, &closed, version);
+    proto_ledger_keys_make(&ledger->keys, closed.has_password ? closed.digest : PROTO_DIGEST_CRC32,
+                           closed.password);
+    return RT_OK;
+}
