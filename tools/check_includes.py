@@ -50,7 +50,7 @@ ORDER = {
     "broker/http": ("call", "topics", "trace", "search", "namespaces", "standby", "stats", "transactions", "cluster",
                     "region", "metrics", "console", "functions", "."),
     "broker": (".", "forms", "storage", "config", "auth", "cluster", "catalog", "topic", "balancer", "parts",
-               "coordinators", "service", "listeners", "http", "node", "proxy", "mqtt_front"),
+               "coordinators", "service", "backup", "listeners", "http", "node", "proxy", "mqtt_front"),
 }
 # Folder: its subfolders do not know each other, but all may include the files that are named here.
 APART = {

@@ -533,6 +533,9 @@ static const struct rt_option options[] = {
 // TIERED STORAGE
 #include "broker/config/offload_options.inc"
 
+// BACKUPS
+#include "broker/config/backup_options.inc"
+
 // LOAD MANAGER
 #include "broker/config/load_options.inc"
 };

@@ -89,6 +89,7 @@ static const struct admin_table *const tables[] = {&admin_custody,
                                                    &admin_standby_promote,
                                                    &admin_reachability,
                                                    &admin_users,
+                                                   &admin_backups,
                                                    &admin_definitions};
 enum { TABLES = sizeof(tables) / sizeof(tables[0]) };
 

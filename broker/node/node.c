@@ -111,6 +111,8 @@ static void shard_advertise(struct rt_task *task) {
     struct broker_shard *shard = &part->shard;
     const struct broker_address *pulsar = part->node->listeners.addresses;
     shard->service.addresses = pulsar;
+    part->backup = backup_member_open(&shard->storage.access, node_broker_id(part->node),
+                                      (unsigned)(part - part->node->parts), part->node->part_count);
     broker_shadows_start(&shard->topics, &shard->config, pulsar->url, pulsar->url_tls);
     if (shard->topics.coordinators) transactions_start(shard, pulsar);
     part_done(part);
@@ -156,6 +158,7 @@ static void is_serving(struct broker_node *node) {
     node->sites[0].tenant_meter = broker_tenant_meter_open(
         node->services[0], node->options.is_alone ? NULL : node_broker_id(node));
     node_balance_open(node);
+    node_backups_open(node);
     for (unsigned i = 0; i < node->part_count; i++)
         node->sites[i].load_manager = broker_balance_manager(node->balance);
     if (node->options.admin) broker_admin_attach(node->options.admin, node->sites);
@@ -353,7 +356,8 @@ static struct broker_node *node_new(struct rt_machine *machine,
 rt_err broker_node_open(struct rt_machine *machine, const struct broker_node_options *options,
                         struct broker_node **opened, struct rt_why *why) {
     struct broker_node *node = node_new(machine, options);
-    rt_err err = broker_start_check_now(machine, node->config, &node->auth, why);
+    rt_err err = backup_config_read_now(machine, node->config, &node->backup_key, why);
+    if (!err) err = broker_start_check_now(machine, node->config, &node->auth, why);
     if (err) {
         rt_free(node);
         return err;
@@ -421,9 +425,16 @@ static void shards_closed(struct broker_node *node) {
     rt_free(node);
 }
 
-static void shard_close(struct rt_task *task) {
+static void member_closed(struct rt_task *task) {
     struct node_part *part = rt_container_of(task, struct node_part, task);
     broker_shard_close(&part->shard, &part->told);
+}
+
+static void shard_close(struct rt_task *task) {
+    struct node_part *part = rt_container_of(task, struct node_part, task);
+    if (!part->backup) return member_closed(task);
+    rt_task_init(task, member_closed, "broker.backup_member_closed");
+    backup_member_close(part->backup, task);
 }
 
 static bool is_unreachable(const struct broker_node *node) {
@@ -439,9 +450,15 @@ static void auth_stopped(struct rt_task *task) {
     shards_run(node, shard_close, shards_closed);
 }
 
+static void backups_closed(struct rt_task *task) {
+    rt_task_init(task, auth_stopped, "broker.auth_stopped");
+    broker_auth_stop(rt_container_of(task, struct broker_node, closing)->auth, task);
+}
+
 static void services_closed(struct broker_node *node) {
-    rt_task_init(&node->closing, auth_stopped, "broker.auth_stopped");
-    broker_auth_stop(node->auth, &node->closing);
+    if (!node->backups) return backups_closed(&node->closing);
+    rt_task_init(&node->closing, backups_closed, "broker.backups_closed");
+    backup_service_close(node->backups, &node->closing);
 }
 
 static void service_close(struct rt_task *task) {
@@ -566,6 +583,7 @@ static void close_run(struct rt_task *task) {
     struct broker_node *node = rt_container_of(task, struct broker_node, closing);
     broker_reach_stop(node->services[0]);
     broker_definitions_stop(node->management.definitions);
+    backup_service_stop(node->backups);
     rt_task_init(task, listeners_drained, "broker.listeners_drained");
     node_listeners_drain(&node->listeners, task);
 }

@@ -3,6 +3,8 @@
 #define GEMINGA_BROKER_NODE_NODE_INTERNAL_H
 
 #include "broker/auth/tables/edit.h"
+#include "broker/backup/member.h"
+#include "broker/backup/service.h"
 #include "broker/node/balance.h"
 #include "broker/node/extensible.h"
 #include "broker/node/first_users.h"
@@ -26,6 +28,7 @@ struct node_part {
     // Posted to the shard's loop; completion there; posted back to the node's loop.
     struct rt_task task, told, done;
     struct node_listeners_walk walk;
+    struct backup_member *backup;  // NULL: not serving yet
     rt_err err;
     struct rt_why why;
 };
@@ -51,6 +54,8 @@ struct broker_node {
         *extensible;  // NULL: bundles are owned as ModularLoadManagerImpl does it
     struct broker_load_settings load_settings;
     struct broker_balance *balance;  // NULL: not serving yet
+    struct backup_service *backups;  // the same
+    struct backup_key backup_key;
     struct broker_founding founding;
     struct broker_first_users first_users;
     struct broker_manager_guard manager_guard;
@@ -73,5 +78,6 @@ void node_owners_start(struct broker_node *node);            // the broker's add
 const char *node_broker_id(const struct broker_node *node);  // once the ports are open
 void node_reach_start(struct broker_node *node);             // the broker serves
 void node_balance_open(struct broker_node *node);
+void node_backups_open(struct broker_node *node);
 
 #endif

@@ -186,3 +186,16 @@ void node_reach_start(struct broker_node *node) {
     if (!node->options.is_alone && node->config->steps_aside)
         broker_reach_start(node->services[0], &options);
 }
+
+void node_backups_open(struct broker_node *node) {
+    struct broker_shard *shard = &node->parts[0].shard;
+    const struct backup_service_options options = {.storage = &shard->storage,
+                                                   .policies = shard->topics.policies,
+                                                   .peers = broker_owners_peers(node->owners),
+                                                   .config = &shard->config,
+                                                   .store_id = &shard->orphans.store.value,
+                                                   .broker = node_broker_id(node),
+                                                   .release = node->version,
+                                                   .key = &node->backup_key};
+    node->sites[0].backups = node->backups = backup_service_open(&options);
+}

@@ -2,6 +2,7 @@
 
 #include <inttypes.h>
 
+#include "broker/backup/service.h"
 #include "broker/config/functions.h"
 #include "broker/config/network.h"
 #include "broker/config/offload.h"
@@ -54,6 +55,7 @@ rt_err broker_start_check_now(struct rt_machine *machine, const struct broker_co
     if (!err) err = client_plugin_check(config, why);
     if (!err) err = broker_extensible_check(config, why);
     if (!err) err = broker_config_offload_check(config, machine, why);
+    if (!err) err = backup_config_read_now(machine, config, &(struct backup_key){0}, why);
     if (!err) err = broker_listener_table_check(config, why);
     if (!err) err = broker_auth_open(machine, config, auth, why);
     if (err) return err;

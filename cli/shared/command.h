@@ -53,6 +53,7 @@ extern const struct cli_command cli_command_admin;
 extern const struct cli_command cli_command_users;
 extern const struct cli_command cli_command_status;
 extern const struct cli_command cli_command_region;
+extern const struct cli_command cli_command_backup;
 extern const struct cli_command cli_command_restore;
 extern const struct cli_command cli_command_tokens;
 extern const struct cli_command cli_command_context;

@@ -483,6 +483,19 @@ certs:
   issuers:
     ca: {secretName: ""}
 
+# Scheduled backups of the running cluster
+backup:
+  # s3://BUCKET/PREFIX, gs://, azure:// or oss://, with the parameters region and endpoint
+  url: ""
+  # A Secret whose entry `key` has at least 32 random characters. Keep a copy: no backup can be restored without it.
+  keySecret: ""
+  # A Secret with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. Without it, the brokers' environment or role counts.
+  secret: ""
+  interval: 5m
+  kept: 24
+  daysKept: 7
+  bytesPerSecond: 100M
+
 auth:
   authentication:
     enabled: false

@@ -114,6 +114,12 @@ gem_sim_test(offload
     SOURCES test_offload.c managed/objects.c managed/storage.c managed/user.c
     DEPENDS gem_broker_offload gem_broker_managed gem_ledger_core gem_proto gem_runtime)
 
+# Backups of hosts that write ledgers and records, on the same bookies.
+gem_sim_test(backup
+    SOURCES backup/test_backup.c backup/bucket.c backup/stage.c ledger/founder.c ledger/nodes.c
+    DEPENDS gem_broker_backup gem_bookie_repairer gem_ledger gem_bookie_node gem_meta_node gem_meta_client gem_sim
+        gem_proto gem_runtime)
+
 # Auto-recovery between the deaths of bookies.
 gem_sim_test(autorecovery
     SOURCES test_autorecovery.c ledger/clients.c ledger/founder.c ledger/nodes.c ledger/stack.c

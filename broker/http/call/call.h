@@ -252,7 +252,7 @@ extern const struct admin_table admin_topics, admin_partitions, admin_inspecting
     admin_console_files, admin_topic_summaries, admin_bookie_status, admin_metadata_servers,
     admin_websocket, admin_topic_transactions, admin_transactions, admin_packages;
 extern const struct admin_table admin_halves, admin_mqtt, admin_amqp;
-extern const struct admin_table admin_tracing;
+extern const struct admin_table admin_tracing, admin_backups;
 extern const struct admin_table admin_dead_letters, admin_decisions;
 // The handlers of these tables run at the end of a request's head: runtime/http/http_body.h.
 extern const struct admin_table admin_workers, admin_package_uploads;

@@ -188,9 +188,9 @@ static rt_err folder_open(struct object_store *store, const struct object_store_
 }
 
 void object_store_mark(struct object_store *store, struct object_mark mark) {
-    if (store->driver != &object_driver_folder || !mark.id) return;
+    if (store->driver != &object_driver_folder) return;
     struct folder *folder = store->state;
-    folder->mark_id = rt_strdup(mark.id);
+    folder->mark_id = mark.id ? rt_strdup(mark.id) : NULL;
     folder->marking = mark.marking;
 }
 

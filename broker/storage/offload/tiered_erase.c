@@ -6,9 +6,11 @@
 
 #include "broker/storage/log/managed.h"
 #include "broker/storage/offload/custody.h"
+#include "broker/storage/offload/pin.h"
 #include "broker/storage/offload/tiered_internal.h"
 
 enum { PAUSE_FIRST_MS = 10000, PAUSE_MAX_MS = 3600 * 1000, TRIES = 48, LEFTOVERS_MAX = 10000 };
+enum { PIN_PATIENCE_MS = 2000 };
 
 struct erasing;
 
@@ -32,6 +34,8 @@ struct erasing {
     struct route_erasing routes[OFFLOAD_ROUTES_MAX];
     unsigned route_count, pending;
     void (*done)(struct erasing *self, rt_err err);
+    struct meta_record_op pin;
+    struct rt_timer patience;  // for `pin`
     struct rt_task task;
     struct offload_leftover leftover;
     struct rt_timer again;
@@ -123,13 +127,14 @@ static void try_begun(struct rt_task *task) {
     try_drop(rt_container_of(task, struct erasing, task));
 }
 
-static void objects_delete(struct erasing *self, void (*done)(struct erasing *self, rt_err err)) {
-    self->done = done;
+// `refusal`: the error of all routes; RT_OK: the objects may be deleted.
+static void routes_delete(struct erasing *self, rt_err refusal) {
     self->pending = 1;
     for (unsigned i = 0; i < self->route_count; i++) {
         struct route_erasing *own = &self->routes[i];
-        if (self->is_borrowed) own->route.err = RT_ELOCKED;
-        if (own->is_done || !own->route.store || self->is_borrowed) continue;
+        if (refusal && !own->is_done)
+            own->route.err = rt_why_set(&own->route.why, refusal, "a backup may need the objects");
+        if (own->is_done || !own->route.store || refusal) continue;
         self->pending++;
         own->ask = (struct offload_custody_ask){
             .storage = self->storage, .store = own->route.store, .done = on_asked};
@@ -137,6 +142,27 @@ static void objects_delete(struct erasing *self, void (*done)(struct erasing *se
     }
     rt_task_init(&self->task, try_begun, "offload.erase");
     rt_defer(self->storage->loop, &self->task);
+}
+
+// The topic's record has dropped the ledger by now, so a backup that begins later does not need it.
+static void on_pin(struct meta_record_op *op, rt_err err) {
+    struct erasing *self = rt_container_of(op, struct erasing, pin);
+    rt_timer_cancel(&self->patience);
+    routes_delete(self, !err ? RT_ELOCKED : err == RT_ENOTFOUND ? RT_OK : RT_EUNREACHABLE);
+}
+
+static void patience_fire(struct rt_timer *timer) {
+    meta_record_cancel(&rt_container_of(timer, struct erasing, patience)->pin);
+}
+
+static void objects_delete(struct erasing *self, void (*done)(struct erasing *self, rt_err err)) {
+    struct offload_storage *storage = self->storage;
+    self->done = done;
+    if (self->is_borrowed || !storage->records)
+        return routes_delete(self, self->is_borrowed ? RT_ELOCKED : RT_OK);
+    rt_timer_init(&self->patience, storage->loop, patience_fire, "offload.pin");
+    rt_timer_after(&self->patience, PIN_PATIENCE_MS * RT_NS_PER_MS);
+    meta_record_stat(storage->records, &self->pin, RT_BYTES_LITERAL(OFFLOAD_PIN_PATH), on_pin);
 }
 
 // AT ONCE

@@ -58,6 +58,11 @@ groups:
         expr: max without (instance, pod, kind) (geminga_damage_reports{kind!="lost"}) > 0
         labels: {severity: warning}
         annotations: {summary: "Servers have found damaged data; geminga status shows their reports"}
+      - alert: GemingaBackupIsOld
+        expr: min without (instance, pod) (geminga_backup_age_seconds) > 3 * max without (instance, pod) (geminga_backup_interval_seconds > 0)
+        for: 15m
+        labels: {severity: warning}
+        annotations: {summary: "The last backup is {{ $value }} seconds old"}
       - alert: GemingaBrokerSteppedAside
         expr: geminga_broker_stepped_aside == 1
         for: 1m

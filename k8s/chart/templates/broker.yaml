@@ -31,7 +31,7 @@
 {{- range $key, $value := .Values.pulsar_metadata }}
 {{- if hasPrefix "metadataStore" $key }}{{ $_ := set $own $key $value }}{{ end }}
 {{- end }}
-{{- range list "brokerTls" "authenticationSettings" "authorizationSettings" "offloadSettings" "workerAddress" "packageSettings" "kafkaSettings" "mqttSettings" "amqpSettings" }}
+{{- range list "brokerTls" "authenticationSettings" "authorizationSettings" "offloadSettings" "backupSettings" "workerAddress" "packageSettings" "kafkaSettings" "mqttSettings" "amqpSettings" }}
 {{- $_ := mergeOverwrite $own (include (printf "geminga.%s" .) $ | fromYaml) }}
 {{- end }}
 {{- if not (include "geminga.offersPlain" (list . "broker")) }}{{ $_ := set $own "brokerServicePort" "" }}{{ end }}
@@ -141,6 +141,12 @@ spec:
             - name: GEMINGA_ADVERTISED_ADDRESS
               value: $(POD_NAME).{{ $name }}-headless.{{ include "geminga.domain" . }}
             {{- end }}
+            {{- if and (.Values.backup).url .Values.backup.secret }}
+            {{- range $name, $key := dict "ID" "AWS_ACCESS_KEY_ID" "SECRET" "AWS_SECRET_ACCESS_KEY" }}
+            - name: GEMINGA_GEMINGA_BACKUP_CREDENTIAL_{{ $name }}
+              valueFrom: {secretKeyRef: {name: {{ $.Values.backup.secret }}, key: {{ $key }}}}
+            {{- end }}
+            {{- end }}
             {{- include "geminga.env" $call | nindent 12 }}
           {{- with dig "secret" "" ($tier.storageOffload | default dict) }}
           envFrom:
@@ -160,6 +166,9 @@ spec:
             {{- if .Values.secure }}
             - {name: administrator, mountPath: /administrator, readOnly: true}
             {{- end }}
+            {{- if (.Values.backup).url }}
+            - {name: backup, mountPath: /backup, readOnly: true}
+            {{- end }}
             {{- if $googleSecret }}
             - {name: offload, mountPath: /offload, readOnly: true}
             {{- end }}
@@ -170,6 +179,9 @@ spec:
         {{- end }}
         {{- if .Values.secure }}
         - {name: administrator, secret: {secretName: "{{ .Release.Name }}-administrator", defaultMode: 0440}}
+        {{- end }}
+        {{- if (.Values.backup).url }}
+        - {name: backup, secret: {secretName: {{ .Values.backup.keySecret }}, defaultMode: 0440}}
         {{- end }}
         {{- with $googleSecret }}
         - {name: offload, secret: {secretName: {{ . }}, defaultMode: 0440}}

@@ -1,0 +1,42 @@
+#include "broker/backup/fetch.h"
+
+static void decode_run(struct rt_work *work) {
+    struct backup_fetch *fetch = rt_container_of(work, struct backup_fetch, work);
+    rt_arena_fini(&fetch->arena);
+    fetch->err = backup_manifest_take(&fetch->load, fetch->object, &fetch->arena, &fetch->manifest,
+                                      &fetch->why);
+    rt_buf_fini(&fetch->load.bytes);
+}
+
+static void on_decoded(struct rt_work *work) {
+    struct backup_fetch *fetch = rt_container_of(work, struct backup_fetch, work);
+    fetch->done(fetch, fetch->err);
+}
+
+static void on_loaded(struct backup_load *load, rt_err err) {
+    struct backup_fetch *fetch = rt_container_of(load, struct backup_fetch, load);
+    if (!err)
+        return rt_work_submit(&fetch->work, rt_loop_current(), decode_run, on_decoded,
+                              "backup.manifest");
+    rt_buf_fini(&load->bytes);
+    fetch->why = load->get.why;
+    fetch->done(fetch, err);
+}
+
+void backup_fetch(const struct backup_place *place, struct backup_fetch *fetch) {
+    fetch->why.text[0] = '\0';
+    fetch->load = (struct backup_load){.key = fetch->object->key, .done = on_loaded};
+    backup_load(place, &fetch->load);
+}
+
+size_t backup_listing_find(const struct backup_listing *listing, uint64_t number) {
+    size_t low = 0, high = listing->count;
+    while (low < high) {
+        size_t middle = low + (high - low) / 2;
+        if (listing->objects[middle].number < number)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    return low < listing->count && listing->objects[low].number == number ? low : listing->count;
+}

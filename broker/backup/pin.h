@@ -1,0 +1,46 @@
+// The pin of a running backup. It keeps bookies from dropping deleted ledgers and brokers from
+// deleting offloaded objects, excludes a second backup, and shows the progress. Its records are
+// ephemeral and have a session of their own, so they expire with the broker.
+//
+// Loop: the one given.
+#ifndef GEMINGA_BROKER_BACKUP_PIN_H
+#define GEMINGA_BROKER_BACKUP_PIN_H
+
+#include "broker/json.h"
+#include "meta/client/records.h"
+
+struct backup_pin {
+    // Set by the owner, who zeroes all others.
+    struct rt_loop *loop;
+    const char *path;    // of the record below the ledgers' root
+    const char *broker;  // the id of this one, which runs no other backup
+    // The result of the opening, and of each confirmation. RT_EBUSY: another backup is running.
+    void (*done)(struct backup_pin *pin, rt_err err);
+    void (*lost)(struct backup_pin *pin);  // the session has ended
+    // ----
+    struct rt_why why;
+
+    struct meta_client_owner owner;  // private from here
+    struct meta_client *client;
+    struct meta_records *records;
+    struct meta_record_op op, side;
+    struct rt_arena arena;
+    struct rt_buf text;
+    struct rt_task records_closed, client_closed, *closed;
+    unsigned step, closing;
+    bool is_busy, is_side_busy, is_lost, needs_objects, pins_objects;
+};
+
+// `session` has the options of a session that is open. `progress` has the member "broker".
+void backup_pin_open(struct backup_pin *pin, const struct meta_client_options *session,
+                     const json_t *progress);
+// Finds out whether the pin has lasted from its opening until now.
+void backup_pin_confirm(struct backup_pin *pin);
+// Stores the progress, unless the last one is still being stored.
+void backup_pin_report(struct backup_pin *pin, const json_t *progress);
+void backup_pin_release_objects(struct backup_pin *pin);  // with the next report
+void backup_pin_cancel(struct backup_pin *pin);           // the opening or a confirmation ends soon
+// Called while no `done` is due.
+void backup_pin_close(struct backup_pin *pin, struct rt_task *closed);
+
+#endif

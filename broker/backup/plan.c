@@ -1,0 +1,300 @@
+#include "broker/backup/plan.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "broker/backup/fetch.h"
+#include "broker/storage/log/origin.h"
+#include "broker/storage/log/record_codec.h"
+#include "meta/client/records_mount.h"
+
+#define TOPICS "/managed-ledgers/"
+
+// A pack is sparse if less than this part of it is needed. Copying from such packs adds at most the
+// same part of the new bytes to an upload.
+enum { SPARSE_SHARE = 10 };
+
+// What the metadata say about a ledger: its own node, or the record of a topic.
+struct mention {
+    int64_t id;
+    const struct backup_node *node;
+    const struct proto_ml_ledger *offloaded;
+    const char *topic;
+    bool is_named;  // by a topic
+};
+
+struct planning {
+    struct backup_plan *plan;
+    struct rt_buf nodes;     // const struct backup_node *: those of the snapshot
+    struct rt_buf mentions;  // struct mention
+    struct rt_buf jobs;      // struct backup_job, one for each ledger
+    struct rt_arena scratch;
+    struct rt_why *why;
+};
+
+// Compares structs that begin with an id.
+static int id_compare(const void *a, const void *b) {
+    int64_t x = *(const int64_t *)a, y = *(const int64_t *)b;
+    return (x > y) - (x < y);
+}
+
+static void sort(struct rt_buf *items, size_t size, int (*compare)(const void *, const void *)) {
+    if (items->size) qsort(items->data, items->size / size, size, compare);
+}
+
+// THE NODES
+
+static bool is_topic(const char *path) {
+    const struct rt_bytes domain = RT_BYTES_LITERAL("/persistent");
+    size_t size = (size_t)(strrchr(path, '/') - path);
+    return strncmp(path, TOPICS, strlen(TOPICS)) == 0 && size > domain.size &&
+           memcmp(path + size - domain.size, domain.data, domain.size) == 0;
+}
+
+// A record that cannot be decoded is still in the snapshot, and so are its ledgers on the bookies.
+static void topic_note(struct planning *self, const struct backup_node *node) {
+    struct rt_arena *arena = &self->plan->arena;
+    struct proto_ml_info info = {0};
+    struct rt_bytes plain;
+    enum proto_ml_compression compression;
+    const char *topic = NULL;
+    rt_arena_clear(&self->scratch);
+    if (broker_record_decompress(rt_buf_bytes(&node->data), &self->scratch, &plain, &compression) ||
+        proto_pb_decode(&proto_ml_info_message, plain, &self->scratch, &info))
+        return;
+    for (size_t i = 0; i < info.ledger_count; i++) {
+        const struct proto_ml_ledger *ledger = &info.ledgers[i];
+        struct mention mention = {.id = ledger->ledger, .is_named = true};
+        if (ledger->has_offload && ledger->offload.complete && ledger->ledger >= 0) {
+            struct proto_ml_ledger *copy = rt_arena_alloc(arena, sizeof(*copy));
+            *copy = managed_source_copy(arena, ledger);
+            copy->entries = ledger->entries;
+            copy->size = ledger->size;
+            if (!topic) topic = rt_arena_text(arena, rt_bytes_of(node->path + strlen(TOPICS)));
+            mention.offloaded = copy;
+            mention.topic = topic;
+        }
+        rt_buf_append(&self->mentions, RT_BYTES(&mention, sizeof(mention)));
+    }
+}
+
+static rt_err nodes_sort_out(struct planning *self) {
+    const struct backup_tree *tree = &self->plan->cut->tree;
+    const struct rt_bytes root = rt_bytes_of(tree->ledgers_root);
+    for (const struct backup_node *node = tree->nodes; node; node = node->hh.next) {
+        struct rt_bytes path = rt_bytes_of(node->path), below = rt_bytes_skip(path, root.size);
+        struct mention mention = {.node = node};
+        if (!node->exists || node->stat.ephemeral_owner ||
+            meta_path_is_within(path, RT_BYTES_LITERAL(BACKUP_RECORDS)))
+            continue;
+        if (!meta_path_is_within(path, root)) {
+            rt_buf_append(&self->nodes, RT_BYTES(&node, sizeof(const struct backup_node *)));
+            if (is_topic(node->path)) topic_note(self, node);
+        } else if (proto_ledger_path_parse(below, &mention.id)) {
+            rt_buf_append(&self->mentions, RT_BYTES(&mention, sizeof(mention)));
+        } else if (rt_bytes_starts_with(below, RT_BYTES_LITERAL("/L0"))) {
+            return rt_why_set(self->why, RT_EUNSUPPORTED,
+                              "ledgers in BookKeeper's flat layout cannot be backed up");
+        }
+    }
+    return RT_OK;
+}
+
+// THE END OF EACH LEDGER
+
+static void open_end_find(struct planning *self, const struct mention *mention,
+                          const struct proto_ledger_metadata *metadata, struct backup_job *job) {
+    struct backup_plan *plan = self->plan;
+    const struct rt_buf *ends = &plan->cut->ends;
+    const struct ledger_cut_end *end =
+        ends->size
+            ? bsearch(&mention->id, ends->data, ends->size / sizeof(*end), sizeof(*end), id_compare)
+            : NULL;
+    struct managed_origin origin;
+    job->end = end ? *end : (struct ledger_cut_end){mention->id, -1, 0};
+    if (end || mention->node->stat.czxid > plan->cut->pause_zxid) return;
+    job->lacks_end = !mention->is_named &&
+                     !managed_origin_read(metadata, plan->store_id, &self->scratch, &origin);
+    if (job->lacks_end) return;
+    const struct backup_stray stray = {mention->id,
+                                       rt_arena_copy(&plan->arena, metadata->password)};
+    rt_buf_append(&plan->strays, RT_BYTES(&stray, sizeof(stray)));
+}
+
+// Returns whether the place still has all pieces.
+static bool is_whole(const struct backup_plan *plan, const struct backup_ledger *ledger) {
+    for (size_t i = 0; i < ledger->piece_count; i++) {
+        const struct backup_piece *piece = &ledger->pieces[i];
+        size_t at = backup_listing_find(plan->packs, piece->pack);
+        if (at == plan->packs->count || plan->packs->objects[at].size < piece->offset + piece->size)
+            return false;
+    }
+    return true;
+}
+
+// Without its metadata, a ledger is recognised by its end.
+static void base_take(const struct backup_plan *plan, const struct backup_job *job) {
+    const struct backup_ledger *old =
+        plan->base ? backup_manifest_find(plan->base, job->end.id) : NULL;
+    if (!old || !is_whole(plan, old)) return;
+    int64_t more = job->end.last_entry + 1 - backup_ledger_entries(old);
+    bool is_same = old->identity == job->ledger->identity ||
+                   (!job->metadata.size && more == 0 && old->length == job->end.length);
+    if (is_same && (more >= 0 || job->lacks_end)) *job->ledger = *old;
+}
+
+static rt_err ledger_add(struct planning *self, const struct mention *mention) {
+    struct backup_plan *plan = self->plan;
+    const struct proto_ml_ledger *offloaded = mention->offloaded;
+    struct backup_job job = {.ledger = &plan->ledgers[plan->ledger_count++],
+                             .offloaded = offloaded,
+                             .topic = mention->topic};
+    struct proto_ledger_metadata metadata;
+    job.ledger->id = mention->id;
+    if (mention->node) {
+        job.metadata = rt_buf_bytes(&mention->node->data);
+        job.version = mention->node->stat.version;
+        rt_arena_clear(&self->scratch);
+        if (proto_ledger_metadata_decode(job.metadata, &self->scratch, &metadata, self->why))
+            return rt_why_prefix(self->why, RT_ECORRUPT, "the metadata of ledger %" PRId64,
+                                 mention->id);
+        job.ledger->identity =
+            (uint64_t)(metadata.has_ctime ? metadata.ctime_ms : mention->node->stat.ctime_ms);
+        job.end = (struct ledger_cut_end){mention->id, metadata.last_entry, metadata.length};
+        if (metadata.state != PROTO_LEDGER_CLOSED) open_end_find(self, mention, &metadata, &job);
+    } else {
+        job.ledger->identity = (uint64_t)offloaded->offload.uid_lsb;
+        job.end = (struct ledger_cut_end){mention->id, offloaded->entries - 1, offloaded->size};
+    }
+    base_take(plan, &job);
+    rt_buf_append(&self->jobs, RT_BYTES(&job, sizeof(job)));
+    return RT_OK;
+}
+
+static rt_err ledgers_find(struct planning *self) {
+    struct backup_plan *plan = self->plan;
+    sort(&self->mentions, sizeof(struct mention), id_compare);
+    sort(&plan->cut->ends, sizeof(struct ledger_cut_end), id_compare);
+    const struct mention *all = (const void *)self->mentions.data;
+    size_t count = self->mentions.size / sizeof(*all);
+    plan->ledgers = rt_arena_zero(&plan->arena, count + 1, sizeof(*plan->ledgers));
+    for (size_t i = 0; i < count;) {
+        struct mention joined = {.id = all[i].id};
+        for (; i < count && all[i].id == joined.id; i++) {
+            joined.is_named |= all[i].is_named;
+            if (all[i].node) joined.node = all[i].node;
+            if (all[i].offloaded) joined.offloaded = all[i].offloaded;
+            if (all[i].offloaded) joined.topic = all[i].topic;
+        }
+        rt_err err = joined.node || joined.offloaded ? ledger_add(self, &joined) : RT_OK;
+        if (err) return err;
+    }
+    return RT_OK;
+}
+
+// WHAT IS UPLOADED
+
+static bool lacks_entries(const struct backup_job *job) {
+    return job->lacks_end || backup_ledger_entries(job->ledger) <= job->end.last_entry;
+}
+
+// Otherwise the few entries of a topic with a long retention would keep whole packs of others.
+static void sparse_packs_find(struct backup_plan *plan) {
+    size_t count = plan->packs->count;
+    uint64_t *needed = rt_alloc_zero(count + 1, sizeof(*needed));
+    uint64_t budget = plan->new_bytes / SPARSE_SHARE;
+    for (const struct backup_ledger *ledger = plan->ledgers;
+         ledger < plan->ledgers + plan->ledger_count; ledger++) {
+        for (size_t i = 0; i < ledger->piece_count; i++)
+            needed[backup_listing_find(plan->packs, ledger->pieces[i].pack)] +=
+                ledger->pieces[i].size;
+    }
+    plan->is_sparse = rt_arena_zero(&plan->arena, count + 1, sizeof(bool));
+    for (size_t i = 0; i < count; i++) {
+        plan->is_sparse[i] =
+            needed[i] < plan->packs->objects[i].size / SPARSE_SHARE && needed[i] <= budget;
+        if (plan->is_sparse[i]) budget -= needed[i];
+    }
+    rt_free(needed);
+}
+
+static bool has_sparse_pack(const struct backup_plan *plan, const struct backup_ledger *ledger) {
+    for (size_t i = 0; i < ledger->piece_count; i++) {
+        if (plan->is_sparse[backup_listing_find(plan->packs, ledger->pieces[i].pack)]) return true;
+    }
+    return false;
+}
+
+static void jobs_choose(struct planning *self) {
+    struct backup_plan *plan = self->plan;
+    struct backup_job *all = (void *)self->jobs.data;
+    size_t count = self->jobs.size / sizeof(*all);
+    for (size_t i = 0; i < count; i++) {
+        if (!lacks_entries(&all[i])) continue;
+        if (all[i].end.length > all[i].ledger->length)
+            plan->new_bytes += (uint64_t)(all[i].end.length - all[i].ledger->length);
+        plan->reads_objects |= all[i].offloaded != NULL;
+    }
+    sparse_packs_find(plan);
+    for (size_t i = 0; i < count; i++) {
+        if (!lacks_entries(&all[i]) && !has_sparse_pack(plan, all[i].ledger)) continue;
+        all[i].metadata = rt_arena_copy(&plan->arena, all[i].metadata);
+        rt_buf_append(&plan->jobs, RT_BYTES(&all[i], sizeof(all[i])));
+    }
+}
+
+// THE SNAPSHOT
+
+static int path_compare(const void *a, const void *b) {
+    return strcmp((*(const struct backup_node *const *)a)->path,
+                  (*(const struct backup_node *const *)b)->path);
+}
+
+static bool is_open(const struct proto_zk_acls *acl) {
+    return !acl || (acl->count == 1 && acl->items->perms == PROTO_ZK_PERM_ALL &&
+                    rt_bytes_equal(acl->items->id.scheme, RT_BYTES_LITERAL("world")));
+}
+
+static void snapshot_write(struct planning *self) {
+    struct backup_plan *plan = self->plan;
+    sort(&self->nodes, sizeof(const struct backup_node *), path_compare);
+    const struct backup_node *const *nodes = (const void *)self->nodes.data;
+    const struct backup_job *jobs = (const void *)self->jobs.data;
+    backup_snapshot_begin(&plan->snapshot, plan->key, plan->salt, plan->instance, plan->id);
+    for (size_t i = 0; i < self->nodes.size / sizeof(const struct backup_node *); i++) {
+        struct backup_record record = {.kind = BACKUP_RECORD_NODE,
+                                       .path = rt_bytes_of(nodes[i]->path),
+                                       .data = rt_buf_bytes(&nodes[i]->data),
+                                       .stat = nodes[i]->stat};
+        if (!is_open(nodes[i]->acl)) record.acl = *nodes[i]->acl;
+        backup_snapshot_add(&plan->snapshot, &record);
+    }
+    for (size_t i = 0; i < plan->ledger_count; i++) {
+        const struct backup_record record = {
+            .kind = BACKUP_RECORD_LEDGER, .ledger = jobs[i].end.id, .data = jobs[i].metadata};
+        if (record.data.size) backup_snapshot_add(&plan->snapshot, &record);
+    }
+    backup_snapshot_end(&plan->snapshot);
+}
+
+rt_err backup_plan_make(struct backup_plan *plan, struct rt_why *why) {
+    struct planning self = {.plan = plan, .why = why};
+    rt_err err = nodes_sort_out(&self);
+    if (!err) err = ledgers_find(&self);
+    if (!err && !plan->strays.size) {
+        snapshot_write(&self);
+        jobs_choose(&self);
+    }
+    rt_buf_fini(&self.nodes);
+    rt_buf_fini(&self.mentions);
+    rt_buf_fini(&self.jobs);
+    rt_arena_fini(&self.scratch);
+    return err;
+}
+
+void backup_plan_fini(struct backup_plan *plan) {
+    rt_buf_fini(&plan->strays);
+    rt_buf_fini(&plan->jobs);
+    backup_snapshot_writer_fini(&plan->snapshot);
+    rt_arena_fini(&plan->arena);
+}

@@ -1,0 +1,49 @@
+// Deletes the backups that are no longer kept, and what failed backups have left.
+//
+// An object is deleted only if no kept manifest names it, every kept manifest could be read, and it
+// was listed while the caller had the pin. So a run that has lost its pin deletes nothing that a
+// later run has written.
+//
+// Loop: that of the place's store.
+#ifndef GEMINGA_BROKER_BACKUP_PRUNE_H
+#define GEMINGA_BROKER_BACKUP_PRUNE_H
+
+#include "broker/backup/fetch.h"
+
+struct backup_keeping {
+    unsigned newest;  // at least 1
+    unsigned days;    // the first backup of each of the last days that have one
+};
+// Sets `is_kept` for each of the manifests of one instance. Pure.
+void backup_keeping_apply(struct backup_keeping keeping, const struct backup_listing *manifests,
+                          bool *is_kept);
+
+struct backup_prune {
+    // Set by the caller, who zeroes all others.
+    const struct backup_place *place;
+    const char *instance;
+    struct backup_keeping keeping;
+    uint64_t now_ms;
+    // Asks the caller whether it may still delete. It answers with backup_prune_go_on.
+    void (*confirm)(struct backup_prune *prune);
+    void (*done)(struct backup_prune *prune, rt_err err);
+    // ----
+    size_t deleted_backups;
+    struct rt_why why;
+
+    struct rt_arena arena;  // private from here
+    struct backup_listing lists[5];
+    unsigned list_count;
+    bool *is_kept, *is_named;  // for each manifest; for each pack
+    size_t unnamed, next;
+    struct backup_fetch fetch;
+    struct rt_work work;
+    struct rt_buf keys;  // const char *
+    struct object_delete delete;
+    void (*deleted)(struct backup_prune *prune);
+};
+
+void backup_prune_start(struct backup_prune *prune);
+void backup_prune_go_on(struct backup_prune *prune, rt_err err);  // an error ends the pruning
+
+#endif

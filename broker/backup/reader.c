@@ -1,0 +1,133 @@
+#include "broker/backup/reader.h"
+
+#include "broker/storage/offload/storage.h"
+
+static void opened_run(struct rt_task *task) {
+    struct backup_reader *self = rt_container_of(task, struct backup_reader, task);
+    self->opened(self, self->err);
+}
+
+static void opened_later(struct backup_reader *self, rt_err err) {
+    self->err = err;
+    rt_task_init(&self->task, opened_run, "backup.ledger_opened");
+    rt_defer(self->context->loop, &self->task);
+}
+
+// IN OBJECT STORAGE. The policies of the namespace and of the topic may have the credentials. If
+// they cannot be read, as after a deletion, those of the broker are tried.
+
+static void on_tiered(struct managed_source_open *open, rt_err err) {
+    struct backup_reader *self = rt_container_of(open, struct backup_reader, open);
+    self->opening = NULL;
+    self->source = open->source;
+    self->opened(self, err);
+}
+
+static void on_policies(struct topic_policies_ask *ask, rt_err err) {
+    struct backup_reader *self = rt_container_of(ask, struct backup_reader, ask);
+    const struct backup_job *job = self->job;
+    json_t *space = NULL, *topic = NULL;
+    if (broker_json_parse(self->space.data, &space, NULL)) space = NULL;
+    if (err || broker_json_parse(rt_buf_bytes(&ask->record), &topic, NULL)) topic = NULL;
+    rt_buf_fini(&ask->record);
+    const struct offload_layers layers = {.topic = json_object_get(topic, "offloadPolicies"),
+                                          .space = space,
+                                          .tenant = self->name.tenant};
+    self->open = (struct managed_source_open){
+        .context = self->context,
+        .ledger = job->offloaded,
+        .name = job->topic,
+        .offload = offload_settings_of(self->context->offload, &layers),
+        .done = on_tiered};
+    json_decref(space);
+    json_decref(topic);
+    if (self->is_canceled) return self->opened(self, RT_ECANCELED);
+    self->opening = managed_source_tiered(self->context, job->offloaded);
+    if (!self->opening) return self->opened(self, RT_EUNSUPPORTED);
+    self->opening->open(&self->open);
+}
+
+static void on_space(struct meta_record_op *op, rt_err err) {
+    struct backup_reader *self = rt_container_of(op, struct backup_reader, space);
+    self->is_reading_space = false;
+    if (err) op->data = (struct rt_bytes){0};
+    self->ask = (struct topic_policies_ask){.done = on_policies, .scope = TOPIC_POLICIES_BOTH};
+    if (self->is_canceled || !self->policies) return on_policies(&self->ask, RT_ECANCELED);
+    topic_policies_get(self->policies, self->context->loop, &self->name, &self->ask);
+}
+
+// The name of a managed ledger is "NAMESPACE/persistent/ENCODED".
+static rt_err name_make(struct backup_reader *self) {
+    const char *managed = self->job->topic, *local = strrchr(managed, '/');
+    int size = local ? (int)(local - managed) - (int)strlen("/persistent") : 0;
+    struct rt_buf full = {0};
+    if (size <= 0) return RT_EINVAL;
+    rt_buf_print(&full, "persistent://%.*s/", size, managed);
+    rt_err err = broker_name_decode(rt_bytes_of(local + 1), &full);
+    if (!err)
+        err = broker_name_parse(rt_arena_copy(&self->arena, rt_buf_bytes(&full)), &self->name);
+    rt_buf_fini(&full);
+    return err;
+}
+
+static void tiered_open(struct backup_reader *self) {
+    self->is_tiered = true;
+    rt_err err = name_make(self);
+    if (err) return opened_later(self, err);
+    struct rt_bytes space = broker_name_namespace(&self->name);
+    const char *path = rt_arena_print(&self->arena, "/admin/policies/%.*s", (int)space.size,
+                                      (const char *)space.data);
+    self->is_reading_space = true;
+    meta_record_read(self->context->records, &self->space, rt_bytes_of(path), &self->arena, NULL,
+                     on_space);
+}
+
+// ON THE BOOKIES
+
+// A ledger that has been deleted meanwhile keeps the entries that earlier backups have.
+static void on_following(struct ledger_open *open, rt_err err) {
+    struct backup_reader *self = rt_container_of(open, struct backup_reader, following);
+    if (!err) {
+        self->source = managed_bookies_source(open->ledger);
+        self->job->end.last_entry = ledger_last_confirmed(open->ledger);
+    }
+    self->opened(self, err == RT_ENOTFOUND ? RT_OK : err);
+}
+
+void backup_reader_open(struct backup_reader *self, struct backup_job *job) {
+    struct ledger_client *ledgers = self->context->ledgers;
+    struct proto_ledger_metadata metadata;
+    struct rt_why why = {{0}};
+    struct ledger *ledger;
+    self->job = job;
+    self->is_tiered = false;
+    if (!job->metadata.size) return tiered_open(self);
+    rt_err err = proto_ledger_metadata_decode(job->metadata, &self->arena, &metadata, &why);
+    if (!err && job->lacks_end)
+        return ledger_open(ledgers, &self->following, job->end.id, metadata.password, LEDGER_FOLLOW,
+                           on_following);
+    if (!err) err = ledger_open_known(ledgers, &job->end, &metadata, job->version, &ledger, &why);
+    if (!err) self->source = managed_bookies_source(ledger);
+    opened_later(self, err);
+}
+
+bool backup_reader_fall_back(struct backup_reader *self) {
+    if (self->is_tiered || self->is_canceled || !self->job->offloaded) return false;
+    backup_reader_close(self);
+    tiered_open(self);
+    return true;
+}
+
+void backup_reader_cancel(struct backup_reader *self) {
+    self->is_canceled = true;
+    if (self->is_reading_space) meta_record_cancel(&self->space);
+    if (self->opening && self->opening->cancel_open) self->opening->cancel_open(&self->open);
+    if (self->source && self->source->kind->cancel_reads)
+        self->source->kind->cancel_reads(self->source);
+}
+
+void backup_reader_close(struct backup_reader *self) {
+    if (self->source) self->source->kind->release(self->source);
+    self->source = NULL;
+    rt_arena_fini(&self->arena);
+}

@@ -1,0 +1,510 @@
+#include "broker/backup/run.h"
+
+#include <inttypes.h>
+
+#include "broker/backup/pin.h"
+#include "broker/backup/upload.h"
+#include "broker/storage/offload/custody.h"
+#include "proto/bookkeeper/underreplication.h"
+#include "runtime/log.h"
+
+enum { CUTS_MAX = 5, TICK_MS = 1000 };
+
+// What a cancellation has to end, besides requests to the place.
+enum waiting { AT_OTHER, AT_PIN, AT_INSTANCE, AT_CUT, AT_COUNTER, AT_UPLOAD };
+
+struct backup_run {
+    struct backup_host *host;
+    struct rt_loop *loop;
+    struct backup_run_options options;
+    struct rt_arena arena;
+    struct backup_place place;
+    int64_t number;  // tells this run from others
+    uint64_t began_ms;
+    const char *phase;
+    enum waiting waiting;
+    rt_err err;
+    struct rt_why why, warning;
+    struct rt_timer tick;
+
+    struct backup_pin pin;
+    void (*confirmed)(struct backup_run *run, rt_err err);
+    struct meta_record_op record;
+    struct offload_custody_ask custody;
+    struct backup_listing manifests, packs;
+    struct backup_fetch base;
+    struct backup_cut cut;
+    unsigned cuts;
+    struct backup_plan plan;
+    size_t recovered;
+    struct ledger_open recovery;
+    struct ledger_store_op counter;
+    struct backup_upload upload;
+    struct backup_manifest manifest;
+    struct rt_buf encoded;
+    struct backup_save save;
+    struct object_delete withdrawal;
+    bool has_base, is_committing, is_stored;
+    struct backup_prune prune;
+    size_t deleted_backups;
+    struct rt_work work;
+    rt_err work_err;
+    struct rt_why work_why;
+    struct rt_task closing, *closed;
+};
+
+static uint64_t wall_ms(const struct backup_run *self) {
+    return rt_machine_wall_ns(rt_loop_machine(self->loop)) / RT_NS_PER_MS;
+}
+
+json_t *backup_run_describe(const struct backup_run *self) {
+    const struct backup_manifest *manifest = &self->manifest;
+    json_t *value =
+        json_pack("{s:I, s:o, s:o, s:I, s:s, s:I, s:I}", "run", (json_int_t)self->number, "broker",
+                  broker_json_text(rt_bytes_of(self->host->broker)), "to",
+                  broker_json_text(rt_bytes_of(self->options.url)), "beganMs",
+                  (json_int_t)self->began_ms, "phase", self->phase, "newBytes",
+                  (json_int_t)(self->upload.plan ? self->plan.new_bytes : 0), "readBytes",
+                  (json_int_t)self->upload.read_bytes);
+    if (self->is_stored)
+        json_object_update_new(
+            value,
+            json_pack("{s:I, s:I, s:I, s:I, s:I, s:I}", "id", (json_int_t)manifest->id, "cutMs",
+                      (json_int_t)manifest->cut_ms, "pauseMs", (json_int_t)self->cut.pause_ms,
+                      "ledgers", (json_int_t)manifest->ledger_count, "uploadedBytes",
+                      (json_int_t)(manifest->uploaded_bytes + manifest->snapshot_size +
+                                   self->encoded.size),
+                      "deletedBackups", (json_int_t)self->deleted_backups));
+    if (self->err && !self->is_stored)
+        json_object_set_new(value, "error", broker_json_text(rt_bytes_of(self->why.text)));
+    else if (self->warning.text[0])
+        json_object_set_new(value, "warning", broker_json_text(rt_bytes_of(self->warning.text)));
+    return value;
+}
+
+// ENDING
+
+static void finish(struct backup_run *self) {
+    rt_timer_cancel(&self->tick);
+    self->waiting = AT_OTHER;
+    self->phase = self->is_stored ? "done" : "failed";
+    json_t *result = backup_run_describe(self);
+    self->host->ended(self->host, self->is_stored ? RT_OK : self->err, result);
+    json_decref(result);
+}
+
+// Called first after each step. Returns true if the run has ended.
+static bool has_failed(struct backup_run *self, rt_err err, const struct rt_why *why) {
+    self->waiting = AT_OTHER;
+    if (err && !self->err) {
+        self->err = err;
+        self->why = *why;
+    }
+    if (!self->err) return false;
+    finish(self);
+    return true;
+}
+
+static void stop(struct backup_run *self, rt_err err, const char *reason) {
+    if (self->err || !rt_timer_is_armed(&self->tick)) return;
+    self->err = rt_why_set(&self->why, err, "%s", reason);
+    object_store_give_up(self->place.store);
+    switch (self->waiting) {
+    case AT_OTHER: break;
+    case AT_PIN: backup_pin_cancel(&self->pin); break;
+    case AT_INSTANCE: meta_record_cancel(&self->record); break;
+    case AT_CUT: backup_cut_cancel(&self->cut); break;
+    case AT_COUNTER: ledger_store_cancel(&self->counter); break;
+    case AT_UPLOAD: backup_upload_cancel(&self->upload); break;
+    }
+}
+
+void backup_run_cancel(struct backup_run *self) {
+    stop(self, RT_ECANCELED, "the broker stops");
+}
+
+// Once the manifest is being written, the confirmation behind it decides.
+static void pin_lost(struct backup_pin *pin) {
+    struct backup_run *self = rt_container_of(pin, struct backup_run, pin);
+    if (self->is_committing && !self->is_stored) return;
+    stop(self, RT_ETIMEDOUT, "the pin of the backup has expired with its session");
+}
+
+static void tick_fire(struct rt_timer *timer) {
+    struct backup_run *self = rt_container_of(timer, struct backup_run, tick);
+    rt_timer_after(timer, TICK_MS * RT_NS_PER_MS);
+    if (self->err) return object_store_give_up(self->place.store);
+    json_t *progress = backup_run_describe(self);
+    backup_pin_report(&self->pin, progress);
+    json_decref(progress);
+}
+
+static void on_pin(struct backup_pin *pin, rt_err err) {
+    struct backup_run *self = rt_container_of(pin, struct backup_run, pin);
+    self->waiting = AT_OTHER;
+    self->confirmed(self, err);
+}
+
+static void pin_confirm(struct backup_run *self, void (*confirmed)(struct backup_run *, rt_err)) {
+    self->waiting = AT_PIN;
+    self->confirmed = confirmed;
+    backup_pin_confirm(&self->pin);
+    if (self->err) backup_pin_cancel(&self->pin);
+}
+
+static void custody_ask(struct backup_run *self,
+                        void (*done)(struct offload_custody_ask *, rt_err)) {
+    self->custody = (struct offload_custody_ask){
+        .storage = self->host->storage->offload, .store = self->place.store, .done = done};
+    offload_custody_ask(&self->custody);
+}
+
+// PRUNING. Its failure is only a warning.
+
+static void base_fetch(struct backup_run *self);
+
+static void on_pruned(struct backup_prune *prune, rt_err err) {
+    struct backup_run *self = rt_container_of(prune, struct backup_run, prune);
+    self->deleted_backups += prune->deleted_backups;
+    self->warning.text[0] = '\0';
+    if (err) rt_why_set(&self->warning, err, "old backups were not deleted: %s", prune->why.text);
+    if (self->is_stored || self->err) return finish(self);
+    base_fetch(self);
+}
+
+static void on_prune_pinned(struct backup_run *self, rt_err err) {
+    if (err) self->prune.why = self->pin.why;
+    backup_prune_go_on(&self->prune, err);
+}
+
+static void on_prune_custody(struct offload_custody_ask *ask, rt_err err) {
+    struct backup_run *self = rt_container_of(ask, struct backup_run, custody);
+    if (!err) return pin_confirm(self, on_prune_pinned);
+    self->prune.why = ask->why;
+    backup_prune_go_on(&self->prune, err);
+}
+
+static void prune_confirm(struct backup_prune *prune) {
+    custody_ask(rt_container_of(prune, struct backup_run, prune), on_prune_custody);
+}
+
+static void prune(struct backup_run *self) {
+    self->phase = "pruning";
+    self->prune = (struct backup_prune){.place = &self->place,
+                                        .instance = self->manifest.instance,
+                                        .keeping = self->options.keeping,
+                                        .now_ms = wall_ms(self),
+                                        .confirm = prune_confirm,
+                                        .done = on_pruned};
+    backup_prune_start(&self->prune);
+}
+
+// THE SNAPSHOT AND THE MANIFEST. Without the pin, another run may have deleted the new packs.
+
+static void save(struct backup_run *self, enum backup_kind kind, struct rt_bytes bytes,
+                 void (*done)(struct backup_save *, rt_err)) {
+    const char *key = backup_object_key(&self->place, kind, self->manifest.instance,
+                                        self->manifest.id, &self->arena);
+    self->save = (struct backup_save){.key = key, .bytes = bytes, .done = done};
+    backup_save(&self->place, &self->save);
+}
+
+static void on_withdrawn(struct object_delete *delete, rt_err err) {
+    struct backup_run *self = rt_container_of(delete, struct backup_run, withdrawal);
+    if (err)
+        rt_log_error("backup", "a backup may be incomplete, delete its manifest key=%s err=%s: %s",
+                     self->save.key, rt_err_name(err), delete->why.text);
+    has_failed(self, RT_ETIMEDOUT, &self->pin.why);
+}
+
+static void on_still_pinned(struct backup_run *self, rt_err err) {
+    if (err && !self->err) {
+        self->withdrawal =
+            (struct object_delete){.keys = &self->save.key, .key_count = 1, .done = on_withdrawn};
+        return object_delete(self->place.store, &self->withdrawal);
+    }
+    if (has_failed(self, err, &self->pin.why)) return;
+    self->is_stored = true;
+    prune(self);
+}
+
+static void on_manifest_saved(struct backup_save *done, rt_err err) {
+    struct backup_run *self = rt_container_of(done, struct backup_run, save);
+    if (!has_failed(self, err, &done->why)) pin_confirm(self, on_still_pinned);
+}
+
+static void on_pinned_for_manifest(struct backup_run *self, rt_err err) {
+    if (has_failed(self, err, &self->pin.why)) return;
+    self->is_committing = true;
+    save(self, BACKUP_MANIFESTS, rt_buf_bytes(&self->encoded), on_manifest_saved);
+}
+
+static void on_snapshot_saved(struct backup_save *done, rt_err err) {
+    struct backup_run *self = rt_container_of(done, struct backup_run, save);
+    if (!has_failed(self, err, &done->why)) pin_confirm(self, on_pinned_for_manifest);
+}
+
+static void manifest_encode(struct rt_work *work) {
+    struct backup_run *self = rt_container_of(work, struct backup_run, work);
+    self->work_err = backup_manifest_encode(&self->manifest, &self->encoded);
+}
+
+static void on_encoded(struct rt_work *work) {
+    struct backup_run *self = rt_container_of(work, struct backup_run, work);
+    if (has_failed(self, self->work_err, &(struct rt_why){"the manifest is too large"})) return;
+    save(self, BACKUP_SNAPSHOTS, rt_buf_bytes(&self->plan.snapshot.out), on_snapshot_saved);
+}
+
+static void on_uploaded(struct backup_upload *upload, rt_err err) {
+    struct backup_run *self = rt_container_of(upload, struct backup_run, upload);
+    struct backup_manifest *manifest = &self->manifest;
+    const struct backup_plan *plan = &self->plan;
+    if (has_failed(self, err, &upload->why)) return;
+    manifest->cut_ms = self->cut.wall_ms;
+    manifest->zxid = (uint64_t)self->cut.zxid;
+    manifest->ledgers = plan->ledgers;
+    manifest->ledger_count = plan->ledger_count;
+    manifest->snapshot_size = plan->snapshot.out.size;
+    manifest->uploaded_bytes = upload->uploaded_bytes;
+    rt_work_submit(&self->work, self->loop, manifest_encode, on_encoded, "backup.manifest");
+}
+
+static void on_counter(struct ledger_store_op *op, rt_err err) {
+    struct backup_run *self = rt_container_of(op, struct backup_run, counter);
+    rt_why_set(&self->work_why, err, "reading the counter of ledger ids: %s", rt_err_text(err));
+    if (has_failed(self, err, &self->work_why)) return;
+    self->manifest.next_ledger = (uint64_t)op->ledger;
+    if (!self->plan.reads_objects) backup_pin_release_objects(&self->pin);
+    self->phase = "uploading";
+    self->waiting = AT_UPLOAD;
+    self->upload = (struct backup_upload){.context = &self->host->storage->context,
+                                          .policies = self->host->policies,
+                                          .place = &self->place,
+                                          .plan = &self->plan,
+                                          .bytes_per_s = self->options.bytes_per_s,
+                                          .done = on_uploaded};
+    backup_upload_start(&self->upload);
+}
+
+// Cursors may name deleted ledgers with far higher ids than any ledger that exists.
+static void counter_read(struct backup_run *self) {
+    self->waiting = AT_COUNTER;
+    ledger_store_next_id(self->host->storage->context.store, &self->counter, on_counter);
+}
+
+// THE CUT AND THE PLAN
+
+static void cut(struct backup_run *self);
+static void stray_recover(struct backup_run *self);
+
+static void on_recovered(struct ledger_open *open, rt_err err) {
+    struct backup_run *self = rt_container_of(open, struct backup_run, recovery);
+    if (!err) ledger_free(open->ledger);
+    if (err) rt_why_prefix(&open->why, err, "recovering a ledger that no broker writes");
+    if (!has_failed(self, err == RT_ENOTFOUND ? RT_OK : err, &open->why)) stray_recover(self);
+}
+
+static void stray_recover(struct backup_run *self) {
+    const struct backup_stray *strays = (const void *)self->plan.strays.data;
+    if (self->recovered == self->plan.strays.size / sizeof(*strays)) return cut(self);
+    const struct backup_stray *stray = &strays[self->recovered++];
+    ledger_open(self->host->storage->context.ledgers, &self->recovery, stray->id, stray->password,
+                LEDGER_RECOVER, on_recovered);
+}
+
+static void plan_make(struct rt_work *work) {
+    struct backup_run *self = rt_container_of(work, struct backup_run, work);
+    if (!self->work_err) self->work_err = backup_plan_make(&self->plan, &self->work_why);
+    backup_cut_fini(&self->cut);
+}
+
+static void on_planned(struct rt_work *work) {
+    struct backup_run *self = rt_container_of(work, struct backup_run, work);
+    if (has_failed(self, self->work_err, &self->work_why)) return;
+    if (!self->plan.strays.size) return counter_read(self);
+    rt_why_set(&self->work_why, RT_EAGAIN, "each of %d cuts had ledgers that no broker writes",
+               CUTS_MAX);
+    if (has_failed(self, self->cuts == CUTS_MAX ? RT_EAGAIN : RT_OK, &self->work_why)) return;
+    self->recovered = 0;
+    stray_recover(self);
+}
+
+static void on_cut(struct backup_cut *done, rt_err err) {
+    struct backup_run *self = rt_container_of(done, struct backup_run, cut);
+    self->waiting = AT_OTHER;
+    self->work_err = err;
+    self->work_why = done->why;
+    if (self->manifest.id < done->wall_ms) self->manifest.id = done->wall_ms;
+    backup_plan_fini(&self->plan);
+    self->plan =
+        (struct backup_plan){.cut = done,
+                             .store_id = rt_arena_copy(&self->arena, *self->host->store_id),
+                             .base = self->has_base ? &self->base.manifest : NULL,
+                             .packs = &self->packs,
+                             .key = &self->options.key,
+                             .instance = self->manifest.instance,
+                             .id = self->manifest.id};
+    rt_machine_entropy(rt_loop_machine(self->loop), self->plan.salt, sizeof(self->plan.salt));
+    rt_work_submit(&self->work, self->loop, plan_make, on_planned, "backup.plan");
+}
+
+static void cut(struct backup_run *self) {
+    self->phase = "cutting";
+    self->waiting = AT_CUT;
+    self->cuts++;
+    self->cut = (struct backup_cut){.loop = self->loop,
+                                    .session = &self->host->storage->access.sessions.options,
+                                    .ledgers_root = self->manifest.ledgers_root,
+                                    .broker = self->host->broker,
+                                    .done = on_cut};
+    backup_cut_take(&self->cut);
+}
+
+// WHAT THE PLACE HAS
+
+static void on_base(struct backup_fetch *fetch, rt_err err) {
+    struct backup_run *self = rt_container_of(fetch, struct backup_run, base);
+    bool is_useless = err == RT_ECORRUPT || err == RT_EUNSUPPORTED || err == RT_ENOTFOUND;
+    if (is_useless)
+        rt_log_warn("backup", "the last manifest cannot be used, so all is uploaded: %s",
+                    fetch->why.text);
+    self->has_base = !err;
+    if (!has_failed(self, is_useless ? RT_OK : err, &fetch->why)) cut(self);
+}
+
+static void base_fetch(struct backup_run *self) {
+    if (!self->manifests.count) return cut(self);
+    self->base.object = &self->manifests.objects[self->manifests.count - 1];
+    self->base.done = on_base;
+    backup_fetch(&self->place, &self->base);
+}
+
+static uint64_t last_number(const struct backup_listing *listing) {
+    return listing->count ? listing->objects[listing->count - 1].number : 0;
+}
+
+// The id is the time of the cut, or more if clocks differ. Runs that keep failing must not fill the
+// place with packs.
+static void on_packs(struct backup_listing *listing, rt_err err) {
+    struct backup_run *self = rt_container_of(listing, struct backup_run, packs);
+    if (has_failed(self, err, &listing->list.why)) return;
+    uint64_t stored = last_number(&self->manifests);
+    uint64_t begun = last_number(listing) >> BACKUP_PACK_NUMBER_BITS;
+    self->manifest.id = (stored > begun ? stored : begun) + 1;
+    if (begun > stored) return prune(self);
+    base_fetch(self);
+}
+
+static void list(struct backup_run *self, struct backup_listing *listing, enum backup_kind kind,
+                 void (*done)(struct backup_listing *, rt_err)) {
+    *listing = (struct backup_listing){
+        .kind = kind, .instance = self->manifest.instance, .arena = &self->arena, .done = done};
+    backup_list(&self->place, listing);
+}
+
+static void on_manifests(struct backup_listing *listing, rt_err err) {
+    struct backup_run *self = rt_container_of(listing, struct backup_run, manifests);
+    if (!has_failed(self, err, &listing->list.why))
+        list(self, &self->packs, BACKUP_PACKS, on_packs);
+}
+
+static void on_custody(struct offload_custody_ask *ask, rt_err err) {
+    struct backup_run *self = rt_container_of(ask, struct backup_run, custody);
+    if (!has_failed(self, err, &ask->why))
+        list(self, &self->manifests, BACKUP_MANIFESTS, on_manifests);
+}
+
+static void on_instance(struct meta_record_op *op, rt_err err) {
+    struct backup_run *self = rt_container_of(op, struct backup_run, record);
+    self->manifest.instance = err ? "" : rt_arena_text(&self->arena, op->data);
+    if (!err && !backup_instance_is_valid(self->manifest.instance)) err = RT_EINVAL;
+    rt_why_set(&self->work_why, err, "the cluster's id at %s/INSTANCEID: %s",
+               self->manifest.ledgers_root, rt_err_text(err));
+    if (!has_failed(self, err, &self->work_why)) custody_ask(self, on_custody);
+}
+
+static void on_pinned(struct backup_run *self, rt_err err) {
+    if (has_failed(self, err, &self->pin.why)) return;
+    const char *path = rt_arena_print(&self->arena, "%s/INSTANCEID", self->manifest.ledgers_root);
+    self->waiting = AT_INSTANCE;
+    meta_record_read(self->host->storage->context.records, &self->record, rt_bytes_of(path),
+                     &self->arena, NULL, on_instance);
+    self->host->pinned(self->host);
+}
+
+// STARTING AND CLOSING
+
+static void run_free(struct backup_run *self) {
+    backup_plan_fini(&self->plan);
+    rt_arena_fini(&self->base.arena);
+    rt_buf_fini(&self->encoded);
+    rt_arena_fini(&self->arena);
+    rt_free(self);
+}
+
+static rt_err place_open(struct backup_run *self, struct rt_why *why) {
+    const struct backup_run_options *options = &self->options;
+    rt_err err = backup_place_parse(options->url, &self->arena, &self->place, why);
+    if (err) return err;
+    self->place.settings.key_id = options->key_id;
+    self->place.settings.key_secret = options->key_secret;
+    err = object_store_open(self->loop, &self->place.settings, &self->place.store, why);
+    if (!err && !options->needs_mark)
+        object_store_mark(self->place.store, (struct object_mark){.marking = OBJECT_MARK_CREATED});
+    return err;
+}
+
+rt_err backup_run_start(struct backup_host *host, const struct backup_run_options *options,
+                        struct backup_run **run, struct rt_why *why) {
+    const struct ledger_access *access = &host->storage->access;
+    const char *chroot = strchr(access->sessions.options.servers, '/');
+    struct backup_run *self = RT_NEW(struct backup_run);
+    self->host = host;
+    self->loop = access->loop;
+    self->options = *options;
+    self->options.url = rt_arena_optional_text(&self->arena, options->url);
+    rt_err err = place_open(self, why);
+    if (err) {
+        run_free(self);
+        return err;
+    }
+    self->number = (int64_t)rt_random_below(rt_loop_random(self->loop), UINT64_C(1) << 52) + 1;
+    self->began_ms = wall_ms(self);
+    self->phase = "preparing";
+    self->manifest = (struct backup_manifest){.cluster = host->cluster,
+                                              .release = host->release,
+                                              .chroot = chroot && chroot[1] ? chroot : "",
+                                              .ledgers_root = access->root};
+    self->pin =
+        (struct backup_pin){.loop = self->loop,
+                            .path = rt_arena_print(&self->arena, "%s" PROTO_PIN_PATH, access->root),
+                            .broker = host->broker,
+                            .done = on_pin,
+                            .lost = pin_lost};
+    self->waiting = AT_PIN;
+    self->confirmed = on_pinned;
+    json_t *progress = backup_run_describe(self);
+    backup_pin_open(&self->pin, &access->sessions.options, progress);
+    json_decref(progress);
+    rt_timer_init(&self->tick, self->loop, tick_fire, "backup.progress");
+    rt_timer_after(&self->tick, TICK_MS * RT_NS_PER_MS);
+    *run = self;
+    return RT_OK;
+}
+
+static void on_pin_closed(struct rt_task *task) {
+    struct backup_run *self = rt_container_of(task, struct backup_run, closing);
+    rt_defer(self->loop, self->closed);
+    run_free(self);
+}
+
+static void on_store_closed(struct rt_task *task) {
+    rt_task_init(task, on_pin_closed, "backup.pin_closed");
+    backup_pin_close(&rt_container_of(task, struct backup_run, closing)->pin, task);
+}
+
+void backup_run_close(struct backup_run *self, struct rt_task *closed) {
+    self->closed = closed;
+    rt_task_init(&self->closing, on_store_closed, "backup.store_closed");
+    object_store_close(self->place.store, &self->closing);
+}

@@ -1,0 +1,49 @@
+// One backup, from its pin to the pruning after its manifest.
+//
+//   pin, custody, list the place, [prune what a failed run has left], read the last manifest,
+//   cut, plan, [recover strays and cut again], upload, snapshot, manifest, prune
+//
+// Loop: the context's.
+#ifndef GEMINGA_BROKER_BACKUP_RUN_H
+#define GEMINGA_BROKER_BACKUP_RUN_H
+
+#include "broker/backup/prune.h"
+#include "broker/catalog/topic_policies/topic_policies.h"
+#include "broker/storage/backup/snapshot.h"
+#include "broker/storage/storage.h"
+
+struct backup_run;
+
+// The broker that runs backups. All is borrowed.
+struct backup_host {
+    struct broker_storage *storage;
+    struct topic_policies *policies;  // may be NULL
+    const struct rt_bytes *store_id;  // of broker/storage/log/origin.h
+    const char *broker, *cluster, *release;
+    // The run has the pin, and its progress can be seen.
+    void (*pinned)(struct backup_host *host);
+    // The run is over but for its pin. `result` is as backup_run_describe gives it, and borrowed.
+    void (*ended)(struct backup_host *host, rt_err err, json_t *result);
+};
+
+struct backup_run_options {
+    const char *url;
+    const char *key_id, *key_secret;  // of the place; NULL: those of the environment
+    struct backup_key key;
+    struct backup_keeping keeping;
+    uint64_t bytes_per_s;
+    // A folder without the mark of a store is taken for a share that is not mounted.
+    bool needs_mark;
+};
+
+// Copies the options. RT_EINVAL: the URL.
+RT_CHECK
+rt_err backup_run_start(struct backup_host *host, const struct backup_run_options *options,
+                        struct backup_run **run, struct rt_why *why);
+// Returns a new reference: docs/backup.md, "The admin API".
+json_t *backup_run_describe(const struct backup_run *run);
+void backup_run_cancel(struct backup_run *run);  // `ended` follows soon, unless it has been called
+// After `ended`: gives up the pin, frees the run and defers `closed`.
+void backup_run_close(struct backup_run *run, struct rt_task *closed);
+
+#endif

@@ -1,0 +1,376 @@
+#include "broker/backup/service.h"
+
+#include <inttypes.h>
+
+#include "broker/backup/records.h"
+#include "broker/backup/run.h"
+#include "broker/cluster/owners/peers.h"
+#include "broker/storage/offload/custody.h"
+#include "runtime/backoff.h"
+#include "runtime/log.h"
+#include "runtime/metrics/metrics.h"
+
+enum { TICK_MS = 1000, RESULTS_KEPT = 8 };
+
+struct backup_service {
+    struct backup_service_options options;
+    struct rt_loop *loop;
+    struct meta_records *records;
+    struct backup_host host;
+    struct backup_key key;
+    uint64_t opened_ms;
+    struct rt_timer tick;
+    struct rt_gauge age, interval, failed;
+
+    json_t *status;  // NULL: not read yet
+    struct meta_client_watch watch;
+    struct meta_record_op follow;
+    struct rt_arena arena;
+    bool is_following, is_outdated;
+
+    struct backup_run *run;          // NULL: none
+    struct backup_request *request;  // waits for the pin
+    bool is_pinned;
+    bool is_at_own_place;  // the run goes to geminga.backupUrl
+    json_t *result;        // not NULL while it is being stored
+    struct meta_record_op store;
+    struct rt_arena store_arena;
+    struct rt_task run_closed;
+    unsigned failures;  // of the schedule, in a row
+    uint64_t retry_ns;
+
+    bool is_stopped;
+    struct rt_task *closed;
+};
+
+static bool is_set(const char *text) {
+    return text && text[0];
+}
+
+static uint64_t wall_ms(const struct backup_service *self) {
+    return rt_machine_wall_ns(rt_loop_machine(self->loop)) / RT_NS_PER_MS;
+}
+
+static uint64_t number_of(const json_t *object, const char *name) {
+    json_int_t value = json_integer_value(json_object_get(object, name));
+    return value > 0 ? (uint64_t)value : 0;
+}
+
+static const char *text_of(const json_t *object, const char *name) {
+    const char *text = json_string_value(json_object_get(object, name));
+    return text ? text : "";
+}
+
+static json_t *object_parse(const struct meta_record_op *op, rt_err err) {
+    json_t *value = NULL;
+    if (!err && !broker_json_parse(op->data, &value, NULL) && json_is_object(value)) return value;
+    json_decref(value);
+    return json_object();
+}
+
+static void end_if_idle(struct backup_service *self) {
+    if (!self->closed || self->run || self->is_following) return;
+    meta_records_unwatch(self->records, &self->watch);
+    rt_timer_cancel(&self->tick);
+    rt_metric_unregister(&self->age.metric);
+    rt_metric_unregister(&self->interval.metric);
+    rt_metric_unregister(&self->failed.metric);
+    rt_defer(self->loop, self->closed);
+    json_decref(self->status);
+    rt_arena_fini(&self->arena);
+    rt_free(self);
+}
+
+// STORING A RESULT, while the run still has the pin
+
+static void on_run_closed(struct rt_task *task) {
+    struct backup_service *self = rt_container_of(task, struct backup_service, run_closed);
+    self->run = NULL;
+    end_if_idle(self);
+}
+
+static void run_close(struct backup_service *self) {
+    json_decref(self->result);
+    self->result = NULL;
+    rt_arena_fini(&self->store_arena);
+    rt_task_init(&self->run_closed, on_run_closed, "backup.run_closed");
+    backup_run_close(self->run, &self->run_closed);
+}
+
+static void status_change(const struct backup_service *self, json_t *status) {
+    json_t *result = self->result, *runs = json_object_get(status, "runs");
+    bool is_stored = number_of(result, "id") != 0;
+    if (!json_is_array(runs)) json_object_set_new(status, "runs", runs = json_array());
+    json_array_insert(runs, 0, result);
+    while (json_array_size(runs) > RESULTS_KEPT) json_array_remove(runs, RESULTS_KEPT);
+    if (!number_of(status, "sinceMs"))
+        json_object_set(status, "sinceMs", json_object_get(result, "beganMs"));
+    json_int_t failures = is_stored ? 0 : (json_int_t)number_of(status, "failures") + 1;
+    json_object_set_new(status, "failures", json_integer(failures));
+    if (is_stored) json_object_set(status, "lastMs", json_object_get(result, "cutMs"));
+    if (!is_stored || !self->is_at_own_place) return;
+    json_object_set(status, "scheduledMs", json_object_get(result, "beganMs"));
+    json_object_set(status, "scheduledUrl", json_object_get(result, "to"));
+}
+
+static void result_store(struct backup_service *self);
+
+static void on_stored(struct meta_record_op *op, rt_err err) {
+    struct backup_service *self = rt_container_of(op, struct backup_service, store);
+    if ((err == RT_EAGAIN || err == RT_EEXIST) && !self->is_stopped) return result_store(self);
+    if (err && !self->is_stopped)
+        rt_log_warn("backup", "the result of a backup was not stored err=%s", rt_err_name(err));
+    run_close(self);
+}
+
+static void on_status_read(struct meta_record_op *op, rt_err err) {
+    struct backup_service *self = rt_container_of(op, struct backup_service, store);
+    const struct rt_bytes path = RT_BYTES_LITERAL(BACKUP_STATUS_PATH);
+    struct rt_buf text = {0};
+    if ((err && err != RT_ENOTFOUND) || self->is_stopped) return on_stored(op, err);
+    json_t *status = object_parse(op, err);
+    status_change(self, status);
+    broker_json_print(status, &text);
+    json_decref(self->status);
+    self->status = status;
+    if (err)
+        meta_record_create(self->records, op, path, rt_buf_bytes(&text), on_stored);
+    else
+        meta_record_write(self->records, op, path, rt_buf_bytes(&text), op->version, on_stored);
+    rt_buf_fini(&text);
+}
+
+static void result_store(struct backup_service *self) {
+    meta_record_read(self->records, &self->store, RT_BYTES_LITERAL(BACKUP_STATUS_PATH),
+                     &self->store_arena, NULL, on_status_read);
+}
+
+// RUNS
+
+static void request_answer(struct backup_service *self, rt_err err, json_t *run) {
+    struct backup_request *request = self->request;
+    if (!request) return;
+    self->request = NULL;
+    request->run = run;
+    rt_why_set(&request->why, err, "%s", text_of(run, "error"));
+    request->begun(request, err);
+}
+
+static void on_pinned(struct backup_host *host) {
+    struct backup_service *self = rt_container_of(host, struct backup_service, host);
+    json_t *run = backup_run_describe(self->run);
+    self->is_pinned = true;
+    request_answer(self, RT_OK, run);
+    json_decref(run);
+}
+
+static void retry_later(struct backup_service *self) {
+    const struct rt_backoff pauses = {10000, self->options.config->backup.interval_s * 1000};
+    self->retry_ns = rt_loop_now(self->loop) +
+                     rt_backoff_ns(pauses, ++self->failures, rt_loop_random(self->loop));
+}
+
+static void on_ended(struct backup_host *host, rt_err err, json_t *result) {
+    struct backup_service *self = rt_container_of(host, struct backup_service, host);
+    const char *to = text_of(result, "to"), *warning = text_of(result, "warning");
+    if (err)
+        rt_log_warn("backup", "a backup has failed to=%s: %s", to, text_of(result, "error"));
+    else
+        rt_log_info("backup",
+                    "a backup is complete to=%s id=%" PRIu64 " uploaded_bytes=%" PRIu64
+                    " pause_ms=%" PRIu64,
+                    to, number_of(result, "id"), number_of(result, "uploadedBytes"),
+                    number_of(result, "pauseMs"));
+    if (warning[0]) rt_log_warn("backup", "%s", warning);
+    if (self->is_at_own_place && err) retry_later(self);
+    if (self->is_at_own_place && !err) self->failures = 0;
+    request_answer(self, err, result);
+    if (!self->is_pinned || self->is_stopped) return run_close(self);
+    self->result = json_incref(result);
+    result_store(self);
+}
+
+static rt_err cluster_check(const struct broker_config *config, struct rt_why *why) {
+    if (!config->locations.ledger_servers) return RT_OK;
+    return rt_why_set(why, RT_EUNSUPPORTED,
+                      "a backup needs the metadata of ledgers in the store of the topics, and "
+                      "bookkeeperMetadataServiceUri names another one");
+}
+
+static rt_err run_begin(struct backup_service *self, struct backup_request *request,
+                        bool is_scheduled) {
+    const struct broker_config_backup *config = &self->options.config->backup;
+    const char *url = request->url ? request->url : config->url;
+    struct rt_why *why = &request->why;
+    if (self->is_stopped) return rt_why_set(why, RT_ECANCELED, "the broker stops");
+    if (cluster_check(self->options.config, why)) return RT_EUNSUPPORTED;
+    if (!is_set(url))
+        return rt_why_set(why, RT_EINVAL, "no place is given, and geminga.backupUrl is not set");
+    if (!request->key && !is_set(config->key_file))
+        return rt_why_set(why, RT_EINVAL, "no key is given, and geminga.backupKeyFile is not set");
+    if (self->run)
+        return rt_why_set(why, RT_EBUSY, "another backup is running, on the broker %s",
+                          self->options.broker);
+    self->is_at_own_place = is_set(config->url) && strcmp(url, config->url) == 0;
+    self->is_pinned = false;
+    bool has_login = self->is_at_own_place && is_set(config->key_id);
+    const struct backup_run_options options = {
+        .url = url,
+        .key_id = has_login ? config->key_id : NULL,
+        .key_secret = has_login ? config->key_secret : NULL,
+        .key = request->key ? *request->key : self->key,
+        .keeping = {(unsigned)config->kept, (unsigned)config->days_kept},
+        .bytes_per_s = (uint64_t)config->bytes_per_s,
+        .needs_mark = is_scheduled && strcmp(text_of(self->status, "scheduledUrl"), url) == 0};
+    return backup_run_start(&self->host, &options, &self->run, why);
+}
+
+rt_err backup_service_begin(struct backup_service *self, struct backup_request *request) {
+    rt_err err = run_begin(self, request, false);
+    if (!err) self->request = request;
+    return err;
+}
+
+// THE SCHEDULE
+
+static uint64_t interval_s(const struct backup_service *self) {
+    const struct broker_config_backup *config = &self->options.config->backup;
+    return is_set(config->url) ? config->interval_s : 0;
+}
+
+// A time in the future is from a broker with another clock.
+static bool is_due(const struct backup_service *self) {
+    uint64_t last_ms = number_of(self->status, "scheduledMs"), now_ms = wall_ms(self);
+    if (!interval_s(self) || !self->status || self->run || rt_loop_now(self->loop) < self->retry_ns)
+        return false;
+    if (!broker_peers_lead(self->options.peers) ||
+        offload_custody_state(self->options.storage->offload) != OFFLOAD_CUSTODY_HELD)
+        return false;
+    return strcmp(text_of(self->status, "scheduledUrl"), self->options.config->backup.url) != 0 ||
+           (now_ms > last_ms ? now_ms - last_ms : last_ms - now_ms) >= interval_s(self) * 1000;
+}
+
+static void status_follow(struct backup_service *self);
+
+static void tick_fire(struct rt_timer *timer) {
+    struct backup_service *self = rt_container_of(timer, struct backup_service, tick);
+    struct backup_request request = {0};
+    if (self->is_stopped) return;
+    const struct backup_state state = backup_service_state(self);
+    uint64_t now_ms = wall_ms(self);
+    bool has_age = state.since_ms && now_ms > state.since_ms;
+    rt_gauge_set(&self->age, has_age ? (int64_t)(now_ms - state.since_ms) / 1000 : 0);
+    rt_gauge_set(&self->failed, (int64_t)state.failures);
+    if (state.since_ms) rt_timer_after(timer, TICK_MS * RT_NS_PER_MS);
+    if (self->is_outdated) status_follow(self);
+    if (!is_due(self) || !run_begin(self, &request, true)) return;
+    rt_log_warn("backup", "a backup cannot begin: %s", request.why.text);
+    retry_later(self);
+}
+
+// FOLLOWING THE STATUS
+
+static void on_followed(struct meta_record_op *op, rt_err err) {
+    struct backup_service *self = rt_container_of(op, struct backup_service, follow);
+    self->is_following = false;
+    if (self->is_stopped) return end_if_idle(self);
+    if (!err || err == RT_ENOTFOUND) {
+        json_decref(self->status);
+        self->status = object_parse(op, err);
+    } else {
+        self->is_outdated = true;
+    }
+    rt_timer_after(&self->tick, self->is_outdated ? TICK_MS * RT_NS_PER_MS : 0);
+}
+
+static void status_follow(struct backup_service *self) {
+    if (self->is_following) return;
+    self->is_following = true;
+    self->is_outdated = false;
+    rt_arena_clear(&self->arena);
+    meta_record_follow(self->records, &self->follow, RT_BYTES_LITERAL(BACKUP_STATUS_PATH),
+                       &self->arena, &self->watch, on_followed);
+}
+
+static void watch_fired(struct meta_client_watch *watch, const struct proto_zk_event *event) {
+    struct backup_service *self = rt_container_of(watch, struct backup_service, watch);
+    (void)event;
+    self->is_outdated = true;
+    rt_timer_after(&self->tick, 0);
+}
+
+struct backup_state backup_service_state(const struct backup_service *self) {
+    if (!self) return (struct backup_state){0};
+    struct backup_state state = {.last_ms = number_of(self->status, "lastMs"),
+                                 .interval_s = interval_s(self),
+                                 .failures = number_of(self->status, "failures")};
+    state.since_ms = state.last_ms;
+    if (!state.since_ms && state.interval_s) state.since_ms = number_of(self->status, "sinceMs");
+    if (!state.since_ms && state.interval_s) state.since_ms = self->opened_ms;
+    return state;
+}
+
+// OPENING AND CLOSING
+
+rt_err backup_config_read_now(struct rt_machine *machine, const struct broker_config *config,
+                              struct backup_key *key, struct rt_why *why) {
+    const struct broker_config_backup *backup = &config->backup;
+    struct rt_arena arena = {0};
+    struct backup_place place;
+    rt_err err =
+        is_set(backup->key_file) ? backup_key_read_now(machine, backup->key_file, key, why) : RT_OK;
+    if (err) return rt_why_prefix(why, err, "geminga.backupKeyFile");
+    if (!is_set(backup->url)) return RT_OK;
+    err = backup_place_parse(backup->url, &arena, &place, why);
+    rt_arena_fini(&arena);
+    if (!err) err = cluster_check(config, why);
+    if (!err && !is_set(backup->key_file))
+        err = rt_why_set(why, RT_EINVAL, "it needs geminga.backupKeyFile");
+    return err ? rt_why_prefix(why, err, "geminga.backupUrl") : RT_OK;
+}
+
+static void gauges_register(struct backup_service *self) {
+    struct rt_metrics *metrics = rt_loop_machine(self->loop)->metrics;
+    rt_gauge_register(&self->age, metrics, "geminga_backup_age_seconds",
+                      "Time since the cluster's last backup, or since the first one is due.", "");
+    rt_gauge_register(&self->interval, metrics, "geminga_backup_interval_seconds",
+                      "Interval of the scheduled backups; 0 without a schedule.", "");
+    rt_gauge_register(&self->failed, metrics, "geminga_backup_failures",
+                      "Backups of the cluster that have failed since the last complete one.", "");
+    rt_gauge_set(&self->interval, (int64_t)interval_s(self));
+}
+
+struct backup_service *backup_service_open(const struct backup_service_options *options) {
+    struct backup_service *self = RT_NEW(struct backup_service);
+    self->options = *options;
+    self->loop = options->storage->context.loop;
+    self->records = options->storage->context.records;
+    self->key = *options->key;
+    self->host = (struct backup_host){.storage = options->storage,
+                                      .policies = options->policies,
+                                      .store_id = options->store_id,
+                                      .broker = options->broker,
+                                      .cluster = options->config->cluster,
+                                      .release = options->release,
+                                      .pinned = on_pinned,
+                                      .ended = on_ended};
+    self->opened_ms = wall_ms(self);
+    self->watch.fired = watch_fired;
+    rt_timer_init(&self->tick, self->loop, tick_fire, "backup.schedule");
+    gauges_register(self);
+    status_follow(self);
+    return self;
+}
+
+void backup_service_stop(struct backup_service *self) {
+    if (!self || self->is_stopped) return;
+    self->is_stopped = true;
+    if (self->is_following) meta_record_cancel(&self->follow);
+    if (self->result) meta_record_cancel(&self->store);
+    if (self->run) backup_run_cancel(self->run);
+}
+
+void backup_service_close(struct backup_service *self, struct rt_task *closed) {
+    self->closed = closed;
+    end_if_idle(self);
+}

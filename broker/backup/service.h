@@ -1,0 +1,61 @@
+// The backups of a broker: the schedule, which the cluster's leader runs, requests of an operator,
+// and the record with the results (BACKUP_STATUS_PATH), which every broker follows.
+//
+// Loop: the broker's first.
+#ifndef GEMINGA_BROKER_BACKUP_SERVICE_H
+#define GEMINGA_BROKER_BACKUP_SERVICE_H
+
+#include "broker/config/config.h"
+#include "broker/storage/backup/snapshot.h"
+
+struct backup_service;
+struct broker_peers;
+struct broker_storage;
+struct topic_policies;
+
+// All is borrowed.
+struct backup_service_options {
+    struct broker_storage *storage;
+    struct topic_policies *policies;  // may be NULL
+    const struct broker_peers *peers;
+    const struct broker_config *config;
+    const struct rt_bytes *store_id;  // of broker/storage/log/origin.h
+    const char *broker, *release;
+    const struct backup_key *key;  // of backup_config_read_now
+};
+
+// Checks the keys of backups in broker.conf, and reads the key file if one is named.
+RT_CHECK
+rt_err backup_config_read_now(struct rt_machine *machine, const struct broker_config *config,
+                              struct backup_key *key, struct rt_why *why);
+
+struct backup_service *backup_service_open(const struct backup_service_options *options);
+// Cancels the running backup, and refuses new ones. `service` may be NULL.
+void backup_service_stop(struct backup_service *service);
+// After the stop. Frees the service and defers `closed`.
+void backup_service_close(struct backup_service *service, struct rt_task *closed);
+
+struct backup_request {
+    // Set by the caller, and borrowed for the call.
+    const char *url;               // NULL: geminga.backupUrl
+    const struct backup_key *key;  // NULL: geminga.backupKeyFile
+    // The backup has the pin. RT_EBUSY: another one is running. RT_ECANCELED: the broker stops.
+    void (*begun)(struct backup_request *request, rt_err err);
+    // ----
+    json_t *run;  // its description, valid in `begun`
+    struct rt_why why;
+};
+// Begins a backup. Its progress is in the pin, and its result in the status record. After an error
+// `begun` is not called: those above, RT_EINVAL, and RT_EUNSUPPORTED for this cluster.
+RT_CHECK
+rt_err backup_service_begin(struct backup_service *service, struct backup_request *request);
+
+struct backup_state {
+    uint64_t last_ms;     // wall clock of the last backup's cut; 0: there is none
+    uint64_t since_ms;    // `last_ms`, or since when a backup has been tried; 0: none is expected
+    uint64_t interval_s;  // 0: no schedule
+    uint64_t failures;    // in a row
+};
+struct backup_state backup_service_state(const struct backup_service *service);
+
+#endif

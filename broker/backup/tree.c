@@ -1,0 +1,269 @@
+#include "broker/backup/tree.h"
+
+#include <assert.h>
+
+#include "broker/backup/records.h"
+#include "meta/client/records_mount.h"
+
+enum { READS_MAX = 64, PAGE_BYTES = 256 << 10 };
+
+// Most nodes have the same list, so each is kept once.
+struct backup_acl {
+    struct backup_acl *next;
+    struct proto_zk_acls list;
+};
+
+// The requests for one node: its data and its ACL together, then perhaps the pages of its children.
+struct reading {
+    struct backup_tree *tree;
+    struct backup_node *node;
+    struct meta_client_op data, acl;
+    unsigned pending;
+    bool lists;
+};
+
+static struct rt_bytes path_of(const struct backup_node *node) {
+    return RT_BYTES(node->path, node->path_size);
+}
+
+static void fail(struct backup_tree *tree, rt_err err) {
+    if (tree->is_over) return;
+    tree->is_over = true;
+    tree->changed(tree, err);
+}
+
+// Returns whether the request has found its node.
+static bool is_found(struct reading *reading, const struct meta_client_op *op, rt_err err) {
+    struct backup_tree *tree = reading->tree;
+    if (tree->is_over || (err == RT_EREFUSED && op->zk_err == PROTO_ZK_ERR_NONODE)) return false;
+    if (err)
+        fail(tree,
+             rt_why_set(&tree->why, err, "reading the metadata at %s: %s", reading->node->path,
+                        op->zk_err ? proto_zk_err_text(op->zk_err) : rt_err_text(err)));
+    return !err;
+}
+
+// NODES
+
+const struct backup_node *backup_tree_find(const struct backup_tree *tree, const char *path) {
+    struct backup_node *node;
+    HASH_FIND(hh, tree->nodes, path, strlen(path), node);
+    return node && node->exists ? node : NULL;
+}
+
+static void want(struct backup_tree *tree, struct rt_bytes path, bool needs_list) {
+    bool is_own = meta_path_is_within(path, RT_BYTES_LITERAL(BACKUP_RECORDS));
+    struct backup_node *node;
+    if (meta_path_is_within(path, RT_BYTES_LITERAL("/zookeeper"))) return;
+    HASH_FIND(hh, tree->nodes, path.data, path.size, node);
+    if (!node) {
+        node = rt_alloc_zero(1, sizeof(*node) + path.size + 1);
+        memcpy(node->path, path.data, node->path_size = path.size);
+        rt_list_init(&node->wanted);
+        rt_list_init(&node->noted);
+        HASH_ADD_KEYPTR(hh, tree->nodes, node->path, path.size, node);
+        if (is_own || rt_bytes_starts_with(path, RT_BYTES_LITERAL(BACKUP_BROKERS)))
+            rt_list_push_back(&tree->noted, &node->noted);
+    }
+    tree->unlisted += needs_list && !node->needs_list;
+    node->needs_list |= needs_list;
+    if (rt_list_is_linked(&node->wanted)) return;
+    rt_list_push_back(tree->is_frozen && !is_own ? &tree->postponed : &tree->wanted, &node->wanted);
+}
+
+static void node_free(struct backup_tree *tree, struct backup_node *node) {
+    HASH_DEL(tree->nodes, node);
+    rt_list_remove(&node->noted);
+    rt_buf_fini(&node->data);
+    rt_free(node);
+}
+
+static bool acls_are_equal(const struct proto_zk_acls *a, const struct proto_zk_acls *b) {
+    if (a->count != b->count) return false;
+    for (size_t i = 0; i < a->count; i++) {
+        const struct proto_zk_acl *x = &a->items[i], *y = &b->items[i];
+        if (x->perms != y->perms || !rt_bytes_equal(x->id.scheme, y->id.scheme) ||
+            !rt_bytes_equal(x->id.id, y->id.id))
+            return false;
+    }
+    return true;
+}
+
+static const struct proto_zk_acls *acl_keep(struct backup_tree *tree,
+                                            const struct proto_zk_acls *list) {
+    struct rt_arena *arena = &tree->acl_arena;
+    for (const struct backup_acl *known = tree->acls; known; known = known->next) {
+        if (acls_are_equal(&known->list, list)) return &known->list;
+    }
+    struct proto_zk_acl *items = rt_arena_zero(arena, list->count + 1, sizeof(*items));
+    for (size_t i = 0; i < list->count; i++) {
+        items[i].perms = list->items[i].perms;
+        items[i].id.scheme = rt_arena_copy(arena, list->items[i].id.scheme);
+        items[i].id.id = rt_arena_copy(arena, list->items[i].id.id);
+    }
+    struct backup_acl *added = rt_arena_alloc(arena, sizeof(*added));
+    *added = (struct backup_acl){tree->acls, {.items = items, .count = list->count}};
+    tree->acls = added;
+    return &added->list;
+}
+
+// READING
+
+static void reads_begin(struct backup_tree *tree);
+
+static void reading_drop(struct reading *reading) {
+    struct backup_tree *tree = reading->tree;
+    struct backup_node *node = reading->node;
+    if (--reading->pending) return;
+    tree->unlisted -= reading->lists;
+    tree->reads--;
+    rt_free(reading);
+    if (--node->reads == 0 && !node->exists && !rt_list_is_linked(&node->wanted))
+        node_free(tree, node);
+    if (tree->is_over) return;
+    tree->is_listed = tree->unlisted == 0;
+    reads_begin(tree);
+    if (!tree->reads) tree->changed(tree, RT_OK);
+}
+
+static void page_ask(struct reading *reading, struct rt_bytes after);
+
+static void on_page(struct meta_client_op *op, rt_err err, const struct proto_zk_reply *reply) {
+    struct reading *reading = rt_container_of(op, struct reading, data);
+    const struct backup_node *node = reading->node;
+    if (!is_found(reading, op, err)) return reading_drop(reading);
+    const struct proto_zk_strings *names = &reply->body.names;
+    struct rt_buf path = {0};
+    for (size_t i = 0; i < names->count; i++) {
+        rt_buf_clear(&path);
+        rt_buf_print(&path, "%s/", node->path_size == 1 ? "" : node->path);
+        rt_buf_append(&path, names->items[i]);
+        want(reading->tree, rt_buf_bytes(&path), true);
+    }
+    rt_buf_fini(&path);
+    if (reply->body.has_more && names->count) page_ask(reading, names->items[names->count - 1]);
+    reading_drop(reading);
+}
+
+static void page_ask(struct reading *reading, struct rt_bytes after) {
+    reading->pending++;
+    meta_client_children_page(reading->tree->client, &reading->data, path_of(reading->node), after,
+                              PAGE_BYTES, NULL, on_page);
+}
+
+static void on_data(struct meta_client_op *op, rt_err err, const struct proto_zk_reply *reply) {
+    struct reading *reading = rt_container_of(op, struct reading, data);
+    struct backup_node *node = reading->node;
+    if (reading->tree->is_over) return reading_drop(reading);
+    node->exists = is_found(reading, op, err);
+    if (!node->exists) return reading_drop(reading);
+    node->stat = reply->body.stat;
+    // A buffer that grows by itself would be much larger than most records.
+    node->data.size = node->data.capacity = reply->body.data.size;
+    node->data.data = rt_realloc(node->data.data, node->data.size + 1);
+    if (node->data.size) memcpy(node->data.data, reply->body.data.data, node->data.size);
+    if (reading->lists && node->stat.children) page_ask(reading, (struct rt_bytes){0});
+    reading_drop(reading);
+}
+
+static void on_acl(struct meta_client_op *op, rt_err err, const struct proto_zk_reply *reply) {
+    struct reading *reading = rt_container_of(op, struct reading, acl);
+    if (is_found(reading, op, err)) reading->node->acl = acl_keep(reading->tree, &reply->body.acl);
+    reading_drop(reading);
+}
+
+static void reading_begin(struct backup_tree *tree, struct backup_node *node) {
+    struct reading *reading = RT_NEW(struct reading);
+    struct rt_bytes path = path_of(node);
+    *reading = (struct reading){.tree = tree, .node = node, .lists = node->needs_list};
+    node->needs_list = false;
+    node->reads++;
+    tree->reads++;
+    reading->pending = 1;
+    meta_client_get(tree->client, &reading->data, path, NULL, on_data);
+    if (meta_path_is_within(path, rt_bytes_of(tree->ledgers_root))) return;
+    const struct proto_zk_request request = {.op = {.opcode = PROTO_ZK_OP_GET_ACL, .path = path}};
+    reading->pending++;
+    meta_client_send(tree->client, &reading->acl, &request, NULL, on_acl);
+}
+
+static void reads_begin(struct backup_tree *tree) {
+    struct rt_list *link;
+    while (tree->reads < READS_MAX && (link = rt_list_pop_front(&tree->wanted)))
+        reading_begin(tree, rt_container_of(link, struct backup_node, wanted));
+}
+
+// CHANGES
+
+// The parent of a node that is created or deleted gets no event, but its counters change.
+static void watch_fired(struct meta_client_watch *watch, const struct proto_zk_event *event) {
+    struct backup_tree *tree = rt_container_of(watch, struct backup_tree, watch);
+    struct rt_bytes parent = event->path;
+    if (tree->is_over || event->type == PROTO_ZK_EVENT_NONE || !parent.size) return;
+    want(tree, event->path, false);
+    while (parent.size > 1 && parent.data[parent.size - 1] != '/') parent.size--;
+    parent.size -= parent.size > 1;
+    if (event->type != PROTO_ZK_EVENT_NODE_DATA_CHANGED) want(tree, parent, false);
+    reads_begin(tree);
+}
+
+static void on_watching(struct meta_client_op *op, rt_err err, const struct proto_zk_reply *reply) {
+    struct backup_tree *tree = rt_container_of(op, struct backup_tree, watching);
+    (void)reply;
+    if (tree->is_over) return;
+    if (err)
+        return fail(tree,
+                    rt_why_set(&tree->why, err, "watching the metadata: %s",
+                               op->zk_err ? proto_zk_err_text(op->zk_err) : rt_err_text(err)));
+    want(tree, RT_BYTES_LITERAL("/"), true);
+    reads_begin(tree);
+}
+
+static void on_state(struct meta_client *client, enum meta_client_state state) {
+    struct backup_tree *tree =
+        rt_container_of(meta_client_owner(client), struct backup_tree, owner);
+    if (state == META_CLIENT_CONNECTING || state == META_CLIENT_CONNECTED || tree->is_over) return;
+    fail(tree,
+         rt_why_set(&tree->why, RT_ERESET, "the connection to the metadata service was lost"));
+}
+
+void backup_tree_freeze(struct backup_tree *tree) {
+    assert(tree->is_listed && !tree->reads && !tree->is_frozen);
+    tree->is_frozen = true;
+}
+
+void backup_tree_thaw(struct backup_tree *tree) {
+    tree->is_frozen = false;
+    rt_list_splice(&tree->wanted, &tree->postponed);
+    reads_begin(tree);
+}
+
+// OPENING AND CLOSING
+
+void backup_tree_open(struct backup_tree *tree, struct rt_loop *loop,
+                      const struct meta_client_options *options) {
+    struct meta_client_options own = *options;
+    tree->owner.name = "backup-metadata";
+    own.owner = &tree->owner;
+    own.on_state = on_state;
+    rt_list_init(&tree->noted);
+    rt_list_init(&tree->wanted);
+    rt_list_init(&tree->postponed);
+    tree->watch.fired = watch_fired;
+    if (meta_client_open(loop, &own, &tree->client, &tree->why))
+        rt_panic("the servers of an open session are malformed: %s", tree->why.text);
+    meta_client_add_watch(tree->client, &tree->watching, RT_BYTES_LITERAL("/"),
+                          PROTO_ZK_ADD_PERSISTENT_RECURSIVE, &tree->watch, on_watching);
+}
+
+void backup_tree_close(struct backup_tree *tree, struct rt_task *closed) {
+    tree->is_over = true;
+    meta_client_close(tree->client, closed);
+    tree->client = NULL;
+}
+
+void backup_tree_fini(struct backup_tree *tree) {
+    assert(!tree->client);
+    while (tree->nodes) node_free(tree, tree->nodes);
+    rt_arena_fini(&tree->acl_arena);
+}

@@ -1,0 +1,294 @@
+#include "broker/backup/upload.h"
+
+#include <inttypes.h>
+
+#include "broker/backup/fetch.h"
+#include "runtime/backoff.h"
+
+enum { PACK_BYTES = 16 << 20, SAVES_MAX = 2, READ_ENTRIES = 4096, READ_FAILURES_MAX = 6 };
+
+static void pump(struct backup_upload *self);
+
+static uint64_t now_ns(const struct backup_upload *self) {
+    return rt_loop_now(self->context->loop);
+}
+
+static void fail(struct backup_upload *self, rt_err err, const struct rt_why *why) {
+    if (self->err) return;
+    self->err = err;
+    self->why = *why;
+    for (unsigned i = 0; i < BACKUP_LANES; i++) backup_reader_cancel(&self->lanes[i].reader);
+}
+
+// PACKS
+
+struct pack_save {
+    struct backup_upload *upload;
+    struct backup_save save;
+    struct rt_buf bytes;
+    struct rt_arena key;
+};
+
+static void on_saved(struct backup_save *save, rt_err err) {
+    struct pack_save *pack = rt_container_of(save, struct pack_save, save);
+    struct backup_upload *self = pack->upload;
+    if (err) fail(self, err, &save->why);
+    self->uploaded_bytes += err ? 0 : pack->bytes.size;
+    self->saves--;
+    rt_buf_fini(&pack->bytes);
+    rt_arena_fini(&pack->key);
+    rt_free(pack);
+    pump(self);
+}
+
+static void pack_save(struct backup_upload *self) {
+    struct pack_save *pack = RT_NEW(struct pack_save);
+    uint64_t id = BACKUP_PACK(self->plan->id, self->pack_number++);
+    *pack = (struct pack_save){.upload = self, .bytes = self->pack};
+    pack->save = (struct backup_save){
+        .key = backup_object_key(self->place, BACKUP_PACKS, self->plan->instance, id, &pack->key),
+        .bytes = rt_buf_bytes(&pack->bytes),
+        .done = on_saved};
+    self->pack = (struct rt_buf){0};
+    self->saves++;
+    backup_save(self->place, &pack->save);
+    if (self->pack_number >> BACKUP_PACK_NUMBER_BITS)
+        fail(self, RT_ETOOBIG, &(struct rt_why){"the backup has too many packs"});
+}
+
+static void piece_store(struct backup_lane *lane, struct backup_piece piece,
+                        struct rt_bytes bytes) {
+    struct backup_upload *self = lane->upload;
+    piece.pack = BACKUP_PACK(self->plan->id, self->pack_number);
+    piece.offset = self->pack.size;
+    piece.size = (uint32_t)bytes.size;
+    rt_buf_append(&self->pack, bytes);
+    rt_buf_append(&lane->pieces, RT_BYTES(&piece, sizeof(piece)));
+}
+
+static void rate_charge(struct backup_upload *self, size_t size) {
+    if (!self->bytes_per_s) return;
+    if (self->due_ns < now_ns(self)) self->due_ns = now_ns(self);
+    self->due_ns += size * RT_NS_PER_S / self->bytes_per_s;
+}
+
+// PIECES OF EARLIER BACKUPS
+
+// A piece that cannot be read stays where it is. If it is damaged, its ledger is read anew.
+static void on_piece(struct object_get *get, rt_err err) {
+    struct backup_lane *lane = rt_container_of(get, struct backup_lane, get);
+    struct backup_ledger *ledger = lane->job->ledger;
+    const struct backup_piece *piece = &ledger->pieces[lane->taken++];
+    struct backup_piece_reader reader;
+    lane->is_busy = false;
+    rt_arena_fini(&lane->key);
+    if (err) {
+        rt_buf_append(&lane->pieces, RT_BYTES(piece, sizeof(*piece)));
+        return pump(lane->upload);
+    }
+    if (backup_piece_open(rt_slice_bytes(get->data), ledger->id, piece, &reader)) {
+        rt_buf_clear(&lane->pieces);
+        lane->taken = ledger->piece_count;
+        lane->next = lane->length = 0;
+    } else {
+        piece_store(lane, *piece, rt_slice_bytes(get->data));
+    }
+    rate_charge(lane->upload, get->data.size);
+    rt_slice_drop(&get->data);
+    pump(lane->upload);
+}
+
+static void piece_take(struct backup_lane *lane) {
+    struct backup_upload *self = lane->upload;
+    const struct backup_plan *plan = self->plan;
+    const struct backup_piece *piece = &lane->job->ledger->pieces[lane->taken];
+    if (!plan->is_sparse[backup_listing_find(plan->packs, piece->pack)]) {
+        lane->taken++;
+        return rt_buf_append(&lane->pieces, RT_BYTES(piece, sizeof(*piece)));
+    }
+    lane->is_busy = true;
+    lane->get =
+        (struct object_get){.key = backup_object_key(self->place, BACKUP_PACKS, plan->instance,
+                                                     piece->pack, &lane->key),
+                            .offset = piece->offset,
+                            .size = piece->size,
+                            .done = on_piece};
+    object_get(self->place->store, &lane->get);
+}
+
+// NEW ENTRIES
+
+static void writer_end(struct backup_lane *lane) {
+    const struct backup_piece piece = {.entries = lane->writer.entries,
+                                       .first_entry = lane->next - lane->writer.entries};
+    backup_piece_end(&lane->writer);
+    piece_store(lane, piece, rt_buf_bytes(&lane->writer.bytes));
+    lane->writer.entries = 0;
+}
+
+// A bookie that restarts is worth some patience, since the backup would begin anew.
+static void read_failed(struct backup_lane *lane, rt_err err) {
+    const struct rt_backoff pauses = {500, 8000};
+    struct backup_upload *self = lane->upload;
+    const struct backup_job *job = lane->job;
+    struct rt_why why;
+    lane->is_busy = backup_reader_fall_back(&lane->reader);
+    if (lane->is_busy) return;
+    rt_why_set(&why, err, "entry %" PRId64 " of ledger %" PRId64 " cannot be read from %s: %s",
+               lane->next, job->end.id, lane->reader.is_tiered ? "object storage" : "the bookies",
+               rt_err_text(err));
+    backup_reader_close(&lane->reader);
+    lane->is_open = false;
+    if (err == RT_ENOTFOUND || err == RT_ECORRUPT || ++lane->failures == READ_FAILURES_MAX)
+        fail(self, err, &why);
+    lane->due_ns =
+        now_ns(self) + rt_backoff_ns(pauses, lane->failures, rt_loop_random(self->context->loop));
+    pump(self);
+}
+
+static void on_read(struct ledger_read *read, rt_err err) {
+    struct backup_lane *lane = rt_container_of(read, struct backup_lane, read);
+    struct backup_upload *self = lane->upload;
+    int64_t length = lane->length;
+    if (!err && (!read->count || read->entries[0].entry != lane->next)) err = RT_ECORRUPT;
+    for (unsigned i = 0; !err && i < read->count; i++) {
+        struct rt_bytes payload = rt_slice_bytes(read->entries[i].payload);
+        if (!lane->writer.entries)
+            backup_piece_begin(&lane->writer, lane->job->end.id, lane->next, lane->length);
+        lane->next++;
+        lane->length += (int64_t)payload.size;
+        if (backup_piece_add(&lane->writer, payload)) writer_end(lane);
+    }
+    ledger_read_fini(read);
+    if (err) return read_failed(lane, err);
+    self->read_bytes += (uint64_t)(lane->length - length);
+    rate_charge(self, (size_t)(lane->length - length));
+    lane->failures = 0;
+    lane->is_busy = false;
+    pump(self);
+}
+
+static void entries_read(struct backup_lane *lane) {
+    struct managed_source *source = lane->reader.source;
+    int64_t left = lane->job->end.last_entry + 1 - lane->next;
+    lane->is_busy = true;
+    lane->read =
+        (struct ledger_read){.first = lane->next,
+                             .count_max = left < READ_ENTRIES ? (unsigned)left : READ_ENTRIES,
+                             .size_max = BACKUP_PIECE_BYTES,
+                             .takes_unconfirmed = true};  // the writer has confirmed them
+    source->kind->read(source, &lane->read, on_read);
+}
+
+static void on_opened(struct backup_reader *reader, rt_err err) {
+    struct backup_lane *lane = rt_container_of(reader, struct backup_lane, reader);
+    if (err) return read_failed(lane, err);
+    lane->is_open = true;
+    lane->is_busy = false;
+    pump(lane->upload);
+}
+
+// LANES
+
+static void job_begin(struct backup_lane *lane) {
+    struct backup_upload *self = lane->upload;
+    lane->job = (struct backup_job *)(void *)self->plan->jobs.data + self->next_job++;
+    lane->taken = 0;
+    lane->next = backup_ledger_entries(lane->job->ledger);
+    lane->length = lane->job->ledger->length;
+    rt_buf_clear(&lane->pieces);
+}
+
+static void job_end(struct backup_lane *lane) {
+    struct backup_ledger *ledger = lane->job->ledger;
+    if (lane->writer.entries) writer_end(lane);
+    void *pieces = rt_arena_alloc(&lane->upload->plan->arena, lane->pieces.size + 1);
+    if (lane->pieces.size) memcpy(pieces, lane->pieces.data, lane->pieces.size);
+    ledger->pieces = pieces;
+    ledger->piece_count = lane->pieces.size / sizeof(struct backup_piece);
+    ledger->length = lane->length;
+    backup_reader_close(&lane->reader);
+    lane->is_open = false;
+    lane->job = NULL;
+}
+
+static bool has_jobs(const struct backup_upload *self) {
+    return self->next_job < self->plan->jobs.size / sizeof(struct backup_job);
+}
+
+static void lane_step(struct backup_lane *lane) {
+    if (!lane->job) return job_begin(lane);
+    if (lane->taken < lane->job->ledger->piece_count) return piece_take(lane);
+    bool lacks_entries = lane->next <= lane->job->end.last_entry;
+    if (!lane->is_open && (lacks_entries || lane->job->lacks_end)) {
+        lane->is_busy = true;
+        return backup_reader_open(&lane->reader, lane->job);
+    }
+    if (lacks_entries) return entries_read(lane);
+    job_end(lane);
+}
+
+// Returns false while the pack is full and cannot be sent.
+static bool has_room(struct backup_upload *self) {
+    if (self->pack.size >= self->pack_bytes && self->saves < SAVES_MAX) pack_save(self);
+    return self->pack.size < self->pack_bytes;
+}
+
+// Returns when the lane may go on. UINT64_MAX: it waits for something else than time.
+static uint64_t lane_run(struct backup_lane *lane) {
+    struct backup_upload *self = lane->upload;
+    while (!self->err && has_room(self) && !lane->is_busy && (lane->job || has_jobs(self))) {
+        uint64_t due_ns = lane->due_ns > self->due_ns ? lane->due_ns : self->due_ns;
+        if (due_ns > now_ns(self)) return due_ns;
+        lane_step(lane);
+    }
+    return UINT64_MAX;
+}
+
+static void finish(struct backup_upload *self) {
+    rt_timer_cancel(&self->timer);
+    for (unsigned i = 0; i < BACKUP_LANES; i++) {
+        backup_reader_close(&self->lanes[i].reader);
+        rt_buf_fini(&self->lanes[i].pieces);
+        rt_buf_fini(&self->lanes[i].writer.bytes);
+    }
+    rt_buf_fini(&self->pack);
+    self->done(self, self->err);
+}
+
+static void pump(struct backup_upload *self) {
+    uint64_t due_ns = UINT64_MAX;
+    bool is_busy = false, has_job = false;
+    for (unsigned i = 0; i < BACKUP_LANES; i++) {
+        struct backup_lane *lane = &self->lanes[i];
+        uint64_t own_ns = lane_run(lane);
+        if (own_ns < due_ns) due_ns = own_ns;
+        is_busy |= lane->is_busy;
+        has_job |= lane->job != NULL;
+    }
+    if (due_ns != UINT64_MAX) rt_timer_at(&self->timer, due_ns);
+    if (is_busy || (!self->err && (has_job || has_jobs(self)))) return;
+    if (!self->err && self->pack.size && self->saves < SAVES_MAX) pack_save(self);
+    if (!self->saves) finish(self);
+}
+
+static void timer_fire(struct rt_timer *timer) {
+    pump(rt_container_of(timer, struct backup_upload, timer));
+}
+
+void backup_upload_start(struct backup_upload *self) {
+    uint64_t least = self->plan->new_bytes >> (BACKUP_PACK_NUMBER_BITS - 1);
+    self->pack_bytes = least > PACK_BYTES ? (size_t)least : PACK_BYTES;
+    for (unsigned i = 0; i < BACKUP_LANES; i++) {
+        self->lanes[i].upload = self;
+        self->lanes[i].reader = (struct backup_reader){
+            .context = self->context, .policies = self->policies, .opened = on_opened};
+    }
+    rt_timer_init(&self->timer, self->context->loop, timer_fire, "backup.upload");
+    rt_timer_after(&self->timer, 0);
+}
+
+void backup_upload_cancel(struct backup_upload *self) {
+    fail(self, RT_ECANCELED, &(struct rt_why){"canceled"});
+    rt_timer_after(&self->timer, 0);
+}

@@ -1,0 +1,56 @@
+// Carries out the jobs of a plan: reads the entries that the place lacks, and writes them in packs.
+// A few ledgers are read at a time, and a few packs are in memory, at any size of the cluster.
+//
+// Loop: the context's.
+#ifndef GEMINGA_BROKER_BACKUP_UPLOAD_H
+#define GEMINGA_BROKER_BACKUP_UPLOAD_H
+
+#include "broker/backup/reader.h"
+
+enum { BACKUP_LANES = 8 };
+
+// Works on one ledger after the other.
+struct backup_lane {
+    struct backup_upload *upload;
+    struct backup_job *job;  // NULL: none
+    size_t taken;            // of the pieces that the job's ledger had
+    struct rt_buf pieces;    // struct backup_piece: the ledger's new list
+    int64_t next, length;    // the entry behind these pieces and `writer`; the bytes before it
+    struct backup_piece_writer writer;
+    struct backup_reader reader;
+    struct ledger_read read;
+    struct object_get get;
+    struct rt_arena key;  // of the get
+    unsigned failures;
+    uint64_t due_ns;  // of the next attempt
+    bool is_open, is_busy;
+};
+
+struct backup_upload {
+    // Set by the caller, who zeroes all others.
+    const struct managed_context *context;
+    struct topic_policies *policies;  // may be NULL
+    const struct backup_place *place;
+    struct backup_plan *plan;  // its ledgers get their pieces
+    uint64_t bytes_per_s;      // 0: no limit
+    // After an error there may be packs that no manifest names.
+    void (*done)(struct backup_upload *upload, rt_err err);
+    // ----
+    uint64_t read_bytes, uploaded_bytes;  // payload so far; packs that are stored
+    struct rt_why why;
+
+    struct backup_lane lanes[BACKUP_LANES];  // private from here
+    size_t next_job;
+    struct rt_buf pack;  // being filled
+    size_t pack_bytes;   // at which a pack is full
+    unsigned pack_number, saves;
+    uint64_t due_ns;  // of the next read, by the limit of the rate
+    struct rt_timer timer;
+    rt_err err;
+};
+
+void backup_upload_start(struct backup_upload *upload);
+// Before done. The caller also ends the requests of the place's store.
+void backup_upload_cancel(struct backup_upload *upload);
+
+#endif

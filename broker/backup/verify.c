@@ -1,0 +1,145 @@
+#include "broker/backup/verify.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "runtime/mem.h"
+
+enum { WINDOW_BYTES = 8 << 20 };  // neighbours in a pack are read together
+
+struct located {
+    const struct backup_piece *piece;
+    const struct backup_ledger *ledger;
+};
+
+static void finish(struct backup_verify *self, rt_err err, const struct rt_why *why) {
+    if (err) self->why = *why;
+    if (!err && self->damaged_objects)
+        err = rt_why_set(&self->why, RT_ECORRUPT, "missing or damaged objects: %zu",
+                         self->damaged_objects);
+    rt_arena_fini(&self->arena);
+    rt_buf_fini(&self->snapshot.bytes);
+    rt_buf_fini(&self->pieces);
+    self->done(self, err);
+}
+
+static void damage_note(struct backup_verify *self, const char *key, const char *reason) {
+    self->damaged_objects++;
+    self->damaged(self, key, reason);
+}
+
+// THE PACKS
+
+static const struct located *located_at(const struct backup_verify *self, size_t index) {
+    const struct located *all = (const void *)self->pieces.data;
+    return index < self->pieces.size / sizeof(*all) ? &all[index] : NULL;
+}
+
+static bool is_whole(struct backup_verify *self, const struct located *item, struct rt_bytes data) {
+    const struct backup_piece *piece = item->piece;
+    const struct backup_ledger *ledger = item->ledger;
+    struct backup_piece_reader reader;
+    struct rt_bytes bytes = rt_bytes_skip(data, (size_t)(piece->offset - self->get.offset)),
+                    payload;
+    if (bytes.size < piece->size) return false;
+    if (backup_piece_open(RT_BYTES(bytes.data, piece->size), ledger->id, piece, &reader))
+        return false;
+    while (backup_piece_next(&reader, &payload)) self->entries++;
+    self->checked_bytes += piece->size;
+    return piece != &ledger->pieces[ledger->piece_count - 1] || reader.length == ledger->length;
+}
+
+static void window_read(struct backup_verify *self);
+
+static void on_window(struct object_get *get, rt_err err) {
+    struct backup_verify *self = rt_container_of(get, struct backup_verify, get);
+    const struct located *item = located_at(self, self->next);
+    const uint64_t pack = item->piece->pack;
+    const char *reason = err ? "it does not exist" : NULL;
+    if (err && err != RT_ENOTFOUND) return finish(self, err, &get->why);
+    for (; !reason && self->next < self->window_end; self->next++) {
+        item = located_at(self, self->next);
+        if (is_whole(self, item, rt_slice_bytes(get->data))) continue;
+        reason = rt_arena_print(&self->arena, "ledger %" PRId64 " is damaged from entry %" PRId64,
+                                item->ledger->id, item->piece->first_entry);
+    }
+    if (!err) rt_slice_drop(&get->data);
+    if (reason) damage_note(self, get->key, reason);
+    while (reason && (item = located_at(self, self->next)) && item->piece->pack == pack)
+        self->next++;
+    window_read(self);
+}
+
+static void window_read(struct backup_verify *self) {
+    const struct located *item = located_at(self, self->next);
+    if (!item) return finish(self, RT_OK, NULL);
+    const struct backup_piece *first = item->piece;
+    uint64_t size = first->size;
+    self->window_end = self->next + 1;
+    for (; (item = located_at(self, self->window_end)); self->window_end++) {
+        uint64_t end = item->piece->offset - first->offset + item->piece->size;
+        if (item->piece->pack != first->pack || end > WINDOW_BYTES) break;
+        if (end > size) size = end;
+    }
+    rt_arena_clear(&self->arena);
+    self->get = (struct object_get){.key = backup_object_key(self->place, BACKUP_PACKS,
+                                                             self->manifest->instance, first->pack,
+                                                             &self->arena),
+                                    .offset = first->offset,
+                                    .size = (size_t)size,
+                                    .done = on_window};
+    object_get(self->place->store, &self->get);
+}
+
+static int located_compare(const void *a, const void *b) {
+    const struct backup_piece *x = ((const struct located *)a)->piece;
+    const struct backup_piece *y = ((const struct located *)b)->piece;
+    if (x->pack != y->pack) return x->pack < y->pack ? -1 : 1;
+    return (x->offset > y->offset) - (x->offset < y->offset);
+}
+
+static void pieces_locate(struct backup_verify *self) {
+    const struct backup_manifest *manifest = self->manifest;
+    for (size_t i = 0; i < manifest->ledger_count; i++) {
+        for (size_t k = 0; k < manifest->ledgers[i].piece_count; k++) {
+            const struct located item = {&manifest->ledgers[i].pieces[k], &manifest->ledgers[i]};
+            rt_buf_append(&self->pieces, RT_BYTES(&item, sizeof(item)));
+            self->total_bytes += item.piece->size;
+        }
+    }
+    if (self->pieces.size)
+        qsort(self->pieces.data, self->pieces.size / sizeof(struct located), sizeof(struct located),
+              located_compare);
+}
+
+// THE SNAPSHOT
+
+static rt_err snapshot_check(struct backup_verify *self, struct rt_why *why) {
+    struct backup_snapshot_reader reader = {0};
+    struct backup_record record;
+    rt_err err = backup_snapshot_open(&reader, rt_buf_bytes(&self->snapshot.bytes), self->key,
+                                      self->manifest->instance, self->manifest->id, why);
+    while (!err && !(err = backup_snapshot_next(&reader, &record, why)))
+        self->nodes += record.kind == BACKUP_RECORD_NODE;
+    backup_snapshot_reader_fini(&reader);
+    return err == RT_ENOTFOUND ? RT_OK : err;
+}
+
+static void on_snapshot(struct backup_load *load, rt_err err) {
+    struct backup_verify *self = rt_container_of(load, struct backup_verify, snapshot);
+    struct rt_why why = load->get.why;
+    rt_loop_may_block(rt_loop_current());  // a command has nothing else to do
+    if (!err) err = snapshot_check(self, &why);
+    if (err && err != RT_ENOTFOUND && err != RT_ECORRUPT) return finish(self, err, &why);
+    if (err) damage_note(self, load->key, err == RT_ENOTFOUND ? "it does not exist" : why.text);
+    rt_buf_fini(&load->bytes);
+    pieces_locate(self);
+    window_read(self);
+}
+
+void backup_verify_start(struct backup_verify *self) {
+    self->snapshot.key = backup_object_key(self->place, BACKUP_SNAPSHOTS, self->manifest->instance,
+                                           self->manifest->id, &self->arena);
+    self->snapshot.done = on_snapshot;
+    backup_load(self->place, &self->snapshot);
+}

@@ -1,0 +1,20 @@
+// The options of backups, a part of the table in options.c.
+    TEXT("geminga.backupUrl", backup.url, "",
+         "Place of the scheduled backups: s3://BUCKET/PREFIX, gs://, azure:// or oss://, with the "
+         "parameters endpoint and region, or a folder. If it is empty, there is no schedule."),
+    TEXT("geminga.backupKeyFile", backup.key_file, "",
+         "File with a secret of at least 32 characters that encrypts the metadata in backups. No "
+         "backup can be restored without it."),
+    TEXT("geminga.backupCredentialId", backup.key_id, "",
+         "Access key id for geminga.backupUrl. If it is empty, the credentials come from the "
+         "environment, the shared credentials file, or the role of the pod or instance."),
+    TEXT("geminga.backupCredentialSecret", backup.key_secret, "",
+         "Secret of geminga.backupCredentialId."),
+    TIME("geminga.backupIntervalSeconds", backup.interval_s, "300", S, FIXED,
+         "Time from one scheduled backup to the next. With 0, only `geminga backup` takes them."),
+    INT("geminga.backupsKept", backup.kept, "24", 1, 10000, FIXED,
+        "Number of the newest backups that are kept."),
+    INT("geminga.backupDaysKept", backup.days_kept, "7", 0, 10000, FIXED,
+        "Number of days (UTC) whose first backup is kept, too. Days without a backup do not count."),
+    SIZE_IN(1, "geminga.backupBytesPerSecond", backup.bytes_per_s, "104857600", 0, INT64_MAX, FIXED,
+            "Rate at which a backup reads and uploads entries. 0 is no limit."),

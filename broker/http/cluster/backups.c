@@ -1,0 +1,82 @@
+// Takes a backup on request, and shows the running one and the last results. Any broker answers.
+#include "broker/backup/records.h"
+#include "broker/backup/service.h"
+#include "broker/http/call/call.h"
+#include "proto/bookkeeper/underreplication.h"
+#include "runtime/text/base64.h"
+
+struct backup_call {
+    struct admin_call call;
+    struct backup_request request;
+    struct rt_bytes running;  // the data of the pin
+};
+
+static struct backup_call *backup_call_of(struct admin_call *call) {
+    return rt_container_of(call, struct backup_call, call);
+}
+
+// SHOWING. A run stores its result before it gives up the pin, so the pin is read first.
+
+static void on_status(struct admin_call *call, rt_err err) {
+    json_t *running = NULL;
+    if (err && err != RT_ENOTFOUND) return admin_refuse_err(call, err, NULL);
+    json_t *status = err ? json_object() : admin_record(call);
+    if (!status) return;
+    if (!broker_json_parse(backup_call_of(call)->running, &running, NULL) && running)
+        json_object_set_new(status, "running", running);
+    admin_reply_json(call, status);
+}
+
+static void on_pin(struct admin_call *call, rt_err err) {
+    if (err && err != RT_ENOTFOUND) return admin_refuse_err(call, err, NULL);
+    if (!err) backup_call_of(call)->running = rt_arena_copy(call->arena, call->steps.record.data);
+    if (admin_path(call, BACKUP_STATUS_PATH)) admin_read(call, on_status);
+}
+
+static void get_backups(struct admin_call *call) {
+    if (admin_path(call, "%s" PROTO_PIN_PATH, broker_config_ledgers(call->site->config)))
+        admin_read(call, on_pin);
+}
+
+// TAKING ONE
+
+static void on_begun(struct backup_request *request, rt_err err) {
+    struct admin_call *call = &rt_container_of(request, struct backup_call, request)->call;
+    if (!err) return admin_reply_json(call, json_incref(request->run));
+    int status = err == RT_EBUSY ? 409 : err == RT_EINVAL || err == RT_EUNSUPPORTED ? 412 : 503;
+    admin_refuse(call, status, "%s", request->why.text);
+}
+
+static bool key_decode(const char *text, struct backup_key *key) {
+    struct rt_buf bytes = {0};
+    bool is_valid =
+        !rt_base64_decode(rt_bytes_of(text), &bytes) && bytes.size == sizeof(key->bytes);
+    if (is_valid) memcpy(key->bytes, bytes.data, bytes.size);
+    rt_buf_fini(&bytes);
+    return is_valid;
+}
+
+static void take_backup(struct admin_call *call) {
+    struct backup_request *request = &backup_call_of(call)->request;
+    const char *digest = NULL;
+    struct backup_key key;
+    if (!admin_body(call)) return;
+    if (call->body &&
+        json_unpack(call->body, "{s?s, s?s!}", "to", &request->url, "keySha256", &digest))
+        return admin_refuse(call, 400, "The body may have the texts 'to' and 'keySha256'");
+    if (digest && !key_decode(digest, &key))
+        return admin_refuse(call, 400, "'keySha256' must be 32 bytes in Base64");
+    request->key = digest ? &key : NULL;
+    request->begun = on_begun;
+    rt_err err = backup_service_begin(call->site->backups, request);
+    if (err) return on_begun(request, err);
+    call->audit_detail = rt_arena_optional_text(call->arena, request->url);
+}
+
+static const struct admin_route routes[] = {
+    {"GET", "/admin/v2/backups", ADMIN_SUPERUSER, get_backups, sizeof(struct backup_call),
+     "The progress of the running backup, and the results of the last ones"},
+    {"POST", "/admin/v2/backups", ADMIN_SUPERUSER, take_backup, sizeof(struct backup_call),
+     "Begin a backup of the cluster"},
+};
+const struct admin_table admin_backups = ADMIN_TABLE(routes);

@@ -1,0 +1,219 @@
+// `geminga backup`: asks a broker for a backup, and follows it. broker/backup does the work.
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "broker/storage/backup/snapshot.h"
+#include "cli/admin/admin_session.h"
+#include "cli/backup/backup_parts.h"
+#include "cli/shared/pause.h"
+#include "cli/shared/pulsar_run.h"
+#include "cli/status/status.h"
+#include "runtime/text/base64.h"
+#include "runtime/text/time_text.h"
+
+// Behind a load balancer, a broker may not have seen the run yet.
+enum { POLL_FIRST_MS = 20, POLL_MS = 500, PROGRESS_MS = 2000, UNSEEN_MS = 5000 };
+
+struct backup_flags {
+    struct admin_access access;
+    char *to, *key_file;
+    uint64_t every_s;
+    bool is_json;
+};
+
+#define FLAG(label, kind, member, preset, text)                                       \
+    .name = (label), .type = (kind), .offset = offsetof(struct backup_flags, member), \
+    .fallback = (preset), .help = (text)
+static const struct rt_option options[] = {
+    {FLAG("to", RT_OPTION_TEXT, to, "",
+          "s3://BUCKET/PREFIX, gs://, azure://, oss://, or the absolute path of a folder on the "
+          "broker's machine. Without it: the broker's geminga.backupUrl.")},
+    {FLAG("keyFile", RT_OPTION_TEXT, key_file, "",
+          "File with the key, which is sent to the broker. Without it: the broker's "
+          "geminga.backupKeyFile.")},
+    {FLAG("every", RT_OPTION_DURATION, every_s, "0",
+          "Keep running, and begin a backup at this interval, such as 5m."),
+     .max = INT32_MAX, .unit_ns = RT_NS_PER_S},
+    {FLAG("json", RT_OPTION_BOOL, is_json, "false", "Print the result as JSON.")},
+    ADMIN_ACCESS_OPTIONS};
+static const struct rt_option_table table = {
+    .name = "backup", .options = options, .count = sizeof(options) / sizeof(options[0])};
+
+static uint64_t now_ms(const struct admin_session *session) {
+    return rt_loop_clock(rt_machine_loop(session->machine, 0)) / RT_NS_PER_MS;
+}
+
+static uint64_t number_of(const json_t *run, const char *name) {
+    return (uint64_t)json_integer_value(json_object_get(run, name));
+}
+
+static const char *text_of(const json_t *run, const char *name) {
+    const char *text = json_string_value(json_object_get(run, name));
+    return text ? text : "";
+}
+
+static void progress_print(const json_t *run) {
+    struct rt_buf line = {0};
+    rt_buf_print(&line, "%s", text_of(run, "phase"));
+    if (number_of(run, "newBytes")) {
+        rt_buf_print(&line, ": ");
+        status_size_print((double)number_of(run, "readBytes"), &line);
+        rt_buf_print(&line, " of ");
+        status_size_print((double)number_of(run, "newBytes"), &line);
+    }
+    fprintf(stderr, "%.*s\n", (int)line.size, (const char *)line.data);
+    rt_buf_fini(&line);
+}
+
+static int result_print(const json_t *run, bool is_json) {
+    struct rt_buf line = {0};
+    char time[RT_TIME_TEXT_SIZE];
+    if (!number_of(run, "id")) {
+        pulsar_complain("backup", "%s", text_of(run, "error"));
+        return CLI_FAILED;
+    }
+    if (text_of(run, "warning")[0])
+        pulsar_complain("backup", "warning: %s", text_of(run, "warning"));
+    if (is_json) {
+        broker_json_print(run, &line);
+    } else {
+        rt_buf_print(&line, "the backup of %s is in %s: %" PRIu64 " ledgers, ",
+                     rt_time_print(number_of(run, "cutMs"), time), text_of(run, "to"),
+                     number_of(run, "ledgers"));
+        status_size_print((double)number_of(run, "uploadedBytes"), &line);
+        rt_buf_print(&line, " uploaded");
+    }
+    printf("%.*s\n", (int)line.size, (const char *)line.data);
+    fflush(stdout);
+    rt_buf_fini(&line);
+    return CLI_OK;
+}
+
+static const json_t *result_find(const json_t *status, uint64_t number) {
+    const json_t *runs = json_object_get(status, "runs");
+    for (size_t i = 0; i < json_array_size(runs); i++) {
+        if (number_of(json_array_get(runs, i), "run") == number) return json_array_get(runs, i);
+    }
+    return NULL;
+}
+
+// Returns once the run has given up its pin, so that the next one can begin.
+static int follow(struct admin_session *session, const struct backup_flags *flags,
+                  uint64_t number) {
+    uint64_t seen_ms = now_ms(session), shown_ms = seen_ms, pause_ms = POLL_FIRST_MS;
+    for (; now_ms(session) - seen_ms < UNSEEN_MS;
+         pause_ms += pause_ms < POLL_MS ? pause_ms / 4 : 0) {
+        cli_pause_now(session->machine, pause_ms);
+        json_t *status = admin_get(session, "backups", true);
+        if (!status) return CLI_FAILED;
+        const json_t *running = json_object_get(status, "running");
+        const json_t *result = result_find(status, number);
+        bool is_running = number_of(running, "run") == number;
+        int exit_status = result && !is_running ? result_print(result, flags->is_json) : -1;
+        if (is_running) seen_ms = now_ms(session);
+        if (is_running && seen_ms - shown_ms >= PROGRESS_MS) {
+            shown_ms = seen_ms;
+            progress_print(running);
+        }
+        json_decref(status);
+        if (exit_status >= 0) return exit_status;
+    }
+    pulsar_complain("backup", "the broker has stopped during the backup; repeat the command");
+    return CLI_FAILED;
+}
+
+static int take(struct admin_session *session, const struct backup_flags *flags,
+                struct rt_bytes body) {
+    json_t *run = NULL;
+    if (!admin_ask(session, "POST", "backups", body)) return CLI_FAILED;
+    const struct rt_bytes answer = RT_BYTES(session->body, session->body_size);
+    if (session->status == 404) {
+        pulsar_complain("backup", "this broker takes no backups: it needs Geminga 0.4");
+        return CLI_FAILED;
+    }
+    if (session->status != 200) return admin_answer_show(session, "POST");
+    if (broker_json_parse(answer, &run, NULL)) run = NULL;
+    uint64_t number = number_of(run, "run");
+    json_decref(run);
+    if (number) return follow(session, flags, number);
+    pulsar_complain("backup", "the broker's answer names no backup");
+    return CLI_FAILED;
+}
+
+static int body_make(struct admin_session *session, const struct backup_flags *flags,
+                     struct rt_buf *body) {
+    struct backup_key key;
+    struct rt_why why = {{0}};
+    if (flags->key_file[0] && backup_key_read_now(session->machine, flags->key_file, &key, &why)) {
+        pulsar_complain("backup", "%s", why.text);
+        return CLI_FAILED;
+    }
+    json_t *value = json_object();
+    if (flags->to[0]) json_object_set_new(value, "to", broker_json_text(rt_bytes_of(flags->to)));
+    if (flags->key_file[0]) {
+        rt_base64_encode(RT_BYTES(key.bytes, sizeof(key.bytes)), false, body);
+        json_object_set_new(value, "keySha256", broker_json_text(rt_buf_bytes(body)));
+        rt_buf_clear(body);
+    }
+    broker_json_print(value, body);
+    json_decref(value);
+    return CLI_OK;
+}
+
+// With an interval, only a failure of the first backup ends the command.
+static int backups_take(struct admin_session *session, const struct backup_flags *flags) {
+    struct rt_buf body = {0};
+    uint64_t due_ms = now_ms(session);
+    int status = body_make(session, flags, &body);
+    if (!status) status = take(session, flags, rt_buf_bytes(&body));
+    while (!status && flags->every_s) {
+        uint64_t at_ms = now_ms(session);
+        due_ms += flags->every_s * 1000;
+        if (due_ms < at_ms) due_ms = at_ms;
+        cli_pause_now(session->machine, due_ms - at_ms);
+        take(session, flags, rt_buf_bytes(&body));
+    }
+    rt_buf_fini(&body);
+    return status;
+}
+
+static int run_backup(const struct cli_call *call) {
+    struct backup_flags flags = {0};
+    struct admin_session session;
+    const char **words = rt_alloc_zero((size_t)call->argc + 1, sizeof(*words));
+    size_t word_count = 0;
+    int status = pulsar_config_load(call, "backup", &ADMIN_URL_FLAG, 1, &flags, words, &word_count);
+    bool is_loaded = status == CLI_OK;
+    if (is_loaded && word_count) {
+        pulsar_complain("backup", "'%s' is no command; the place follows --to", words[0]);
+        status = CLI_USAGE;
+    }
+    if (!status) status = admin_session_open(&session, "backup", &flags.access);
+    if (!status) {
+        status = backups_take(&session, &flags);
+        admin_session_close(&session);
+    }
+    if (is_loaded) rt_config_fini(&table, &flags);
+    rt_free(words);
+    return status;
+}
+
+static const struct cli_command *const parts[] = {&backup_command_list, &backup_command_verify};
+static const size_t part_count = sizeof(parts) / sizeof(parts[0]);
+
+const struct cli_command cli_command_backup = {
+    .name = "backup",
+    .summary = "Back up a running standalone or cluster to a bucket or a folder.",
+    .usage = "[--to URL] [--key-file FILE] [--every TIME] [FLAGS]",
+    .about =
+        "A broker takes the backup, with its own credentials for a bucket, and uploads only what\n"
+        "the place lacks. Then it deletes the backups there that geminga.backupsKept and\n"
+        "geminga.backupDaysKept do not keep. It goes on if this command is interrupted.\n"
+        "Example:\n"
+        "  head -c 32 /dev/urandom | base64 > backup.key\n"
+        "  geminga backup --to /mnt/backups --key-file backup.key",
+    .options = &table,
+    .run = run_backup,
+    .parts = parts,
+    .part_count = &part_count,
+};

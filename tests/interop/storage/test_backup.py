@@ -1,0 +1,148 @@
+"""`geminga backup` to a folder: its commands, the schedule, and offloaded ledgers."""
+
+import json
+import os
+import re
+import shutil
+import signal
+import subprocess
+import tempfile
+import urllib.request
+from pathlib import Path
+
+from tests.interop.storage.test_offload import MESSAGES, OffloadCase
+from tests.interop.support.servers import START_TIMEOUT_S, program
+
+
+class BackupCase(OffloadCase):
+    @classmethod
+    def setUpClass(cls):
+        cls.root = Path(cls.enterClassContext(tempfile.TemporaryDirectory()))
+        cls.key, cls.store, cls.place = cls.root / "key", cls.root / "offload", cls.root / "backups"
+        cls.key.write_text(os.urandom(32).hex())
+        cls.store.mkdir()
+        cls.place.mkdir()
+        cls.serve("numIOThreads=2", *cls.settings())
+
+    def names(self):
+        return [path.name for path in self.store.glob("[!.]*-ledger-*")]
+
+    def command(self, *words):
+        at_broker = [] if "--from" in words else ["--admin-url", f"http://127.0.0.1:{self.server.http_port}"]
+        return [program(), "backup", *map(str, words), *at_broker]
+
+    def backup(self, *words, status=0):
+        """What the command prints."""
+        done = subprocess.run(self.command(*words), capture_output=True, text=True, timeout=START_TIMEOUT_S)
+        self.assertEqual(done.returncode, status, done.stdout + done.stderr)
+        return done.stdout + done.stderr
+
+    def verify(self, *flags, status=0):
+        return self.backup("verify", "--from", self.place, "--key-file", self.key, *flags, status=status)
+
+    def stored(self, kind):
+        return sorted(self.place.glob(f"{kind}/*/[!.]*"))
+
+    def expect_in_packs(self, count):
+        packs = b"".join(path.read_bytes() for path in self.stored("packs"))
+        self.assertEqual([i for i in range(count) if b"message %d" % i not in packs], [])
+
+    def state(self):
+        return self.check(200, "GET", "backups")
+
+
+class OnRequest(BackupCase):
+    @classmethod
+    def settings(cls):
+        return ("managedLedgerOffloadDriver=filesystem", f"fileSystemURI={cls.store}",
+                "geminga.orphanSweepIntervalSeconds=1", "geminga.backupBytesPerSecond=500")
+
+    def setUp(self):
+        super().setUp()
+        self.place = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.take = ("--to", self.place, "--key-file", self.key)
+
+    def test_bad_arguments_are_refused_with_the_reason(self):
+        (self.root / "short").write_text("short")
+        for words, status, text in (
+                ((), 1, "geminga.backupUrl is not set"),
+                (("--to", self.place), 1, "geminga.backupKeyFile is not set"),
+                (("--to", "backups", "--key-file", self.key), 1, "the absolute path of a folder"),
+                (("--to", self.place / "absent", "--key-file", self.key), 1, "absent"),
+                (("--to", self.place, "--key-file", self.root / "short"), 1, "at least 32"),
+                ((self.place,), 2, "follows --to"),
+                (("list", "--from", self.place), 1, str(self.place)),
+                (("verify", "--from", self.place), 2, "--key-file")):
+            self.assertIn(text, self.backup(*words, status=status))
+        for body in {"to": 1}, {"place": "/"}, {"keySha256": "AAAA"}, []:
+            self.check(400, "POST", "backups", body)
+        self.assertEqual(list(self.place.iterdir()), [])
+
+    def test_verify_names_damage_and_the_next_backup_is_whole_once_it_is_deleted(self):
+        self.publish(2)
+        first = json.loads(self.backup(*self.take, "--json"))
+        self.assertEqual(self.state()["lastMs"], first["cutMs"])
+        self.assertIn("is whole", self.verify())
+        (self.root / "other").write_text("x" * 32)
+        self.assertIn("another key", self.verify("--key-file", self.root / "other", status=1))
+        self.assertIn("no such backup", self.verify("--at", "2020-01-01T00:00:00Z", status=1))
+        pack, snapshot = self.stored("packs")[0], self.stored("snapshots")[0]
+        pack.write_bytes(pack.read_bytes().replace(b"message 1", b"massage 1"))
+        snapshot.write_bytes(snapshot.read_bytes()[:-1])
+        said = self.verify(status=1)
+        self.assertRegex(said, rf"packs/.*{pack.name}: ledger \d+ is damaged")
+        self.assertRegex(said, f"snapshots/.*{snapshot.name}: ")
+        pack.unlink()
+        self.backup(*self.take)
+        self.assertIn("is whole", self.verify())
+        self.assertIn("it does not exist", self.verify("--all", status=1))
+        self.assertEqual(len(self.backup("list", "--from", self.place).splitlines()), 3)
+        self.check(204, "DELETE", f"persistent/{self.topic}")
+
+    def test_offloaded_ledgers_are_copied_although_their_topic_is_deleted_meanwhile(self):
+        self.publish()
+        last = self.offload()
+        moved = {ledger["ledgerId"] for ledger in self.ledgers()} - {last}
+        self.wait("the ledgers stay on the bookies", lambda: not self.on_bookies(moved))
+        with subprocess.Popen(self.command(*self.take), stdout=subprocess.DEVNULL, stderr=subprocess.PIPE) as run:
+            self.wait("no upload", lambda: self.state().get("running", {}).get("phase") == "uploading")
+            self.check(204, "DELETE", f"persistent/{self.topic}")
+            kept = self.objects()[1]
+            if "running" in self.state():
+                self.assertLessEqual(moved, kept)
+            self.assertEqual(run.wait(START_TIMEOUT_S), 0, run.stderr.read())
+        self.wait("the objects stay", lambda: not moved & self.objects()[0])
+        self.expect_in_packs(MESSAGES)
+        self.assertIn("is whole", self.verify())
+
+
+class Scheduled(BackupCase):
+    @classmethod
+    def settings(cls):
+        return (f"geminga.backupUrl={cls.place}", f"geminga.backupKeyFile={cls.key}",
+                "geminga.backupIntervalSeconds=1", "geminga.backupsKept=1", "geminga.backupDaysKept=0")
+
+    def metric(self, name):
+        with urllib.request.urlopen(f"http://127.0.0.1:{self.server.http_port}/metrics") as answer:
+            return int(re.search(rf"(?m)^geminga_backup_{name}\S* (\d+)", answer.read().decode())[1])
+
+    def await_backup(self):
+        before = [run["run"] for run in self.state().get("runs", [])]
+        self.wait("no backup", lambda: sum(
+            "id" in run and run["run"] not in before for run in self.state().get("runs", [])) >= 2)
+
+    def test_backups_go_on_after_a_kill_and_not_into_a_folder_that_is_not_mounted(self):
+        self.publish(4)
+        self.server.end(signal.SIGKILL)
+        self.server.start()
+        self.await_backup()
+        self.expect_in_packs(4)
+        self.assertLessEqual(len(self.stored("manifests")), 2)
+        self.assertEqual((self.metric("interval_seconds"), self.metric("failures")), (1, 0))
+        self.server.end(signal.SIGTERM)
+        shutil.move(self.place, self.root / "unmounted")
+        self.place.mkdir()
+        self.server.start()
+        self.wait("the backup does not age", lambda: self.metric("age_seconds") >= 3)
+        self.assertEqual(self.state()["running"]["phase"], "preparing")
+        self.assertEqual(list(self.place.iterdir()), [])
