@@ -28,12 +28,21 @@ struct reading {
     void (*done)(struct broker_topic *topic, rt_err err);
 };
 
+// While the mode is being turned on, no cluster is the active one yet.
+static bool has_standby(const struct broker_topic *topic, const struct broker_settings *settings) {
+    const struct broker_standby *record =
+        settings->standby ? broker_namespace_standby(&topic->topics->spaces, &topic->name) : NULL;
+    return record && record->active[0];
+}
+
 // Half messages belong to one cluster, unless their namespace has a standby, and only their
 // verdicts may remove them or hold them back. They are deduplicated by their ids, and their
 // delivery times count in the target.
-static void half_settings_force(const struct broker_name *name, struct broker_settings *settings) {
-    enum broker_half_role role = broker_half_role_of(name, NULL);
-    if ((role == BROKER_HALF_COMPANION || role == BROKER_HALF_LETTERS) && !settings->standby)
+static void half_settings_force(const struct broker_topic *topic,
+                                struct broker_settings *settings) {
+    enum broker_half_role role = broker_half_role_of(&topic->name, NULL);
+    if ((role == BROKER_HALF_COMPANION || role == BROKER_HALF_LETTERS) &&
+        !has_standby(topic, settings))
         settings->replicates = false;
     if (role != BROKER_HALF_COMPANION) return;
     settings->deduplicates = settings->delays = settings->transacts = settings->has_shadows = false;
@@ -80,7 +89,7 @@ static void overrides_apply(const struct broker_topic *topic, struct broker_sett
 void broker_topic_override(const struct broker_topic *topic, struct broker_settings *settings) {
     overrides_apply(topic, settings);
     if (settings->standby) standby_settings_force(&topic->name, settings);
-    half_settings_force(&topic->name, settings);
+    half_settings_force(topic, settings);
     if (broker_topic_is_queue(topic)) queue_settings_force(settings);
 }
 

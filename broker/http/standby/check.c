@@ -12,6 +12,7 @@
 #include "broker/parts/queues/halves/halves.h"
 #include "broker/parts/standby/standby.h"
 #include "broker/parts/transactions/figures.h"
+#include "broker/service/definitions/definitions.h"
 
 enum { TRANSACTIONS_MAX = 100, ENDS_MAX = 2000, CHECK_PATIENCE_MS = 15000 };
 
@@ -177,12 +178,23 @@ static void bundle_next(struct check_call *self) {
                                    bundle, rt_http_query_text(call->http)));
 }
 
+static void definitions_check(struct check_call *self) {
+    struct admin_call *call = &self->topic.call;
+    const char *peer = admin_query(call, "peer");
+    const char *space = rt_arena_print(call->arena, "%s/%s", admin_param(call, "tenant"),
+                                       admin_param(call, "namespace"));
+    if (self->check->of_topic == BROKER_STANDBY_SETTLED && peer &&
+        !broker_definitions_are_drained(call->site->service, space, peer))
+        objection_note(self, space, "its definitions have not all arrived");
+}
+
 static void on_bundles(struct admin_call *call, rt_err err) {
     struct check_call *self = check_of(call);
     if (err) return admin_finish_space(call, err);
     if (rt_http_param(call->http, "bundle"))
         return admin_bundle_calls(call, &self->shares, bundle_here);
     self->topic.result = findings_new();
+    definitions_check(self);
     bundle_next(self);
 }
 
@@ -234,8 +246,9 @@ void standby_check(struct standby_job *job, const char *check, standby_step *nex
     self->checked = next;
     self->forward = (struct admin_forward){.done = on_checked};
     standby_forward(&self->call, &self->forward, "GET",
-                    rt_arena_print(&job->arena, "/admin/v2/namespaces/%s/standby/check?check=%s",
-                                   job->space, check));
+                    rt_arena_print(&job->arena,
+                                   "/admin/v2/namespaces/%s/standby/check?check=%s&peer=%s",
+                                   job->space, check, job->peer));
 }
 
 static void on_peer_checked(struct standby_job *job) {
@@ -246,6 +259,7 @@ static void on_peer_checked(struct standby_job *job) {
 
 void standby_check_peer(struct standby_job *job, const char *check, standby_step *next) {
     standby_call_of(job)->checked = next;
-    standby_ask(job, "GET", rt_arena_print(&job->arena, "/check?check=%s", check), "",
-                CHECK_PATIENCE_MS, on_peer_checked);
+    standby_ask(job, "GET",
+                rt_arena_print(&job->arena, "/check?check=%s&peer=%s", check, job->site->cluster),
+                "", CHECK_PATIENCE_MS, on_peer_checked);
 }

@@ -128,7 +128,8 @@ static bool is_shadow(const struct broker_topic *topic) {
 
 // Two clusters that both accept verdicts would both deliver a half message.
 static bool has_local_halves(const struct broker_topic *topic) {
-    return !topic->settings.standby && broker_half_role_of(&topic->name, NULL) != BROKER_HALF_NONE;
+    return !topic->settings.replicates &&
+           broker_half_role_of(&topic->name, NULL) != BROKER_HALF_NONE;
 }
 
 struct broker_replicator *broker_replicator_of(const struct broker_subscription *cursor) {

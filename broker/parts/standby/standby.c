@@ -12,6 +12,7 @@
 #include "broker/parts/replication/policy.h"
 #include "broker/parts/replication/replicated_subscriptions.h"
 #include "broker/parts/replication/replication.h"
+#include "broker/parts/replication/settling.h"
 #include "broker/parts/standby/unsent.h"
 #include "broker/parts/standby/unsent_record.h"
 #include "broker/storage/log/managed_stats.h"
@@ -63,16 +64,6 @@ static bool has_log(const struct broker_topic *topic) {
 // The ids of half messages make their records safe to merge, so they have no tail.
 static bool may_have_tail(const struct broker_topic *topic) {
     return broker_half_role_of(&topic->name, NULL) == BROKER_HALF_NONE;
-}
-
-// Returns the last ordinal that all other clusters have, or do not need.
-static uint64_t replicated_upto(const struct broker_topic *topic) {
-    uint64_t done = UINT64_MAX;
-    for (const struct broker_subscription *at = topic->cursors; at; at = at->hh.next) {
-        if (broker_replication_cluster(at) && broker_subscription_acks(at)->done < done)
-            done = broker_subscription_acks(at)->done;
-    }
-    return done;
 }
 
 // PRODUCERS
@@ -316,7 +307,7 @@ static const char *sent_objection(struct standby *self) {
     uint64_t last = broker_ledger_list_last(managed_ledger_spans(topic->log)) + stats.pending_adds;
     if (!self->knows_own_last || last < self->own_last) self->own_last = last;
     self->knows_own_last = true;
-    if (replicated_upto(topic) >= self->own_last) return NULL;
+    if (replication_last_sent(topic) >= self->own_last) return NULL;
     if (topic->held_from) return "a transaction is open";
     const char *why = backlog_objection(topic, 0, unsent);
     return why ? why : unsent;

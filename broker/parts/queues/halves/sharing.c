@@ -66,7 +66,7 @@ void companion_gaps_tell(struct broker_gap_source *source, struct broker_gap_rep
     const struct broker_gap gap = {BROKER_GAP_HALF_MESSAGE, broker_name_namespace(&topic->name),
                                    topic->name.full, half_table_unfinished(&self->table),
                                    !self->is_serving};
-    if (gap.count && !topic->settings.standby) report->add(report, &gap);
+    if (gap.count && !topic->settings.replicates) report->add(report, &gap);
 }
 
 // TURNING THE MODE ON. The replicator begins at the end of the log.
@@ -80,7 +80,7 @@ static void on_noted(struct managed_op *op, rt_err err) {
 
 void companion_sharing_run(struct broker_halves *self) {
     struct broker_topic *topic = self->part.topic;
-    bool is_on = topic->settings.standby != BROKER_STANDBY_OFF;
+    bool is_on = topic->settings.replicates;
     bool is_noted = rt_bytes_equal(managed_ledger_property(topic->log, SHARED_PROPERTY),
                                    RT_BYTES_LITERAL("true"));
     if (self->is_noting) return;

@@ -1,0 +1,132 @@
+"""`geminga region standby`, `switch` and `promote`: what they refuse, and what operators and clients are told."""
+
+import contextlib
+import signal
+import subprocess
+import unittest
+import urllib.error
+
+import kafka
+import pulsar
+
+from tests.interop.support.all_listeners import AllListeners
+from tests.interop.support.region_pair import PATIENCE_MS, QUIET
+from tests.interop.support.regions import introduce, replicate
+from tests.interop.support.servers import free_ports, program
+
+
+class StandbyTest(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls):
+        cls.east, cls.west = cls.regions = [cls.enterClassContext(AllListeners(name=name)) for name in ("east", "west")]
+        introduce(cls.regions)
+
+    def setUp(self):
+        self.space = f"public/{self._testMethodName[5:40]}"
+        self.topic = f"{self.space}/t"
+        for region in self.regions:
+            region.ask("PUT", f"namespaces/{self.space}", {"replication_clusters": [region.name]})
+
+    def run_in(self, region, verb, *words, status=0):
+        done = subprocess.run([program(), "region", verb, self.space, *words, "--url", region.http],
+                              capture_output=True, text=True, timeout=PATIENCE_MS / 1000, check=False)
+        self.assertEqual(done.returncode, status, done.stdout + done.stderr)
+        return done.stdout + done.stderr
+
+    def turn_on(self):
+        replicate(self.regions, self.space)
+        self.assertIn("is active in east, and on standby in west", self.run_in(self.east, "standby", "--active", "east"))
+
+    def client(self, region, **options):
+        client = pulsar.Client(region.url, logger=QUIET, **options)
+        self.addCleanup(client.close)
+        return client
+
+    def publish(self, region, value, topic=None, **options):
+        producer = self.client(region).create_producer(topic or self.topic)
+        producer.send(value, **options)
+        producer.close()
+
+    def subscribe(self, region, topic, name="s"):
+        return self.client(region).subscribe(topic, name, initial_position=pulsar.InitialPosition.Earliest)
+
+    @contextlib.contextmanager
+    def separated(self, *members):
+        """Leads these addresses of each cluster to a closed port."""
+        closed = free_ports(1)[0]
+        wrong = {"serviceUrl": f"http://127.0.0.1:{closed}", "brokerServiceUrl": f"pulsar://127.0.0.1:{closed}"}
+        pairs = list(zip(self.regions, reversed(self.regions)))
+        for region, other in pairs:
+            region.ask("POST", f"clusters/{other.name}", other.addresses() | {key: wrong[key] for key in members or wrong})
+        try:
+            yield
+        finally:
+            for region, other in pairs:
+                region.ask("POST", f"clusters/{other.name}", other.addresses())
+
+    def test_mode_needs_the_same_two_clusters_in_both(self):
+        self.assertIn("exactly two clusters", self.run_in(self.east, "standby", "--active", "east", status=1))
+        self.east.ask("POST", f"namespaces/{self.space}/replication", ["east", "west"])
+        self.assertIn("does not list exactly", self.run_in(self.east, "standby", "--active", "east", status=1))
+        self.assertIn("mode is off", self.run_in(self.east, "promote", status=1))
+        self.turn_on()
+        self.assertIn("are east and west", self.run_in(self.east, "switch", "--to", "north", status=1))
+        self.assertIn("--to CLUSTER or --abort", self.run_in(self.east, "switch", status=2))
+        self.assertIn("east is active and answers", self.run_in(self.west, "promote", status=1))
+        self.assertIn("in the active cluster", self.run_in(self.west, "standby", "--off", status=1))
+        with self.assertRaises(urllib.error.HTTPError) as refusal:
+            self.west.ask("POST", f"namespaces/{self.space}/replication", ["west"])
+        with refusal.exception as answer:
+            self.assertEqual(answer.code, 409)
+        self.assertIn("mode is off", self.run_in(self.east, "standby", "--off"))
+        self.publish(self.west, b"both write")
+
+    def test_refusals_name_the_active_cluster(self):
+        self.space, self.topic = "public/default", "t"
+        self.turn_on()
+        self.publish(self.east, b"first")
+        with self.assertRaises(pulsar.NotAllowedError):
+            self.client(self.west).create_producer(self.topic)
+        self.assertEqual(self.subscribe(self.west, self.topic).receive(PATIENCE_MS).data(), b"first")
+        producer = kafka.KafkaProducer(bootstrap_servers=f"127.0.0.1:{self.west.kafka_port}")
+        self.addCleanup(producer.close)
+        with self.assertRaisesRegex(kafka.errors.PolicyViolationError, "publish in cluster east"):
+            producer.send(self.topic, b"second").get(PATIENCE_MS / 1000)
+
+    def test_switch_that_times_out_changes_nothing(self):
+        self.turn_on()
+        with self.separated("brokerServiceUrl"):
+            self.publish(self.east, b"stuck")
+            self.assertRegex(self.run_in(self.west, "switch", "--to", "west", "--timeout", "1", status=1),
+                             f"Nothing has changed.*{self.space}")
+            self.publish(self.east, b"goes on")
+        for _ in range(2):
+            self.assertIn("is active in west", self.run_in(self.west, "switch", "--to", "west"))
+
+    def test_open_half_message_is_decided_after_a_switch(self):
+        replicate(self.regions, self.space)
+        companion, consumer = f"{self.space}/__half.shop.t", self.subscribe(self.west, self.topic)
+        self.publish(self.east, b"from before the mode", companion, properties={"half.id": "1"})
+        self.assertIn("half messages without a verdict",
+                      self.run_in(self.east, "standby", "--active", "west", "--timeout", "1", status=1))
+        self.turn_on()
+        self.run_in(self.east, "switch", "--to", "west")
+        self.publish(self.west, b"", companion, properties={"half.id": "1", "half.end": "commit"})
+        self.assertEqual(consumer.receive(PATIENCE_MS).data(), b"from before the mode")
+
+    def test_of_two_promotions_the_higher_epoch_wins_and_nothing_is_lost(self):
+        self.turn_on()
+        with self.separated():
+            self.east.restart(signal.SIGKILL)
+            with self.assertRaises((pulsar.Timeout, pulsar.ServiceUnitNotReady)):
+                self.client(self.east, operation_timeout_seconds=1).create_producer(self.topic)
+            self.assertIn("producers are refused until the other cluster", self.east.whole_log())
+            for region in self.regions:
+                self.assertIn("the higher epoch wins", self.run_in(region, "promote"))
+                self.publish(region, region.name.encode())
+        self.assertIn("west was promoted while east was active", self.run_in(self.east, "switch", "--to", "west"))
+        self.run_in(self.east, "switch", "--to", "east")
+        for region in self.regions:
+            self.assertEqual(self.subscribe(region, self.topic).receive(PATIENCE_MS).data(), b"west")
+            unsent = self.subscribe(region, f"{self.topic}-unsent", "unsent").receive(PATIENCE_MS)
+            self.assertEqual((unsent.data(), unsent.properties()["REAL_TOPIC"]), (b"east", f"persistent://{self.topic}"))
