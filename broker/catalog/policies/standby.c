@@ -2,6 +2,8 @@
 
 #include <string.h>
 
+#include "broker/partitions.h"
+
 static bool epoch_take(const json_t *value, uint64_t *epoch) {
     *epoch = (uint64_t)json_integer_value(value);
     return json_is_integer(value) && *epoch <= BROKER_STANDBY_EPOCH_MAX;
@@ -59,7 +61,8 @@ enum broker_standby_role broker_standby_role_of(const struct broker_standby *sta
 }
 
 bool broker_standby_exempts(const struct broker_name *topic) {
-    const struct rt_bytes suffix = RT_BYTES_LITERAL(BROKER_UNSENT_SUFFIX), local = topic->local;
+    const struct rt_bytes suffix = RT_BYTES_LITERAL(BROKER_UNSENT_SUFFIX);
+    const struct rt_bytes local = broker_partitions_local(topic);
     return broker_name_is_system(topic) ||
            (local.size > suffix.size &&
             rt_bytes_equal(rt_bytes_skip(local, local.size - suffix.size), suffix));

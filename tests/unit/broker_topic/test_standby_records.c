@@ -53,6 +53,16 @@ Test(standby_records, any_two_records_have_one_winner) {
                      i / COUNT > i % COUNT, "%zu and %zu", i / COUNT, i % COUNT);
 }
 
+Test(standby_records, unsent_messages_can_be_written_also_to_partitions) {
+    static const char *const names[] = {"persistent://t/n/a-unsent-partition-2",
+                                        "persistent://t/n/a-unsent", "persistent://t/n/a"};
+    for (size_t i = 0; i < 3; i++) {
+        struct broker_name name;
+        cr_assert_eq(broker_name_parse(rt_bytes_of(names[i]), &name), RT_OK);
+        cr_assert_eq(broker_standby_exempts(&name), i < 2, "%s", names[i]);
+    }
+}
+
 Test(standby_records, tails_have_their_golden_text_and_their_bounds) {
     struct unsent_record record;
     struct rt_buf text = {0};
