@@ -60,7 +60,16 @@ enum broker_turn companion_publish(struct broker_part *part, struct broker_publi
         companion_takes_replicated(self, publish, &turn))
         return turn;
     half_message_read(publish->facts, &message);
-    switch (companion_judge(self, &message, companion_now_ms(self), &wanted.record)) {
+    enum half_judgement judgement =
+        companion_judge(self, &message, companion_now_ms(self), &wanted.record);
+    // A replicator stops if an entry that it sends for the first time is called a duplicate.
+    if (publish->producer->is_replicator &&
+        (judgement == HALF_DUPLICATE || judgement == HALF_LOSES)) {
+        if (judgement == HALF_LOSES) conflict_report(self, &message, publish->producer->name);
+        wanted.record.kind = HALF_RECORD_REPEAT;
+        judgement = HALF_STORE;
+    }
+    switch (judgement) {
     case HALF_STORE: break;
     case HALF_DUPLICATE: self->counts.duplicates++; return BROKER_TURN_DUPLICATE;
     case HALF_LOSES:
