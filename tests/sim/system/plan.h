@@ -219,6 +219,7 @@ enum standby_reached {
     STANDBY_REFUSED,
     STANDBY_UNSENT,
     STANDBY_HALF,
+    STANDBY_OFFSET,
     STANDBY_REACHED_KINDS
 };
 

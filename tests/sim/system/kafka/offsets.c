@@ -3,6 +3,7 @@
 #include <assert.h>
 
 #include "tests/sim/system/queues.h"
+#include "tests/sim/system/standby/standby.h"
 
 enum { RECORDS_MAX = 4 * MESSAGES_MAX, COMMITS_MAX = 2048 };
 
@@ -90,6 +91,20 @@ static void end_raise(const struct channel *channel, int64_t end) {
     log->end_epoch = channel->leader_epoch;
 }
 
+static void standby_compare(const struct channel *channel, const struct message *message,
+                            int64_t offset) {
+    unsigned other = region_next(channel->process->region);
+    if (!standby_offsets_are_equal(message)) return;
+    EACH_RECORD(known, &logs[other][channel->process->topic][channel->index]) {
+        if (known->message != message) continue;
+        run.verdict->standby_reached[STANDBY_OFFSET]++;
+        if (known->offset != offset)
+            rule_broken("a standby has the same offsets", "%s has %lld in %s, and %lld in %s",
+                        message_text(message), (long long)offset, log_text(channel),
+                        (long long)known->offset, region_names[other]);
+    }
+}
+
 void offsets_check_record(const struct channel *channel, const struct message *message,
                           int64_t offset) {
     struct log *log = log_of(channel);
@@ -105,6 +120,7 @@ void offsets_check_record(const struct channel *channel, const struct message *m
                         message_text(message), (long long)known->offset, (long long)offset,
                         log_text(channel));
     }
+    if (has_trait(STANDBY)) standby_compare(channel, message, offset);
     assert(log->count < RECORDS_MAX);
     log->records[log->count++] = (struct known_record){.offset = offset, .message = message};
     end_raise(channel, offset + 1);

@@ -75,7 +75,8 @@ static bool producer_accepts(struct channel *channel, int error) {
     bool is_fenced = error == PROTO_KAFKA_PRODUCER_FENCED ||
                      error == PROTO_KAFKA_INVALID_PRODUCER_EPOCH ||
                      error == PROTO_KAFKA_INVALID_TXN_STATE;
-    if (!(is_fenced && self->txn) && !(error == PROTO_KAFKA_POLICY_VIOLATION && uses(QUOTAS)))
+    bool may_be_refused = uses(QUOTAS) || has_trait(STANDBY);
+    if (!(is_fenced && self->txn) && !(error == PROTO_KAFKA_POLICY_VIOLATION && may_be_refused))
         return channel_accepts(channel, error);
     self->process.has_failed = self->is_idle = true;
     if (self->txn)

@@ -151,6 +151,9 @@ IN_ACTIVE(transact, "work in a transaction")
 IN_ACTIVE(prepare, "prepare half messages")
 IN_ACTIVE(checks_answer, "answer checks")
 IN_ACTIVE(schema_change, "publish with another schema")
+IN_ACTIVE(kafka_publish, "publish by Kafka")
+IN_ACTIVE(kafka_transact, "work in a transaction of Kafka")
+ANYWHERE(kafka_consume, "consume by Kafka")
 ANYWHERE(consume, "consume")
 ANYWHERE(consumer_kill, "kill a consumer")
 ANYWHERE(producer_kill, "kill a producer")
@@ -172,6 +175,11 @@ static const struct act rows[] = {
     {"prepare, mostly in the active region", prepare, WITH(HALVES), .weight = 6, .is_usual = true},
     {"answer checks, mostly in the active region", checks_answer, WITH(HALVES), .weight = 3},
     {"change the schema, mostly in the active region", schema_change, WITH(SCHEMAS), .weight = 2},
+    {"publish by Kafka, mostly in the active region", kafka_publish, WITH(KAFKA), .weight = 10,
+     .is_usual = true},
+    {"transact by Kafka, mostly in the active region", kafka_transact, WITH(KAFKA_TRANSACTIONS),
+     .weight = 6, .is_usual = true},
+    {"consume by Kafka", kafka_consume, WITH(KAFKA), .weight = 5, .is_usual = true},
     {"consume", consume, .weight = 6, .is_usual = true},
     {"kill a consumer", consumer_kill, .weight = 1},
     {"kill a producer", producer_kill, .weight = 1},
@@ -184,11 +192,13 @@ static const struct act rows[] = {
 
 // The rules of the features that are left out expect each region to act by itself.
 void standby_plan_draw(struct plan *plan, uint64_t seed) {
-    static const enum feature left_out[] = {SHADOWS, TIME_TO_LIVE, QUOTAS, NNG,    MACHINES,
-                                            EXPIRY,  RETRIES,      TRACE,  CHANGES};
-    uint64_t queues = seed % 2 ? WITH(QUEUES) | WITH(HALVES) : 0;
-    plan_draw_features(
-        plan, seed, WITH(REPLICATION) | WITH(REPLICATED_SUBSCRIPTIONS) | WITH(RETENTION) | queues);
+    static const enum feature left_out[] = {SHADOWS,  TIME_TO_LIVE, QUOTAS,      NNG,
+                                            MACHINES, EXPIRY,       RETRIES,     TRACE,
+                                            CHANGES,  KAFKA_LATER,  KAFKA_SHARES};
+    const uint64_t third[] = {0, WITH(QUEUES) | WITH(HALVES), WITH(KAFKA)};
+    plan_draw_features(plan, seed,
+                       WITH(REPLICATION) | WITH(REPLICATED_SUBSCRIPTIONS) | WITH(RETENTION) |
+                           third[seed % 3]);
     plan->traits = (plan->traits & ~(unsigned)THIRD_REGION) | STANDBY;
     for (unsigned i = 0; i < COUNT_OF(left_out); i++) plan_remove_feature(plan, left_out[i]);
     plan_draw_steps(plan, rows, COUNT_OF(rows));

@@ -8,6 +8,7 @@ static struct {
     bool is_late;  // it was published after the other region had been promoted
 } notes[MESSAGES_MAX];
 static unsigned noted_count;
+static bool has_contest;  // a region was promoted before it had set its own tail aside
 
 static struct {
     bool is_deposed;  // it may still act as the active region, although the other one was promoted
@@ -61,6 +62,7 @@ void standby_note_switch(unsigned to) {
 // A half message is delivered in whichever region gets its commit.
 void standby_note_promotion(unsigned to) {
     standby_note_attempt(to);
+    has_contest |= regions[to].is_deposed;
     regions[!to].is_deposed = true;
     for (struct message *m = messages; m < messages + message_count; m++) {
         if (m->region == to) notes[m - messages].is_late = false;
@@ -70,6 +72,12 @@ void standby_note_promotion(unsigned to) {
 
 void standby_note_promoted(unsigned to) {
     regions[!to].is_late = true;
+}
+
+// After a contest the loser has used higher offsets than the winner's older messages have.
+bool standby_offsets_are_equal(const struct message *message) {
+    return !has_contest && oracle_is_stored_once(message, EAST) &&
+           oracle_is_stored_once(message, WEST);
 }
 
 static bool is_read(const struct message *message, unsigned region) {

@@ -18,6 +18,7 @@ void standby_note_attempt(unsigned to);    // the region may become active from 
 void standby_note_switch(unsigned to);     // it has, and the other one has no producers
 void standby_note_promotion(unsigned to);  // before the request
 void standby_note_promoted(unsigned to);   // all its brokers know it
+bool standby_offsets_are_equal(const struct message *message);
 void standby_rules_check(void);
 
 // unsent.c: reads TOPIC-unsent of each topic in both regions.
