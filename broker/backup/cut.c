@@ -143,7 +143,7 @@ static rt_err answers_check(struct backup_cut *cut) {
         if (answer.stage != BACKUP_OFF && answer.stage != (int)cut->stage)
             err = rt_why_set(&cut->why, RT_EAGAIN, "the broker %s did not pause within %d ms",
                              answer.broker, BACKUP_PAUSE_MAX_MS);
-        if (is_below(node, BACKUP_BROKERS) &&
+        if (is_below(node, BACKUP_BROKERS) && node->stat.ctime_ms >= cut->alone_since_ms &&
             !has_answered(cut, node->path + strlen(BACKUP_BROKERS)))
             missing = node->path + strlen(BACKUP_BROKERS);
     }

@@ -20,6 +20,9 @@ struct backup_host {
     struct topic_policies *policies;  // may be NULL
     const struct rt_bytes *store_id;  // of broker/storage/log/origin.h
     const char *broker, *cluster, *release;
+    // The start of a standalone, or 0. Older ephemeral records are those of a process that was
+    // killed, which may have had another id.
+    int64_t alone_since_ms;
     // The run has the pin, and its progress can be seen.
     void (*pinned)(struct backup_host *host);
     // The run is over but for its pin. `result` is as backup_run_describe gives it, and borrowed.

@@ -204,6 +204,10 @@ static rt_err run_begin(struct backup_service *self, struct backup_request *requ
     struct rt_why *why = &request->why;
     if (self->is_stopped) return rt_why_set(why, RT_ECANCELED, "the broker stops");
     if (cluster_check(self->options.config, why)) return RT_EUNSUPPORTED;
+    if (self->options.storage->context.has_older_brokers)
+        return rt_why_set(why, RT_EUNSUPPORTED,
+                          "a backup needs Geminga 0.4 on all brokers, and an older one or Apache "
+                          "Pulsar is registered");
     if (!is_set(url))
         return rt_why_set(why, RT_EINVAL, "no place is given, and geminga.backupUrl is not set");
     if (!request->key && !is_set(config->key_file))
@@ -355,6 +359,7 @@ struct backup_service *backup_service_open(const struct backup_service_options *
                                       .pinned = on_pinned,
                                       .ended = on_ended};
     self->opened_ms = wall_ms(self);
+    self->host.alone_since_ms = options->is_alone ? (int64_t)self->opened_ms : 0;
     self->watch.fired = watch_fired;
     rt_timer_init(&self->tick, self->loop, tick_fire, "backup.schedule");
     gauges_register(self);

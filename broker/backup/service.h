@@ -22,6 +22,7 @@ struct backup_service_options {
     const struct rt_bytes *store_id;  // of broker/storage/log/origin.h
     const char *broker, *release;
     const struct backup_key *key;  // of backup_config_read_now
+    bool is_alone;                 // the broker of a standalone
 };
 
 // Checks the keys of backups in broker.conf, and reads the key file if one is named.

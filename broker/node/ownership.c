@@ -196,6 +196,7 @@ void node_backups_open(struct broker_node *node) {
                                                    .store_id = &shard->orphans.store.value,
                                                    .broker = node_broker_id(node),
                                                    .release = node->version,
-                                                   .key = &node->backup_key};
+                                                   .key = &node->backup_key,
+.is_alone = node->options.is_alone};
     node->sites[0].backups = node->backups = backup_service_open(&options);
 }

@@ -10,6 +10,8 @@ import tempfile
 import urllib.request
 from pathlib import Path
 
+from kazoo.client import KazooClient
+
 from tests.interop.storage.test_offload import MESSAGES, OffloadCase
 from tests.interop.support.servers import START_TIMEOUT_S, program
 
@@ -77,6 +79,19 @@ class OnRequest(BackupCase):
         for body in {"to": 1}, {"place": "/"}, {"keySha256": "AAAA"}, []:
             self.check(400, "POST", "backups", body)
         self.assertEqual(list(self.place.iterdir()), [])
+
+    def test_a_backup_is_refused_while_a_broker_of_apache_is_registered(self):
+        def is_refused():
+            return self.ask("POST", "/admin/v2/backups", {})[1]["reason"].startswith("a backup needs Geminga 0.4")
+        meta = KazooClient(self.server.meta)
+        meta.start()
+        try:
+            meta.create("/loadbalance/brokers/127.0.0.1:1", b'{"brokerVersionString": "4.0.4"}', ephemeral=True)
+            self.wait("the backup is not refused", is_refused)
+        finally:
+            meta.stop()
+            meta.close()
+        self.wait("the backup is still refused", lambda: not is_refused())
 
     def test_verify_names_damage_and_the_next_backup_is_whole_once_it_is_deleted(self):
         self.publish(2)
