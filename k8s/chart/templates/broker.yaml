@@ -143,7 +143,7 @@ spec:
             {{- end }}
             {{- if and (.Values.backup).url .Values.backup.secret }}
             {{- range $name, $key := dict "ID" "AWS_ACCESS_KEY_ID" "SECRET" "AWS_SECRET_ACCESS_KEY" }}
-            - name: GEMINGA_GEMINGA_BACKUP_CREDENTIAL_{{ $name }}
+            - name: GEMINGA_BACKUP_CREDENTIAL_{{ $name }}
               valueFrom: {secretKeyRef: {name: {{ $.Values.backup.secret }}, key: {{ $key }}}}
             {{- end }}
             {{- end }}

@@ -63,12 +63,13 @@ static void round_run(void) {
     struct host *host = &stage.hosts[below(HOSTS)];
     unsigned steps = stage.step_count;
     stage.step_limit = stage.step_count + 400;
+    host->err = RT_EFAILED;
     host->wants_backup = true;
     stage_pass_ms(below(120));
     fault_strike();
     stage.step_limit = stage.step_count + 200;
     if (below(2)) rt_sim_heal_all(stage.world.sim);
-    stage.hosts[below(HOSTS)].wants_backup = below(2);
+    stage.hosts[below(HOSTS)].wants_backup |= below(2) == 0;
     stage_pass_ms(600);
     rt_sim_heal_all(stage.world.sim);
     for (unsigned i = 0; i < HOSTS; i++) backup_await(&stage.hosts[i]);
