@@ -378,6 +378,15 @@ void meta_record_read(struct meta_records *records, struct meta_record_op *op, s
         arena;
 }
 
+void meta_record_stat(struct meta_records *records, struct meta_record_op *op, struct rt_bytes path,
+                      meta_record_done_fn *done) {
+    (void)records;
+    (void)op;
+    (void)done;
+    rt_panic("only custody and pins ask for %.*s, and this storage has neither", (int)path.size,
+             (const char *)path.data);
+}
+
 void meta_record_follow(struct meta_records *records, struct meta_record_op *op,
                         struct rt_bytes path, struct rt_arena *arena,
                         struct meta_client_watch *watch, meta_record_done_fn *done) {
