@@ -18,7 +18,7 @@ struct backup_cut {
     struct rt_loop *loop;
     const struct meta_client_options *session;
     const char *ledgers_root;
-    const char *broker;  // the id of this one, which takes part also if it is not registered
+    const char *broker;      // the id of this one, which takes part also if it is not registered
     int64_t alone_since_ms;  // registrations from before this time do not count
     // RT_ETIMEDOUT: a broker takes no part, or no attempt was fast enough. `why` says which.
     void (*done)(struct backup_cut *cut, rt_err err);

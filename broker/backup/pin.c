@@ -39,7 +39,8 @@ static void on_other_read(struct meta_record_op *op, rt_err err) {
     if (err || self->is_lost) return end(self, err);
     if (broker_json_parse(op->data, &other, NULL)) other = NULL;
     const char *broker = json_string_value(json_object_get(other, "broker"));
-    bool is_former = self->step == OBJECTS || op->made_ms < self->alone_since_ms || (broker && strcmp(broker, self->broker) == 0);
+    bool is_former = self->step == OBJECTS || op->made_ms < self->alone_since_ms ||
+                     (broker && strcmp(broker, self->broker) == 0);
     rt_why_set(&self->why, RT_EBUSY, "another backup is running, on the broker %s",
                broker ? broker : "?");
     json_decref(other);

@@ -12,8 +12,8 @@
 struct backup_pin {
     // Set by the owner, who zeroes all others.
     struct rt_loop *loop;
-    const char *path;    // of the record below the ledgers' root
-    const char *broker;  // the id of this one, which runs no other backup
+    const char *path;        // of the record below the ledgers' root
+    const char *broker;      // the id of this one, which runs no other backup
     int64_t alone_since_ms;  // a pin from before this time does not count
     // The result of the opening, and of each confirmation. RT_EBUSY: another backup is running.
     void (*done)(struct backup_pin *pin, rt_err err);

@@ -356,7 +356,7 @@ static void cut(struct backup_run *self) {
                                     .session = &self->host->storage->access.sessions.options,
                                     .ledgers_root = self->manifest.ledgers_root,
                                     .broker = self->host->broker,
-.alone_since_ms = self->host->alone_since_ms,
+                                    .alone_since_ms = self->host->alone_since_ms,
                                     .done = on_cut};
     backup_cut_take(&self->cut);
 }
@@ -480,7 +480,7 @@ rt_err backup_run_start(struct backup_host *host, const struct backup_run_option
         (struct backup_pin){.loop = self->loop,
                             .path = rt_arena_print(&self->arena, "%s" PROTO_PIN_PATH, access->root),
                             .broker = host->broker,
-.alone_since_ms = host->alone_since_ms,
+                            .alone_since_ms = host->alone_since_ms,
                             .done = on_pin,
                             .lost = pin_lost};
     self->waiting = AT_PIN;

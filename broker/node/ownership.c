@@ -197,6 +197,6 @@ void node_backups_open(struct broker_node *node) {
                                                    .broker = node_broker_id(node),
                                                    .release = node->version,
                                                    .key = &node->backup_key,
-.is_alone = node->options.is_alone};
+                                                   .is_alone = node->options.is_alone};
     node->sites[0].backups = node->backups = backup_service_open(&options);
 }
