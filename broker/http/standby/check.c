@@ -15,13 +15,15 @@
 #include "broker/service/definitions/definitions.h"
 
 enum { TRANSACTIONS_MAX = 100, ENDS_MAX = 2000, CHECK_PATIENCE_MS = 15000 };
+enum { OPEN_TRIES = 20, OPEN_PAUSE_MS = 20 };
 
 static const struct check {
     const char *word;
     enum broker_standby_check of_topic;
     bool wants_no_halves;  // open half messages do not survive turning the mode on or off
     bool lists_ends;       // in place of a check
-} checks[] = {{"near", .of_topic = BROKER_STANDBY_NEAR},
+} checks[] = {{"open", .of_topic = BROKER_STANDBY_OPEN},
+              {"near", .of_topic = BROKER_STANDBY_NEAR},
               {"sent", .of_topic = BROKER_STANDBY_SENT},
               {"alone", .of_topic = BROKER_STANDBY_SENT, .wants_no_halves = true},
               {"settled", .of_topic = BROKER_STANDBY_SETTLED},
@@ -204,7 +206,8 @@ static void get_check(struct admin_call *call) {
     for (size_t i = 0; word && i < sizeof(checks) / sizeof(checks[0]); i++) {
         if (strcmp(word, checks[i].word) == 0) self->check = &checks[i];
     }
-    if (!self->check) return admin_refuse(call, 400, "Give check=near|sent|alone|settled|ends");
+    if (!self->check)
+        return admin_refuse(call, 400, "Give check=open|near|sent|alone|settled|ends");
     if (!admin_name_is_valid(admin_param(call, "tenant")) ||
         !admin_name_is_valid(admin_param(call, "namespace")))
         return admin_refuse(call, 412, "A standby namespace is named TENANT/NAMESPACE");
@@ -262,4 +265,23 @@ void standby_check_peer(struct standby_job *job, const char *check, standby_step
     standby_ask(job, "GET",
                 rt_arena_print(&job->arena, "/check?check=%s&peer=%s", check, job->site->cluster),
                 "", CHECK_PATIENCE_MS, on_peer_checked);
+}
+
+static void open_ask(struct standby_job *job);
+
+static void on_open(struct standby_job *job) {
+    struct standby_call *self = standby_call_of(job);
+    if (self->objection && !job->trouble[0] && ++self->open_tries < OPEN_TRIES)
+        return standby_pause(job, OPEN_PAUSE_MS, open_ask);
+    job->trouble[0] = '\0';
+    self->opened(job);
+}
+
+static void open_ask(struct standby_job *job) {
+    standby_check_peer(job, "open", on_open);
+}
+
+void standby_await_open(struct standby_job *job, standby_step *next) {
+    standby_call_of(job)->opened = next;
+    open_ask(job);
 }

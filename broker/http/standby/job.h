@@ -84,7 +84,8 @@ struct standby_call {
     struct admin_call call;
     struct standby_job job;
     struct admin_forward forward;
-    standby_step *checked;
+    standby_step *checked, *opened;
+    unsigned open_tries;
     json_t *findings;       // result of standby_check; NULL: it has failed
     const char *objection;  // its first one, or why it has failed; NULL: there is none
 };
@@ -101,6 +102,9 @@ bool standby_has_peer(struct standby_job *job);
 // Asks all topics of the namespace, in this cluster or the other one. `check` is a word of check.c.
 void standby_check(struct standby_job *job, const char *check, standby_step *next);
 void standby_check_peer(struct standby_job *job, const char *check, standby_step *next);
+// Waits a moment until the other cluster's topics have read the record that lets them take
+// producers. A client that follows the answer would otherwise be refused for good.
+void standby_await_open(struct standby_job *job, standby_step *next);
 // Sends a request to this broker's own admin API, which redirects it if necessary.
 void standby_forward(struct admin_call *call, struct admin_forward *forward, const char *method,
                      const char *path);

@@ -115,10 +115,15 @@ static void post_abort(struct admin_call *call) {
 
 static void disable(struct standby_job *job);
 
+static void on_told(struct standby_job *job) {
+    if (job->trouble[0]) return state_reply(job);
+    standby_await_open(job, state_reply);
+}
+
 static void on_disabled(struct standby_job *job) {
     if (!job->is_stored) return disable(job);
     if (job->trouble[0]) return state_reply(job);
-    standby_exchange(job, state_reply);
+    standby_exchange(job, on_told);
 }
 
 // The brokers tell the other cluster for as long as `is_peer_away` is set.

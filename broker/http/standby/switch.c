@@ -51,6 +51,14 @@ static void round_begin(struct standby_job *job);
 
 // THE END
 
+static void outcome_reply(struct standby_job *job) {
+    const struct switch_call *self = switch_of(job);
+    json_t *state = standby_state(job);
+    if (self->drained_ns) field_int(state, "pauseMs", ms_since(job, self->drained_ns));
+    field_int(state, "abortedTransactions", self->aborted);
+    standby_reply(job, state);
+}
+
 static void on_told(struct standby_job *job) {
     const struct switch_call *self = switch_of(job);
     if (strcmp(job->record.active, self->to) != 0)
@@ -60,10 +68,8 @@ static void on_told(struct standby_job *job) {
                               "%s is the active cluster here, but may not know it. %s. The brokers "
                               "keep trying; repeat the command to see the outcome",
                               self->to, job->trouble);
-    json_t *state = standby_state(job);
-    if (self->drained_ns) field_int(state, "pauseMs", ms_since(job, self->drained_ns));
-    field_int(state, "abortedTransactions", self->aborted);
-    standby_reply(job, state);
+    if (standby_is_active_here(job)) return outcome_reply(job);
+    standby_await_open(job, outcome_reply);
 }
 
 static void on_handed_over(struct standby_job *job) {

@@ -318,6 +318,8 @@ const char *broker_standby_objection(struct broker_topic *topic, enum broker_sta
     const struct broker_standby *record =
         broker_namespace_standby(&topic->topics->spaces, &topic->name);
     if (topic->state != BROKER_TOPIC_READY) return "it is being closed";
+    if (check == BROKER_STANDBY_OPEN)
+        return topic->settings.standby == BROKER_STANDBY_FOLLOWS ? "it is still on standby" : NULL;
     if (check == BROKER_STANDBY_NEAR)
         return backlog_objection(topic, NEAR_ENTRIES, "its replication backlog is large");
     if (!record) return "its broker has not yet read the standby record";

@@ -7,6 +7,7 @@
 #include "broker/topic/topic.h"
 
 enum broker_standby_check {
+    BROKER_STANDBY_OPEN,  // producers are not refused for good
     BROKER_STANDBY_NEAR,  // replication works, and its backlog is small
     // Producers are stopped, and the other cluster has their messages, or TOPIC-unsent does.
     BROKER_STANDBY_SENT,
