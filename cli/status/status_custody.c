@@ -9,10 +9,10 @@ void status_custody_check(const struct status_facts *facts, json_t *problems) {
         if (!copy) continue;
         json_t *finding = status_finding_add(
             problems, "copy",
-            "Broker %s says that %s. It deletes and offloads nothing in object storage%s and takes "
-            "no backups. Adopt it only if the original is gone for good.",
+            "Broker %s says that %s. It changes nothing in object storage, takes no backups and "
+            "replicates %s. Adopt it only if the original is gone for good.",
             id, status_text_of(copy, "reason"),
-            json_is_true(json_object_get(copy, "isCertain")) ? ", replicates nothing" : "");
+            json_is_true(json_object_get(copy, "isCertain")) ? "nothing" : "only messages");
         json_object_set_new(finding, "command", json_string("geminga restore adopt"));
         return;
     }

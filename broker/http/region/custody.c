@@ -12,14 +12,10 @@ static bool adopt(struct admin_call *call, json_t *record) {
     return false;
 }
 
-// A cluster without a record shares no objects with another one.
-static void on_adopted(struct admin_call *call, rt_err err) {
-    admin_finish(call, err == RT_ENOTFOUND ? RT_OK : err);
-}
-
+// A cluster without a record may still meet the claim of its original, so it gets an epoch, too.
 static void post_adopt(struct admin_call *call) {
     if (admin_query_is_true(call, "force", false)) call->audit_detail = "forced";
-    if (admin_path(call, OFFLOAD_CUSTODY_PATH)) admin_update(call, adopt, on_adopted);
+    if (admin_path(call, OFFLOAD_CUSTODY_PATH)) admin_update_or_create(call, adopt, admin_finish);
 }
 
 static const struct admin_route routes[] = {

@@ -264,6 +264,8 @@ void replication_remote_join(struct replication_remotes *remotes, const char *cl
         HASH_ADD_KEYPTR(hh, remotes->items, remote->name, size, remote);
         record_read(remote);
     }
+    if (user->tenant_name.size && !remotes->own.size)
+        offload_custody_share(remotes->topics->storage->offload);
     user->remote = remote;
     rt_list_push_back(&remote->users, &user->link);
     if (!user->tenant_name.size) return;

@@ -7,6 +7,7 @@
 #include "broker/service/manage/owner.h"
 #include "broker/service/manage/stored_policies.h"
 #include "broker/topic_identity.h"
+#include "broker/storage/offload/custody.h"
 #include "runtime/log.h"
 
 enum { PATIENCE_MS = 5000 };
@@ -133,6 +134,8 @@ static void on_cluster(struct broker_steps *steps, rt_err err) {
     struct manage_job *job = manage_job_of(steps);
     struct remote_partitions *all = state_of(job);
     struct remote *remote = &all->remotes[all->read++];
+    if (offload_custody_is_denied(job->service->topics->storage->offload))
+        return cluster_skip(remote, offload_custody_reason(job->service->topics->storage->offload));
     if (err) return cluster_skip(remote, "its record cannot be read");
     if (replication_cluster_data_read(steps->record.data, job->service->config, job->arena,
                                       &remote->cluster, &remote->why))

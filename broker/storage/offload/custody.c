@@ -1,6 +1,7 @@
 // Follows the record of the custody, and renews the claims of the stores that this loop uses.
 #include <inttypes.h>
 #include <stdio.h>
+#include <string.h>
 
 #include "broker/storage/offload/custody_internal.h"
 
@@ -49,10 +50,10 @@ static void state_log(const struct offload_custody *self, bool was_denied) {
     if (offload_custody_is_denied(self->storage))
         rt_log_error(
             "offload",
-            "%s; it deletes and offloads nothing in object storage and takes no backups%s. "
+            "%s; it changes nothing in object storage, takes no backups and replicates %s. "
             "If the original is gone for good, run: geminga restore adopt",
             offload_custody_reason(self->storage),
-            self->state == OFFLOAD_CUSTODY_COPY ? ", and replicates nothing" : "");
+            self->state == OFFLOAD_CUSTODY_COPY ? "nothing" : "only messages");
     else if (was_denied)
         rt_log_info("offload", "this cluster was adopted, and is no longer taken for a copy");
 }
@@ -63,7 +64,7 @@ static void state_settle(struct offload_custody *self) {
     if (!self->is_read || self->storage->closed) return;
     enum offload_custody_state state = offload_custody_judge(self->record, self->home);
     bool was_denied = offload_custody_is_denied(self->storage);
-    bool waits = self->record && !self->is_greeted && state != OFFLOAD_CUSTODY_COPY;
+    bool waits = !self->is_greeted && state != OFFLOAD_CUSTODY_COPY;
     if (state == self->state || (waits && self->state == OFFLOAD_CUSTODY_UNREAD)) return;
     self->state = state;
     if (self->logs) state_log(self, was_denied);
@@ -95,6 +96,36 @@ rt_err offload_custody_adopt(const struct offload_storage *storage, json_t *reco
 static void record_read(struct offload_custody *self);
 static void greeting_begin(struct offload_custody *self);
 
+static void on_created(struct meta_record_op *op, rt_err err) {
+    struct offload_custody *self = rt_container_of(op, struct offload_custody, op);
+    self->is_reading = false;
+    if (!err || err == RT_EEXIST)
+        record_read(self);
+    else if (!self->storage->closed)
+        rt_timer_after(&self->retry, RETRY_MS * RT_NS_PER_MS);
+    offload_storage_drop(self->storage);
+}
+
+static void record_need(struct offload_custody *self) {
+    if (!self->is_shared || !self->is_read || self->record || self->is_reading || !*self->home)
+        return;
+    struct rt_buf text = {0};
+    json_t *record = json_pack("{s:o}", "home", broker_json_text(rt_bytes_of(self->home)));
+    broker_json_print(record, &text);
+    self->is_reading = true;
+    offload_storage_hold(self->storage);
+    meta_record_create(self->storage->records, &self->op, RT_BYTES_LITERAL(OFFLOAD_CUSTODY_PATH),
+                       rt_buf_bytes(&text), on_created);
+    rt_buf_fini(&text);
+    json_decref(record);
+}
+
+void offload_custody_share(struct offload_storage *storage) {
+    if (!storage || !storage->custody || storage->custody->is_shared || storage->closed) return;
+    storage->custody->is_shared = true;
+    record_need(storage->custody);
+}
+
 static void record_take(struct offload_custody *self, const struct meta_record_op *op, rt_err err) {
     if (err && err != RT_ENOTFOUND) return rt_timer_after(&self->retry, RETRY_MS * RT_NS_PER_MS);
     json_decref(self->record);
@@ -106,6 +137,7 @@ static void record_take(struct offload_custody *self, const struct meta_record_o
     self->is_read = true;
     state_settle(self);
     if (self->reads_again) record_read(self);
+    record_need(self);
 }
 
 static void on_record(struct meta_record_op *op, rt_err err) {
@@ -165,21 +197,48 @@ static void followed_ask_all(struct offload_custody *self) {
     rt_list_each (node, &self->followed) followed_ask(rt_container_of(node, struct followed, link));
 }
 
-static struct followed *followed_need(struct offload_custody *self, struct object_store *store) {
+static struct followed *followed_need(struct offload_custody *self, struct object_store *store,
+                                      const char *prefix) {
     rt_list_each (node, &self->followed) {
         struct followed *known = rt_container_of(node, struct followed, link);
-        if (known->ask.store == store) return known;
+        if (known->ask.store == store && strcmp(known->ask.prefix, prefix) == 0) return known;
     }
     struct followed *followed = rt_arena_zero(&self->lasting, 1, sizeof(*followed));
     followed->ask =
         (struct offload_custody_ask){.storage = self->storage, .store = store, .done = on_followed};
+    followed->ask.prefix = rt_arena_optional_text(&self->lasting, prefix);
     rt_list_push_back(&self->followed, &followed->link);
     followed_ask(followed);
     return followed;
 }
 
 void offload_custody_follow(struct offload_storage *storage, struct object_store *store) {
-    if (storage->custody && !storage->closed) followed_need(storage->custody, store);
+    if (storage->custody && !storage->closed) followed_need(storage->custody, store, "");
+}
+
+static const char *or_empty(const char *text) {
+    return text ? text : "";
+}
+
+void offload_custody_follow_place(struct offload_storage *storage,
+                                  const struct object_store_settings *place, const char *prefix) {
+    const struct offload_settings settings = {.driver = place->driver,
+                                              .bucket = or_empty(place->bucket),
+                                              .region = or_empty(place->region),
+                                              .endpoint = or_empty(place->endpoint),
+                                              .key_id = or_empty(place->key_id),
+                                              .key_secret = or_empty(place->key_secret),
+                                              .role = or_empty(place->role),
+                                              .role_session = or_empty(place->role_session),
+                                              .key_file = or_empty(place->key_file),
+                                              .folder = or_empty(place->folder),
+                                              .bucket_in_host = place->bucket_in_host};
+    struct object_store *store;
+    struct rt_why why;
+    if (!storage->custody || storage->closed ||
+        offload_store_at(storage, &settings, (struct object_mark){0}, &store, &why))
+        return;  // the user of the place reports that it cannot be opened
+    followed_need(storage->custody, store, prefix);
 }
 
 static void on_greeting_identified(struct offload_identities *identities, rt_err err) {
@@ -189,16 +248,16 @@ static void on_greeting_identified(struct offload_identities *identities, rt_err
     if (err || self->storage->closed ||
         offload_store_at(self->storage, identities->settings, mark, &store, &identities->why))
         return greeting_end(self);
-    struct followed *followed = followed_need(self, store);
+    struct followed *followed = followed_need(self, store, "");
     followed->is_greeting = true;
     followed_ask(followed);
 }
 
-// A cluster without a record has never claimed a store; its topics tell which stores it uses.
+// A cluster that has never claimed a store learns from its topics which stores it uses.
 static void greeting_begin(struct offload_custody *self) {
     const struct offload_settings *settings =
         offload_settings_of(self->storage, &(struct offload_layers){0});
-    if (!self->record || !*settings->driver) return greeting_end(self);
+    if (!json_object_get(self->record, "lineage") || !*settings->driver) return greeting_end(self);
     self->identities = (struct offload_identities){.storage = self->storage,
                                                    .settings = settings,
                                                    .needs_mark = true,

@@ -22,7 +22,7 @@
 enum offload_custody_state {
     OFFLOAD_CUSTODY_UNREAD,  // for a moment after the start
     OFFLOAD_CUSTODY_HELD,
-    OFFLOAD_CUSTODY_DOUBT,  // changes no object
+    OFFLOAD_CUSTODY_DOUBT,  // changes no object, and sends other clusters only its topics' entries
     OFFLOAD_CUSTODY_COPY    // changes no object, and sends nothing to other clusters
 };
 // The state as last read. Use offload_custody_ask before changing objects.
@@ -48,6 +48,7 @@ struct offload_custody_ask {
     // Set by the caller. The store stays open until done.
     struct offload_storage *storage;
     struct object_store *store;
+    const char *prefix;  // of the claim's key, borrowed until done; NULL: none
     void (*done)(struct offload_custody_ask *ask, rt_err err);
     // ----
     struct rt_why why;    // for people
@@ -56,6 +57,12 @@ struct offload_custody_ask {
 void offload_custody_ask(struct offload_custody_ask *ask);
 // Asks now and every minute. The store is one of the storage's own (storage.h).
 void offload_custody_follow(struct offload_storage *storage, struct object_store *store);
+// The same for a place that the operator has named, such as that of backups. All is copied.
+void offload_custody_follow_place(struct offload_storage *storage,
+                                  const struct object_store_settings *place, const char *prefix);
+// The cluster shares something else than objects with its copies: another cluster that it sends to.
+// Creates the record if there is none, so that a copy in another place is in doubt.
+void offload_custody_share(struct offload_storage *storage);
 
 // For `geminga restore adopt`: changes the record, which the caller stores. Unless `is_forced`,
 // returns RT_EBUSY if a rival has renewed its claim so recently that it may be running.

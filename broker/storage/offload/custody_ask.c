@@ -17,6 +17,7 @@ enum { PATIENCE_MS = 30000, CLOSING_PATIENCE_MS = 1000 };
 struct round {
     struct offload_custody *custody;
     struct object_store *store;
+    char *prefix;
     struct rt_list link;
     struct rt_list asks, later;  // struct offload_custody_ask: for this round, and for the next
     struct rt_arena arena;
@@ -49,6 +50,7 @@ static void round_end(struct round *self, rt_err err) {
     if (!rt_list_is_empty(&self->later)) return round_begin(&self->task);
     rt_list_remove(&self->link);
     rt_list_remove(&self->leftover.link);
+    rt_free(self->prefix);
     rt_free(self);
     offload_storage_drop(storage);
 }
@@ -204,7 +206,7 @@ static void on_claim(struct object_get *get, rt_err err) {
 static void claim_read(struct round *self) {
     const char *lineage = self->custody->lineage;
     if (!*lineage) return record_follow(self);
-    self->key = rt_arena_print(&self->arena, OFFLOAD_CLAIM_PREFIX "%s", lineage);
+    self->key = rt_arena_print(&self->arena, "%s" OFFLOAD_CLAIM_PREFIX "%s", self->prefix, lineage);
     self->get =
         (struct object_get){.key = self->key, .size = OFFLOAD_CLAIM_SIZE_MAX, .done = on_claim};
     object_get(self->store, &self->get);
@@ -235,7 +237,8 @@ static void on_lineage(struct meta_record_op *op, rt_err err) {
     if (lineage) lineage_set(self->custody, lineage);
     json_decref(record);
     if (*self->custody->lineage) return claim_read(self);
-    meta_record_stat(step_begin(self), op, RT_BYTES_LITERAL("/managed-ledgers"), on_root);
+    meta_record_read(step_begin(self), op, RT_BYTES_LITERAL("/managed-ledgers"), &self->arena, NULL,
+                     on_root);
 }
 
 static void round_begin(struct rt_task *task) {
@@ -266,14 +269,18 @@ static void free_answer_give(struct rt_task *task) {
     offload_storage_drop(storage);
 }
 
-static struct round *round_need(struct offload_custody *custody, struct object_store *store) {
-    struct offload_storage *storage = custody->storage;
+static struct round *round_need(const struct offload_custody_ask *ask) {
+    struct offload_storage *storage = ask->storage;
+    struct offload_custody *custody = storage->custody;
+    struct object_store *store = ask->store;
+    const char *prefix = ask->prefix ? ask->prefix : "";
     rt_list_each (node, &custody->rounds) {
         struct round *known = rt_container_of(node, struct round, link);
-        if (known->store == store) return known;
+        if (known->store == store && strcmp(known->prefix, prefix) == 0) return known;
     }
     struct round *self = RT_NEW(struct round);
     *self = (struct round){.custody = custody, .store = store, .leftover.stop = storage_closes};
+    self->prefix = rt_strdup(prefix);
     rt_list_init(&self->asks);
     rt_list_init(&self->later);
     rt_list_push_back(&custody->rounds, &self->link);
@@ -287,8 +294,7 @@ static struct round *round_need(struct offload_custody *custody, struct object_s
 
 void offload_custody_ask(struct offload_custody_ask *ask) {
     struct offload_storage *storage = ask->storage;
-    if (storage->custody)
-        return rt_list_push_back(&round_need(storage->custody, ask->store)->later, &ask->link);
+    if (storage->custody) return rt_list_push_back(&round_need(ask)->later, &ask->link);
     struct free_answer *answer = RT_NEW(struct free_answer);
     answer->ask = ask;
     offload_storage_hold(storage);

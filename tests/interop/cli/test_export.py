@@ -17,13 +17,14 @@ class Export(unittest.TestCase):
         cls.server = cls.enterClassContext(AllListeners())
 
     def geminga(self, *words, stdin="", status=0):
-        done = subprocess.run([program(), *words, "--url", self.server.url], input=stdin, capture_output=True, text=True,
-                              timeout=START_TIMEOUT_S, check=False)
+        done = subprocess.run([program(), *words, "--url", self.server.url], input=stdin, capture_output=True,
+                              text=True, timeout=START_TIMEOUT_S, check=False)
         self.assertEqual(done.returncode, status, done.stderr)
         return done
 
     def export(self, topic, *flags, status=0):
-        return self.geminga("read", topic, "-m", "earliest", "-n", "0", "--stop-at-end", "--json", *flags, status=status)
+        return self.geminga("read", topic, "-m", "earliest", "-n", "0", "--stop-at-end", "--json", *flags,
+                            status=status)
 
     def places(self, topic):
         return {line["key"]: line["topic"][-1] for line in map(json.loads, self.export(topic).stdout.splitlines())}
@@ -31,7 +32,8 @@ class Export(unittest.TestCase):
     def test_keys_stay_in_the_partitions_that_kafka_chose(self):
         for topic, partitions in (("prices", 3), ("equal", 3), ("wider", 4), ("kept", 4), ("narrow", 2)):
             self.server.ask("PUT", f"persistent/public/default/{topic}/partitions", partitions)
-        producer = Producer({"bootstrap.servers": f"127.0.0.1:{self.server.kafka_port}", "partitioner": "murmur2_random"})
+        producer = Producer({"bootstrap.servers": f"127.0.0.1:{self.server.kafka_port}",
+                             "partitioner": "murmur2_random"})
         for number in range(50):
             producer.produce("prices", b"v", f"item-{number}")
         self.assertEqual(producer.flush(START_TIMEOUT_S), 0)
@@ -39,8 +41,8 @@ class Export(unittest.TestCase):
         self.assertEqual(len(places), 50)
 
         def load(topic, *flags, status=0):
-            return self.geminga("produce", topic, "--json", "-f", "-", "--initial-subscription", "s", *flags, stdin=lines,
-                                status=status).stderr
+            return self.geminga("produce", topic, "--json", "-f", "-", "--initial-subscription", "s", *flags,
+                                stdin=lines, status=status).stderr
         self.assertEqual((load("equal"), self.places("equal")), ("", places))
         self.assertEqual((load("kept", "--partitioning", "keep"), self.places("kept")), ("", places))
         self.assertIn("keys are hashed", load("wider"))
@@ -50,7 +52,8 @@ class Export(unittest.TestCase):
 
     def test_the_backlog_of_a_queue_lacks_its_acknowledged_messages(self):
         def backlog():
-            return [json.loads(line)["content"] for line in self.export("amqp.jobs", "--backlog-of", "amqp").stdout.splitlines()]
+            lines = self.export("amqp.jobs", "--backlog-of", "amqp").stdout.splitlines()
+            return [json.loads(line)["content"] for line in lines]
         with pika.BlockingConnection(pika.ConnectionParameters("127.0.0.1", self.server.amqp_port)) as connection:
             channel = connection.channel()
             channel.confirm_delivery()

@@ -17,6 +17,8 @@ from tests.interop.support.regions import introduce, replicate
 from tests.interop.support.servers import START_TIMEOUT_S, program, wait_until
 
 TOPICS = "persistent/public/default"
+KEEPS_ALL = ("defaultRetentionTimeInMinutes=-1", "defaultRetentionSizeInMB=-1")
+SWEEPS = ("retentionCheckIntervalInSeconds=1", "geminga.orphanSweepIntervalSeconds=1")
 DEFERRED = 'brk_ledgeroffloader_delete_offload_ops_total{cluster="east",status="deferred'
 
 
@@ -60,18 +62,18 @@ class StoreCase(unittest.TestCase):
     def setUp(self):
         self.store = Path(self.enterContext(tempfile.TemporaryDirectory()))
 
-    def server(self, *config, name="east"):
+    def server(self, *config):
         return KafkaStandalone(["managedLedgerOffloadDriver=filesystem", f"fileSystemURI=file://{self.store}",
-                                "managedLedgerOffloadAutoTriggerSizeThresholdBytes=0", "managedLedgerOffloadDeletionLagMs=0",
-                                "retentionCheckIntervalInSeconds=1", "geminga.orphanSweepIntervalSeconds=1", *config], name)
+                                "managedLedgerOffloadAutoTriggerSizeThresholdBytes=0",
+                                "managedLedgerOffloadDeletionLagMs=0", *SWEEPS, *config], "east")
 
     def objects(self):
         return sorted(path.name for path in self.store.glob("[!.]*-ledger-*"))
 
 
 class Copies(StoreCase):
-    def server(self, *config, name="east"):
-        return super().server("defaultRetentionTimeInMinutes=-1", "defaultRetentionSizeInMB=-1", *config, name=name)
+    def server(self, *config):
+        return super().server(*KEEPS_ALL, *config)
 
     def test_a_copy_changes_nothing_whenever_its_original_starts_and_catches_up_after_an_adoption(self):
         original, copy = self.enterContext(self.server()), self.server()
@@ -113,7 +115,8 @@ class Copies(StoreCase):
         wait_until("the former original stands back", lambda: copy_problems(original))
 
     def test_disks_that_are_put_back_in_place_replicate_only_after_an_adoption(self):
-        east, west = self.enterContext(self.server()), self.enterContext(self.server(name="west"))
+        east = self.enterContext(self.server())
+        west = self.enterContext(KafkaStandalone(KEEPS_ALL, "west"))
         introduce([east, west])
         replicate([east, west])
         publish(east, "t", ["old"])
@@ -140,6 +143,14 @@ class Copies(StoreCase):
         geminga(east, "restore", "adopt", "--force")
         self.assertEqual(texts_of(west, "t", 2), ["old", "new"])
         self.assertEqual(copy_problems(west), [])
+
+        west.end(signal.SIGTERM)  # it offloads nothing, but replicates
+        data = Path(west.folder.name, "data")
+        shutil.copytree(data.rename(data.with_name("former")), data)
+        west.start()
+        wait_until("the copy is in doubt", lambda: "may be a copy" in "".join(copy_problems(west)))
+        west.ask("PUT", f"{TOPICS}/tried/partitions", 2)
+        self.assertEqual(east.ask("GET", f"{TOPICS}/partitioned"), [])
 
 
 class RestoredTopics(StoreCase):
@@ -196,8 +207,7 @@ class RestoredTopics(StoreCase):
         middle = self.lose_cluster()
         next(self.store.glob(f"[!.]*-ledger-{middle}-index")).unlink()
         objects = self.objects()
-        new = self.enterContext(KafkaStandalone(["retentionCheckIntervalInSeconds=1", "geminga.orphanSweepIntervalSeconds=1"],
-                                                "east"))
+        new = self.enterContext(KafkaStandalone(SWEEPS, "east"))
         new.ask("PUT", f"{TOPICS}/taken/subscription/s")
         for number in range(8):  # these ledgers have the ids of the lost ones
             publish(new, "taken", [str(number)])
@@ -209,8 +219,8 @@ class RestoredTopics(StoreCase):
 
         output = geminga(new, *command, status=1)
         for line in (f"ledger {middle}: one of its two objects is missing", "offsets 2 to 4", "offsets from 6 on",
-                     "all messages: the store has no ledger", "partitions from 3 on", "taken: NOT restored: a topic of this name",
-                     "4 restored, 0 restored before, 1 not restored"):
+                     "all messages: the store has no ledger", "partitions from 3 on",
+                     "taken: NOT restored: a topic of this name", "4 restored, 0 restored before, 1 not restored"):
             self.assertIn(line, output)
         self.assertEqual(self.records(new, 0), [(0, "a"), (1, "b"), (5, "f")])
         self.assertEqual(self.records(new, 2), [(2, "commit")])

@@ -150,7 +150,8 @@ class Folder(OffloadCase):
         cls.serve("managedLedgerOffloadDriver=filesystem", f"fileSystemURI=file://{cls.store.name}")
 
     def names(self):
-        return [name for _, _, names in os.walk(self.store.name) for name in names if not name.startswith((".", "geminga-claim-"))]
+        return [name for _, _, names in os.walk(self.store.name) for name in names
+                if not name.startswith((".", "geminga-claim-"))]
 
     def test_offloaded_ledgers_leave_the_bookies_and_are_read_back(self):
         self.move_and_read_back()

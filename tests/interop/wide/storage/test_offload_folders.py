@@ -62,7 +62,7 @@ class Folders(PlacesCase):
         self.choose(policy)
         self.publish(COUNT)
         self.offloaded()
-        for path in share.glob(".*.metadata"):
+        for path in share.glob(".*-ledger-*.metadata"):
             text = re.sub("^created .*", "created 1", path.read_text())
             text, count = re.subn("(?m)^gemingainstanceid: .+", "gemingainstanceid: another", text)
             self.assertEqual(count, 1)
