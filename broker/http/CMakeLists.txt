@@ -32,6 +32,7 @@ gem_library(gem_broker_admin
         topics/subscriptions.c topics/topic_bundle.c topics/topic_call.c
         topics/topic_policies.c topics/topic_properties.c topics/topics.c topics/websocket.c
         region/custody.c region/salvage.c region/salvaged_topics.c
+        region/loaded_topics.c region/status.c region/stored_topics.c region/survey.c region/tally.c
         search/chunks.c search/found.c search/query.c search/search_call.c search/step.c search/walk.c
         trace/trace_call.c trace/trace_events.c trace/trace_ids.c trace/trace_states.c
         transactions/topic_transactions.c transactions/transaction_positions.c transactions/transactions.c

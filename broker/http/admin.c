@@ -27,6 +27,7 @@ enum { BODY_SIZE_MAX = 4 << 20 };
 static const struct admin_table *const tables[] = {&admin_custody,
                                                    &admin_salvage,
                                                    &admin_salvaged_topics,
+                                                   &admin_region_status,
                                                    &admin_plain,
                                                    &admin_lookup,
                                                    &admin_clusters,
@@ -378,6 +379,7 @@ void broker_admin_attach(struct broker_admin *admin, const struct broker_admin_s
 
 static void closing_begin(struct broker_admin *admin) {
     admin->is_closing = true;
+    admin_region_close(admin);
     early_requests_resume(admin);
 }
 

@@ -1,6 +1,7 @@
 #include "cli/region/region.h"
 
 static const struct cli_command *const parts[] = {
+    &region_command_status,
     &region_command_standby,
     &region_command_switch,
     &region_command_promote,

@@ -17,6 +17,7 @@
 #include "broker/http/metrics/metric_rows.h"
 #include "broker/http/metrics/offload_metrics.h"
 #include "broker/http/metrics/transaction_metrics.h"
+#include "broker/http/region/region.h"
 #include "broker/storage/offload/custody.h"
 #include "runtime/metrics/metrics.h"
 
@@ -145,6 +146,7 @@ static void broker_print(struct scrape *scrape) {
     sample(&scrape->piece, "geminga_broker_lost_entries_total", &scrape->labels,
            (double)scrape->totals.lost);
     admin_load_metrics_print(&scrape->call, &scrape->piece);
+    admin_region_metrics_print(&scrape->call, &scrape->piece);
     admin_offload_print(&scrape->totals.offload, (const char *)scrape->labels.data, &scrape->piece);
     admin_txn_print(&scrape->totals.transactions, (const char *)scrape->labels.data,
                     &scrape->piece);

@@ -4,7 +4,13 @@
 
 #include "broker/http/call/call.h"
 
-extern const struct admin_table admin_custody, admin_salvage, admin_salvaged_topics;
+extern const struct admin_table admin_custody, admin_salvage, admin_salvaged_topics,
+    admin_region_status;
+
+// For /metrics, on the first loop.
+void admin_region_metrics_print(struct admin_call *call, struct rt_buf *out);
+// Ends `region` of the server. If that takes time, admin_call_ended follows.
+void admin_region_close(struct broker_admin *admin);
 
 // Returns the settings of the store that the parameter `from` names, or without it those of
 // broker.conf. NULL: the call was refused.

@@ -39,14 +39,18 @@ static int id_compare(const void *key, const void *item) {
     return (id > other) - (id < other);
 }
 
+uint64_t managed_ledger_date(const struct proto_ml_ledger *item) {
+    for (size_t i = 0; i < item->property_count; i++) {
+        if (rt_bytes_equal(item->properties[i].key, CREATED))
+            return date_read(item->properties[i].value);
+    }
+    return 0;
+}
+
 uint64_t managed_ledger_date_of(const struct managed_ledger *ledger, int64_t id) {
     const struct proto_ml_info *info = managed_ledger_info(ledger);
     if (!info->ledger_count) return 0;
     const struct proto_ml_ledger *item =
         bsearch(&id, info->ledgers, info->ledger_count, sizeof(*item), id_compare);
-    for (size_t i = 0; item && i < item->property_count; i++) {
-        if (rt_bytes_equal(item->properties[i].key, CREATED))
-            return date_read(item->properties[i].value);
-    }
-    return 0;
+    return item ? managed_ledger_date(item) : 0;
 }

@@ -12,6 +12,7 @@
 void managed_ledger_date_new_ledgers(struct managed_ledger *ledger);
 // Returns milliseconds of the wall clock. 0: the topic has no such ledger, or it has no date.
 uint64_t managed_ledger_date_of(const struct managed_ledger *ledger, int64_t id);
+uint64_t managed_ledger_date(const struct proto_ml_ledger *item);  // the same for its record; pure
 
 // INTERNAL: gives the last ledger of the draft, which is new, its date.
 void managed_draft_date_last(struct managed_draft *draft);

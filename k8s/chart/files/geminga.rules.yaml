@@ -116,6 +116,11 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations: {summary: "{{ $labels.topic }} is not replicated to {{ $labels.remote_cluster }}"}
+      - alert: GemingaRegionAtRisk
+        expr: geminga_region_loss_seconds > 300 or geminga_region_unknown_topics > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations: {summary: "The loss of {{ $labels.cluster }} would cost {{ $labels.namespace }} over 5 minutes of messages, or an unknown amount"}
       - alert: GemingaClusterIsCopy
         expr: geminga_cluster_is_copy > 0
         labels: {severity: warning}

@@ -34,6 +34,7 @@ class Dashboards(AdminCase):
         client.create_producer(topic).send(b"x")
         client.create_producer("__half.shop.orders").send(b"x", properties={"half.id": "a"})
         url = f"http://127.0.0.1:{self.server.http_port}/metrics"
+        self.check(200, "GET", "region/status")  # the first scrape would only begin the survey
         without = {query.metric for query in check_dashboards.missing([url])}
         # tests/interop/cli/test_canary.py looks for the metrics of the canary,
         # tests/interop/mqtt/test_mqtt_operating.py for MQTT's, and

@@ -9,6 +9,7 @@ import { devicePage, mqttPage } from "./mqtt.js";
 import { namespacePage, namespacesPage } from "./namespaces.js";
 import * as notice from "./notice.js";
 import { overviewPage } from "./overview.js";
+import { regionPage } from "./region.js";
 import { rulesPage } from "./rules.js";
 import * as session from "./session.js";
 import { signInForm } from "./sign_in.js";
@@ -35,6 +36,7 @@ const pages = {
     amqp: { title: "AMQP", open: amqpPage, isInMenu: true },
     users: { title: "Users", open: usersPage, isInMenu: true },
     cluster: { title: "Cluster", open: clusterPage, isInMenu: true },
+    region: { title: "Region", open: regionPage, isInMenu: true },
 };
 const FIRST = "overview";
 

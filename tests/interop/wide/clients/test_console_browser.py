@@ -258,6 +258,13 @@ class Console(unittest.TestCase):
         self.pictures("namespace")
         self.check_faults()
 
+    def test_the_region_names_what_is_not_replicated(self):
+        self.open("#/region")
+        self.browser.wait_text("Lost if standalone fails now")
+        self.assertRegex(self.browser.text(), r"public/default\s+\d+\s+–\s+all\s+all")
+        self.pictures("region")
+        self.check_faults()
+
     def choose_policy(self, title):
         self.browser.wait("the list of policies", """(title) => {
             const list = document.querySelector("#policy");

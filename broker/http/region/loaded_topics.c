@@ -1,0 +1,288 @@
+// The loaded topics in a tally. A replicator's backlog counts entries, among them markers and what
+// has come from other clusters, so it is read to find the messages that would be lost.
+#include <string.h>
+
+#include "broker/http/region/topics.h"
+#include "broker/parts/replication/policy.h"
+#include "broker/parts/replication/replication.h"
+#include "broker/topic/entry.h"
+
+enum { TOPICS_A_TURN = 256, PROBES_MAX = 16, PATIENCE_MS = 4000 };
+// What is read of one backlog, and of all on a loop. The rest is estimated from that.
+enum { SAMPLE_ENTRIES = 1000, SAMPLE_BYTES = 2 << 20, LOOP_BYTES = 64 << 20 };
+
+// Reads a backlog. It outlives a visit that has run out of time.
+struct probe {
+    struct region_visit *visit;  // NULL: nothing waits for it
+    struct rt_list link;
+    struct broker_topic *topic;
+    struct managed_read read;
+    uint64_t next, last;
+    uint64_t entries, bytes;  // that were read
+    struct region_loss loss;
+    char cluster[];
+};
+
+json_t *region_other_clusters(struct rt_bytes record, const char *local) {
+    struct replication_policy policy = {0};
+    json_t *others = json_array();
+    replication_policy_read(record, RT_BYTES(NULL, 0), local, &policy);
+    for (size_t i = 0; i < json_array_size(policy.clusters); i++) {
+        json_t *name = json_array_get(policy.clusters, i);
+        if (json_is_string(name) && strcmp(json_string_value(name), local) != 0 &&
+            replication_policy_is_known(&policy, local))
+            json_array_append(others, name);
+    }
+    json_decref(policy.clusters);
+    return others;
+}
+
+static void walk_continue(struct rt_task *task);
+
+static void walk_resume(struct region_visit *self) {
+    if (self->is_walking) return;
+    self->is_walking = true;
+    rt_task_init(&self->task, walk_continue, "region.walk");
+    rt_defer(self->topics->loop, &self->task);
+}
+
+// BACKLOGS
+
+static void probe_count(struct probe *probe) {
+    struct region_visit *visit = probe->visit;
+    region_tally_loss(visit->tally, broker_name_namespace(&probe->topic->name), probe->loss);
+    rt_list_remove(&probe->link);
+    probe->visit = NULL;
+    visit->probe_count--;
+}
+
+static void entry_take(struct probe *probe, const struct managed_entry *entry) {
+    struct broker_entry_facts facts;
+    struct rt_bytes schema;
+    uint64_t now_ms = broker_stats_now_ms(probe->topic->topics);
+    probe->next = entry->ordinal + 1;
+    probe->entries++;
+    probe->bytes += entry->payload.size;
+    if (broker_entry_facts(rt_slice_bytes(entry->payload), &facts) || facts.is_marker ||
+        !replication_entry_is_for(facts.parts.metadata, probe->cluster, &schema))
+        return;
+    if (!probe->loss.messages && now_ms > facts.publish_ms)
+        probe->loss.age_ms = now_ms - facts.publish_ms;
+    probe->loss.messages += facts.messages;
+}
+
+// Without a message in the sample, nothing can be said about the rest.
+static void rest_estimate(struct probe *probe) {
+    struct region_loss *loss = &probe->loss;
+    loss->is_unknown |= !loss->messages;
+    loss->is_estimate = loss->messages > 0;
+    if (loss->messages)
+        loss->messages += (probe->last - probe->next + 1) * loss->messages / probe->entries;
+}
+
+static void probe_read(struct probe *probe);
+
+static void on_read(struct managed_read *read, rt_err err) {
+    struct probe *probe = rt_container_of(read, struct probe, read);
+    struct region_visit *visit = probe->visit;
+    struct broker_topic *topic = probe->topic;
+    uint64_t bytes_before = probe->bytes;
+    for (unsigned i = 0; !err && i < read->count; i++) entry_take(probe, &read->entries[i]);
+    bool is_gone = err == RT_ENOTFOUND && read->gone >= read->first;  // sent and trimmed
+    if (is_gone) probe->next = read->gone + 1;
+    managed_read_fini(read);
+    if (visit) {
+        size_t bytes = (size_t)(probe->bytes - bytes_before);
+        visit->bytes_left -= bytes < visit->bytes_left ? bytes : visit->bytes_left;
+        bool goes_on = (!err || is_gone) && topic->state == BROKER_TOPIC_READY &&
+                       visit->bytes_left && probe->entries < SAMPLE_ENTRIES &&
+                       probe->bytes < SAMPLE_BYTES;
+        if (probe->next <= probe->last && goes_on) return probe_read(probe);
+        if (probe->next <= probe->last) rest_estimate(probe);
+        probe_count(probe);
+        walk_resume(visit);
+    }
+    rt_free(probe);
+    broker_topic_drop(topic);
+}
+
+static void probe_read(struct probe *probe) {
+    uint64_t count = probe->last - probe->next + 1;
+    uint64_t count_max = probe->visit->bytes_left ? SAMPLE_ENTRIES - probe->entries : 1;
+    probe->read =
+        (struct managed_read){.first = probe->next,
+                              .count_max = (unsigned)(count < count_max ? count : count_max),
+                              .size_max = SAMPLE_BYTES / 2};
+    managed_ledger_read(probe->topic->log, &probe->read, on_read);
+}
+
+static bool owes_compacted(const struct broker_subscription *cursor) {
+    size_t count = 0;
+    const struct proto_ml_number *numbers =
+        managed_cursor_position_properties(cursor->cursor, &count);
+    for (size_t i = 0; i < count; i++) {
+        if (rt_bytes_equal(numbers[i].name, RT_BYTES_LITERAL(REPLICATION_COMPACTED_LEDGER)))
+            return true;
+    }
+    return false;
+}
+
+static void backlog_count(struct region_visit *self, const struct broker_subscription *cursor) {
+    struct broker_topic *topic = cursor->topic;
+    const struct broker_ledger_list *spans = managed_ledger_spans(topic->log);
+    const char *cluster = broker_replication_cluster(cursor);
+    uint64_t next = broker_acks_next_open(broker_subscription_acks(cursor),
+                                          broker_ledger_list_first(spans) + 1);
+    uint64_t last = broker_ledger_list_last(spans);
+    const struct region_loss loss = {.is_unknown =
+                                         owes_compacted(cursor) || (next <= last && self->is_late)};
+    if (next > last || self->is_late)
+        return region_tally_loss(self->tally, broker_name_namespace(&topic->name), loss);
+    struct probe *probe = rt_alloc_zero(1, sizeof(*probe) + strlen(cluster) + 1);
+    *probe =
+        (struct probe){.visit = self, .topic = topic, .next = next, .last = last, .loss = loss};
+    memcpy(probe->cluster, cluster, strlen(cluster) + 1);
+    rt_list_push_back(&self->probes, &probe->link);
+    self->probe_count++;
+    broker_topic_hold(topic);
+    probe_read(probe);
+}
+
+// ONE TOPIC
+
+static bool namespace_replicates(struct region_visit *self, struct rt_bytes space) {
+    const struct broker_namespaces *spaces = &self->topics->spaces;
+    const json_t *known = json_object_getn(self->replicates, (const char *)space.data, space.size);
+    if (known) return json_is_true(known);
+    json_t *others = region_other_clusters(broker_namespace_record(spaces, space), spaces->cluster);
+    bool replicates = json_array_size(others) > 0;
+    json_decref(others);
+    json_object_setn_new_nocheck(self->replicates, (const char *)space.data, space.size,
+                                 json_boolean(replicates));
+    return replicates;
+}
+
+// A message is safe once one other cluster has it. Returns the cursor of the cluster that has the
+// most; NULL: the topic has no replicator.
+static const struct broker_subscription *replicators_look(struct region_visit *self,
+                                                          const struct broker_topic *topic) {
+    const struct broker_subscription *best = NULL;
+    for (const struct broker_subscription *at = topic->cursors; at; at = at->hh.next) {
+        struct broker_replication_view view;
+        if (!at->cursor || !broker_replication_view(at, &view)) continue;
+        if (*view.trouble)
+            region_tally_trouble(self->tally, broker_name_namespace(&topic->name),
+                                 broker_replication_cluster(at), view.trouble);
+        if (!best || broker_subscription_acks(at)->done > broker_subscription_acks(best)->done)
+            best = at;
+    }
+    return best;
+}
+
+static void subscriptions_look(struct region_visit *self, const struct broker_topic *topic) {
+    for (const struct broker_subscription *at = topic->subscriptions; at; at = at->hh.next) {
+        struct rt_buf subject = {0};
+        if (!at->cursor || broker_subscription_is_replicated(at) ||
+            !region_counts_subscription(rt_bytes_of(at->name)))
+            continue;
+        rt_buf_print(&subject, "%s on %s", at->name, topic->full);
+        region_tally_gap(self->tally,
+                         &(struct broker_gap){.kind = BROKER_GAP_SUBSCRIPTION,
+                                              .space = broker_name_namespace(&topic->name),
+                                              .subject = rt_buf_bytes(&subject),
+                                              .count = 1});
+        rt_buf_fini(&subject);
+    }
+}
+
+static void topic_look(struct region_visit *self, const struct broker_topic *topic) {
+    if (topic->state != BROKER_TOPIC_READY || !region_counts_topic(&topic->name)) return;
+    const struct rt_bytes space = broker_name_namespace(&topic->name);
+    const struct broker_subscription *cursor = replicators_look(self, topic);
+    if (!cursor && !namespace_replicates(self, space)) return;
+    region_tally_loaded(self->tally, space, topic->name.full);
+    if (cursor) {
+        subscriptions_look(self, topic);
+        backlog_count(self, cursor);
+    } else if (!managed_ledger_is_shadow(topic->log)) {
+        region_tally_gap(self->tally, &(struct broker_gap){.kind = BROKER_GAP_TOPIC,
+                                                           .space = space,
+                                                           .subject = topic->name.full,
+                                                           .count = 1});
+    }
+}
+
+// THE LOOPS
+
+static void on_arrived(struct rt_task *task);
+
+static void on_returned(struct rt_task *task) {
+    struct region_visit *self = rt_container_of(task, struct region_visit, task);
+    json_decref(self->replicates);
+    self->done(self);
+}
+
+static void travel(struct region_visit *self, unsigned shard) {
+    bool is_over = shard == self->site->shard_count;
+    self->shard = shard;
+    rt_task_init(&self->task, is_over ? on_returned : on_arrived, "region.visit");
+    rt_post(self->site->shards[is_over ? 0 : shard].topics->loop, &self->task);
+}
+
+static void gap_add(struct broker_gap_report *report, const struct broker_gap *gap) {
+    region_tally_gap(rt_container_of(report, struct region_visit, report)->tally, gap);
+}
+
+static void walk_continue(struct rt_task *task) {
+    struct region_visit *self = rt_container_of(task, struct region_visit, task);
+    struct broker_topics *topics = self->topics;
+    self->is_walking = false;
+    for (unsigned i = 0; i < TOPICS_A_TURN && self->walk.next && self->probe_count < PROBES_MAX;
+         i++) {
+        const struct broker_topic *topic = self->walk.next;
+        self->walk.next = topic->hh.next;
+        topic_look(self, topic);
+    }
+    if (self->walk.next && self->probe_count < PROBES_MAX) return walk_resume(self);
+    if (self->probe_count) return;
+    rt_list_each (node, &topics->gap_sources) {
+        struct broker_gap_source *source = rt_container_of(node, struct broker_gap_source, link);
+        source->tell(source, &self->report);
+    }
+    rt_timer_cancel(&self->patience);
+    broker_walk_end(topics, &self->walk);
+    broker_topics_drop(topics);
+    travel(self, self->shard + 1);
+}
+
+static void patience_fire(struct rt_timer *timer) {
+    struct region_visit *self = rt_container_of(timer, struct region_visit, patience);
+    self->is_late = true;
+    rt_list_each_safe (node, &self->probes) {
+        struct probe *probe = rt_container_of(node, struct probe, link);
+        probe->loss.is_unknown = true;
+        probe_count(probe);
+    }
+    walk_resume(self);
+}
+
+// The admin API closes before the topics do.
+static void on_arrived(struct rt_task *task) {
+    struct region_visit *self = rt_container_of(task, struct region_visit, task);
+    struct broker_topics *topics = self->topics = self->site->shards[self->shard].topics;
+    self->is_late = false;
+    self->bytes_left = LOOP_BYTES;
+    broker_topics_hold(topics);
+    broker_walk_add(topics, &self->walk);
+    self->walk.next = topics->items;
+    rt_timer_init(&self->patience, topics->loop, patience_fire, "region.patience");
+    rt_timer_after(&self->patience, PATIENCE_MS * RT_NS_PER_MS);
+    walk_resume(self);
+}
+
+void region_visit_start(struct region_visit *visit) {
+    visit->replicates = json_object();
+    visit->report.add = gap_add;
+    rt_list_init(&visit->probes);
+    travel(visit, 0);
+}

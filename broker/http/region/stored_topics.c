@@ -1,0 +1,178 @@
+// A topic that no broker has loaded, in a tally. Its records tell only entries and ledgers, so an
+// entry counts as one message, and as old as its ledger.
+#include "broker/http/region/topics.h"
+#include "broker/storage/log/ledger_dates.h"
+
+#define REPLICATOR_PREFIX "pulsar.repl."
+
+static struct region_stored *stored_of(struct meta_record_op *op) {
+    return rt_container_of(op, struct region_stored, op);
+}
+
+static void stored_end(struct region_stored *self) {
+    rt_arena_fini(&self->arena);
+    self->done(self);
+}
+
+static void stored_fail(struct region_stored *self) {
+    region_tally_loss(self->tally, broker_name_namespace(&self->name),
+                      (struct region_loss){.is_unknown = true});
+    stored_end(self);
+}
+
+static rt_err record_decode(struct region_stored *self, const struct proto_pb_message *message,
+                            void *decoded) {
+    struct rt_bytes plain;
+    enum proto_ml_compression compression;
+    rt_err err = broker_record_decompress(self->op.data, &self->arena, &plain, &compression);
+    return err ? err : proto_pb_decode(message, plain, &self->arena, decoded);
+}
+
+static void gap_add(struct region_stored *self, enum broker_gap_kind kind,
+                    struct rt_bytes subject) {
+    region_tally_gap(self->tally, &(struct broker_gap){.kind = kind,
+                                                       .space = broker_name_namespace(&self->name),
+                                                       .subject = subject,
+                                                       .count = 1});
+}
+
+// CURSORS
+
+// With a ledger of its own, the cursor may be further than its record says.
+static struct region_loss loss_of(const struct region_stored *self,
+                                  const struct proto_ml_cursor *cursor) {
+    uint64_t now_ms = rt_machine_wall_ns(rt_loop_machine(self->context->loop)) / RT_NS_PER_MS;
+    struct region_loss loss = {.is_unknown = self->last_entries < 0};
+    for (size_t i = self->info.ledger_count; i-- > 0;) {
+        const struct proto_ml_ledger *item = &self->info.ledgers[i];
+        int64_t left = i + 1 == self->info.ledger_count ? self->last_entries : item->entries;
+        if (item->ledger == cursor->mark_delete.ledger) left -= cursor->mark_delete.entry + 1;
+        if (item->ledger < cursor->mark_delete.ledger || left <= 0) continue;
+        uint64_t date_ms = managed_ledger_date(item);
+        loss.messages += (uint64_t)left;
+        loss.age_ms = date_ms && date_ms < now_ms ? now_ms - date_ms : 0;
+        loss.is_estimate = true;
+        loss.is_unknown |= !date_ms || cursor->cursor_ledger >= 0;
+    }
+    return loss;
+}
+
+static bool is_replicated(const struct proto_ml_cursor *cursor) {
+    for (size_t i = 0; i < cursor->property_count; i++) {
+        if (rt_bytes_equal(cursor->properties[i].name,
+                           RT_BYTES_LITERAL("pulsar.replicated.subscription")))
+            return cursor->properties[i].value == 1;
+    }
+    return false;
+}
+
+static void cursor_next(struct region_stored *self);
+
+static void on_cursor(struct meta_record_op *op, rt_err err) {
+    struct region_stored *self = stored_of(op);
+    struct proto_ml_cursor cursor = {0};
+    if (err == RT_ENOTFOUND) return cursor_next(self);
+    if (err || record_decode(self, &proto_ml_cursor_message, &cursor)) return stored_fail(self);
+    if (rt_bytes_starts_with(self->cursor, RT_BYTES_LITERAL(REPLICATOR_PREFIX))) {
+        const struct region_loss loss = loss_of(self, &cursor);
+        if (!self->has_replicator || loss.messages < self->loss.messages) self->loss = loss;
+        self->has_replicator = true;
+    } else if (!is_replicated(&cursor)) {
+        gap_add(
+            self, BROKER_GAP_SUBSCRIPTION,
+            rt_bytes_of(rt_arena_print(&self->arena, "%.*s on %.*s", (int)self->cursor.size,
+                                       (const char *)self->cursor.data, (int)self->name.full.size,
+                                       (const char *)self->name.full.data)));
+    }
+    cursor_next(self);
+}
+
+// A topic without ledgers gets its replicators before its first message.
+static void cursors_end(struct region_stored *self) {
+    const struct rt_bytes space = broker_name_namespace(&self->name);
+    if (self->has_replicator) region_tally_loss(self->tally, space, self->loss);
+    if (self->loss.messages || self->loss.is_unknown)
+        region_tally_trouble(self->tally, space, rt_arena_text(&self->arena, self->name.full),
+                             "no broker has reported this topic; any use of it loads it");
+    if (!self->has_replicator && self->info.ledger_count)
+        gap_add(self, BROKER_GAP_TOPIC, self->name.full);
+    stored_end(self);
+}
+
+static void cursor_next(struct region_stored *self) {
+    while (self->cursor_count && !self->is_canceled) {
+        const struct rt_bytes encoded = self->cursors[--self->cursor_count];
+        struct rt_buf name = {0};
+        rt_err err = broker_name_decode(encoded, &name);
+        self->cursor = rt_arena_copy(&self->arena, rt_buf_bytes(&name));
+        rt_buf_fini(&name);
+        if (err || !region_counts_subscription(self->cursor) ||
+            rt_bytes_equal(self->cursor, RT_BYTES_LITERAL("pulsar.dedup")) ||
+            rt_bytes_starts_with(self->cursor, RT_BYTES_LITERAL("geminga.")))
+            continue;
+        const char *path = rt_arena_print(&self->arena, "%s/%.*s", self->path, (int)encoded.size,
+                                          (const char *)encoded.data);
+        return meta_record_read(self->context->records, &self->op, rt_bytes_of(path), &self->arena,
+                                NULL, on_cursor);
+    }
+    if (self->is_canceled) return stored_fail(self);
+    cursors_end(self);
+}
+
+static void on_cursors(struct meta_record_op *op, rt_err err) {
+    struct region_stored *self = stored_of(op);
+    if (err) return err == RT_ENOTFOUND ? stored_end(self) : stored_fail(self);
+    self->cursors = op->names;
+    self->cursor_count = op->name_count;
+    cursor_next(self);
+}
+
+static void cursors_list(struct region_stored *self) {
+    if (self->is_canceled) return stored_fail(self);
+    meta_record_list(self->context->records, &self->op, rt_bytes_of(self->path), &self->arena, NULL,
+                     on_cursors);
+}
+
+// THE LOG. A broker that closes a topic may leave the end of the last ledger to that ledger's
+// record.
+
+static void on_ledger(struct ledger_store_op *op, rt_err err) {
+    struct region_stored *self = rt_container_of(op, struct region_stored, ledger);
+    bool is_closed = !err && op->metadata->state == PROTO_LEDGER_CLOSED;
+    self->last_entries = is_closed ? op->metadata->last_entry + 1 : -1;
+    cursors_list(self);
+}
+
+static void on_topic(struct meta_record_op *op, rt_err err) {
+    struct region_stored *self = stored_of(op);
+    struct proto_ml_info *info = &self->info;
+    if (err == RT_ENOTFOUND) return stored_end(self);
+    if (err || self->is_canceled || record_decode(self, &proto_ml_info_message, info))
+        return stored_fail(self);
+    for (size_t i = 0; i < info->property_count; i++) {
+        if (rt_bytes_equal(info->properties[i].key, RT_BYTES_LITERAL(BROKER_SHADOW_SOURCE)))
+            return stored_end(self);
+    }
+    if (!info->ledger_count) return cursors_list(self);
+    const struct proto_ml_ledger *last = &info->ledgers[info->ledger_count - 1];
+    self->last_entries = last->entries;
+    if (last->entries > 0) return cursors_list(self);
+    ledger_store_read(self->context->store, &self->ledger, last->ledger, &self->arena, NULL,
+                      on_ledger);
+}
+
+void region_stored_start(struct region_stored *stored) {
+    struct rt_buf path = {0};
+    rt_buf_print(&path, "/managed-ledgers/");
+    broker_name_managed(&stored->name, &path);
+    stored->path = rt_arena_text(&stored->arena, rt_buf_bytes(&path));
+    rt_buf_fini(&path);
+    meta_record_read(stored->context->records, &stored->op, rt_bytes_of(stored->path),
+                     &stored->arena, NULL, on_topic);
+}
+
+void region_stored_cancel(struct region_stored *stored) {
+    stored->is_canceled = true;
+    meta_record_cancel(&stored->op);
+    ledger_store_cancel(&stored->ledger);
+}

@@ -1,0 +1,344 @@
+#include "broker/http/region/survey.h"
+
+#include <string.h>
+
+#include "broker/catalog/policies/standby.h"
+#include "broker/http/call/fields.h"
+#include "broker/http/region/topics.h"
+#include "broker/service/manage/peer_request.h"
+#include "broker/storage/offload/custody.h"
+
+#define POLICIES "/admin/policies/"
+
+// Brokers have BROKERS_MS for their answers. After TOPICS_MS more, further topics that are not
+// loaded count as unknown. Any other step on the metadata fails after STEP_MS.
+enum { BROKERS_MS = 15000, TOPICS_MS = 15000, STEP_MS = 10000, LANES = 16 };
+
+struct question {
+    struct broker_peer_request request;
+    struct region_survey *survey;
+    const char *id;
+    bool is_open;
+};
+
+struct lane {
+    struct region_stored stored;
+    struct region_survey *survey;
+    struct rt_buf full;
+    bool is_busy;
+};
+
+struct region_survey {
+    struct region_survey_request *request;
+    const struct managed_context *context;
+    struct rt_arena arena, scratch;  // `scratch` is for one namespace
+    json_t *tally, *status;
+    struct meta_record_op op;
+    struct rt_timer timer;
+    bool is_canceled;
+
+    struct region_visit visit;
+    struct question *questions;
+    size_t question_count;
+    unsigned pending;  // questions and the visit, or lanes
+
+    uint64_t until_ns;
+    json_t *left;       // names below POLICIES that were not looked at yet
+    const char *space;  // the one that is being looked at
+    json_t *description;
+    struct region_loaded loaded;
+    const struct rt_bytes *topics;
+    size_t topic_count;
+    struct lane lanes[LANES];
+};
+
+static void survey_end(struct region_survey *self, rt_err err) {
+    struct region_survey_request *request = self->request;
+    json_t *status = err ? NULL : json_incref(self->status);
+    if (err == RT_ECANCELED && !self->is_canceled) err = RT_ETIMEDOUT;
+    rt_timer_cancel(&self->timer);
+    json_decref(self->status);
+    json_decref(self->tally);
+    json_decref(self->left);
+    rt_arena_fini(&self->arena);
+    rt_arena_fini(&self->scratch);
+    rt_free(self);
+    request->survey = NULL;
+    request->done(request, status, err);
+}
+
+// Ends what is under way.
+static void timer_fire(struct rt_timer *timer) {
+    struct region_survey *self = rt_container_of(timer, struct region_survey, timer);
+    meta_record_cancel(&self->op);
+    for (size_t i = 0; i < self->question_count; i++) {
+        if (self->questions[i].is_open) broker_peer_request_cancel(&self->questions[i].request);
+    }
+    for (struct lane *lane = self->lanes; lane < self->lanes + LANES; lane++) {
+        if (lane->is_busy) region_stored_cancel(&lane->stored);
+    }
+}
+
+void region_survey_cancel(struct region_survey_request *request) {
+    if (!request->survey) return;
+    request->survey->is_canceled = true;
+    timer_fire(&request->survey->timer);
+}
+
+static struct region_survey *survey_of(struct meta_record_op *op) {
+    return rt_container_of(op, struct region_survey, op);
+}
+
+static void step(struct region_survey *self, bool lists, const char *path,
+                 meta_record_done_fn *done) {
+    rt_timer_after(&self->timer, self->is_canceled ? 0 : STEP_MS * RT_NS_PER_MS);
+    (lists ? meta_record_list : meta_record_read)(self->context->records, &self->op,
+                                                  rt_bytes_of(path), &self->scratch, NULL, done);
+}
+
+// Returns true after ending the survey.
+static bool step_has_failed(struct region_survey *self, rt_err err) {
+    if (self->is_canceled) err = RT_ECANCELED;
+    if (err == RT_ENOTFOUND) self->op.name_count = self->op.data.size = 0;
+    if (!err || err == RT_ENOTFOUND) return false;
+    survey_end(self, err);
+    return true;
+}
+
+// THE TOPICS of a namespace
+
+static void space_next(struct region_survey *self);
+
+static void lanes_drop(struct region_survey *self) {
+    if (--self->pending) return;
+    rt_free(self->loaded.keys);
+    region_tally_describe(self->tally, self->space, self->description);
+    space_next(self);
+}
+
+static bool name_make(const struct region_survey *self, struct rt_bytes encoded,
+                      struct rt_buf *full, struct broker_name *name) {
+    rt_buf_clear(full);
+    rt_buf_print(full, "persistent://%s/", self->space);
+    return !broker_name_decode(encoded, full) && !broker_name_parse(rt_buf_bytes(full), name) &&
+           region_counts_topic(name);
+}
+
+static void lane_next(struct region_stored *stored) {
+    struct lane *lane = rt_container_of(stored, struct lane, stored);
+    struct region_survey *self = lane->survey;
+    bool is_late = self->is_canceled || rt_loop_now(self->context->loop) >= self->until_ns;
+    lane->is_busy = false;
+    while (self->topic_count) {
+        *stored = (struct region_stored){
+            .context = self->context, .tally = self->tally, .done = lane_next};
+        if (!name_make(self, self->topics[--self->topic_count], &lane->full, &stored->name) ||
+            region_loaded_has(&self->loaded, stored->name.full))
+            continue;
+        lane->is_busy = !is_late;
+        if (lane->is_busy) return region_stored_start(stored);
+        region_tally_loss(self->tally, rt_bytes_of(self->space),
+                          (struct region_loss){.is_unknown = true});
+    }
+    rt_buf_fini(&lane->full);
+    lanes_drop(self);
+}
+
+static void on_topics(struct meta_record_op *op, rt_err err) {
+    struct region_survey *self = survey_of(op);
+    struct rt_buf full = {0};
+    struct broker_name name;
+    uint64_t count = 0;
+    if (step_has_failed(self, err)) return;
+    for (size_t i = 0; i < op->name_count; i++)
+        count += name_make(self, op->names[i], &full, &name);
+    rt_buf_fini(&full);
+    field_int(self->description, "topics", count);
+    bool is_replicated = json_array_size(json_object_get(self->description, "clusters")) > 0;
+    self->topics = op->names;
+    self->topic_count = is_replicated ? op->name_count : 0;
+    self->loaded = region_tally_list_loaded(self->tally, self->space);
+    rt_timer_at(&self->timer, self->until_ns);
+    self->pending = LANES + 1;
+    for (struct lane *lane = self->lanes; lane < self->lanes + LANES; lane++) {
+        *lane = (struct lane){.survey = self};
+        lane_next(&lane->stored);
+    }
+    lanes_drop(self);
+}
+
+static void topics_list(struct region_survey *self) {
+    step(self, true, rt_arena_print(&self->scratch, "/managed-ledgers/%s/persistent", self->space),
+         on_topics);
+}
+
+// NAMESPACES
+
+static void on_standby(struct meta_record_op *op, rt_err err) {
+    struct region_survey *self = survey_of(op);
+    struct broker_standby standby;
+    if (step_has_failed(self, err)) return;
+    bool is_damaged = broker_standby_decode(op->data, &standby) != RT_OK;
+    if (!is_damaged && !*standby.active) return topics_list(self);
+    json_t *out = json_pack("{s:s}", "state", "unknown");
+    if (!is_damaged) {
+        bool is_active = strcmp(standby.active, self->request->site->cluster) == 0;
+        const char *state = !is_active ? "standby" : standby.is_draining ? "switching" : "active";
+        field_text(out, "state", rt_bytes_of(state));
+        field_text(out, "active", rt_bytes_of(standby.active));
+        field_int(out, "epoch", standby.epoch);
+    }
+    json_object_set_new(self->description, "standby", out);
+    topics_list(self);
+}
+
+static void on_children(struct meta_record_op *op, rt_err err) {
+    struct region_survey *self = survey_of(op);
+    if (step_has_failed(self, err)) return;
+    for (size_t i = 0; i < op->name_count; i++) {
+        const char *name =
+            rt_arena_print(&self->scratch, "%s%s%.*s", self->space, *self->space ? "/" : "",
+                           (int)op->names[i].size, (const char *)op->names[i].data);
+        if (strcmp(name, "pulsar") != 0)
+            json_array_append_new(self->left, broker_json_text(rt_bytes_of(name)));
+    }
+    space_next(self);
+}
+
+static void children_list(struct region_survey *self) {
+    step(self, true, rt_arena_print(&self->scratch, POLICIES "%s", self->space), on_children);
+}
+
+// The cluster in the name of an old namespace is an empty record.
+static void on_policies(struct meta_record_op *op, rt_err err) {
+    struct region_survey *self = survey_of(op);
+    if (step_has_failed(self, err)) return;
+    if (!op->data.size) return children_list(self);
+    json_t *others = region_other_clusters(op->data, self->request->site->cluster);
+    self->description =
+        json_pack("{s:s, s:o, s:n}", "name", self->space, "clusters", others, "standby");
+    json_array_append_new(json_object_get(self->status, "namespaces"), self->description);
+    if (!json_array_size(others)) return topics_list(self);
+    step(self, false, rt_arena_print(&self->scratch, BROKER_STANDBY_PATH "/%s", self->space),
+         on_standby);
+}
+
+static void space_next(struct region_survey *self) {
+    size_t count = json_array_size(self->left);
+    if (!count) return survey_end(self, self->is_canceled ? RT_ECANCELED : RT_OK);
+    rt_arena_clear(&self->scratch);
+    self->space = rt_arena_optional_text(&self->scratch,
+                                         json_string_value(json_array_get(self->left, count - 1)));
+    json_array_remove(self->left, count - 1);
+    if (!strchr(self->space, '/')) return children_list(self);
+    step(self, false, rt_arena_print(&self->scratch, POLICIES "%s", self->space), on_policies);
+}
+
+// THE CLUSTER
+
+static void on_backup(struct meta_record_op *op, rt_err err) {
+    struct region_survey *self = survey_of(op);
+    json_t *record = NULL;
+    if (step_has_failed(self, err)) return;
+    if (broker_json_parse(op->data, &record, NULL)) record = NULL;
+    int64_t last_ms = json_integer_value(json_object_get(record, "lastMs"));
+    int64_t now_ms = (int64_t)broker_stats_now_ms(self->request->site->topics);
+    json_decref(record);
+    json_object_set_new(self->status, "backupAgeSeconds",
+                        last_ms <= 0
+                            ? json_null()
+                            : json_integer(now_ms > last_ms ? (now_ms - last_ms) / 1000 : 0));
+    json_object_set_new(self->status, "gaps", region_tally_gaps(self->tally, ""));
+    self->until_ns = rt_loop_now(self->context->loop) + TOPICS_MS * RT_NS_PER_MS;
+    self->space = "";
+    step(self, true, "/admin/policies", on_children);
+}
+
+static void brokers_drop(struct region_survey *self) {
+    if (--self->pending) return;
+    region_tally_merge(self->tally, self->visit.tally);
+    json_decref(self->visit.tally);
+    step(self, false, "/admin/backup/status", on_backup);
+}
+
+static void on_visited(struct region_visit *visit) {
+    brokers_drop(rt_container_of(visit, struct region_survey, visit));
+}
+
+static void silence_note(struct region_survey *self, const char *id) {
+    json_array_append_new(json_object_get(self->status, "silentBrokers"),
+                          broker_json_text(rt_bytes_of(id)));
+}
+
+static void on_answer(struct broker_peer_request *request) {
+    struct question *question = rt_container_of(request, struct question, request);
+    struct region_survey *self = question->survey;
+    json_t *share = NULL;
+    question->is_open = false;
+    if (broker_peer_is_ok(request) && !broker_json_parse(request->body, &share, NULL) &&
+        json_is_object(share))
+        region_tally_merge(self->tally, share);
+    else
+        silence_note(self, question->id);
+    json_decref(share);
+    brokers_drop(self);
+}
+
+static void broker_ask(struct region_survey *self, const struct broker_peer *peer) {
+    const struct broker_peer_client *client = admin_peers(self->request->admin);
+    struct broker_urls urls;
+    if (!peer->record || !broker_urls_read(peer->record, "", &self->arena, &urls))
+        return silence_note(self, peer->id);
+    struct question *question = &self->questions[self->question_count++];
+    *question = (struct question){.survey = self,
+                                  .id = rt_arena_optional_text(&self->arena, peer->id),
+                                  .is_open = true,
+                                  .request = {.done = on_answer,
+                                              .method = "GET",
+                                              .url = broker_peer_url(client, &urls),
+                                              .path = REGION_SHARE_PATH,
+                                              .client_authorization = self->request->authorization,
+                                              .client_principal = self->request->principal}};
+    self->pending++;
+    broker_peer_request_send(&question->request, client, self->context->loop, &self->arena);
+}
+
+static void brokers_ask(struct region_survey *self) {
+    const struct broker_admin_site *site = self->request->site;
+    const struct broker_peer *peers =
+        site->owners ? broker_owners_peers(site->owners)->items : NULL;
+    self->questions = rt_arena_zero(&self->arena, HASH_COUNT(peers) + 1, sizeof(*self->questions));
+    self->pending = 1;
+    for (const struct broker_peer *peer = peers; peer; peer = peer->hh.next) {
+        if (!broker_peer_is_self(peer) && !peer->is_former) broker_ask(self, peer);
+    }
+    rt_timer_after(&self->timer, BROKERS_MS * RT_NS_PER_MS);
+    self->visit = (struct region_visit){.site = site, .tally = json_object(), .done = on_visited};
+    region_visit_start(&self->visit);
+}
+
+static void on_clusters(struct meta_record_op *op, rt_err err) {
+    struct region_survey *self = survey_of(op);
+    bool has_peer = false;
+    if (step_has_failed(self, err)) return;
+    for (size_t i = 0; i < op->name_count; i++)
+        has_peer |= !rt_bytes_equal(op->names[i], rt_bytes_of(self->request->site->cluster)) &&
+                    !rt_bytes_equal(op->names[i], RT_BYTES_LITERAL("global"));
+    if (self->request->needs_peer && !has_peer) return survey_end(self, RT_OK);
+    brokers_ask(self);
+}
+
+void region_survey_start(struct region_survey_request *request) {
+    const struct broker_storage *storage = request->site->topics->storage;
+    struct region_survey *self = request->survey = RT_NEW(struct region_survey);
+    const char *copy = offload_custody_reason(storage->offload);
+    self->request = request;
+    self->context = &storage->context;
+    self->tally = json_object();
+    self->left = json_array();
+    self->status = json_pack("{s:o, s:s?, s:[], s:[]}", "cluster",
+                             broker_json_text(rt_bytes_of(request->site->cluster)), "copy",
+                             *copy ? copy : NULL, "silentBrokers", "namespaces");
+    rt_timer_init(&self->timer, self->context->loop, timer_fire, "region.survey");
+    step(self, true, "/admin/clusters", on_clusters);
+}

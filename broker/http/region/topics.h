@@ -1,0 +1,71 @@
+// Adds topics to a tally (tally.h): those that are loaded on this broker, and single ones by their
+// records. Private to this folder.
+//
+// Loop: the broker's first. Both complete once, in a later turn.
+#ifndef GEMINGA_BROKER_HTTP_REGION_TOPICS_H
+#define GEMINGA_BROKER_HTTP_REGION_TOPICS_H
+
+#include "broker/half_names.h"
+#include "broker/http/call/admin.h"
+#include "broker/http/region/tally.h"
+#include "broker/own_names.h"
+
+// The broker's own topics are none of the operator's concern; half messages are a gap of their own.
+static inline bool region_counts_topic(const struct broker_name *name) {
+    return name->is_persistent && !broker_topic_is_internal(name) &&
+           !rt_bytes_equal(name->tenant, RT_BYTES_LITERAL("pulsar")) &&
+           !broker_name_is_companion(name);
+}
+
+static inline bool region_counts_subscription(struct rt_bytes name) {
+    return !broker_label_is_own(name) &&
+           !rt_bytes_equal(name, RT_BYTES_LITERAL(BROKER_COMPACTION_CURSOR));
+}
+
+// Returns the other clusters in the record of a namespace, as an array.
+json_t *region_other_clusters(struct rt_bytes record, const char *local);
+
+// Visits each loop, and takes a few seconds there at most. Meanwhile the caller leaves `tally`
+// alone.
+struct region_visit {
+    const struct broker_admin_site *site;
+    json_t *tally;
+    void (*done)(struct region_visit *visit);
+    // Private.
+    unsigned shard;
+    struct broker_topics *topics;
+    struct broker_walk walk;
+    struct rt_task task;
+    struct rt_timer patience;
+    struct rt_list probes;
+    unsigned probe_count;
+    size_t bytes_left;
+    json_t *replicates;  // by namespace
+    struct broker_gap_report report;
+    bool is_late, is_walking;
+};
+void region_visit_start(struct region_visit *visit);
+
+// A topic of a replicated namespace that no broker has loaded.
+struct region_stored {
+    const struct managed_context *context;
+    json_t *tally;
+    struct broker_name name;  // borrowed
+    void (*done)(struct region_stored *stored);
+    // Private.
+    struct rt_arena arena;
+    struct meta_record_op op;
+    struct ledger_store_op ledger;
+    const char *path;
+    const struct rt_bytes *cursors;
+    size_t cursor_count;
+    struct rt_bytes cursor;  // the one that is being read, decoded
+    struct proto_ml_info info;
+    int64_t last_entries;  // of the last ledger; -1: not known
+    struct region_loss loss;
+    bool has_replicator, is_canceled;
+};
+void region_stored_start(struct region_stored *stored);
+void region_stored_cancel(struct region_stored *stored);  // it counts as unknown
+
+#endif

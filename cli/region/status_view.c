@@ -1,0 +1,153 @@
+#include "cli/region/status_view.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "runtime/arena.h"
+#include "runtime/escape.h"
+#include "runtime/mem.h"
+
+#define NUMBER "%" JSON_INTEGER_FORMAT
+
+enum { COLUMNS = 6 };
+
+static const char *text_of(const json_t *object, const char *key) {
+    const char *text = json_string_value(json_object_get(object, key));
+    return text ? text : "";
+}
+
+static json_int_t number_of(const json_t *object, const char *key) {
+    return json_integer_value(json_object_get(object, key));
+}
+
+static int name_compare(const void *one, const void *other) {
+    return strcmp(text_of(*(json_t *const *)one, "name"), text_of(*(json_t *const *)other, "name"));
+}
+
+void region_status_sort(json_t *status) {
+    json_t *spaces = json_object_get(status, "namespaces"), *sorted = json_array();
+    size_t count = json_array_size(spaces);
+    json_t **items = rt_alloc_zero(count + 1, sizeof(json_t *));
+    for (size_t i = 0; i < count; i++) items[i] = json_array_get(spaces, i);
+    qsort(items, count, sizeof(json_t *), name_compare);
+    for (size_t i = 0; i < count; i++) json_array_append(sorted, items[i]);
+    json_object_set_new(status, "namespaces", sorted);
+    rt_free(items);
+}
+
+static void list_print(const json_t *list, struct rt_buf *out) {
+    for (size_t i = 0; i < json_array_size(list); i++) {
+        const char *text = json_string_value(json_array_get(list, i));
+        rt_buf_print(out, "%s", i ? ", " : "");
+        rt_escape_text(out, rt_bytes_of(text ? text : ""), false);
+    }
+}
+
+// THE TABLE
+
+static const char *loss_text(const json_t *loss, const char *key, const char *known_key,
+                             struct rt_arena *arena) {
+    if (!json_is_object(loss)) return "all";
+    if (json_is_integer(json_object_get(loss, key)))
+        return rt_arena_print(arena, "%s" NUMBER,
+                              json_is_true(json_object_get(loss, "isEstimate")) ? "~" : "",
+                              number_of(loss, key));
+    json_int_t known = number_of(loss, known_key);
+    return known ? rt_arena_print(arena, "unknown, " NUMBER " or more", known) : "unknown";
+}
+
+static void row_fill(const json_t *space, const char *cells[COLUMNS], struct rt_arena *arena) {
+    const json_t *loss = json_object_get(space, "loss"),
+                 *standby = json_object_get(space, "standby");
+    struct rt_buf clusters = {0};
+    list_print(json_object_get(space, "clusters"), &clusters);
+    if (!clusters.size) rt_buf_print(&clusters, json_is_object(loss) ? "(single topics)" : "-");
+    cells[0] = text_of(space, "name");
+    cells[1] = rt_arena_print(arena, NUMBER, number_of(space, "topics"));
+    cells[2] = rt_arena_text(arena, rt_buf_bytes(&clusters));
+    cells[3] = *text_of(standby, "state") ? text_of(standby, "state") : "-";
+    cells[4] = loss_text(loss, "messages", "knownMessages", arena);
+    cells[5] = loss_text(loss, "seconds", "knownSeconds", arena);
+    rt_buf_fini(&clusters);
+}
+
+static void table_print(const json_t *spaces, struct rt_buf *out) {
+    static const char *const heads[COLUMNS] = {"NAMESPACE", "TOPICS",        "REPLICATED TO",
+                                               "STANDBY",   "MESSAGES LOST", "SECONDS LOST"};
+    struct rt_arena arena = {0};
+    size_t rows = json_array_size(spaces) + 1, widths[COLUMNS] = {0};
+    const char **cells = rt_arena_zero(&arena, rows * COLUMNS, sizeof(*cells));
+    memcpy(cells, heads, sizeof(heads));
+    for (size_t row = 1; row < rows; row++)
+        row_fill(json_array_get(spaces, row - 1), cells + row * COLUMNS, &arena);
+    for (size_t i = 0; i < rows * COLUMNS; i++) {
+        if (strlen(cells[i]) > widths[i % COLUMNS]) widths[i % COLUMNS] = strlen(cells[i]);
+    }
+    for (size_t i = 0; i < rows * COLUMNS; i++) {
+        bool is_last = i % COLUMNS == COLUMNS - 1;
+        rt_buf_print(out, "%-*s%s", is_last ? 0 : (int)widths[i % COLUMNS], cells[i],
+                     is_last ? "\n" : "  ");
+    }
+    rt_arena_fini(&arena);
+}
+
+// THE LISTS
+
+static void gaps_print(const char *place, const json_t *gaps, struct rt_buf *out) {
+    for (size_t i = 0; i < json_array_size(gaps); i++) {
+        const json_t *gap = json_array_get(gaps, i), *examples = json_object_get(gap, "examples");
+        json_int_t count = number_of(gap, "count");
+        rt_buf_print(out, "  %s: %s: ", place, text_of(gap, "text"));
+        if (!json_is_true(json_object_get(gap, "isUnknown")))
+            rt_buf_print(out, NUMBER, count);
+        else if (count)
+            rt_buf_print(out, NUMBER " or more", count);
+        else
+            rt_buf_print(out, "unknown");
+        rt_buf_print(out, "%s", json_array_size(examples) ? ", such as " : "");
+        list_print(examples, out);
+        rt_buf_print(out, "\n");
+    }
+}
+
+static void troubles_print(const json_t *space, struct rt_buf *out) {
+    const json_t *troubles = json_object_get(space, "heldUp");
+    for (size_t i = 0; i < json_array_size(troubles); i++) {
+        const char *text = json_string_value(json_array_get(troubles, i));
+        rt_buf_print(out, "  %s: ", text_of(space, "name"));
+        rt_escape_text(out, rt_bytes_of(text ? text : ""), false);
+        rt_buf_print(out, "\n");
+    }
+}
+
+static void section_print(const char *title, struct rt_buf *lines, struct rt_buf *out) {
+    if (lines->size) rt_buf_print(out, "\n%s\n", title);
+    rt_buf_append(out, rt_buf_bytes(lines));
+    rt_buf_fini(lines);
+}
+
+void region_status_print(const json_t *status, struct rt_buf *out) {
+    const json_t *spaces = json_object_get(status, "namespaces");
+    const json_t *silent = json_object_get(status, "silentBrokers");
+    struct rt_buf troubles = {0}, gaps = {0};
+    rt_buf_print(out, "If cluster %s were lost now:\n\n", text_of(status, "cluster"));
+    table_print(spaces, out);
+    gaps_print("the cluster", json_object_get(status, "gaps"), &gaps);
+    for (size_t i = 0; i < json_array_size(spaces); i++) {
+        const json_t *space = json_array_get(spaces, i);
+        troubles_print(space, &troubles);
+        gaps_print(text_of(space, "name"), json_object_get(space, "gaps"), &gaps);
+    }
+    section_print("Replication is held up:", &troubles, out);
+    section_print("Not protected:", &gaps, out);
+    if (json_is_integer(json_object_get(status, "backupAgeSeconds")))
+        rt_buf_print(out, "\nThe last backup is " NUMBER " s old.\n",
+                     number_of(status, "backupAgeSeconds"));
+    else
+        rt_buf_print(out, "\nThere is no backup.\n");
+    if (*text_of(status, "copy")) rt_buf_print(out, "Note: %s.\n", text_of(status, "copy"));
+    if (!json_array_size(silent)) return;
+    rt_buf_print(out, "More may be unprotected, since these brokers have not answered: ");
+    list_print(silent, out);
+    rt_buf_print(out, "\n");
+}
