@@ -17,7 +17,8 @@ static const struct rt_option options[] = {
      .type = RT_OPTION_BOOL,
      .offset = offsetof(struct adopt_config, is_forced),
      .fallback = "false",
-     .help = "Adopt although the original has used its object storage in the last 3 minutes."},
+     .help = "Adopt although the object storage does not show that the original has been silent "
+             "for 3 minutes."},
     ADMIN_ACCESS_OPTIONS};
 static const struct rt_option_table table = {
     .name = "restore", .options = options, .count = sizeof(options) / sizeof(options[0])};
@@ -31,7 +32,9 @@ static int adopt(struct admin_session *session, bool is_forced) {
     }
     (void)admin_answer_show(session, "POST");  // it is an error
     if (session->status == 409)
-        pulsar_complain(command_name, "stop the original for good, then repeat this with --force");
+        pulsar_complain(command_name,
+                        "an adopted copy deletes objects that the original needs; if that is gone "
+                        "for good, add --force");
     return CLI_FAILED;
 }
 

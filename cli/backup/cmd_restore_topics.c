@@ -201,9 +201,12 @@ static json_t *log_plan(struct restoring *self, json_t *log, struct rt_arena *ar
     return plan;
 }
 
-static const json_t *last_ledger_of(const json_t *plan) {
+static bool plan_has_offsets(const json_t *plan) {
     const json_t *ledgers = json_object_get(plan, "ledgers");
-    return json_array_get(ledgers, json_array_size(ledgers) - 1);
+    for (size_t i = 0; i < json_array_size(ledgers); i++) {
+        if (json_object_get(json_array_get(ledgers, i), "endOffset")) return true;
+    }
+    return false;
 }
 
 static void log_print(const struct restoring *self, const char *full, const json_t *plan,
@@ -272,7 +275,7 @@ static void topic_restore(struct restoring *self, const char *whole, json_t *top
     for (int partition = first; partition < count && goes_on; partition++) {
         json_t *log = json_object_get(topic, rt_arena_print(&arena, "%d", partition));
         json_t *plan = log_plan(self, log, &arena);
-        has_offsets |= json_object_get(last_ledger_of(plan), "endOffset") != NULL;
+        has_offsets |= plan_has_offsets(plan);
         goes_on = json_array_append_new(plans, plan) == 0;
     }
     if (!goes_on) line_print("", rt_arena_print(&arena, "%s: NOT restored", whole));
@@ -312,7 +315,7 @@ static int restore(struct restoring *self) {
         puts(
             "They keep all messages: by retention.ms=-1 if they have offsets, otherwise by the "
             "subscription `restored`.\nTheir objects are not deleted before: geminga restore "
-            "adopt");
+            "adopt --force");
     return self->failed ? CLI_FAILED : CLI_OK;
 }
 

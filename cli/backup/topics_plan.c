@@ -36,8 +36,8 @@ static json_t *attempts_choose(const json_t *found) {
     return chosen;
 }
 
-// Offsets never fall, and a topic never loses them. So a ledger in front of such a step belongs to
-// a deleted topic of the same name. Returns the index of the first ledger of the last topic.
+// Offsets never fall. So a ledger in front of such a step belongs to a deleted topic of the same
+// name. Returns the index of the first ledger of the last topic.
 static size_t last_topic_find(const json_t *chosen) {
     json_int_t end = -1;
     size_t first = 0;
@@ -45,8 +45,8 @@ static size_t last_topic_find(const json_t *chosen) {
         const json_t *ledger = json_array_get(chosen, i);
         json_int_t begin = number_of(ledger, "firstOffset"), own = number_of(ledger, "endOffset");
         if (json_object_get(ledger, "damage")) continue;
-        if ((begin >= 0 && begin < end) || own < end) first = i;
-        end = own;
+        if ((begin >= 0 && begin < end) || (own >= 0 && own < end)) first = i;
+        if (own >= 0 || first == i) end = own;
     }
     return first;
 }

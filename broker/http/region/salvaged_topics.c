@@ -16,6 +16,7 @@
 #include "broker/storage/offload/custody.h"
 
 #define MARK "geminga.restoredFrom"
+#define UNFINISHED_MARK "geminga.restoring"
 #define SUBSCRIPTION "restored"
 
 // Transactions that were open at the end of the last ledger began at most this long before it.
@@ -33,7 +34,8 @@ struct topic_call {
     size_t count, numbered;
     size_t replayed;  // the first ledger in which a transaction may have stayed open
     struct ledger_store_op id;
-    bool is_numbering;
+    struct meta_record_op fill;
+    bool is_begun;  // an earlier request has created the empty record
 };
 
 static struct topic_call *topic_call_of(struct admin_call *call) {
@@ -53,33 +55,13 @@ static void record_create(struct admin_call *call, const struct proto_pb_message
     rt_buf_fini(&record);
 }
 
-// THE SUBSCRIPTION that keeps the messages of a topic without offsets
+// THE LOG. Its record is created empty, and gets the ledgers once a subscription keeps them. If a
+// broker has loaded the topic meanwhile, that write fails.
 
-static void on_subscribed(struct broker_steps *steps, rt_err err) {
-    struct admin_call *call = rt_container_of(steps, struct admin_call, steps);
-    if (err && err != RT_EEXIST) return admin_refuse_err(call, err, NULL);
-    answer(call, topic_call_of(call)->numbered ? "restored" : "present");
-}
-
-static void subscribe(struct admin_call *call) {
-    struct topic_call *self = topic_call_of(call);
-    const struct proto_ml_cursor cursor = {.cursor_ledger = -1,
-                                           .mark_delete = {-1, -1},
-                                           .has_mark_delete_ledger = true,
-                                           .has_mark_delete_entry = true};
-    if (self->is_log || self->is_dry_run) return on_subscribed(&call->steps, RT_OK);
-    if (admin_path(call, "%s/" SUBSCRIPTION, self->log_path))
-        record_create(call, &proto_ml_cursor_message, &cursor, on_subscribed);
-}
-
-// THE LOG
-
-static void on_log_created(struct broker_steps *steps, rt_err err) {
-    struct admin_call *call = rt_container_of(steps, struct admin_call, steps);
-    if (err == RT_EEXIST) return answer(call, "exists");
-    if (err) return admin_refuse_err(call, err, NULL);
-    topic_call_of(call)->numbered = 1;  // also without ledgers
-    subscribe(call);
+static void on_filled(struct meta_record_op *op, rt_err err) {
+    struct topic_call *self = rt_container_of(op, struct topic_call, fill);
+    if (err && err != RT_EAGAIN) return admin_refuse_err(&self->call, err, NULL);
+    answer(&self->call, err ? "exists" : "restored");
 }
 
 static struct proto_ml_property property_of(const char *key, const char *value) {
@@ -99,7 +81,9 @@ static const char *frontier_text(struct topic_call *self) {
     return kept;
 }
 
-static void log_create(struct topic_call *self) {
+static void log_fill(struct broker_steps *steps, rt_err err) {
+    struct topic_call *self = rt_container_of(steps, struct topic_call, call.steps);
+    if (err && err != RT_EEXIST) return admin_refuse_err(&self->call, err, NULL);
     struct proto_ml_property properties[5] = {property_of(MARK, self->instance)};
     struct proto_ml_info info = {.ledgers = self->ledgers,
                                  .ledger_count = self->count,
@@ -119,6 +103,30 @@ static void log_create(struct topic_call *self) {
     if (self->is_log && !self->partitions)
         properties[info.property_count++] =
             property_of(BROKER_LOG_CONFIG_PREFIX "retention.ms", "-1");
+    struct rt_buf record = {0};
+    struct rt_writer w = rt_writer_into(&record);
+    proto_pb_encode(&proto_ml_info_message, &info, &w);
+    meta_record_write(self->call.site->topics->storage->context.records, &self->fill,
+                      rt_bytes_of(self->log_path), rt_buf_bytes(&record), 0, on_filled);
+    rt_buf_fini(&record);
+}
+
+static void on_log_created(struct broker_steps *steps, rt_err err) {
+    struct topic_call *self = rt_container_of(steps, struct topic_call, call.steps);
+    const struct proto_ml_cursor cursor = {.cursor_ledger = -1,
+                                           .mark_delete = {-1, -1},
+                                           .has_mark_delete_ledger = true,
+                                           .has_mark_delete_entry = true};
+    if (err == RT_EEXIST) return answer(&self->call, "exists");
+    if (err || self->is_log) return log_fill(steps, err);
+    if (admin_path(&self->call, "%s/" SUBSCRIPTION, self->log_path))
+        record_create(&self->call, &proto_ml_cursor_message, &cursor, log_fill);
+}
+
+static void log_create(struct topic_call *self) {
+    const struct proto_ml_property mark = property_of(UNFINISHED_MARK, self->instance);
+    const struct proto_ml_info info = {.properties = &mark, .property_count = 1};
+    if (self->is_begun) return on_log_created(&self->call.steps, RT_OK);
     if (admin_path(&self->call, "%s", self->log_path))
         record_create(&self->call, &proto_ml_info_message, &info, on_log_created);
 }
@@ -127,7 +135,6 @@ static void ledger_number(struct topic_call *self);
 
 static void on_id(struct ledger_store_op *op, rt_err err) {
     struct topic_call *self = rt_container_of(op, struct topic_call, id);
-    self->is_numbering = false;
     if (err) return admin_refuse_err(&self->call, err, NULL);
     self->ledgers[self->numbered++].ledger = op->ledger;
     ledger_number(self);
@@ -137,12 +144,12 @@ static void ledger_number(struct topic_call *self) {
     if (self->numbered == self->count) return log_create(self);
     if (admin_is_closing(self->call.admin))
         return admin_refuse_err(&self->call, RT_ECANCELED, NULL);
-    self->is_numbering = true;
     ledger_store_next_id(self->call.site->topics->storage->context.store, &self->id, on_id);
 }
 
-static void numbering_cancel(struct admin_call *call) {
-    if (topic_call_of(call)->is_numbering) ledger_store_cancel(&topic_call_of(call)->id);
+static void topic_cancel(struct admin_call *call) {
+    ledger_store_cancel(&topic_call_of(call)->id);
+    meta_record_cancel(&topic_call_of(call)->fill);
 }
 
 static bool borrow(struct admin_call *call, json_t *record) {
@@ -152,11 +159,11 @@ static bool borrow(struct admin_call *call, json_t *record) {
 
 static void on_borrowed(struct admin_call *call, rt_err err) {
     if (err) return admin_refuse_err(call, err, NULL);
-    call->cancel = numbering_cancel;
+    call->cancel = topic_cancel;
     ledger_number(topic_call_of(call));
 }
 
-static bool log_is_marked(struct topic_call *self) {
+static bool log_is_marked(struct topic_call *self, const char *mark) {
     struct rt_bytes record;
     enum proto_ml_compression compression;
     struct proto_ml_info info = {0};
@@ -165,18 +172,18 @@ static bool log_is_marked(struct topic_call *self) {
         proto_pb_decode(&proto_ml_info_message, record, self->call.arena, &info))
         return false;
     for (size_t i = 0; i < info.property_count; i++) {
-        if (rt_bytes_equal(info.properties[i].key, RT_BYTES_LITERAL(MARK)))
+        if (rt_bytes_equal(info.properties[i].key, rt_bytes_of(mark)))
             return rt_bytes_equal(info.properties[i].value, rt_bytes_of(self->instance));
     }
     return false;
 }
 
-// A record that was never loaded may still lack its subscription.
 static void on_log(struct admin_call *call, rt_err err) {
     struct topic_call *self = topic_call_of(call);
     if (err && err != RT_ENOTFOUND) return admin_refuse_err(call, err, NULL);
-    if (!err && !log_is_marked(self)) return answer(call, "exists");
-    if (!err) return call->steps.record.version ? answer(call, "present") : subscribe(call);
+    self->is_begun = !err && !call->steps.record.version && log_is_marked(self, UNFINISHED_MARK);
+    if (!err && !self->is_begun)
+        return answer(call, log_is_marked(self, MARK) ? "present" : "exists");
     if (self->is_dry_run) return answer(call, "restored");
     if (admin_path(call, OFFLOAD_CUSTODY_PATH)) admin_update_or_create(call, borrow, on_borrowed);
 }
@@ -258,13 +265,14 @@ static bool ledgers_take(struct topic_call *self, const struct offload_settings 
     self->ledgers = rt_arena_zero(self->call.arena, self->count + 1, sizeof(*self->ledgers));
     const json_t *last = json_array_get(list, self->count - 1);
     int64_t last_ms = number_or(last, "createdMs", 0);
-    self->end_offset = number_or(last, "endOffset", -1);
+    self->end_offset = -1;
     for (size_t i = 0; i < self->count; i++) {
         const json_t *item = json_array_get(list, i);
         struct proto_ml_ledger *ledger = &self->ledgers[i];
         if (!admin_salvage_ledger(&self->call, settings, field_text_of(item, "key"), self->instance,
                                   ledger))
             return false;
+        self->end_offset = number_or(item, "endOffset", self->end_offset);
         ledger->entries = number_or(item, "entries", 0);
         ledger->size = number_or(item, "size", -1);
         ledger->closed_ms = ledger->offload.time_ms = number_or(item, "modifiedMs", 0);

@@ -84,8 +84,8 @@ static void on_timer(struct rt_timer *timer) {
     struct rt_buf path = {0}, body = {0};
     enum offload_custody_state custody =
         offload_custody_state(self->service->topics->storage->offload);
-    if (custody == OFFLOAD_CUSTODY_UNREAD || custody == OFFLOAD_CUSTODY_COPY)
-        return failure_note(self, "this cluster is a copy that has not been adopted");
+    if (custody != OFFLOAD_CUSTODY_HELD)
+        return failure_note(self, "this cluster may be a copy, and has not been adopted");
     if (!self->cluster.web_url) return failure_note(self, self->flaw.text);
     json_t *records = self->failures ? json_array() : batch_take(self);
     bool has_records = json_array_size(records) > 0;

@@ -6,8 +6,8 @@
 #include "broker/parts/replication/web_request.h"
 #include "broker/service/manage/owner.h"
 #include "broker/service/manage/stored_policies.h"
-#include "broker/topic_identity.h"
 #include "broker/storage/offload/custody.h"
+#include "broker/topic_identity.h"
 #include "runtime/log.h"
 
 enum { PATIENCE_MS = 5000 };

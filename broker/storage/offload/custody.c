@@ -76,16 +76,39 @@ static void state_settle(struct offload_custody *self) {
     }
 }
 
+static bool knows_claims(const struct offload_custody *self) {
+    rt_list_each (node, &self->followed) {
+        if (!rt_container_of(node, struct followed, link)->ask.knows_claim) return false;
+    }
+    return self->is_read && !self->lacks_store;
+}
+
+// Only a cluster with the same lineage leaves claims that this one reads.
+static rt_err adoption_check(const struct offload_custody *self, const json_t *record,
+                             struct rt_why *why) {
+    int64_t age_ms = offload_custody_now_ms(self) - self->rival_ms;
+    if (offload_custody_judge(record, self->home) == OFFLOAD_CUSTODY_HELD)
+        return json_object_get(record, "lenders")
+                   ? rt_why_set(why, RT_EBUSY,
+                                "it cannot be told whether the cluster that wrote the objects of "
+                                "the restored topics is running")
+                   : RT_OK;
+    if (age_ms < (int64_t)RIVAL_PERIODS * OFFLOAD_CLAIM_PERIOD_MS)
+        return rt_why_set(why, RT_EBUSY,
+                          "the original has used the object storage %" PRId64
+                          " s ago and may be running",
+                          age_ms > 0 ? age_ms / 1000 : 0);
+    if (knows_claims(self)) return RT_OK;
+    return rt_why_set(why, RT_EBUSY,
+                      "the object storage has not yet told whether the original is running");
+}
+
 rt_err offload_custody_adopt(const struct offload_storage *storage, json_t *record, bool is_forced,
                              struct rt_why *why) {
     const struct offload_custody *self = storage->custody;
-    int64_t now_ms = offload_custody_now_ms(self), age_ms = now_ms - self->rival_ms;
-    if (!is_forced && json_object_get(record, "copy") &&
-        age_ms < (int64_t)RIVAL_PERIODS * OFFLOAD_CLAIM_PERIOD_MS)
-        return rt_why_set(why, RT_EBUSY,
-                          "the original has used the object storage %" PRId64
-                          " s ago and may be running; an adopted copy would delete its objects",
-                          age_ms > 0 ? age_ms / 1000 : 0);
+    int64_t now_ms = offload_custody_now_ms(self);
+    rt_err err = is_forced ? RT_OK : adoption_check(self, record, why);
+    if (err) return err;
     offload_custody_note_adoption(record, self->home,
                                   now_ms > self->rival_epoch ? now_ms : self->rival_epoch + 1);
     return RT_OK;
@@ -182,7 +205,8 @@ static void patience_fire(struct rt_timer *timer) {
 static void on_followed(struct offload_custody_ask *ask, rt_err err) {
     struct followed *followed = rt_container_of(ask, struct followed, ask);
     struct offload_custody *self = ask->storage->custody;
-    bool awaits_record = err == RT_ELOCKED && self->rival_ms;
+    bool awaits_record = err == RT_ELOCKED && self->rival_ms &&
+                         offload_custody_judge(self->record, self->home) == OFFLOAD_CUSTODY_HELD;
     followed->is_asking = false;
     if (followed->is_greeting && !awaits_record) greeting_end(self);
 }
@@ -250,6 +274,7 @@ static void on_greeting_identified(struct offload_identities *identities, rt_err
         return greeting_end(self);
     struct followed *followed = followed_need(self, store, "");
     followed->is_greeting = true;
+    self->lacks_store = false;
     followed_ask(followed);
 }
 
@@ -262,6 +287,7 @@ static void greeting_begin(struct offload_custody *self) {
                                                    .settings = settings,
                                                    .needs_mark = true,
                                                    .done = on_greeting_identified};
+    self->lacks_store = true;
     offload_identities_find(&self->identities);
 }
 

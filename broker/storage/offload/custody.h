@@ -52,6 +52,7 @@ struct offload_custody_ask {
     void (*done)(struct offload_custody_ask *ask, rt_err err);
     // ----
     struct rt_why why;    // for people
+    bool knows_claim;     // the store has shown its claim, or said that it has none
     struct rt_list link;  // private
 };
 void offload_custody_ask(struct offload_custody_ask *ask);
@@ -65,7 +66,7 @@ void offload_custody_follow_place(struct offload_storage *storage,
 void offload_custody_share(struct offload_storage *storage);
 
 // For `geminga restore adopt`: changes the record, which the caller stores. Unless `is_forced`,
-// returns RT_EBUSY if a rival has renewed its claim so recently that it may be running.
+// returns RT_EBUSY if the stores do not show that the original has been silent for some minutes.
 RT_CHECK
 rt_err offload_custody_adopt(const struct offload_storage *storage, json_t *record, bool is_forced,
                              struct rt_why *why);

@@ -24,7 +24,8 @@ struct round {
     const char *key;
     struct offload_claim found, claim;  // in the store, and the next one
     bool has_claim;                     // `found` is set
-    rt_err store_err;                   // why the claim is not known
+    bool is_judged;
+    rt_err store_err;  // why the claim is not known
     struct rt_why why;
     struct meta_record_op op;
     struct rt_timer patience;  // armed while `op` is under way
@@ -43,6 +44,7 @@ static void round_end(struct round *self, rt_err err) {
         struct offload_custody_ask *ask =
             rt_container_of(rt_list_pop_front(&self->asks), struct offload_custody_ask, link);
         ask->why = self->why;
+        ask->knows_claim = self->is_judged && !self->store_err;
         ask->done(ask, err);
     }
     rt_arena_fini(&self->arena);
@@ -156,8 +158,9 @@ static void verdict_make(struct round *self, json_t *record, bool exists) {
     int64_t now_ms = offload_custody_now_ms(custody);
     bool has_rival = self->has_claim && offload_claim_is_of_rival(record, &self->found);
     bool is_news = has_rival && state != OFFLOAD_CUSTODY_COPY;
+    self->is_judged = true;
     // The original of a copy may not have renewed its claim since the copy was made.
-    if (self->has_claim && (has_rival || state == OFFLOAD_CUSTODY_COPY)) {
+    if (self->has_claim && (has_rival || state != OFFLOAD_CUSTODY_HELD)) {
         if (self->found.time_ms > custody->rival_ms) custody->rival_ms = self->found.time_ms;
         if (self->found.epoch > custody->rival_epoch) custody->rival_epoch = self->found.epoch;
     }
@@ -246,7 +249,7 @@ static void round_begin(struct rt_task *task) {
     assert(rt_list_is_empty(&self->asks));
     rt_list_splice(&self->asks, &self->later);
     self->key = NULL;
-    self->has_claim = false;
+    self->has_claim = self->is_judged = false;
     self->store_err = RT_OK;
     if (*self->custody->lineage) return claim_read(self);
     meta_record_follow(step_begin(self), &self->op, RT_BYTES_LITERAL(OFFLOAD_CUSTODY_PATH),

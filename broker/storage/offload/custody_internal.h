@@ -20,6 +20,7 @@ struct offload_custody {
     json_t *record;                    // as last read; NULL: there is none
     bool logs, is_reading, reads_again;
     bool is_read, is_greeted;  // the record, and the store of broker.conf, were looked at
+    bool lacks_store;          // that of broker.conf is not followed yet, or could not be opened
     bool is_shared;            // offload_custody_share
     struct meta_record_op op;
     struct meta_client_watch watch;

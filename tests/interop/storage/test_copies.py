@@ -11,8 +11,10 @@ from pathlib import Path
 
 import pulsar
 from confluent_kafka import OFFSET_BEGINNING, Consumer, KafkaError, Producer, TopicPartition, admin
+from kazoo.client import KazooClient
 
 from tests.interop.support.kafka_servers import KafkaStandalone
+from tests.interop.support.pulsar_wire import fields
 from tests.interop.support.regions import introduce, replicate
 from tests.interop.support.servers import START_TIMEOUT_S, program, wait_until
 
@@ -237,8 +239,17 @@ class RestoredTopics(StoreCase):
         new.ask("DELETE", f"{TOPICS}/log/partitions?force=true")
         wait_until("the deletions are put off", lambda: new.metric(DEFERRED) >= 4)
         self.assertEqual(self.objects(), objects)
-        geminga(new, *command, "plain ü")
-        geminga(new, "restore", "adopt")
+        # What a broker leaves that is killed after its first step.
+        meta = KazooClient(new.meta)
+        meta.start()
+        self.addCleanup(meta.close)
+        self.addCleanup(meta.stop)
+        instance = new.ask("GET", f"restore/objects?from={self.store}")["objects"][0]["instance"]
+        meta.create("/managed-ledgers/public/default/persistent/plain+%C3%BC",
+                    fields(f3=fields(f1=b"geminga.restoring", f2=instance.encode())))
+        self.assertIn("1 restored", geminga(new, *command, "plain ü"))
+        self.assertIn("cannot be told", geminga(new, "restore", "adopt", status=1))
+        geminga(new, "restore", "adopt", "--force")
         wait_until("the objects of the three ledgers are deleted", lambda: len(self.objects()) == len(objects) - 6)
         self.assertEqual(texts_of(new, "plain ü", 2), ["p", "q"])
         self.assertEqual(texts_of(new, "taken", 8), list("01234567"))

@@ -32,6 +32,11 @@ Test(topics_plan, an_attempt_that_ended_half_way_is_no_gap_beside_a_whole_one) {
                 "ledger 2: torn|all messages: the store has no ledger of it|");
 }
 
+Test(topics_plan, a_ledger_that_a_broker_without_offsets_wrote_belongs_to_the_topic) {
+    plan_expect("[" LEDGER("a", 1, 0, 5) "," LEDGER("b", 2, -1, -1) "," LEDGER("c", 7, 8, 9) "]",
+                "a|b|c|offsets from 9 on, if there were any|");
+}
+
 Test(topics_plan, ledgers_of_a_deleted_topic_of_the_same_name_are_left_out) {
     plan_expect("[" LEDGER("a", 1, 0, 5) "," LEDGER("b", 2, 5, 9) "," LEDGER("c", 7, 0, 20) "]",
                 "c|ledgers 1 to 2 are left out: they belong to an earlier topic of this name|"
