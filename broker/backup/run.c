@@ -154,8 +154,10 @@ static void pin_confirm(struct backup_run *self, void (*confirmed)(struct backup
 
 static void custody_ask(struct backup_run *self,
                         void (*done)(struct offload_custody_ask *, rt_err)) {
-    self->custody = (struct offload_custody_ask){
-        .storage = self->host->storage->offload, .store = self->place.store, .done = done};
+    self->custody = (struct offload_custody_ask){.storage = self->host->storage->offload,
+                                                 .store = self->place.store,
+                                                 .prefix = self->place.prefix,
+                                                 .done = done};
     offload_custody_ask(&self->custody);
 }
 

@@ -344,6 +344,20 @@ static void gauges_register(struct backup_service *self) {
     rt_gauge_set(&self->interval, (int64_t)interval_s(self));
 }
 
+// Keeps the cluster's claim at the place of the schedule fresh between backups.
+static void custody_follow(const struct backup_service *self) {
+    const struct broker_config_backup *config = &self->options.config->backup;
+    struct rt_arena arena = {0};
+    struct backup_place place;
+    struct rt_why why;
+    if (is_set(config->url) && !backup_place_parse(config->url, &arena, &place, &why)) {
+        place.settings.key_id = config->key_id;
+        place.settings.key_secret = config->key_secret;
+        offload_custody_follow_place(self->options.storage->offload, &place.settings, place.prefix);
+    }
+    rt_arena_fini(&arena);
+}
+
 struct backup_service *backup_service_open(const struct backup_service_options *options) {
     struct backup_service *self = RT_NEW(struct backup_service);
     self->options = *options;
@@ -363,6 +377,7 @@ struct backup_service *backup_service_open(const struct backup_service_options *
     self->watch.fired = watch_fired;
     rt_timer_init(&self->tick, self->loop, tick_fire, "backup.schedule");
     gauges_register(self);
+    custody_follow(self);
     status_follow(self);
     return self;
 }

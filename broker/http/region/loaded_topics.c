@@ -4,6 +4,7 @@
 
 #include "broker/http/region/topics.h"
 #include "broker/parts/replication/policy.h"
+#include "broker/parts/replication/positions/group_state.h"
 #include "broker/parts/replication/replication.h"
 #include "broker/topic/entry.h"
 
@@ -182,7 +183,7 @@ static const struct broker_subscription *replicators_look(struct region_visit *s
 static void subscriptions_look(struct region_visit *self, const struct broker_topic *topic) {
     for (const struct broker_subscription *at = topic->subscriptions; at; at = at->hh.next) {
         struct rt_buf subject = {0};
-        if (!at->cursor || broker_subscription_is_replicated(at) ||
+        if (!at->cursor || replication_position_travels(at) ||
             !region_counts_subscription(rt_bytes_of(at->name)))
             continue;
         rt_buf_print(&subject, "%s on %s", at->name, topic->full);

@@ -1,6 +1,7 @@
 // A topic that no broker has loaded, in a tally. Its records tell only entries and ledgers, so an
 // entry counts as one message, and as old as its ledger.
 #include "broker/http/region/topics.h"
+#include "broker/parts/replication/positions/group_state.h"
 #include "broker/storage/log/ledger_dates.h"
 
 #define REPLICATOR_PREFIX "pulsar.repl."
@@ -57,7 +58,9 @@ static struct region_loss loss_of(const struct region_stored *self,
     return loss;
 }
 
-static bool is_replicated(const struct proto_ml_cursor *cursor) {
+static bool is_replicated(struct rt_bytes name, const struct proto_ml_cursor *cursor) {
+    if (replication_stored_group_travels(name, cursor->properties, cursor->property_count))
+        return true;
     for (size_t i = 0; i < cursor->property_count; i++) {
         if (rt_bytes_equal(cursor->properties[i].name,
                            RT_BYTES_LITERAL("pulsar.replicated.subscription")))
@@ -77,7 +80,7 @@ static void on_cursor(struct meta_record_op *op, rt_err err) {
         const struct region_loss loss = loss_of(self, &cursor);
         if (!self->has_replicator || loss.messages < self->loss.messages) self->loss = loss;
         self->has_replicator = true;
-    } else if (!is_replicated(&cursor)) {
+    } else if (!is_replicated(self->cursor, &cursor)) {
         gap_add(
             self, BROKER_GAP_SUBSCRIPTION,
             rt_bytes_of(rt_arena_print(&self->arena, "%.*s on %.*s", (int)self->cursor.size,

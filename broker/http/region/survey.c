@@ -1,4 +1,5 @@
 #include "broker/http/region/survey.h"
+#include "broker/backup/records.h"
 
 #include <string.h>
 
@@ -258,7 +259,7 @@ static void brokers_drop(struct region_survey *self) {
     if (--self->pending) return;
     region_tally_merge(self->tally, self->visit.tally);
     json_decref(self->visit.tally);
-    step(self, false, "/admin/backup/status", on_backup);
+    step(self, false, BACKUP_STATUS_PATH, on_backup);
 }
 
 static void on_visited(struct region_visit *visit) {

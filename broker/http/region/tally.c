@@ -1,6 +1,7 @@
 #include "broker/http/region/tally.h"
 
 #include <stdlib.h>
+#include <string.h>
 
 #include "runtime/digest/siphash.h"
 #include "runtime/mem.h"
@@ -147,16 +148,31 @@ static json_t *examples_of(const json_t *object, const char *key) {
     return list ? json_incref(list) : json_array();
 }
 
+// Many topics report the same cluster, some with a colon and a reason behind its name.
+static uint64_t clusters_count(const json_t *examples) {
+    json_t *names = json_object();
+    for (size_t i = 0; i < json_array_size(examples); i++) {
+        const char *text = json_string_value(json_array_get(examples, i));
+        json_object_setn_new_nocheck(names, text, strcspn(text, ":"), json_true());
+    }
+    uint64_t count = json_object_size(names);
+    json_decref(names);
+    return count;
+}
+
 json_t *region_tally_gaps(const json_t *tally, const char *space) {
     json_t *list = json_array();
     for (size_t i = 0; i < BROKER_GAP_KIND_COUNT; i++) {
         const json_t *gap = json_object_get(json_object_get(tally, space), kinds[i].name);
         if (!gap) continue;
-        json_array_append_new(list,
-                              json_pack("{s:s, s:s, s:I, s:b, s:o}", "kind", kinds[i].name, "text",
-                                        kinds[i].text, "count", (json_int_t)number_of(gap, "count"),
-                                        "isUnknown", number_of(gap, "unknown") > 0, "examples",
-                                        examples_of(gap, "examples")));
+        json_t *examples = examples_of(gap, "examples");
+        bool is_partner = i == BROKER_GAP_PARTNER;
+        uint64_t count = is_partner ? clusters_count(examples) : number_of(gap, "count");
+        bool is_unknown =
+            number_of(gap, "unknown") || (is_partner && json_array_size(examples) == EXAMPLES_MAX);
+        json_array_append_new(list, json_pack("{s:s, s:s, s:I, s:b, s:o}", "kind", kinds[i].name,
+                                              "text", kinds[i].text, "count", (json_int_t)count,
+                                              "isUnknown", is_unknown, "examples", examples));
     }
     return list;
 }

@@ -1,9 +1,9 @@
 #include "broker/parts/replication/positions/group_state.h"
 
 #include <stdio.h>
-#include <string.h>
 
 #include "broker/storage/log/cursor_numbers.h"
+#include "broker/topic/mirror.h"
 #include "broker/topic/topic.h"
 
 #define FLAGS "geminga.group.flags"
@@ -14,6 +14,7 @@
 #define IS_WATCHED "geminga.group.isWatched"  // TRUSTED counts
 
 enum { NAME_SIZE = 64 };
+enum { STAYING_FLAGS = REPLICATION_GROUP_IS_KEPT | REPLICATION_GROUP_READS_COMPACTED };
 
 static int64_t number_of(const struct managed_cursor *cursor, const char *name, int64_t absent) {
     (void)managed_cursor_number(cursor, name, &absent);
@@ -81,16 +82,29 @@ void replication_mirror_put_back(struct broker_subscription *subscription) {
 
 // The mirror of a group of another namespace has that namespace in its name. The other cluster has
 // no say there.
-static bool may_be_foreign(const struct broker_subscription *subscription) {
-    return subscription->is_mirror &&
-           strchr(subscription->name, '/') != strrchr(subscription->name, '/');
+static bool may_be_foreign(struct rt_bytes mirror) {
+    size_t slashes = 0;
+    for (size_t i = 0; i < mirror.size; i++) slashes += mirror.data[i] == '/';
+    return slashes > 1;
 }
 
 bool replication_position_travels(const struct broker_subscription *subscription) {
     if (!replication_is_group(subscription)) return broker_subscription_is_replicated(subscription);
-    return !may_be_foreign(subscription) &&
-           !(number_of(subscription->cursor, FLAGS, 0) &
-             (REPLICATION_GROUP_IS_KEPT | REPLICATION_GROUP_READS_COMPACTED));
+    return !(subscription->is_mirror && may_be_foreign(rt_bytes_of(subscription->name))) &&
+           !(number_of(subscription->cursor, FLAGS, 0) & STAYING_FLAGS);
+}
+
+bool replication_stored_group_travels(struct rt_bytes name, const struct proto_ml_number *numbers,
+                                      size_t count) {
+    bool is_group = false;
+    for (const struct proto_ml_number *at = numbers; count--; at++) {
+        bool is_mirror = rt_bytes_equal(at->name, RT_BYTES_LITERAL(BROKER_MIRROR_OFFSET));
+        if ((is_mirror && may_be_foreign(name)) ||
+            (rt_bytes_equal(at->name, RT_BYTES_LITERAL(FLAGS)) && at->value & STAYING_FLAGS))
+            return false;
+        is_group |= is_mirror || rt_bytes_equal(at->name, RT_BYTES_LITERAL(REPLICATION_SHARE_MARK));
+    }
+    return is_group;
 }
 
 struct proto_ml_position replication_cursor_position(const struct managed_cursor *cursor,

@@ -51,6 +51,9 @@ void replication_mirror_put_back(struct broker_subscription *subscription);  // 
 
 // Whether other clusters are told the position of a subscription of any kind.
 bool replication_position_travels(const struct broker_subscription *subscription);
+// The same from the numbers of a stored cursor, if they are a group's; otherwise false. Pure.
+bool replication_stored_group_travels(struct rt_bytes name, const struct proto_ml_number *numbers,
+                                      size_t count);
 
 // Positions among the numbers of a cursor: NAME.ledger and NAME.entry. -1:-1 if there is none.
 struct proto_ml_position replication_cursor_position(const struct managed_cursor *cursor,
