@@ -9,6 +9,7 @@ import unittest
 import urllib.request
 
 import pulsar
+from confluent_kafka import Consumer, Producer, TopicPartition
 
 from tests.interop.storage.test_copies import client_of, geminga, publish
 from tests.interop.support.kafka_servers import KafkaBrokers
@@ -120,12 +121,26 @@ class TwoBrokers(unittest.TestCase):
         with client_of(cluster) as client:
             client.subscribe("public/wide/t", "s", initial_position=pulsar.InitialPosition.Earliest)
         publish(cluster, "public/wide/t", "abc")
+        cluster.ask("POST", "namespaces/public/default/replication", [own, "west"])
+        producer = Producer({"bootstrap.servers": cluster.bootstrap})
+        producer.produce("k", b"x", partition=0)
+        self.assertEqual(producer.flush(START_TIMEOUT_S), 0)
+        del producer
+        group = Consumer({"bootstrap.servers": cluster.bootstrap, "group.id": "g"})
+        group.commit(offsets=[TopicPartition("k", 0, 0)], asynchronous=False)
+        group.close()
+        wait_until("the group has a cursor", lambda: cluster.ask("GET", f"{TOPICS}/k-partition-0/subscriptions"))
+
+        def staying(name):
+            gaps = namespace_of(cluster.ask("GET", "region/status"), name)["gaps"]
+            return sum(gap["count"] for gap in gaps if gap["kind"] == "subscriptions")
+        self.assertEqual((staying("public/wide"), staying("public/default")), (1, 0))
         cluster.restart(0, signal.SIGTERM)
+        self.assertEqual((staying("public/wide"), staying("public/default")), (1, 0))
         space = namespace_of(cluster.ask("GET", "region/status"), "public/wide")
         self.assertEqual((space["loss"]["messages"], space["loss"]["isEstimate"]), (3, True))
         self.assertGreater(space["loss"]["seconds"], 0)
         self.assertIn("no broker has reported", space["heldUp"][0])
-        self.assertEqual([gap["count"] for gap in space["gaps"] if gap["kind"] == "subscriptions"], [1])
 
 
 if __name__ == "__main__":
