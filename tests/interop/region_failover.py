@@ -64,6 +64,7 @@ class Pulsar:
 
 class Kafka:
     topic = "records"
+    hurries = False  # A short run does not wait 5 s for a commit, nor 45 s until a dead member has left its group.
 
     def __init__(self, region, stack):
         self.settings = {"bootstrap.servers": f"127.0.0.1:{region.kafka_port}", "log_level": 0}
@@ -81,7 +82,8 @@ class Kafka:
 
     def subscribe(self):
         """The group begins at the latest offset unless its commit has arrived."""
-        self.consumer = confluent_kafka.Consumer(self.settings | {"group.id": "app"})
+        hurry = {"auto.commit.interval.ms": 200, "session.timeout.ms": 6000}
+        self.consumer = confluent_kafka.Consumer(self.settings | {"group.id": "app"} | (hurry if self.hurries else {}))
         self.consumer.subscribe([self.topic])
 
     def poll(self, take):
@@ -297,8 +299,8 @@ def lose(east, west, flows, seconds):
         flow.producer.ends = flow.consumer.ends = True
     arrived = {flow.name: numbers_in(west, flow.kind.topic) for flow in flows}
     stop([flow.producer for flow in flows])
-    named = next(space for space in status["namespaces"] if space["namespace"] == SPACE)
-    assert named["messages"] > 0, f"region status names no loss: {status}"
+    named = next(space for space in status["namespaces"] if space["name"] == SPACE)
+    assert named["loss"]["messages"] > 0, f"region status names no loss: {status}"
     return arrived
 
 
@@ -360,6 +362,7 @@ def compare(east, west, flows, arrived, counts):
 
 def main() -> int:
     seconds = float(sys.argv[1]) if len(sys.argv) > 1 else 12
+    Kafka.hurries = seconds < AGAIN_S
     with AllListeners(name="east") as east, AllListeners(name="west") as west:
         flows = prepare(east, west)
         arrived = lose(east, west, flows, seconds)

@@ -154,7 +154,7 @@ static void on_answer(struct replication_web_request *request) {
     const char *reason = json_string_value(json_object_get(job->answer, "reason"));
     if (!job->status)
         snprintf(job->trouble, sizeof(job->trouble), "Cluster %.100s does not answer", job->peer);
-    else if (job->status == 404 && (!reason || strcmp(reason, BROKER_NO_ROUTE) == 0))
+    else if (job->status == 404 && (!reason || !strstr(reason, "does not exist")))
         snprintf(job->trouble, sizeof(job->trouble),
                  "Cluster %.100s has no standby namespaces: it needs Geminga 0.4", job->peer);
     else if (job->status != 200 || !json_is_object(job->answer))
