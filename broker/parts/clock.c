@@ -6,12 +6,14 @@
 #include "runtime/machine.h"
 
 enum {
-    // Producers wait this long for the last entry. Without it the wall clock serves.
+    // Producers wait this long for the last entry. Until it is read, their entries get no time, so
+    // the order of the log decides about their values.
     PATIENCE_MS = 500,
-    MARKERS_MAX = 16,  // without a time, which the search passes
+    RETRY_MS = 1000,
+    PASSED_MAX = 16  // markers without a time and lost entries, which the search passes
 };
 
-enum state { STATE_UNSET, STATE_READING, STATE_RUNNING };
+enum state { STATE_UNSET, STATE_AWAITED, STATE_READING, STATE_RUNNING };
 
 struct clock {
     struct broker_part part;
@@ -21,12 +23,15 @@ struct clock {
     uint64_t last_copy;
     bool trims_when_set;
     struct rt_timer patience;
+    struct search *search;  // NULL: none is under way
 };
 
 struct search {
     struct managed_read read;
     struct clock *clock;
-    unsigned markers;
+    struct rt_timer retry;
+    uint64_t ordinal;
+    unsigned passed;
 };
 
 static struct clock *clock_of(const struct broker_part *part) {
@@ -46,54 +51,70 @@ static uint64_t clock_raise(struct clock *self, uint64_t least_us) {
     return self->time_us;
 }
 
-// THE LAST ENTRY
-
-static void clock_run(struct rt_timer *patience) {
-    struct clock *self = rt_container_of(patience, struct clock, patience);
-    rt_timer_cancel(patience);
-    if (self->state != STATE_READING) return;
-    self->state = STATE_RUNNING;
-    broker_topic_resume(self->part.topic);
-    if (self->trims_when_set) broker_topic_trim(self->part.topic);
-}
+// THE LAST ENTRY. The search holds the topic, also between two attempts.
 
 static void on_read(struct managed_read *read, rt_err err);
 
-static bool entry_read(struct search *search, uint64_t ordinal) {
+static void waiting_end(struct rt_timer *patience) {
+    struct clock *self = rt_container_of(patience, struct clock, patience);
+    rt_timer_cancel(patience);
+    if (self->state == STATE_AWAITED) self->state = STATE_READING;
+    broker_topic_resume(self->part.topic);
+}
+
+static void search_end(struct clock *self, uint64_t time_us) {
+    struct broker_topic *topic = self->part.topic;
+    rt_free(self->search);
+    self->search = NULL;
+    (void)clock_raise(self, time_us + 1);
+    self->label_us = time_us;
+    if (topic->state != BROKER_TOPIC_CLOSING) self->state = STATE_RUNNING;
+    waiting_end(&self->patience);
+    if (self->trims_when_set && topic->state == BROKER_TOPIC_READY) broker_topic_trim(topic);
+    broker_topic_drop(topic);
+}
+
+static void entry_read(struct rt_timer *retry) {
+    struct search *search = rt_container_of(retry, struct search, retry);
     struct broker_topic *topic = search->clock->part.topic;
-    if (ordinal <= broker_ledger_list_first(managed_ledger_spans(topic->log))) return false;
-    search->read = (struct managed_read){.first = ordinal, .count_max = 1};
+    if (topic->state == BROKER_TOPIC_CLOSING ||
+        search->ordinal <= broker_ledger_list_first(managed_ledger_spans(topic->log)))
+        return search_end(search->clock, 0);
+    search->read = (struct managed_read){.first = search->ordinal, .count_max = 1};
     managed_ledger_read(topic->log, &search->read, on_read);
-    return true;
 }
 
 static void on_read(struct managed_read *read, rt_err err) {
     struct search *search = rt_container_of(read, struct search, read);
-    struct clock *self = search->clock;
     struct broker_entry_facts facts;
+    bool is_lost = err == RT_ECORRUPT || (err == RT_ENOTFOUND && read->gone >= read->first);
     bool is_read = !err && !broker_entry_facts(rt_slice_bytes(read->entries[0].payload), &facts);
-    uint64_t time_us = is_read ? broker_clock_label_read(&facts.parts) : 0,
-             before = read->first - 1;
-    bool goes_on = is_read && !time_us && facts.is_marker && ++search->markers < MARKERS_MAX;
+    uint64_t time_us = is_read ? broker_clock_label_read(&facts.parts) : 0;
     managed_read_fini(read);
-    if (goes_on && self->state == STATE_READING && entry_read(search, before)) return;
-    rt_free(search);
-    (void)clock_raise(self, time_us + 1);
-    if (time_us > self->label_us) self->label_us = time_us;
-    clock_run(&self->patience);
-    broker_topic_drop(self->part.topic);
+    if (err && !is_lost && search->clock->part.topic->state != BROKER_TOPIC_CLOSING) {
+        rt_timer_after(&search->retry, RETRY_MS * RT_NS_PER_MS);
+        return waiting_end(&search->clock->patience);
+    }
+    // A log without any times takes one read.
+    bool goes_on = !time_us && (!is_read || facts.is_marker) && ++search->passed < PASSED_MAX;
+    if (!goes_on) return search_end(search->clock, time_us);
+    search->ordinal--;
+    entry_read(&search->retry);
 }
 
 static void clock_set(struct clock *self) {
     struct broker_topic *topic = self->part.topic;
-    struct search *search = RT_NEW(struct search);
-    search->clock = self;
+    const struct broker_ledger_list *spans = managed_ledger_spans(topic->log);
+    if (topic->state == BROKER_TOPIC_CLOSING) return;
     self->state = STATE_RUNNING;
-    if (!entry_read(search, broker_ledger_list_last(managed_ledger_spans(topic->log))))
-        return rt_free(search);
-    self->state = STATE_READING;
+    if (broker_ledger_list_last(spans) == broker_ledger_list_first(spans)) return;
+    self->state = STATE_AWAITED;
+    self->search = RT_NEW(struct search);
+    *self->search = (struct search){.clock = self, .ordinal = broker_ledger_list_last(spans)};
+    rt_timer_init(&self->search->retry, topic->loop, entry_read, "broker.clock_read");
     broker_topic_hold(topic);
     rt_timer_after(&self->patience, PATIENCE_MS * RT_NS_PER_MS);
+    entry_read(&self->search->retry);
 }
 
 // PUBLISHING
@@ -103,7 +124,7 @@ static enum broker_turn clock_publish(struct broker_part *part, struct broker_pu
     struct clock *self = clock_of(part);
     (void)entry;
     if (self->state == STATE_UNSET) clock_set(self);
-    bool waits = self->state == STATE_READING && publish->producer->state == BROKER_PRODUCER_IN;
+    bool waits = self->state == STATE_AWAITED && publish->producer->state == BROKER_PRODUCER_IN;
     return waits ? BROKER_TURN_WAITS : BROKER_TURN_GOES_ON;
 }
 
@@ -111,9 +132,9 @@ static void clock_labels(struct broker_part *part, struct broker_publish *publis
                          struct rt_writer *fields) {
     struct clock *self = clock_of(part);
     const struct broker_entry_facts *facts = publish->facts;
-    if (self->state != STATE_RUNNING) return;
     if (facts->is_replicated)
         (void)clock_raise(self, broker_original_read(facts->parts.metadata).time_us + 1);
+    if (self->state != STATE_RUNNING) return;
     self->label_us = clock_raise(self, wall_us(self));
     broker_clock_label_write(self->label_us, fields);
 }
@@ -137,7 +158,7 @@ static void clock_add(struct broker_topic *topic) {
     struct clock *self = RT_NEW(struct clock);
     self->last_copy = broker_clock_last_copy(topic);
     self->at_ns = rt_loop_now(topic->loop);
-    rt_timer_init(&self->patience, topic->loop, clock_run, "broker.clock");
+    rt_timer_init(&self->patience, topic->loop, waiting_end, "broker.clock");
     broker_part_add(topic, &self->part, &broker_part_clock);
 }
 
@@ -156,15 +177,18 @@ static bool clock_trims(struct broker_part *part, uint64_t *consumed) {
     uint64_t last = broker_ledger_list_last(managed_ledger_spans(part->topic->log));
     if (!last || *consumed < last) return true;
     if (self->state == STATE_UNSET) clock_set(self);
-    self->trims_when_set = self->state == STATE_READING;
+    self->trims_when_set = self->state != STATE_RUNNING;
     if (self->trims_when_set || self->label_us > wall_us(self)) *consumed = last - 1;
     return true;
 }
 
 static void clock_close(struct broker_part *part, bool deletes) {
+    struct clock *self = clock_of(part);
     (void)deletes;
-    rt_timer_cancel(&clock_of(part)->patience);
-    clock_of(part)->state = STATE_RUNNING;
+    rt_timer_cancel(&self->patience);
+    if (self->state == STATE_AWAITED) self->state = STATE_READING;
+    if (self->search && rt_timer_is_armed(&self->search->retry))
+        rt_timer_after(&self->search->retry, 0);
 }
 
 static void clock_end(struct broker_part *part) {

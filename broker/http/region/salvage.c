@@ -148,7 +148,8 @@ static void stamp_note(struct ledger_call *self, const struct ledger_entry *entr
         return;
     if (entry->entry == 0) field_int(self->out, "firstOffset", (uint64_t)stamp.offset);
     if (entry->entry == last)
-        field_int(self->out, "endOffset", (uint64_t)stamp.offset + facts.messages);
+        field_int(self->out, "endOffset",
+                  (uint64_t)stamp.offset + (stamp.takes_none ? 0 : facts.messages));
 }
 
 static void on_entry(struct ledger_read *read, rt_err err) {

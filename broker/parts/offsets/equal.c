@@ -18,6 +18,7 @@
 #define PROMOTION_LEAP (INT64_C(1) << 32)
 // More than the copies that are on their way, once there is no backlog.
 enum { REQUEST_LEAP = 1 << 20 };
+enum { LEAPS_MAX = 256 };  // at one promotion
 
 struct equal_offsets {
     struct broker_part part;
@@ -88,7 +89,9 @@ static void promotion_leap(struct equal_offsets *self, struct broker_offsets *of
                            const struct broker_publish *publish) {
     uint64_t forced = forced_epoch_of(self->part.topic);
     if (forced > self->epoch && (self->has_epoch || offsets->next)) {
-        offsets->next = (offsets->next / PROMOTION_LEAP + 2) * PROMOTION_LEAP;
+        // The other cluster may have leaped from the same offset, at an earlier promotion.
+        uint64_t leaps = forced - self->epoch < LEAPS_MAX ? forced - self->epoch : LEAPS_MAX;
+        offsets->next = (offsets->next / PROMOTION_LEAP + 1 + (int64_t)leaps) * PROMOTION_LEAP;
         self->leaper = publish;
     }
     epoch_take(self, forced);

@@ -47,7 +47,7 @@ bool replicator_offsets_find(struct broker_replicator *self, const struct manage
     struct broker_entry_facts facts;
     struct broker_offset_stamp stamp;
     *offsets = (struct replicated_offsets){-1, -1};
-    if (!topic->settings.standby || topic->settings.standby == BROKER_STANDBY_FOLLOWS ||
+    if (topic->settings.standby == BROKER_STANDBY_FOLLOWS ||
         !broker_part_of(topic, &broker_part_offsets) ||
         broker_entry_facts(rt_slice_bytes(entry->payload), &facts))
         return true;

@@ -203,7 +203,8 @@ bool replicator_entry_handle(struct broker_replicator *self, const struct manage
     if (self->doubts_copies && self->in_flight) return false;
     struct replicated_offsets offsets = {-1, -1};
     self->counted.done = on_counted;
-    if (broker_replicator_has_additions(self) && !replicator_offsets_find(self, entry, &offsets))
+    if (self->topic->settings.standby && broker_replicator_has_additions(self) &&
+        !replicator_offsets_find(self, entry, &offsets))
         return false;
     enum broker_sight sight = replication_entry_sight(self, entry, &facts, &schema);
     if (sight == BROKER_SIGHT_WAITS) rt_timer_after(&self->timer, WAIT_MS * RT_NS_PER_MS);
