@@ -142,6 +142,16 @@ class Batches(ValueRegions):
         self.assertEqual([shape[:2] for shape in self.shapes(self.west)], [(GZIP, APPEND_TIME)])
         self.assertEqual(self.shapes(self.west), self.shapes(self.east))
 
+    def test_a_region_without_kafkas_listener_stores_pulsars_form(self):
+        self.west.listens = False
+        self.west.restart()
+        self.east.create(self.topic, {"message.timestamp.type": "LogAppendTime"})
+        self.east.write(self.topic, [("a", "text"), ("b", "text")], codec=GZIP)
+        self.await_copies(self.path)
+        self.west.listens = True
+        self.west.restart()
+        self.assertEqual(self.shapes(self.west), [(0, *self.shapes(self.east)[0][1:])])
+
     def test_a_region_that_is_added_gets_the_compacted_batches(self):
         lists = f"persistent/public/default/{self.topic}/replication"
         self.east.ask("POST", "namespaces/public/default/replication", ["east"])

@@ -18,7 +18,7 @@ from tests.interop.support.servers import free_ports, wait_until
 
 PATIENCE_S = 60
 PRODUCE, FETCH = 0, 1
-NOT_YET = (3, 5, 6)  # Kafka's errors while a topic is being created or loaded
+NOT_YET = (3, 5, 6, 44)  # Kafka's errors while a topic is being created or loaded, or learns of a switch
 
 
 def sized(text):

@@ -1,9 +1,12 @@
-// Retained messages that change while subscribers scan them, and that expire.
+// Retained messages that change while subscribers scan them, that expire, and that come from other
+// clusters.
 #include <stdio.h>
 #include <stdlib.h>
 
 #include "broker/listeners/mqtt/core/placement.h"
+#include "broker/service/handles/message.h"
 #include "broker/storage/log/managed_stats.h"
+#include "client/replicated_entry.h"
 #include "tests/lib/seeds.h"
 #include "tests/sim/mqtt/scene.h"
 
@@ -84,5 +87,115 @@ Test(mqtt_retained, expired_ones_free_the_log_and_stay_away_after_a_replay) {
     scene_expect(device, "2");
     cluster_pass_ms(2000);
     cr_assert(!scene_unread(device));
+    scene_close();
+}
+
+// COPIES FROM OTHER CLUSTERS
+
+#define DATA_TOPIC "persistent://public/default/mqtt-partition-0"
+
+enum { DAY_S = 24 * 3600 };
+
+struct copy {
+    const char *cluster, *name, *text, *expiry_s;
+    unsigned age_s;
+    struct broker_topic *topic;
+    struct broker_producer producer;
+    struct broker_publish publish;
+    bool is_stored;
+};
+
+static void on_copy_stored(struct broker_publish *publish, rt_err err) {
+    cr_assert(!err);
+    rt_container_of(publish, struct copy, publish)->is_stored = true;
+}
+
+static void copy_publish(void *argument) {
+    static int64_t count;
+    struct copy *self = argument;
+    struct rt_slab_pool *pool = rt_loop_slabs(self->topic->loop);
+    const uint64_t now_ms = broker_stats_now_ms(self->topic->topics);
+    const struct proto_pulsar_property properties[] = {
+        {RT_BYTES_LITERAL("mqtt.retain"), RT_BYTES_LITERAL("true")},
+        {RT_BYTES_LITERAL("mqtt.expiry"), rt_bytes_of(self->expiry_s ? self->expiry_s : "")}};
+    const struct broker_message message = {.payload = rt_slice_static(rt_bytes_of(self->text)),
+                                           .key = rt_bytes_of(self->name),
+                                           .has_key = true,
+                                           .properties = properties,
+                                           .properties_count = 2};
+    const struct broker_entry_header header = {.producer_name = RT_BYTES_LITERAL("p"),
+                                               .publish_time_ms = now_ms};
+    struct client_entry original = {.bytes = broker_entry_encode(pool, &header, &message, 1),
+                                    .entry = count++,
+                                    .replicated_from = rt_bytes_of(self->cluster),
+                                    .time_us = (now_ms - self->age_s * UINT64_C(1000)) * 1000};
+    struct client_replicated_entry made;
+    struct broker_entry_facts facts;
+    cr_assert(!client_replicated_entry_make(&original, CLIENT_BY_POSITION, &made));
+    rt_buf_append(&made.head, made.payload);
+    struct rt_slice entry = rt_slice_copy(pool, NULL, rt_buf_bytes(&made.head));
+    cr_assert(!broker_entry_facts(rt_slice_bytes(entry), &facts));
+    self->producer = (struct broker_producer){.name = RT_BYTES_LITERAL("p"),
+                                              .is_unnumbered = true,
+                                              .topic = self->topic,
+                                              .state = BROKER_PRODUCER_IN};
+    rt_list_init(&self->producer.publishes);
+    broker_producer_publish(&self->producer, &self->publish, &facts, entry, on_copy_stored);
+    rt_slice_drop(&entry);
+    rt_slice_drop(&original.bytes);
+    rt_buf_fini(&made.head);
+}
+
+static void copy_store(struct copy copy) {
+    copy.topic = cluster_topic(cluster_owner(DATA_TOPIC), DATA_TOPIC);
+    cluster_run(copy.topic->loop, copy_publish, &copy);
+    cluster_await(&copy.is_stored);
+    cluster_pass_ms(50);
+}
+
+static void only_expect(struct device *device, const char *text) {
+    cr_assert_eq(scene_subscribe(device, "#", 1), 1);
+    scene_expect(device, text);
+    cluster_pass_ms(2000);
+    cr_assert(!scene_unread(device));
+}
+
+Test(mqtt_retained, a_deletion_and_an_expiry_win_against_a_value_that_comes_days_later) {
+    scene_open(1, small);
+    struct device *device = scene_device("device", 0);
+    cr_assert(!scene_connect(device));
+    cr_assert_eq(scene_publish(device, "first", "", 1) & 0x80, 0);
+    copy_store((struct copy){"east", "deleted", .text = ""});
+    copy_store((struct copy){"east", "expired", "new", .expiry_s = "1"});
+    for (unsigned i = 0; i < CLUSTER_BROKERS; i++)
+        rt_sim_clock_jump(cluster.brokers[i].sim_node, 2 * (int64_t)DAY_S * (int64_t)RT_NS_PER_S);
+    cluster_pass_ms(15000);
+    for (unsigned i = 0; i < CLUSTER_BROKERS; i++) cluster_kill(i);
+    for (unsigned i = 0; i < CLUSTER_BROKERS; i++) cluster_start(i);
+    cr_assert_eq(scene_publish(device, "first", "", 1) & 0x80, 0);
+    cluster_pass_ms(15000);
+    copy_store((struct copy){"north", "deleted", "old", .age_s = 3 * DAY_S});
+    copy_store((struct copy){"north", "expired", "old", .age_s = 3 * DAY_S});
+    copy_store((struct copy){"north", "other", "kept", .age_s = 3 * DAY_S});
+    only_expect(device, "kept");
+    scene_close();
+}
+
+Test(mqtt_retained, the_oldest_deletions_make_room_for_new_ones) {
+    static const char *const tight[] = {"--geminga.mqttShards=1",
+                                        "--geminga.mqttMaxShardRetainedBytes=8K", NULL};
+    scene_open(1, tight);
+    struct device *device = scene_device("device", 0);
+    cr_assert(!scene_connect(device));
+    cr_assert_eq(scene_publish(device, "first", "", 1) & 0x80, 0);
+    for (unsigned i = 0; i < 20; i++) {
+        const char name[] = {(char)('a' + i), 0};
+        copy_store((struct copy){"east", name, "", .age_s = DAY_S});
+    }
+    cluster_pass_ms(40000);
+    copy_store((struct copy){"east", "recent", .text = ""});
+    copy_store((struct copy){"north", "recent", "old", .age_s = 60});
+    copy_store((struct copy){"north", "a", "back", .age_s = 2 * DAY_S});
+    only_expect(device, "back");
     scene_close();
 }

@@ -56,7 +56,7 @@ static void topic_unload(const struct step *step) {
 Test(sim_system, a_later_value_wins_though_the_clock_of_its_region_is_a_minute_behind) {
     static const struct act sets_back = {"set the clock back", clock_set_back, .weight = 1};
     static const struct act unloads = {"unload the last values", topic_unload, .weight = 1};
-    plan_expect((struct plan){.steps = {{&sets_back, WEST},
+    plan_expect((struct plan){.steps = {{.act = &sets_back, .region = WEST},
                                         write_in(EAST, KEY_A),
                                         write_in(EAST, KEY_B),
                                         compaction_in(WEST),
