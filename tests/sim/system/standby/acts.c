@@ -212,6 +212,11 @@ void standby_prepare(void) {
     for (unsigned r = 0; r < 2; r++) oracle_limit(r, (struct limits){.refuses = true});
     rest_insist((unsigned)(run.plan->seed / 2 % 2), "POST", NULL, STANDBY_PATH "/enable?to=east");
     standby_note_switch(EAST);
+    // Each region counts by itself the messages from before their topic has offsets.
+    for (unsigned i = 0; uses(KAFKA) && i < 2 * TOPICS; i++)
+        rest_insist(i / TOPICS, "PUT", "{\"kafka.retention.ms\":\"-1\"}", TOPIC_PATH "/properties",
+                    topic_names[i % TOPICS]);
+    if (uses(KAFKA)) time_pass(SECONDS(1));
 }
 
 static void disagreement_find(struct lack *lack) {
